@@ -22,13 +22,13 @@ enum esk_tool_type {{
 
 struct esk_tool_option {{
     const char *name;
-    const char *value; /* what stands for it in help; NULL of a flag */
+    const char *value; /* what stands for it in help; nullptr of a flag */
     const char *help;
-    const char *default_text;    /* NULL: none */
-    const char *default_meaning; /* what help shows as the default; NULL of a flag */
-    const char *min_text;        /* NULL: no range */
+    const char *default_text;    /* nullptr: none */
+    const char *default_meaning; /* what help shows as the default; nullptr of a flag */
+    const char *min_text;        /* nullptr: no range */
     const char *max_text;
-    const char *const *choices; /* NULL-terminated; NULL: no choice */
+    const char *const *choices; /* nullptr-terminated; nullptr: no choice */
     uint64_t min;
     uint64_t max;
     enum esk_tool_type type;
@@ -38,11 +38,11 @@ struct esk_tool_option {{
 
 struct esk_tool_command {{
     const char *name; /* one word or two */
-    const char *heading; /* NULL unless the command begins a section of the help */
+    const char *heading; /* nullptr unless the command begins a section of the help */
     const char *arguments;
     const char *summary;
     const char *detail;          /* paragraphs with a line feed behind each */
-    const char *const *examples; /* NULL-terminated */
+    const char *const *examples; /* nullptr-terminated */
     const struct esk_tool_option *options;
     uint32_t option_count;
     uint32_t arguments_min;
@@ -256,13 +256,13 @@ def shown_value(entry):
 
 def literal(text):
     if text is None:
-        return "NULL"
+        return "nullptr"
     escaped = text.replace("\\", "\\\\").replace('"', '\\"')
     return "\n        ".join(f'"{line}"' for line in escaped.replace("\n", "\\n\n").split("\n"))
 
 
 def literals(texts):
-    return f"(const char *const[]){{{', '.join([literal(text) for text in texts] + ['NULL'])}}}"
+    return f"(const char *const[]){{{', '.join([literal(text) for text in texts] + ['nullptr'])}}}"
 
 
 def struct(fields):
@@ -305,7 +305,7 @@ def command_row(command):
         "summary": literal(command["summary"]),
         "detail": literal(command["detail"]),
         "examples": literals(command["examples"]),
-        "options": array_name(command) if options else "NULL",
+        "options": array_name(command) if options else "nullptr",
         "option_count": str(len(options)),
         "arguments_min": str(low),
         "arguments_max": f"UINT32_C({high})",

@@ -96,7 +96,7 @@ def source_row(row: Row) -> str:
 
 
 def limit_row(limit: Row) -> str:
-    refusal = "NULL" if "reasons" in limit else json.dumps(limit["refusal"])
+    refusal = "nullptr" if "reasons" in limit else json.dumps(limit["refusal"])
     remedy = f"{limit['remedy']} See {limit['shown_by']}."
     return f"    {{{limit.get('warn_percent', 0)}, {refusal}, {json.dumps(remedy)}}},\n"
 

@@ -60,7 +60,7 @@ def source_row(row: Row, name: str) -> str:
     if "default" in row:
         fields["topic_default"] = json.dumps(row["default"] or name)
     if "unless" in row:
-        fields["unless"] = f"(const char *const[]){{{json.dumps(row['unless'])[1:-1]}, NULL}}"
+        fields["unless"] = f"(const char *const[]){{{json.dumps(row['unless'])[1:-1]}, nullptr}}"
     return "    {" + ", ".join(f".{key} = {value}" for key, value in fields.items()) + "},\n"
 
 

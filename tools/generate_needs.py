@@ -18,7 +18,7 @@ TABLE = """/* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/access/needs.h"
 
 const struct esk_named_need esk_named_needs[] = {{
-{rows}    {{.name = NULL}},
+{rows}    {{.name = nullptr}},
 }};
 """
 

@@ -41,13 +41,13 @@ struct esk_option_description {{
     const char *name;
     const char *environment; /* the variable's name */
     const char *group;
-    const char *value; /* what stands for it in help; of a choice all of them, of a flag NULL */
+    const char *value; /* what stands for it in help; of a choice all of them, of a flag nullptr */
     const char *help;
-    const char *default_text;    /* NULL: found automatically, or a flag */
-    const char *default_meaning; /* what help shows as the default; NULL for a flag */
-    const char *min_text;        /* NULL: no range */
+    const char *default_text;    /* nullptr: found automatically, or a flag */
+    const char *default_meaning; /* what help shows as the default; nullptr for a flag */
+    const char *min_text;        /* nullptr: no range */
     const char *max_text;
-    const char *const *choices; /* NULL-terminated; NULL: no choice */
+    const char *const *choices; /* nullptr-terminated; nullptr: no choice */
     uint64_t min;
     uint64_t max;
     enum esk_option_type type;
@@ -196,7 +196,7 @@ def shown_value(entry):
 
 
 def literal(text):
-    return "NULL" if text is None else f'"{text}"'
+    return "nullptr" if text is None else f'"{text}"'
 
 
 def row(entry):
@@ -215,7 +215,7 @@ def row(entry):
     }
     if "choices" in entry:
         names = ", ".join(literal(choice) for choice in entry["choices"])
-        fields["choices"] = f"(const char *const[]){{{names}, NULL}}"
+        fields["choices"] = f"(const char *const[]){{{names}, nullptr}}"
     if "min" in entry:
         fields["min"] = f"UINT64_C({number(entry, 'min')})"
         fields["max"] = f"UINT64_C({number(entry, 'max')})"

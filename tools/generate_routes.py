@@ -43,12 +43,12 @@ struct esk_route {{
     bool is_audited;
     enum esk_access access;
     unsigned segment_count;
-    const char *segments[ESK_ROUTE_SEGMENTS_MAX]; /* NULL: a parameter */
-    /* NULL: there is nothing to take apart. */
+    const char *segments[ESK_ROUTE_SEGMENTS_MAX]; /* nullptr: a parameter */
+    /* nullptr: there is nothing to take apart. */
     enum esk_err (*read)(struct esk_request *request, const struct esk_json_value *body,
                          struct esk_error *error);
     void (*run)(struct esk_request *request);
-    /* The names in the OpenAPI description, up to a NULL. `fields` is NULL if `read` checks the
+    /* The names in the OpenAPI description, up to a nullptr. `fields` is nullptr if `read` checks the
      * body's names. `returned` are fields of a response that may be sent back, without effect. */
     const char *const *query, *const *fields, *const *returned;
 }};
@@ -157,13 +157,13 @@ def segments(route):
 
 
 def reader(route):
-    return "NULL" if route["read"] == NO_READER else f"eski_{route['read']}_read"
+    return "nullptr" if route["read"] == NO_READER else f"eski_{route['read']}_read"
 
 
 def name_list(names: list[str] | None) -> str:
     if names is None:
-        return "NULL"
-    return "(const char *const[]){" + "".join(f'"{name}", ' for name in names) + "NULL}"
+        return "nullptr"
+    return "(const char *const[]){" + "".join(f'"{name}", ' for name in names) + "nullptr}"
 
 
 def render(routes, described=lambda _: ([], None, [])):
@@ -172,7 +172,7 @@ def render(routes, described=lambda _: ([], None, [])):
     rows = ""
     for route in routes:
         operation = route["operation"]
-        names = ", ".join("NULL" if s.startswith(":") else f'"{s}"' for s in segments(route))
+        names = ", ".join("nullptr" if s.startswith(":") else f'"{s}"' for s in segments(route))
         rows += (
             f"    {{ESK_HTTP_{route['method']}, ESK_OPERATION_{operation.upper()}, "
             f"{route['concurrency']}, "

@@ -35,7 +35,7 @@ SOURCE = NOTE + """#include "model/topic_config.h"
 const struct esk_setting esk_topic_settings[ESK_SETTING_COUNT] = {{
 {rows}}};
 
-const char *const esk_topic_config_names[] = {{{names}, NULL}};
+const char *const esk_topic_config_names[] = {{{names}, nullptr}};
 
 union esk_setting_value esk_topic_config_get(const struct esk_topic_config *config,
                                              enum esk_setting_id id) {{
@@ -169,7 +169,7 @@ class Setting:
         fields["mirrored"] = "ESK_MIRRORED_" + self.mirrored.upper()
         fields["preset." + self.member] = self.preset()
         if self.choices:
-            fields["choices"] = f"(const char *const[]){{{json.dumps(self.choices)[1:-1]}, NULL}}"
+            fields["choices"] = f"(const char *const[]){{{json.dumps(self.choices)[1:-1]}, nullptr}}"
         lines = "".join(f"        .{name} = {value},\n" for name, value in fields.items())
         return f"    [{self.code}] = {{\n{lines}    }},\n"
 

@@ -24,29 +24,29 @@ static void *consume(void *consumer) {
     for (;;) {
         struct esk_client_batch batch;
         const char *source;
-        if (esk_consumer_poll(consumer, 1000, &source, &batch, NULL) != ESK_CLIENT_OK) {
+        if (esk_consumer_poll(consumer, 1000, &source, &batch, nullptr) != ESK_CLIENT_OK) {
             continue;
         }
         for (size_t i = 0; i < batch.count; i++) {
             printf("group %.*s\n", (int)batch.messages[i].value_size,
                    (const char *)batch.messages[i].value);
         }
-        (void)!esk_consumer_commit(consumer, NULL);
+        (void)!esk_consumer_commit(consumer, nullptr);
     }
 }
 
 static void produce(struct esk_client *producer, char *lines) {
     static struct esk_client_record records[PIPE_BYTES / 2];
     size_t count = 0;
-    for (char *line; (line = strsep(&lines, "\n")) != NULL && *line != '\0';) {
+    for (char *line; (line = strsep(&lines, "\n")) != nullptr && *line != '\0';) {
         records[count++] =
             (struct esk_client_record){.value = line,
                                        .value_size = strlen(line),
-                                       .partition = (int32_t)(strtol(line, NULL, 10) % 3),
+                                       .partition = (int32_t)(strtol(line, nullptr, 10) % 3),
                                        .sequence = ESK_CLIENT_SEQUENCE_NONE};
     }
     bool is_written =
-        esk_client_produce(producer, topic, records, count, NULL, NULL) == ESK_CLIENT_OK;
+        esk_client_produce(producer, topic, records, count, nullptr, nullptr) == ESK_CLIENT_OK;
     for (size_t i = 0; i < count; i++) {
         printf("%s %s\n", is_written ? "producer" : "refused", (const char *)records[i].value);
     }
@@ -62,12 +62,12 @@ int main(int count, char **words) {
     if (count != 5) {
         return 2;
     }
-    (void)setvbuf(stdout, NULL, _IOLBF, 0);
+    (void)setvbuf(stdout, nullptr, _IOLBF, 0);
     esk_client_options_init(&options);
     options.address = words[1];
     topic = words[3];
     check(esk_consumer_open(&options, &member, &consumer, &error), &error);
-    pthread_create(&thread, NULL, consume, consumer);
+    pthread_create(&thread, nullptr, consume, consumer);
     options.idempotent = true;
     check(esk_client_open(&options, &producer, &error), &error);
     /* One request takes all waiting lines, as Kafka's producers do. The pipe splits no line. */

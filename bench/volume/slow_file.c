@@ -48,17 +48,17 @@ static void copy(char *to, const char *from, size_t size, size_t position) {
         const size_t within = (position + done) % BLOCK_BYTES;
         uint32_t *place = &places[(position + done) / BLOCK_BYTES];
         pthread_mutex_lock(&mutex);
-        if (from != NULL && *place == 0) {
+        if (from != nullptr && *place == 0) {
             *place = place_count++;
         }
         char *stored = memory + (size_t)*place * BLOCK_BYTES + within;
         pthread_mutex_unlock(&mutex);
         part = size - done < BLOCK_BYTES - within ? size - done : BLOCK_BYTES - within;
-        memcpy(from != NULL ? stored : to + done, from != NULL ? from + done : stored, part);
+        memcpy(from != nullptr ? stored : to + done, from != nullptr ? from + done : stored, part);
     }
 }
 
-/* Reads into `to` or writes `from`, of which the other is NULL. */
+/* Reads into `to` or writes `from`, of which the other is nullptr. */
 static int transfer(char *to, const char *from, size_t size, off_t position) {
     if ((size_t)position + size > volume_bytes) {
         return -EINVAL;
@@ -72,18 +72,18 @@ static int transfer(char *to, const char *from, size_t size, off_t position) {
         fmax(spend(&operations, now_s, 1), spend(&bytes, now_s, (double)size)) + latency_s;
     pthread_mutex_unlock(&mutex);
     time = (struct timespec){(time_t)due_s, (long)(fmod(due_s, 1) * 1e9)};
-    clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &time, NULL);
+    clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &time, nullptr);
     return (int)size;
 }
 
 static int on_read(const char *path, char *to, size_t size, off_t position,
                    struct fuse_file_info *file) {
-    return transfer(to, NULL, size, position);
+    return transfer(to, nullptr, size, position);
 }
 
 static int on_write(const char *path, const char *from, size_t size, off_t position,
                     struct fuse_file_info *file) {
-    return transfer(NULL, from, size, position);
+    return transfer(nullptr, from, size, position);
 }
 
 static int on_getattr(const char *path, struct stat *status, struct fuse_file_info *file) {
@@ -95,7 +95,7 @@ static int on_getattr(const char *path, struct stat *status, struct fuse_file_in
 static void *on_init(struct fuse_conn_info *connection, struct fuse_config *config) {
     connection->max_background = connection->congestion_threshold = 256;
     connection->want &= ~FUSE_CAP_AUTO_INVAL_DATA;
-    return NULL;
+    return nullptr;
 }
 
 int main(int count, char **arguments) {
@@ -107,9 +107,9 @@ int main(int count, char **arguments) {
     volume_bytes = (size_t)atoll(arguments[2]);
     const size_t ready_bytes = (size_t)atoll(arguments[3]);
     places = calloc(volume_bytes / BLOCK_BYTES + 1, sizeof *places);
-    memory = mmap(NULL, volume_bytes + 2 * BLOCK_BYTES, PROT_READ | PROT_WRITE,
+    memory = mmap(nullptr, volume_bytes + 2 * BLOCK_BYTES, PROT_READ | PROT_WRITE,
                   MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-    if (places == NULL || memory == MAP_FAILED || ready_bytes > volume_bytes) {
+    if (places == nullptr || memory == MAP_FAILED || ready_bytes > volume_bytes) {
         return 2;
     }
     (void)madvise(memory, ready_bytes, MADV_HUGEPAGE);
@@ -118,5 +118,5 @@ int main(int count, char **arguments) {
     bytes.per_s = atof(arguments[5]);
     latency_s = atof(arguments[6]);
     char *options[] = {arguments[0], "-f", "-omax_threads=64", arguments[1]};
-    return fuse_main(4, options, &handlers, NULL);
+    return fuse_main(4, options, &handlers, nullptr);
 }

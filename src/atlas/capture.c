@@ -28,7 +28,7 @@ void eski_capture_read(struct eski_capture *c, uint64_t bytes) {
     if (c->read_bytes < RELEASE_BYTES)
         return;
     c->read_bytes = 0;
-    if (c->visitor->release != NULL)
+    if (c->visitor->release != nullptr)
         c->visitor->release(c->visitor->context);
 }
 
@@ -36,7 +36,7 @@ bool eski_request_named(const uint8_t *frame, struct esk_atlas_input *input) {
     int16_t key = (int16_t)esk_load_u16(frame + ESKI_FRAME_SIZE_BYTES);
     input->version = (int16_t)esk_load_u16(frame + ESKI_FRAME_SIZE_BYTES + 2);
     input->message = esk_kafka_message_find(ESK_KAFKA_REQUEST, key, input->version);
-    return input->message != NULL;
+    return input->message != nullptr;
 }
 
 /* --- Reporting a request and its response --- */
@@ -86,17 +86,17 @@ static void show_pair(struct eski_capture *c, struct eski_stream *client,
         return;
     }
     input.message = esk_kafka_message_find(ESK_KAFKA_REQUEST, request->api_key, request->version);
-    if (input.message == NULL)
+    if (input.message == nullptr)
         report_unknown(c, request->api_key, request->version, request->correlation_id);
     else
         show(c, client, request, &input);
     input.message = esk_kafka_message_find(ESK_KAFKA_RESPONSE, request->api_key, request->version);
-    if (input.message == NULL && request->api_key == API_VERSIONS_KEY) {
+    if (input.message == nullptr && request->api_key == API_VERSIONS_KEY) {
         /* A server that does not know the request's version responds in version 0. */
         input.version = 0;
         input.message = esk_kafka_message_find(ESK_KAFKA_RESPONSE, API_VERSIONS_KEY, 0);
     }
-    if (pair->is_answered && input.message != NULL)
+    if (pair->is_answered && input.message != nullptr)
         show(c, server, &pair->response, &input);
 }
 
@@ -185,7 +185,7 @@ void esk_capture_walk(struct esk_slice bytes, const struct esk_capture_visitor *
     eski_connections_init(&packets.connections, bytes.data);
     eski_packets_each(bytes, &each);
     struct esk_link *link;
-    while ((link = esk_list_first(&packets.connections.order)) != NULL) {
+    while ((link = esk_list_first(&packets.connections.order)) != nullptr) {
         struct eski_connection *connection = ESK_CONTAINER(link, struct eski_connection, link);
         if (connection->streams[0].pieces.size + connection->streams[1].pieces.size > 0)
             show_connection(&c, connection);
@@ -225,7 +225,7 @@ void esk_capture_requests(struct esk_slice bytes, const struct esk_capture_visit
     size_t at = 0;
     while (bytes.size - at >= ESKI_FRAME_SIZE_BYTES + ESKI_REQUEST_HEAD_BYTES ||
            (tokens && bytes.size - at >= ESKI_FRAME_SIZE_BYTES)) {
-        struct esk_atlas_input input = {.message = NULL};
+        struct esk_atlas_input input = {.message = nullptr};
         const uint8_t *frame = bytes.data + at;
         size_t left = bytes.size - at;
         int32_t size = (int32_t)esk_load_u32(frame);
@@ -247,7 +247,8 @@ void esk_capture_requests(struct esk_slice bytes, const struct esk_capture_visit
         bool whole = size >= ESKI_REQUEST_HEAD_BYTES && (size_t)size <= left - 4;
         input.bytes = esk_slice(frame, whole ? (size_t)size + 4 : left);
         visitor->message(visitor->context, &input);
-        if (at == 0 && input.message->api_key == PRODUCE_KEY && !esk_atlas_walk(&input, NULL, NULL))
+        if (at == 0 && input.message->api_key == PRODUCE_KEY &&
+            !esk_atlas_walk(&input, nullptr, nullptr))
             eski_capture_note(&c, true,
                               "if this is a response, its name and version are needed to read it");
         tokens = input.message->api_key == ESKI_SASL_HANDSHAKE_KEY && input.version == 0;

@@ -18,7 +18,7 @@ struct esk_capture_visitor {
     /* Reports an event such as a new connection or, if `problem` is set, unreadable data. */
     void (*note)(void *context, const char *text, bool problem);
     /* Called after about every 16 MiB read, so that the caller can release the memory-mapped pages
-     * of the capture file. May be NULL. */
+     * of the capture file. May be nullptr. */
     void (*release)(void *context);
 };
 

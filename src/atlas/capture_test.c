@@ -23,7 +23,7 @@ static void on_message(void *context, const struct esk_atlas_input *input) {
     struct seen *seen = context;
     char title[80];
     struct esk_atlas_problem problem;
-    assert_true(esk_atlas_walk(input, NULL, &problem));
+    assert_true(esk_atlas_walk(input, nullptr, &problem));
     esk_atlas_input_title(input, title, sizeof(title));
     strcat(strcat(seen->text, title), "; ");
 }
@@ -107,7 +107,7 @@ static void segments_are_put_in_order_and_responses_find_their_requests(void **s
             file.size = 0;
             put_file_head(&file);
             if (with_syn)
-                put_packet(&file, true, a - 1, SYN, esk_slice(NULL, 0));
+                put_packet(&file, true, a - 1, SYN, esk_slice(nullptr, 0));
             else
                 put_packet(&file, true, a, ACK, esk_slice(client.data, 1));
             put_packet(&file, false, 77, ACK, esk_slice(server.data, 9));
@@ -137,7 +137,7 @@ static void missing_bytes_are_reported(void **state) {
     esk_buffer_init(&file);
     make_streams(&client, &server);
     put_file_head(&file);
-    put_packet(&file, true, 99, SYN, esk_slice(NULL, 0));
+    put_packet(&file, true, 99, SYN, esk_slice(nullptr, 0));
     put_packet(&file, true, 100, ACK, esk_slice(client.data, 40));
     put_packet(&file, true, 150, ACK, esk_slice(client.data + 50, client.size - 50));
     put_packet(&file, false, 500, ACK, esk_buffer_slice(&server));
@@ -189,8 +189,8 @@ static void begin_talk(struct talk *talk) {
 }
 
 static void syn(struct talk *talk, uint32_t client, uint32_t server) {
-    put_packet(&talk->file, true, client, SYN, esk_slice(NULL, 0));
-    put_packet(&talk->file, false, server, SYN | ACK, esk_slice(NULL, 0));
+    put_packet(&talk->file, true, client, SYN, esk_slice(nullptr, 0));
+    put_packet(&talk->file, false, server, SYN | ACK, esk_slice(nullptr, 0));
     talk->client = client + 1;
     talk->server = server + 1;
 }
@@ -226,7 +226,7 @@ static void a_reused_port_is_another_connection(void **state) {
     struct talk talk;
     begin_talk(&talk);
     syn(&talk, 900000, 700000);
-    put_packet(&talk.file, true, 900000, SYN, esk_slice(NULL, 0)); /* a retransmitted SYN */
+    put_packet(&talk.file, true, 900000, SYN, esk_slice(nullptr, 0)); /* a retransmitted SYN */
     ask(&talk, 1);
     syn(&talk, 1000, 2000);
     ask(&talk, 2);
@@ -236,8 +236,8 @@ static void a_reused_port_is_another_connection(void **state) {
     begin_talk(&talk); /* The second connection has no SYN and starts after the first has closed. */
     syn(&talk, 1000, 2000);
     ask(&talk, 1);
-    put_packet(&talk.file, true, talk.client, 1 | ACK, esk_slice(NULL, 0));
-    put_packet(&talk.file, false, talk.server, 1 | ACK, esk_slice(NULL, 0));
+    put_packet(&talk.file, true, talk.client, 1 | ACK, esk_slice(nullptr, 0));
+    put_packet(&talk.file, false, talk.server, 1 | ACK, esk_slice(nullptr, 0));
     talk.client += 70000;
     talk.server = 0x80000000;
     ask(&talk, 2);
@@ -466,10 +466,10 @@ static void blocks_of_pcapng_are_read_or_named(void **state) {
     begin_talk(&talk);
     esk_buffer_init(&file);
     put_block(&file, 0x0a0d0d0a, "\x1a\x2b\x3c\x4d\0\1\0\0\xff\xff\xff\xff\xff\xff\xff\xff", 16,
-              esk_slice(NULL, 0));
+              esk_slice(nullptr, 0));
     for (unsigned i = 0; i < 70; i++) /* As on a host with one interface per container. */
-        put_block(&file, 1, "\0\1\0\0\0\0\0\0", 8, esk_slice(NULL, 0));
-    put_block(&file, 1, "\0\x7f\0\0\0\0\0\0", 8, esk_slice(NULL, 0)); /* 802.11 */
+        put_block(&file, 1, "\0\1\0\0\0\0\0\0", 8, esk_slice(nullptr, 0));
+    put_block(&file, 1, "\0\x7f\0\0\0\0\0\0", 8, esk_slice(nullptr, 0)); /* 802.11 */
     for (unsigned i = 0; i < 5; i++) {
         static const uint32_t types[] = {6, 2, 3, 6, 6};
         static const uint8_t interfaces[] = {69, 69, 0, 70, 90};
@@ -481,8 +481,8 @@ static void blocks_of_pcapng_are_read_or_named(void **state) {
         esk_store_u32(head + (types[i] == 3 ? 0 : 12), (uint32_t)packet.size);
         put_block(&file, types[i], head, types[i] == 3 ? 4 : 20, packet);
     }
-    put_block(&file, 5, "\0\0\0\0\0\0\0\0\0\0\0\0", 12, esk_slice(NULL, 0)); /* statistics */
-    put_block(&file, 0x77, "", 0, esk_slice(NULL, 0));
+    put_block(&file, 5, "\0\0\0\0\0\0\0\0\0\0\0\0", 12, esk_slice(nullptr, 0)); /* statistics */
+    put_block(&file, 0x77, "", 0, esk_slice(nullptr, 0));
     struct seen seen = walk(&file);
     assert_string_equal(
         seen.text,
@@ -526,5 +526,5 @@ int main(void) {
         cmocka_unit_test(blocks_of_pcapng_are_read_or_named),
         cmocka_unit_test(requests_in_a_row_are_told_apart),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -16,7 +16,7 @@ static char *answer(const char *prefix, const char *hex) {
     struct esk_atlas_sink sink;
     char *line = malloc(strlen(prefix) + strlen(hex) + 2);
     sprintf(line, "%s %s", prefix, hex);
-    esk_atlas_sink_init(&sink, NULL);
+    esk_atlas_sink_init(&sink, nullptr);
     esk_atlas_decode_line(line, strlen(line), &sink);
     esk_buffer_u8(&sink.buffer, '\0');
     char *text = strdup((const char *)sink.buffer.data);
@@ -27,7 +27,7 @@ static char *answer(const char *prefix, const char *hex) {
 
 static void expect(const char *prefix, const char *hex, const char *part) {
     char *text = answer(prefix, hex);
-    if (strstr(text, part) == NULL)
+    if (strstr(text, part) == nullptr)
         fail_msg("%s %s\n  gives %s  without %s", prefix, hex, text, part);
     free(text);
 }
@@ -436,5 +436,5 @@ int main(void) {
         cmocka_unit_test(lz4_of_the_oldest_clients_is_read),
         cmocka_unit_test(a_fetch_response_may_end_in_a_partial_batch),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

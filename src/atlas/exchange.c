@@ -83,7 +83,7 @@ static bool reads_as(struct eski_capture *c, struct eski_stream *stream, uint64_
     eski_stream_copy(stream, c->file.data, position, esk_buffer_grow(&c->frame, size), size);
     input.bytes = esk_slice(c->frame.data, size);
     esk_atlas_input_resolve_version(&input);
-    return esk_atlas_walk(&input, &visitor, NULL) && !odd;
+    return esk_atlas_walk(&input, &visitor, nullptr) && !odd;
 }
 
 static bool read_request_head(const uint8_t *head, struct esk_atlas_input *input) {
@@ -117,7 +117,7 @@ static void read_requests(struct exchange *e, uint64_t place);
 static struct esk_atlas_input answer_to(const struct eski_captured_frame *request) {
     struct esk_atlas_input input = {.version = request->version};
     input.message = esk_kafka_message_find(ESK_KAFKA_RESPONSE, request->api_key, request->version);
-    return input; /* input.message is NULL for a version newer than the definitions. */
+    return input; /* input.message is nullptr for a version newer than the definitions. */
 }
 
 static bool proves_response(struct exchange *e, uint64_t position, uint64_t run_end) {
@@ -137,10 +137,10 @@ static bool proves_response(struct exchange *e, uint64_t position, uint64_t run_
         read_requests(e, eski_stream_file_position(stream, position + size - 1));
         const struct eski_pair *pair =
             eski_pairs_find(&c->pairs, (int32_t)esk_load_u32(head + ESKI_FRAME_SIZE_BYTES));
-        struct esk_atlas_input input = {.message = NULL};
-        if (pair != NULL)
+        struct esk_atlas_input input = {.message = nullptr};
+        if (pair != nullptr)
             input = answer_to(&pair->request);
-        if (input.message != NULL)
+        if (input.message != nullptr)
             return reads_as(c, stream, position, size, input);
         position += size;
     }
@@ -243,7 +243,7 @@ static bool probe_known_head(struct exchange *e, const struct side *side, uint64
         return read_request_head(head, &input);
     read_requests(e, eski_stream_file_position(stream, position));
     return (int32_t)esk_load_u32(head) >= ESKI_RESPONSE_HEAD_BYTES &&
-           eski_pairs_find(&e->capture->pairs, (int32_t)esk_load_u32(head + 4)) != NULL;
+           eski_pairs_find(&e->capture->pairs, (int32_t)esk_load_u32(head + 4)) != nullptr;
 }
 
 /* Returns whether the frame at side->at has a plausible size. If not, reports the error and
@@ -372,14 +372,14 @@ static void on_response(struct exchange *e, const struct eski_captured_frame *re
     uint64_t place = file_position_of(e->server.stream, response);
     read_requests(e, place);
     struct eski_pair *pair =
-        response->is_token ? NULL : eski_pairs_find(pairs, response->correlation_id);
-    if (pair == NULL)
+        response->is_token ? nullptr : eski_pairs_find(pairs, response->correlation_id);
+    if (pair == nullptr)
         pair = eski_pairs_find_token(pairs);
-    if (pair == NULL) {
+    if (pair == nullptr) {
         read_requests(e, place + DISORDER_BYTES);
         pair = eski_pairs_find(pairs, response->correlation_id);
     }
-    if (pair == NULL) {
+    if (pair == nullptr) {
         show_answered(e);
         eski_capture_note(e->capture, true,
                           "a response with correlation id %d to no captured request",

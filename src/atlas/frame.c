@@ -18,7 +18,7 @@
 
 void esk_atlas_input_title(const struct esk_atlas_input *input, char *text, size_t size) {
     const struct esk_kafka_message *message = input->message;
-    if (message == NULL)
+    if (message == nullptr)
         snprintf(text, size, "%s v%d", input->version == 2 ? "RecordBatch" : "MessageSet",
                  input->version);
     else
@@ -31,7 +31,7 @@ void esk_atlas_input_title(const struct esk_atlas_input *input, char *text, size
 
 static bool report(const struct esk_atlas_input *input, const struct esk_kafka_scan *scan,
                    struct esk_atlas_problem *problem) {
-    if (problem == NULL)
+    if (problem == nullptr)
         return false;
     char title[78];
     esk_atlas_input_title(input, title, sizeof(title));
@@ -53,17 +53,17 @@ static void value(struct esk_kafka_scan *scan, struct esk_kafka_scan_node *node,
     node->position = (size_t)(scan->at - scan->start);
     node->size = bytes;
     scan->at += bytes;
-    if (scan->visitor != NULL && scan->visitor->value != NULL)
+    if (scan->visitor != nullptr && scan->visitor->value != nullptr)
         scan->visitor->value(scan->visitor->context, node);
 }
 
 static void open_node(struct esk_kafka_scan *scan, const struct esk_kafka_scan_node *node) {
-    if (scan->visitor != NULL && scan->visitor->open != NULL)
+    if (scan->visitor != nullptr && scan->visitor->open != nullptr)
         scan->visitor->open(scan->visitor->context, node);
 }
 
 static void close_node(struct esk_kafka_scan *scan, const struct esk_kafka_scan_node *node) {
-    if (scan->visitor != NULL && scan->visitor->close != NULL)
+    if (scan->visitor != nullptr && scan->visitor->close != nullptr)
         scan->visitor->close(scan->visitor->context, node);
 }
 
@@ -82,10 +82,10 @@ static bool needs(struct esk_kafka_scan *scan, size_t bytes, const char *what) {
 static size_t struct_bytes(const struct esk_kafka_scan *scan, const struct esk_kafka_layout *layout,
                            bool shallow) {
     struct esk_kafka_scan copy;
-    esk_kafka_scan_init(&copy, esk_slice(scan->at, (size_t)(scan->end - scan->at)), NULL);
+    esk_kafka_scan_init(&copy, esk_slice(scan->at, (size_t)(scan->end - scan->at)), nullptr);
     copy.shallow_records = shallow;
-    size_t size = esk_kafka_scan_struct(&copy, layout, NULL) ? (size_t)(copy.at - copy.start)
-                                                             : copy.problem_position;
+    size_t size = esk_kafka_scan_struct(&copy, layout, nullptr) ? (size_t)(copy.at - copy.start)
+                                                                : copy.problem_position;
     esk_kafka_scan_fini(&copy);
     return size;
 }
@@ -145,11 +145,12 @@ static bool walk_header(struct esk_kafka_scan *scan, const struct esk_atlas_inpu
 
 static bool is_whole(const struct esk_atlas_input *input, size_t skip) {
     struct esk_kafka_scan scan;
-    esk_kafka_scan_init(&scan, esk_slice(input->bytes.data + skip, input->bytes.size - skip), NULL);
+    esk_kafka_scan_init(&scan, esk_slice(input->bytes.data + skip, input->bytes.size - skip),
+                        nullptr);
     scan.shallow_records = true;
-    bool whole =
-        esk_kafka_scan_struct(&scan, esk_kafka_layout_of(input->message, input->version), NULL) &&
-        scan.at == scan.end;
+    bool whole = esk_kafka_scan_struct(&scan, esk_kafka_layout_of(input->message, input->version),
+                                       nullptr) &&
+                 scan.at == scan.end;
     esk_kafka_scan_fini(&scan);
     return whole;
 }
@@ -171,8 +172,8 @@ static bool walk_prefix(struct esk_kafka_scan *scan, const struct esk_atlas_inpu
     if (!esk_kafka_prefix(input->message, input->version, &wanted))
         return true;
     if (lacks_prefix(input, wanted)) {
-        if (scan->visitor != NULL && scan->visitor->warn != NULL)
-            scan->visitor->warn(scan->visitor->context, NULL, NULL, 0,
+        if (scan->visitor != nullptr && scan->visitor->warn != nullptr)
+            scan->visitor->warn(scan->visitor->context, nullptr, nullptr, 0,
                                 "the leading version field is missing");
         return true;
     }
@@ -205,9 +206,9 @@ static bool walk_body(struct esk_kafka_scan *scan, const struct esk_atlas_input 
     if (scan->at == scan->end)
         return true;
     size_t left = (size_t)(scan->end - scan->at);
-    if (scan->visitor != NULL && scan->visitor->warn != NULL)
-        scan->visitor->warn(scan->visitor->context, NULL, NULL, (size_t)(scan->at - scan->start),
-                            "bytes after the body");
+    if (scan->visitor != nullptr && scan->visitor->warn != nullptr)
+        scan->visitor->warn(scan->visitor->context, nullptr, nullptr,
+                            (size_t)(scan->at - scan->start), "bytes after the body");
     struct esk_kafka_scan_node trailing = {.parent = root,
                                            .part = ESK_KAFKA_PART_TRAILING,
                                            .kind = ESK_KAFKA_RAW,
@@ -227,7 +228,7 @@ static bool walk(struct esk_kafka_scan *scan, const struct esk_atlas_input *inpu
                                        .size = input->bytes.size,
                                        .last = true};
     open_node(scan, &root);
-    if (message == NULL) {
+    if (message == nullptr) {
         if (!esk_kafka_scan_records(scan, &root))
             return false;
     } else {
@@ -257,13 +258,13 @@ bool esk_atlas_walk(const struct esk_atlas_input *input, const struct esk_kafka_
 
 void esk_atlas_input_resolve_version(struct esk_atlas_input *input) {
     const struct esk_kafka_message *message = input->message;
-    if (message == NULL || message->type != ESK_KAFKA_RESPONSE ||
+    if (message == nullptr || message->type != ESK_KAFKA_RESPONSE ||
         message->api_key != API_VERSIONS_KEY || input->version == 0 ||
         input->bytes.size < RESPONSE_ERROR_AT + 2 ||
         esk_load_u16(input->bytes.data + RESPONSE_ERROR_AT) != UNSUPPORTED_VERSION)
         return;
     struct esk_atlas_input oldest = {message, 0, input->bytes};
-    if (!esk_atlas_walk(input, NULL, NULL) && esk_atlas_walk(&oldest, NULL, NULL))
+    if (!esk_atlas_walk(input, nullptr, nullptr) && esk_atlas_walk(&oldest, nullptr, nullptr))
         input->version = 0;
 }
 
@@ -282,7 +283,7 @@ bool esk_atlas_input_named(struct esk_atlas_input *input, const char *type, cons
     if (!request && !data && strcmp(type, "response") != 0)
         return unknown(problem, "%.20s: expected request, response or data%s", type, "", 0);
     input->version = (int16_t)version;
-    input->message = NULL;
+    input->message = nullptr;
     if (data && ((strcmp(name, "RecordBatch") == 0 && version == 2) ||
                  (strcmp(name, "MessageSet") == 0 && (version == 0 || version == 1))))
         return true;
@@ -295,7 +296,7 @@ bool esk_atlas_input_named(struct esk_atlas_input *input, const char *type, cons
     if (version < 0 || version > INT16_MAX)
         version = -1;
     const struct esk_kafka_message *message = esk_kafka_message_named(full, (int16_t)version);
-    if (message == NULL || (data && message->type < ESK_KAFKA_DATA))
+    if (message == nullptr || (data && message->type < ESK_KAFKA_DATA))
         return unknown(problem, "there is no %.10s named %.60s", type, name, 0);
     if (version < 0 || !esk_kafka_has_version(message, version))
         return unknown(problem, "%.60s %.10s has no version %d", message->api_name, type, version);

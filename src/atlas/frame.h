@@ -7,7 +7,7 @@
 #include "wire/kafka/scan.h"
 
 struct esk_atlas_input {
-    const struct esk_kafka_message *message; /* NULL for bare batches or message sets. */
+    const struct esk_kafka_message *message; /* nullptr for bare batches or message sets. */
     int16_t version;
     struct esk_slice bytes;
 };
@@ -18,8 +18,8 @@ struct esk_atlas_problem {
 };
 
 /* Scans the input under a root node of part ESK_KAFKA_PART_ROOT. If the input is malformed, returns
- * false and describes the error in `problem`, which may be NULL. Bytes after the body cause only a
- * warning. */
+ * false and describes the error in `problem`, which may be nullptr. Bytes after the body cause only
+ * a warning. */
 bool esk_atlas_walk(const struct esk_atlas_input *input, const struct esk_kafka_visitor *visitor,
                     struct esk_atlas_problem *problem);
 

@@ -35,7 +35,7 @@ static void expect_tree(enum esk_kafka_message_type type, const char *path) {
     struct esk_atlas_sink sink;
     struct esk_atlas_problem problem;
     esk_buffer_init(&bytes);
-    esk_atlas_sink_init(&sink, NULL);
+    esk_atlas_sink_init(&sink, nullptr);
     esk_atlas_smallest(message, 0, &bytes);
     struct esk_atlas_input input = {message, 0, esk_buffer_slice(&bytes)};
     assert_true(esk_atlas_tree(&input, ESK_ATLAS_VALUE_CHARS, &sink, &problem));
@@ -115,8 +115,8 @@ static void check_vector(const char *line, struct esk_json_document *document,
     assert_true(esk_atlas_walk(&input, &visitor, &problem));
     assert_int_equal(coverage.ends[0], plain.size);
 
-    esk_atlas_sink_init(&json, NULL);
-    esk_atlas_sink_init(&hex, NULL);
+    esk_atlas_sink_init(&json, nullptr);
+    esk_atlas_sink_init(&hex, nullptr);
     assert_true(esk_atlas_json_line(&input, &json));
     if (input.message->type <= ESK_KAFKA_RESPONSE) {
         esk_buffer_u8(&json.buffer, '\0');
@@ -140,7 +140,7 @@ static void every_vector_tiles_and_comes_back_from_json(void **state) {
     (void)state;
     FILE *file = fopen(VECTORS, "r");
     assert_non_null(file);
-    char *line = NULL;
+    char *line = nullptr;
     size_t room = 0;
     unsigned count = 0;
     struct esk_buffer scratch;
@@ -182,8 +182,8 @@ static void the_list_has_every_api_and_version(void **state) {
     (void)state;
     struct totals now = {.last_key = -1};
     struct totals all = {.last_key = -1};
-    esk_atlas_each_api(false, add_api, &now, NULL);
-    esk_atlas_each_api(true, add_api, &all, NULL);
+    esk_atlas_each_api(false, add_api, &now, nullptr);
+    esk_atlas_each_api(true, add_api, &all, nullptr);
     assert_int_equal(now.apis, 91);
     assert_int_equal(now.requests, 309);
     assert_int_equal(now.responses, 309);
@@ -207,5 +207,5 @@ int main(void) {
         cmocka_unit_test(every_vector_tiles_and_comes_back_from_json),
         cmocka_unit_test(the_list_has_every_api_and_version),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -48,7 +48,7 @@ static bool read_escape(struct eski_hex *hex) {
     if (hex->at == hex->end)
         return eski_hex_fail(hex, "a string has no closing quote");
     char c = *hex->at++;
-    const char *name = c != '\0' ? strchr(names, c) : NULL;
+    const char *name = c != '\0' ? strchr(names, c) : nullptr;
     if (c == '\n') { /* The string continues on the next line. */
         hex->line++;
         return true;
@@ -63,7 +63,7 @@ static bool read_escape(struct eski_hex *hex) {
         hex->at += 2;
         return put_byte(hex, high << 4 | low);
     }
-    return put_byte(hex, name != NULL ? values[name - names] : c);
+    return put_byte(hex, name != nullptr ? values[name - names] : c);
 }
 
 /* Parses string literals and ignores the text outside quotes. Without quotes, the whole text is one
@@ -87,7 +87,7 @@ static bool read_strings(struct eski_hex *hex, bool has_quotes) {
 /* --- Parsing plain hex digits and C arrays --- */
 
 static bool has(struct esk_slice text, const char *part) {
-    return text.size > 0 && memmem(text.data, text.size, part, strlen(part)) != NULL;
+    return text.size > 0 && memmem(text.data, text.size, part, strlen(part)) != nullptr;
 }
 
 /* Skips a C comment at the current position. Returns false if there is none. */
@@ -172,7 +172,7 @@ static bool read_digits(struct eski_hex *hex, bool is_array) {
 /* --- format detection --- */
 
 static bool is_utf16(struct esk_slice bytes) {
-    return bytes.size % 2 == 0 && esk_text_wide_charset(bytes, false) != NULL;
+    return bytes.size % 2 == 0 && esk_text_wide_charset(bytes, false) != nullptr;
 }
 
 bool esk_hex_is_text(struct esk_slice bytes) {

@@ -30,7 +30,7 @@ static bool is_blank(char c) {
 
 static const char *line_end(const char *at, const char *end) {
     const char *found = memchr(at, '\n', (size_t)(end - at));
-    return found != NULL ? found : end;
+    return found != nullptr ? found : end;
 }
 
 /* Parses a row's offset. An offset is followed by a colon and a blank, or by two blanks. An offset

@@ -253,5 +253,5 @@ int main(void) {
         cmocka_unit_test(followed_connections_become_a_capture),
         cmocka_unit_test(invalid_hex_is_reported),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

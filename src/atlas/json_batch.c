@@ -22,7 +22,7 @@ struct batches {
 };
 
 static bool named(const struct esk_kafka_scan_node *node, const char *name) {
-    return node->field != NULL && strcmp(node->field->name, name) == 0;
+    return node->field != nullptr && strcmp(node->field->name, name) == 0;
 }
 
 static void number(struct esk_atlas_sink *sink, const char *key, int64_t value) {
@@ -63,7 +63,7 @@ static void control_record(struct batches *b, struct esk_slice value) {
         return;
     const char *name = esk_kafka_control_name(type);
     esk_atlas_json_key(b->sink, "controlType");
-    esk_atlas_json_string(b->sink, esk_slice_text(name != NULL ? name : "unknown"));
+    esk_atlas_json_string(b->sink, esk_slice_text(name != nullptr ? name : "unknown"));
     if (esk_kafka_control_epoch(type, value, &epoch))
         number(b->sink, "coordinatorEpoch", epoch);
 }
@@ -218,7 +218,7 @@ void eski_json_batches(const struct esk_atlas_input *input, struct esk_atlas_sin
     esk_atlas_json_open(sink, '{');
     esk_atlas_json_key(sink, "batches");
     esk_atlas_json_open(sink, '[');
-    esk_atlas_walk(input, &visitor, NULL);
+    esk_atlas_walk(input, &visitor, nullptr);
     esk_atlas_json_close(sink, ']');
     esk_atlas_json_close(sink, '}');
 }

@@ -27,10 +27,10 @@ static bool integer(const struct esk_json_value *object, const char *key, int64_
 static bool put_varint_bytes(const struct esk_json_value *object, const char *key,
                              struct esk_arena *arena, struct esk_buffer *output) {
     struct esk_json_value value;
-    struct esk_slice bytes = {NULL, 0};
+    struct esk_slice bytes = {nullptr, 0};
     if (esk_json_find(object, key, &value) && !eski_json_bytes(&value, arena, &bytes))
         return false;
-    esk_buffer_varint(output, bytes.data == NULL ? -1 : (int64_t)bytes.size);
+    esk_buffer_varint(output, bytes.data == nullptr ? -1 : (int64_t)bytes.size);
     esk_buffer_append(output, bytes.data, bytes.size);
     return true;
 }

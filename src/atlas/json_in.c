@@ -91,7 +91,7 @@ static bool read_real(struct reader *r, const char *name, const struct esk_json_
 bool eski_json_bytes(const struct esk_json_value *value, struct esk_arena *arena,
                      struct esk_slice *bytes) {
     if (value->type == ESK_JSON_NULL) {
-        *bytes = (struct esk_slice){NULL, 0};
+        *bytes = (struct esk_slice){nullptr, 0};
         return true;
     }
     if (value->type != ESK_JSON_STRING)
@@ -141,7 +141,7 @@ static bool read_scalar(struct reader *r, unsigned kind, const char *name,
 static bool read_array(struct reader *r, const struct esk_kafka_op *op,
                        const struct esk_json_value *value, void *out) {
     const char *name = op->field->json_name;
-    struct esk_kafka_array array = {NULL, -1};
+    struct esk_kafka_array array = {nullptr, -1};
     if (value->type == ESK_JSON_NULL) {
         memcpy(out, &array, sizeof(array));
         return true;
@@ -177,7 +177,7 @@ static bool read_member(struct reader *r, const struct esk_kafka_op *op,
     if (op->kind != ESK_KAFKA_STRUCT)
         return read_scalar(r, op->kind, op->field->json_name, value, member);
     if (op->flags & ESK_KAFKA_POINTER) {
-        uint8_t *inner = NULL;
+        uint8_t *inner = nullptr;
         if (value->type != ESK_JSON_NULL) {
             inner = esk_arena_alloc(r->arena, op->layout->struct_bytes);
             if (!read_struct(r, op->layout, value, inner))
@@ -195,7 +195,7 @@ wrapped:
 
 static bool read_unknown(struct reader *r, const struct esk_kafka_layout *layout,
                          const struct esk_json_value *list, uint8_t *out) {
-    struct esk_kafka_unknown_tag *last = NULL;
+    struct esk_kafka_unknown_tag *last = nullptr;
     struct esk_json_iterator each = esk_json_each(list);
     struct esk_json_value entry;
     if (!layout->flexible)
@@ -207,11 +207,11 @@ static bool read_unknown(struct reader *r, const struct esk_kafka_layout *layout
         struct esk_kafka_unknown_tag *unknown = esk_arena_alloc(r->arena, sizeof(*unknown));
         if (!esk_json_find(&entry, "tag", &tag) || !esk_json_find(&entry, "data", &data) ||
             !esk_json_int64(&tag, &number) || number < 0 || number > UINT32_MAX ||
-            !eski_json_bytes(&data, r->arena, &unknown->data) || unknown->data.data == NULL)
+            !eski_json_bytes(&data, r->arena, &unknown->data) || unknown->data.data == nullptr)
             return refuse_value(r, "unknownTaggedFields", "objects with tag and data");
         unknown->tag = (uint32_t)number;
-        unknown->next = NULL;
-        if (last != NULL)
+        unknown->next = nullptr;
+        if (last != nullptr)
             last->next = unknown;
         else
             memcpy(out + layout->tags_offset, &unknown, sizeof(unknown));
@@ -225,7 +225,7 @@ static const struct esk_kafka_op *op_named(const struct esk_kafka_layout *layout
     for (unsigned i = 0; i < (unsigned)layout->plain_count + layout->tagged_count; i++)
         if (esk_slice_equal(key, esk_slice_text(layout->ops[i].field->json_name)))
             return &layout->ops[i];
-    return NULL;
+    return nullptr;
 }
 
 static bool read_struct(struct reader *r, const struct esk_kafka_layout *layout,
@@ -238,7 +238,7 @@ static bool read_struct(struct reader *r, const struct esk_kafka_layout *layout,
     struct esk_json_value value;
     while (esk_json_next_field(&each, &key, &value)) {
         const struct esk_kafka_op *op = op_named(layout, key);
-        if (op != NULL) {
+        if (op != nullptr) {
             if (!read_member(r, op, &value, out))
                 return false;
         } else if (esk_slice_equal(key, esk_slice_text("unknownTaggedFields"))) {
@@ -265,8 +265,8 @@ static enum esk_err put_struct(struct reader *r, const struct esk_kafka_layout *
 static void default_header(const struct esk_atlas_input *input, struct esk_buffer *output) {
     size_t start = output->size;
     const struct esk_kafka_layout *layout =
-        esk_kafka_header_layout(input->message, input->version, NULL);
-    esk_kafka_encode(layout, layout->defaults, output, NULL);
+        esk_kafka_header_layout(input->message, input->version, nullptr);
+    esk_kafka_encode(layout, layout->defaults, output, nullptr);
     if (input->message->type == ESK_KAFKA_REQUEST) {
         esk_store_u16(output->data + start, (uint16_t)input->message->api_key);
         esk_store_u16(output->data + start + 2, (uint16_t)input->version);
@@ -301,7 +301,7 @@ static enum esk_err put_message(const struct esk_atlas_input *input, struct read
         esk_buffer_u32(output, 0);
         if (!esk_json_find(root, "header", &part))
             default_header(input, output);
-        else if (put_struct(r, esk_kafka_header_layout(message, input->version, NULL), &part,
+        else if (put_struct(r, esk_kafka_header_layout(message, input->version, nullptr), &part,
                             output) != ESK_OK ||
                  check_header(input, output->data + start + 4, r->error) != ESK_OK)
             return ESK_ERR_INVALID;
@@ -325,7 +325,7 @@ enum esk_err esk_atlas_from_json(const struct esk_atlas_input *input,
     size_t before = output->size;
     enum esk_err err;
     struct esk_json_value body;
-    if (input->message != NULL)
+    if (input->message != nullptr)
         err = put_message(input, &reader, root, output);
     else if (esk_json_find(root, "body", &body))
         err = eski_batches_from_json(&body, &arena, output, error);

@@ -13,7 +13,7 @@ enum esk_err esk_atlas_from_json(const struct esk_atlas_input *input,
                                  const struct esk_json_value *root, struct esk_buffer *output,
                                  struct esk_error *error);
 
-/* Decodes a base64 JSON string into the arena; for JSON null, bytes->data is NULL. Returns false
+/* Decodes a base64 JSON string into the arena; for JSON null, bytes->data is nullptr. Returns false
  * for any other value. */
 bool eski_json_bytes(const struct esk_json_value *value, struct esk_arena *arena,
                      struct esk_slice *bytes);

@@ -27,7 +27,7 @@ struct last_of_tag {
 };
 
 static bool belongs_to(const struct esk_kafka_scan_node *tag) {
-    return tag->parent != NULL && tag->parent->parent == NULL;
+    return tag->parent != nullptr && tag->parent->parent == nullptr;
 }
 
 static void remember_last(void *context, const struct esk_kafka_scan_node *node) {
@@ -44,7 +44,7 @@ static void walk_section(const struct printer *p, const struct esk_kafka_scan_no
     esk_kafka_scan_init(
         &scan, esk_slice(all.data + section->position, all.size - section->position), visitor);
     scan.shallow_records = true;
-    esk_kafka_scan_tags(&scan, section->layout, NULL);
+    esk_kafka_scan_tags(&scan, section->layout, nullptr);
     esk_kafka_scan_fini(&scan);
 }
 
@@ -63,7 +63,7 @@ static bool carries_default(const struct printer *p, const struct esk_kafka_scan
     struct esk_kafka_scan scan;
     esk_buffer_init(&standard);
     esk_kafka_encode_default(tag->op, tag->parent->layout, &standard);
-    esk_kafka_scan_init(&scan, esk_slice(p->input->bytes.data + tag->position, tag->size), NULL);
+    esk_kafka_scan_init(&scan, esk_slice(p->input->bytes.data + tag->position, tag->size), nullptr);
     size_t skip = 0;
     for (unsigned varints = 0; varints < 2; skip++) /* Skip the tag and the size. */
         varints += scan.start[skip] < 0x80;
@@ -191,7 +191,7 @@ static void on_open(void *context, const struct esk_kafka_scan_node *node) {
         esk_atlas_json_open(p->sink, '{');
         break;
     case ESK_KAFKA_PART_TAG:
-        if (node->op == NULL || carries_default(p, node) || repeated_later(p, node))
+        if (node->op == nullptr || carries_default(p, node) || repeated_later(p, node))
             p->muted = 1;
         break;
     default:
@@ -271,14 +271,14 @@ static void print_members(const struct esk_atlas_input *input, const struct chec
                                         .open = on_open,
                                         .close = on_close,
                                         .value = on_value};
-    esk_atlas_walk(input, &visitor, NULL);
+    esk_atlas_walk(input, &visitor, nullptr);
 }
 
 void esk_atlas_json_members(const struct esk_atlas_input *input, struct esk_atlas_sink *sink) {
     struct check check = {0, false};
     struct esk_kafka_visitor checker = {
         .context = &check, .opaque_records = true, .warn = count_warning};
-    if (esk_atlas_walk(input, &checker, NULL) && !check.tags_repeated)
+    if (esk_atlas_walk(input, &checker, nullptr) && !check.tags_repeated)
         print_members(input, &check, sink);
 }
 
@@ -294,14 +294,14 @@ bool esk_atlas_json_line(const struct esk_atlas_input *input, struct esk_atlas_s
     esk_atlas_json_open(sink, '{');
     esk_atlas_json_key(sink, "ok");
     esk_atlas_json_word(sink, "true");
-    if (input->message == NULL) {
+    if (input->message == nullptr) {
         esk_atlas_json_key(sink, "body");
         eski_json_batches(input, sink);
     } else {
         print_members(input, &check, sink);
     }
     if (check.warnings > 0 ||
-        (input->message != NULL && input->message->type <= ESK_KAFKA_RESPONSE)) {
+        (input->message != nullptr && input->message->type <= ESK_KAFKA_RESPONSE)) {
         struct esk_kafka_visitor warner = {.context = sink, .warn = print_warning};
         esk_atlas_json_key(sink, "warnings");
         esk_atlas_json_open(sink, '[');

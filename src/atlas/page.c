@@ -120,7 +120,7 @@ static enum esk_err list_row_json(void *context, const struct esk_kafka_message 
     esk_atlas_json_string(sink, esk_slice_text(request->flexible_text));
     esk_atlas_json_key(sink, "listeners");
     esk_atlas_json_open(sink, '[');
-    for (unsigned i = 0; i < ESK_KAFKA_LISTENERS_MAX && request->listeners[i] != NULL; i++)
+    for (unsigned i = 0; i < ESK_KAFKA_LISTENERS_MAX && request->listeners[i] != nullptr; i++)
         esk_atlas_json_string(sink, esk_slice_text(request->listeners[i]));
     esk_atlas_json_close(sink, ']');
     if (request->removed) {
@@ -142,7 +142,7 @@ static enum esk_err list_row_text(void *context, const struct esk_kafka_message 
     esk_atlas_versions(response, responses);
     esk_atlas_format(sink, "%3d  %-36s %-8s  %-8s  %-8s  ", request->api_key, request->api_name,
                      requests, responses, request->flexible_text);
-    for (unsigned i = 0; i < ESK_KAFKA_LISTENERS_MAX && request->listeners[i] != NULL; i++)
+    for (unsigned i = 0; i < ESK_KAFKA_LISTENERS_MAX && request->listeners[i] != nullptr; i++)
         esk_atlas_format(sink, "%s%s", i ? ", " : "", request->listeners[i]);
     esk_atlas_text(sink, request->removed ? " (removed in 4.0)\n" : "\n");
     return ESK_OK;
@@ -199,7 +199,7 @@ enum esk_err esk_atlas_each_api(bool removed,
 
 void esk_atlas_list_json(bool removed, struct esk_atlas_sink *sink) {
     esk_atlas_json_open(sink, '[');
-    esk_atlas_each_api(removed, list_row_json, sink, NULL);
+    esk_atlas_each_api(removed, list_row_json, sink, nullptr);
     esk_atlas_json_close(sink, ']');
     esk_atlas_text(sink, "\n");
 }
@@ -207,5 +207,5 @@ void esk_atlas_list_json(bool removed, struct esk_atlas_sink *sink) {
 void esk_atlas_list_text(bool removed, struct esk_atlas_sink *sink) {
     esk_atlas_format(sink, "%3s  %-36s %-8s  %-8s  %-8s  %s\n", "KEY", "NAME", "REQUEST",
                      "RESPONSE", "FLEXIBLE", "LISTENERS");
-    esk_atlas_each_api(removed, list_row_text, sink, NULL);
+    esk_atlas_each_api(removed, list_row_text, sink, nullptr);
 }

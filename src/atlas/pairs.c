@@ -55,7 +55,7 @@ void eski_pairs_add(struct eski_pairs *pairs, const struct eski_captured_frame *
 
 struct eski_pair *eski_pairs_find(struct eski_pairs *pairs, int32_t correlation_id) {
     if (pairs->count == 0)
-        return NULL;
+        return nullptr;
     for (uint32_t at = pairs->first[bucket_of(pairs, correlation_id)]; at != 0;
          at = pairs->slots[at - 1].next) {
         struct eski_pair *pair = &pairs->slots[at - 1];
@@ -63,7 +63,7 @@ struct eski_pair *eski_pairs_find(struct eski_pairs *pairs, int32_t correlation_
             pair->request.correlation_id == correlation_id)
             return pair;
     }
-    return NULL;
+    return nullptr;
 }
 
 struct eski_pair *eski_pairs_find_token(struct eski_pairs *pairs) {
@@ -72,7 +72,7 @@ struct eski_pair *eski_pairs_find_token(struct eski_pairs *pairs) {
         if (!pair->is_answered && pair->request.is_token)
             return pair;
     }
-    return NULL;
+    return nullptr;
 }
 
 void eski_pairs_answer(struct eski_pairs *pairs, struct eski_pair *pair,

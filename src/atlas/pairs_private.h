@@ -44,7 +44,7 @@ void eski_pairs_fini(struct eski_pairs *pairs);
 /* Appends a request. The queue must hold fewer than ESKI_PAIRS_MAX pairs. */
 void eski_pairs_add(struct eski_pairs *pairs, const struct eski_captured_frame *request);
 /* These return the oldest unanswered request with the correlation id, or the oldest unanswered SASL
- * token. They return NULL if there is none. */
+ * token. They return nullptr if there is none. */
 struct eski_pair *eski_pairs_find(struct eski_pairs *pairs, int32_t correlation_id);
 struct eski_pair *eski_pairs_find_token(struct eski_pairs *pairs);
 void eski_pairs_answer(struct eski_pairs *pairs, struct eski_pair *pair,

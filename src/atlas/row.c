@@ -9,20 +9,20 @@
 #include <string.h>
 
 static bool in_header(const struct esk_kafka_scan_node *node) {
-    for (; node != NULL; node = node->parent)
+    for (; node != nullptr; node = node->parent)
         if (node->part == ESK_KAFKA_PART_RPC_HEADER)
             return true;
     return false;
 }
 
 static bool is_request(const struct esk_atlas_input *input) {
-    return input->message != NULL && input->message->type == ESK_KAFKA_REQUEST;
+    return input->message != nullptr && input->message->type == ESK_KAFKA_REQUEST;
 }
 
 static const char *message_name(const struct esk_atlas_input *input) {
-    return input->message != NULL ? input->message->name
-           : input->version == 2  ? "RecordBatches"
-                                  : "MessageSet";
+    return input->message != nullptr ? input->message->name
+           : input->version == 2     ? "RecordBatches"
+                                     : "MessageSet";
 }
 
 void esk_atlas_row_name(const struct esk_atlas_input *input, const struct esk_kafka_scan_node *node,
@@ -61,7 +61,7 @@ void esk_atlas_row_name(const struct esk_atlas_input *input, const struct esk_ka
         break;
     case ESK_KAFKA_PART_FIELD:
     case ESK_KAFKA_PART_CONTROL:
-        name = node->op == NULL || in_header(node) ? node->field->snake_name : node->field->name;
+        name = node->op == nullptr || in_header(node) ? node->field->snake_name : node->field->name;
         break;
     default:
         break;
@@ -107,7 +107,7 @@ void esk_atlas_row_type(const struct esk_atlas_input *input, const struct esk_ka
                         struct esk_buffer *text) {
     switch (node->part) {
     case ESK_KAFKA_PART_ROOT:
-        if (input->message != NULL)
+        if (input->message != nullptr)
             esk_buffer_format(text, "message v%d", input->version);
         else
             esk_buffer_append_text(text, "records");
@@ -244,17 +244,17 @@ static void put_integer(const struct esk_atlas_input *input, const struct esk_ka
     esk_buffer_format(text, "= %lld", (long long)node->integer);
     if (node->part != ESK_KAFKA_PART_FIELD && node->part != ESK_KAFKA_PART_PREFIX)
         return;
-    const char *name = node->field != NULL ? node->field->name : "";
+    const char *name = node->field != nullptr ? node->field->name : "";
     if (strcmp(name, "RequestApiKey") == 0 && in_header(node)) {
         esk_buffer_format(text, " (%s)", input->message->api_name);
     } else if (node->kind == ESK_KAFKA_INT16 && node->integer != 0 && strlen(name) >= 9 &&
                strcmp(name + strlen(name) - 9, "ErrorCode") == 0) {
         const struct esk_kafka_error *error = esk_kafka_error_of((int16_t)node->integer);
-        if (error != NULL)
+        if (error != nullptr)
             esk_buffer_format(text, " (%s)", error->name);
-    } else if (strcmp(name, "Type") == 0 && node->parent != NULL &&
+    } else if (strcmp(name, "Type") == 0 && node->parent != nullptr &&
                node->parent->part == ESK_KAFKA_PART_CONTROL &&
-               esk_kafka_control_name(node->integer) != NULL) {
+               esk_kafka_control_name(node->integer) != nullptr) {
         esk_buffer_format(text, " (%s)", esk_kafka_control_name(node->integer));
     }
 }
@@ -346,7 +346,7 @@ const char *esk_atlas_row_about(const struct esk_atlas_input *input,
         return node->kind == ESK_KAFKA_INT8 ? "1 when the struct follows, -1 for null"
                                             : "1 when the struct follows, 0 for null";
     case ESK_KAFKA_PART_TAGS:
-        return node->parent != NULL && node->parent->part == ESK_KAFKA_PART_RPC_HEADER
+        return node->parent != nullptr && node->parent->part == ESK_KAFKA_PART_RPC_HEADER
                    ? "number of tagged fields in the header"
                    : "number of tagged fields in this struct";
     case ESK_KAFKA_PART_TAG_ID:
@@ -354,7 +354,7 @@ const char *esk_atlas_row_about(const struct esk_atlas_input *input,
     case ESK_KAFKA_PART_TAG_SIZE:
         return "number of bytes of its value";
     case ESK_KAFKA_PART_TAG:
-        return node->field == NULL ? "not in the definitions of this version" : "";
+        return node->field == nullptr ? "not in the definitions of this version" : "";
     case ESK_KAFKA_PART_BATCH:
         return "batch of records";
     case ESK_KAFKA_PART_RECORD:

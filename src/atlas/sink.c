@@ -23,7 +23,7 @@ void esk_atlas_sink_init(struct esk_atlas_sink *sink, FILE *file) {
 }
 
 void esk_atlas_sink_flush(struct esk_atlas_sink *sink) {
-    if (sink->file == NULL)
+    if (sink->file == nullptr)
         return;
     if (sink->buffer.size > 0)
         fwrite(sink->buffer.data, 1, sink->buffer.size, sink->file);
@@ -36,7 +36,7 @@ void esk_atlas_sink_fini(struct esk_atlas_sink *sink) {
 }
 
 void esk_atlas_put(struct esk_atlas_sink *sink, const void *bytes, size_t size) {
-    if (sink->file != NULL && size > FLUSH_BYTES) { /* Large writes bypass the buffer. */
+    if (sink->file != nullptr && size > FLUSH_BYTES) { /* Large writes bypass the buffer. */
         esk_atlas_sink_flush(sink);
         fwrite(bytes, 1, size, sink->file);
         return;
@@ -104,7 +104,7 @@ void esk_atlas_json_word(struct esk_atlas_sink *sink, const char *word) {
 }
 
 void esk_atlas_json_string(struct esk_atlas_sink *sink, struct esk_slice text) {
-    if (text.data == NULL) {
+    if (text.data == nullptr) {
         esk_atlas_json_word(sink, "null");
         return;
     }
@@ -134,7 +134,7 @@ void esk_atlas_json_string(struct esk_atlas_sink *sink, struct esk_slice text) {
 }
 
 void esk_atlas_json_base64(struct esk_atlas_sink *sink, struct esk_slice bytes) {
-    if (bytes.data == NULL) {
+    if (bytes.data == nullptr) {
         esk_atlas_json_word(sink, "null");
         return;
     }
@@ -160,10 +160,10 @@ void esk_atlas_json_int(struct esk_atlas_sink *sink, int64_t number) {
 void esk_atlas_real_text(double number, char text[32]) {
     for (int digits = 1; digits <= 17; digits++) {
         snprintf(text, 32, "%.*g", digits, number);
-        if (strtod(text, NULL) == number)
+        if (strtod(text, nullptr) == number)
             break;
     }
-    if (strpbrk(text, ".en") == NULL)
+    if (strpbrk(text, ".en") == nullptr)
         strcat(text, ".0");
 }
 
@@ -204,8 +204,8 @@ bool esk_atlas_uuid_parse(struct esk_slice text, uint8_t uuid[16]) {
     unsigned count = 0;
     size_t length = 0;
     for (size_t i = 0; i < text.size; i++) {
-        const char *digit = text.data[i] ? strchr(uuid_alphabet, text.data[i]) : NULL;
-        if (digit == NULL)
+        const char *digit = text.data[i] ? strchr(uuid_alphabet, text.data[i]) : nullptr;
+        if (digit == nullptr)
             return false;
         bits = (bits << 6 | (unsigned)(digit - uuid_alphabet)) & 0xffff;
         count += 6;

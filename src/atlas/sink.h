@@ -9,7 +9,7 @@
 
 struct esk_atlas_sink {
     struct esk_buffer buffer;
-    FILE *file; /* Not owned. NULL keeps all output in the buffer. */
+    FILE *file; /* Not owned. nullptr keeps all output in the buffer. */
     bool comma; /* A comma must precede the next JSON value or key. */
 };
 
@@ -28,9 +28,9 @@ void esk_atlas_html_bytes(struct esk_atlas_sink *sink, struct esk_slice text);
 /* The following functions write JSON. Strings may contain any bytes; as in Kafka, invalid UTF-8
  * becomes U+FFFD. */
 void esk_atlas_json_key(struct esk_atlas_sink *sink, const char *key);
-/* Writes null if text.data is NULL. */
+/* Writes null if text.data is nullptr. */
 void esk_atlas_json_string(struct esk_atlas_sink *sink, struct esk_slice text);
-/* Writes null if bytes.data is NULL. */
+/* Writes null if bytes.data is nullptr. */
 void esk_atlas_json_base64(struct esk_atlas_sink *sink, struct esk_slice bytes);
 void esk_atlas_json_int(struct esk_atlas_sink *sink, int64_t number);
 void esk_atlas_json_real(struct esk_atlas_sink *sink, double number);

@@ -16,7 +16,7 @@ enum esk_err eski_site_write(const char *directory, const char *name,
     char *path = esk_text_format("%s/%s", directory, name);
     FILE *file = fopen(path, "wb");
     enum esk_err err = ESK_OK;
-    if (file == NULL) {
+    if (file == nullptr) {
         err = esk_fail_errno(error, esk_err_from_errno(errno), errno, "create %s", path);
     } else {
         size_t written = fwrite(sink->buffer.data, 1, sink->buffer.size, file);
@@ -30,7 +30,7 @@ enum esk_err eski_site_write(const char *directory, const char *name,
 static enum esk_err write_bytes(const char *directory, const char *name, const void *bytes,
                                 size_t size, struct esk_error *error) {
     struct esk_atlas_sink sink;
-    esk_atlas_sink_init(&sink, NULL);
+    esk_atlas_sink_init(&sink, nullptr);
     esk_atlas_put(&sink, bytes, size);
     enum esk_err err = eski_site_write(directory, name, &sink, error);
     esk_atlas_sink_fini(&sink);
@@ -60,7 +60,7 @@ void eski_site_file_name(const struct esk_kafka_message *request, char name[96])
 
 static void put_listeners(const struct esk_kafka_message *request, const char *separator,
                           struct esk_atlas_sink *sink) {
-    for (unsigned i = 0; i < ESK_KAFKA_LISTENERS_MAX && request->listeners[i] != NULL; i++) {
+    for (unsigned i = 0; i < ESK_KAFKA_LISTENERS_MAX && request->listeners[i] != nullptr; i++) {
         esk_atlas_text(sink, i > 0 ? separator : "");
         esk_atlas_html(sink, request->listeners[i]);
     }
@@ -112,13 +112,13 @@ void eski_site_index(struct esk_atlas_sink *sink, bool removed, bool live) {
                    "</th><th scope=\"col\">Response</th><th scope=\"col\">Flexible</th>"
                    "<th scope=\"col\">Listeners</th><th scope=\"col\">Kafka</th></tr></thead>"
                    "<tbody>\n");
-    esk_atlas_each_api(removed, index_row, &index, NULL);
+    esk_atlas_each_api(removed, index_row, &index, nullptr);
     esk_atlas_text(sink, "</tbody></table></div>\n</main>\n</body>\n</html>\n");
 }
 
 static enum esk_err write_index(const char *directory, bool removed, struct esk_error *error) {
     struct esk_atlas_sink sink;
-    esk_atlas_sink_init(&sink, NULL);
+    esk_atlas_sink_init(&sink, nullptr);
     eski_site_index(&sink, removed, false);
     enum esk_err err = eski_site_write(directory, "index.html", &sink, error);
     esk_atlas_sink_fini(&sink);
@@ -129,7 +129,7 @@ static enum esk_err write_page(void *context, const struct esk_kafka_message *re
                                const struct esk_kafka_message *response, struct esk_error *error) {
     struct esk_atlas_sink sink;
     char file[96];
-    esk_atlas_sink_init(&sink, NULL);
+    esk_atlas_sink_init(&sink, nullptr);
     eski_site_page(request, response, false, &sink);
     eski_site_file_name(request, file);
     enum esk_err err = eski_site_write(context, file, &sink, error);
@@ -147,7 +147,7 @@ static const struct format_page {
 static enum esk_err write_format_page(const char *directory, const struct format_page *page,
                                       struct esk_error *error) {
     struct esk_atlas_sink sink;
-    esk_atlas_sink_init(&sink, NULL);
+    esk_atlas_sink_init(&sink, nullptr);
     page->put(&sink, false);
     enum esk_err err = eski_site_write(directory, page->name, &sink, error);
     esk_atlas_sink_fini(&sink);
@@ -206,7 +206,7 @@ bool esk_atlas_file(struct esk_slice name, struct esk_atlas_sink *sink, const ch
         }
     }
     struct wanted wanted = {name, sink, false};
-    esk_atlas_each_api(false, put_wanted, &wanted, NULL);
+    esk_atlas_each_api(false, put_wanted, &wanted, nullptr);
     return wanted.found;
 }
 

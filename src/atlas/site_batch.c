@@ -16,7 +16,8 @@ static struct esk_block *build_example(void) {
                                              esk_slice_text("checkout"), &header, 1);
     ESK_ASSERT(err == ESK_OK);
     builder.delta_ms = 5;
-    err = esk_batch_builder_add(&builder, esk_slice_text("user-2"), esk_slice(NULL, 0), NULL, 0);
+    err = esk_batch_builder_add(&builder, esk_slice_text("user-2"), esk_slice(nullptr, 0), nullptr,
+                                0);
     ESK_ASSERT(err == ESK_OK);
     return esk_batch_builder_finish(&builder);
 }
@@ -53,7 +54,7 @@ static void put_attributes(struct esk_atlas_sink *sink) {
 
 void eski_site_batch(struct esk_atlas_sink *sink, bool live) {
     struct esk_block *batch = build_example();
-    const struct esk_atlas_input input = {NULL, ESK_BATCH_MAGIC,
+    const struct esk_atlas_input input = {nullptr, ESK_BATCH_MAGIC,
                                           esk_slice(batch->data, batch->size)};
     eski_site_head(sink, "RecordBatch: Kafka's record format", "atlas.js", live);
     esk_atlas_text(sink,

@@ -21,7 +21,7 @@ static const struct esk_kafka_op *same_field(const struct esk_kafka_layout *layo
     for (unsigned i = 0; i < op_count(layout); i++)
         if (layout->ops[i].field == field)
             return &layout->ops[i];
-    return NULL;
+    return nullptr;
 }
 
 static void item(struct changes *c, const char *what, const char *path, const char *name,
@@ -41,12 +41,12 @@ static void item(struct changes *c, const char *what, const char *path, const ch
 static void compare(struct changes *c, const struct esk_kafka_layout *before,
                     const struct esk_kafka_layout *after, const char *path) {
     for (unsigned i = 0; i < op_count(before); i++)
-        if (same_field(after, before->ops[i].field) == NULL)
+        if (same_field(after, before->ops[i].field) == nullptr)
             item(c, "gone:", path, before->ops[i].field->name, "");
     for (unsigned i = 0; i < op_count(after); i++) {
         const struct esk_kafka_op *now = &after->ops[i];
         const struct esk_kafka_op *old = same_field(before, now->field);
-        if (old == NULL) {
+        if (old == nullptr) {
             item(c, "new:", path, now->field->name,
                  now->flags & ESK_KAFKA_TAGGED ? ", a tagged field" : "");
             continue;
@@ -56,7 +56,7 @@ static void compare(struct changes *c, const struct esk_kafka_layout *before,
                  now->field->name, "");
         if ((now->flags ^ old->flags) & ESK_KAFKA_TAGGED)
             item(c, "moved into the tagged fields:", path, now->field->name, "");
-        if (now->layout != NULL && now->layout != old->layout) {
+        if (now->layout != nullptr && now->layout != old->layout) {
             char below[PATH_BYTES];
             bool array = now->kind != ESK_KAFKA_STRUCT;
             snprintf(below, sizeof(below), "%.200s%.40s%s.", path, now->field->name,

@@ -23,7 +23,7 @@ struct version {
 static char kind_of(const struct esk_atlas_input *input, const struct esk_kafka_scan_node *node) {
     if (node->part == ESK_KAFKA_PART_TAGS)
         return 't';
-    for (; node != NULL; node = node->parent) {
+    for (; node != nullptr; node = node->parent) {
         switch (node->part) {
         case ESK_KAFKA_PART_RECORD:
             return 'r';
@@ -39,7 +39,7 @@ static char kind_of(const struct esk_atlas_input *input, const struct esk_kafka_
             break;
         }
     }
-    return input->message != NULL && input->message->type == ESK_KAFKA_RESPONSE ? 's' : 'q';
+    return input->message != nullptr && input->message->type == ESK_KAFKA_RESPONSE ? 's' : 'q';
 }
 
 static void on_kind(void *context, const struct esk_kafka_scan_node *node) {
@@ -51,7 +51,7 @@ static void put_bytes(struct version *v) {
     struct esk_slice bytes = v->input->bytes;
     struct esk_atlas_sink *sink = v->sink;
     struct esk_kafka_visitor visitor = {.context = v, .value = on_kind};
-    esk_atlas_walk(v->input, &visitor, NULL);
+    esk_atlas_walk(v->input, &visitor, nullptr);
     esk_atlas_format(sink,
                      "<h3>byte layout (%zu bytes, %d bytes per row)</h3>\n<div class=\"scroll "
                      "grid\" tabindex=\"0\" role=\"group\" aria-label=\"bytes of %s; arrow "
@@ -71,21 +71,21 @@ static void put_bytes(struct version *v) {
 }
 
 static void put_connectors(struct esk_atlas_sink *sink, const struct esk_kafka_scan_node *node) {
-    if (node->parent == NULL)
+    if (node->parent == nullptr)
         return;
     put_connectors(sink, node->parent);
-    if (node->parent->parent != NULL)
+    if (node->parent->parent != nullptr)
         esk_atlas_text(sink, node->parent->last ? "    " : "|   ");
 }
 
-/* Returns the page that explains the node, or NULL. */
+/* Returns the page that explains the node, or nullptr. */
 static const char *page_of(const struct version *v, const struct esk_kafka_scan_node *node) {
-    if (node->part == ESK_KAFKA_PART_BATCH && v->input->message != NULL)
+    if (node->part == ESK_KAFKA_PART_BATCH && v->input->message != nullptr)
         return "RecordBatch.html";
     if (node->part == ESK_KAFKA_PART_FIELD && node->kind == ESK_KAFKA_INT16 &&
-        strstr(node->field->name, "ErrorCode") != NULL)
+        strstr(node->field->name, "ErrorCode") != nullptr)
         return "errors.html";
-    return NULL;
+    return nullptr;
 }
 
 static void on_row(void *context, const struct esk_kafka_scan_node *node) {
@@ -94,15 +94,15 @@ static void on_row(void *context, const struct esk_kafka_scan_node *node) {
     esk_atlas_format(v->sink, "<tr data-o=\"%zu\" data-s=\"%zu\"><th scope=\"row\">",
                      node->position, node->size);
     put_connectors(v->sink, node);
-    if (node->parent != NULL)
+    if (node->parent != nullptr)
         esk_atlas_text(v->sink, "+-- ");
     v->text.size = 0;
     esk_atlas_row_name(v->input, node, &v->text);
     const char *page = page_of(v, node);
-    if (page != NULL)
+    if (page != nullptr)
         esk_atlas_format(v->sink, "<a href=\"%s\">", page);
     esk_atlas_html_bytes(v->sink, esk_buffer_slice(&v->text));
-    esk_atlas_text(v->sink, page != NULL ? "</a></th><td>" : "</th><td>");
+    esk_atlas_text(v->sink, page != nullptr ? "</a></th><td>" : "</th><td>");
     v->text.size = 0;
     esk_atlas_row_type(v->input, node, &v->text);
     esk_atlas_html_bytes(v->sink, esk_buffer_slice(&v->text));
@@ -130,7 +130,7 @@ static void put_tree(struct version *v) {
                      "</th><th scope=\"col\">bytes</th><th scope=\"col\">description</th></tr>"
                      "</thead><tbody>\n",
                      v->title);
-    esk_atlas_walk(v->input, &visitor, NULL);
+    esk_atlas_walk(v->input, &visitor, nullptr);
     esk_atlas_text(v->sink, "</tbody></table></div>\n");
 }
 
@@ -187,13 +187,13 @@ static void put_message(const struct esk_kafka_message *message, struct esk_atla
 
 static void put_facts(const struct esk_atlas_page *page, struct esk_atlas_sink *sink) {
     struct esk_atlas_sink facts;
-    esk_atlas_sink_init(&facts, NULL);
+    esk_atlas_sink_init(&facts, nullptr);
     esk_atlas_facts(page, &facts);
     esk_buffer_u8(&facts.buffer, '\0');
     esk_atlas_text(sink, "<dl class=\"facts\">\n");
-    char *save = NULL;
-    for (char *line = strtok_r((char *)facts.buffer.data, "\n", &save); line != NULL;
-         line = strtok_r(NULL, "\n", &save)) {
+    char *save = nullptr;
+    for (char *line = strtok_r((char *)facts.buffer.data, "\n", &save); line != nullptr;
+         line = strtok_r(nullptr, "\n", &save)) {
         char *colon = strchr(line, ':');
         *colon = '\0';
         esk_atlas_text(sink, "<div><dt>");

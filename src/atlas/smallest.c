@@ -77,7 +77,7 @@ void esk_atlas_smallest(const struct esk_kafka_message *message, int16_t version
     int16_t prefix;
     if (framed) {
         esk_buffer_u32(output, 0);
-        put_struct(esk_kafka_header_layout(message, version, NULL), output);
+        put_struct(esk_kafka_header_layout(message, version, nullptr), output);
         if (message->type == ESK_KAFKA_REQUEST) {
             esk_store_u16(output->data + start + 4, (uint16_t)message->api_key);
             esk_store_u16(output->data + start + 6, (uint16_t)version);

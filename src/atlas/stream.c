@@ -117,11 +117,11 @@ void eski_connections_add(struct eski_connections *connections,
     unsigned side = 0;
     struct eski_connection *connection =
         esk_map_get(&connections->by_key, esk_slice(segment->key, ESKI_KEY_BYTES));
-    if (connection == NULL) {
+    if (connection == nullptr) {
         connection = esk_map_get(&connections->by_key, esk_slice(segment->reverse, ESKI_KEY_BYTES));
         side = 1;
     }
-    if (connection == NULL || begins_another(connection, side, segment)) {
+    if (connection == nullptr || begins_another(connection, side, segment)) {
         connection = begin_connection(connections, segment);
         side = 0;
     }

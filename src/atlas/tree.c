@@ -12,7 +12,7 @@
 
 struct tree {
     const struct esk_atlas_input *input;
-    struct esk_atlas_sink *sink; /* NULL during the measuring scan. */
+    struct esk_atlas_sink *sink; /* nullptr during the measuring scan. */
     size_t value_chars_max;
     size_t widths[COLUMNS];
     struct esk_buffer cells[COLUMNS];
@@ -28,10 +28,10 @@ static size_t characters(const struct esk_buffer *text) {
 /* Appends the tree's indentation, with a bar for each ancestor below the root that has later
  * siblings. */
 static void put_connectors(const struct esk_kafka_scan_node *node, struct esk_buffer *text) {
-    if (node->parent == NULL)
+    if (node->parent == nullptr)
         return;
     put_connectors(node->parent, text);
-    if (node->parent->parent != NULL)
+    if (node->parent->parent != nullptr)
         esk_buffer_append_text(text, node->parent->last ? "    " : "|   ");
 }
 
@@ -39,7 +39,7 @@ static void make_cells(struct tree *tree, const struct esk_kafka_scan_node *node
     for (unsigned i = 0; i < COLUMNS; i++)
         tree->cells[i].size = 0;
     put_connectors(node, &tree->cells[0]);
-    if (node->parent != NULL)
+    if (node->parent != nullptr)
         esk_buffer_append_text(&tree->cells[0], "+-- ");
     esk_atlas_row_name(tree->input, node, &tree->cells[0]);
     esk_atlas_row_type(tree->input, node, &tree->cells[1]);
@@ -81,7 +81,7 @@ static void on_row(void *context, const struct esk_kafka_scan_node *node) {
     struct tree *tree = context;
     char scratch[64];
     make_cells(tree, node);
-    if (tree->sink != NULL) {
+    if (tree->sink != nullptr) {
         print_row(tree, esk_atlas_row_about(tree->input, node, scratch));
         return;
     }
@@ -127,6 +127,6 @@ size_t esk_atlas_warnings(const struct esk_atlas_input *input, const char *prefi
                           struct esk_atlas_sink *sink) {
     struct warnings warnings = {prefix, sink, 0};
     struct esk_kafka_visitor visitor = {.context = &warnings, .warn = on_warning};
-    esk_atlas_walk(input, &visitor, NULL);
+    esk_atlas_walk(input, &visitor, nullptr);
     return warnings.count;
 }

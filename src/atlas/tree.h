@@ -8,7 +8,7 @@
 
 /* Prints the tree and truncates values to value_chars_max characters. To bound memory, one scan
  * measures the columns and a second scan prints. If the input is malformed, prints the rows before
- * the error, fills `problem` (which must not be NULL) and returns false. */
+ * the error, fills `problem` (which must not be nullptr) and returns false. */
 bool esk_atlas_tree(const struct esk_atlas_input *input, size_t value_chars_max,
                     struct esk_atlas_sink *sink, struct esk_atlas_problem *problem);
 

@@ -20,12 +20,12 @@ struct job {
     struct esk_mail mail;
     void (*done)(void *context);
     void *context;
-    struct eski_image *image; /* NULL before the image is taken and after it is dropped. */
+    struct eski_image *image; /* nullptr before the image is taken and after it is dropped. */
     size_t next;              /* The next image entry to read. */
     uint8_t *block;
     struct esk_backup_scope scope;
     struct esk_buffer missing, group_ids; /* The storage for the scope's pointers. */
-    /* The part's folder in the archive; NULL unless this is part of a cluster backup. */
+    /* The part's folder in the archive; nullptr unless this is part of a cluster backup. */
     char *part_folder;
     bool has_begun; /* The frame for part_folder was written. */
 };
@@ -41,8 +41,8 @@ static void put_frame(struct job *job, enum esk_archive_kind kind, uint64_t numb
 /* Appends the frame of a folder or file. `name` is relative to the data directory. */
 static void put_name(struct job *job, enum esk_archive_kind kind, uint64_t number,
                      const char *name) {
-    char *path = job->part_folder != NULL ? esk_text_format("%s/%s", job->part_folder, name)
-                                          : esk_text_copy(name);
+    char *path = job->part_folder != nullptr ? esk_text_format("%s/%s", job->part_folder, name)
+                                             : esk_text_copy(name);
     put_frame(job, kind, number, esk_slice_text(path));
     free(path);
 }
@@ -67,9 +67,9 @@ static enum esk_err take_image(struct job *job) {
     pthread_rwlock_wrlock(&backups->lock);
     enum esk_err err = eski_image_create(backups->platform.inner, backups->data_folder, &job->scope,
                                          &job->image, &job->backup.error);
-    atomic_store(&backups->image, err ? NULL : job->image); /* The backup's instant. */
+    atomic_store(&backups->image, err ? nullptr : job->image); /* The backup's instant. */
     pthread_rwlock_unlock(&backups->lock);
-    if (job->part_folder != NULL) {
+    if (job->part_folder != nullptr) {
         return err;
     }
     esk_archive_begin(ESK_ARCHIVE_VERSION_FOLDER, job->backup.total_bytes,
@@ -84,11 +84,11 @@ static enum esk_err take_image(struct job *job) {
 
 static void drop_image(struct job *job) {
     if (job->image) {
-        atomic_store(&job->backups->image, NULL);
+        atomic_store(&job->backups->image, nullptr);
         pthread_rwlock_wrlock(&job->backups->lock); /* Waits for the image's remaining users. */
         pthread_rwlock_unlock(&job->backups->lock);
         eski_image_destroy(job->image);
-        job->image = NULL;
+        job->image = nullptr;
     }
 }
 
@@ -106,10 +106,10 @@ static struct esk_slice without_last_zeros(const uint8_t *block, size_t size) {
 
 static enum esk_err put_next(struct job *job) {
     if (job->next == job->image->count) {
-        if (job->part_folder != NULL) {
+        if (job->part_folder != nullptr) {
             put_group_folders(job);
         } else {
-            put_frame(job, ESK_ARCHIVE_END, 0, esk_slice(NULL, 0));
+            put_frame(job, ESK_ARCHIVE_END, 0, esk_slice(nullptr, 0));
         }
         job->backup.is_whole = true;
         return ESK_OK;
@@ -149,9 +149,9 @@ static void on_read(struct esk_mail *mail) {
     struct job *job = ESK_CONTAINER(mail, struct job, mail);
     struct esk_backup *backup = &job->backup;
     backup->bytes.size = 0;
-    int steps = job->image == NULL && job->part_folder != NULL ? 0 : STEPS_MAX;
+    int steps = job->image == nullptr && job->part_folder != nullptr ? 0 : STEPS_MAX;
     backup->err = job->image ? ESK_OK : take_image(job);
-    if (steps > 0 && job->part_folder != NULL && !job->has_begun) {
+    if (steps > 0 && job->part_folder != nullptr && !job->has_begun) {
         put_frame(job, ESK_ARCHIVE_FOLDER, 0, esk_slice_text(job->part_folder));
         job->has_begun = true;
     }
@@ -260,7 +260,7 @@ void esk_backups_tidy(struct esk_backups *backups) {
 bool esk_backups_give_way(struct esk_backups *backups) {
     pthread_rwlock_rdlock(&backups->lock);
     struct eski_image *image = atomic_load(&backups->image);
-    bool has_freed = image != NULL && eski_image_give_way(image);
+    bool has_freed = image != nullptr && eski_image_give_way(image);
     pthread_rwlock_unlock(&backups->lock);
     return has_freed;
 }

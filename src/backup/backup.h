@@ -21,7 +21,7 @@ struct esk_backups;
 struct esk_backups *esk_backups_create(struct esk_platform *inner,
                                        struct esk_disk_scheduler *scheduler,
                                        const char *data_folder);
-void esk_backups_destroy(struct esk_backups *backups); /* NULL is allowed. */
+void esk_backups_destroy(struct esk_backups *backups); /* nullptr is allowed. */
 /* Returns the wrapper platform, which must be used for every change to the data directory. */
 struct esk_platform *esk_backups_platform(struct esk_backups *backups);
 /* Removes the files of an interrupted backup in the background. Call it after locking the data

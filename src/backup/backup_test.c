@@ -92,7 +92,7 @@ static void back_up_among_changes(struct esk_backups *backups, unsigned seed) {
     esk_archive_reader_init(&reader);
     reader.visit = unpack;
     struct esk_backup *backup =
-        esk_backup_create(backups, &(struct esk_backup_scope){0}, &loop, NULL, NULL);
+        esk_backup_create(backups, &(struct esk_backup_scope){0}, &loop, nullptr, nullptr);
     for (int changes = 0; !backup->is_whole; changes = 4) {
         esk_backup_read(backup);
         for (int i = 0; i < changes; i++) { /* Runs concurrently with the worker's read. */
@@ -122,7 +122,7 @@ static void a_backup_has_the_files_as_of_its_first_read(void **state) {
         esk_random_bytes(real, contents[i], sizes[i]);
     }
     sem_init(&is_back, 0, 0);
-    struct esk_backups *backups = esk_backups_create(real, NULL, ".");
+    struct esk_backups *backups = esk_backups_create(real, nullptr, ".");
     for (unsigned seed = 1; seed <= 20; seed++) {
         back_up_among_changes(backups, seed);
     }
@@ -134,5 +134,5 @@ static void a_backup_has_the_files_as_of_its_first_read(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_backup_has_the_files_as_of_its_first_read)};
-    return cmocka_run_group_tests_name("backup.backup", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("backup.backup", tests, nullptr, nullptr);
 }

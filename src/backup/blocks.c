@@ -102,7 +102,8 @@ void eski_image_keep(struct eski_image *image, const char *path) {
     }
     struct eski_image_entry *top = eski_image_find(image, status.st_ino);
     for (struct eski_image_entry *entry = top;
-         top != NULL && entry < image->entries + image->count && is_within(entry, top); entry++) {
+         top != nullptr && entry < image->entries + image->count && is_within(entry, top);
+         entry++) {
         pthread_mutex_lock(&entry->lock);
         if (!entry->is_folder && !entry->is_linked && !entry->is_read) {
             (void)record_failure(image, eski_image_link(image, entry, &error), &error);
@@ -143,7 +144,7 @@ static enum esk_err read_block_as(const struct eski_image *image,
                                   uint64_t position, uint8_t *block, struct esk_error *error) {
     bool is_old = entry->is_set_aside[position / ESKI_BLOCK_BYTES];
     char *path = is_old ? eski_image_path(image, entry, ".old") : live_path(image, entry);
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     size_t got = 0;
     enum esk_err err =
         esk_file_open(image->platform, path, ESK_FILE_READ | (is_old ? 0 : flags), &file, error);
@@ -168,7 +169,7 @@ static enum esk_err set_aside(const struct eski_image *image, struct eski_image_
                               uint64_t position, struct esk_error *error) {
     char *path = eski_image_path(image, entry, ".old");
     uint8_t *block = eski_block_create();
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     enum esk_err err = read_block(image, entry, position, block, error);
     err =
         err ? err

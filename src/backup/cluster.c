@@ -46,6 +46,6 @@ size_t esk_backup_put_offsets(struct esk_backup *backup, uint64_t group_id,
 }
 
 void esk_backup_put_end(struct esk_backup *backup) {
-    append_frame(backup, ESK_ARCHIVE_END, 0, esk_slice(NULL, 0));
+    append_frame(backup, ESK_ARCHIVE_END, 0, esk_slice(nullptr, 0));
     backup->is_whole = true;
 }

@@ -57,7 +57,7 @@ static bool is_in_scope(const struct esk_backup_scope *scope, const char *below,
     uint64_t group_id = strtoull(name, &end, 16);
     return end == name + GROUP_ID_DIGITS && scope->group_count > 0 &&
            bsearch(&group_id, scope->group_ids, scope->group_count, sizeof(group_id),
-                   compare_group_ids) != NULL;
+                   compare_group_ids) != nullptr;
 }
 
 static int is_wanted(const struct dirent *found) {
@@ -81,7 +81,7 @@ static enum esk_err refuse_link(int number, const char *name, struct esk_error *
 static enum esk_err add_entry(struct walk *walk, char *name, const struct dirent *found);
 
 static enum esk_err add_contents(struct walk *walk, const char *below, const char *path) {
-    struct dirent **found = NULL;
+    struct dirent **found = nullptr;
     const struct esk_path_at at = esk_path_at(path);
     int count = scandirat(at.folder, at.name, &found, is_wanted, compare_names);
     enum esk_err err =
@@ -97,7 +97,7 @@ static enum esk_err add_contents(struct walk *walk, const char *below, const cha
     return err;
 }
 
-/* Takes `name`, which is relative to the data directory. `found` may be NULL. */
+/* Takes `name`, which is relative to the data directory. `found` may be nullptr. */
 static enum esk_err add_entry(struct walk *walk, char *name, const struct dirent *found) {
     struct eski_image *image = walk->image;
     if (image->count == image->capacity) {
@@ -105,7 +105,7 @@ static enum esk_err add_entry(struct walk *walk, char *name, const struct dirent
         image->entries = esk_realloc(image->entries, image->capacity * sizeof(*image->entries));
     }
     struct eski_image_entry *entry = &image->entries[image->count++];
-    bool is_plain_file = found != NULL && found->d_type == DT_REG;
+    bool is_plain_file = found != nullptr && found->d_type == DT_REG;
     *entry = (struct eski_image_entry){.name = name, .inode = is_plain_file ? found->d_ino : 0};
     if (is_plain_file && walk->equal_inodes >= COMPARED_INODES && !walk->distrusts_inodes) {
         return ESK_OK;
@@ -137,7 +137,7 @@ static enum esk_err add_all(struct walk *walk) {
     enum esk_err err = ESK_OK;
     for (size_t i = 0; (err == ESK_OK || walk->skips_errors) && i < sizeof(taken) / sizeof(*taken);
          i++) {
-        err = add_entry(walk, esk_text_copy(taken[i]), NULL);
+        err = add_entry(walk, esk_text_copy(taken[i]), nullptr);
     }
     return err;
 }
@@ -202,7 +202,7 @@ struct eski_image_entry *eski_image_find(const struct eski_image *image, uint64_
     const struct eski_image_entry *wanted = &(struct eski_image_entry){.inode = inode};
     struct eski_image_entry **found = bsearch(&wanted, image->by_inode, image->count,
                                               sizeof(struct eski_image_entry *), compare_inodes);
-    return found ? *found : NULL;
+    return found ? *found : nullptr;
 }
 
 enum esk_err eski_image_create(struct esk_platform *platform, const char *data_folder,
@@ -212,14 +212,14 @@ enum esk_err eski_image_create(struct esk_platform *platform, const char *data_f
     image->platform = platform;
     image->data_folder = data_folder;
     image->folder = esk_text_format("%s/" ESKI_IMAGE_FOLDER, data_folder);
-    pthread_mutex_init(&image->lock, NULL);
+    pthread_mutex_init(&image->lock, nullptr);
     enum esk_err err = esk_folder_make(platform, image->folder, error);
     err = err ? err : add_all(&(struct walk){.image = image, .scope = scope, .error = error});
     /* The first file shows at once whether the file system has hard links. */
     err = err ? err : eski_image_link(image, &image->entries[0], error);
     image->by_inode = esk_alloc(image->count * sizeof(struct eski_image_entry *));
     for (size_t i = 0; i < image->count; i++) {
-        pthread_mutex_init(&image->entries[i].lock, NULL);
+        pthread_mutex_init(&image->entries[i].lock, nullptr);
         image->by_inode[i] = &image->entries[i];
     }
     qsort(image->by_inode, image->count, sizeof(struct eski_image_entry *), compare_inodes);
@@ -232,13 +232,13 @@ static void remove_below(int parent, const char *name) {
         return;
     }
     int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    DIR *folder = fd >= 0 ? fdopendir(fd) : NULL;
-    for (const struct dirent *found; folder != NULL && (found = readdir(folder)) != NULL;) {
+    DIR *folder = fd >= 0 ? fdopendir(fd) : nullptr;
+    for (const struct dirent *found; folder != nullptr && (found = readdir(folder)) != nullptr;) {
         if (strcmp(found->d_name, ".") != 0 && strcmp(found->d_name, "..") != 0) {
             remove_below(fd, found->d_name);
         }
     }
-    if (folder != NULL) {
+    if (folder != nullptr) {
         closedir(folder);
     } else if (fd >= 0) {
         close(fd);

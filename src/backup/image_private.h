@@ -19,8 +19,8 @@ struct eski_image_entry {
     bool is_folder;
     uint64_t inode;
     pthread_mutex_t lock; /* Guards the members below, and is held while the file is read. */
-    /* For each block, whether its old contents are preserved in the entry's .old file. NULL until
-     * the file's first access after the image was taken. */
+    /* For each block, whether its old contents are preserved in the entry's .old file. nullptr
+     * until the file's first access after the image was taken. */
     bool *is_set_aside;
     bool is_linked; /* The file is reached through its link, and no longer through its name. */
     bool is_read;   /* The image no longer needs the file. */
@@ -54,7 +54,7 @@ void eski_image_destroy(struct eski_image *image);
 /* Returns the entry's path in backup.tmp with `ending` appended. The caller frees it. */
 char *eski_image_path(const struct eski_image *image, const struct eski_image_entry *entry,
                       const char *ending);
-/* Returns the entry with this inode, or NULL if the file is not in the image. */
+/* Returns the entry with this inode, or nullptr if the file is not in the image. */
 struct eski_image_entry *eski_image_find(const struct eski_image *image, uint64_t inode);
 /* Removes a folder recursively, ignoring errors. */
 void eski_tree_remove(const char *path);

@@ -85,7 +85,7 @@ static enum esk_err unpack_frame(struct esk_archive_reader *reader,
     }
     enum esk_err err = unpacking->file ? esk_file_sync(unpacking->file, error) : ESK_OK;
     esk_file_close(unpacking->file);
-    unpacking->file = NULL;
+    unpacking->file = nullptr;
     unpacking->is_in_missing =
         esk_slice_equal(frame->bytes, esk_slice_text(ESK_ARCHIVE_MISSING_FILE));
     if (err || (frame->kind != ESK_ARCHIVE_FOLDER && frame->kind != ESK_ARCHIVE_FILE)) {

@@ -16,7 +16,7 @@ struct esk_backups {
      * to create or retire the image. Writes skip the lock while there is no image, so produce
      * requests continue during its creation. */
     pthread_rwlock_t lock;
-    _Atomic(struct eski_image *) image; /* NULL if no backup is running. */
+    _Atomic(struct eski_image *) image; /* nullptr if no backup is running. */
 };
 
 extern const struct esk_platform_ops eski_watch_ops;

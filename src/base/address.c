@@ -7,8 +7,8 @@ struct esk_address esk_address_split(struct esk_slice text) {
         return address;
     }
     const uint8_t *end = text.data + text.size;
-    const uint8_t *colon = end[-1] == ']' ? NULL : memrchr(text.data, ':', text.size);
-    if (colon != NULL) {
+    const uint8_t *colon = end[-1] == ']' ? nullptr : memrchr(text.data, ':', text.size);
+    if (colon != nullptr) {
         int32_t port = 0;
         for (const uint8_t *at = colon + 1; at < end && address.is_valid; at++) {
             port = port * 10 + *at - '0';
@@ -20,7 +20,7 @@ struct esk_address esk_address_split(struct esk_slice text) {
     const size_t size = address.host.size;
     if (size > 2 && text.data[0] == '[' && text.data[size - 1] == ']') {
         address.host = esk_slice(text.data + 1, size - 2);
-    } else if (text.data[0] == '[' || memchr(text.data, ':', size) != NULL) {
+    } else if (text.data[0] == '[' || memchr(text.data, ':', size) != nullptr) {
         address.is_valid = false;
     }
     return address;

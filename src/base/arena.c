@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* An arena is a list of chunks, newest first, and allocates from the newest chunk. The limit counts
- * whole chunks. An allocation that would grow the arena past the limit returns NULL. */
+ * whole chunks. An allocation that would grow the arena past the limit returns nullptr. */
 #include "base/assert.h"
 #include "base/checked.h"
 #include "base/memory.h"
@@ -30,7 +30,7 @@ static void use_chunk(struct esk_arena *arena, struct esk_arena_chunk *chunk) {
 }
 
 void esk_arena_init(struct esk_arena *arena, size_t limit_bytes) {
-    *arena = (struct esk_arena){NULL, NULL, NULL, 0, limit_bytes};
+    *arena = (struct esk_arena){nullptr, nullptr, nullptr, 0, limit_bytes};
 }
 
 void esk_arena_fini(struct esk_arena *arena) {
@@ -86,21 +86,21 @@ bool esk_arena_expand(struct esk_arena *arena, size_t size) {
 
 void *esk_arena_alloc(struct esk_arena *arena, size_t size) {
     void *memory = esk_arena_alloc_uninitialized(arena, size);
-    return memory ? memset(memory, 0, size) : NULL;
+    return memory ? memset(memory, 0, size) : nullptr;
 }
 
 void *esk_arena_alloc_array(struct esk_arena *arena, size_t count, size_t size) {
     size_t bytes;
-    return ESK_MULTIPLY_OVERFLOWS(count, size, &bytes) ? NULL : esk_arena_alloc(arena, bytes);
+    return ESK_MULTIPLY_OVERFLOWS(count, size, &bytes) ? nullptr : esk_arena_alloc(arena, bytes);
 }
 
 char *esk_arena_text(struct esk_arena *arena, struct esk_slice bytes) {
     size_t size;
     char *text = ESK_ADD_OVERFLOWS(bytes.size, (size_t)1, &size)
-                     ? NULL
+                     ? nullptr
                      : esk_arena_alloc_uninitialized(arena, size);
     if (!text) {
-        return NULL;
+        return nullptr;
     }
     if (bytes.size) {
         memcpy(text, bytes.data, bytes.size);
@@ -112,7 +112,7 @@ char *esk_arena_text(struct esk_arena *arena, struct esk_slice bytes) {
 struct esk_slice esk_arena_copy(struct esk_arena *arena, struct esk_slice bytes) {
     uint8_t *copy = esk_arena_alloc_uninitialized(arena, bytes.size);
     if (!copy) {
-        return (struct esk_slice){NULL, 0};
+        return (struct esk_slice){nullptr, 0};
     }
     if (bytes.size) {
         memcpy(copy, bytes.data, bytes.size);

@@ -7,7 +7,7 @@
 
 static bool is_readable(const char *path) {
     FILE *file = fopen(path, "re");
-    return file != NULL && fclose(file) == 0;
+    return file != nullptr && fclose(file) == 0;
 }
 
 const char *esk_authorities_fallback(void) {
@@ -16,12 +16,12 @@ const char *esk_authorities_fallback(void) {
         "/etc/ssl/ca-bundle.pem",                            /* SUSE */
     };
     if (is_readable("/etc/ssl/certs/ca-certificates.crt")) {
-        return NULL;
+        return nullptr;
     }
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
         if (is_readable(files[i])) {
             return files[i];
         }
     }
-    return NULL;
+    return nullptr;
 }

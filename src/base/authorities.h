@@ -3,5 +3,5 @@
  * libcurl to other distributions, and these libraries know only Debian's file. */
 #pragma once
 
-/* Returns the PEM file to trust, or NULL if the libraries' default applies. Blocks briefly. */
+/* Returns the PEM file to trust, or nullptr if the libraries' default applies. Blocks briefly. */
 const char *esk_authorities_fallback(void);

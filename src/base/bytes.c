@@ -64,10 +64,10 @@ int64_t esk_read_varint(struct esk_reader *r) {
 }
 
 struct esk_slice esk_read_bytes(struct esk_reader *r, uint64_t size) {
-    const uint8_t *span = size <= SIZE_MAX ? esk_read_span(r, (size_t)size) : NULL;
+    const uint8_t *span = size <= SIZE_MAX ? esk_read_span(r, (size_t)size) : nullptr;
     if (!span) {
         r->failed = true;
-        return (struct esk_slice){NULL, 0};
+        return (struct esk_slice){nullptr, 0};
     }
     return esk_slice(span, (size_t)size);
 }
@@ -78,11 +78,11 @@ struct esk_writer esk_writer(void *memory, size_t size) {
     return (struct esk_writer){start, start, start + size, false};
 }
 
-/* Reserves `size` bytes of output and returns their address, or NULL after an overrun. */
+/* Reserves `size` bytes of output and returns their address, or nullptr after an overrun. */
 static inline uint8_t *reserve(struct esk_writer *w, size_t size) {
     if (w->failed || (size_t)(w->end - w->at) < size) {
         w->failed = true;
-        return NULL;
+        return nullptr;
     }
     uint8_t *room = w->at;
     w->at += size;

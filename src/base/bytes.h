@@ -63,18 +63,18 @@ struct esk_reader {
 };
 
 static inline struct esk_reader esk_reader(struct esk_slice bytes) {
-    /* Pointer arithmetic on NULL is undefined, so an empty slice uses a static address. */
+    /* Pointer arithmetic on nullptr is undefined, so an empty slice uses a static address. */
     const uint8_t *start = bytes.size ? bytes.data : (const uint8_t *)"";
     return (struct esk_reader){start, start, start + bytes.size, false};
 }
 static inline size_t esk_reader_left(const struct esk_reader *r) {
     return r->failed ? 0 : (size_t)(r->end - r->at);
 }
-/* Consumes `size` bytes and returns a pointer to them, or NULL after an overrun. */
+/* Consumes `size` bytes and returns a pointer to them, or nullptr after an overrun. */
 static inline const uint8_t *esk_read_span(struct esk_reader *r, size_t size) {
     if (__builtin_expect(r->failed || (size_t)(r->end - r->at) < size, 0)) {
         r->failed = true;
-        return NULL;
+        return nullptr;
     }
     const uint8_t *span = r->at;
     r->at += size;

@@ -92,7 +92,7 @@ static void an_overrun_fails_and_stays_failed(void **state) {
     assert_int_equal(esk_writer_size(&w), 0);
     assert_int_equal(memory[0], 1);
 
-    r = esk_reader(esk_slice(NULL, 0));
+    r = esk_reader(esk_slice(nullptr, 0));
     assert_int_equal(esk_read_bytes(&r, 0).size, 0);
     assert_false(r.failed);
 }
@@ -102,7 +102,7 @@ static void slices_compare_by_bytes_then_length(void **state) {
     struct esk_slice ab = esk_slice_text("ab");
     struct esk_slice abc = esk_slice_text("abc");
     struct esk_slice high = esk_slice_text("\xff");
-    struct esk_slice none = esk_slice(NULL, 0);
+    struct esk_slice none = esk_slice(nullptr, 0);
     assert_true(esk_slice_equal(ab, esk_slice("abx", 2)));
     assert_false(esk_slice_equal(ab, abc));
     assert_true(esk_slice_equal(none, esk_slice_text("")));
@@ -132,5 +132,5 @@ int main(void) {
         cmocka_unit_test(slices_compare_by_bytes_then_length),
         cmocka_unit_test(checked_arithmetic_reports_overflow),
     };
-    return cmocka_run_group_tests_name("base.bytes", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("base.bytes", tests, nullptr, nullptr);
 }

@@ -22,7 +22,7 @@ struct unit {
     uint64_t factor;
 };
 
-static const struct unit no_units[] = {{"", 1}, {NULL, 0}};
+static const struct unit no_units[] = {{"", 1}, {nullptr, 0}};
 static const struct unit size_units[] = {
     {"", 1},
     {"B", 1},
@@ -38,10 +38,10 @@ static const struct unit size_units[] = {
     {"M", 1u << 20},
     {"G", 1u << 30},
     {"T", 1ull << 40},
-    {NULL, 0},
+    {nullptr, 0},
 };
 static const struct unit duration_units[] = {
-    {"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", 86400000}, {NULL, 0},
+    {"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", 86400000}, {nullptr, 0},
 };
 static const struct unit *const units_of[] = {no_units, size_units, duration_units};
 

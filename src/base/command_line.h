@@ -31,7 +31,7 @@ unsigned esk_edit_distance(struct esk_slice word, const char *known);
 void esk_help_wrap(struct esk_buffer *out, const char *text, size_t indent, size_t width,
                    size_t *column);
 
-/* The description of an option. Every member except `help` may be NULL. */
+/* The description of an option. Every member except `help` may be nullptr. */
 struct esk_help_description {
     const char *help;
     const char *min_text;

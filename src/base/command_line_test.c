@@ -76,5 +76,5 @@ int main(void) {
         cmocka_unit_test(numbers_have_the_units_of_their_kind),
         cmocka_unit_test(words_differ_by_the_letters_to_change),
     };
-    return cmocka_run_group_tests_name("base.command_line", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("base.command_line", tests, nullptr, nullptr);
 }

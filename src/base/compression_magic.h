@@ -6,14 +6,14 @@
 
 #include <string.h>
 
-/* Returns the name of the program that decompresses the file with -dc, or NULL if the bytes are
+/* Returns the name of the program that decompresses the file with -dc, or nullptr if the bytes are
  * neither gzip nor zstd. */
 static inline const char *esk_compression_detect(struct esk_slice beginning) {
     if (beginning.size < 4) {
-        return NULL;
+        return nullptr;
     }
     if (memcmp(beginning.data, "\x1f\x8b\x08", 3) == 0) {
         return "gzip";
     }
-    return memcmp(beginning.data, "\x28\xb5\x2f\xfd", 4) == 0 ? "zstd" : NULL;
+    return memcmp(beginning.data, "\x28\xb5\x2f\xfd", 4) == 0 ? "zstd" : nullptr;
 }

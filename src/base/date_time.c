@@ -9,7 +9,7 @@
 static bool take_formatted(const char **at, const char *format, struct tm *parts) {
     const char *rest = strptime(*at, format, parts);
     *at = rest ? rest : *at;
-    return rest != NULL;
+    return rest != nullptr;
 }
 
 static int take_fraction_ms(const char **at) {

@@ -19,7 +19,7 @@ struct esk_deadlines_entry {
 };
 
 void esk_deadlines_init(struct esk_deadlines *deadlines) {
-    *deadlines = (struct esk_deadlines){NULL, 0, 0, 0};
+    *deadlines = (struct esk_deadlines){nullptr, 0, 0, 0};
 }
 
 void esk_deadlines_fini(struct esk_deadlines *deadlines) {
@@ -103,13 +103,13 @@ void esk_deadlines_remove(struct esk_deadlines *deadlines, struct esk_deadline *
 }
 
 struct esk_deadline *esk_deadlines_min(const struct esk_deadlines *deadlines) {
-    return deadlines->count ? deadlines->entries[0].deadline : NULL;
+    return deadlines->count ? deadlines->entries[0].deadline : nullptr;
 }
 
 struct esk_deadline *esk_deadlines_pop(struct esk_deadlines *deadlines, uint64_t now_ns) {
     struct esk_deadline *first = esk_deadlines_min(deadlines);
     if (!first || first->due_ns > now_ns) {
-        return NULL;
+        return nullptr;
     }
     esk_deadlines_remove(deadlines, first);
     return first;

@@ -36,10 +36,10 @@ void esk_deadlines_push(struct esk_deadlines *deadlines, struct esk_deadline *de
                         uint64_t due_ns);
 /* Removes the deadline from the heap. Does nothing if it is not queued. */
 void esk_deadlines_remove(struct esk_deadlines *deadlines, struct esk_deadline *deadline);
-/* Returns the earliest deadline without removing it, or NULL if the heap is empty. */
+/* Returns the earliest deadline without removing it, or nullptr if the heap is empty. */
 struct esk_deadline *esk_deadlines_min(const struct esk_deadlines *deadlines);
 /* Returns one of the deadlines, for an index below `count`. The first is the earliest. */
 struct esk_deadline *esk_deadlines_at(const struct esk_deadlines *deadlines, size_t index);
 /* Removes and returns the earliest deadline if it is due at or before now_ns, and otherwise returns
- * NULL. With a now_ns of UINT64_MAX, every deadline is due. */
+ * nullptr. With a now_ns of UINT64_MAX, every deadline is due. */
 struct esk_deadline *esk_deadlines_pop(struct esk_deadlines *deadlines, uint64_t now_ns);

@@ -31,7 +31,7 @@ static void fires_by_time_then_by_order_of_pushing(void **state) {
             esk_deadlines_remove(&heap, &timer->deadline);
             assert_false(esk_deadline_queued(&timer->deadline));
         } else {
-            struct timer *first = NULL;
+            struct timer *first = nullptr;
             for (size_t i = 0; i < COUNT; i++) {
                 struct timer *t = &timers[i];
                 if (esk_deadline_queued(&t->deadline) &&
@@ -69,5 +69,5 @@ int main(void) {
         cmocka_unit_test(fires_by_time_then_by_order_of_pushing),
         cmocka_unit_test(pops_only_what_is_due),
     };
-    return cmocka_run_group_tests_name("base.deadlines", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("base.deadlines", tests, nullptr, nullptr);
 }

@@ -14,8 +14,8 @@ struct esk_error {
     char text[ESK_ERROR_TEXT_BYTES];
 };
 
-/* Sets the error's code and message, and returns `code`. `error` may be NULL. Any thread may call
- * it. */
+/* Sets the error's code and message, and returns `code`. `error` may be nullptr. Any thread may
+ * call it. */
 enum esk_err esk_fail(struct esk_error *error, enum esk_err code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
@@ -24,7 +24,7 @@ enum esk_err esk_fail_errno(struct esk_error *error, enum esk_err code, int numb
                             const char *format, ...) __attribute__((format(printf, 4, 5)));
 
 /* Prepends the formatted context and ": " to the error's message. The code is unchanged. Does
- * nothing if `error` is NULL. */
+ * nothing if `error` is nullptr. */
 void esk_wrap(struct esk_error *error, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 

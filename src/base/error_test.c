@@ -26,8 +26,8 @@ static void context_is_wrapped_outermost_first(void **state) {
     assert_int_equal(error.code, ESK_ERR_CORRUPT);
     assert_int_equal(esk_fail_errno(&error, ESK_ERR_NO_SPACE, ENOSPC, "write"), ESK_ERR_NO_SPACE);
     assert_string_equal(error.text, "write: No space left on device");
-    assert_int_equal(esk_fail(NULL, ESK_ERR_INVALID, "unseen"), ESK_ERR_INVALID);
-    esk_wrap(NULL, "unseen");
+    assert_int_equal(esk_fail(nullptr, ESK_ERR_INVALID, "unseen"), ESK_ERR_INVALID);
+    esk_wrap(nullptr, "unseen");
 }
 
 static void long_texts_are_cut(void **state) {
@@ -112,5 +112,5 @@ int main(void) {
         cmocka_unit_test(a_failed_assertion_ends_the_process),
         cmocka_unit_test(list_keeps_order_through_removals),
     };
-    return cmocka_run_group_tests_name("base.error", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("base.error", tests, nullptr, nullptr);
 }

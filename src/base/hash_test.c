@@ -23,7 +23,7 @@ static uint32_t bitwise_crc32c(const uint8_t *bytes, size_t size) {
 static void crc32c_has_the_published_values(void **state) {
     (void)state;
     assert_int_equal(esk_crc32c(0, "123456789", 9), 0xe3069283);
-    assert_int_equal(esk_crc32c(0, NULL, 0), 0);
+    assert_int_equal(esk_crc32c(0, nullptr, 0), 0);
     uint8_t zeros[32] = {0}; /* RFC 3720, B.4 */
     assert_int_equal(esk_crc32c(0, zeros, sizeof(zeros)), 0x8a9136aa);
 }
@@ -79,5 +79,5 @@ int main(void) {
         cmocka_unit_test(murmur2_agrees_with_java),
         cmocka_unit_test(fnv1a_and_xxh3_have_the_published_values),
     };
-    return cmocka_run_group_tests_name("base.hash", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("base.hash", tests, nullptr, nullptr);
 }

@@ -49,10 +49,10 @@ static void large_jobs_take_turns_and_all_finish(void **state) {
     pthread_t threads[WORKERS];
     esk_large_work_configure(&(struct esk_large_work_options){TURNS, SMALL_BYTES, SIZE_MAX});
     for (int i = 0; i < WORKERS; i++) {
-        assert_int_equal(pthread_create(&threads[i], NULL, work_large, NULL), 0);
+        assert_int_equal(pthread_create(&threads[i], nullptr, work_large, nullptr), 0);
     }
     for (int i = 0; i < WORKERS; i++) {
-        pthread_join(threads[i], NULL);
+        pthread_join(threads[i], nullptr);
     }
     assert_int_equal(excess_count, 0);
     assert_int_equal(done_count, WORKERS * JOBS);
@@ -67,8 +67,8 @@ static void small_jobs_and_event_loops_go_on_while_all_turns_are_taken(void **st
     assert_true(esk_large_work_allowance() == SIZE_MAX);
     for (size_t i = 0; i < 2; i++) {
         pthread_t thread;
-        assert_int_equal(pthread_create(&thread, NULL, works[i], NULL), 0);
-        pthread_join(thread, NULL);
+        assert_int_equal(pthread_create(&thread, nullptr, works[i], nullptr), 0);
+        pthread_join(thread, nullptr);
     }
     esk_large_work_end();
     assert_int_equal(esk_large_work_allowance(), SMALL_BYTES);
@@ -79,5 +79,5 @@ int main(void) {
         cmocka_unit_test(large_jobs_take_turns_and_all_finish),
         cmocka_unit_test(small_jobs_and_event_loops_go_on_while_all_turns_are_taken),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

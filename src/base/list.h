@@ -43,7 +43,7 @@ static inline void esk_list_remove(struct esk_link *link) {
     esk_list_init(link);
 }
 
-/* Returns the first link, or NULL if the list is empty. */
+/* Returns the first link, or nullptr if the list is empty. */
 static inline struct esk_link *esk_list_first(const struct esk_link *head) {
-    return head->next == head ? NULL : head->next;
+    return head->next == head ? nullptr : head->next;
 }

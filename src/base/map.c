@@ -17,7 +17,7 @@
 
 struct esk_map_slot {
     uint64_t hash;
-    void *value;  /* NULL if the slot is empty or removed. */
+    void *value;  /* nullptr if the slot is empty or removed. */
     uint8_t *key; /* Owned by the map while the slot has a value. */
     size_t key_size;
     bool removed;
@@ -43,7 +43,7 @@ static size_t capacity_for(size_t count) {
 }
 
 void esk_map_init(struct esk_map *map) {
-    *map = (struct esk_map){NULL, 0, 0, 0};
+    *map = (struct esk_map){nullptr, 0, 0, 0};
 }
 
 void esk_map_fini(struct esk_map *map) {
@@ -56,18 +56,18 @@ void esk_map_fini(struct esk_map *map) {
     esk_map_init(map);
 }
 
-/* Returns the slot that holds the key, or NULL. */
+/* Returns the slot that holds the key, or nullptr. */
 static struct esk_map_slot *find_slot(const struct esk_map *map, struct esk_slice key,
                                       uint64_t hash) {
     if (!map->capacity) {
-        return NULL;
+        return nullptr;
     }
     size_t mask = map->capacity - 1;
     for (size_t i = hash & mask;; i = (i + 1) & mask) {
         struct esk_map_slot *slot = &map->slots[i];
         if (!slot->value) {
             if (!slot->removed) {
-                return NULL;
+                return nullptr;
             }
         } else if (slot->hash == hash && slot->key_size == key.size &&
                    (key.size == 0 || memcmp(slot->key, key.data, key.size) == 0)) {
@@ -100,11 +100,11 @@ static void rehash(struct esk_map *map) {
 
 void *esk_map_get(const struct esk_map *map, struct esk_slice key) {
     const struct esk_map_slot *slot = find_slot(map, key, XXH3_64bits(key.data, key.size));
-    return slot ? slot->value : NULL;
+    return slot ? slot->value : nullptr;
 }
 
 void *esk_map_put(struct esk_map *map, struct esk_slice key, void *value) {
-    ESK_ASSERT(value != NULL);
+    ESK_ASSERT(value != nullptr);
     uint64_t hash = XXH3_64bits(key.data, key.size);
     struct esk_map_slot *slot = find_slot(map, key, hash);
     if (slot) {
@@ -123,13 +123,13 @@ void *esk_map_put(struct esk_map *map, struct esk_slice key, void *value) {
         memcpy(copy, key.data, key.size);
     }
     *slot = (struct esk_map_slot){hash, value, copy, key.size, false};
-    return NULL;
+    return nullptr;
 }
 
 void *esk_map_remove(struct esk_map *map, struct esk_slice key) {
     struct esk_map_slot *slot = find_slot(map, key, XXH3_64bits(key.data, key.size));
     if (!slot) {
-        return NULL;
+        return nullptr;
     }
     void *value = slot->value;
     free(slot->key);
@@ -181,7 +181,7 @@ bool esk_map_scan(const struct esk_map *map, uint64_t *cursor,
 }
 
 void esk_u64_map_init(struct esk_u64_map *map) {
-    *map = (struct esk_u64_map){NULL, 0, 0, 0};
+    *map = (struct esk_u64_map){nullptr, 0, 0, 0};
 }
 
 void esk_u64_map_fini(struct esk_u64_map *map) {
@@ -195,14 +195,14 @@ static size_t home(uint64_t key, size_t capacity) {
 
 static struct esk_u64_map_slot *find_u64(const struct esk_u64_map *map, uint64_t key) {
     if (!map->capacity) {
-        return NULL;
+        return nullptr;
     }
     size_t mask = map->capacity - 1;
     for (size_t i = home(key, map->capacity);; i = (i + 1) & mask) {
         struct esk_u64_map_slot *slot = &map->slots[i];
         if (!slot->value) {
             if (!slot->removed) {
-                return NULL;
+                return nullptr;
             }
         } else if (slot->key == key) {
             return slot;
@@ -235,11 +235,11 @@ static void rehash_u64(struct esk_u64_map *map) {
 
 void *esk_u64_map_get(const struct esk_u64_map *map, uint64_t key) {
     const struct esk_u64_map_slot *slot = find_u64(map, key);
-    return slot ? slot->value : NULL;
+    return slot ? slot->value : nullptr;
 }
 
 void *esk_u64_map_put(struct esk_u64_map *map, uint64_t key, void *value) {
-    ESK_ASSERT(value != NULL);
+    ESK_ASSERT(value != nullptr);
     struct esk_u64_map_slot *slot = find_u64(map, key);
     if (slot) {
         void *replaced = slot->value;
@@ -253,13 +253,13 @@ void *esk_u64_map_put(struct esk_u64_map *map, uint64_t key, void *value) {
     map->used += !slot->removed;
     map->count++;
     *slot = (struct esk_u64_map_slot){key, value, false};
-    return NULL;
+    return nullptr;
 }
 
 void *esk_u64_map_remove(struct esk_u64_map *map, uint64_t key) {
     struct esk_u64_map_slot *slot = find_u64(map, key);
     if (!slot) {
-        return NULL;
+        return nullptr;
     }
     void *value = slot->value;
     *slot = (struct esk_u64_map_slot){.removed = true};

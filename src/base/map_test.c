@@ -22,7 +22,7 @@ static void string_map_agrees_with_an_array(void **state) {
     struct esk_map map;
     esk_map_init(&map);
     int values[2];
-    void *model[KEYS] = {NULL};
+    void *model[KEYS] = {nullptr};
     uint32_t random = 1;
     size_t count = 0;
     for (int step = 0; step < 20000; step++) {
@@ -33,12 +33,12 @@ static void string_map_agrees_with_an_array(void **state) {
         if (random >> 31) {
             void *value = &values[step & 1];
             assert_ptr_equal(esk_map_put(&map, key, value), model[i]);
-            count += model[i] == NULL;
+            count += model[i] == nullptr;
             model[i] = value;
         } else {
             assert_ptr_equal(esk_map_remove(&map, key), model[i]);
-            count -= model[i] != NULL;
-            model[i] = NULL;
+            count -= model[i] != nullptr;
+            model[i] = nullptr;
         }
         assert_int_equal(map.count, count);
     }
@@ -65,12 +65,12 @@ static void string_map_keeps_its_own_keys_and_takes_empty_ones(void **state) {
     esk_map_init(&map);
     int value;
     char key[] = "a";
-    assert_null(esk_map_get(&map, esk_slice(NULL, 0)));
+    assert_null(esk_map_get(&map, esk_slice(nullptr, 0)));
     esk_map_put(&map, esk_slice(key, 1), &value);
     key[0] = 'b';
     assert_null(esk_map_get(&map, esk_slice(key, 1)));
     assert_ptr_equal(esk_map_get(&map, esk_slice_text("a")), &value);
-    assert_null(esk_map_put(&map, esk_slice(NULL, 0), &value));
+    assert_null(esk_map_put(&map, esk_slice(nullptr, 0), &value));
     assert_ptr_equal(esk_map_get(&map, esk_slice_text("")), &value);
     esk_map_fini(&map);
 }
@@ -80,7 +80,7 @@ static void u64_map_agrees_with_an_array(void **state) {
     struct esk_u64_map map;
     esk_u64_map_init(&map);
     int values[2];
-    void *model[KEYS] = {NULL};
+    void *model[KEYS] = {nullptr};
     uint32_t random = 7;
     for (int step = 0; step < 20000; step++) {
         random = random * 1664525u + 1013904223u;
@@ -93,7 +93,7 @@ static void u64_map_agrees_with_an_array(void **state) {
             model[i] = value;
         } else {
             assert_ptr_equal(esk_u64_map_remove(&map, key), model[i]);
-            model[i] = NULL;
+            model[i] = nullptr;
         }
     }
     size_t position = 0;
@@ -128,7 +128,7 @@ static void a_scan_in_steps_visits_lasting_entries_exactly_once(void **state) {
         esk_map_put(&map, key_of(i, text), &visits[i]);
     }
     uint64_t cursor = 0;
-    for (size_t step = 0; esk_map_scan(&map, &cursor, count_visit, NULL); step++) {
+    for (size_t step = 0; esk_map_scan(&map, &cursor, count_visit, nullptr); step++) {
         size_t capacity = map.capacity, count = step % 50 == 0 ? 300 : 1;
         for (size_t round = 0; round < 300 / count; round++, next_key += count) {
             for (size_t i = 0; i < count; i++) {
@@ -154,5 +154,5 @@ int main(void) {
         cmocka_unit_test(a_scan_in_steps_visits_lasting_entries_exactly_once),
         cmocka_unit_test(u64_map_agrees_with_an_array),
     };
-    return cmocka_run_group_tests_name("base.map", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("base.map", tests, nullptr, nullptr);
 }

@@ -65,7 +65,7 @@ char *esk_text_copy(const char *text) {
 char *esk_text_format(const char *format, ...) {
     va_list arguments;
     va_start(arguments, format);
-    char *text = NULL;
+    char *text = nullptr;
     int length = vasprintf(&text, format, arguments);
     va_end(arguments);
     if (length < 0) {
@@ -75,7 +75,7 @@ char *esk_text_format(const char *format, ...) {
 }
 
 void esk_buffer_init(struct esk_buffer *buffer) {
-    *buffer = (struct esk_buffer){NULL, 0, 0};
+    *buffer = (struct esk_buffer){nullptr, 0, 0};
 }
 
 void esk_buffer_fini(struct esk_buffer *buffer) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Allocation that never returns NULL, arenas, growable buffers and reference-counted blocks. The
+/* Allocation that never returns nullptr, arenas, growable buffers and reference-counted blocks. The
  * caller must bound any size that comes from external input. */
 #pragma once
 
@@ -34,14 +34,14 @@ struct esk_arena {
     uint8_t *at;
     uint8_t *end;
     size_t bytes; /* The total size of the arena's chunks. */
-    /* An allocation that would raise `bytes` above this limit returns NULL; 0 means no limit. */
+    /* An allocation that would raise `bytes` above this limit returns nullptr; 0 means no limit. */
     size_t limit_bytes;
 };
 void esk_arena_init(struct esk_arena *arena, size_t limit_bytes);
 void esk_arena_fini(struct esk_arena *arena);
 /* Releases all allocations, but keeps the first chunk for reuse. */
 void esk_arena_reset(struct esk_arena *arena);
-/* Returns zeroed, aligned memory, or NULL if the arena's limit would be exceeded. */
+/* Returns zeroed, aligned memory, or nullptr if the arena's limit would be exceeded. */
 void *esk_arena_alloc(struct esk_arena *arena, size_t size);
 void *esk_arena_alloc_array(struct esk_arena *arena, size_t count, size_t size);
 /* Adds a chunk with room for `size` bytes. Returns false if that would exceed the limit. This is
@@ -50,12 +50,12 @@ bool esk_arena_expand(struct esk_arena *arena, size_t size);
 /* Like esk_arena_alloc without the zeroing, for bytes that are written before they are read. */
 static inline void *esk_arena_alloc_uninitialized(struct esk_arena *arena, size_t size) {
     if (size > SIZE_MAX / 4) {
-        return NULL;
+        return nullptr;
     }
     size_t rounded = (size + !size + ESK_ARENA_ALIGNMENT - 1) & ~(ESK_ARENA_ALIGNMENT - 1);
     if (__builtin_expect((size_t)(arena->end - arena->at) < rounded * ESK_ARENA_SPACING, 0) &&
         !esk_arena_expand(arena, rounded)) {
-        return NULL;
+        return nullptr;
     }
     void *memory = arena->at;
     arena->at += rounded * ESK_ARENA_SPACING;
@@ -114,4 +114,4 @@ struct esk_block *esk_block_grow(struct esk_block *block, uint32_t capacity)
 /* Returns a block with one reference that holds exactly a copy of the bytes. */
 struct esk_block *esk_block_copy(struct esk_slice bytes);
 struct esk_block *esk_block_retain(struct esk_block *block);
-void esk_block_release(struct esk_block *block); /* Does nothing for NULL. */
+void esk_block_release(struct esk_block *block); /* Does nothing for nullptr. */

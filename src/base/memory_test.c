@@ -89,7 +89,7 @@ static void arena_copies_are_its_own(void **state) {
     char source[] = "orders";
     char *text = esk_arena_text(&arena, esk_slice(source, 6));
     struct esk_slice copy = esk_arena_copy(&arena, esk_slice(source, 6));
-    struct esk_slice empty = esk_arena_copy(&arena, esk_slice(NULL, 0));
+    struct esk_slice empty = esk_arena_copy(&arena, esk_slice(nullptr, 0));
     source[0] = 'X';
     assert_string_equal(text, "orders");
     assert_memory_equal(copy.data, "orders", 6);
@@ -101,7 +101,7 @@ static void buffer_grows_and_formats(void **state) {
     (void)state;
     struct esk_buffer buffer;
     esk_buffer_init(&buffer);
-    esk_buffer_append(&buffer, NULL, 0);
+    esk_buffer_append(&buffer, nullptr, 0);
     esk_buffer_u8(&buffer, 1);
     esk_buffer_u16(&buffer, 2);
     esk_buffer_u32(&buffer, 3);
@@ -137,7 +137,7 @@ static void block_lives_until_its_last_release(void **state) {
     esk_block_release(block);
     assert_memory_equal(block->data, "abcd", 4);
     esk_block_release(block);
-    esk_block_release(NULL);
+    esk_block_release(nullptr);
 }
 
 static void texts_are_owned_copies(void **state) {
@@ -160,5 +160,5 @@ int main(void) {
         cmocka_unit_test(block_lives_until_its_last_release),
         cmocka_unit_test(texts_are_owned_copies),
     };
-    return cmocka_run_group_tests_name("base.memory", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("base.memory", tests, nullptr, nullptr);
 }

@@ -21,6 +21,6 @@ struct esk_regex;
  * is wrong and where. */
 enum esk_err esk_regex_compile(struct esk_slice text, struct esk_regex **regex,
                                struct esk_error *error);
-void esk_regex_destroy(struct esk_regex *regex); /* Accepts NULL. */
+void esk_regex_destroy(struct esk_regex *regex); /* Accepts nullptr. */
 /* Returns whether the whole name matches. */
 bool esk_regex_matches(const struct esk_regex *regex, struct esk_slice name);

@@ -35,8 +35,8 @@ static void whole_names_match(void **state) {
     };
     (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct esk_regex *regex = NULL;
-        if (esk_regex_compile(esk_slice_text(cases[i][0]), &regex, NULL) != ESK_OK ||
+        struct esk_regex *regex = nullptr;
+        if (esk_regex_compile(esk_slice_text(cases[i][0]), &regex, nullptr) != ESK_OK ||
             !esk_regex_matches(regex, esk_slice_text(cases[i][1])) ||
             esk_regex_matches(regex, esk_slice_text(cases[i][2]))) {
             fail_msg("%s", cases[i][0]);
@@ -67,11 +67,11 @@ static void costly_unicode_classes_are_counted(void **state) {
     struct esk_regex *regex;
     (void)state;
     for (int count = 1; count <= ESK_REGEX_UNICODE_CLASSES_MAX; count++) {
-        assert_int_equal(esk_regex_compile(esk_slice_text(text), &regex, NULL), ESK_OK);
+        assert_int_equal(esk_regex_compile(esk_slice_text(text), &regex, nullptr), ESK_OK);
         esk_regex_destroy(regex);
         strcat(text, count % 2 ? "|[a-é]" : "|\\PN");
     }
-    assert_int_equal(esk_regex_compile(esk_slice_text(text), &regex, NULL), ESK_ERR_INVALID);
+    assert_int_equal(esk_regex_compile(esk_slice_text(text), &regex, nullptr), ESK_ERR_INVALID);
 }
 
 int main(void) {
@@ -80,5 +80,5 @@ int main(void) {
         cmocka_unit_test(syntax_errors_are_described),
         cmocka_unit_test(costly_unicode_classes_are_counted),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Numbers are encoded as zig-zag varints, so that -1 is short in any type. Bytes are preceded by
- * their size, which is -1 for NULL. */
+ * their size, which is -1 for nullptr. */
 #include "base/serde.h"
 
 #include "base/assert.h"
@@ -32,16 +32,16 @@ uint64_t esk_serde_number(struct esk_serde *serde, uint64_t value) {
 void esk_serde_view(struct esk_serde *serde, struct esk_slice *bytes) {
     if (esk_serde_is_decoding(serde)) {
         uint64_t size = read_number(&serde->in);
-        *bytes = size == NULL_SIZE ? esk_slice(NULL, 0) : esk_read_bytes(&serde->in, size);
+        *bytes = size == NULL_SIZE ? esk_slice(nullptr, 0) : esk_read_bytes(&serde->in, size);
     } else {
-        esk_serde_number(serde, bytes->data == NULL ? NULL_SIZE : bytes->size);
+        esk_serde_number(serde, bytes->data == nullptr ? NULL_SIZE : bytes->size);
         esk_buffer_append(serde->out, bytes->data, bytes->size);
     }
 }
 
 void esk_serde_bytes(struct esk_serde *serde, struct esk_slice *bytes) {
     esk_serde_view(serde, bytes);
-    if (esk_serde_is_decoding(serde) && bytes->data != NULL) {
+    if (esk_serde_is_decoding(serde) && bytes->data != nullptr) {
         bytes->data = (const uint8_t *)esk_arena_text(serde->arena, *bytes);
     }
 }
@@ -60,7 +60,7 @@ void esk_serde_fixed(struct esk_serde *serde, void *bytes, size_t size) {
         return;
     }
     const uint8_t *span = esk_read_span(&serde->in, size);
-    if (span != NULL) {
+    if (span != nullptr) {
         memcpy(bytes, span, size);
     }
 }
@@ -81,6 +81,6 @@ size_t esk_serde_count(struct esk_serde *serde, size_t count) {
 
 void *esk_serde_allocate(struct esk_serde *serde, size_t count, size_t size) {
     void *items = esk_arena_alloc_array(serde->arena, count, size);
-    ESK_ASSERT(items != NULL);
+    ESK_ASSERT(items != nullptr);
     return items;
 }

@@ -13,13 +13,13 @@
 #include "base/memory.h"
 
 struct esk_serde {
-    struct esk_buffer *out; /* The encoded output; NULL when decoding. */
+    struct esk_buffer *out; /* The encoded output; nullptr when decoding. */
     struct esk_reader in;
     struct esk_arena *arena; /* Holds decoded bytes, strings and arrays. It must have no limit. */
 };
 
 static inline bool esk_serde_is_decoding(const struct esk_serde *serde) {
-    return serde->out == NULL;
+    return serde->out == nullptr;
 }
 /* Makes decoding fail unless `holds` is true. Returns true if nothing has failed so far. */
 bool esk_serde_require(struct esk_serde *serde, bool holds);
@@ -33,9 +33,10 @@ uint64_t esk_serde_number(struct esk_serde *serde, uint64_t value);
          ? (void)((field) = (__typeof__(field))esk_serde_number(serde, 0))                         \
          : (void)esk_serde_number(serde, (uint64_t)(field)))
 
-/* Encodes or decodes bytes. Decoding copies them to the arena. A NULL slice decodes as NULL. */
+/* Encodes or decodes bytes. Decoding copies them to the arena. A nullptr slice decodes as nullptr.
+ */
 void esk_serde_bytes(struct esk_serde *serde, struct esk_slice *bytes);
-/* Encodes or decodes a string. *text is never NULL. */
+/* Encodes or decodes a string. *text is never nullptr. */
 void esk_serde_text(struct esk_serde *serde, const char **text);
 void esk_serde_fixed(struct esk_serde *serde, void *bytes, size_t size);
 /* Works like esk_serde_bytes, but decoded bytes point into the input instead of being copied. */

@@ -72,5 +72,5 @@ int main(void) {
         cmocka_unit_test(truncated_input_fails_to_decode),
         cmocka_unit_test(bounds_counts_and_codes),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -46,5 +46,5 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(names_stay_in_order_through_additions_and_removals),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

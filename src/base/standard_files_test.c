@@ -62,5 +62,5 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(closed_descriptors_are_filled_and_still_fail),
     };
-    return cmocka_run_group_tests_name("base.standard_files", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("base.standard_files", tests, nullptr, nullptr);
 }

@@ -50,18 +50,18 @@ char *esk_text_lines_next(struct esk_text_lines *lines) {
         lines->number++;
         *end = '\0';
         char *line = esk_text_trim(start, lines->blanks);
-        if (*line != '\0' && strchr(lines->comments, *line) == NULL) {
+        if (*line != '\0' && strchr(lines->comments, *line) == nullptr) {
             lines->indent = (size_t)(line - start);
             return line;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 char *esk_text_lines_value(const struct esk_text_lines *lines, char *line) {
     char *equals = strchr(line, '=');
-    if (equals == NULL) {
-        return NULL;
+    if (equals == nullptr) {
+        return nullptr;
     }
     *equals = '\0';
     (void)esk_text_trim(line, lines->blanks);

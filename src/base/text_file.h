@@ -13,11 +13,11 @@ static inline size_t esk_text_bom_size(struct esk_slice text) {
 }
 
 /* Returns iconv's name for UTF-16 or UTF-32 if the text begins with its byte order mark, as files
- * of Windows PowerShell and Excel do, and otherwise NULL. If the bytes `are_text`, and so have no
- * NUL characters, two first characters with a zero byte each also mean UTF-16. */
+ * of Windows PowerShell and Excel do, and otherwise nullptr. If the bytes `are_text`, and so have
+ * no NUL characters, two first characters with a zero byte each also mean UTF-16. */
 static inline const char *esk_text_wide_charset(struct esk_slice text, bool are_text) {
     if (text.size < 4) {
-        return NULL;
+        return nullptr;
     }
     const uint8_t *at = text.data;
     if (memcmp(at, "\xff\xfe\0\0", 4) == 0 || memcmp(at, "\0\0\xfe\xff", 4) == 0) {
@@ -29,11 +29,11 @@ static inline const char *esk_text_wide_charset(struct esk_slice text, bool are_
     if (memcmp(at, "\xfe\xff", 2) == 0 || (are_text && at[0] == 0 && at[1] != 0 && at[2] == 0)) {
         return "UTF-16BE";
     }
-    return NULL;
+    return nullptr;
 }
 
 static inline bool esk_looks_like_utf16(struct esk_slice text) {
-    return esk_text_wide_charset(text, true) != NULL;
+    return esk_text_wide_charset(text, true) != nullptr;
 }
 
 struct esk_slice esk_text_without_bom(struct esk_slice text);
@@ -58,9 +58,9 @@ struct esk_text_lines {
     size_t indent;   /* The bytes of the blanks with which the last line began. */
 };
 
-/* Returns the next line that is neither blank nor a comment, trimmed, or NULL after the last. */
+/* Returns the next line that is neither blank nor a comment, trimmed, or nullptr after the last. */
 char *esk_text_lines_next(struct esk_text_lines *lines);
 
 /* Splits a line of esk_text_lines_next at its first '='. `line` becomes the name, and the result
- * is the value; both are trimmed. Returns NULL and changes nothing if the line has no '='. */
+ * is the value; both are trimmed. Returns nullptr and changes nothing if the line has no '='. */
 char *esk_text_lines_value(const struct esk_text_lines *lines, char *line);

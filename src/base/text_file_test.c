@@ -35,5 +35,5 @@ int main(void) {
         cmocka_unit_test(lines_are_numbered_with_every_line_ending),
         cmocka_unit_test(a_format_chooses_its_blanks),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

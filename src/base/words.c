@@ -10,7 +10,8 @@ void esk_words_allow(struct esk_words *words, const char *name, char letter,
                      enum esk_word_value value) {
     static const int has_arg[] = {no_argument, required_argument, optional_argument};
     const int index = (int)(words->options.size / sizeof(struct option));
-    const struct option option = {name, has_arg[value], NULL, letter ? letter : FIRST_CODE + index};
+    const struct option option = {name, has_arg[value], nullptr,
+                                  letter ? letter : FIRST_CODE + index};
     esk_buffer_append(&words->options, &option, sizeof option);
     if (words->letters.size == 0) {
         esk_buffer_append_text(&words->letters, "-:"); /* Keep the order, and print nothing. */
@@ -29,11 +30,11 @@ static void describe_option(const struct esk_words *words, int code, struct esk_
     const struct option *options = (const void *)words->options.data, *option = options;
     const char *text = words->texts[word->position], *name = text + (text[1] == '-' ? 2 : 1);
     const bool is_long = text[1] == '-' || words->allows_one_dash;
-    while (option->name != NULL && option->val != (code == '?' || code == ':' ? optopt : code)) {
+    while (option->name != nullptr && option->val != (code == '?' || code == ':' ? optopt : code)) {
         option++;
     }
     word->option = (unsigned)(option - options);
-    word->kind = option->name == NULL || (is_long && strcspn(name, "=") != strlen(option->name))
+    word->kind = option->name == nullptr || (is_long && strcspn(name, "=") != strlen(option->name))
                      ? ESK_WORD_UNKNOWN
                  : code == ':' ? ESK_WORD_LACKS_VALUE
                  : code == '?' ? ESK_WORD_HAS_EXCESS_VALUE
@@ -52,7 +53,7 @@ bool esk_words_next(struct esk_words *words, struct esk_word *word) {
         const int position = optind > 0 ? optind : 1;
         const int code = (words->allows_one_dash ? getopt_long_only : getopt_long)(
             words->count, words->texts, (const char *)words->letters.data,
-            (const void *)words->options.data, NULL);
+            (const void *)words->options.data, nullptr);
         *word = (struct esk_word){.position = position, .value = optarg};
         if (code != -1 && code != OPERAND) {
             describe_option(words, code, word);
@@ -73,5 +74,5 @@ bool esk_words_next(struct esk_words *words, struct esk_word *word) {
 const char *esk_words_take_unless(struct esk_words *words, const char *prefix) {
     return optind < words->count && strncmp(words->texts[optind], prefix, strlen(prefix)) != 0
                ? words->texts[optind++]
-               : NULL;
+               : nullptr;
 }

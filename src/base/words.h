@@ -37,10 +37,10 @@ struct esk_word {
     int position;      /* The word's index in `texts`. */
     unsigned option;   /* The index of a known option, in the order in which they were added. */
     char letter;       /* The unknown letter in a group of letters, or 0. */
-    const char *value; /* The operand, the option's value, or NULL. */
+    const char *value; /* The operand, the option's value, or nullptr. */
 };
 /* Returns false after the last word. */
 bool esk_words_next(struct esk_words *words, struct esk_word *word);
-/* Takes the next word as an optional value. Returns NULL if there is none, or if it begins with
+/* Takes the next word as an optional value. Returns nullptr if there is none, or if it begins with
  * `prefix`. */
 const char *esk_words_take_unless(struct esk_words *words, const char *prefix);

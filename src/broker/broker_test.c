@@ -278,11 +278,13 @@ static void a_folder_whose_identity_is_lost_is_not_begun_anew(void **state) {
     assert_non_null(meta);
     stop(scene);
     assert_int_equal(
-        esk_path_rename(platform, "/data/broker/esker.meta", "/data/broker/aside", NULL), ESK_OK);
+        esk_path_rename(platform, "/data/broker/esker.meta", "/data/broker/aside", nullptr),
+        ESK_OK);
     assert_int_equal(try_start(scene), ESK_ERR_CORRUPT);
     assert_non_null(strstr(scene->error.text, "esker.meta"));
     assert_int_equal(
-        esk_path_rename(platform, "/data/broker/aside", "/data/broker/esker.meta", NULL), ESK_OK);
+        esk_path_rename(platform, "/data/broker/aside", "/data/broker/esker.meta", nullptr),
+        ESK_OK);
     start(scene);
 }
 
@@ -429,5 +431,5 @@ int main(void) {
         TEST(a_produce_that_is_ended_leaves_nothing_behind),
         TEST(a_produce_reports_its_completed_parts),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -81,7 +81,7 @@ static void member_done(struct esk_member_operation *operation, enum esk_err err
 
 typedef void (*member_call)(struct esk_broker_shard *shard, struct esk_member_operation *operation);
 
-/* Begins a call in the group "readers". The topic list ends with NULL. */
+/* Begins a call in the group "readers". The topic list ends with nullptr. */
 static void begin(struct scene *scene, struct member *member, member_call call,
                   const char *const *topics) {
     static struct esk_slice names[8][200];
@@ -98,7 +98,7 @@ static void begin(struct scene *scene, struct member *member, member_call call,
         .admin = member->admin,
         .done = member_done,
     };
-    for (; topics != NULL && topics[member->operation.topic_count] != NULL;
+    for (; topics != nullptr && topics[member->operation.topic_count] != nullptr;
          member->operation.topic_count++) {
         slices[member->operation.topic_count] =
             esk_slice_text(topics[member->operation.topic_count]);
@@ -113,7 +113,7 @@ static enum esk_err end(struct scene *scene, struct member *member) {
     return member->err;
 }
 
-#define LIST(...) ((const char *const[]){__VA_ARGS__, NULL})
+#define LIST(...) ((const char *const[]){__VA_ARGS__, nullptr})
 
 static enum esk_err join(struct scene *scene, struct member *member, const char *const *topics) {
     begin(scene, member, esk_broker_group_join, topics);
@@ -121,24 +121,24 @@ static enum esk_err join(struct scene *scene, struct member *member, const char 
 }
 
 static enum esk_err leave(struct scene *scene, struct member *member) {
-    begin(scene, member, esk_broker_group_leave, NULL);
+    begin(scene, member, esk_broker_group_leave, nullptr);
     return end(scene, member);
 }
 
 static enum esk_err assignment(struct scene *scene, struct member *member) {
-    begin(scene, member, esk_broker_group_assignment, NULL);
+    begin(scene, member, esk_broker_group_assignment, nullptr);
     return end(scene, member);
 }
 
 static enum esk_err delete_group(struct scene *scene, struct member *member) {
-    begin(scene, member, esk_broker_group_delete, NULL);
+    begin(scene, member, esk_broker_group_delete, nullptr);
     return end(scene, member);
 }
 
 /* Sends a heartbeat without adopting a new generation. */
 static enum esk_member_status heartbeat(struct scene *scene, struct member *member) {
     uint64_t known = member->generation;
-    begin(scene, member, esk_broker_group_heartbeat, NULL);
+    begin(scene, member, esk_broker_group_heartbeat, nullptr);
     assert_int_equal(end(scene, member), ESK_OK);
     member->generation = known;
     return member->operation.status;
@@ -258,14 +258,14 @@ static void what_cannot_be_is_refused(void **state) {
     for (size_t i = 0; i < 101; i++) {
         many[i] = "a";
     }
-    many[101] = NULL;
+    many[101] = nullptr;
     assert_int_equal(join(scene, &member, many), ESK_ERR_INVALID);
-    assert_int_equal(join(scene, &member, NULL), ESK_ERR_INVALID);
+    assert_int_equal(join(scene, &member, nullptr), ESK_ERR_INVALID);
     assert_int_equal(join(scene, &member, LIST("a", "none")), ESK_ERR_NOT_FOUND);
     assert_non_null(strstr(member.operation.error.text, "none"));
     assert_int_equal(delete_group(scene, &member), ESK_ERR_NOT_FOUND);
     assert_int_equal(heartbeat(scene, &member), ESK_MEMBER_UNKNOWN);
-    many[100] = NULL;
+    many[100] = nullptr;
     assert_int_equal(join(scene, &member, many), ESK_OK);
     fini(&member, 1);
 }
@@ -353,8 +353,8 @@ static void too_many_owners_refuse_new_groups_but_not_ownerless_ones(void **stat
         snprintf(name, sizeof name, "left-over-%u", (unsigned)i);
         const struct esk_catalogue_group_owned owned = {.owner = reader.owner,
                                                         .group = esk_slice_text(name)};
-        assert_int_equal(esk_owners_apply_owned(&shard(scene, 0)->catalogue.owners, &owned, NULL),
-                         ESK_OK);
+        assert_int_equal(
+            esk_owners_apply_owned(&shard(scene, 0)->catalogue.owners, &owned, nullptr), ESK_OK);
     }
     assert_int_equal(commit(scene, "a", 0, reader.owner, false), ESK_ERR_LIMIT);
     assert_int_equal(join(scene, &reader, LIST("a")), ESK_ERR_LIMIT);
@@ -471,7 +471,7 @@ static void a_stop_answers_joins_and_leaves_that_it_overtakes(void **state) {
     struct member members[4] = {0};
     topic(scene, "a", 8);
     assert_int_equal(join(scene, &members[0], LIST("a")), ESK_OK);
-    begin(scene, &members[0], esk_broker_group_leave, NULL);
+    begin(scene, &members[0], esk_broker_group_leave, nullptr);
     for (size_t i = 1; i < 4; i++) {
         begin(scene, &members[i], esk_broker_group_join, LIST("a"));
     }
@@ -500,5 +500,5 @@ int main(void) {
         TEST(lists_show_own_groups_and_resets_move_commits),
         TEST(a_stop_answers_joins_and_leaves_that_it_overtakes),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

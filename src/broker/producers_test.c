@@ -238,7 +238,7 @@ static void retries_and_new_records_mix(void **state) {
     struct request request;
     static uint8_t large[300000];
     const struct esk_produce_header headers[] = {{esk_slice_text("h"), esk_slice_text("v")},
-                                                 {esk_slice_text("n"), {NULL, 0}}};
+                                                 {esk_slice_text("n"), {nullptr, 0}}};
     expect(scene, "svc", 1, 5, false, 0);
     /* First a small request, then one that a helper thread filters. */
     for (int round = 0; round < 2; round++) {
@@ -275,7 +275,7 @@ static void fields_go_together(void **state) {
     expect_error(scene, "", 0, 0, 1, ESK_ERR_INVALID, "producer_id");
     expect_error(scene, "svc", 0, 9, 1, ESK_ERR_NOT_FOUND, "has no partition 9");
     prepare(&request, "", 0);
-    request.produce.producer_id = (struct esk_slice){NULL, 0};
+    request.produce.producer_id = (struct esk_slice){nullptr, 0};
     add(&request, 0, 4);
     begin(scene, &request, 0);
     assert_int_equal(end(scene, &request), ESK_ERR_INVALID);
@@ -501,5 +501,5 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_use_after_a_long_pause_survives_a_stop, setup, teardown),
         cmocka_unit_test_setup_teardown(a_clock_jump_expires_no_producer, setup, teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -151,5 +151,5 @@ int main(void) {
         cmocka_unit_test_setup_teardown(ids_expire_after_an_hour_while_their_memory_is_crowded,
                                         setup, teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -91,7 +91,7 @@ struct esk_topic_cursor *esk_catalogue_shared(const struct esk_catalogue *catalo
                                               const struct esk_catalogue_change *change) {
     return change->kind == ESK_CATALOGUE_TOPIC_DEFINED
                ? esk_catalogue_topic(catalogue, change->topic_defined.topic_id)->cursor
-               : NULL;
+               : nullptr;
 }
 
 static enum esk_err apply_revision(struct esk_catalogue *catalogue, struct esk_slice payload,
@@ -109,7 +109,7 @@ static enum esk_err apply_revision(struct esk_catalogue *catalogue, struct esk_s
     if (err == ESK_OK) {
         err = eski_placements_apply(catalogue, revised->placements, error);
     }
-    if (err == ESK_OK && catalogue->revised != NULL) {
+    if (err == ESK_OK && catalogue->revised != nullptr) {
         catalogue->revised(catalogue, payload);
     }
     return err;
@@ -122,13 +122,13 @@ static enum esk_err apply_batch(struct esk_catalogue *catalogue, struct esk_slic
          err == ESK_OK && esk_reader_left(&reader) > 0;) {
         const struct esk_slice payload = esk_read_bytes(&reader, esk_read_u32(&reader));
         struct esk_catalogue_change change;
-        if (reader.failed || esk_catalogue_decode(payload, &change, NULL) != ESK_OK ||
+        if (reader.failed || esk_catalogue_decode(payload, &change, nullptr) != ESK_OK ||
             change.kind != ESK_CATALOGUE_REVISED || change.revised.batch.size > 0 ||
             change.revised.revision != catalogue->revision + 1) {
             return esk_fail(error, ESK_ERR_CORRUPT,
                             "a batch in the catalogue's log does not hold consecutive revisions");
         }
-        err = apply_revision(catalogue, payload, &change.revised, NULL, error);
+        err = apply_revision(catalogue, payload, &change.revised, nullptr, error);
     }
     return err;
 }
@@ -157,8 +157,8 @@ void esk_catalogue_install_snapshot_begin(struct esk_catalogue *catalogue) {
     const struct esk_catalogue old = *catalogue;
     esk_keys_init(&catalogue->keys);
     catalogue->acls = (struct esk_acls){0};
-    catalogue->schemas.gone = NULL;
-    catalogue->schemas.gone_subjects = NULL;
+    catalogue->schemas.gone = nullptr;
+    catalogue->schemas.gone_subjects = nullptr;
     esk_catalogue_fini(catalogue);
     esk_catalogue_init(catalogue, old.first_topic_group);
     catalogue->revised = old.revised;
@@ -177,7 +177,7 @@ void esk_catalogue_install_snapshot_end(struct esk_catalogue *catalogue) {
     esk_acls_install_snapshot_end(&catalogue->acls);
     size_t position = 0;
     void *topic;
-    while (esk_map_next(&catalogue->by_name, &position, NULL, &topic)) {
+    while (esk_map_next(&catalogue->by_name, &position, nullptr, &topic)) {
         esk_topic_serve(catalogue, topic, ((struct esk_topic *)topic)->groups.count);
     }
 }
@@ -187,7 +187,7 @@ void esk_catalogue_install_snapshot_end(struct esk_catalogue *catalogue) {
 static enum esk_err machine_apply(struct esk_state_machine *machine, const struct esk_entry *entry,
                                   struct esk_error *error) {
     struct esk_catalogue *catalogue = ESK_CONTAINER(machine, struct esk_catalogue, machine);
-    return esk_catalogue_apply(catalogue, entry->payload, NULL, error);
+    return esk_catalogue_apply(catalogue, entry->payload, nullptr, error);
 }
 
 static void machine_snapshot_sharing(
@@ -216,7 +216,7 @@ static void machine_snapshot_sharing(
 
 static void machine_snapshot(struct esk_state_machine *machine,
                              void (*emit)(void *context, struct esk_slice payload), void *context) {
-    machine_snapshot_sharing(machine, emit, NULL, context);
+    machine_snapshot_sharing(machine, emit, nullptr, context);
 }
 
 static void machine_clear(struct esk_state_machine *machine) {
@@ -226,8 +226,8 @@ static void machine_clear(struct esk_state_machine *machine) {
 static void machine_restored(struct esk_state_machine *machine) {
     struct esk_catalogue *catalogue = ESK_CONTAINER(machine, struct esk_catalogue, machine);
     esk_catalogue_install_snapshot_end(catalogue);
-    if (catalogue->revised != NULL) {
-        catalogue->revised(catalogue, esk_slice(NULL, 0));
+    if (catalogue->revised != nullptr) {
+        catalogue->revised(catalogue, esk_slice(nullptr, 0));
     }
 }
 

@@ -123,7 +123,7 @@ struct esk_catalogue {
     struct esk_nodes nodes;
     uint64_t revision; /* Increases by one with each change. */
     /* Called by the state machine with the payload of each new revision, or with an empty payload
-     * after a snapshot installation. May be NULL. */
+     * after a snapshot installation. May be nullptr. */
     void (*revised)(struct esk_catalogue *catalogue, struct esk_slice payload);
     struct esk_uuid uuid;                /* The cluster's uuid. */
     char uuid_text[ESK_UUID_TEXT_BYTES]; /* Empty until the cluster has a uuid. */
@@ -151,12 +151,12 @@ void esk_catalogue_install_snapshot_begin(struct esk_catalogue *catalogue);
 void esk_catalogue_install_snapshot_end(struct esk_catalogue *catalogue);
 
 /* Returns the new topic's round-robin cursor, which the other shards' copies must share with this
- * catalogue. This catalogue has already applied the change. Returns NULL unless the change defines
- * a topic. */
+ * catalogue. This catalogue has already applied the change. Returns nullptr unless the change
+ * defines a topic. */
 struct esk_topic_cursor *esk_catalogue_shared(const struct esk_catalogue *catalogue,
                                               const struct esk_catalogue_change *change);
 /* Applies one payload. `cursor` is the cursor that a new topic shares with the source catalogue, or
- * NULL to create one. Returns ESK_ERR_VERSION for an unknown format, and ESK_ERR_CORRUPT if the
+ * nullptr to create one. Returns ESK_ERR_VERSION for an unknown format, and ESK_ERR_CORRUPT if the
  * payload is damaged or inconsistent with the state. */
 enum esk_err esk_catalogue_apply(struct esk_catalogue *catalogue, struct esk_slice payload,
                                  struct esk_topic_cursor *cursor, struct esk_error *error);
@@ -166,19 +166,19 @@ enum esk_err esk_catalogue_apply(struct esk_catalogue *catalogue, struct esk_sli
 void esk_topic_serve(struct esk_catalogue *catalogue, struct esk_topic *topic,
                      uint32_t partition_count);
 
-/* Returns the live topic with this name, even if it is not serving yet, or NULL. */
+/* Returns the live topic with this name, even if it is not serving yet, or nullptr. */
 struct esk_topic *esk_catalogue_find(const struct esk_catalogue *catalogue, struct esk_slice name);
 /* Returns whether a topic of this name is among the latest deletions that this copy has applied. */
 bool esk_catalogue_was_deleted(const struct esk_catalogue *catalogue, struct esk_slice name);
 struct esk_topic *esk_catalogue_find_uuid(const struct esk_catalogue *catalogue,
                                           const uint8_t uuid[ESK_UUID_BYTES]);
-/* Returns the topic with this id, even if it is deleted and still being cleaned up, or NULL. */
+/* Returns the topic with this id, even if it is deleted and still being cleaned up, or nullptr. */
 struct esk_topic *esk_catalogue_topic(const struct esk_catalogue *catalogue, uint64_t id);
 
 /* Returns whether the id is that of the catalogue, an offset partition or a live topic's
  * partition. */
 bool esk_catalogue_has_raft_group(const struct esk_catalogue *catalogue, uint64_t group_id);
-/* Returns the live topic that the Raft group belongs to, or NULL if there is none. */
+/* Returns the live topic that the Raft group belongs to, or nullptr if there is none. */
 struct esk_topic *esk_catalogue_topic_of(const struct esk_catalogue *catalogue, uint64_t group_id);
 /* Returns the lowest id of an existing Raft group that is greater than group_id, or ESK_NO_GROUP if
  * there is none. */

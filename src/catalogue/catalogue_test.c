@@ -132,7 +132,7 @@ static void a_snapshot_makes_the_same_state(void **state) {
     struct esk_reader reader = esk_reader(esk_buffer_slice(&first));
     while (esk_reader_left(&reader) > 0) {
         const struct esk_entry entry = {.payload = esk_read_bytes(&reader, esk_read_u32(&reader))};
-        assert_int_equal(again.machine.ops->apply(&again.machine, &entry, NULL), ESK_OK);
+        assert_int_equal(again.machine.ops->apply(&again.machine, &entry, nullptr), ESK_OK);
     }
     assert_int_equal(again.next_group, FIRST + 14);
     assert_true(esk_catalogue_topic(&again, FIRST + 1)->deleted);
@@ -207,7 +207,7 @@ static void copies_share_the_round_robin_and_outlive_each_other(void **state) {
     struct esk_block *payload = esk_catalogue_payload(&change);
     esk_catalogue_init(&copy, FIRST);
     assert_int_equal(
-        esk_catalogue_apply(&copy, esk_slice(payload->data, payload->size), topic->cursor, NULL),
+        esk_catalogue_apply(&copy, esk_slice(payload->data, payload->size), topic->cursor, nullptr),
         ESK_OK);
     esk_block_release(payload);
     atomic_fetch_add(&topic->cursor->next, 5);
@@ -245,7 +245,7 @@ static enum esk_err grow(struct esk_catalogue *catalogue, uint64_t id, uint64_t 
 }
 
 static void feed(void *catalogue, struct esk_slice payload) {
-    assert_int_equal(esk_catalogue_apply(catalogue, payload, NULL, NULL), ESK_OK);
+    assert_int_equal(esk_catalogue_apply(catalogue, payload, nullptr, nullptr), ESK_OK);
 }
 
 static void added_partitions_have_a_block_of_their_own(void **state) {
@@ -336,5 +336,5 @@ int main(void) {
         TEST(copies_share_the_round_robin_and_outlive_each_other),
         TEST(lists_come_sorted_by_name_without_what_does_not_serve),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

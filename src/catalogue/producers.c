@@ -21,7 +21,7 @@ void esk_producers_init(struct esk_producers *producers) {
 
 void esk_producers_fini(struct esk_producers *producers) {
     struct esk_link *link;
-    while ((link = esk_list_first(&producers->recent)) != NULL) {
+    while ((link = esk_list_first(&producers->recent)) != nullptr) {
         esk_list_remove(link);
         free(ESK_CONTAINER(link, struct esk_producer, recent));
     }
@@ -54,7 +54,7 @@ static void count_owned(struct esk_producers *producers, uint64_t owner, bool mo
     count = more ? count + 1 : count - 1;
     if (count == 0) {
         esk_u64_map_remove(&producers->owned, owner);
-    } else { /* The pointer is a count: never NULL, and never dereferenced. */
+    } else { /* The pointer is a count: never nullptr, and never dereferenced. */
         esk_u64_map_put(&producers->owned, owner, (void *)(uintptr_t)count);
     }
 }
@@ -91,11 +91,11 @@ static enum esk_err apply_created(struct esk_producers *producers,
                                   const struct esk_catalogue_producer_created *created,
                                   struct esk_error *error) {
     uint64_t id = created->producer_id;
-    if (esk_id_check(created->name, "producer_id", NULL) != ESK_OK) {
+    if (esk_id_check(created->name, "producer_id", nullptr) != ESK_OK) {
         return fail_inconsistent(error, "the producer name is invalid", id);
     }
-    if (esk_producer_find(producers, created->name) != NULL ||
-        esk_producer_by_id(producers, id) != NULL) {
+    if (esk_producer_find(producers, created->name) != nullptr ||
+        esk_producer_by_id(producers, id) != nullptr) {
         return fail_inconsistent(error, "the producer exists", id);
     }
     if (id > producers->next_id || id >= producers->end_id) {
@@ -121,7 +121,7 @@ static enum esk_err apply_owned(struct esk_producers *producers,
                                 const struct esk_catalogue_producer_owned *owned,
                                 struct esk_error *error) {
     struct esk_producer *producer = esk_producer_by_id(producers, owned->producer_id);
-    if (producer == NULL) {
+    if (producer == nullptr) {
         return fail_inconsistent(error, "it sets the owner of an unknown producer",
                                  owned->producer_id);
     }
@@ -140,7 +140,7 @@ static void forget(struct esk_producers *producers, struct esk_producer *produce
     free(producer);
 }
 
-/* Records a use of each listed producer, or removes each if used_ms is NULL. */
+/* Records a use of each listed producer, or removes each if used_ms is nullptr. */
 static enum esk_err apply_each(struct esk_producers *producers, struct esk_slice ids,
                                const int64_t *used_ms, struct esk_error *error) {
     if (ids.size % 8 != 0) {
@@ -148,10 +148,10 @@ static enum esk_err apply_each(struct esk_producers *producers, struct esk_slice
     }
     for (size_t at = 0; at < ids.size; at += 8) {
         struct esk_producer *producer = esk_producer_by_id(producers, esk_load_u64(ids.data + at));
-        if (producer == NULL) {
+        if (producer == nullptr) {
             return fail_inconsistent(error, "no such producer", esk_load_u64(ids.data + at));
         }
-        if (used_ms == NULL) {
+        if (used_ms == nullptr) {
             forget(producers, producer);
         } else {
             producer->used_ms = *used_ms;
@@ -178,7 +178,7 @@ enum esk_err esk_producers_apply(struct esk_producers *producers,
         return apply_each(producers, change->producers_used.ids, &change->producers_used.used_ms,
                           error);
     case ESK_CATALOGUE_PRODUCERS_FORGOTTEN:
-        return apply_each(producers, change->producers_forgotten.ids, NULL, error);
+        return apply_each(producers, change->producers_forgotten.ids, nullptr, error);
     case ESK_CATALOGUE_NOT_OF_PRODUCERS:
         break;
     }

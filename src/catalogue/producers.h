@@ -49,7 +49,7 @@ enum esk_err esk_producers_apply(struct esk_producers *producers,
 void esk_producers_snapshot(const struct esk_producers *producers,
                             void (*emit)(void *context, struct esk_slice payload), void *context);
 
-/* Returns NULL for an unknown producer. */
+/* Returns nullptr for an unknown producer. */
 struct esk_producer *esk_producer_find(const struct esk_producers *producers,
                                        struct esk_slice name);
 struct esk_producer *esk_producer_by_id(const struct esk_producers *producers, uint64_t id);

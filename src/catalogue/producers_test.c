@@ -57,8 +57,8 @@ static void append(void *context, struct esk_slice payload) {
 
 static void copy(void *context, struct esk_slice payload) {
     struct esk_catalogue_change change;
-    assert_int_equal(esk_catalogue_decode(payload, &change, NULL), ESK_OK);
-    assert_int_equal(esk_producers_apply(context, &change, NULL), ESK_OK);
+    assert_int_equal(esk_catalogue_decode(payload, &change, nullptr), ESK_OK);
+    assert_int_equal(esk_producers_apply(context, &change, nullptr), ESK_OK);
 }
 
 /* Checks that the state restored from a snapshot produces the same snapshot. */
@@ -162,5 +162,5 @@ int main(void) {
         cmocka_unit_test(owners_are_counted),
         cmocka_unit_test(the_longest_unused_comes_first),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -28,7 +28,8 @@ static void run_golden(const char *kind) {
 
 static struct esk_catalogue_change golden(const char *kind) {
     struct esk_catalogue_change change;
-    assert_int_equal(esk_catalogue_decode(golden_entry("catalogue", kind), &change, NULL), ESK_OK);
+    assert_int_equal(esk_catalogue_decode(golden_entry("catalogue", kind), &change, nullptr),
+                     ESK_OK);
     return change;
 }
 
@@ -146,5 +147,5 @@ static void every_kind_survives_a_snapshot(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(every_kind_survives_a_snapshot)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -30,7 +30,7 @@ const struct esk_tier_topic *esk_tier_state_find(const struct esk_tier_state *ti
     size_t at = position_of(tier_state, topic);
     bool is_there = at < tier_state->topic_count &&
                     memcmp(tier_state->topics[at].uuid.bytes, topic.bytes, ESK_UUID_BYTES) == 0;
-    return is_there ? &tier_state->topics[at] : NULL;
+    return is_there ? &tier_state->topics[at] : nullptr;
 }
 
 enum esk_err esk_tier_state_check_not_restoring(const struct esk_tier_state *tier_state,
@@ -54,7 +54,7 @@ static void apply_topic(struct esk_tier_state *tier_state,
     const struct esk_tier_topic row = {esk_uuid(entry->uuid_high, entry->uuid_low), entry->stage,
                                        entry->since_ms};
     size_t at = position_of(tier_state, row.uuid);
-    size_t before = esk_tier_state_find(tier_state, row.uuid) != NULL;
+    size_t before = esk_tier_state_find(tier_state, row.uuid) != nullptr;
     size_t after = row.stage != ESK_TIERED_TOPIC_NONE;
     tier_state->topics =
         esk_realloc(tier_state->topics, (tier_state->topic_count + 1) * sizeof(row));

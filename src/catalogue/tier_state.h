@@ -49,7 +49,7 @@ struct esk_tier_state {
 };
 
 void esk_tier_state_fini(struct esk_tier_state *tier_state);
-/* Returns the topic's row, or NULL if there is none. */
+/* Returns the topic's row, or nullptr if there is none. */
 const struct esk_tier_topic *esk_tier_state_find(const struct esk_tier_state *tier_state,
                                                  struct esk_uuid topic);
 /* Returns ESK_ERR_UNAVAILABLE during a restore. Called before changes of topics or schemas. */

@@ -37,7 +37,7 @@ static int send_encrypted(struct eski_channel *channel) {
 
 void eski_channel_close(struct eski_channel *channel) {
     esk_tls_client_destroy(channel->session, channel->state == ESKI_CHANNEL_READY);
-    channel->session = NULL;
+    channel->session = nullptr;
     if (channel->fd >= 0) {
         close(channel->fd);
     }

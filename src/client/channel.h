@@ -17,7 +17,7 @@
 struct esk_tls_client;
 struct gnutls_certificate_credentials_st;
 
-/* Formats a message into `error`, which may be NULL, and returns `code`. */
+/* Formats a message into `error`, which may be nullptr, and returns `code`. */
 enum esk_client_code eski_client_fail(struct esk_client_error *error, enum esk_client_code code,
                                       const char *format, ...)
     __attribute__((format(printf, 3, 4)));
@@ -31,15 +31,15 @@ struct eski_target {
         char *port;
     } servers[ESKI_SERVERS_MAX];
     uint32_t server_count;
-    char *given_name; /* An owned copy of tls_server_name; NULL to use each server's host. */
+    char *given_name; /* An owned copy of tls_server_name; nullptr to use each server's host. */
     uint32_t server;  /* The index of the current server, which the members below describe. */
     const char *host;
     const char *port;
-    const char *server_name; /* The server name for TLS; never NULL. */
+    const char *server_name; /* The server name for TLS; never nullptr. */
     bool tls;
     bool tls_insecure;
-    struct gnutls_certificate_credentials_st *credentials; /* owned; NULL without TLS */
-    struct addrinfo *addresses;                            /* owned; NULL until resolved */
+    struct gnutls_certificate_credentials_st *credentials; /* owned; nullptr without TLS */
+    struct addrinfo *addresses;                            /* owned; nullptr until resolved */
 };
 
 /* Copies the options and loads the certificates. Call eski_target_fini even after a failure. */
@@ -65,7 +65,7 @@ struct eski_channel {
     enum eski_channel_state state;
     int fd; /* -1 while closed */
     const struct eski_target *target;
-    struct esk_tls_client *session; /* Owned; NULL without TLS. */
+    struct esk_tls_client *session; /* Owned; nullptr without TLS. */
     struct esk_buffer gathered; /* Plaintext collected so that small frames share a TLS record. */
     bool wants_write;           /* The channel is waiting for the socket to become writable. */
     struct esk_client_error error;

@@ -8,7 +8,7 @@
 enum esk_client_code esk_client_open(const struct esk_client_options *options,
                                      struct esk_client **client, struct esk_client_error *error) {
     struct esk_pipeline *pipeline;
-    *client = NULL;
+    *client = nullptr;
     enum esk_client_code code = esk_pipeline_open(options, &pipeline, error);
     if (code == ESK_CLIENT_OK) {
         pipeline->is_single = true;
@@ -56,15 +56,15 @@ static enum esk_client_code finish_call(struct esk_client *client, enum esk_clie
 static void begin_call(struct esk_client *client, struct esk_client_error *error) {
     client->is_done = false;
     client->error = error;
-    client->written = NULL;
-    client->batch = NULL;
+    client->written = nullptr;
+    client->batch = nullptr;
 }
 
 enum esk_client_code esk_client_produce(struct esk_client *client, const char *topic,
                                         const struct esk_client_record *records, size_t count,
                                         struct esk_client_written *written,
                                         struct esk_client_error *error) {
-    return esk_client_produce_with_headers(client, topic, records, NULL, count, written, error);
+    return esk_client_produce_with_headers(client, topic, records, nullptr, count, written, error);
 }
 
 enum esk_client_code esk_client_produce_with_headers(struct esk_client *client, const char *topic,
@@ -157,7 +157,8 @@ enum esk_client_code eski_client_query(struct esk_client *client,
     enum esk_client_code code = finish_call(
         client, eski_pipeline_query(client->pipeline, query, rows, take_answer, client, error));
     if (code == ESK_CLIENT_OK) {
-        enum esk_err err = esk_es01_query_parse(query->opcode | 0x80, client->reply, reply, NULL);
+        enum esk_err err =
+            esk_es01_query_parse(query->opcode | 0x80, client->reply, reply, nullptr);
         ESK_ASSERT(err == ESK_OK); /* The pipeline has validated the reply. */
     }
     return code;
@@ -176,7 +177,7 @@ enum esk_client_code esk_client_describe(struct esk_client *client, const char *
         .topic_count = 1,
     };
     struct esk_es01_query reply;
-    enum esk_client_code code = eski_client_query(client, &query, NULL, &reply, error);
+    enum esk_client_code code = eski_client_query(client, &query, nullptr, &reply, error);
     if (code != ESK_CLIENT_OK) {
         return code;
     }
@@ -212,7 +213,7 @@ enum esk_client_code esk_client_committed(struct esk_client *client, const char 
         .group = eski_text_or_empty(group),
     };
     struct esk_es01_query reply;
-    enum esk_client_code code = eski_client_query(client, &query, NULL, &reply, error);
+    enum esk_client_code code = eski_client_query(client, &query, nullptr, &reply, error);
     for (uint32_t i = 0; i < count; i++) {
         offsets[i] = ESK_CLIENT_OFFSET_UNKNOWN;
     }

@@ -8,8 +8,8 @@ struct esk_client {
     struct esk_pipeline *pipeline;
     bool is_done;
     enum esk_client_code code;
-    struct esk_client_error *error;     /* The current call's error output; may be NULL. */
-    struct esk_client_written *written; /* The current call's produce results; may be NULL. */
+    struct esk_client_error *error;     /* The current call's error output; may be nullptr. */
+    struct esk_client_written *written; /* The current call's produce results; may be nullptr. */
     struct esk_client_batch *batch;
     uint64_t end_offset;    /* The end that the last refused conditional append reported. */
     struct esk_slice reply; /* The payload of the last query's reply. */

@@ -29,10 +29,10 @@ static struct esk_client *open_client(const struct esk_client_options *options) 
 static void produce_consume_and_ping_are_answered(void **state) {
     (void)state;
     struct fake_broker broker;
-    fake_broker_start(&broker, fake_serve_well, NULL);
+    fake_broker_start(&broker, fake_serve_well, nullptr);
     struct esk_client_options options = fake_options(&broker);
     struct esk_client *client = open_client(&options);
-    struct esk_client_record records[] = {record_of("a", "1"), record_of(NULL, ""),
+    struct esk_client_record records[] = {record_of("a", "1"), record_of(nullptr, ""),
                                           record_of("", "3")};
     struct esk_client_written written[3];
     struct esk_client_error error;
@@ -80,12 +80,12 @@ static void serve_in_pieces(struct fake_broker *broker, int fd, unsigned number)
 static void answers_may_come_in_pieces(void **state) {
     (void)state;
     struct fake_broker broker;
-    fake_broker_start(&broker, serve_in_pieces, NULL);
+    fake_broker_start(&broker, serve_in_pieces, nullptr);
     struct esk_client_options options = fake_options(&broker);
     struct esk_client *client = open_client(&options);
     struct esk_client_batch batch;
     for (uint64_t i = 0; i < 20; i++) {
-        assert_int_equal(esk_client_consume(client, "t", 0, i, 10, 1000, &batch, NULL),
+        assert_int_equal(esk_client_consume(client, "t", 0, i, 10, 1000, &batch, nullptr),
                          ESK_CLIENT_OK);
         assert_int_equal(batch.messages[0].offset, i);
         assert_memory_equal(batch.messages[0].value, "value", 5);
@@ -109,7 +109,7 @@ static void serve_refusal(struct fake_broker *broker, int fd, unsigned number) {
 static void a_rejected_key_fails_immediately(void **state) {
     (void)state;
     struct fake_broker broker;
-    fake_broker_start(&broker, serve_refusal, NULL);
+    fake_broker_start(&broker, serve_refusal, nullptr);
     struct esk_client_options options = fake_options(&broker);
     options.key = "key";
     struct esk_client *client;
@@ -123,7 +123,7 @@ static void a_rejected_key_fails_immediately(void **state) {
 static void refused_and_silent_connections_are_distinguished(void **state) {
     (void)state;
     struct fake_broker broker;
-    fake_broker_start(&broker, NULL, NULL); /* Connections complete but are never served. */
+    fake_broker_start(&broker, nullptr, nullptr); /* Connections complete but are never served. */
     struct esk_client_options options = fake_options(&broker);
     options.connect_timeout_ms = 30;
     struct esk_client *client;
@@ -150,13 +150,14 @@ static void serve_pings(struct fake_broker *broker, int fd, unsigned number) {
 static void a_time_out_ends_the_call_and_not_the_client(void **state) {
     (void)state;
     struct fake_broker broker;
-    fake_broker_start(&broker, serve_pings, NULL);
+    fake_broker_start(&broker, serve_pings, nullptr);
     struct esk_client_options options = fake_options(&broker);
     options.request_timeout_ms = 40;
     struct esk_client *client = open_client(&options);
-    struct esk_client_record record = record_of(NULL, "v");
+    struct esk_client_record record = record_of(nullptr, "v");
     struct esk_client_error error;
-    assert_int_equal(esk_client_produce(client, "t", &record, 1, NULL, &error), ESK_CLIENT_TIMEOUT);
+    assert_int_equal(esk_client_produce(client, "t", &record, 1, nullptr, &error),
+                     ESK_CLIENT_TIMEOUT);
     assert_string_equal(error.text, "no answer within 40 ms");
     options.request_timeout_ms = 30000;
     esk_client_close(client);
@@ -184,11 +185,12 @@ static void serve_after_one_loss(struct fake_broker *broker, int fd, unsigned nu
 static void a_lost_consume_is_retried(void **state) {
     (void)state;
     struct fake_broker broker;
-    fake_broker_start(&broker, serve_after_one_loss, NULL);
+    fake_broker_start(&broker, serve_after_one_loss, nullptr);
     struct esk_client_options options = fake_options(&broker);
     struct esk_client *client = open_client(&options);
     struct esk_client_batch batch;
-    assert_int_equal(esk_client_consume(client, "t", 0, 5, 10, 1000, &batch, NULL), ESK_CLIENT_OK);
+    assert_int_equal(esk_client_consume(client, "t", 0, 5, 10, 1000, &batch, nullptr),
+                     ESK_CLIENT_OK);
     assert_int_equal(batch.next_offset, 6);
     esk_client_close(client);
     fake_broker_stop(&broker);
@@ -197,18 +199,18 @@ static void a_lost_consume_is_retried(void **state) {
 static void a_lost_produce_is_not_sent_again(void **state) {
     (void)state;
     struct fake_broker broker;
-    fake_broker_start(&broker, serve_after_one_loss, NULL);
+    fake_broker_start(&broker, serve_after_one_loss, nullptr);
     struct esk_client_options options = fake_options(&broker);
     struct esk_client *client = open_client(&options);
-    struct esk_client_record record = record_of(NULL, "v");
+    struct esk_client_record record = record_of(nullptr, "v");
     struct esk_client_error error;
-    assert_int_equal(esk_client_produce(client, "t", &record, 1, NULL, &error), ESK_CLIENT_LOST);
+    assert_int_equal(esk_client_produce(client, "t", &record, 1, nullptr, &error), ESK_CLIENT_LOST);
     assert_non_null(strstr(error.text, "whether it was written is not known"));
-    assert_int_equal(esk_client_produce(client, "t", &record, 1, NULL, &error), ESK_CLIENT_OK);
+    assert_int_equal(esk_client_produce(client, "t", &record, 1, nullptr, &error), ESK_CLIENT_OK);
     esk_client_close(client);
 
     fake_broker_stop(&broker);
-    fake_broker_start(&broker, serve_after_one_loss, NULL);
+    fake_broker_start(&broker, serve_after_one_loss, nullptr);
     options.address = broker.address;
     options.reconnects = false;
     client = open_client(&options);
@@ -225,15 +227,16 @@ static void serve_loss_then_refusal(struct fake_broker *broker, int fd, unsigned
 static void a_key_refused_after_a_loss_leaves_the_produce_in_doubt(void **state) {
     (void)state;
     struct fake_broker broker;
-    fake_broker_start(&broker, serve_loss_then_refusal, NULL);
+    fake_broker_start(&broker, serve_loss_then_refusal, nullptr);
     struct esk_client_options options = fake_options(&broker);
     options.key = "key";
     options.idempotent = true;
     struct esk_client *client = open_client(&options);
-    struct esk_client_record record = record_of(NULL, "v");
+    struct esk_client_record record = record_of(nullptr, "v");
     record.partition = 0;
-    assert_int_equal(esk_client_produce(client, "t", &record, 1, NULL, NULL), ESK_CLIENT_LOST);
-    assert_int_equal(esk_client_produce(client, "t", &record, 1, NULL, NULL),
+    assert_int_equal(esk_client_produce(client, "t", &record, 1, nullptr, nullptr),
+                     ESK_CLIENT_LOST);
+    assert_int_equal(esk_client_produce(client, "t", &record, 1, nullptr, nullptr),
                      ESK_CLIENT_UNAUTHENTICATED);
     esk_client_close(client);
     fake_broker_stop(&broker);
@@ -285,7 +288,7 @@ static void errors_are_told_apart_by_their_phrase(void **state) {
 static void wrong_options_and_requests_are_refused_here(void **state) {
     (void)state;
     struct fake_broker broker;
-    fake_broker_start(&broker, fake_serve_well, NULL);
+    fake_broker_start(&broker, fake_serve_well, nullptr);
     struct esk_client_options options = fake_options(&broker);
     struct esk_client *client;
     struct esk_client_error error;
@@ -297,17 +300,17 @@ static void wrong_options_and_requests_are_refused_here(void **state) {
     }
     options = fake_options(&broker);
     options.in_flight_max = 0;
-    assert_int_equal(esk_client_open(&options, &client, NULL), ESK_CLIENT_INVALID);
+    assert_int_equal(esk_client_open(&options, &client, nullptr), ESK_CLIENT_INVALID);
     options = fake_options(&broker);
     options.tls_cert_file = "x";
-    assert_int_equal(esk_client_open(&options, &client, NULL), ESK_CLIENT_INVALID);
+    assert_int_equal(esk_client_open(&options, &client, nullptr), ESK_CLIENT_INVALID);
     options = fake_options(&broker);
     options.tls = true;
     options.tls_ca_file = "/dev/null";
     assert_int_equal(esk_client_open(&options, &client, &error), ESK_CLIENT_INVALID);
     assert_string_equal(error.text, "tls_ca_file /dev/null: it is not PEM text in ASCII or UTF-8");
     options.tls_insecure = true;
-    options.tls_ca_file = NULL;
+    options.tls_ca_file = nullptr;
     options.tls_cert_file = options.tls_key_file = "/nonexistent";
     assert_int_equal(esk_client_open(&options, &client, &error), ESK_CLIENT_INVALID);
     assert_string_equal(error.text, "tls_cert_file /nonexistent: No such file or directory");
@@ -315,13 +318,17 @@ static void wrong_options_and_requests_are_refused_here(void **state) {
     options.idempotent = true;
     client = open_client(&options);
     struct esk_client_record record = record_of("k", "v");
-    assert_int_equal(esk_client_produce(client, "t", &record, 1, NULL, &error), ESK_CLIENT_INVALID);
+    assert_int_equal(esk_client_produce(client, "t", &record, 1, nullptr, &error),
+                     ESK_CLIENT_INVALID);
     assert_non_null(strstr(error.text, "must name its partition"));
-    assert_int_equal(esk_client_produce(client, "", &record, 1, NULL, &error), ESK_CLIENT_INVALID);
-    assert_int_equal(esk_client_produce(client, "t", &record, 0, NULL, &error), ESK_CLIENT_INVALID);
+    assert_int_equal(esk_client_produce(client, "", &record, 1, nullptr, &error),
+                     ESK_CLIENT_INVALID);
+    assert_int_equal(esk_client_produce(client, "t", &record, 0, nullptr, &error),
+                     ESK_CLIENT_INVALID);
     record.partition = 0;
     record.sequence = 4;
-    assert_int_equal(esk_client_produce(client, "t", &record, 1, NULL, &error), ESK_CLIENT_INVALID);
+    assert_int_equal(esk_client_produce(client, "t", &record, 1, nullptr, &error),
+                     ESK_CLIENT_INVALID);
     esk_client_close(client);
     fake_broker_stop(&broker);
 }
@@ -331,14 +338,14 @@ static void the_next_server_is_taken_when_one_is_silent_or_gone(void **state) {
     struct fake_broker silent;
     struct fake_broker good;
     char list[80];
-    fake_broker_start(&silent, NULL, NULL);
-    fake_broker_start(&good, fake_serve_well, NULL);
+    fake_broker_start(&silent, nullptr, nullptr);
+    fake_broker_start(&good, fake_serve_well, nullptr);
     snprintf(list, sizeof(list), "%s, %s", silent.address, good.address);
     struct esk_client_options options = fake_options(&good);
     options.address = list;
     options.connect_timeout_ms = 1000;
     struct esk_client *client = open_client(&options);
-    assert_int_equal(esk_client_ping(client, NULL), ESK_CLIENT_OK);
+    assert_int_equal(esk_client_ping(client, nullptr), ESK_CLIENT_OK);
     esk_client_close(client);
     fake_broker_stop(&silent);
     fake_broker_stop(&good);
@@ -356,14 +363,14 @@ static void a_wait_lengthens_only_its_own_time_out(void **state) {
     (void)state;
     struct fake_broker broker;
     struct esk_pipeline *pipeline;
-    fake_broker_start(&broker, serve_pings, NULL);
+    fake_broker_start(&broker, serve_pings, nullptr);
     struct esk_client_options options = fake_options(&broker);
     options.request_timeout_ms = 40;
-    assert_int_equal(esk_pipeline_open(&options, &pipeline, NULL), ESK_CLIENT_OK);
+    assert_int_equal(esk_pipeline_open(&options, &pipeline, nullptr), ESK_CLIENT_OK);
     enum esk_client_code codes[2] = {ESK_CLIENT_OK, ESK_CLIENT_OK};
     for (size_t i = 0; i < 2; i++) {
         const struct esk_client_read read = {.topic = "t", .wait_ms = i ? 0 : 30000};
-        assert_int_equal(esk_pipeline_fetch(pipeline, &read, note_code, &codes[i], NULL),
+        assert_int_equal(esk_pipeline_fetch(pipeline, &read, note_code, &codes[i], nullptr),
                          ESK_CLIENT_OK);
     }
     assert_int_equal(esk_pipeline_wait(pipeline, 20000), 1);
@@ -378,7 +385,7 @@ static void keys_go_where_the_broker_puts_them(void **state) {
     /* The two keys from the first example in the API documentation, with two partitions. */
     assert_int_equal(esk_client_partition("user-1", 6, 2, false), 0);
     assert_int_equal(esk_client_partition("user-2", 6, 2, false), 1);
-    assert_int_equal(esk_client_partition(NULL, 0, 1, true), 0);
+    assert_int_equal(esk_client_partition(nullptr, 0, 1, true), 0);
     assert_int_equal(esk_client_partition("user-2", 6, 12, 2), 10);
     assert_int_equal(esk_client_partition("user-2", 6, 12, 3), UINT32_MAX);
 }
@@ -399,5 +406,5 @@ int main(void) {
         cmocka_unit_test(a_wait_lengthens_only_its_own_time_out),
         cmocka_unit_test(keys_go_where_the_broker_puts_them),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

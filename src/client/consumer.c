@@ -85,7 +85,7 @@ static enum esk_client_code begin_round(struct esk_consumer *consumer, uint32_t 
     struct chunk chunk;
     consumer->next_assignment = chunk.next = 0;
     if (left == 0) {
-        (void)poll(NULL, 0, (int)wait_ms); /* The member has no partition to read. */
+        (void)poll(nullptr, 0, (int)wait_ms); /* The member has no partition to read. */
     }
     if (count_where(consumer, has_records) == left) {
         return ESK_CLIENT_OK;
@@ -143,7 +143,7 @@ enum esk_client_code esk_consumer_poll(struct esk_consumer *consumer, uint32_t w
                                        const char **topic, struct esk_client_batch *batch,
                                        struct esk_client_error *error) {
     uint64_t until_ns = eski_clock_ns() + wait_ms * ESK_NS_PER_MS;
-    *topic = NULL;
+    *topic = nullptr;
     *batch = (struct esk_client_batch){0};
     (void)eski_consumer_release(consumer, consumer->has_offered_commit);
     for (;;) {

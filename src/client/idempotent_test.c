@@ -55,7 +55,7 @@ static struct table_row *row_of(struct table *table, struct esk_slice id) {
     return row;
 }
 
-/* Returns NULL if every record is new or a retry, and otherwise the error message. */
+/* Returns nullptr if every record is new or a retry, and otherwise the error message. */
 static const char *judge(struct table_row *row, const struct esk_es01_record *records,
                          uint32_t count) {
     uint64_t next[PARTITIONS];
@@ -73,7 +73,7 @@ static const char *judge(struct table_row *row, const struct esk_es01_record *re
             return "sequence too low";
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void apply(struct table *table, struct table_row *row, const struct esk_es01_record *records,
@@ -136,7 +136,7 @@ static bool take_frame(struct fake_broker *broker, int fd, const struct esk_es01
     struct esk_es01_produce produce;
     struct esk_reader r;
     struct esk_es01_record records[FRAME_RECORDS_MAX];
-    if (esk_es01_produce_parse(fake_payload(frame), &produce, &r, NULL) != ESK_OK ||
+    if (esk_es01_produce_parse(fake_payload(frame), &produce, &r, nullptr) != ESK_OK ||
         produce.record_count > FRAME_RECORDS_MAX) {
         return false;
     }
@@ -156,7 +156,7 @@ static bool take_frame(struct fake_broker *broker, int fd, const struct esk_es01
         error = luck < 20   ? "throttled: over the quota"
                 : luck < 25 ? "forbidden: no write"
                 : luck < 30 ? "internal error (id 4f1c2a9b)"
-                            : NULL;
+                            : nullptr;
     }
     if (error) {
         return fake_error(fd, head->request_id, error);
@@ -217,8 +217,8 @@ static void submit(struct esk_pipeline *pipeline, struct sent *sent, uint64_t *r
         };
     }
     enum esk_client_code code;
-    while ((code = esk_pipeline_produce(pipeline, "t", records, sent->count, take, sent, NULL)) ==
-           ESK_CLIENT_FULL) {
+    while ((code = esk_pipeline_produce(pipeline, "t", records, sent->count, take, sent,
+                                        nullptr)) == ESK_CLIENT_FULL) {
         (void)esk_pipeline_wait(pipeline, 60000);
     }
     assert_int_equal(code, ESK_CLIENT_OK);
@@ -279,7 +279,7 @@ static void run(uint64_t seed) {
     options.idempotent = true;
     options.in_flight_max = 1 + chance(&random, 40);
     options.request_timeout_ms = 600000;
-    assert_int_equal(esk_pipeline_open(&options, &pipeline, NULL), ESK_CLIENT_OK);
+    assert_int_equal(esk_pipeline_open(&options, &pipeline, nullptr), ESK_CLIENT_OK);
     for (size_t i = 0; i < FRAMES; i++) {
         submit(pipeline, &frames[i], &random, &number);
         if (chance(&random, 4) == 0) {
@@ -321,15 +321,15 @@ static void a_broker_that_is_cut_off_is_left_for_the_next(void **state) {
     struct fake_broker cut_off, sound;
     struct esk_client *client;
     const struct esk_client_record record = {.sequence = ESK_CLIENT_SEQUENCE_NONE};
-    fake_broker_start(&cut_off, serve_cut_off, NULL);
-    fake_broker_start(&sound, fake_serve_well, NULL);
+    fake_broker_start(&cut_off, serve_cut_off, nullptr);
+    fake_broker_start(&sound, fake_serve_well, nullptr);
     char *addresses = esk_text_format("%s,%s", cut_off.address, sound.address);
     struct esk_client_options options = fake_options(&cut_off);
     options.address = addresses;
     options.prefers_first_address = true;
     options.idempotent = true;
-    assert_int_equal(esk_client_open(&options, &client, NULL), ESK_CLIENT_OK);
-    assert_int_equal(esk_client_produce(client, "t", &record, 1, NULL, NULL), ESK_CLIENT_OK);
+    assert_int_equal(esk_client_open(&options, &client, nullptr), ESK_CLIENT_OK);
+    assert_int_equal(esk_client_produce(client, "t", &record, 1, nullptr, nullptr), ESK_CLIENT_OK);
     esk_client_close(client);
     fake_broker_stop(&cut_off);
     fake_broker_stop(&sound);
@@ -360,8 +360,9 @@ static void a_retry_that_was_not_stored_is_no_success(void **state) {
     fake_broker_start(&broker, serve_refused_retry, &attempts);
     struct esk_client_options options = fake_options(&broker);
     options.idempotent = true;
-    assert_int_equal(esk_client_open(&options, &client, NULL), ESK_CLIENT_OK);
-    assert_int_equal(esk_client_produce(client, "t", &record, 1, NULL, NULL), ESK_CLIENT_LOST);
+    assert_int_equal(esk_client_open(&options, &client, nullptr), ESK_CLIENT_OK);
+    assert_int_equal(esk_client_produce(client, "t", &record, 1, nullptr, nullptr),
+                     ESK_CLIENT_LOST);
     esk_client_close(client);
     fake_broker_stop(&broker);
 }
@@ -372,5 +373,5 @@ int main(void) {
         cmocka_unit_test(a_broker_that_is_cut_off_is_left_for_the_next),
         cmocka_unit_test(a_retry_that_was_not_stored_is_no_success),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

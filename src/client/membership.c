@@ -36,7 +36,7 @@ struct esk_es01_query eski_consumer_query(const struct esk_consumer *consumer, u
 }
 
 static bool has_topic(const struct esk_consumer *consumer) {
-    return memchr(consumer->is_missing, false, consumer->topic_count) != NULL;
+    return memchr(consumer->is_missing, false, consumer->topic_count) != nullptr;
 }
 
 enum esk_client_code eski_consumer_excuse(struct esk_consumer *consumer,
@@ -44,7 +44,7 @@ enum esk_client_code eski_consumer_excuse(struct esk_consumer *consumer,
     if (code != ESK_CLIENT_NOT_FOUND || !consumer->member_id[0] || !has_topic(consumer)) {
         return code;
     }
-    (void)poll(NULL, 0, NOT_FOUND_PAUSE_MS);
+    (void)poll(nullptr, 0, NOT_FOUND_PAUSE_MS);
     consumer->heartbeat_ns = 0;
     return ESK_CLIENT_OK;
 }
@@ -89,7 +89,7 @@ static enum esk_client_code read_assignments(const uint16_t *indexes, uint32_t t
 /* Starts to read the awaited partitions, at the group's commits. */
 static enum esk_client_code begin_at_commits(struct esk_consumer *consumer,
                                              struct esk_client_error *error) {
-    uint64_t *offsets = NULL;
+    uint64_t *offsets = nullptr;
     int fetched_topic = -1;
     enum esk_client_code code = ESK_CLIENT_OK;
     for (size_t i = 0; i < consumer->assignment_count && code == ESK_CLIENT_OK; i++) {
@@ -168,7 +168,7 @@ static enum esk_client_code join(struct esk_consumer *consumer, struct esk_clien
     struct esk_es01_query reply;
     uint16_t indexes[ESK_MEMBER_TOPICS_MAX];
     struct esk_es01_query query = join_query(consumer, indexes);
-    enum esk_client_code code = eski_client_query(consumer->client, &query, NULL, &reply, error);
+    enum esk_client_code code = eski_client_query(consumer->client, &query, nullptr, &reply, error);
     consumer->is_refused = code == ESK_CLIENT_NOT_FOUND;
     if (code != ESK_CLIENT_OK) {
         return code;
@@ -201,7 +201,7 @@ static enum esk_client_code synchronize(struct esk_consumer *consumer,
     if (consumer->is_refused && !has_topic(consumer)) {
         query.member_id.size = 0; /* A member that cannot join must expire, or others await it. */
     }
-    enum esk_client_code code = eski_client_query(consumer->client, &query, NULL, &reply, error);
+    enum esk_client_code code = eski_client_query(consumer->client, &query, nullptr, &reply, error);
     if (code != ESK_CLIENT_OK) {
         return code;
     }
@@ -265,7 +265,7 @@ enum esk_client_code esk_consumer_open(const struct esk_client_options *options,
                                        const struct esk_subscription *subscription,
                                        struct esk_consumer **result,
                                        struct esk_client_error *error) {
-    *result = NULL;
+    *result = nullptr;
     if (subscription->topic_count == 0 || subscription->topic_count > ESK_MEMBER_TOPICS_MAX) {
         return eski_client_fail(error, ESK_CLIENT_INVALID, "topic_count must be between 1 and %d",
                                 ESK_MEMBER_TOPICS_MAX);
@@ -298,7 +298,7 @@ void esk_consumer_close(struct esk_consumer *consumer) {
         struct esk_es01_query query = eski_consumer_query(consumer, ESK_ES01_LEAVE);
         struct esk_es01_query reply;
         consumer->client->pipeline->request_timeout_ns = LEAVE_MS * ESK_NS_PER_MS;
-        (void)eski_client_query(consumer->client, &query, NULL, &reply, NULL);
+        (void)eski_client_query(consumer->client, &query, nullptr, &reply, nullptr);
     }
     esk_client_close(consumer->client);
     for (uint32_t i = 0; i < consumer->topic_count; i++) {

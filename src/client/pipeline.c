@@ -23,7 +23,7 @@ void esk_client_options_init(struct esk_client_options *options) {
 
 static enum esk_client_code check_options(const struct esk_client_options *options,
                                           struct esk_client_error *error) {
-    const char *problem = NULL;
+    const char *problem = nullptr;
     if (options->key && strlen(options->key) > ESK_TOKEN_BYTES_MAX) {
         problem = "key is longer than 1,024 bytes";
     } else if (options->in_flight_max == 0 || options->in_flight_max > ESKI_SLOTS_MAX) {
@@ -44,8 +44,8 @@ static enum esk_client_code check_options(const struct esk_client_options *optio
 }
 
 static void set_options(struct esk_pipeline *pipeline, const struct esk_client_options *options) {
-    pipeline->key = options->key ? esk_text_copy(options->key) : NULL;
-    pipeline->producer_id = options->producer_id ? esk_text_copy(options->producer_id) : NULL;
+    pipeline->key = options->key ? esk_text_copy(options->key) : nullptr;
+    pipeline->producer_id = options->producer_id ? esk_text_copy(options->producer_id) : nullptr;
     pipeline->wants_gzip = options->gzip;
     pipeline->reconnects = options->reconnects;
     pipeline->connect_timeout_ns = options->connect_timeout_ms * ESK_NS_PER_MS;
@@ -58,7 +58,7 @@ static void set_options(struct esk_pipeline *pipeline, const struct esk_client_o
     eski_sequencer_init(&pipeline->sequencer);
     struct esk_es01_hello hello = {
         .features = options->gzip ? ESK_ES01_FEATURE_GZIP : 0,
-        .token = pipeline->key ? esk_slice_text(pipeline->key) : esk_slice(NULL, 0),
+        .token = pipeline->key ? esk_slice_text(pipeline->key) : esk_slice(nullptr, 0),
     };
     pipeline->hello_size = esk_es01_hello_write(&hello, pipeline->hello);
 }
@@ -80,7 +80,7 @@ enum esk_client_code eski_pipeline_create(const struct esk_client_options *optio
                                           struct esk_pipeline **result,
                                           struct esk_client_error *error) {
     struct esk_client_options defaults;
-    *result = NULL;
+    *result = nullptr;
     if (!options) {
         esk_client_options_init(&defaults);
         options = &defaults;
@@ -157,7 +157,7 @@ enum esk_client_code esk_pipeline_open(const struct esk_client_options *options,
     code = try_servers(*result, error);
     if (code != ESK_CLIENT_OK) {
         esk_pipeline_close(*result);
-        *result = NULL;
+        *result = nullptr;
     }
     return code;
 }

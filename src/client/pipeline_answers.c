@@ -90,7 +90,7 @@ static bool take_consumed(struct esk_pipeline *pipeline, struct eski_slot *slot,
         struct esk_es01_fetched_record record;
         const uint8_t *start = r.at;
         esk_es01_fetched_record_read(&r, &record);
-        struct esk_slice headers = esk_slice(NULL, 0);
+        struct esk_slice headers = esk_slice(nullptr, 0);
         if (slot->opcode == ESK_ES01_FETCH) {
             headers = esk_es01_headers_read(&r);
             r.failed |= !esk_es01_headers_valid(headers);
@@ -185,11 +185,11 @@ static void take_error(struct esk_pipeline *pipeline, struct eski_slot *slot,
     }
 }
 
-/* Returns the slot of the sent request with this id, or NULL. */
+/* Returns the slot of the sent request with this id, or nullptr. */
 static struct eski_slot *find_slot(const struct esk_pipeline *pipeline, uint32_t request_id) {
     uint32_t index = request_id & 0xffff;
-    struct eski_slot *slot = index < pipeline->slot_count ? pipeline->slots[index] : NULL;
-    return slot && slot->is_sent && slot->generation == request_id >> 16 ? slot : NULL;
+    struct eski_slot *slot = index < pipeline->slot_count ? pipeline->slots[index] : nullptr;
+    return slot && slot->is_sent && slot->generation == request_id >> 16 ? slot : nullptr;
 }
 
 static bool inflate_payload(struct esk_pipeline *pipeline, struct esk_slice *payload) {
@@ -284,7 +284,7 @@ static struct esk_slice unparsed(const struct esk_pipeline *pipeline) {
     const struct esk_buffer *input = &pipeline->input;
     size_t begin = pipeline->input_begin;
     return begin < input->size ? esk_slice(input->data + begin, input->size - begin)
-                               : esk_slice(NULL, 0);
+                               : esk_slice(nullptr, 0);
 }
 
 bool eski_pipeline_take(struct esk_pipeline *pipeline) {

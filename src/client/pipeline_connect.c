@@ -18,7 +18,7 @@ uint64_t eski_pipeline_pause_ns(struct esk_pipeline *pipeline, uint32_t number) 
 
 static void unwatch(struct esk_pipeline *pipeline) {
     if (pipeline->events && pipeline->channel.fd >= 0) {
-        (void)epoll_ctl(pipeline->epoll_fd, EPOLL_CTL_DEL, pipeline->channel.fd, NULL);
+        (void)epoll_ctl(pipeline->epoll_fd, EPOLL_CTL_DEL, pipeline->channel.fd, nullptr);
     }
     pipeline->events = 0; /* epoll removes a closed descriptor automatically. */
 }
@@ -101,8 +101,9 @@ void eski_pipeline_connect(struct esk_pipeline *pipeline) {
         pipeline->events = 0;
         /* Try the host's next address only after a connect error. A TLS error, such as a wrong
          * certificate, means that the server was reached. */
-        pipeline->address =
-            pipeline->channel.error.code == ESK_CLIENT_CONNECT ? pipeline->address->ai_next : NULL;
+        pipeline->address = pipeline->channel.error.code == ESK_CLIENT_CONNECT
+                                ? pipeline->address->ai_next
+                                : nullptr;
         try_addresses(pipeline);
     }
     if (pipeline->channel.state == ESKI_CHANNEL_READY) {

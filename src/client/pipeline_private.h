@@ -37,12 +37,13 @@ struct eski_slot {
     bool is_sequenced; /* A produce with sequence numbers, so the broker deduplicates a retry. */
     /* The connection was lost before the response, so the broker may have executed the request. */
     bool is_uncertain;
-    bool is_retried;          /* Was sent again after an attempt with an unknown outcome. */
-    bool is_one_partition;    /* All records go to the same partition. */
-    uint32_t refusals;        /* Sequence-gap errors that no earlier failure explains. */
-    uint32_t record_count;    /* The records in a produce, or the record limit of a read. */
-    struct eski_topic *topic; /* The sequence counters of an idempotent produce; otherwise NULL. */
-    struct esk_buffer frame;  /* The encoded, uncompressed request. */
+    bool is_retried;       /* Was sent again after an attempt with an unknown outcome. */
+    bool is_one_partition; /* All records go to the same partition. */
+    uint32_t refusals;     /* Sequence-gap errors that no earlier failure explains. */
+    uint32_t record_count; /* The records in a produce, or the record limit of a read. */
+    struct eski_topic
+        *topic; /* The sequence counters of an idempotent produce; otherwise nullptr. */
+    struct esk_buffer frame;      /* The encoded, uncompressed request. */
     struct esk_buffer compressed; /* The frame as sent when gzip is in use. */
     uint32_t wait_ms;             /* How long the broker may wait for records before it responds. */
     uint64_t deadline_ns;
@@ -76,7 +77,7 @@ struct esk_pipeline {
     struct eski_probe probe;
 
     /* The settings from struct esk_client_options: */
-    char *key; /* The API key, owned; NULL if none. */
+    char *key; /* The API key, owned; nullptr if none. */
     char *producer_id;
     bool wants_gzip;
     bool reconnects;
@@ -113,7 +114,7 @@ struct esk_pipeline {
     uint32_t slot_count;
     struct esk_link free;
     struct esk_link requests;
-    struct eski_slot *unsent; /* The first queued request; NULL if all are sent. */
+    struct eski_slot *unsent; /* The first queued request; nullptr if all are sent. */
     size_t unsent_sent; /* The bytes of `unsent` that are already written to the connection. */
     uint32_t in_flight;
     uint32_t sent;

@@ -21,7 +21,7 @@
 
 static void end_greeting(const struct esk_pipeline *pipeline, struct eski_greeting *greeting) {
     if (greeting->channel.fd >= 0) {
-        (void)epoll_ctl(pipeline->epoll_fd, EPOLL_CTL_DEL, greeting->channel.fd, NULL);
+        (void)epoll_ctl(pipeline->epoll_fd, EPOLL_CTL_DEL, greeting->channel.fd, nullptr);
         eski_channel_close(&greeting->channel);
     }
 }
@@ -68,7 +68,7 @@ void eski_probe_reset(struct esk_pipeline *pipeline) {
     end_greeting(pipeline, &probe->other);
     if (probe->other_target.addresses) {
         freeaddrinfo(probe->other_target.addresses);
-        probe->other_target.addresses = NULL;
+        probe->other_target.addresses = nullptr;
     }
     probe->step = ESKI_PROBE_IDLE;
 }
@@ -80,7 +80,7 @@ static void greet_other_server(struct esk_pipeline *pipeline) {
     do {
         eski_target_next_server(target);
     } while (target->server == pipeline->target.server);
-    if (eski_target_resolve(target, NULL) == ESK_CLIENT_OK) {
+    if (eski_target_resolve(target, nullptr) == ESK_CLIENT_OK) {
         begin_greeting(pipeline, &probe->other, target, target->addresses);
     }
 }
@@ -106,7 +106,7 @@ static uint64_t take_step(struct esk_pipeline *pipeline) {
             begin_greeting(pipeline, &probe->own, &pipeline->target, pipeline->address);
         }
         probe->other_target = pipeline->target;
-        probe->other_target.addresses = NULL;
+        probe->other_target.addresses = nullptr;
         probe->step = ESKI_PROBE_GREETING;
         return GREETING_NS;
     default:

@@ -25,8 +25,8 @@ static void note_code(void *context, const struct esk_pipeline_answer *answer) {
 /* Sends a read and a write without sequences to the first of two servers. */
 static void start(struct fixture *fixture, fake_serve *first, fake_serve *second) {
     char list[80];
-    fake_broker_start(&fixture->first, first, NULL);
-    fake_broker_start(&fixture->second, second, NULL);
+    fake_broker_start(&fixture->first, first, nullptr);
+    fake_broker_start(&fixture->second, second, nullptr);
     snprintf(list, sizeof list, "%s,%s", fixture->first.address, fixture->second.address);
     struct esk_client_options options = fake_options(&fixture->first);
     const struct esk_client_record record = {
@@ -34,12 +34,12 @@ static void start(struct fixture *fixture, fake_serve *first, fake_serve *second
     options.address = list;
     options.prefers_first_address = true;
     fixture->read_code = fixture->write_code = NO_ANSWER;
-    assert_int_equal(esk_pipeline_open(&options, &fixture->pipeline, NULL), ESK_CLIENT_OK);
+    assert_int_equal(esk_pipeline_open(&options, &fixture->pipeline, nullptr), ESK_CLIENT_OK);
     assert_int_equal(esk_pipeline_consume(fixture->pipeline, "t", 0, 0, 1, 100, note_code,
-                                          &fixture->read_code, NULL),
+                                          &fixture->read_code, nullptr),
                      ESK_CLIENT_OK);
     assert_int_equal(esk_pipeline_produce(fixture->pipeline, "t", &record, 1, note_code,
-                                          &fixture->write_code, NULL),
+                                          &fixture->write_code, nullptr),
                      ESK_CLIENT_OK);
     (void)esk_pipeline_process(fixture->pipeline);
 }
@@ -91,7 +91,7 @@ static void serve_pings(struct fake_broker *broker, int fd, unsigned number) {
 
 static void serve_two_hellos(struct fake_broker *broker, int fd, unsigned number) {
     if (number == 0 && fake_welcome(fd, 0)) {
-        int second = accept(broker->listener, NULL, NULL);
+        int second = accept(broker->listener, nullptr, nullptr);
         (void)fake_welcome(second, 0);
         ignore_input(fd);
         close(second);
@@ -130,7 +130,7 @@ static void a_server_that_answers_only_a_new_connection_keeps_its_requests(void 
 static void a_silent_server_is_kept_while_all_are_silent(void **state) {
     struct fixture fixture;
     (void)state;
-    start(&fixture, serve_nothing, NULL);
+    start(&fixture, serve_nothing, nullptr);
     take_steps(&fixture, 6);
     finish(&fixture, NO_ANSWER, NO_ANSWER);
 }
@@ -142,5 +142,5 @@ int main(void) {
         cmocka_unit_test(a_server_that_answers_only_a_new_connection_keeps_its_requests),
         cmocka_unit_test(a_silent_server_is_kept_while_all_are_silent),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -28,7 +28,7 @@ void eski_request_end(struct esk_pipeline *pipeline, struct eski_slot *slot,
     void *context = slot->context;
     if (slot == pipeline->unsent) {
         struct esk_link *next = slot->link.next;
-        pipeline->unsent = next == &pipeline->requests ? NULL : eski_slot_at(next);
+        pipeline->unsent = next == &pipeline->requests ? nullptr : eski_slot_at(next);
         pipeline->unsent_sent = 0;
     }
     pipeline->sent -= slot->is_sent;
@@ -66,7 +66,7 @@ void eski_requests_fail_all(struct esk_pipeline *pipeline, enum esk_client_code 
         esk_list_remove(link);
         esk_list_append(&failed, link);
     }
-    pipeline->unsent = NULL;
+    pipeline->unsent = nullptr;
     pipeline->unsent_sent = 0;
     while ((link = esk_list_first(&failed))) {
         struct eski_slot *slot = eski_slot_at(link);
@@ -85,7 +85,7 @@ void eski_requests_fail_all(struct esk_pipeline *pipeline, enum esk_client_code 
 /* Restarts sending from the first request in the list. */
 static void restart_sequences(struct esk_pipeline *pipeline) {
     struct esk_link *first = esk_list_first(&pipeline->requests);
-    pipeline->unsent = first ? eski_slot_at(first) : NULL;
+    pipeline->unsent = first ? eski_slot_at(first) : nullptr;
     pipeline->unsent_sent = 0;
 }
 
@@ -213,7 +213,7 @@ static void end_as_written(struct esk_pipeline *pipeline, struct eski_slot *slot
     struct esk_slice frame = esk_buffer_slice(&slot->frame);
     enum esk_err err = esk_es01_produce_parse(
         esk_slice(frame.data + ESK_ES01_FRAME_HEAD_BYTES, frame.size - ESK_ES01_FRAME_HEAD_BYTES),
-        &produce, &r, NULL);
+        &produce, &r, nullptr);
     ESK_ASSERT(err == ESK_OK);
     esk_es01_record_read(&r, &record);
     uint32_t partition = (uint32_t)record.partition;
@@ -283,7 +283,7 @@ void eski_request_refused(struct esk_pipeline *pipeline, struct eski_slot *slot,
 void eski_request_mismatch(struct esk_pipeline *pipeline, struct eski_slot *slot, uint64_t end) {
     struct esk_slice frame = esk_buffer_slice(&slot->frame);
     struct esk_es01_condition condition;
-    enum esk_err err = esk_es01_condition_take(&frame, &condition, NULL);
+    enum esk_err err = esk_es01_condition_take(&frame, &condition, nullptr);
     ESK_ASSERT(err == ESK_OK);
     char text[128];
     snprintf(text, sizeof(text),

@@ -94,7 +94,7 @@ static void advance(struct esk_pipeline *pipeline, size_t count) {
         slot->is_uncertain = false;
         pipeline->sent++;
         struct esk_link *next = slot->link.next;
-        pipeline->unsent = next == &pipeline->requests ? NULL : eski_slot_at(next);
+        pipeline->unsent = next == &pipeline->requests ? nullptr : eski_slot_at(next);
     }
 }
 
@@ -197,7 +197,7 @@ static void arm(struct esk_pipeline *pipeline) {
     }
     struct itimerspec at = {.it_value = {.tv_sec = (time_t)(due_ns / ESK_NS_PER_S),
                                          .tv_nsec = (long)(due_ns % 1000000000)}};
-    (void)timerfd_settime(pipeline->timer_fd, TFD_TIMER_ABSTIME, &at, NULL);
+    (void)timerfd_settime(pipeline->timer_fd, TFD_TIMER_ABSTIME, &at, nullptr);
     pipeline->timer_ns = due_ns;
 }
 

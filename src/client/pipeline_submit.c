@@ -5,12 +5,12 @@
 #include "client/pipeline_private.h"
 #include "wire/es01/consume.h"
 
-/* Returns a free slot that is in no list, or NULL with the reason in *code. */
+/* Returns a free slot that is in no list, or nullptr with the reason in *code. */
 static struct eski_slot *take_slot(struct esk_pipeline *pipeline, enum esk_client_code *code,
                                    struct esk_client_error *error) {
     if (pipeline->state == ESKI_PIPELINE_BROKEN) {
         *code = eski_client_fail(error, ESK_CLIENT_LOST, "%s", pipeline->error.text);
-        return NULL;
+        return nullptr;
     }
     struct esk_link *first = esk_list_first(&pipeline->free);
     if (first) {
@@ -21,7 +21,7 @@ static struct eski_slot *take_slot(struct esk_pipeline *pipeline, enum esk_clien
         *code = eski_client_fail(error, ESK_CLIENT_FULL,
                                  "%u requests are already in flight; wait for one to complete",
                                  pipeline->in_flight);
-        return NULL;
+        return nullptr;
     }
     struct eski_slot *slot = esk_alloc_zeroed(1, sizeof(*slot));
     size_t size = (pipeline->slot_count + 1) * sizeof(*pipeline->slots);
@@ -42,7 +42,7 @@ static uint8_t *begin_frame(struct eski_slot *slot, enum esk_es01_opcode opcode,
     slot->is_sent = slot->is_sequenced = slot->is_uncertain = slot->is_retried = false;
     slot->is_one_partition = false;
     slot->refusals = slot->record_count = slot->wait_ms = 0;
-    slot->topic = NULL;
+    slot->topic = nullptr;
     slot->compressed.size = slot->frame.size = 0;
     uint8_t *at = esk_buffer_grow(&slot->frame, ESK_ES01_FRAME_HEAD_BYTES + payload_bytes);
     slot->frame.size = ESK_ES01_FRAME_HEAD_BYTES + payload_bytes;
@@ -241,7 +241,7 @@ static enum esk_client_code submit_write(struct esk_pipeline *pipeline, enum esk
     if (code == ESK_CLIENT_OK && opcode != ESK_ES01_PRODUCE) {
         code = check_additions(records, &size, error);
     }
-    struct eski_slot *slot = code == ESK_CLIENT_OK ? take_slot(pipeline, &code, error) : NULL;
+    struct eski_slot *slot = code == ESK_CLIENT_OK ? take_slot(pipeline, &code, error) : nullptr;
     if (!slot) {
         return code;
     }
@@ -257,7 +257,7 @@ static enum esk_client_code submit_write(struct esk_pipeline *pipeline, enum esk
     size += is_conditional ? ESK_ES01_CONDITION_BYTES : 0;
     uint8_t *at = begin_frame(slot, opcode, esk_es01_produce_bytes(&produce) + size);
     slot->record_count = (uint32_t)count;
-    slot->is_sequenced = produce.producer_id.data != NULL;
+    slot->is_sequenced = produce.producer_id.data != nullptr;
     at = write_records(slot, esk_es01_produce_write(at, &produce), records);
     if (is_conditional) {
         esk_es01_condition_write(
@@ -275,7 +275,7 @@ enum esk_client_code esk_pipeline_produce(struct esk_pipeline *pipeline, const c
                                           const struct esk_client_record *records, size_t count,
                                           esk_pipeline_callback *callback, void *context,
                                           struct esk_client_error *error) {
-    return esk_pipeline_produce_with_headers(pipeline, topic, records, NULL, count, callback,
+    return esk_pipeline_produce_with_headers(pipeline, topic, records, nullptr, count, callback,
                                              context, error);
 }
 
@@ -305,7 +305,7 @@ enum esk_client_code esk_pipeline_append(struct esk_pipeline *pipeline,
     if (request->partition >= ESK_TOPIC_PARTITIONS_MAX) {
         return eski_client_fail(error, ESK_CLIENT_INVALID, "partition must be between 0 and 9,999");
     }
-    return submit_write(pipeline, ESK_ES01_CONDITIONAL_APPEND, &(struct records){*request, NULL},
+    return submit_write(pipeline, ESK_ES01_CONDITIONAL_APPEND, &(struct records){*request, nullptr},
                         callback, context, error);
 }
 
@@ -314,7 +314,7 @@ static enum esk_client_code submit_read(struct esk_pipeline *pipeline, enum esk_
                                         esk_pipeline_callback *callback, void *context,
                                         struct esk_client_error *error) {
     enum esk_client_code code = check_topic(read->topic, error);
-    struct eski_slot *slot = code == ESK_CLIENT_OK ? take_slot(pipeline, &code, error) : NULL;
+    struct eski_slot *slot = code == ESK_CLIENT_OK ? take_slot(pipeline, &code, error) : nullptr;
     if (!slot) {
         return code;
     }
@@ -399,7 +399,7 @@ enum esk_client_code esk_pipeline_commit(struct esk_pipeline *pipeline, const ch
         .partition = partition,
         .offset = offset,
     };
-    return eski_pipeline_query(pipeline, &query, NULL, callback, context, error);
+    return eski_pipeline_query(pipeline, &query, nullptr, callback, context, error);
 }
 
 enum esk_client_code esk_pipeline_ping(struct esk_pipeline *pipeline, const void *payload,

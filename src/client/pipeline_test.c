@@ -49,7 +49,7 @@ static void see(void *context, const struct esk_pipeline_answer *answer) {
     if (seen->more) {
         uint8_t payload[8];
         esk_store_u64(payload, 1000 + seen->more--);
-        assert_int_equal(esk_pipeline_ping(seen->pipeline, payload, 8, see, seen, NULL),
+        assert_int_equal(esk_pipeline_ping(seen->pipeline, payload, 8, see, seen, nullptr),
                          ESK_CLIENT_OK);
     }
 }
@@ -57,21 +57,21 @@ static void see(void *context, const struct esk_pipeline_answer *answer) {
 static void ping(struct esk_pipeline *pipeline, uint64_t number, struct seen *seen) {
     uint8_t payload[8];
     esk_store_u64(payload, number);
-    assert_int_equal(esk_pipeline_ping(pipeline, payload, 8, see, seen, NULL), ESK_CLIENT_OK);
+    assert_int_equal(esk_pipeline_ping(pipeline, payload, 8, see, seen, nullptr), ESK_CLIENT_OK);
 }
 
 static enum esk_client_code produce_one(struct esk_pipeline *pipeline, int64_t sequence,
                                         struct seen *seen) {
     struct esk_client_record record = {
         .value = "v", .value_size = 1, .partition = 0, .sequence = sequence};
-    return esk_pipeline_produce(pipeline, "t", &record, 1, see, seen, NULL);
+    return esk_pipeline_produce(pipeline, "t", &record, 1, see, seen, nullptr);
 }
 
 static void answers_come_in_order_and_the_bound_holds(void **state) {
     (void)state;
     struct fake_broker broker;
     struct seen seen = {0};
-    fake_broker_start(&broker, fake_serve_well, NULL);
+    fake_broker_start(&broker, fake_serve_well, nullptr);
     struct esk_client_options options = fake_options(&broker);
     options.in_flight_max = 100;
     struct esk_pipeline *pipeline = open_pipeline(&options);
@@ -94,7 +94,7 @@ static void answers_come_in_order_and_the_bound_holds(void **state) {
 static void callbacks_may_submit(void **state) {
     (void)state;
     struct fake_broker broker;
-    fake_broker_start(&broker, fake_serve_well, NULL);
+    fake_broker_start(&broker, fake_serve_well, nullptr);
     struct esk_client_options options = fake_options(&broker);
     options.in_flight_max = 1;
     struct esk_pipeline *pipeline = open_pipeline(&options);
@@ -111,7 +111,7 @@ static void the_descriptor_signals_when_to_process(void **state) {
     (void)state;
     struct fake_broker broker;
     struct seen seen = {0};
-    fake_broker_start(&broker, fake_serve_well, NULL);
+    fake_broker_start(&broker, fake_serve_well, nullptr);
     struct esk_client_options options = fake_options(&broker);
     struct esk_pipeline *pipeline = open_pipeline(&options);
     ping(pipeline, 3, &seen);
@@ -130,7 +130,7 @@ static void closing_fails_the_requests_in_flight(void **state) {
     (void)state;
     struct fake_broker broker;
     struct seen seen = {0};
-    fake_broker_start(&broker, fake_serve_well, NULL);
+    fake_broker_start(&broker, fake_serve_well, nullptr);
     struct esk_client_options options = fake_options(&broker);
     struct esk_pipeline *pipeline = open_pipeline(&options);
     ping(pipeline, 1, &seen);
@@ -170,7 +170,7 @@ static void a_lost_connection_fails_only_possibly_written_produces(void **state)
     struct fake_broker broker;
     struct seen pings = {0};
     struct seen produces = {0};
-    fake_broker_start(&broker, serve_one_of_three, NULL);
+    fake_broker_start(&broker, serve_one_of_three, nullptr);
     struct esk_client_options options = fake_options(&broker);
     struct esk_pipeline *pipeline = open_pipeline(&options);
     ping(pipeline, 0, &pings);
@@ -199,7 +199,7 @@ static void a_connection_that_ends_while_it_is_idle_is_no_loss(void **state) {
     (void)state;
     struct fake_broker broker;
     struct seen seen = {0};
-    fake_broker_start(&broker, serve_later, NULL);
+    fake_broker_start(&broker, serve_later, nullptr);
     struct esk_client_options options = fake_options(&broker);
     struct esk_pipeline *pipeline = open_pipeline(&options);
     struct pollfd poller = {.fd = esk_pipeline_fd(pipeline), .events = POLLIN};
@@ -216,7 +216,7 @@ static void sequences_of_the_program_are_sent_again(void **state) {
     (void)state;
     struct fake_broker broker;
     struct seen seen = {0};
-    fake_broker_start(&broker, serve_one_of_three, NULL);
+    fake_broker_start(&broker, serve_one_of_three, nullptr);
     struct esk_client_options options = fake_options(&broker);
     options.producer_id = "checkout-1";
     struct esk_pipeline *pipeline = open_pipeline(&options);
@@ -261,11 +261,11 @@ static void invalid_responses_close_the_connection(void **state) {
     static const uint8_t many[20] = {[16] = 0xff, 0xff, 0xff, 0xff};
     static const uint8_t cut[50] = {[19] = 1, [40] = 1};
     static const struct odd cases[] = {
-        {ESK_ES01_PRODUCED, 0, two, 30},   {ESK_ES01_PRODUCED, 0, two, 3},
-        {ESK_ES01_PRODUCED, 0, NULL, 0},   {ESK_ES01_CONSUMED, 0, many, 20},
-        {ESK_ES01_CONSUMED, 0, cut, 50},   {ESK_ES01_CONSUMED, 0, many, 19},
-        {ESK_ES01_PONG, 0, "12345678", 8}, {ESK_ES01_PRODUCED, 1, two, 30},
-        {ESK_ES01_PONG, 1u << 16, "", 0},  {0x77, 0, "", 0},
+        {ESK_ES01_PRODUCED, 0, two, 30},    {ESK_ES01_PRODUCED, 0, two, 3},
+        {ESK_ES01_PRODUCED, 0, nullptr, 0}, {ESK_ES01_CONSUMED, 0, many, 20},
+        {ESK_ES01_CONSUMED, 0, cut, 50},    {ESK_ES01_CONSUMED, 0, many, 19},
+        {ESK_ES01_PONG, 0, "12345678", 8},  {ESK_ES01_PRODUCED, 1, two, 30},
+        {ESK_ES01_PONG, 1u << 16, "", 0},   {0x77, 0, "", 0},
         {ESK_ES01_PING, 0, "", 0},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
@@ -276,8 +276,9 @@ static void invalid_responses_close_the_connection(void **state) {
         struct esk_client_options options = fake_options(&broker);
         struct esk_pipeline *pipeline = open_pipeline(&options);
         if (odd.opcode == ESK_ES01_CONSUMED) {
-            assert_int_equal(esk_pipeline_consume(pipeline, "t", 0, 0, 100, 100, see, &seen, NULL),
-                             ESK_CLIENT_OK);
+            assert_int_equal(
+                esk_pipeline_consume(pipeline, "t", 0, 0, 100, 100, see, &seen, nullptr),
+                ESK_CLIENT_OK);
         } else if (odd.opcode == ESK_ES01_PRODUCED) {
             assert_int_equal(produce_one(pipeline, ESK_CLIENT_SEQUENCE_NONE, &seen), ESK_CLIENT_OK);
         } else {
@@ -308,10 +309,10 @@ static void an_answer_over_the_limit_is_not_waited_for(void **state) {
     (void)state;
     struct fake_broker broker;
     struct seen seen = {0};
-    fake_broker_start(&broker, serve_long, NULL);
+    fake_broker_start(&broker, serve_long, nullptr);
     struct esk_client_options options = fake_options(&broker);
     struct esk_pipeline *pipeline = open_pipeline(&options);
-    assert_int_equal(esk_pipeline_consume(pipeline, "t", 0, 0, 1, 1, see, &seen, NULL),
+    assert_int_equal(esk_pipeline_consume(pipeline, "t", 0, 0, 1, 1, see, &seen, nullptr),
                      ESK_CLIENT_OK);
     assert_int_equal(esk_pipeline_flush(pipeline, WAIT_MS), ESK_CLIENT_OK);
     assert_int_equal(seen.codes[0], ESK_CLIENT_PROTOCOL);
@@ -329,7 +330,7 @@ static bool unpack(struct esk_buffer *frame) {
     esk_buffer_init(&plain);
     esk_buffer_append(&plain, frame->data, ESK_ES01_FRAME_HEAD_BYTES);
     esk_es01_inflater_begin(inflater);
-    bool is_good = esk_es01_inflate(inflater, &payload, 1 << 20, &plain, NULL) == ESK_OK;
+    bool is_good = esk_es01_inflate(inflater, &payload, 1 << 20, &plain, nullptr) == ESK_OK;
     esk_es01_inflater_destroy(inflater);
     esk_buffer_fini(frame);
     *frame = plain;
@@ -371,13 +372,13 @@ static void gzip_goes_both_ways(void **state) {
     (void)state;
     struct fake_broker broker;
     struct seen seen = {0};
-    fake_broker_start(&broker, serve_gzip, NULL);
+    fake_broker_start(&broker, serve_gzip, nullptr);
     struct esk_client_options options = fake_options(&broker);
     options.gzip = true;
     struct esk_pipeline *pipeline = open_pipeline(&options);
     ping(pipeline, 77, &seen);
     assert_int_equal(produce_one(pipeline, ESK_CLIENT_SEQUENCE_NONE, &seen), ESK_CLIENT_OK);
-    assert_int_equal(esk_pipeline_consume(pipeline, "t", 0, 9, 10, 100, see, &seen, NULL),
+    assert_int_equal(esk_pipeline_consume(pipeline, "t", 0, 9, 10, 100, see, &seen, nullptr),
                      ESK_CLIENT_OK);
     assert_int_equal(esk_pipeline_flush(pipeline, WAIT_MS), ESK_CLIENT_OK);
     assert_int_equal(seen.count, 3);
@@ -401,5 +402,5 @@ int main(void) {
         cmocka_unit_test(an_answer_over_the_limit_is_not_waited_for),
         cmocka_unit_test(gzip_goes_both_ways),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -27,7 +27,7 @@ static void make_id(struct eski_sequencer *sequencer) {
 }
 
 void eski_sequencer_init(struct eski_sequencer *sequencer) {
-    sequencer->topics = NULL;
+    sequencer->topics = nullptr;
     make_id(sequencer);
 }
 
@@ -109,7 +109,7 @@ static struct esk_reader records_of(const uint8_t *frame, size_t frame_size,
     struct esk_slice payload =
         esk_slice(frame + ESK_ES01_FRAME_HEAD_BYTES, frame_size - ESK_ES01_FRAME_HEAD_BYTES);
     struct esk_reader r;
-    enum esk_err err = esk_es01_produce_parse(payload, produce, &r, NULL);
+    enum esk_err err = esk_es01_produce_parse(payload, produce, &r, nullptr);
     ESK_ASSERT(err == ESK_OK);
     return r;
 }

@@ -75,12 +75,12 @@ void eski_target_next_server(struct eski_target *target) {
     choose(target, (target->server + 1) % target->server_count);
     if (target->addresses) {
         freeaddrinfo(target->addresses);
-        target->addresses = NULL;
+        target->addresses = nullptr;
     }
 }
 
-/* Returns why a certificate or key file is unusable, which GnuTLS's message does not say, or NULL
- * if the file looks like PEM. */
+/* Returns why a certificate or key file is unusable, which GnuTLS's message does not say, or
+ * nullptr if the file looks like PEM. */
 static const char *find_cause(const char *path) {
     static const char begin[] = "-----BEGIN ";
     FILE *file = fopen(path, "re");
@@ -91,11 +91,11 @@ static const char *find_cause(const char *path) {
     size_t size = fread(text, 1, PEM_BYTES_MAX, file);
     int number = ferror(file) ? errno : 0;
     fclose(file);
-    bool is_pem = memmem(text, size, begin, sizeof(begin) - 1) != NULL;
+    bool is_pem = memmem(text, size, begin, sizeof(begin) - 1) != nullptr;
     bool is_utf16 = esk_looks_like_utf16(esk_slice(text, size));
     free(text);
     return number     ? strerror(number)
-           : is_pem   ? NULL
+           : is_pem   ? nullptr
            : is_utf16 ? "it is UTF-16; save it as UTF-8"
                       : "it is not PEM text in ASCII or UTF-8";
 }
@@ -151,7 +151,8 @@ enum esk_client_code eski_target_init(struct eski_target *target,
     }
     target->tls = options->tls;
     target->tls_insecure = options->tls_insecure;
-    target->given_name = options->tls_server_name ? esk_text_copy(options->tls_server_name) : NULL;
+    target->given_name =
+        options->tls_server_name ? esk_text_copy(options->tls_server_name) : nullptr;
     uint32_t chance = 0; /* It stays 0 if the system has no random numbers yet. */
     if (!options->prefers_first_address) {
         (void)!getrandom(&chance, sizeof chance, GRND_NONBLOCK);
@@ -177,7 +178,7 @@ void eski_target_fini(struct eski_target *target) {
 
 enum esk_client_code eski_target_resolve(struct eski_target *target,
                                          struct esk_client_error *error) {
-    struct addrinfo *found = NULL;
+    struct addrinfo *found = nullptr;
     int result = esk_socket_resolve(target->host, target->port, &found);
     if (result != 0) {
         return eski_client_fail(error, ESK_CLIENT_CONNECT, "%s: %s", target->host,

@@ -19,7 +19,7 @@ void eski_raft_peers_create_lost(struct esk_raft_group *group,
 }
 
 void esk_raft_group_mark_lost(struct esk_raft_group *group, bool commits_all) {
-    if (group->peers == NULL) {
+    if (group->peers == nullptr) {
         const struct esk_configuration alone = esk_raft_group_configuration(group);
         eski_raft_peers_create_lost(group, &alone);
     }
@@ -32,7 +32,7 @@ void esk_raft_group_mark_lost(struct esk_raft_group *group, bool commits_all) {
 }
 
 bool esk_raft_group_is_marked_lost(const struct esk_raft_group *group) {
-    return group->peers != NULL && group->peers->voted_for == ESK_VOTE_LOST;
+    return group->peers != nullptr && group->peers->voted_for == ESK_VOTE_LOST;
 }
 
 void esk_raft_group_rename(struct esk_raft_group *group, uint64_t replica) {

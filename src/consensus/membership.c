@@ -14,16 +14,16 @@
 
 static struct esk_raft_member describe_replica(const struct esk_raft_group *group, uint32_t place) {
     const struct eski_raft_peers *peers = group->peers;
-    uint64_t id = peers != NULL ? peers->configuration.replicas[place] : group->replica;
+    uint64_t id = peers != nullptr ? peers->configuration.replicas[place] : group->replica;
     struct esk_raft_member replica = {
         .id = id,
         .node = esk_replica_node(id),
-        .voter = peers == NULL || esk_configuration_has_voter(&peers->configuration, id),
+        .voter = peers == nullptr || esk_configuration_has_voter(&peers->configuration, id),
     };
-    if (peers == NULL || id == group->replica) {
+    if (peers == nullptr || id == group->replica) {
         replica.match_index = group->stored_index;
         replica.is_current = group->stored_index == group->last_index &&
-                             (peers == NULL || peers->states.stored == peers->states.asked);
+                             (peers == nullptr || peers->states.stored == peers->states.asked);
     } else if (group->role == ESK_ROLE_LEADER) {
         const struct eski_raft_peer *peer = &peers->heard[place];
         struct eski_raft_progress progress = eski_raft_progress(peers->raft, id);
@@ -38,7 +38,7 @@ static struct esk_raft_member describe_replica(const struct esk_raft_group *grou
 
 size_t esk_raft_group_replicas(const struct esk_raft_group *group, struct esk_raft_member *replicas,
                                size_t count) {
-    uint32_t all = group->peers != NULL ? group->peers->configuration.count : 1;
+    uint32_t all = group->peers != nullptr ? group->peers->configuration.count : 1;
     for (uint32_t i = 0; i < all && i < count; i++) {
         replicas[i] = describe_replica(group, i);
     }
@@ -48,7 +48,7 @@ size_t esk_raft_group_replicas(const struct esk_raft_group *group, struct esk_ra
 void esk_raft_group_apply_configuration(struct esk_raft_group *group,
                                         const struct esk_configuration *configuration) {
     struct eski_raft_peers *peers = group->peers;
-    ESK_ASSERT(peers != NULL);
+    ESK_ASSERT(peers != nullptr);
     esk_raft_group_applied(group, configuration->index);
     if (configuration->index <= peers->configuration.index) {
         return;
@@ -211,7 +211,7 @@ static bool leave_joint(const struct esk_raft_group *group, struct esk_configura
 }
 
 static bool submit_configuration(struct esk_raft_group *group, struct esk_configuration *next) {
-    if (group->peers == NULL) {
+    if (group->peers == nullptr) {
         ESK_REACHED(GROUP_GETS_PEERS);
         const struct esk_configuration alone = esk_raft_group_configuration(group);
         eski_raft_peers_create(
@@ -230,7 +230,7 @@ bool esk_raft_group_step_membership(struct esk_raft_group *group,
     ESK_ASSERT(esk_configuration_voter_count(wanted) > 0);
     const struct eski_raft_peers *peers = group->peers;
     if (!esk_raft_group_can_submit(group) ||
-        (peers != NULL && peers->change_index > group->applied_index &&
+        (peers != nullptr && peers->change_index > group->applied_index &&
          !ESK_MUTATED(TWO_CHANGES_AT_ONCE))) {
         return false;
     }
@@ -241,7 +241,7 @@ bool esk_raft_group_step_membership(struct esk_raft_group *group,
     if (change_learners(next, wanted)) {
         return submit_configuration(group, next);
     }
-    if (peers == NULL) {
+    if (peers == nullptr) {
         return false;
     }
     const struct esk_configuration target = choose_voters(group, live, wanted);
@@ -284,6 +284,6 @@ bool esk_raft_group_has_membership(const struct esk_raft_group *group,
             return false;
         }
     }
-    return group->peers == NULL ||
+    return group->peers == nullptr ||
            (group->peers->change_index <= group->applied_index && is_stored_by_majority(group));
 }

@@ -52,23 +52,23 @@ void eski_outbox_hold(struct esk_raft_group *group) {
 void eski_outbox_shrink(struct eski_raft_peers *peers) {
     if (peers->held_first == peers->held_end) {
         free(peers->held);
-        peers->held = NULL;
+        peers->held = nullptr;
         peers->held_first = peers->held_end = peers->held_capacity = 0;
     }
 }
 
-/* Returns the first held message if its writes are complete, otherwise NULL. */
+/* Returns the first held message if its writes are complete, otherwise nullptr. */
 static const struct esk_raft_message *first_released(const struct eski_raft_peers *peers) {
     if (peers->held_first == peers->held_end) {
-        return NULL;
+        return nullptr;
     }
     const struct eski_held_message *held = &peers->held[peers->held_first];
     bool stored = held->entries <= peers->entries.stored && held->states <= peers->states.stored;
-    return stored ? &held->message : NULL;
+    return stored ? &held->message : nullptr;
 }
 
 static bool confirms_entries(const struct esk_raft_message *message) {
-    return message != NULL && message->kind == ESK_RAFT_APPEND_RESPONSE && !message->rejects;
+    return message != nullptr && message->kind == ESK_RAFT_APPEND_RESPONSE && !message->rejects;
 }
 
 /* Returns true if `message` should be dropped: an append whose entries may have been compacted or
@@ -86,14 +86,14 @@ static bool is_outdated(const struct esk_raft_group *group,
 
 bool esk_raft_group_next_message(struct esk_raft_group *group, struct esk_raft_message *message) {
     struct eski_raft_peers *peers = group->peers;
-    if (peers == NULL) {
+    if (peers == nullptr) {
         return false;
     }
     if (peers->library_last_index != group->last_index) {
         eski_raft_peers_step(group, (struct eski_raft_step){.action = ESKI_ACTION_NONE});
     }
     const struct esk_raft_message *first;
-    while ((first = first_released(peers)) != NULL) {
+    while ((first = first_released(peers)) != nullptr) {
         peers->held_first++;
         if (!is_outdated(group, first)) {
             *message = *first;

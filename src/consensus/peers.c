@@ -13,10 +13,10 @@
 
 void eski_raft_peers_give_up(struct esk_raft_group *group) {
     struct eski_raft_peers *peers = group->peers;
-    if (peers->raft != NULL) {
+    if (peers->raft != nullptr) {
         eski_raft_destroy(peers->raft);
     }
-    peers->raft = NULL;
+    peers->raft = nullptr;
     peers->leader = 0;
     peers->held_first = peers->held_end;
     group->role = ESK_ROLE_FOLLOWER;
@@ -39,13 +39,13 @@ void eski_raft_peers_create(struct esk_raft_group *group, struct eski_raft_start
         .entries.asked = group->last_index - group->stored_index,
         .stored_configuration_index = start.configuration->index,
     };
-    if (group->peers->raft == NULL) {
+    if (group->peers->raft == nullptr) {
         eski_raft_peers_give_up(group);
     }
 }
 
 void eski_raft_peers_destroy(struct eski_raft_peers *peers) {
-    if (peers->raft != NULL) {
+    if (peers->raft != nullptr) {
         eski_raft_destroy(peers->raft);
     }
     free(peers->held);
@@ -120,7 +120,7 @@ static void record_role(struct esk_raft_group *group, const struct eski_raft_out
 
 bool eski_raft_peers_step(struct esk_raft_group *group, struct eski_raft_step step) {
     struct eski_raft_peers *peers = group->peers;
-    if (peers == NULL || peers->raft == NULL) {
+    if (peers == nullptr || peers->raft == nullptr) {
         return false;
     }
     step.last_index = group->last_index;
@@ -141,7 +141,7 @@ bool eski_raft_peers_step(struct esk_raft_group *group, struct eski_raft_step st
         record_append(group, &outcome);
     }
     if (outcome.installed) {
-        ESK_ASSERT(step.snapshot != NULL);
+        ESK_ASSERT(step.snapshot != nullptr);
         record_snapshot(group, step.snapshot);
     }
     if (outcome.round != 0) {
@@ -164,7 +164,7 @@ static void step_with(struct esk_raft_group *group, enum eski_action action, uin
  * that a new leader's log is stored, which normally holds because vote requests wait for it. */
 static bool ignores_messages(const struct esk_raft_group *group) {
     const struct eski_raft_peers *peers = group->peers;
-    if (peers == NULL || peers->install_state > peers->states.stored) {
+    if (peers == nullptr || peers->install_state > peers->states.stored) {
         return true;
     }
     return group->role != ESK_ROLE_LEADER && group->stored_index < group->last_index &&
@@ -206,7 +206,7 @@ void esk_raft_group_heartbeat(struct esk_raft_group *group) {
 }
 
 void esk_raft_group_campaign(struct esk_raft_group *group) {
-    if (group->peers == NULL && group->role == ESK_ROLE_FOLLOWER) {
+    if (group->peers == nullptr && group->role == ESK_ROLE_FOLLOWER) {
         group->term++;
         group->role = ESK_ROLE_CANDIDATE;
         group->store_state = true;
@@ -237,7 +237,7 @@ uint64_t esk_raft_group_read_index(struct esk_raft_group *group) {
 
 uint64_t esk_raft_group_confirmed_round(const struct esk_raft_group *group) {
     const struct eski_raft_peers *peers = group->peers;
-    if (peers == NULL || ESK_MUTATED(READ_UNCONFIRMED)) {
+    if (peers == nullptr || ESK_MUTATED(READ_UNCONFIRMED)) {
         return group->round;
     }
     if (peers->newest_round.index <= group->applied_index) {
@@ -248,7 +248,7 @@ uint64_t esk_raft_group_confirmed_round(const struct esk_raft_group *group) {
 }
 
 void esk_raft_group_shrink(struct esk_raft_group *group) {
-    if (group->peers == NULL) {
+    if (group->peers == nullptr) {
         return;
     }
     step_with(group, ESKI_ACTION_SHRINK, 0);
@@ -261,7 +261,7 @@ bool esk_raft_snapshot_metadata(const struct esk_raft_group *group, uint64_t ind
     *snapshot = (struct esk_raft_snapshot_metadata){group->replica, group->term, index, log_term,
                                                     esk_raft_group_configuration(group)};
     const struct eski_raft_peers *peers = group->peers;
-    return group->role == ESK_ROLE_LEADER && peers != NULL &&
+    return group->role == ESK_ROLE_LEADER && peers != nullptr &&
            peers->vote_state <= peers->states.stored && index > 0 &&
            index >= peers->configuration.index;
 }

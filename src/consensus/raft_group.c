@@ -59,7 +59,7 @@ struct esk_raft_group *esk_raft_group_create(const struct esk_raft_group_start *
 }
 
 void esk_raft_group_destroy(struct esk_raft_group *group) {
-    if (group->peers != NULL) {
+    if (group->peers != nullptr) {
         eski_raft_peers_destroy(group->peers);
     }
     free(group);
@@ -73,7 +73,7 @@ static uint64_t committed_here(const struct esk_raft_group *group) {
 
 void esk_raft_group_update(struct esk_raft_group *group, struct esk_raft_update *update) {
     struct eski_raft_peers *peers = group->peers;
-    if (peers != NULL && group->role == ESK_ROLE_LEADER &&
+    if (peers != nullptr && group->role == ESK_ROLE_LEADER &&
         peers->library_stored_index != group->stored_index) {
         eski_raft_peers_step(group, (struct eski_raft_step){.action = ESKI_ACTION_NONE});
     }
@@ -94,7 +94,7 @@ void esk_raft_group_fill_state(const struct esk_raft_group *group,
                                struct esk_raft_group_state *state) {
     state->replica = group->replica;
     state->term = group->term;
-    state->voted_for = group->peers != NULL ? group->peers->voted_for : group->replica;
+    state->voted_for = group->peers != nullptr ? group->peers->voted_for : group->replica;
     state->commit_index = committed_here(group);
     state->configuration = esk_raft_group_configuration(group);
     if (ESK_MUTATED(VOTE_FORGOTTEN)) {
@@ -106,12 +106,12 @@ void esk_raft_group_fill_state(const struct esk_raft_group *group,
 
 bool esk_raft_group_can_submit(const struct esk_raft_group *group) {
     return eski_raft_group_is_established(group) &&
-           (group->peers == NULL || !group->peers->hands_over);
+           (group->peers == nullptr || !group->peers->hands_over);
 }
 
 uint64_t esk_raft_group_submit(struct esk_raft_group *group) {
     ESK_ASSERT(esk_raft_group_can_submit(group));
-    if (group->peers != NULL) {
+    if (group->peers != nullptr) {
         group->peers->entries.asked++;
     }
     return ++group->last_index;
@@ -119,7 +119,7 @@ uint64_t esk_raft_group_submit(struct esk_raft_group *group) {
 
 void esk_raft_group_entry_stored(struct esk_raft_group *group) {
     struct eski_raft_peers *peers = group->peers;
-    if (peers == NULL) {
+    if (peers == nullptr) {
         ESK_ASSERT(group->stored_index < group->last_index);
         group->commit_index = ++group->stored_index;
         return;
@@ -135,7 +135,7 @@ void esk_raft_group_entry_stored(struct esk_raft_group *group) {
 
 void esk_raft_group_state_stored(struct esk_raft_group *group) {
     struct eski_raft_peers *peers = group->peers;
-    if (peers == NULL) {
+    if (peers == nullptr) {
         ESK_ASSERT(group->role == ESK_ROLE_CANDIDATE);
         group->role = ESK_ROLE_LEADER;
         group->append_index = group->term_index = ++group->last_index;
@@ -155,7 +155,7 @@ void esk_raft_group_applied(struct esk_raft_group *group, uint64_t index) {
 
 void esk_raft_group_compact_log(struct esk_raft_group *group, uint64_t index) {
     ESK_ASSERT(index <= group->applied_index);
-    if (group->peers != NULL && index > group->peers->compacted_index) {
+    if (group->peers != nullptr && index > group->peers->compacted_index) {
         group->peers->compacted_index = index;
     }
 }
@@ -163,7 +163,7 @@ void esk_raft_group_compact_log(struct esk_raft_group *group, uint64_t index) {
 /* --- Querying the group's state --- */
 
 struct esk_configuration esk_raft_group_configuration(const struct esk_raft_group *group) {
-    if (group->peers != NULL) {
+    if (group->peers != nullptr) {
         return group->peers->configuration;
     }
     struct esk_configuration configuration = esk_configuration_of_one(group->replica);
@@ -172,11 +172,11 @@ struct esk_configuration esk_raft_group_configuration(const struct esk_raft_grou
 }
 
 bool esk_raft_group_is_alone(const struct esk_raft_group *group) {
-    return group->peers == NULL;
+    return group->peers == nullptr;
 }
 
 bool esk_raft_group_is_lost(const struct esk_raft_group *group) {
-    return group->peers != NULL && group->peers->raft == NULL;
+    return group->peers != nullptr && group->peers->raft == nullptr;
 }
 
 enum esk_role esk_raft_group_role(const struct esk_raft_group *group) {
@@ -191,7 +191,7 @@ uint64_t esk_raft_group_leader_replica(const struct esk_raft_group *group) {
     if (group->role == ESK_ROLE_LEADER) {
         return group->replica;
     }
-    return group->peers != NULL ? group->peers->leader : 0;
+    return group->peers != nullptr ? group->peers->leader : 0;
 }
 
 uint32_t esk_raft_group_leader(const struct esk_raft_group *group) {

@@ -28,7 +28,7 @@ struct eski_raft_peer {
 };
 
 struct eski_raft_peers {
-    struct eski_raft *raft; /* NULL if the replica is lost. */
+    struct eski_raft *raft; /* nullptr if the replica is lost. */
     struct esk_configuration configuration;
     /* Indexed by the member's position in `configuration`. */
     struct eski_raft_peer heard[ESK_REPLICAS_MAX];
@@ -61,11 +61,11 @@ struct esk_raft_group {
     uint64_t replica, term;
     uint64_t last_index, stored_index, commit_index, applied_index;
     uint64_t term_index;          /* While leader: the index of this term's ESK_ENTRY_TERM. */
-    uint64_t configuration_index; /* Used only while `peers` is NULL. */
+    uint64_t configuration_index; /* Used only while `peers` is nullptr. */
     uint64_t round;
     /* The log index at which the next update appends; 0 if it appends nothing. */
     uint64_t append_index;
-    struct eski_raft_peers *peers; /* NULL if this replica is the only member. */
+    struct eski_raft_peers *peers; /* nullptr if this replica is the only member. */
     uint8_t role;
     bool store_state; /* The next update must request a state write. */
 };

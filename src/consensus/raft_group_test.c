@@ -100,7 +100,7 @@ static void a_replica_that_lacks_what_it_confirmed_is_lost(void **unused) {
     (void)unused;
     struct esk_raft_group *group = create_in(&three);
     struct esk_raft_message message = {2, 1, 4, .commit_index = 11, .kind = ESK_RAFT_HEARTBEAT};
-    esk_raft_group_receive(group, &message, NULL);
+    esk_raft_group_receive(group, &message, nullptr);
     assert_true(esk_raft_group_is_lost(group));
     esk_raft_group_campaign(group);
     assert_false(esk_raft_group_next_message(group, &message));
@@ -200,5 +200,5 @@ int main(void) {
         cmocka_unit_test(a_joint_configuration_has_the_golden_bytes),
         cmocka_unit_test(messages_have_the_golden_bytes),
     };
-    return cmocka_run_group_tests_name("group", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("group", tests, nullptr, nullptr);
 }

@@ -60,8 +60,8 @@ struct eski_raft_progress {
     uint64_t match_index, next_index, commit_index;
 };
 
-/* eski_raft_create returns NULL, and eski_raft_step returns false, if raft-rs panicked. The reason
- * is then on stderr, and the instance must not be used again. */
+/* eski_raft_create returns nullptr, and eski_raft_step returns false, if raft-rs panicked. The
+ * reason is then on stderr, and the instance must not be used again. */
 struct eski_raft *eski_raft_create(const struct eski_raft_start *start);
 bool eski_raft_step(struct eski_raft *raft, const struct eski_raft_step *step,
                     struct eski_raft_outcome *outcome);

@@ -42,39 +42,39 @@ static bool has_device_per_snapshot(const char *folder) {
     return false;
 }
 
-/* Returns the first line that begins with `prefix`, or NULL. The caller frees it. */
+/* Returns the first line that begins with `prefix`, or nullptr. The caller frees it. */
 static char *find_line(const char *path, const char *prefix) {
     FILE *file = fopen(path, "re");
-    char *line = NULL;
+    char *line = nullptr;
     size_t capacity = 0;
     bool is_found = false;
-    while (file != NULL && !is_found && getline(&line, &capacity, file) > 0) {
+    while (file != nullptr && !is_found && getline(&line, &capacity, file) > 0) {
         is_found = strncmp(line, prefix, strlen(prefix)) == 0;
     }
-    if (file != NULL) {
+    if (file != nullptr) {
         fclose(file);
     }
     if (!is_found) {
         free(line);
     }
-    return is_found ? line : NULL;
+    return is_found ? line : nullptr;
 }
 
-/* Returns the folder's line of /proc/self/mountinfo, or NULL. The caller frees it. */
+/* Returns the folder's line of /proc/self/mountinfo, or nullptr. The caller frees it. */
 static char *describe_mount(const char *folder) {
     static const char label[] = "mnt_id:";
     int descriptor = esk_path_open(folder, O_PATH | O_CLOEXEC, 0);
     if (descriptor < 0) {
-        return NULL;
+        return nullptr;
     }
     char text[64];
     snprintf(text, sizeof(text), "/proc/self/fdinfo/%d", descriptor);
     char *id = find_line(text, label);
     close(descriptor);
-    if (id == NULL) {
-        return NULL;
+    if (id == nullptr) {
+        return nullptr;
     }
-    snprintf(text, sizeof(text), "%lu ", strtoul(id + strlen(label), NULL, 10));
+    snprintf(text, sizeof(text), "%lu ", strtoul(id + strlen(label), nullptr, 10));
     free(id);
     return find_line("/proc/self/mountinfo", text);
 }
@@ -86,7 +86,7 @@ static uint64_t hash_mount(const char *folder) {
     uint64_t hashes[2] = {0};
     size_t source_at = SIZE_MAX;
     const char *field;
-    for (size_t at = 0; (field = strsep(&rest, " ")) != NULL; at++) {
+    for (size_t at = 0; (field = strsep(&rest, " ")) != nullptr; at++) {
         if (at == 3 || at == source_at) {
             hashes[at == source_at] = hash_text(field);
         } else if (source_at == SIZE_MAX && strcmp(field, "-") == 0) {
@@ -106,7 +106,7 @@ static struct esk_tier_place locate(struct esk_platform *platform, const char *f
     (void)!realpath(folder, path);
     (void)esk_path_stat(folder, &status);
     (void)gethostname(host, sizeof(host) - 1);
-    uint64_t node = address != NULL ? hash_text(address) : 0, device = status.st_dev;
+    uint64_t node = address != nullptr ? hash_text(address) : 0, device = status.st_dev;
     if (!has_device_per_snapshot(folder)) {
         const uint64_t parts[] = {device, hash_mount(folder), hash_text(path)};
         device = esk_hash64(parts, sizeof(parts));
@@ -135,7 +135,7 @@ enum esk_err esk_declare_and_start(const struct esk_options *given,
         return err;
     }
     if (outcome.founds_cluster) {
-        options->join = NULL;
+        options->join = nullptr;
     }
     tier->is_rehearsal = outcome.is_rehearsal;
     return esk_broker_start(options, broker, error);

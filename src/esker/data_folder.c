@@ -26,11 +26,11 @@ static struct stat find_owner(const char *folder) {
 /* `install -d -o esker` leaves a directory in root's group, so the user's own group is preferred.
  */
 static bool become(const struct stat *owner) {
-    struct passwd entry, *user = NULL;
+    struct passwd entry, *user = nullptr;
     char texts[4096];
     (void)getpwuid_r(owner->st_uid, &entry, texts, sizeof texts, &user);
-    gid_t group = user != NULL ? user->pw_gid : owner->st_gid;
-    return (user != NULL ? initgroups(user->pw_name, group) : setgroups(0, NULL)) == 0 &&
+    gid_t group = user != nullptr ? user->pw_gid : owner->st_gid;
+    return (user != nullptr ? initgroups(user->pw_name, group) : setgroups(0, nullptr)) == 0 &&
            setgid(group) == 0 && setuid(owner->st_uid) == 0;
 }
 

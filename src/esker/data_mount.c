@@ -12,24 +12,24 @@
 #define STATE_NAME "/esker-service"
 #define FILE_BYTES_MAX 16384
 
-/* Returns the file's path, which the caller frees, or NULL outside the service. */
+/* Returns the file's path, which the caller frees, or nullptr outside the service. */
 static char *find_file(void) {
     const char *list = getenv("STATE_DIRECTORY");
-    for (const char *at = list; at != NULL && *at != '\0'; at += strspn(at, ":")) {
+    for (const char *at = list; at != nullptr && *at != '\0'; at += strspn(at, ":")) {
         size_t size = strcspn(at, ":"), name_size = strlen(STATE_NAME);
         if (size >= name_size && memcmp(at + size - name_size, STATE_NAME, name_size) == 0) {
             return esk_text_format("%.*s/data-mount", (int)size, at);
         }
         at += size;
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Returns the file's text, or "" if it cannot be read. The caller frees it. */
 static char *load(struct esk_platform *platform, const char *file) {
-    uint8_t *bytes = NULL;
+    uint8_t *bytes = nullptr;
     size_t size = 0;
-    (void)!esk_file_load(platform, file, FILE_BYTES_MAX, &bytes, &size, NULL);
+    (void)!esk_file_load(platform, file, FILE_BYTES_MAX, &bytes, &size, nullptr);
     char *text = esk_text_format("%.*s", (int)size, size > 0 ? (const char *)bytes : "");
     free(bytes);
     return text;
@@ -55,10 +55,11 @@ static bool is_within(const char *path, const char *top) {
 
 /* Without its file system, the folder may be missing, or be a link to nothing. */
 static bool needs_mount(const char *data_folder, const char *mount, const char *last_folder) {
-    char *real = realpath(data_folder, NULL);
-    bool needs = real != NULL ? is_within(real, mount)
-                              : is_within(data_folder, mount) ||
-                                    (last_folder != NULL && strcmp(data_folder, last_folder) == 0);
+    char *real = realpath(data_folder, nullptr);
+    bool needs = real != nullptr
+                     ? is_within(real, mount)
+                     : is_within(data_folder, mount) ||
+                           (last_folder != nullptr && strcmp(data_folder, last_folder) == 0);
     free(real);
     return needs;
 }
@@ -66,7 +67,7 @@ static bool needs_mount(const char *data_folder, const char *mount, const char *
 enum esk_err esk_data_mount_check(struct esk_platform *platform, const char *data_folder,
                                   struct esk_error *error) {
     char *file = find_file();
-    if (file == NULL) {
+    if (file == nullptr) {
         return ESK_OK;
     }
     char *text = load(platform, file), *rest = text;
@@ -84,11 +85,11 @@ enum esk_err esk_data_mount_check(struct esk_platform *platform, const char *dat
     return err;
 }
 
-/* Returns the folder's mount point, which the caller frees, or NULL on the root file system. */
+/* Returns the folder's mount point, which the caller frees, or nullptr on the root file system. */
 static char *find_mount_point(const char *folder) {
-    char *path = realpath(folder, NULL);
-    while (path != NULL && !is_mount_point(path)) {
-        char *parent = strcmp(path, "/") != 0 ? esk_folder_of(path) : NULL;
+    char *path = realpath(folder, nullptr);
+    while (path != nullptr && !is_mount_point(path)) {
+        char *parent = strcmp(path, "/") != 0 ? esk_folder_of(path) : nullptr;
         free(path);
         path = parent;
     }
@@ -109,12 +110,12 @@ static enum esk_err store(struct esk_platform *platform, const char *file, const
 void esk_data_mount_remember(struct esk_platform *platform, const char *data_folder,
                              const struct esk_log *log) {
     char *file = find_file();
-    if (file == NULL) {
+    if (file == nullptr) {
         return;
     }
     char *state = esk_folder_of(file), *mount = find_mount_point(data_folder);
     struct esk_error error;
-    if (mount != NULL && are_apart(mount, state) &&
+    if (mount != nullptr && are_apart(mount, state) &&
         store(platform, file, mount, data_folder, &error) != ESK_OK) {
         ESK_LOG(log, ESK_LOG_WARN, "mount-not-remembered",
                 "the service cannot remember the data directory's mount point, so it would start "

@@ -74,11 +74,11 @@ enum esk_err esk_ephemeral_init(struct esk_ephemeral *ephemeral, struct esk_opti
         return ESK_OK;
     }
     const char *parent = getenv("TMPDIR");
-    parent = parent != NULL && *parent != '\0' ? parent : "/tmp";
+    parent = parent != nullptr && *parent != '\0' ? parent : "/tmp";
     char *path = esk_text_format("%s/esker-XXXXXX", parent);
     free(options->values[ESK_OPTION_DATA_DIR].text);
     options->values[ESK_OPTION_DATA_DIR].text = path;
-    if (mkdtemp(path) == NULL) {
+    if (mkdtemp(path) == nullptr) {
         return esk_fail_errno(
             error, ESK_ERR_IO, errno,
             "--ephemeral: cannot create a directory in %.300s (TMPDIR names another place)",
@@ -97,6 +97,6 @@ enum esk_err esk_ephemeral_init(struct esk_ephemeral *ephemeral, struct esk_opti
 void esk_ephemeral_fini(struct esk_ephemeral *ephemeral) {
     if (ephemeral->cleaner != 0) {
         close(ephemeral->pipe);
-        waitpid(ephemeral->cleaner, NULL, 0);
+        waitpid(ephemeral->cleaner, nullptr, 0);
     }
 }

@@ -16,12 +16,13 @@ enum reach { UNKNOWN, LOOPBACK, NETWORK };
 /* Writes the last address of `where` to `host`. */
 static enum reach find_reach(const char *where, char host[NI_MAXHOST]) {
     struct addrinfo *found;
-    if (esk_endpoint_look_up(where, &found, NULL) != ESK_OK) {
+    if (esk_endpoint_look_up(where, &found, nullptr) != ESK_OK) {
         return UNKNOWN;
     }
     enum reach reach = LOOPBACK;
-    for (const struct addrinfo *at = found; at != NULL; at = at->ai_next) {
-        if (getnameinfo(at->ai_addr, at->ai_addrlen, host, NI_MAXHOST, NULL, 0, NI_NUMERICHOST) ||
+    for (const struct addrinfo *at = found; at != nullptr; at = at->ai_next) {
+        if (getnameinfo(at->ai_addr, at->ai_addrlen, host, NI_MAXHOST, nullptr, 0,
+                        NI_NUMERICHOST) ||
             (strncmp(host, "127.", 4) != 0 && strcmp(host, "::1") != 0)) {
             reach = NETWORK;
         }
@@ -43,7 +44,7 @@ static bool is_loopback_by_surprise(const char *bind, char host[NI_MAXHOST]) {
 static bool joins_other_machine(const char *join) {
     char *list = esk_text_copy(join), *rest = list, host[NI_MAXHOST];
     bool does = false;
-    for (const char *address; !does && (address = strsep(&rest, ",")) != NULL;) {
+    for (const char *address; !does && (address = strsep(&rest, ",")) != nullptr;) {
         does = find_reach(address, host) == NETWORK;
     }
     free(list);
@@ -65,22 +66,22 @@ enum esk_err esk_host_names_check(const struct esk_options *options,
     const char *bind = values[ESK_OPTION_CLUSTER_BIND].text, *join = values[ESK_OPTION_JOIN].text;
     char host[NI_MAXHOST];
     struct esk_error warning;
-    if (bind != NULL && is_loopback_by_surprise(bind, host)) {
+    if (bind != nullptr && is_loopback_by_surprise(bind, host)) {
         describe(bind, host, &warning);
         esk_wrap(&warning, "--cluster-bind");
         /* An advertised address may lead to a proxy, and a member may get by with a relay. */
-        if (join != NULL && values[ESK_OPTION_CLUSTER_ADVERTISE].text == NULL &&
+        if (join != nullptr && values[ESK_OPTION_CLUSTER_ADVERTISE].text == nullptr &&
             !esk_node_has_data(values[ESK_OPTION_DATA_DIR].text) && joins_other_machine(join)) {
             *error = warning;
             return error->code;
         }
-        esk_log_line(log, ESK_LOG_WARN, "name-is-loopback", warning.text, NULL, 0);
+        esk_log_line(log, ESK_LOG_WARN, "name-is-loopback", warning.text, nullptr, 0);
     }
     for (uint32_t i = 0; i < listeners->count; i++) {
         if (is_loopback_by_surprise(listeners->all[i].settings.bind, host)) {
             describe(listeners->all[i].settings.bind, host, &warning);
             esk_listener_plan_wrap(&listeners->all[i], &warning);
-            esk_log_line(log, ESK_LOG_WARN, "name-is-loopback", warning.text, NULL, 0);
+            esk_log_line(log, ESK_LOG_WARN, "name-is-loopback", warning.text, nullptr, 0);
         }
     }
     return ESK_OK;

@@ -20,13 +20,13 @@ static uint64_t read_details(char *text, struct esk_topic_config_change *config)
     if (!esk_quantity_read(strsep(&text, ":"), ESK_QUANTITY_COUNT, &count)) {
         return 0;
     }
-    char *plus = text != NULL ? strchr(text, '+') : NULL;
-    if (plus != NULL) {
+    char *plus = text != nullptr ? strchr(text, '+') : nullptr;
+    if (plus != nullptr) {
         *plus = ',';
     }
-    return text == NULL || (*text != '\0' &&
-                            esk_setting_values_parse(&config->values, ESK_SETTING_CLEANUP_POLICY,
-                                                     esk_slice_text(text)))
+    return text == nullptr || (*text != '\0' &&
+                               esk_setting_values_parse(&config->values, ESK_SETTING_CLEANUP_POLICY,
+                                                        esk_slice_text(text)))
                ? count
                : 0;
 }
@@ -88,7 +88,7 @@ static void create(struct esk_start_step *step) {
     struct esk_topic_view view;
     /* The lookup needs no majority, so the first node of a restarting cluster does not wait. */
     if (esk_broker_topic_find(step->shard, creation->wanted.name, &view)) {
-        esk_start_step_end(step, ESK_OK, NULL);
+        esk_start_step_end(step, ESK_OK, nullptr);
     } else {
         creation->operation = creation->wanted;
         creation->operation.done = on_created;
@@ -105,7 +105,7 @@ enum esk_err esk_initial_topics_create(struct esk_broker *broker, const char *li
                      "a topic of --topic could not be created yet; the node tries again"}};
     enum esk_err err = ESK_OK;
     creation.step.shard = esk_broker_shard(broker, 0);
-    while (err == ESK_OK && list != NULL && *list != '\0' && !esk_stop_requested()) {
+    while (err == ESK_OK && list != nullptr && *list != '\0' && !esk_stop_requested()) {
         bool is_kafkas = strlen(list) <= kafka_bytes;
         err = read_item(&list, &creation.wanted, &creation.config, error);
         creation.wanted.keeps_everything = !is_kafkas;

@@ -12,7 +12,7 @@ struct esk_broker;
 /* Returns ESK_ERR_INVALID if the list is empty, or has an invalid name or partition count. */
 enum esk_err esk_initial_topics_check(const char *list, struct esk_error *error);
 
-/* Creates the missing topics of the list, which may be NULL and is borrowed until the broker has
+/* Creates the missing topics of the list, which may be nullptr and is borrowed until the broker has
  * stopped. The topics in its last `kafka_bytes` get Kafka's retention, and the others keep
  * everything. Blocks the main thread, also while a cluster has no majority. Returns ESK_OK early if
  * a stop is requested, and otherwise the errors of esk_broker_topic_create. */

@@ -54,7 +54,7 @@ static const char *const key_names[KEY_COUNT] = {"name",
 static const char *const password_choices[] = {"all", "no-scram", "none"};
 #define PASSWORD_CHOICES (sizeof password_choices / sizeof *password_choices)
 
-/* One listener as the user wrote it. A key that was not given has the value NULL. */
+/* One listener as the user wrote it. A key that was not given has the value nullptr. */
 struct given {
     const char *values[KEY_COUNT];
 };
@@ -79,7 +79,7 @@ static unsigned stored_passwords_of(const char *const *values) {
 }
 
 static bool equals(const char *value, const char *text) {
-    return value != NULL && strcmp(value, text) == 0;
+    return value != nullptr && strcmp(value, text) == 0;
 }
 
 static char *trim(char *text) {
@@ -96,10 +96,10 @@ static bool has_port_zero(const char *address) {
 
 static enum esk_err read_pairs(char *text, struct given *given, struct esk_error *error) {
     *given = (struct given){0};
-    for (char *value; (value = strsep(&text, ",")) != NULL;) {
+    for (char *value; (value = strsep(&text, ",")) != nullptr;) {
         const char *name = trim(strsep(&value, "="));
         unsigned key = index_of(name, key_names, KEY_COUNT);
-        if (value == NULL) {
+        if (value == nullptr) {
             return esk_fail(error, ESK_ERR_INVALID,
                             "'%.60s' is not KEY=VALUE; an example is "
                             "name=inside,protocol=kafka,bind=0.0.0.0:9092",
@@ -113,7 +113,7 @@ static enum esk_err read_pairs(char *text, struct given *given, struct esk_error
                             "tls-client-users",
                             name);
         }
-        if (given->values[key] != NULL) {
+        if (given->values[key] != nullptr) {
             return esk_fail(error, ESK_ERR_INVALID,
                             "%s is given twice; a semicolon separates listeners", name);
         }
@@ -127,7 +127,7 @@ static enum esk_err read_pairs(char *text, struct given *given, struct esk_error
 
 static enum esk_err check_identity(const char *const *values, struct esk_error *error) {
     for (enum key key = NAME; key <= BIND; key++) {
-        if (values[key] == NULL) {
+        if (values[key] == nullptr) {
             return esk_fail(error, ESK_ERR_INVALID,
                             "%s is missing; a listener needs name, protocol and bind",
                             key_names[key]);
@@ -154,7 +154,7 @@ static enum esk_err check_identity(const char *const *values, struct esk_error *
 
 static enum esk_err check_addresses(const char *const *values, struct esk_error *error) {
     for (enum key key = BIND; key <= ADVERTISE; key++) {
-        if (values[key] != NULL && !eski_option_is_address(values[key], key == BIND)) {
+        if (values[key] != nullptr && !eski_option_is_address(values[key], key == BIND)) {
             return esk_fail(
                 error, ESK_ERR_INVALID,
                 "%s is not an address; expected HOST:PORT, such as 127.0.0.1:9092 or [::1]:9092",
@@ -162,8 +162,9 @@ static enum esk_err check_addresses(const char *const *values, struct esk_error 
         }
     }
     const char *advertised = values[ADVERTISE];
-    if (advertised != NULL && (strncmp(advertised, "0.0.0.0:", 8) == 0 ||
-                               strncmp(advertised, "[::]:", 5) == 0 || has_port_zero(advertised))) {
+    if (advertised != nullptr &&
+        (strncmp(advertised, "0.0.0.0:", 8) == 0 || strncmp(advertised, "[::]:", 5) == 0 ||
+         has_port_zero(advertised))) {
         return esk_fail(
             error, ESK_ERR_INVALID,
             "clients cannot connect to %.100s; advertise the host and port that they use",
@@ -177,7 +178,7 @@ static bool are_mechanisms(const char *list) {
     const unsigned count = sizeof known / sizeof *known;
     char *copy = esk_text_copy(list), *rest = copy;
     bool is_valid = true;
-    for (const char *name; is_valid && (name = strsep(&rest, "+")) != NULL;) {
+    for (const char *name; is_valid && (name = strsep(&rest, "+")) != nullptr;) {
         is_valid = index_of(name, known, count) < count;
     }
     free(copy);
@@ -185,7 +186,7 @@ static bool are_mechanisms(const char *list) {
 }
 
 static enum esk_err check_security(const char *const *values, struct esk_error *error) {
-    if (values[SASL] != NULL &&
+    if (values[SASL] != nullptr &&
         !(equals(values[PROTOCOL], "kafka") && are_mechanisms(values[SASL]))) {
         return esk_fail(
             error, ESK_ERR_INVALID,
@@ -194,21 +195,22 @@ static enum esk_err check_security(const char *const *values, struct esk_error *
     if (stored_passwords_of(values) == PASSWORD_CHOICES) {
         return esk_fail(error, ESK_ERR_INVALID, "stored-passwords must be all, no-scram or none");
     }
-    if (values[AUTH] != NULL && !equals(values[AUTH], "required") && !equals(values[AUTH], "off")) {
+    if (values[AUTH] != nullptr && !equals(values[AUTH], "required") &&
+        !equals(values[AUTH], "off")) {
         return esk_fail(error, ESK_ERR_INVALID, "auth must be required or off");
     }
-    if (values[TLS] != NULL && !equals(values[TLS], "on") && !equals(values[TLS], "off")) {
+    if (values[TLS] != nullptr && !equals(values[TLS], "on") && !equals(values[TLS], "off")) {
         return esk_fail(error, ESK_ERR_INVALID, "tls must be on or off");
     }
     const char *users = values[TLS_CLIENT_USERS];
-    if (users != NULL && !equals(users, "on") && !equals(users, "off")) {
+    if (users != nullptr && !equals(users, "on") && !equals(users, "off")) {
         return esk_fail(error, ESK_ERR_INVALID, "tls-client-users must be on or off");
     }
-    if ((values[TLS_CERT] == NULL) != (values[TLS_KEY] == NULL)) {
+    if ((values[TLS_CERT] == nullptr) != (values[TLS_KEY] == nullptr)) {
         return esk_fail(error, ESK_ERR_INVALID, "tls-cert and tls-key must be given together");
     }
     for (enum key key = TLS_CERT; key < KEY_COUNT && equals(values[TLS], "off"); key++) {
-        if (values[key] != NULL) {
+        if (values[key] != nullptr) {
             return esk_fail(error, ESK_ERR_INVALID, "%s is given with tls=off", key_names[key]);
         }
     }
@@ -220,7 +222,7 @@ static enum esk_err parse(char *text, struct given all[ESK_NAMED_LISTENERS_MAX],
                           struct esk_error *error) {
     enum esk_err err = ESK_OK;
     *count = 0;
-    for (char *one; err == ESK_OK && (one = strsep(&text, ";\n")) != NULL;) {
+    for (char *one; err == ESK_OK && (one = strsep(&text, ";\n")) != nullptr;) {
         if (*trim(one) == '\0') {
             continue;
         }
@@ -257,7 +259,7 @@ static struct esk_certificate_files shared_tls(const struct esk_option_value *op
         .client_authorities = options[ESK_OPTION_TLS_CLIENT_CA].text,
         .user_rules = equals(options[ESK_OPTION_TLS_CLIENT_USERS].text, "on")
                           ? options[ESK_OPTION_TLS_USER_RULES].text
-                          : NULL,
+                          : nullptr,
     };
 }
 
@@ -269,24 +271,25 @@ static enum esk_err plan_tls(const char *const *values, const struct esk_option_
     *tls = shared_tls(options);
     tls->password = values[TLS_PASSWORD];
     tls->authorities_password = values[TLS_CLIENT_CA_PASSWORD];
-    if (values[TLS_CERT] != NULL) {
+    if (values[TLS_CERT] != nullptr) {
         tls->certificate = values[TLS_CERT];
         tls->key = values[TLS_KEY];
     }
-    if (values[TLS_CLIENT_CA] != NULL) {
+    if (values[TLS_CLIENT_CA] != nullptr) {
         tls->client_authorities =
-            equals(values[TLS_CLIENT_CA], "none") ? NULL : values[TLS_CLIENT_CA];
+            equals(values[TLS_CLIENT_CA], "none") ? nullptr : values[TLS_CLIENT_CA];
     }
     if (equals(values[TLS_CLIENT_USERS], "on")) {
-        if (tls->client_authorities == NULL) {
+        if (tls->client_authorities == nullptr) {
             return esk_fail(error, ESK_ERR_INVALID,
                             "tls-client-users=on needs tls-client-ca or --tls-client-ca");
         }
         tls->user_rules = options[ESK_OPTION_TLS_USER_RULES].text;
-    } else if (values[TLS_CLIENT_USERS] != NULL || tls->client_authorities == NULL) {
-        tls->user_rules = NULL;
+    } else if (values[TLS_CLIENT_USERS] != nullptr || tls->client_authorities == nullptr) {
+        tls->user_rules = nullptr;
     }
-    if (tls->certificate == NULL && (values[TLS] != NULL || tls->client_authorities != NULL)) {
+    if (tls->certificate == nullptr &&
+        (values[TLS] != nullptr || tls->client_authorities != nullptr)) {
         return esk_fail(
             error, ESK_ERR_INVALID,
             "TLS needs a certificate: give tls-cert and tls-key, or --tls-cert and --tls-key");
@@ -314,7 +317,7 @@ static enum esk_err add_named(struct esk_listener_plans *plans, const char *cons
             error, ESK_ERR_INVALID,
             "auth=required needs --auth required; then leave other listeners open with auth=off");
     }
-    if (err == ESK_OK && !requires_auth && values[USERS] != NULL) {
+    if (err == ESK_OK && !requires_auth && values[USERS] != nullptr) {
         err = esk_fail(error, ESK_ERR_INVALID, "users needs --auth required");
     }
     for (uint32_t i = 0; i + 1 < plans->count && err == ESK_OK; i++) {
@@ -334,7 +337,7 @@ static enum esk_err add_named(struct esk_listener_plans *plans, const char *cons
 static bool replaces(const char *const *values, enum esk_protocol protocol,
                      const struct esk_option_value *bind) {
     return protocol_named(values[PROTOCOL]) == protocol &&
-           (bind->text == NULL || bind->is_default || protocol_named(values[NAME]) == protocol ||
+           (bind->text == nullptr || bind->is_default || protocol_named(values[NAME]) == protocol ||
             (equals(values[BIND], bind->text) && !has_port_zero(bind->text)));
 }
 
@@ -350,10 +353,10 @@ static enum esk_err add_short_form(struct esk_listener_plans *plans, enum esk_pr
                                    {ESK_OPTION_BIND, "--bind"}};
     const struct esk_option_value *bind = &options[forms[protocol].option];
     bool is_kafka = protocol == ESK_PROTOCOL_KAFKA;
-    const char *advertised = is_kafka ? options[ESK_OPTION_ADVERTISE_KAFKA].text : NULL;
+    const char *advertised = is_kafka ? options[ESK_OPTION_ADVERTISE_KAFKA].text : nullptr;
     for (uint32_t i = 0; i < named_count; i++) {
         if (replaces(named[i].values, protocol, bind)) {
-            return advertised == NULL || named[i].values[ADVERTISE] != NULL
+            return advertised == nullptr || named[i].values[ADVERTISE] != nullptr
                        ? ESK_OK
                        : esk_fail(error, ESK_ERR_INVALID,
                                   "--advertise-kafka does not apply to --listener "
@@ -361,15 +364,15 @@ static enum esk_err add_short_form(struct esk_listener_plans *plans, enum esk_pr
                                   named[i].values[NAME]);
         }
     }
-    if (bind->text != NULL ? !equals(bind->text, "none") : is_kafka) {
+    if (bind->text != nullptr ? !equals(bind->text, "none") : is_kafka) {
         plans->all[plans->count++] = (struct esk_listener_plan){
             .settings = {.name = esk_protocol_names[protocol],
-                         .bind = bind->text != NULL ? bind->text : KAFKA_ADDRESS,
+                         .bind = bind->text != nullptr ? bind->text : KAFKA_ADDRESS,
                          .advertised = advertised},
             .protocol = protocol,
             .tls = shared_tls(options),
             .short_option = forms[protocol].name,
-            .is_optional = bind->text == NULL,
+            .is_optional = bind->text == nullptr,
         };
     }
     return ESK_OK;
@@ -378,7 +381,7 @@ static enum esk_err add_short_form(struct esk_listener_plans *plans, enum esk_pr
 /* Adds the listener of --bind-registry, unless a named listener has its name. */
 static void add_registry(struct esk_listener_plans *plans, const struct esk_option_value *options) {
     const char *bind = options[ESK_OPTION_BIND_REGISTRY].text;
-    bool is_wanted = bind != NULL && !equals(bind, "none");
+    bool is_wanted = bind != nullptr && !equals(bind, "none");
     for (uint32_t i = 0; i < plans->count; i++) {
         is_wanted &= !equals(plans->all[i].settings.name, "registry");
     }
@@ -417,7 +420,7 @@ static bool needs_ipv6_alias(const char *bind, const char *choice) {
 enum esk_err esk_listener_plans_init(struct esk_listener_plans *plans,
                                      const struct esk_options *options, struct esk_error *error) {
     const char *text = options->values[ESK_OPTION_LISTENER].text;
-    *plans = (struct esk_listener_plans){.text = text != NULL ? esk_text_copy(text) : NULL};
+    *plans = (struct esk_listener_plans){.text = text != nullptr ? esk_text_copy(text) : nullptr};
     struct given named[ESK_NAMED_LISTENERS_MAX];
     uint32_t count;
     enum esk_err err = parse(plans->text, named, &count, error);
@@ -446,7 +449,7 @@ enum esk_err esk_listener_plans_init(struct esk_listener_plans *plans,
 void esk_listener_plans_fini(struct esk_listener_plans *plans) {
     esk_arena_fini(&plans->users);
     free(plans->text);
-    plans->text = NULL;
+    plans->text = nullptr;
 }
 
 const struct esk_listener_plan *esk_listener_plans_main(const struct esk_listener_plans *plans,
@@ -456,11 +459,11 @@ const struct esk_listener_plan *esk_listener_plans_main(const struct esk_listene
             return &plans->all[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 void esk_listener_plan_wrap(const struct esk_listener_plan *plan, struct esk_error *error) {
-    if (plan->short_option != NULL) {
+    if (plan->short_option != nullptr) {
         esk_wrap(error, "%s", plan->short_option);
     } else {
         esk_wrap(error, "--listener %s", plan->settings.name);

@@ -24,9 +24,9 @@ extern const char *const esk_protocol_names[ESK_PROTOCOL_COUNT];
 struct esk_listener_plan {
     struct esk_listener settings; /* Without the protocol and its name. */
     enum esk_protocol protocol;
-    struct esk_certificate_files tls; /* tls.certificate is NULL without TLS. */
+    struct esk_certificate_files tls; /* tls.certificate is nullptr without TLS. */
     const char *users_file;           /* esk_user_files_load fills settings.users from it. */
-    const char *short_option;         /* The short form, such as "--bind"; NULL for --listener. */
+    const char *short_option; /* The short form, such as "--bind"; nullptr for --listener. */
     /* The user did not ask for this listener, so a failure to bind it is only a warning. */
     bool is_optional;
     bool has_ipv6_alias; /* The listener is at 127.0.0.1, and is to serve ::1 too. */
@@ -35,7 +35,8 @@ struct esk_listener_plan {
 struct esk_listener_plans {
     struct esk_listener_plan all[ESK_LISTENERS_MAX]; /* In the order in which they open. */
     uint32_t count;
-    char *text; /* An owned copy of --listener's value, into which the plans point; NULL if none. */
+    char *text; /* An owned copy of --listener's value, into which the plans point; nullptr if none.
+                 */
     struct esk_arena users; /* Holds the users of all listeners. */
 };
 
@@ -44,7 +45,7 @@ struct esk_listener_plans {
 enum esk_err esk_listener_plans_init(struct esk_listener_plans *plans,
                                      const struct esk_options *options, struct esk_error *error);
 void esk_listener_plans_fini(struct esk_listener_plans *plans);
-/* Returns the protocol's main listener, or NULL if the protocol has no listener. */
+/* Returns the protocol's main listener, or nullptr if the protocol has no listener. */
 const struct esk_listener_plan *esk_listener_plans_main(const struct esk_listener_plans *plans,
                                                         enum esk_protocol protocol);
 /* Adds the option that configured the listener to an error's message. */

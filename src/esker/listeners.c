@@ -13,7 +13,7 @@ static void log_open(const struct esk_listeners *listeners, const struct esk_lis
     const struct esk_field fields[] = {esk_field_text("door", esk_protocol_names[plan->protocol]),
                                        esk_field_text("address", address),
                                        esk_field_text("listener", plan->settings.name)};
-    size_t count = plan->short_option != NULL ? 2 : 3;
+    size_t count = plan->short_option != nullptr ? 2 : 3;
     esk_log_line(listeners->log, ESK_LOG_INFO, "listening", "a listener is open", fields, count);
     const struct esk_broker_options *options =
         esk_broker_shard_options(esk_broker_shard(listeners->broker, 0));
@@ -26,7 +26,7 @@ static void log_open(const struct esk_listeners *listeners, const struct esk_lis
                      "clients without credentials act as User:ANONYMOUS, with only what ACLs allow",
                      fields, count);
     }
-    if (!esk_server_address_is_loopback(address) && plan->tls.client_authorities == NULL &&
+    if (!esk_server_address_is_loopback(address) && plan->tls.client_authorities == nullptr &&
         (is_open || !listeners->requires_auth)) {
         esk_log_line(listeners->log, ESK_LOG_WARN, "unprotected",
                      "anyone who can reach this address may read, write and delete without a key; "
@@ -52,12 +52,12 @@ static enum esk_err open_one(const struct esk_listeners *listeners,
     if (settings.is_main) {
         listeners->bound[plan->protocol] = esk_text_copy(addresses.texts[0]);
     }
-    if (listeners->node_address != NULL) {
-        *advertised = settings.advertised != NULL
+    if (listeners->node_address != nullptr) {
+        *advertised = settings.advertised != nullptr
                           ? esk_text_copy(settings.advertised)
                           : esk_node_advertised_address(listeners->node_address, settings.bind,
                                                         addresses.texts[0]);
-    } else if (plan->protocol == ESK_PROTOCOL_KAFKA && settings.advertised != NULL) {
+    } else if (plan->protocol == ESK_PROTOCOL_KAFKA && settings.advertised != nullptr) {
         *advertised = esk_text_copy(settings.advertised);
     }
     for (uint32_t i = 0; i < addresses.count; i++) {
@@ -74,10 +74,10 @@ static void advertise(const struct esk_listeners *listeners, char *const *addres
     struct esk_buffer list = {0};
     for (uint32_t i = 0; i < plans->count; i++) {
         const struct esk_listener_plan *plan = &plans->all[i];
-        if (addresses[i] != NULL && plan->settings.is_main) {
+        if (addresses[i] != nullptr && plan->settings.is_main) {
             mains[plan->protocol] = addresses[i];
         }
-        if (addresses[i] != NULL && plans->text != NULL) {
+        if (addresses[i] != nullptr && plans->text != nullptr) {
             esk_node_listeners_add(&list, plan->settings.name, esk_protocol_names[plan->protocol],
                                    addresses[i]);
         }

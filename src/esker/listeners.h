@@ -9,9 +9,10 @@ struct esk_listeners {
     const struct esk_listener_plans *plans;
     const struct esk_tls *tls;
     struct esk_server *server;
-    struct esk_protocol_server *protocols[ESK_PROTOCOL_COUNT]; /* NULL for one without listeners. */
+    struct esk_protocol_server
+        *protocols[ESK_PROTOCOL_COUNT]; /* nullptr for one without listeners. */
     struct esk_broker *broker;
-    const char *node_address; /* NULL for a standalone broker. */
+    const char *node_address; /* nullptr for a standalone broker. */
     bool requires_auth;
     const struct esk_log *log;
     /* Output: for each protocol, the bound address of its main listener, which the caller frees. */

@@ -48,7 +48,7 @@ static bool is_journal; /* Set before the first line. */
 static bool is_stderr_journal(void) {
     const char *stream = getenv("JOURNAL_STREAM");
     struct stat status;
-    if (stream == NULL || fstat(STDERR_FILENO, &status) != 0) {
+    if (stream == nullptr || fstat(STDERR_FILENO, &status) != 0) {
         return false;
     }
     char own[48];
@@ -158,7 +158,7 @@ static void *write_lines(void *context) {
         output.written = taken;
         pthread_cond_broadcast(&output.emptied);
     }
-    return NULL;
+    return nullptr;
 }
 
 static void write_line(void *context, enum esk_log_level level, const char *line, size_t size) {
@@ -184,8 +184,8 @@ static void write_line(void *context, enum esk_log_level level, const char *line
 void esk_log_output_write(const char *line, size_t size) {
     while (size > 0) {
         const char *end = memchr(line, '\n', size);
-        size_t part = end != NULL ? (size_t)(end - line) + 1 : size;
-        write_line(NULL, ESK_LOG_ERROR, line, part);
+        size_t part = end != nullptr ? (size_t)(end - line) + 1 : size;
+        write_line(nullptr, ESK_LOG_ERROR, line, part);
         line += part;
         size -= part;
     }
@@ -231,15 +231,15 @@ enum esk_err esk_log_output_begin(struct esk_error *error) {
     pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
     pthread_cond_init(&output.emptied, &monotonic);
     pthread_condattr_destroy(&monotonic);
-    pthread_cond_init(&output.filled, NULL);
+    pthread_cond_init(&output.filled, nullptr);
     /* With SIGTTOU blocked, the thread can write to a terminal even from a background process. */
     sigset_t all;
     sigset_t before;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
     pthread_t thread;
-    int failed = pthread_create(&thread, NULL, write_lines, NULL);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    int failed = pthread_create(&thread, nullptr, write_lines, nullptr);
+    pthread_sigmask(SIG_SETMASK, &before, nullptr);
     if (failed) {
         return esk_fail_errno(error, ESK_ERR_LIMIT, failed, "cannot start a thread for the log");
     }

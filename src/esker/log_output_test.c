@@ -88,7 +88,7 @@ static int end_of(struct child *child) {
 /* Consumes consecutively numbered lines from *text and returns the next expected number. */
 static unsigned take_lines(char **text, unsigned count) {
     for (char *at; (at = strstr(*text, " number=")) && at < strchr(*text, '\n'); count++) {
-        assert_int_equal(strtoul(at + strlen(" number="), NULL, 10), count);
+        assert_int_equal(strtoul(at + strlen(" number="), nullptr, 10), count);
         *text = strchr(*text, '\n') + 1;
     }
     return count;
@@ -150,7 +150,7 @@ static int write_until_read(void) {
     uint64_t dropped = esk_counter_get(&esk_log_dropped_lines);
     bool told = write(say, "", 1) == 1;
     esk_log_output_flush();
-    esk_log_line(&logger, ESK_LOG_INFO, "after", "all is well", NULL, 0);
+    esk_log_line(&logger, ESK_LOG_INFO, "after", "all is well", nullptr, 0);
     esk_log_output_flush();
     return told && dropped == esk_counter_get(&esk_log_dropped_lines) ? 9 : 1;
 }
@@ -166,7 +166,7 @@ static void dropped_lines_are_reported_in_their_place(void **state) {
     assert_true(number > 2000);
     /* If the writer thread was first scheduled late, there are two gaps. */
     for (char *at; (at = strstr(rest, " warn log-dropped: ")) && at < strchr(rest, '\n');) {
-        number += (unsigned)strtoul(strstr(at, " lines=") + strlen(" lines="), NULL, 10);
+        number += (unsigned)strtoul(strstr(at, " lines=") + strlen(" lines="), nullptr, 10);
         rest = strchr(rest, '\n') + 1;
         number = take_lines(&rest, number);
     }
@@ -178,7 +178,7 @@ static void dropped_lines_are_reported_in_their_place(void **state) {
 
 static int warn_after_a_burst(void) {
     write_lines(MANY);
-    esk_log_line(&logger, ESK_LOG_WARN, "limit-reached", "a limit is reached", NULL, 0);
+    esk_log_line(&logger, ESK_LOG_WARN, "limit-reached", "a limit is reached", nullptr, 0);
     if (write(say, "", 1) == 1) {
         pause(); /* The parent ends this process. */
     }
@@ -232,5 +232,5 @@ int main(void) {
         cmocka_unit_test(a_burst_of_other_lines_leaves_room_for_warnings),
         cmocka_unit_test(lines_that_were_refused_count_as_dropped),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -56,7 +56,7 @@ static bool read_line(const char *root, const char *path, char *line, size_t siz
     if (!file) {
         return false;
     }
-    bool read = fgets(line, (int)size, file) != NULL;
+    bool read = fgets(line, (int)size, file) != nullptr;
     fclose(file);
     return read;
 }
@@ -93,7 +93,7 @@ static bool find_cgroup(const char *root, const char *controller, const char *mo
     while (!found && fgets(line, sizeof(line), file)) {
         char *rest = line;
         strsep(&rest, ":");
-        const char *list = rest ? strsep(&rest, ":") : NULL;
+        const char *list = rest ? strsep(&rest, ":") : nullptr;
         if (!rest) {
             continue;
         }
@@ -255,7 +255,7 @@ unsigned esk_machine_shard_count(const struct esk_hardware *machine, uint64_t bu
 
 void esk_machine_limit_arenas(const struct esk_hardware *machine) {
     const char *setting = getenv("MALLOC_ARENA_MAX");
-    long allowed = setting != NULL ? strtol(setting, NULL, 10) : 0;
+    long allowed = setting != nullptr ? strtol(setting, nullptr, 10) : 0;
     if (allowed <= 0) {
         allowed = ARENAS_PER_CORE * sysconf(_SC_NPROCESSORS_ONLN);
     }
@@ -308,7 +308,7 @@ static bool has_cloud_model(const char *root, dev_t device, const char *disk) {
     bool is_known = read_line(root, path, model, sizeof model);
     free(path);
     for (size_t i = 0; is_known && i < sizeof models / sizeof *models; i++) {
-        if (strstr(model, models[i]) != NULL) {
+        if (strstr(model, models[i]) != nullptr) {
             return true;
         }
     }

@@ -129,7 +129,7 @@ static void open_files_are_raised_to_the_hard_limit(void **state) {
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &files), 0);
     files.rlim_cur = 100;
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &files), 0);
-    esk_machine_prepare(NULL);
+    esk_machine_prepare(nullptr);
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &files), 0);
     assert_int_equal(files.rlim_cur, files.rlim_max);
 }
@@ -168,7 +168,7 @@ static void *allocate_and_wait(void *barrier) {
     void *volatile memory = malloc(1);
     pthread_barrier_wait(barrier);
     free(memory);
-    return NULL;
+    return nullptr;
 }
 
 static void threads_share_two_arenas_in_a_small_container(void **state) {
@@ -180,15 +180,15 @@ static void threads_share_two_arenas_in_a_small_container(void **state) {
     pthread_t threads[THREADS];
     pthread_barrier_t barrier;
     esk_machine_limit_arenas(&(struct esk_hardware){.cores = 64, .memory_bytes = 256 << 20});
-    pthread_barrier_init(&barrier, NULL, THREADS);
+    pthread_barrier_init(&barrier, nullptr, THREADS);
     for (size_t i = 0; i < THREADS; i++) {
-        assert_int_equal(pthread_create(&threads[i], NULL, allocate_and_wait, &barrier), 0);
+        assert_int_equal(pthread_create(&threads[i], nullptr, allocate_and_wait, &barrier), 0);
     }
     for (size_t i = 0; i < THREADS; i++) {
-        pthread_join(threads[i], NULL);
+        pthread_join(threads[i], nullptr);
     }
     pthread_barrier_destroy(&barrier);
-    char *report = NULL;
+    char *report = nullptr;
     size_t size = 0;
     FILE *stream = open_memstream(&report, &size);
     assert_int_equal(malloc_info(0, stream), 0);

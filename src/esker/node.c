@@ -24,7 +24,7 @@ bool esk_node_has_data(const char *folder) {
 
 static enum esk_err check_survivor(const struct esk_option_value *values, struct esk_error *error) {
     const char *folder = values[ESK_OPTION_NEW_CLUSTER_FROM].text;
-    if (values[ESK_OPTION_RESTORE].text != NULL) {
+    if (values[ESK_OPTION_RESTORE].text != nullptr) {
         return esk_fail(
             error, ESK_ERR_INVALID,
             "--new-cluster-from cannot be used with --restore, which already starts a new cluster");
@@ -37,8 +37,8 @@ static enum esk_err check_survivor(const struct esk_option_value *values, struct
 
 static enum esk_err check_declaration(const struct esk_option_value *values,
                                       struct esk_error *error) {
-    if (values[ESK_OPTION_RESTORE].text != NULL ||
-        values[ESK_OPTION_NEW_CLUSTER_FROM].text != NULL) {
+    if (values[ESK_OPTION_RESTORE].text != nullptr ||
+        values[ESK_OPTION_NEW_CLUSTER_FROM].text != nullptr) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "--declare-copy cannot be used with --restore or --new-cluster-from; give "
                         "it to the start that follows");
@@ -54,41 +54,41 @@ enum esk_err esk_node_options_check(const struct esk_options *options, struct es
     const char *bind = values[ESK_OPTION_CLUSTER_BIND].text;
     const char *advertised = values[ESK_OPTION_CLUSTER_ADVERTISE].text;
     const char *rack = values[ESK_OPTION_RACK].text;
-    bool declares_copy = values[ESK_OPTION_DECLARE_COPY].text != NULL;
+    bool declares_copy = values[ESK_OPTION_DECLARE_COPY].text != nullptr;
     if (declares_copy && check_declaration(values, error) != ESK_OK) {
         return ESK_ERR_INVALID;
     }
-    if (values[ESK_OPTION_NEW_CLUSTER_FROM].text != NULL) {
+    if (values[ESK_OPTION_NEW_CLUSTER_FROM].text != nullptr) {
         return check_survivor(values, error);
     }
-    if (values[ESK_OPTION_NO_GAP].number != 0 && values[ESK_OPTION_RESTORE].text == NULL &&
+    if (values[ESK_OPTION_NO_GAP].number != 0 && values[ESK_OPTION_RESTORE].text == nullptr &&
         values[ESK_OPTION_ACCEPT_DATA_LOSS].number == 0 && !declares_copy) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "--no-gap is given without --restore, --new-cluster-from, "
                         "--declare-copy or --accept-data-loss");
     }
-    for (size_t i = 0; bind == NULL && i < sizeof(dependent) / sizeof(*dependent); i++) {
-        if (values[dependent[i]].text != NULL) {
+    for (size_t i = 0; bind == nullptr && i < sizeof(dependent) / sizeof(*dependent); i++) {
+        if (values[dependent[i]].text != nullptr) {
             return esk_fail(error, ESK_ERR_INVALID, "--%s is given without --cluster-bind",
                             esk_option_table[dependent[i]].name);
         }
     }
-    if (bind != NULL && values[ESK_OPTION_CLUSTER_KEY].text == NULL) {
+    if (bind != nullptr && values[ESK_OPTION_CLUSTER_KEY].text == nullptr) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "--cluster-bind is given without --cluster-key; esk cluster key makes one");
     }
-    if (bind != NULL && is_any_address(advertised != NULL ? advertised : bind)) {
+    if (bind != nullptr && is_any_address(advertised != nullptr ? advertised : bind)) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "other nodes cannot connect to %s: name this machine with "
                         "--cluster-advertise",
-                        advertised != NULL ? advertised : bind);
+                        advertised != nullptr ? advertised : bind);
     }
     const char *name = values[ESK_OPTION_NODE_NAME].text;
     enum esk_err err = ESK_OK;
-    if (rack != NULL) {
+    if (rack != nullptr) {
         err = esk_id_check(esk_slice_text(rack), "--rack", error);
     }
-    if (err == ESK_OK && name != NULL) {
+    if (err == ESK_OK && name != nullptr) {
         return esk_id_check(esk_slice_text(name), "--node-name", error);
     }
     return err;
@@ -102,10 +102,10 @@ void esk_node_options_apply(const struct esk_options *options, struct esk_broker
     broker->lead_delay_ms = values[ESK_OPTION_LEAD_DELAY].number;
     broker->stop_delay_ms = values[ESK_OPTION_STOP_DELAY].number;
     broker->balance_disk_percent = (uint32_t)values[ESK_OPTION_BALANCE_DISK_PERCENT].number;
-    if (values[ESK_OPTION_REBUILD_AFTER].text != NULL) {
+    if (values[ESK_OPTION_REBUILD_AFTER].text != nullptr) {
         broker->rebuild_after_ms = values[ESK_OPTION_REBUILD_AFTER].number;
     }
-    if (values[ESK_OPTION_REBUILD_RESERVE].text != NULL) {
+    if (values[ESK_OPTION_REBUILD_RESERVE].text != nullptr) {
         broker->rebuild_reserve_bytes = values[ESK_OPTION_REBUILD_RESERVE].number;
     }
 }
@@ -118,7 +118,7 @@ static enum esk_err probe_listeners(const struct esk_options *options, struct es
     enum esk_err err = esk_listener_plans_init(&plans, options, error);
     for (uint32_t i = 0; i < plans.count && err == ESK_OK; i++) {
         if (!plans.all[i].is_optional) {
-            err = esk_endpoint_listen(plans.all[i].settings.bind, NULL, &sockets[i], error);
+            err = esk_endpoint_listen(plans.all[i].settings.bind, nullptr, &sockets[i], error);
         }
         if (err != ESK_OK) {
             esk_listener_plan_wrap(&plans.all[i], error);
@@ -134,7 +134,7 @@ static enum esk_err probe_listeners(const struct esk_options *options, struct es
 enum esk_err esk_node_join_check(const struct esk_options *options, const char *node_address,
                                  struct esk_error *error) {
     const char *join = options->values[ESK_OPTION_JOIN].text;
-    if (join == NULL || esk_node_has_data(options->values[ESK_OPTION_DATA_DIR].text)) {
+    if (join == nullptr || esk_node_has_data(options->values[ESK_OPTION_DATA_DIR].text)) {
         return ESK_OK;
     }
     if (strcmp(join, node_address) == 0) {
@@ -153,8 +153,9 @@ static char *with_port_of(const char *address, const char *bound) {
 
 char *esk_node_address(const struct esk_options *options, const char *bound) {
     const char *advertised = options->values[ESK_OPTION_CLUSTER_ADVERTISE].text;
-    return advertised != NULL ? esk_text_copy(advertised)
-                              : with_port_of(options->values[ESK_OPTION_CLUSTER_BIND].text, bound);
+    return advertised != nullptr
+               ? esk_text_copy(advertised)
+               : with_port_of(options->values[ESK_OPTION_CLUSTER_BIND].text, bound);
 }
 
 char *esk_node_advertised_address(const char *node_address, const char *given, const char *bound) {

@@ -15,17 +15,17 @@
 static void append_redacted_url(struct esk_buffer *out, const char *url, const char *end) {
     const char *query = memchr(url, '?', (size_t)(end - url));
     const char *host = memrchr(url, '@', (size_t)(end - url));
-    const char *from = host != NULL ? host : url, *to = query != NULL ? query + 1 : end;
-    esk_buffer_append_text(out, host != NULL ? REDACTED : "");
+    const char *from = host != nullptr ? host : url, *to = query != nullptr ? query + 1 : end;
+    esk_buffer_append_text(out, host != nullptr ? REDACTED : "");
     if (from < to) {
         esk_buffer_append(out, from, (size_t)(to - from));
-        esk_buffer_append_text(out, query != NULL ? REDACTED : "");
+        esk_buffer_append_text(out, query != nullptr ? REDACTED : "");
     }
 }
 
 static void write_redacted(struct esk_json_writer *writer, const char *text) {
     struct esk_buffer out = {0};
-    for (const char *url; (url = strstr(text, "://")) != NULL;) {
+    for (const char *url; (url = strstr(text, "://")) != nullptr;) {
         url += strlen("://");
         esk_buffer_append(&out, text, (size_t)(url - text));
         text = url + strcspn(url, " \"");
@@ -43,7 +43,7 @@ static void write_lines(struct esk_json_writer *writer, const char *name,
     esk_json_open_array(writer);
     esk_buffer_append(lines, "", 1);
     char *rest = (char *)lines->data;
-    for (const char *line; (line = strsep(&rest, "\n")) != NULL;) {
+    for (const char *line; (line = strsep(&rest, "\n")) != nullptr;) {
         if (*line != '\0' && *line != '#') {
             write_redacted(writer, line);
         }
@@ -57,9 +57,9 @@ static void write_options(struct esk_json_writer *writer, const struct esk_optio
     esk_json_open_object(writer);
     for (unsigned i = 0; i < ESK_OPTION_COUNT; i++) {
         const struct esk_option_value *value = &options->values[i];
-        if (value->is_default == are_defaults && (value->text != NULL || value->number != 0)) {
+        if (value->is_default == are_defaults && (value->text != nullptr || value->number != 0)) {
             esk_json_write_key(writer, esk_option_table[i].name);
-            write_redacted(writer, value->text != NULL ? value->text : "true");
+            write_redacted(writer, value->text != nullptr ? value->text : "true");
         }
     }
     esk_json_close_object(writer);
@@ -69,7 +69,7 @@ static void write_report(struct esk_node_reporter *reporter, uint32_t node,
                          struct esk_buffer *metrics, struct esk_buffer *out) {
     struct esk_node_report *report = ESK_CONTAINER(reporter, struct esk_node_report, reporter);
     pthread_mutex_lock(&report->mutex);
-    if (report->http != NULL) {
+    if (report->http != nullptr) {
         esk_http_write_metrics(report->http, metrics);
     }
     pthread_mutex_unlock(&report->mutex);
@@ -97,7 +97,7 @@ void esk_node_report_init(struct esk_node_report *report, const struct esk_optio
                           const struct esk_log *log) {
     *report =
         (struct esk_node_report){.reporter.write = write_report, .options = options, .log = log};
-    pthread_mutex_init(&report->mutex, NULL);
+    pthread_mutex_init(&report->mutex, nullptr);
 }
 
 void esk_node_report_set_http(struct esk_node_report *report, struct esk_http *http) {

@@ -20,6 +20,6 @@ struct esk_node_report {
 /* Borrows the options and the log. */
 void esk_node_report_init(struct esk_node_report *report, const struct esk_options *options,
                           const struct esk_log *log);
-/* Sets the source of the protocol servers' metrics, or removes it with NULL. Other nodes can ask
+/* Sets the source of the protocol servers' metrics, or removes it with nullptr. Other nodes can ask
  * for a report before and after the time in which those servers exist. */
 void esk_node_report_set_http(struct esk_node_report *report, struct esk_http *http);

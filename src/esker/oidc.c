@@ -5,20 +5,20 @@
 
 static const char *text(const struct esk_options *options, enum esk_option option) {
     const char *value = options->values[option].text;
-    return value && *value ? value : NULL;
+    return value && *value ? value : nullptr;
 }
 
 enum esk_err esk_oidc_options_check(const struct esk_options *options, struct esk_error *error) {
     const char *missing = !text(options, ESK_OPTION_OIDC_JWKS)       ? "--oidc-jwks"
                           : !text(options, ESK_OPTION_OIDC_ISSUER)   ? "--oidc-issuer"
                           : !text(options, ESK_OPTION_OIDC_AUDIENCE) ? "--oidc-audience"
-                                                                     : NULL;
+                                                                     : nullptr;
     bool is_wanted = false;
     for (enum esk_option option = 0; (unsigned)option < ESK_OPTION_COUNT; option++) {
         is_wanted |= strncmp(esk_option_table[option].name, "oidc-", 5) == 0 &&
-                     esk_option_table[option].default_text == NULL && text(options, option);
+                     esk_option_table[option].default_text == nullptr && text(options, option);
     }
-    if (is_wanted && missing != NULL) {
+    if (is_wanted && missing != nullptr) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "%s is missing: OIDC needs --oidc-jwks, --oidc-issuer and --oidc-audience",
                         missing);
@@ -28,7 +28,7 @@ enum esk_err esk_oidc_options_check(const struct esk_options *options, struct es
         return esk_fail(error, ESK_ERR_INVALID, "--oidc-admin-groups needs --oidc-groups-claim");
     }
     const char *issuer = text(options, ESK_OPTION_OIDC_ISSUER);
-    if (text(options, ESK_OPTION_OIDC_CONSOLE_CLIENT) && issuer != NULL &&
+    if (text(options, ESK_OPTION_OIDC_CONSOLE_CLIENT) && issuer != nullptr &&
         strncmp(issuer, "https://", 8) != 0 && strncmp(issuer, "http://", 7) != 0) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "--oidc-console-client needs the provider's URL in --oidc-issuer");
@@ -56,14 +56,14 @@ enum esk_err esk_oidc_start(const struct esk_options *options, struct esk_platfo
         .console_client = text(options, ESK_OPTION_OIDC_CONSOLE_CLIENT),
         .console_scope = options->values[ESK_OPTION_OIDC_CONSOLE_SCOPE].text,
     };
-    *oidc = NULL;
-    if (provider.key_set == NULL) {
+    *oidc = nullptr;
+    if (provider.key_set == nullptr) {
         return ESK_OK;
     }
     if (strcmp(options->values[ESK_OPTION_AUTH].text, "required") != 0) {
         esk_log_line(log, ESK_LOG_WARN, "oidc-unused",
                      "tokens are not checked, because --auth is off; start with --auth required",
-                     NULL, 0);
+                     nullptr, 0);
     }
     enum esk_err err = esk_oidc_create(&provider, oidc, error);
     if (err != ESK_OK) {

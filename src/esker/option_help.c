@@ -37,7 +37,7 @@ static void append_option(struct esk_buffer *out, const struct esk_option_descri
         esk_buffer_format(out, " %s", option->value);
     }
     const struct esk_help_description meaning = {option->help, option->min_text, option->max_text,
-                                                 option->default_meaning, NULL};
+                                                 option->default_meaning, nullptr};
     esk_help_description(out, line, HELP_COLUMN, ESK_HELP_WIDTH, &meaning);
 }
 

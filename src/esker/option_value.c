@@ -21,7 +21,7 @@ static enum esk_err read_ranged(const struct esk_option_description *option, con
                                 enum esk_quantity quantity, const char *kind, uint64_t *number,
                                 struct esk_error *error) {
     uint64_t value = 0;
-    const char *wrong = NULL;
+    const char *wrong = nullptr;
     if (!esk_quantity_read(text, quantity, &value)) {
         wrong = kind;
     } else if (value < option->min) {
@@ -48,13 +48,13 @@ bool eski_option_is_address(const char *text, bool is_bound) {
     }
     snprintf(host, sizeof(host), "%.*s", (int)address.host.size, (const char *)address.host.data);
     return address.written.size > address.host.size ? inet_pton(AF_INET6, host, &parsed) == 1
-                                                    : strpbrk(host, "[] \t") == NULL;
+                                                    : strpbrk(host, "[] \t") == nullptr;
 }
 
 static bool is_address_list(const char *text) {
     char *copy = esk_text_copy(text), *rest = copy;
     bool is_valid = true;
-    for (char *part; is_valid && (part = strsep(&rest, ",")) != NULL;) {
+    for (char *part; is_valid && (part = strsep(&rest, ",")) != nullptr;) {
         is_valid = eski_option_is_address(part == copy ? part : part + strspn(part, " "), false);
     }
     free(copy);
@@ -83,7 +83,7 @@ static bool is_origin(const char *text, size_t size) {
         }
     }
     return size <= ORIGIN_BYTES_MAX && esk_http_origin_read(esk_slice(text, size), &origin) &&
-           memchr(origin.at.name.data, '/', origin.at.name.size) == NULL;
+           memchr(origin.at.name.data, '/', origin.at.name.size) == nullptr;
 }
 
 static enum esk_err read_hosts(const char *text, struct esk_error *error) {
@@ -115,7 +115,7 @@ static enum esk_err read_origins(const char *text, struct esk_error *error) {
                             "port, such as https://ui.example:8443");
 }
 
-/* Returns why a nonexistent path is probably a mistake, or NULL if the path is plausible. */
+/* Returns why a nonexistent path is probably a mistake, or nullptr if the path is plausible. */
 static const char *path_problem(const char *path) {
     static const char *const odd_quotes[] = {"\u201c", "\u201d", "\u201e", "\u2018",
                                              "\u2019", "\u201a", "\u00ab", "\u00bb"};
@@ -130,7 +130,7 @@ static const char *path_problem(const char *path) {
     if (isalpha((unsigned char)path[0]) && path[1] == ':' && path[2] == '\\') {
         return "Windows paths are not supported";
     }
-    return NULL;
+    return nullptr;
 }
 
 enum esk_err eski_option_plain(const struct esk_option_description *option, const char *given,
@@ -157,10 +157,10 @@ enum esk_err eski_option_plain(const struct esk_option_description *option, cons
         return esk_fail(error, ESK_ERR_INVALID, "quotes must enclose the whole value");
     }
     *text = esk_text_format("%.*s", (int)size, given);
-    const char *wrong = is_path ? path_problem(*text) : NULL;
+    const char *wrong = is_path ? path_problem(*text) : nullptr;
     if (wrong) {
         free(*text);
-        *text = NULL;
+        *text = nullptr;
         return esk_fail(error, ESK_ERR_INVALID, "%s", wrong);
     }
     return ESK_OK;

@@ -6,7 +6,7 @@
 
 #define ONLY_LAST "only the last value of this option is used; "
 
-/* Returns the warning for an option that people repeat to give several values, or else NULL. */
+/* Returns the warning for an option that people repeat to give several values, or else nullptr. */
 static const char *warning_for_repeat(enum esk_option option) {
     if (option == ESK_OPTION_BIND || option == ESK_OPTION_BIND_BINARY ||
         option == ESK_OPTION_BIND_KAFKA || option == ESK_OPTION_ADVERTISE_KAFKA) {
@@ -17,7 +17,7 @@ static const char *warning_for_repeat(enum esk_option option) {
     }
     return strncmp(esk_option_table[option].name, "oidc-", 5) == 0 ? ONLY_LAST
                "a broker accepts the tokens of one provider"
-                                                                   : NULL;
+                                                                   : nullptr;
 }
 
 /* Each option has no effect while the other keeps its default. The start refuses further
@@ -44,7 +44,7 @@ static const struct {
 
 static bool differs_from_default(const struct esk_options *options, enum esk_option option) {
     const char *text = options->values[option].text, *usual = esk_option_table[option].default_text;
-    return text != NULL && strcmp(text, usual != NULL ? usual : "") != 0;
+    return text != nullptr && strcmp(text, usual != nullptr ? usual : "") != 0;
 }
 
 /* Such a value asks for nothing, so nothing is ignored. */
@@ -71,8 +71,8 @@ void esk_options_warn(const struct esk_options *options, const struct esk_log *l
     warn_of_unused(options, log);
     for (enum esk_option option = 0; (unsigned)option < ESK_OPTION_COUNT; option++) {
         const struct esk_option_value *value = &options->values[option];
-        const char *warning = value->is_repeated ? warning_for_repeat(option) : NULL;
-        if (warning != NULL) {
+        const char *warning = value->is_repeated ? warning_for_repeat(option) : nullptr;
+        if (warning != nullptr) {
             ESK_LOG(log, ESK_LOG_WARN, "option-repeated", warning,
                     esk_field_text("option", esk_option_table[option].name),
                     esk_field_text("value", value->text));

@@ -20,7 +20,7 @@ enum esk_option eski_option_find(struct esk_slice name) {
     return (enum esk_option)ESK_OPTION_COUNT;
 }
 
-/* Returns NULL if the type is not a list. */
+/* Returns nullptr if the type is not a list. */
 static const char *list_separator(enum esk_option_type type) {
     switch (type) {
     case ESK_OPTION_TYPE_ORIGIN:
@@ -32,7 +32,7 @@ static const char *list_separator(enum esk_option_type type) {
     case ESK_OPTION_TYPE_TOPICS:
         return ",";
     default:
-        return NULL;
+        return nullptr;
     }
 }
 
@@ -40,7 +40,7 @@ enum esk_err eski_option_set(struct esk_options *options, enum esk_option option
                              const char *where, struct esk_error *error) {
     struct esk_option_value *value = &options->values[option];
     uint64_t number = 0;
-    char *text = NULL;
+    char *text = nullptr;
     enum esk_err err = eski_option_plain(&esk_option_table[option], given, &text, error);
     if (err == ESK_OK) {
         err = eski_option_read(&esk_option_table[option], text, &number, error);
@@ -135,7 +135,7 @@ static const char *find_variable(char *const *environment, const char *name) {
             return *environment + size + 1;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static enum esk_err read_environment(struct esk_options *options, char *const *environment,
@@ -173,7 +173,7 @@ static void set_defaults(struct esk_options *options) {
         const char *text =
             is_ephemeral && ephemeral[i] ? ephemeral[i] : esk_option_table[i].default_text;
         if (!options->values[i].text && text) {
-            enum esk_err err = eski_option_set(options, (enum esk_option)i, text, "", NULL);
+            enum esk_err err = eski_option_set(options, (enum esk_option)i, text, "", nullptr);
             ESK_ASSERT(err == ESK_OK);
             options->values[i].is_default = true;
         }
@@ -200,6 +200,6 @@ enum esk_err esk_options_parse(struct esk_options *options, int argc, char *cons
 void esk_options_fini(struct esk_options *options) {
     for (unsigned i = 0; i < ESK_OPTION_COUNT; i++) {
         free(options->values[i].text);
-        options->values[i].text = NULL;
+        options->values[i].text = nullptr;
     }
 }

@@ -13,7 +13,7 @@
 #include "esker/option_table.h"
 
 struct esk_option_value {
-    char *text; /* The given or default value, owned; NULL for a flag or an automatic value. */
+    char *text; /* The given or default value, owned; nullptr for a flag or an automatic value. */
     /* The parsed count, bytes, milliseconds or choice index; 1 for a flag that is set. */
     uint64_t number;
     size_t kafka_bytes; /* For --topic: the size of the list's end that Kafka's settings gave. */

@@ -32,7 +32,7 @@ static enum esk_option find_option(const char *name) {
 
 /* Returns whether the value has a trailing " #" or " ;" comment, as other file formats allow. */
 static bool has_comment(const char *value) {
-    for (const char *at = value; (at = strpbrk(at, "#;")) != NULL; at++) {
+    for (const char *at = value; (at = strpbrk(at, "#;")) != nullptr; at++) {
         if (at > value && (at[-1] == ' ' || at[-1] == '\t')) {
             return true;
         }
@@ -77,7 +77,7 @@ static enum esk_err read_setting(struct esk_options *options, char *line,
                         where, name, given[option].line);
     }
     if (given[option].line == 0) {
-        given[option].is_overridden = options->values[option].text != NULL;
+        given[option].is_overridden = options->values[option].text != nullptr;
     }
     given[option].line = lines->number;
     if (!strchr("\"'", *value) && has_comment(value)) {
@@ -142,7 +142,7 @@ enum esk_err eski_options_read_file(struct esk_options *options, const char *pat
     }
     struct earlier given[ESK_OPTION_COUNT] = {0};
     struct esk_text_lines lines = {.rest = text, .comments = "#;", .blanks = ESK_BLANKS_INVISIBLE};
-    for (char *line; err == ESK_OK && (line = esk_text_lines_next(&lines)) != NULL;) {
+    for (char *line; err == ESK_OK && (line = esk_text_lines_next(&lines)) != nullptr;) {
         err = read_setting(options, line, &lines, path, given, error);
     }
     free(text);

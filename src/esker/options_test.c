@@ -15,7 +15,7 @@ static struct esk_options options;
 static struct esk_error error;
 static char file_path[64];
 
-/* Parses up to 8 arguments with an environment that ends with NULL. */
+/* Parses up to 8 arguments with an environment that ends with nullptr. */
 static enum esk_err parse(char *const *environment, const char *const *arguments) {
     char *argv[10] = {(char *)"esker"};
     int argc = 1;
@@ -28,8 +28,8 @@ static enum esk_err parse(char *const *environment, const char *const *arguments
     return esk_options_parse(&options, argc, argv, environment, &error);
 }
 
-static char *no_environment[] = {NULL};
-#define PARSE(...) parse(no_environment, (const char *const[]){__VA_ARGS__, NULL})
+static char *no_environment[] = {nullptr};
+#define PARSE(...) parse(no_environment, (const char *const[]){__VA_ARGS__, nullptr})
 #define NUMBER(name) options.values[ESK_OPTION_##name].number
 #define TEXT(name) options.values[ESK_OPTION_##name].text
 
@@ -48,7 +48,7 @@ static void assert_refused(enum esk_err err, const char *text) {
 
 static void defaults_are_those_of_the_product(void **state) {
     (void)state;
-    assert_int_equal(parse(no_environment, (const char *const[]){NULL}), ESK_OK);
+    assert_int_equal(parse(no_environment, (const char *const[]){nullptr}), ESK_OK);
     assert_string_equal(TEXT(DATA_DIR), "./esker-data");
     assert_string_equal(TEXT(BIND), "127.0.0.1:9000");
     assert_int_equal(NUMBER(FLUSH_EVERY_RECORDS), 1);
@@ -164,10 +164,10 @@ static void the_command_line_goes_before_environment_file_and_default(void **sta
     char config[96];
     snprintf(config, sizeof(config), "ESKER_CONFIG=%s", file_path);
     char *environment[] = {(char *)"ESKER_SHARDS=3",       (char *)"ESKER_BIND=",   config,
-                           (char *)"ESKER_LOG_LEVEL=warn", (char *)"ESKER_OTHER=x", NULL};
+                           (char *)"ESKER_LOG_LEVEL=warn", (char *)"ESKER_OTHER=x", nullptr};
     write_file("# a comment\n\n shards = 5 \r\nbind=[::1]:1\n\tdata-dir =  /a b/#c \nlog-level = "
                "debug\nmemory = 1GiB");
-    const char *arguments[] = {"--log-level", "error", NULL};
+    const char *arguments[] = {"--log-level", "error", nullptr};
     assert_int_equal(parse(environment, arguments), ESK_OK);
     assert_string_equal(TEXT(LOG_LEVEL), "error");  /* command line */
     assert_int_equal(NUMBER(SHARDS), 3);            /* environment */
@@ -276,8 +276,9 @@ static void ambiguous_lines_are_rejected_with_their_number(void **state) {
  * too. */
 static void leftover_quotes_are_removed(void **state) {
     (void)state;
-    char *environment[] = {(char *)"ESKER_DATA_DIR=\"/a b\"\r", (char *)"ESKER_SHARDS=\"3\"", NULL};
-    const char *arguments[] = {"--bind=\"127.0.0.1:0\"", NULL};
+    char *environment[] = {(char *)"ESKER_DATA_DIR=\"/a b\"\r", (char *)"ESKER_SHARDS=\"3\"",
+                           nullptr};
+    const char *arguments[] = {"--bind=\"127.0.0.1:0\"", nullptr};
     assert_int_equal(parse(environment, arguments), ESK_OK);
     assert_string_equal(TEXT(DATA_DIR), "/a b");
     assert_string_equal(TEXT(BIND), "127.0.0.1:0");

@@ -35,7 +35,7 @@ enum esk_err esk_ready_file_remove(const char *path, struct esk_error *error) {
         written_fd = -1;
     }
     struct stat status;
-    if (path == NULL || strcmp(path, "-") == 0 || lstat(path, &status) != 0) {
+    if (path == nullptr || strcmp(path, "-") == 0 || lstat(path, &status) != 0) {
         return ESK_OK;
     }
     if (!S_ISREG(status.st_mode)) {
@@ -81,7 +81,7 @@ static enum esk_err replace(const char *path, const struct esk_buffer *json,
 
 enum esk_err esk_ready_file_write(const char *path, char *const addresses[ESK_PROTOCOL_COUNT],
                                   struct esk_error *error) {
-    if (path == NULL) {
+    if (path == nullptr) {
         return ESK_OK;
     }
     struct esk_buffer json = {0};
@@ -89,7 +89,7 @@ enum esk_err esk_ready_file_write(const char *path, char *const addresses[ESK_PR
     esk_json_open_object(&writer);
     for (unsigned protocol = ESK_PROTOCOL_COUNT; protocol-- > 0;) {
         esk_json_write_key(&writer, esk_protocol_names[protocol]);
-        if (addresses[protocol] != NULL) {
+        if (addresses[protocol] != nullptr) {
             esk_json_write_text(&writer, addresses[protocol]);
         } else {
             esk_json_write_null(&writer);

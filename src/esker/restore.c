@@ -16,7 +16,7 @@
 static void log_missing_partitions(const struct esk_log *log, struct esk_slice lines) {
     for (size_t at = 0; at < lines.size;) {
         const uint8_t *end = memchr(lines.data + at, '\n', lines.size - at);
-        size_t size = end != NULL ? (size_t)(end - lines.data) - at : lines.size - at;
+        size_t size = end != nullptr ? (size_t)(end - lines.data) - at : lines.size - at;
         char *name = esk_text_format("%.*s", (int)size, (const char *)lines.data + at);
         ESK_LOG(log, ESK_LOG_WARN, "backup-partial",
                 "the backup is partial: this partition is missing or may be incomplete",

@@ -28,13 +28,13 @@ static void add(struct esk_buffer *out, const char *name, const char *value) {
     }
 }
 
-/* Returns the listeners' first user rules that sort after `previous`, or NULL. */
+/* Returns the listeners' first user rules that sort after `previous`, or nullptr. */
 static const char *next_rules(const struct esk_listener_plans *plans, const char *previous) {
-    const char *next = NULL;
+    const char *next = nullptr;
     for (uint32_t i = 0; i < plans->count; i++) {
         const char *rules = plans->all[i].tls.user_rules;
-        if (rules != NULL && strcmp(rules, previous) > 0 &&
-            (next == NULL || strcmp(rules, next) < 0)) {
+        if (rules != nullptr && strcmp(rules, previous) > 0 &&
+            (next == nullptr || strcmp(rules, next) < 0)) {
             next = rules;
         }
     }
@@ -44,7 +44,7 @@ static const char *next_rules(const struct esk_listener_plans *plans, const char
 enum { ANONYMOUS, TLS, CLIENT_CA, USER_RULES, ATTRIBUTE_COUNT };
 
 static const char *rules_of(const struct esk_listener_plan *plan) {
-    return plan->tls.user_rules != NULL ? plan->tls.user_rules : "";
+    return plan->tls.user_rules != nullptr ? plan->tls.user_rules : "";
 }
 
 static int compare_names(const void *a, const void *b) {
@@ -60,16 +60,16 @@ static void add_listener(struct esk_buffer *out, const struct esk_listener_plan 
     (void)snprintf(rules, sizeof rules, "user-rules#%016" PRIx64,
                    esk_hash64(rules_of(plan), strlen(rules_of(plan))));
     const char *const words[ATTRIBUTE_COUNT] = {
-        [ANONYMOUS] = plan->settings.allows_anonymous ? "anonymous" : NULL,
-        [TLS] = plan->tls.certificate == NULL ? "no-tls" : NULL,
-        [CLIENT_CA] = plan->tls.client_authorities == NULL ? "no-client-ca" : NULL,
-        [USER_RULES] = plan->tls.user_rules != NULL ? rules : NULL};
+        [ANONYMOUS] = plan->settings.allows_anonymous ? "anonymous" : nullptr,
+        [TLS] = plan->tls.certificate == nullptr ? "no-tls" : nullptr,
+        [CLIENT_CA] = plan->tls.client_authorities == nullptr ? "no-client-ca" : nullptr,
+        [USER_RULES] = plan->tls.user_rules != nullptr ? rules : nullptr};
     const size_t start = out->size;
     for (size_t i = 0; i < ATTRIBUTE_COUNT; i++) {
-        if (is_mixed[i] && words[i] != NULL && out->size == start) {
+        if (is_mixed[i] && words[i] != nullptr && out->size == start) {
             esk_buffer_format(out, ESK_LISTENER_SECURITY_START "%s=%s,%s", plan->settings.name,
                               esk_protocol_names[plan->protocol], words[i]);
-        } else if (is_mixed[i] && words[i] != NULL) {
+        } else if (is_mixed[i] && words[i] != nullptr) {
             esk_buffer_format(out, ",%s", words[i]);
         }
     }
@@ -82,8 +82,8 @@ static void add_listeners(struct esk_buffer *out, const struct esk_listener_plan
     bool is_mixed[ATTRIBUTE_COUNT] = {0};
     for (uint32_t i = 0; i < plans->count; i++) {
         counts[ANONYMOUS] += plans->all[i].settings.allows_anonymous;
-        counts[TLS] += plans->all[i].tls.certificate != NULL;
-        counts[CLIENT_CA] += plans->all[i].tls.client_authorities != NULL;
+        counts[TLS] += plans->all[i].tls.certificate != nullptr;
+        counts[CLIENT_CA] += plans->all[i].tls.client_authorities != nullptr;
         is_mixed[USER_RULES] |= strcmp(rules_of(&plans->all[i]), rules_of(&plans->all[0])) != 0;
     }
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
@@ -92,7 +92,7 @@ static void add_listeners(struct esk_buffer *out, const struct esk_listener_plan
             add(out, names[i], is_mixed[i] ? "some" : "all");
         }
     }
-    for (const char *rules = ""; (rules = next_rules(plans, rules)) != NULL;) {
+    for (const char *rules = ""; (rules = next_rules(plans, rules)) != nullptr;) {
         add(out, "tls-user-rules", rules);
     }
     struct esk_listener_plans sorted = *plans;
@@ -109,7 +109,7 @@ char *esk_security_settings(const struct esk_options *options,
     for (size_t i = 0; i < sizeof compared / sizeof *compared; i++) {
         const char *value = options->values[compared[i]].text;
         const char *usual = esk_option_table[compared[i]].default_text;
-        if (value != NULL && (usual == NULL || strcmp(value, usual) != 0)) {
+        if (value != nullptr && (usual == nullptr || strcmp(value, usual) != 0)) {
             add(&out, esk_option_table[compared[i]].name, value);
         }
     }

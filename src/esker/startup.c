@@ -78,7 +78,7 @@ struct startup {
     const struct esk_log *log;
     struct esk_disk_scheduler *scheduler;
     struct esk_platform *real;
-    struct esk_platform *faulty;   /* NULL without injected faults */
+    struct esk_platform *faulty;   /* nullptr without injected faults */
     struct esk_platform *platform; /* `faulty` if set, otherwise `real`. */
     uint32_t shard_count;
     uint32_t journals_kept; /* See esk_broker_options; 0 at first. */
@@ -88,19 +88,19 @@ struct startup {
     const struct esk_file_user *file_users[ESK_LISTENERS_MAX + 1]; /* See esk_broker_options. */
     struct esk_tls tls;
     struct esk_counter certificate_expiry_ns;
-    struct esk_oidc *oidc;     /* NULL without --oidc-jwks. */
-    struct esk_logins *logins; /* NULL for a standalone broker with authentication off. */
+    struct esk_oidc *oidc;     /* nullptr without --oidc-jwks. */
+    struct esk_logins *logins; /* nullptr for a standalone broker with authentication off. */
     struct esk_backups *backups;
-    struct esk_tier_options tier; /* tier.store is NULL without --tier. */
-    struct esk_network *network;  /* NULL for a standalone broker, as is the address below. */
+    struct esk_tier_options tier; /* tier.store is nullptr without --tier. */
+    struct esk_network *network;  /* nullptr for a standalone broker, as is the address below. */
     char *node_address;
     char *security_settings;
     struct esk_rescue rescue;
-    struct esk_dialer *dialer; /* NULL in a run that only converts the data directory. */
+    struct esk_dialer *dialer; /* nullptr in a run that only converts the data directory. */
     struct esk_broker *broker;
     struct esk_http *http;
-    struct esk_es01 *es01;                    /* NULL if disabled */
-    struct esk_kafka *kafka;                  /* NULL if disabled */
+    struct esk_es01 *es01;                    /* nullptr if disabled */
+    struct esk_kafka *kafka;                  /* nullptr if disabled */
     const struct esk_metrics **other_metrics; /* The ES01 and Kafka metrics, which HTTP exports. */
     uint32_t other_metrics_count;
     /* The Kafka server fills `trace` and `telemetry`, and HTTP serves them. */
@@ -129,9 +129,9 @@ static bool is_offline(const struct startup *startup) {
            startup->options->values[ESK_OPTION_RESTORE].text;
 }
 
-/* Returns the path of --ready-file, or NULL if this run has no such file. */
+/* Returns the path of --ready-file, or nullptr if this run has no such file. */
 static const char *ready_file(const struct startup *startup) {
-    return is_offline(startup) ? NULL : startup->options->values[ESK_OPTION_READY_FILE].text;
+    return is_offline(startup) ? nullptr : startup->options->values[ESK_OPTION_READY_FILE].text;
 }
 
 /* Sets the shard count and memory budget, from the machine's resources where --shards and --memory
@@ -158,7 +158,7 @@ static void resolve_resources(struct startup *startup) {
 static enum esk_err make_platform(struct startup *startup, struct esk_error *error) {
     startup->real = esk_runtime_platform_create();
     startup->platform = startup->real;
-    startup->scheduler = esk_disk_scheduler_create(startup->real, NULL);
+    startup->scheduler = esk_disk_scheduler_create(startup->real, nullptr);
     if (number(startup, ESK_OPTION_EPHEMERAL)) {
         esk_runtime_platform_skip_syncs(startup->real);
         ESK_LOG(startup->log, ESK_LOG_WARN, "ephemeral",
@@ -187,7 +187,7 @@ static enum esk_err start_loops(struct startup *startup, struct esk_error *error
     uint32_t long_turn_ms = ESK_LONG_TURN_MS;
 #ifdef ESK_TEST_HOOKS
     const char *given = getenv("ESKER_LONG_TURN_MS");
-    long_turn_ms = given != NULL ? (uint32_t)strtoul(given, NULL, 10) : long_turn_ms;
+    long_turn_ms = given != nullptr ? (uint32_t)strtoul(given, nullptr, 10) : long_turn_ms;
 #endif
     startup->loops = esk_alloc_zeroed(startup->shard_count, sizeof(struct esk_loop *));
     for (uint32_t i = 0; i < startup->shard_count && err == ESK_OK; i++) {
@@ -219,7 +219,7 @@ static void on_broker_failed(void *context, const struct esk_error *error) {
     esk_stop_fail(error);
 }
 
-/* Returns the backup that --restore names, or NULL. */
+/* Returns the backup that --restore names, or nullptr. */
 static const char *backup_to_restore(const struct startup *startup) {
     return startup->options->values[ESK_OPTION_RESTORE].text;
 }
@@ -239,10 +239,10 @@ static enum esk_err open_store(struct startup *startup, struct esk_error *error)
         .log = startup->log,
         .timeout_ms = number(startup, ESK_OPTION_TIER_TIMEOUT),
     };
-    if (options.location == NULL) {
+    if (options.location == nullptr) {
         const char *option = esk_store_bucket_option(&options);
-        return option != NULL ? esk_fail(error, ESK_ERR_INVALID, "%s needs --tier", option)
-                              : ESK_OK;
+        return option != nullptr ? esk_fail(error, ESK_ERR_INVALID, "%s needs --tier", option)
+                                 : ESK_OK;
     }
     startup->tier = ESK_TIER_DEFAULTS;
     startup->tier.timeout_ms = options.timeout_ms;
@@ -278,11 +278,11 @@ static enum esk_err open_network(struct startup *startup, struct esk_error *erro
 static enum esk_err make_dialer(struct startup *startup, struct esk_error *error) {
     const char *path = startup->options->values[ESK_OPTION_MIRROR_CREDENTIALS].text;
     struct stat status;
-    if (path != NULL && stat(path, &status) != 0) {
+    if (path != nullptr && stat(path, &status) != 0) {
         return esk_fail_errno(error, ESK_ERR_INVALID, errno,
                               "--mirror-credentials %.300s: it is not a directory", path);
     }
-    if (path != NULL && !S_ISDIR(status.st_mode)) {
+    if (path != nullptr && !S_ISDIR(status.st_mode)) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "--mirror-credentials %.300s: it is not a directory", path);
     }
@@ -295,11 +295,11 @@ static void set_authorization(struct startup *startup, struct esk_broker_options
     const char *prefix = values[ESK_OPTION_OIDC_USER_PREFIX].text;
     for (uint32_t i = 0, count = 0; i < startup->listeners->count; i++) {
         startup->file_users[count] = startup->listeners->all[i].settings.users;
-        count += startup->file_users[count] != NULL;
+        count += startup->file_users[count] != nullptr;
     }
     options->file_users = startup->file_users;
-    options->has_user_prefix = prefix != NULL && *prefix != '\0';
-    options->has_user_groups = values[ESK_OPTION_OIDC_GROUPS_CLAIM].text != NULL;
+    options->has_user_prefix = prefix != nullptr && *prefix != '\0';
+    options->has_user_groups = values[ESK_OPTION_OIDC_GROUPS_CLAIM].text != nullptr;
     options->admin_groups = values[ESK_OPTION_OIDC_ADMIN_GROUPS].text;
     options->super_users = values[ESK_OPTION_SUPER_USERS].text;
     options->has_strict_acls = values[ESK_OPTION_STRICT_ACLS].number != 0;
@@ -383,9 +383,9 @@ static enum esk_err start_broker(struct startup *startup, struct esk_error *erro
     options.founds_new_cluster = is_offline(startup);
     options.accepts_data_loss =
         number(startup, ESK_OPTION_ACCEPT_DATA_LOSS) != 0 || startup->restores_partial_backup;
-    options.is_restored = backup_to_restore(startup) != NULL;
+    options.is_restored = backup_to_restore(startup) != nullptr;
     options.recovers_without_gap = number(startup, ESK_OPTION_NO_GAP) != 0;
-    options.tier = startup->tier.store != NULL ? &startup->tier : NULL;
+    options.tier = startup->tier.store != nullptr ? &startup->tier : nullptr;
     if (number(startup, ESK_OPTION_EPHEMERAL)) {
         options.reserve_step_bytes = EPHEMERAL_BALLAST_BYTES;
     }
@@ -431,7 +431,7 @@ static void read_origins(struct startup *startup, struct esk_http_options *optio
 static void make_http(struct startup *startup) {
     struct esk_http_options options;
     esk_http_options_init(&options);
-    options.oidc = startup->oidc != NULL ? esk_oidc_options_of(startup->oidc) : NULL;
+    options.oidc = startup->oidc != nullptr ? esk_oidc_options_of(startup->oidc) : nullptr;
     options.logins = startup->logins;
     options.platform = startup->platform;
     options.broker = startup->broker;
@@ -443,7 +443,7 @@ static void make_http(struct startup *startup) {
     options.allowed_hosts = startup->options->values[ESK_OPTION_ALLOWED_HOSTS].text;
     options.limits_registry_fields =
         strcmp(startup->options->values[ESK_OPTION_REGISTRY_FIELDS].text, "confluent-7") == 0;
-    if (startup->network != NULL) {
+    if (startup->network != nullptr) {
         uint64_t challenge;
         esk_random_bytes(startup->platform, &challenge, sizeof challenge);
         startup->rescue = (struct esk_rescue){esk_peers_keys(startup->network), challenge};
@@ -535,15 +535,15 @@ static enum esk_err open_listeners(struct startup *startup, struct esk_error *er
     options.storage = esk_broker_storage(startup->broker);
     options.unsent_bytes_max = esk_machine_unsent_bytes(startup->memory_bytes);
     options.large_unsent_bytes = esk_machine_large_unsent_bytes(startup->memory_bytes);
-    options.is_in_cluster = startup->network != NULL;
+    options.is_in_cluster = startup->network != nullptr;
     startup->server = esk_server_create(&options);
     startup->other_metrics =
         esk_alloc_zeroed(startup->shard_count, 2 * sizeof(struct esk_metrics *));
     /* A node with authentication off still checks SCRAM proofs of passwords that others accept. */
-    startup->logins = requires_auth(startup) || startup->network != NULL
+    startup->logins = requires_auth(startup) || startup->network != nullptr
                           ? esk_logins_create(startup->platform, startup->oidc, startup->log)
-                          : NULL;
-    if (startup->logins != NULL && startup->network != NULL) {
+                          : nullptr;
+    if (startup->logins != nullptr && startup->network != nullptr) {
         esk_logins_share_sessions(startup->logins, esk_peers_keys(startup->network));
     }
     make_es01(startup);
@@ -553,9 +553,10 @@ static enum esk_err open_listeners(struct startup *startup, struct esk_error *er
         .plans = startup->listeners,
         .tls = &startup->tls,
         .server = startup->server,
-        .protocols = {[ESK_PROTOCOL_BINARY] = startup->es01 ? esk_es01_server(startup->es01) : NULL,
+        .protocols = {[ESK_PROTOCOL_BINARY] =
+                          startup->es01 ? esk_es01_server(startup->es01) : nullptr,
                       [ESK_PROTOCOL_KAFKA] =
-                          startup->kafka ? esk_kafka_server(startup->kafka) : NULL,
+                          startup->kafka ? esk_kafka_server(startup->kafka) : nullptr,
                       [ESK_PROTOCOL_HTTP] = esk_http_server_of(startup->http)},
         .broker = startup->broker,
         .node_address = startup->node_address,
@@ -578,7 +579,7 @@ static enum esk_err prepare_topics(struct startup *startup, struct esk_error *er
 /* A single broker creates its topics first, so that every client finds them. A cluster node can
  * create topics only after it has advertised its listeners. */
 static enum esk_err begin_serving(struct startup *startup, struct esk_error *error) {
-    bool is_node = startup->network != NULL;
+    bool is_node = startup->network != nullptr;
     enum esk_err err = is_node ? ESK_OK : prepare_topics(startup, error);
     err = err == ESK_OK ? open_listeners(startup, error) : err;
     if (err != ESK_OK) {
@@ -594,7 +595,7 @@ static enum esk_err begin_serving(struct startup *startup, struct esk_error *err
 static void record_expiry(struct startup *startup) {
     uint64_t until_ms = (uint64_t)esk_tls_until_ms(&startup->tls);
     esk_counter_set(&startup->certificate_expiry_ns, until_ms * ESK_NS_PER_MS);
-    if (startup->broker != NULL) {
+    if (startup->broker != nullptr) {
         esk_broker_set_certificate_end(startup->broker, (int64_t)until_ms,
                                        esk_tls_authority_until_ms(&startup->tls));
     }
@@ -672,7 +673,7 @@ static enum esk_err start_program(struct startup *startup, struct esk_error *err
                 esk_field_u64("milliseconds",
                               (esk_monotonic_ns(startup->platform) - began_ns) / ESK_NS_PER_MS));
         esk_kafka_announce(startup->log);
-        esk_systemd_serving(NULL);
+        esk_systemd_serving(nullptr);
     }
     return err;
 }
@@ -702,7 +703,7 @@ static void on_second(void *context) {
 /* Stops and destroys the components that startup created. */
 static void stop_components(struct startup *startup) {
     struct esk_error error = {0};
-    esk_node_report_set_http(&startup->report, NULL);
+    esk_node_report_set_http(&startup->report, nullptr);
     if (startup->server) { /* During --stop-delay, reads and logins must still work. */
         esk_broker_transfer_leaderships(startup->broker);
     }
@@ -765,7 +766,7 @@ int esk_startup_run(const struct esk_options *options, const struct esk_listener
     int failure_code = ESK_EXIT_FAILURE;
     if (startup.server) {
         esk_stop_on_hangup(on_hangup, &startup);
-        esk_stop_on_second(startup.logins || startup.tls.count > 0 ? on_second : NULL, &startup);
+        esk_stop_on_second(startup.logins || startup.tls.count > 0 ? on_second : nullptr, &startup);
     }
     if (err != ESK_OK) {
         esk_stop_fail(&error); /* Logs the error and bounds the time for the shutdown. */
@@ -777,7 +778,7 @@ int esk_startup_run(const struct esk_options *options, const struct esk_listener
         }
     } else {
         bool has_failed = esk_stop_wait();
-        (void)esk_ready_file_remove(ready_file(&startup), NULL);
+        (void)esk_ready_file_remove(ready_file(&startup), nullptr);
         if (has_failed) {
             end_at_once(ESK_EXIT_FAILURE);
         }
@@ -786,6 +787,6 @@ int esk_startup_run(const struct esk_options *options, const struct esk_listener
     if (esk_stop_wait()) {
         return failure_code;
     }
-    esk_log_line(log, ESK_LOG_INFO, "stopped", "all data is written to disk", NULL, 0);
+    esk_log_line(log, ESK_LOG_INFO, "stopped", "all data is written to disk", nullptr, 0);
     return ESK_EXIT_CLEAN;
 }

@@ -78,7 +78,7 @@ static void end_if_starting(void) {
     /* No client has been served, and startup is safe to interrupt anywhere. */
     if (is_starting()) {
         esk_log_line(stop.log, ESK_LOG_INFO, "stopped", "the broker was stopped during startup",
-                     NULL, 0);
+                     nullptr, 0);
         end(atomic_load(&stop.has_task) ? ESK_EXIT_FAILURE : ESK_EXIT_CLEAN);
     }
 }
@@ -125,10 +125,10 @@ static void *wait_for_signals(void *context) {
     for (;;) {
         const struct timespec timeout = {ESK_STOP_FAILED_MS / 1000,
                                          ESK_STOP_FAILED_MS % 1000 * 1000000};
-        int number = failed ? sigtimedwait(&set, NULL, &timeout) : sigwaitinfo(&set, NULL);
+        int number = failed ? sigtimedwait(&set, nullptr, &timeout) : sigwaitinfo(&set, nullptr);
         if (number < 0 && errno == EAGAIN) {
             esk_log_line(stop.log, ESK_LOG_ERROR, "exit",
-                         "the broker did not stop in time after the failure", NULL, 0);
+                         "the broker did not stop in time after the failure", nullptr, 0);
             end(ESK_EXIT_FAILURE);
         }
         if (number == SIGUSR1) {
@@ -151,7 +151,7 @@ static void *wait_for_signals(void *context) {
             end_if_starting();
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 enum esk_err esk_stop_begin(struct esk_error *error) {
@@ -160,8 +160,8 @@ enum esk_err esk_stop_begin(struct esk_error *error) {
     /* nohup sets SIGHUP to ignored, which would discard reload requests. */
     signal(SIGHUP, SIG_DFL);
     sigset_t set = waited_signals();
-    pthread_sigmask(SIG_BLOCK, &set, NULL);
-    int failed = pthread_create(&stop.thread, NULL, wait_for_signals, NULL);
+    pthread_sigmask(SIG_BLOCK, &set, nullptr);
+    int failed = pthread_create(&stop.thread, nullptr, wait_for_signals, nullptr);
     if (failed) {
         return esk_fail_errno(error, ESK_ERR_LIMIT, failed, "cannot start a thread for signals");
     }
@@ -186,15 +186,15 @@ static void *wait_for_eof(void *context) {
     } while (size > 0 || (size < 0 && (errno == EINTR || errno == EAGAIN)));
     atomic_store(&stop.has_input_ended, true);
     if (!request_stop(false)) {
-        esk_log_line(stop.log, ESK_LOG_INFO, "stopping", "standard input has ended", NULL, 0);
+        esk_log_line(stop.log, ESK_LOG_INFO, "stopping", "standard input has ended", nullptr, 0);
         end_if_starting();
     }
-    return NULL;
+    return nullptr;
 }
 
 enum esk_err esk_stop_on_eof(struct esk_error *error) {
     pthread_t thread;
-    int failed = pthread_create(&thread, NULL, wait_for_eof, NULL);
+    int failed = pthread_create(&thread, nullptr, wait_for_eof, nullptr);
     if (failed) {
         return esk_fail_errno(error, ESK_ERR_LIMIT, failed,
                               "cannot start a thread for --stop-on-eof");
@@ -252,7 +252,7 @@ bool esk_stop_wait(void) {
         if (stop.hung_up) {
             stop.hung_up = false;
             run_unlocked(stop.on_hangup, stop.context);
-        } else if (stop.on_second == NULL) {
+        } else if (stop.on_second == nullptr) {
             pthread_cond_wait(&stop.changed, &stop.mutex);
         } else if (pthread_cond_clockwait(&stop.changed, &stop.mutex, CLOCK_MONOTONIC, &due) ==
                    ETIMEDOUT) {

@@ -15,11 +15,11 @@ static int exit_code(int run(void), bool serves) {
     pid_t child = fork();
     if (child == 0) {
         alarm(60); /* Ends a test that hangs. */
-        if (esk_stop_begin(NULL) != ESK_OK) {
+        if (esk_stop_begin(nullptr) != ESK_OK) {
             _exit(1);
         }
         if (serves) {
-            esk_stop_serve(NULL);
+            esk_stop_serve(nullptr);
             (void)esk_stop_open();
         }
         _exit(run());
@@ -121,7 +121,7 @@ static void sigusr1_is_no_failure(void **state) {
 }
 
 static int long_start(void) {
-    esk_stop_serve(NULL);
+    esk_stop_serve(nullptr);
     kill(getpid(), SIGTERM);
     while (pause() != 0) { /* Never checks for a stop request. */
     }
@@ -143,5 +143,5 @@ int main(void) {
         cmocka_unit_test(before_there_is_anything_to_stop_a_signal_ends_cleanly),
         cmocka_unit_test(sigusr1_is_no_failure),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

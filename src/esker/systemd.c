@@ -35,7 +35,7 @@ static struct {
 
 void esk_systemd_begin(void) {
     const char *path = getenv("NOTIFY_SOCKET");
-    if (path == NULL || (*path != '/' && *path != '@') ||
+    if (path == nullptr || (*path != '/' && *path != '@') ||
         strlen(path) >= sizeof systemd.address.sun_path) {
         return;
     }
@@ -49,7 +49,8 @@ void esk_systemd_begin(void) {
     systemd.is_starting = systemd.fd >= 0;
 #ifdef ESK_TEST_HOOKS
     const char *given = getenv("ESKER_STALL_TICKS");
-    systemd.stalled_ticks_max = given != NULL ? (unsigned)strtoul(given, NULL, 10) : STALL_TICKS;
+    systemd.stalled_ticks_max =
+        given != nullptr ? (unsigned)strtoul(given, nullptr, 10) : STALL_TICKS;
 #endif
 }
 
@@ -75,7 +76,7 @@ static void follow_start(const struct esk_progress *progress, const struct esk_l
         esk_log_line(log, ESK_LOG_WARN, "start-stalled",
                      "the start has read and written nothing for a minute, and keeps waiting; "
                      "check the disk, the name server and the other nodes",
-                     NULL, 0);
+                     nullptr, 0);
     }
     systemd.is_started |= has_stalled || progress->has_waited_for_nodes;
     snprintf(systemd.status, sizeof systemd.status,
@@ -83,7 +84,7 @@ static void follow_start(const struct esk_progress *progress, const struct esk_l
              progress->has_waited_for_nodes ? "Starting, which needs other nodes (see the log)"
              : has_stalled                  ? "Starting, without progress"
                                             : "Starting",
-             progress->step != NULL ? progress->step : "", progress->step != NULL ? ", " : "",
+             progress->step != nullptr ? progress->step : "", progress->step != nullptr ? ", " : "",
              (progress->read_bytes + progress->written_bytes) >> 20, progress->operations);
     systemd.is_unsent = true;
 }
@@ -109,7 +110,8 @@ static void end_start(bool serves, const char *label, const char *detail) {
 }
 
 void esk_systemd_serving(const char *problem) {
-    end_start(true, problem != NULL ? "Serving, but " : "Serving", problem != NULL ? problem : "");
+    end_start(true, problem != nullptr ? "Serving, but " : "Serving",
+              problem != nullptr ? problem : "");
 }
 
 void esk_systemd_failed(const struct esk_error *error) {
@@ -124,7 +126,7 @@ static bool is_missing(const struct esk_error *error) {
                                   gai_strerror(EAI_AGAIN)};
     bool is_found = error->code == ESK_ERR_NOT_FOUND;
     for (size_t i = 0; i < sizeof causes / sizeof *causes; i++) {
-        is_found |= strstr(error->text, causes[i]) != NULL;
+        is_found |= strstr(error->text, causes[i]) != nullptr;
     }
     return is_found && error->code != ESK_ERR_CORRUPT;
 }

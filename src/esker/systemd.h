@@ -17,7 +17,8 @@ void esk_systemd_begin(void);
  * so that systemctl returns, and systemd does not end the start. */
 void esk_systemd_tick(const struct esk_progress *progress, const struct esk_log *log);
 
-/* Reports that the broker serves. Call it again whenever `problem`, which may be NULL, changes. */
+/* Reports that the broker serves. Call it again whenever `problem`, which may be nullptr, changes.
+ */
 void esk_systemd_serving(const char *problem);
 
 /* Reports the failure with which the process will end. */

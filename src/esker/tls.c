@@ -19,7 +19,7 @@
 
 static const char *text(const struct esk_options *options, enum esk_option option) {
     const char *value = options->values[option].text;
-    return value && *value ? value : NULL;
+    return value && *value ? value : nullptr;
 }
 
 static void format_day(int64_t ms, char day[32]) {
@@ -88,7 +88,7 @@ static uint64_t fingerprint(const struct esk_certificate_files *files) {
     uint64_t hash = 0;
     for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
         struct stat status;
-        if (paths[i] != NULL && stat(paths[i], &status) == 0) {
+        if (paths[i] != nullptr && stat(paths[i], &status) == 0) {
             const uint64_t parts[] = {hash,
                                       status.st_dev,
                                       status.st_ino,
@@ -110,7 +110,7 @@ static void log_loaded(const struct esk_log *log, const struct esk_tls_item *ite
             esk_field_text("client_certificates", esk_certificates_verify_clients(certificates)
                                                       ? "required"
                                                       : "not asked"));
-    warn_of_validity(log, item, (int64_t)time(NULL) * 1000);
+    warn_of_validity(log, item, (int64_t)time(nullptr) * 1000);
 }
 
 static bool is_valid(const struct esk_certificates *certificates, int64_t now_ms) {
@@ -138,7 +138,7 @@ enum esk_err esk_tls_check(const struct esk_options *options, struct esk_error *
 }
 
 static bool is_same_text(const char *a, const char *b) {
-    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
+    return a == nullptr || b == nullptr ? a == b : strcmp(a, b) == 0;
 }
 
 struct esk_certificates *esk_tls_find(const struct esk_tls *tls,
@@ -152,7 +152,7 @@ struct esk_certificates *esk_tls_find(const struct esk_tls *tls,
             return tls->items[i].certificates;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 enum esk_err esk_tls_init(struct esk_tls *tls, const struct esk_listener_plans *plans,
@@ -160,16 +160,16 @@ enum esk_err esk_tls_init(struct esk_tls *tls, const struct esk_listener_plans *
     *tls = (struct esk_tls){.log = log};
     for (uint32_t i = 0; i < plans->count; i++) {
         const struct esk_listener_plan *plan = &plans->all[i];
-        if (plan->tls.certificate == NULL || esk_tls_find(tls, plan) != NULL) {
+        if (plan->tls.certificate == nullptr || esk_tls_find(tls, plan) != nullptr) {
             continue;
         }
         struct esk_tls_item *item = &tls->items[tls->count];
         item->files = plan->tls;
-        item->files.now_ms = (int64_t)time(NULL) * 1000;
+        item->files.now_ms = (int64_t)time(nullptr) * 1000;
         item->tried = item->seen = fingerprint(&item->files);
         enum esk_err err = esk_certificates_load(&item->files, &item->certificates, error);
         if (err != ESK_OK) {
-            if (plan->short_option == NULL) {
+            if (plan->short_option == nullptr) {
                 esk_listener_plan_wrap(plan, error);
             }
             return err;
@@ -216,7 +216,7 @@ void esk_tls_report(struct esk_tls *tls, struct esk_broker *broker) {
         tls->has_reported_failure = has_failed;
         esk_wrap(&failure, "a certificate could not be reloaded");
         esk_broker_set_condition(broker, ESK_CONDITION_RELOAD_FAILED, has_failed);
-        esk_systemd_serving(has_failed ? failure.text : NULL);
+        esk_systemd_serving(has_failed ? failure.text : nullptr);
     }
 }
 
@@ -224,7 +224,7 @@ static void reload(const struct esk_log *log, struct esk_server *server, struct 
                    bool is_retry) {
     struct esk_certificates *certificates;
     struct esk_error error;
-    int64_t now_ms = (int64_t)time(NULL) * 1000;
+    int64_t now_ms = (int64_t)time(nullptr) * 1000;
     item->files.now_ms = now_ms;
     item->tried = fingerprint(&item->files);
     enum esk_err err = esk_certificates_load(&item->files, &certificates, &error);
@@ -253,8 +253,8 @@ static void reload(const struct esk_log *log, struct esk_server *server, struct 
 
 void esk_tls_reload(struct esk_tls *tls, struct esk_server *server) {
     if (tls->count == 0) {
-        esk_log_line(tls->log, ESK_LOG_INFO, "hangup", "there are no certificates to reload", NULL,
-                     0);
+        esk_log_line(tls->log, ESK_LOG_INFO, "hangup", "there are no certificates to reload",
+                     nullptr, 0);
     }
     for (uint32_t i = 0; i < tls->count; i++) {
         reload(tls->log, server, &tls->items[i], false);
@@ -274,7 +274,7 @@ void esk_tls_tick(struct esk_tls *tls, struct esk_server *server) {
             reload(tls->log, server, item, !is_new);
         }
         if (tls->ticks % REMINDER_TICKS == 0) {
-            warn_of_validity(tls->log, item, (int64_t)time(NULL) * 1000);
+            warn_of_validity(tls->log, item, (int64_t)time(nullptr) * 1000);
         }
     }
 }

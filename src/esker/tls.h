@@ -35,7 +35,7 @@ enum esk_err esk_tls_init(struct esk_tls *tls, const struct esk_listener_plans *
                           const struct esk_log *log, struct esk_error *error);
 void esk_tls_fini(struct esk_tls *tls);
 
-/* Returns a listener's certificates, borrowed until the next reload, or NULL without TLS. */
+/* Returns a listener's certificates, borrowed until the next reload, or nullptr without TLS. */
 struct esk_certificates *esk_tls_find(const struct esk_tls *tls,
                                       const struct esk_listener_plan *plan);
 /* Returns when the first certificate expires, in milliseconds since 1970, or 0 without TLS. */

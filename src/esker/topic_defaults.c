@@ -29,9 +29,9 @@ static bool read_value(struct esk_setting_values *values, enum esk_setting_id id
 static enum esk_err read_item(char *value, struct esk_setting_values *values,
                               struct esk_error *error) {
     const char *name = strsep(&value, "=");
-    for (enum esk_setting_id id = 0; value != NULL && id < ESK_SETTING_COUNT; id++) {
+    for (enum esk_setting_id id = 0; value != nullptr && id < ESK_SETTING_COUNT; id++) {
         const struct esk_setting *setting = &esk_topic_settings[id];
-        if (setting->kafka_synonym == NULL || setting->is_kept_only) {
+        if (setting->kafka_synonym == nullptr || setting->is_kept_only) {
             continue;
         }
         bool is_kafkas =
@@ -57,7 +57,7 @@ enum esk_err esk_topic_defaults_parse(const char *list, struct esk_setting_value
     char *copy = esk_text_copy(list), *rest = copy;
     enum esk_err err = ESK_OK;
     *values = (struct esk_setting_values){0};
-    for (char *item; err == ESK_OK && (item = strsep(&rest, " \n")) != NULL;) {
+    for (char *item; err == ESK_OK && (item = strsep(&rest, " \n")) != nullptr;) {
         err = *item != '\0' ? read_item(item, values, error) : ESK_OK;
     }
     free(copy);
@@ -131,6 +131,6 @@ enum esk_err esk_topic_defaults_store(struct esk_broker *broker, const char *lis
                  .retry_message = "--topic-default could not be stored yet; the node tries again"}};
     update.step.shard = esk_broker_shard(broker, 0);
     enum esk_err err =
-        list != NULL ? esk_topic_defaults_parse(list, &update.wanted.values, error) : ESK_OK;
+        list != nullptr ? esk_topic_defaults_parse(list, &update.wanted.values, error) : ESK_OK;
     return err == ESK_OK ? esk_start_step_run(&update.step, error) : err;
 }

@@ -11,7 +11,7 @@ struct esk_broker;
 enum esk_err esk_topic_defaults_parse(const char *list, struct esk_setting_values *values,
                                       struct esk_error *error);
 
-/* Stores the defaults of the list, which may be NULL, and warns of those that keep another value
+/* Stores the defaults of the list, which may be nullptr, and warns of those that keep another value
  * and of those that an earlier list has left. Blocks like esk_start_step_run, and returns the
  * errors of esk_broker_settings_change. */
 enum esk_err esk_topic_defaults_store(struct esk_broker *broker, const char *list,

@@ -16,7 +16,7 @@ static enum esk_err add_user(struct esk_arena *arena, const struct esk_property 
                              const struct esk_file_user **list, struct esk_error *error) {
     const struct esk_slice name = esk_slice_text(line->name);
     uint64_t key_id;
-    if (*line->value == '\0' || esk_principal_name_check(name, NULL) != ESK_OK) {
+    if (*line->value == '\0' || esk_principal_name_check(name, nullptr) != ESK_OK) {
         return esk_fail(error, ESK_ERR_INVALID, "line %u: expected NAME=PASSWORD", line->number);
     }
     if (strcmp(line->name, ESK_PRINCIPAL_ANONYMOUS_NAME) == 0 || esk_key_id_parse(name, &key_id)) {
@@ -44,15 +44,15 @@ static enum esk_err add_user(struct esk_arena *arena, const struct esk_property 
 static enum esk_err load(struct esk_listener_plans *plans, struct esk_listener_plan *plan,
                          struct esk_error *error) {
     for (const struct esk_listener_plan *other = plans->all; other < plan; other++) {
-        if (other->users_file != NULL && strcmp(other->users_file, plan->users_file) == 0) {
+        if (other->users_file != nullptr && strcmp(other->users_file, plan->users_file) == 0) {
             plan->settings.users = other->settings.users;
             return ESK_OK;
         }
     }
     struct esk_arena scratch = {0};
-    struct esk_property *line = NULL;
+    struct esk_property *line = nullptr;
     enum esk_err err = esk_properties_load(&scratch, plan->users_file, &line, error);
-    for (; err == ESK_OK && line != NULL; line = line->next) {
+    for (; err == ESK_OK && line != nullptr; line = line->next) {
         err = add_user(&plans->users, line, &plan->settings.users, error);
     }
     esk_arena_fini(&scratch);
@@ -61,7 +61,7 @@ static enum esk_err load(struct esk_listener_plans *plans, struct esk_listener_p
 
 enum esk_err esk_user_files_load(struct esk_listener_plans *plans, struct esk_error *error) {
     for (struct esk_listener_plan *plan = plans->all; plan < plans->all + plans->count; plan++) {
-        if (plan->users_file != NULL && load(plans, plan, error) != ESK_OK) {
+        if (plan->users_file != nullptr && load(plans, plan, error) != ESK_OK) {
             esk_wrap(error, "users");
             esk_listener_plan_wrap(plan, error);
             return ESK_ERR_INVALID;

@@ -32,7 +32,7 @@ static void *watch(void *log) {
     for (uint64_t tick = 1;; tick++) {
         sleep(1);
         const struct esk_progress progress = esk_progress_read();
-        if (progress.is_starting && progress.step != NULL && tick % PROGRESS_LINE_TICKS == 0) {
+        if (progress.is_starting && progress.step != nullptr && tick % PROGRESS_LINE_TICKS == 0) {
             log_progress(&progress, log);
         }
         esk_systemd_tick(&progress, log);
@@ -42,12 +42,12 @@ static void *watch(void *log) {
             esk_stop_fail(&error);
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 enum esk_err esk_watch_begin(const struct esk_log *log, struct esk_error *error) {
     pthread_t thread;
-    int failed = pthread_create(&thread, NULL, watch, (void *)(uintptr_t)log);
+    int failed = pthread_create(&thread, nullptr, watch, (void *)(uintptr_t)log);
     if (failed) {
         return esk_fail_errno(error, ESK_ERR_LIMIT, failed,
                               "cannot start the thread 'watch' (limits are the container's pids, "

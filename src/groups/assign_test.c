@@ -56,7 +56,7 @@ static enum esk_err edit(struct world *world, struct esk_group_edit change, uint
         esk_membership_fini(&world->membership);
         world->membership = made;
     }
-    if (member_id != NULL) {
+    if (member_id != nullptr) {
         *member_id = change.member_id;
     }
     return change.err;
@@ -84,7 +84,7 @@ static uint64_t join(struct world *world, uint64_t member_id, uint32_t one_in) {
 
 static void leave(struct world *world, uint32_t position) {
     const struct esk_group_edit change = {.member_id = world->membership.members[position].id};
-    assert_int_equal(edit(world, change, NULL), ESK_OK);
+    assert_int_equal(edit(world, change, nullptr), ESK_OK);
 }
 
 /* --- Invariants of an assignment --- */
@@ -325,15 +325,15 @@ static void members_are_bound_to_their_key(void **state) {
     assert_true(id != 0);
     change.member_id = id;
     change.owner = 6;
-    assert_int_equal(edit(&world, change, NULL), ESK_ERR_FORBIDDEN);
+    assert_int_equal(edit(&world, change, nullptr), ESK_ERR_FORBIDDEN);
     change.join = false;
-    assert_int_equal(edit(&world, change, NULL), ESK_ERR_FORBIDDEN);
+    assert_int_equal(edit(&world, change, nullptr), ESK_ERR_FORBIDDEN);
     change.member_id = id + 1;
-    assert_int_equal(edit(&world, change, NULL), ESK_ERR_NOT_FOUND);
+    assert_int_equal(edit(&world, change, nullptr), ESK_ERR_NOT_FOUND);
     assert_int_equal(world.membership.member_count, 1);
     change.member_id = id;
     change.forced = true;
-    assert_int_equal(edit(&world, change, NULL), ESK_OK);
+    assert_int_equal(edit(&world, change, nullptr), ESK_OK);
     assert_int_equal(world.membership.member_count, 0);
     assert_int_equal(world.membership.topic_count, 0);
     world_fini(&world);
@@ -404,5 +404,5 @@ int main(void) {
         cmocka_unit_test(an_unknown_member_gets_a_new_id_and_the_same_join_again_changes_nothing),
         cmocka_unit_test(a_group_does_not_grow_beyond_its_limits),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

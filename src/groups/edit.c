@@ -15,7 +15,7 @@ struct draft {
     uint64_t owner;
     uint32_t old_position; /* The index in the old membership, or UINT32_MAX for a new member. */
     bool gone;
-    /* The join that sets the subscription; NULL keeps the old subscription. */
+    /* The join that sets the subscription; nullptr keeps the old subscription. */
     const struct esk_group_edit *edit;
 };
 
@@ -27,14 +27,14 @@ struct drafts {
 };
 
 static uint32_t topic_count_of(const struct drafts *drafts, const struct draft *draft) {
-    return draft->edit != NULL ? draft->edit->topic_count
-                               : drafts->old->members[draft->old_position].topic_count;
+    return draft->edit != nullptr ? draft->edit->topic_count
+                                  : drafts->old->members[draft->old_position].topic_count;
 }
 
 /* Returns the draft's i-th topic in order of id. */
 static const struct esk_group_topic *topic_of(const struct drafts *drafts,
                                               const struct draft *draft, uint32_t i) {
-    return draft->edit != NULL
+    return draft->edit != nullptr
                ? &draft->edit->topics[i]
                : &drafts->old->topics[drafts->old->members[draft->old_position].topics[i]];
 }
@@ -46,23 +46,23 @@ static struct draft *find_draft(const struct drafts *drafts, uint64_t id) {
             at++;
         }
     }
-    return at < drafts->count && !drafts->items[at].gone ? &drafts->items[at] : NULL;
+    return at < drafts->count && !drafts->items[at].gone ? &drafts->items[at] : nullptr;
 }
 
 static void join(struct drafts *drafts, struct esk_group_edit *edit) {
-    struct draft *draft = edit->member_id == 0 ? NULL : find_draft(drafts, edit->member_id);
-    if (draft != NULL && !esk_group_member_fits(draft->owner, edit->owner)) {
+    struct draft *draft = edit->member_id == 0 ? nullptr : find_draft(drafts, edit->member_id);
+    if (draft != nullptr && !esk_group_member_fits(draft->owner, edit->owner)) {
         edit->err = ESK_ERR_FORBIDDEN;
         return;
     }
-    if (draft == NULL) {
+    if (draft == nullptr) {
         if (drafts->staying >= ESK_GROUP_MEMBERS_MAX) {
             esk_limit_refuse(ESK_LIMIT_GROUP_MEMBERS);
             edit->err = ESK_ERR_GROUP_FULL;
             return;
         }
         uint64_t id = edit->fresh_id;
-        while (id == 0 || find_draft(drafts, id) != NULL ||
+        while (id == 0 || find_draft(drafts, id) != nullptr ||
                esk_membership_find(drafts->old, id) < drafts->old->member_count) {
             id++;
         }
@@ -76,7 +76,7 @@ static void join(struct drafts *drafts, struct esk_group_edit *edit) {
 
 static void leave(struct drafts *drafts, struct esk_group_edit *edit) {
     struct draft *draft = find_draft(drafts, edit->member_id);
-    if (draft == NULL) {
+    if (draft == nullptr) {
         edit->err = ESK_ERR_NOT_FOUND;
     } else if (!edit->forced && !esk_group_member_fits(draft->owner, edit->owner)) {
         edit->err = ESK_ERR_FORBIDDEN;
@@ -142,13 +142,14 @@ static void add_new_topics(const struct drafts *drafts, bool *used, struct esk_m
         uint32_t count = topic_count_of(drafts, draft);
         for (uint32_t i = 0; i < count; i++) {
             const struct esk_group_topic *topic = topic_of(drafts, draft, i);
-            uint32_t old = draft->edit == NULL ? drafts->old->members[draft->old_position].topics[i]
-                                               : esk_membership_topic(drafts->old, topic->id);
+            uint32_t old = draft->edit == nullptr
+                               ? drafts->old->members[draft->old_position].topics[i]
+                               : esk_membership_topic(drafts->old, topic->id);
             if (old < drafts->old->topic_count) {
                 used[old] = true;
             } else {
                 made->topics[made->topic_count++] =
-                    (struct esk_group_topic){topic->id, topic->partition_count, NULL};
+                    (struct esk_group_topic){topic->id, topic->partition_count, nullptr};
             }
         }
     }
@@ -160,15 +161,15 @@ static uint64_t list_topics(const struct drafts *drafts, struct esk_membership *
     const struct esk_membership *old = drafts->old;
     size_t most = old->topic_count;
     for (uint32_t m = 0; m < drafts->count; m++) {
-        most += drafts->items[m].edit != NULL ? drafts->items[m].edit->topic_count : 0;
+        most += drafts->items[m].edit != nullptr ? drafts->items[m].edit->topic_count : 0;
     }
     bool *used = esk_alloc_zeroed(old->topic_count + 1, sizeof(*used));
     made->topics = esk_alloc((most + 1) * sizeof(made->topics[0]));
     add_new_topics(drafts, used, made);
     for (uint32_t i = 0; i < old->topic_count; i++) {
         if (used[i]) {
-            made->topics[made->topic_count++] =
-                (struct esk_group_topic){old->topics[i].id, old->topics[i].partition_count, NULL};
+            made->topics[made->topic_count++] = (struct esk_group_topic){
+                old->topics[i].id, old->topics[i].partition_count, nullptr};
         }
     }
     free(used);
@@ -209,7 +210,7 @@ static void list_members(const struct drafts *drafts, struct esk_membership *mad
         topics += member->topic_count;
         for (uint32_t i = 0; i < member->topic_count; i++) {
             member->topics[i] =
-                draft->edit == NULL
+                draft->edit == nullptr
                     ? positions[old->members[draft->old_position].topics[i]]
                     : (uint16_t)esk_membership_topic(made, draft->edit->topics[i].id);
         }
@@ -273,7 +274,7 @@ static void assign_evenly(void *context, struct esk_membership *made) {
 
 bool esk_membership_edit(const struct esk_membership *old, struct esk_group_edit *edits,
                          size_t count, struct esk_membership *made) {
-    return esk_membership_edit_with(old, edits, count, assign_evenly, NULL, made);
+    return esk_membership_edit_with(old, edits, count, assign_evenly, nullptr, made);
 }
 
 bool esk_membership_edit_with(const struct esk_membership *old, struct esk_group_edit *edits,
@@ -311,7 +312,7 @@ bool esk_membership_edit_with(const struct esk_membership *old, struct esk_group
 
 struct esk_membership esk_membership_copy(const struct esk_membership *membership) {
     struct esk_membership copy = *membership;
-    if (copy.group_metadata != NULL) {
+    if (copy.group_metadata != nullptr) {
         esk_block_retain(copy.group_metadata);
     }
     copy.members = esk_alloc((copy.member_count + 1) * sizeof(copy.members[0]));
@@ -323,7 +324,7 @@ struct esk_membership esk_membership_copy(const struct esk_membership *membershi
     uint16_t *topics = copy.subscriptions = esk_alloc_zeroed(total, sizeof(*topics));
     for (uint32_t i = 0; i < copy.member_count; i++) {
         copy.members[i] = membership->members[i];
-        if (copy.group_metadata != NULL) {
+        if (copy.group_metadata != nullptr) {
             esk_block_retain(copy.members[i].member_state);
         }
         copy.members[i].topics =

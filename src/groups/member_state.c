@@ -51,7 +51,7 @@ static void serde_group_metadata(struct esk_serde *serde,
 }
 
 static struct esk_slice block_bytes(const struct esk_block *block) {
-    return block == NULL ? esk_slice("", 0) : esk_slice(block->data, block->size);
+    return block == nullptr ? esk_slice("", 0) : esk_slice(block->data, block->size);
 }
 
 /* Returns a reference to a block with the buffer's bytes, reusing `old` if equal. Frees the
@@ -82,7 +82,7 @@ struct esk_block *esk_group_metadata_pack(const struct esk_group_metadata *group
 
 struct esk_member_state esk_member_state_of(const struct esk_group_member *member) {
     struct esk_member_state member_state = {0};
-    if (member->member_state != NULL) {
+    if (member->member_state != nullptr) {
         serde_member_state(&(struct esk_serde){.in = esk_reader(block_bytes(member->member_state))},
                            &member_state);
     }
@@ -97,7 +97,7 @@ void esk_member_state_holdings(const struct esk_group_member *member,
 
 struct esk_group_metadata esk_group_metadata_of(const struct esk_membership *membership) {
     struct esk_group_metadata group_metadata = {0};
-    if (membership->group_metadata != NULL) {
+    if (membership->group_metadata != nullptr) {
         serde_group_metadata(
             &(struct esk_serde){.in = esk_reader(block_bytes(membership->group_metadata))},
             &group_metadata);
@@ -170,12 +170,13 @@ uint16_t *esk_membership_owner(const struct esk_membership *membership, uint64_t
     return at < membership->topic_count && esk_topic_partition_index(topic_partition) <
                                                membership->topics[at].partition_count
                ? &membership->topics[at].owners[esk_topic_partition_index(topic_partition)]
-               : NULL;
+               : nullptr;
 }
 
 size_t esk_member_states_bytes(const struct esk_membership *membership) {
     size_t bytes = block_bytes(membership->group_metadata).size;
-    for (uint32_t m = 0; membership->group_metadata != NULL && m < membership->member_count; m++) {
+    for (uint32_t m = 0; membership->group_metadata != nullptr && m < membership->member_count;
+         m++) {
         const struct esk_group_member *member = &membership->members[m];
         bytes += MEMBER_STATE_OVERHEAD_BYTES + block_bytes(member->member_state).size;
     }
@@ -187,7 +188,7 @@ size_t esk_member_states_bytes(const struct esk_membership *membership) {
 static struct esk_block *seek_member_state(const struct esk_membership *membership, uint32_t *at,
                                            uint64_t id) {
     const struct esk_group_member *member = esk_membership_seek(membership, at, id);
-    return member != NULL ? member->member_state : NULL;
+    return member != nullptr ? member->member_state : nullptr;
 }
 
 void esk_member_states_encode(const struct esk_membership *membership,
@@ -201,11 +202,11 @@ void esk_member_states_encode(const struct esk_membership *membership,
     }
 }
 
-/* Reads the next of the encoded states if it belongs to the member, and otherwise returns NULL
+/* Reads the next of the encoded states if it belongs to the member, and otherwise returns nullptr
  * data. A malformed state makes the reader fail. */
 static struct esk_slice read_state_of(struct esk_reader *reader, uint64_t id) {
     if (esk_reader_left(reader) < sizeof(id) || esk_load_u64(reader->at) != id) {
-        return esk_slice(NULL, 0);
+        return esk_slice(nullptr, 0);
     }
     (void)esk_read_u64(reader);
     const struct esk_slice given = esk_read_bytes(reader, esk_read_uvarint(reader));
@@ -225,7 +226,7 @@ static bool are_states_sound(struct esk_slice member_states, struct esk_slice gr
     struct esk_reader reader = esk_reader(member_states);
     for (uint32_t m = 0, at = 0; m < membership->member_count && !reader.failed; m++) {
         const uint64_t id = membership->members[m].id;
-        if (read_state_of(&reader, id).size == 0 && seek_member_state(before, &at, id) == NULL) {
+        if (read_state_of(&reader, id).size == 0 && seek_member_state(before, &at, id) == nullptr) {
             return false;
         }
     }
@@ -233,7 +234,7 @@ static bool are_states_sound(struct esk_slice member_states, struct esk_slice gr
 }
 
 /* Sets *block to a copy of `given`, or if that is empty moves *before to it. `before` may be
- * `block` itself, and may be NULL if `given` is not empty. */
+ * `block` itself, and may be nullptr if `given` is not empty. */
 static void replace_block(struct esk_block **block, struct esk_slice given,
                           struct esk_block **before) {
     if (given.size > 0) {
@@ -241,7 +242,7 @@ static void replace_block(struct esk_block **block, struct esk_slice given,
         *block = esk_block_copy(given);
     } else if (block != before) {
         *block = *before;
-        *before = NULL;
+        *before = nullptr;
     }
 }
 
@@ -259,7 +260,7 @@ enum esk_err esk_member_states_decode(struct esk_slice member_states,
         struct esk_group_member *member = &membership->members[m];
         struct esk_group_member *former = esk_membership_seek(before, &at, member->id);
         replace_block(&member->member_state, read_state_of(&reader, member->id),
-                      former != NULL ? &former->member_state : NULL);
+                      former != nullptr ? &former->member_state : nullptr);
     }
     return ESK_OK;
 }

@@ -19,7 +19,7 @@ enum esk_group_protocol {
     ESK_GROUP_PROTOCOL_STREAMS,
 };
 
-/* What a member reports about itself. An attribute that was not reported has NULL data. */
+/* What a member reports about itself. An attribute that was not reported has nullptr data. */
 enum esk_member_attribute {
     ESK_ATTRIBUTE_INSTANCE,
     ESK_ATTRIBUTE_RACK,
@@ -27,8 +27,8 @@ enum esk_member_attribute {
     ESK_ATTRIBUTE_HOST,
     ESK_ATTRIBUTE_TOPICS, /* A list of subscribed topic names. */
     ESK_ATTRIBUTE_PATTERN,
-    /* The topics that the member may be assigned, as a list of rules (security/topic_rules.h). NULL
-     * means all topics. */
+    /* The topics that the member may be assigned, as a list of rules (security/topic_rules.h).
+     * nullptr means all topics. */
     ESK_ATTRIBUTE_READABLE,
     ESK_ATTRIBUTE_ASSIGNOR,
     /* A classic member's encoded metadata, without its assignment. */
@@ -93,8 +93,8 @@ struct esk_group_metadata {
     bool is_shutting_down;
 };
 
-/* Both encode the struct and return a reference that the caller owns. If `old` (which may be NULL)
- * has the same bytes, they return a new reference to `old`. */
+/* Both encode the struct and return a reference that the caller owns. If `old` (which may be
+ * nullptr) has the same bytes, they return a new reference to `old`. */
 struct esk_block *esk_member_state_pack(const struct esk_member_state *member_state,
                                         struct esk_block *old);
 struct esk_block *esk_group_metadata_pack(const struct esk_group_metadata *group_metadata,
@@ -120,7 +120,7 @@ struct esk_slice esk_membership_target_of(const struct esk_membership *membershi
 struct esk_slice *esk_membership_targets(const struct esk_membership *membership,
                                          struct esk_arena *arena);
 /* Returns a pointer to the partition's entry in `owners`, which holds the index of the owning
- * member. Returns NULL if the membership lacks the partition. */
+ * member. Returns nullptr if the membership lacks the partition. */
 uint16_t *esk_membership_owner(const struct esk_membership *membership, uint64_t topic_partition);
 /* Returns the bytes of memory that are charged for the member states and the group metadata. */
 size_t esk_member_states_bytes(const struct esk_membership *membership);

@@ -37,7 +37,7 @@ struct esk_membership {
     uint16_t *subscriptions;        /* One allocation for the `topics` of all members. */
     struct esk_group_topic *topics; /* Sorted by id. */
     uint32_t topic_count;
-    /* The encoded group metadata (member_state.h), or NULL if all members use HTTP. The group
+    /* The encoded group metadata (member_state.h), or nullptr if all members use HTTP. The group
      * metadata and the member states are not part of the membership's encoding, and an edit does
      * not carry them over. */
     struct esk_block *group_metadata;
@@ -49,7 +49,7 @@ void esk_membership_fini(struct esk_membership *membership);
 /* Returns the member's index, or member_count if there is no such member. */
 uint32_t esk_membership_find(const struct esk_membership *membership, uint64_t member_id);
 /* Finds ascending ids in one pass. Advances *at, which starts at 0, to the first member whose id is
- * not below `id`. Returns that member if it has the id, and otherwise NULL. */
+ * not below `id`. Returns that member if it has the id, and otherwise nullptr. */
 static inline struct esk_group_member *esk_membership_seek(const struct esk_membership *membership,
                                                            uint32_t *at, uint64_t id) {
     while (*at < membership->member_count && membership->members[*at].id < id) {
@@ -57,7 +57,7 @@ static inline struct esk_group_member *esk_membership_seek(const struct esk_memb
     }
     return *at < membership->member_count && membership->members[*at].id == id
                ? &membership->members[*at]
-               : NULL;
+               : nullptr;
 }
 /* Returns the topic's index, or topic_count if there is no such topic. */
 uint32_t esk_membership_topic(const struct esk_membership *membership, uint64_t topic);

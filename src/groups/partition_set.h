@@ -4,8 +4,8 @@
  * ascending order, each as the uvarint distance from the previous element, so equal sets have equal
  * bytes.
  *
- * Results are allocated in the given arena, which must have no limit, and their data is never NULL.
- * The functions are pure and may run on any thread. */
+ * Results are allocated in the given arena, which must have no limit, and their data is never
+ * nullptr. The functions are pure and may run on any thread. */
 #pragma once
 
 #include "base/memory.h"

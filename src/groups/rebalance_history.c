@@ -37,11 +37,11 @@ struct entry {
 
 static struct entry *entry_at(const struct esk_rebalance_history *history,
                               const struct esk_link *link) {
-    return link == &history->events ? NULL : ESK_CONTAINER(link, struct entry, link);
+    return link == &history->events ? nullptr : ESK_CONTAINER(link, struct entry, link);
 }
 
 #define EACH_ENTRY(each, history)                                                                  \
-    for (struct entry * (each) = entry_at(history, (history)->events.next); (each) != NULL;        \
+    for (struct entry * (each) = entry_at(history, (history)->events.next); (each) != nullptr;     \
          (each) = entry_at(history, (each)->link.next))
 
 static void drop(struct entry *entry) {
@@ -146,7 +146,7 @@ static void count_fault(struct entry *departure) {
 }
 
 static void link_join(const struct esk_rebalance_history *history, struct entry *join) {
-    struct entry *replaced = NULL;
+    struct entry *replaced = nullptr;
     EACH_ENTRY(each, history) {
         if (!is_departure(each->event.cause) || !is_open(each, join)) {
             continue;
@@ -160,9 +160,10 @@ static void link_join(const struct esk_rebalance_history *history, struct entry 
             }
             break;
         }
-        replaced = replaced == NULL && is_same_source(&each->event, &join->event) ? each : replaced;
+        replaced =
+            replaced == nullptr && is_same_source(&each->event, &join->event) ? each : replaced;
     }
-    if (replaced != NULL) {
+    if (replaced != nullptr) {
         replaced->is_continued = true;
         join->series = replaced->series;
     }
@@ -193,7 +194,7 @@ static void link_departure(const struct esk_rebalance_history *history, struct e
 
 static void link_request(const struct esk_rebalance_history *history, struct entry *request) {
     const struct entry *last = entry_at(history, history->events.next);
-    if (last != NULL && last->event.cause == ESK_REBALANCE_REQUESTED &&
+    if (last != nullptr && last->event.cause == ESK_REBALANCE_REQUESTED &&
         request->event.time_ms - last->event.time_ms <= REQUEST_GAP_MS_MAX) {
         request->series = last->series;
     }
@@ -232,9 +233,9 @@ const struct esk_rebalance_event *
 esk_rebalance_history_before(const struct esk_rebalance_history *history,
                              const struct esk_rebalance_event *event) {
     const struct esk_link *link =
-        event == NULL ? &history->events : &ESK_CONTAINER(event, struct entry, event)->link;
+        event == nullptr ? &history->events : &ESK_CONTAINER(event, struct entry, event)->link;
     const struct entry *before = entry_at(history, link->next);
-    return before != NULL ? &before->event : NULL;
+    return before != nullptr ? &before->event : nullptr;
 }
 
 struct esk_restarts esk_rebalance_history_restarts(const struct esk_rebalance_history *history) {

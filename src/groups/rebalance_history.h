@@ -70,8 +70,8 @@ void esk_rebalance_history_fini(struct esk_rebalance_history *history);
 /* Copies the event, with its texts cut to a bounded size. */
 void esk_rebalance_history_add(struct esk_rebalance_history *history,
                                const struct esk_rebalance_event *event);
-/* Returns the event before `event`, the newest if that is NULL, and NULL at the end. The result is
- * valid until any history of the budget changes. */
+/* Returns the event before `event`, the newest if that is nullptr, and nullptr at the end. The
+ * result is valid until any history of the budget changes. */
 const struct esk_rebalance_event *
 esk_rebalance_history_before(const struct esk_rebalance_history *history,
                              const struct esk_rebalance_event *event);

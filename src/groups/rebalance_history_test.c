@@ -44,10 +44,10 @@ static void add(enum esk_rebalance_cause cause, unsigned member, uint64_t connec
 }
 
 static uint32_t repeats(void) {
-    const struct esk_rebalance_event *event = NULL;
+    const struct esk_rebalance_event *event = nullptr;
     while ((event = esk_rebalance_history_before(&history, event)) && event->repeat_count == 0) {
     }
-    return event != NULL ? event->repeat_count : 0;
+    return event != nullptr ? event->repeat_count : 0;
 }
 
 static void restart(unsigned old, unsigned next, enum esk_rebalance_cause cause) {
@@ -132,7 +132,7 @@ static void the_oldest_events_of_any_group_give_way(void **state) {
     esk_rebalance_history_init(&other, &budget);
     esk_rebalance_history_add(
         &other, &(struct esk_rebalance_event){.reason = esk_slice(text, sizeof(text))});
-    assert_int_equal(esk_rebalance_history_before(&other, NULL)->reason.size, 200);
+    assert_int_equal(esk_rebalance_history_before(&other, nullptr)->reason.size, 200);
     start(100);
     assert_int_equal(other.count, 0);
     assert_in_range(budget.bytes, 3000, 4000);
@@ -150,5 +150,5 @@ int main(void) {
         TEST(eight_requests_in_a_row_are_troubling),
         TEST(the_oldest_events_of_any_group_give_way),
     };
-    return cmocka_run_group_tests_name("groups.rebalance_history", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("groups.rebalance_history", tests, nullptr, nullptr);
 }

@@ -17,12 +17,12 @@ static inline bool eski_json_member_is(const struct esk_json_value *object, cons
     return esk_json_find(object, name, &value) && eski_json_is(&value, text);
 }
 
-/* Returns an owned copy of a member, or NULL if it is absent, is not a string or has a NUL. */
+/* Returns an owned copy of a member, or nullptr if it is absent, is not a string or has a NUL. */
 static inline char *eski_json_member_copy(const struct esk_json_value *object, const char *name) {
     struct esk_json_value value;
     if (!esk_json_find(object, name, &value) || value.type != ESK_JSON_STRING ||
-        memchr(value.string.data, 0, value.string.size) != NULL) {
-        return NULL;
+        memchr(value.string.data, 0, value.string.size) != nullptr) {
+        return nullptr;
     }
     return esk_text_format("%.*s", (int)value.string.size, (const char *)value.string.data);
 }

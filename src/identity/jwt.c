@@ -51,9 +51,10 @@ static bool take_object(struct esk_slice *rest, struct esk_json_document *docume
     while (text.size % 4 != 0) {
         esk_buffer_u8(&text, '=');
     }
-    bool is_object =
-        text.size > 0 && esk_base64_decode(esk_buffer_slice(&text), text.data, &text.size) &&
-        eski_json_parse(document, &text, object, NULL) == ESK_OK && object->type == ESK_JSON_OBJECT;
+    bool is_object = text.size > 0 &&
+                     esk_base64_decode(esk_buffer_slice(&text), text.data, &text.size) &&
+                     eski_json_parse(document, &text, object, nullptr) == ESK_OK &&
+                     object->type == ESK_JSON_OBJECT;
     esk_buffer_fini(&text);
     return is_object;
 }
@@ -66,7 +67,7 @@ static enum esk_err read_header(const struct esk_json_value *header, struct esk_
             jwt->algorithm = &algorithms[i];
         }
     }
-    if (jwt->algorithm == NULL) {
+    if (jwt->algorithm == nullptr) {
         return REFUSE("the token's algorithm is not accepted; it must be RS256, PS256, ES256, or "
                       "one of their variants with SHA-384 or SHA-512");
     }
@@ -82,7 +83,7 @@ static enum esk_err read_header(const struct esk_json_value *header, struct esk_
 static bool find_claim(const struct esk_json_value *object, const char *path,
                        struct esk_json_value *claim) {
     bool is_found = esk_json_find(object, path, claim);
-    for (const char *dot = path; !is_found && (dot = strchr(dot, '.')) != NULL; dot++) {
+    for (const char *dot = path; !is_found && (dot = strchr(dot, '.')) != nullptr; dot++) {
         char *name = esk_text_format("%.*s", (int)(dot - path), path);
         struct esk_json_value inner;
         is_found = esk_json_find(object, name, &inner) && find_claim(&inner, dot + 1, claim);
@@ -182,15 +183,15 @@ static enum esk_err read_claims(const struct esk_json_value *claims,
             "the token is not valid yet (nbf); check the clocks of the provider and the broker");
     }
     if (!find_claim(claims, policy->user_claim, &value) || value.type != ESK_JSON_STRING ||
-        value.string.size == 0 || memchr(value.string.data, 0, value.string.size) != NULL) {
+        value.string.size == 0 || memchr(value.string.data, 0, value.string.size) != nullptr) {
         return REFUSE("the token has no text in the claim '%.100s', which names the user "
                       "(--oidc-user-claim)",
                       policy->user_claim);
     }
     jwt->user = esk_text_format("%s%.*s", policy->user_prefix, (int)value.string.size,
                                 (const char *)value.string.data);
-    return policy->groups_claim != NULL ? read_groups(claims, policy->groups_claim, jwt, error)
-                                        : ESK_OK;
+    return policy->groups_claim != nullptr ? read_groups(claims, policy->groups_claim, jwt, error)
+                                           : ESK_OK;
 }
 
 enum esk_err esk_jwt_read(struct esk_slice token, const struct esk_jwt_policy *policy,

@@ -17,7 +17,7 @@ struct esk_jwt_policy {
     const char *user_claim;
     const char *user_prefix; /* Put in front of the claim's value. */
     const char *audience_claim;
-    const char *groups_claim; /* NULL if tokens give no groups. */
+    const char *groups_claim; /* nullptr if tokens give no groups. */
 };
 
 /* A signature algorithm with public keys, and the kind of key that it needs. */
@@ -28,9 +28,9 @@ struct esk_jwt_algorithm {
 
 struct esk_jwt {
     const struct esk_jwt_algorithm *algorithm;
-    char *key_id; /* The header's `kid`, or NULL. */
+    char *key_id; /* The header's `kid`, or nullptr. */
     char *user;
-    char *groups;       /* A list as in user_groups.h, or NULL. */
+    char *groups;       /* A list as in user_groups.h, or nullptr. */
     int64_t expires_ms; /* Milliseconds since 1970. */
 };
 

@@ -23,8 +23,8 @@ struct cjose {
 struct key {
     cjose_jwk_t *jwk;
     const char *kind; /* As in struct esk_jwt_algorithm. */
-    char *id;         /* NULL if the key has no `kid`. */
-    char *algorithm;  /* NULL if the key may be used with any algorithm of its kind. */
+    char *id;         /* nullptr if the key has no `kid`. */
+    char *algorithm;  /* nullptr if the key may be used with any algorithm of its kind. */
 };
 
 struct esk_key_set {
@@ -36,8 +36,9 @@ struct esk_key_set {
 /* The library stays loaded until the process ends. */
 static enum esk_err load_library(struct cjose *cjose, struct esk_error *error) {
     void *library = dlopen("libcjose.so.0", RTLD_NOW);
-    bool is_whole = library != NULL;
-#define LOOK_UP(name) is_whole = is_whole && (cjose->name = dlsym(library, "cjose_" #name)) != NULL;
+    bool is_whole = library != nullptr;
+#define LOOK_UP(name)                                                                              \
+    is_whole = is_whole && (cjose->name = dlsym(library, "cjose_" #name)) != nullptr;
     CJOSE_FUNCTIONS(LOOK_UP)
     return is_whole ? ESK_OK
                     : esk_fail(error, ESK_ERR_UNSUPPORTED,
@@ -56,7 +57,7 @@ static const char *kind_of(const struct esk_json_value *key) {
             return curves[i];
         }
     }
-    return eski_json_member_is(key, "kty", "RSA") ? "RSA" : NULL;
+    return eski_json_member_is(key, "kty", "RSA") ? "RSA" : nullptr;
 }
 
 static bool is_for_signatures(const struct esk_json_value *key) {
@@ -81,8 +82,8 @@ static bool is_for_signatures(const struct esk_json_value *key) {
 static bool append_number(struct esk_buffer *out, const struct esk_json_value *key,
                           const char *name, size_t digits_min) {
     char *digits = eski_json_member_copy(key, name);
-    size_t count = digits != NULL ? strspn(digits, BASE64URL) : 0;
-    bool is_valid = digits != NULL && count >= digits_min &&
+    size_t count = digits != nullptr ? strspn(digits, BASE64URL) : 0;
+    bool is_valid = digits != nullptr && count >= digits_min &&
                     digits[count + strspn(digits + count, "=")] == '\0';
     if (is_valid) {
         digits[count] = '\0';
@@ -107,7 +108,7 @@ static cjose_jwk_t *import_key(const struct cjose *cjose, const struct esk_json_
         esk_buffer_format(&text, "\"kty\":\"EC\",\"crv\":\"%s\"}", kind);
     }
     cjose_jwk_t *jwk =
-        is_valid ? cjose->jwk_import((const char *)text.data, text.size, &reason) : NULL;
+        is_valid ? cjose->jwk_import((const char *)text.data, text.size, &reason) : nullptr;
     esk_buffer_fini(&text);
     return jwk;
 }
@@ -121,8 +122,9 @@ static struct esk_key_set *import_keys(const struct cjose *cjose,
     set->cjose = *cjose;
     while (esk_json_next_element(&keys, &key)) {
         const char *kind = kind_of(&key);
-        cjose_jwk_t *jwk = kind && is_for_signatures(&key) ? import_key(cjose, &key, kind) : NULL;
-        if (jwk != NULL) {
+        cjose_jwk_t *jwk =
+            kind && is_for_signatures(&key) ? import_key(cjose, &key, kind) : nullptr;
+        if (jwk != nullptr) {
             set->keys[set->count++] = (struct key){jwk, kind, eski_json_member_copy(&key, "kid"),
                                                    eski_json_member_copy(&key, "alg")};
         }
@@ -156,7 +158,7 @@ enum esk_err esk_key_set_create(struct esk_slice text, struct esk_key_set **set,
 }
 
 void esk_key_set_destroy(struct esk_key_set *set) {
-    for (size_t i = 0; set != NULL && i < set->count; i++) {
+    for (size_t i = 0; set != nullptr && i < set->count; i++) {
         (void)set->cjose.jwk_release(set->keys[i].jwk);
         free(set->keys[i].id);
         free(set->keys[i].algorithm);
@@ -170,8 +172,8 @@ size_t esk_key_set_count(const struct esk_key_set *set) {
 
 static bool may_have_signed(const struct key *key, const struct esk_jwt *jwt) {
     return strcmp(key->kind, jwt->algorithm->key_kind) == 0 &&
-           (key->algorithm == NULL || strcmp(key->algorithm, jwt->algorithm->name) == 0) &&
-           (key->id == NULL || jwt->key_id == NULL || strcmp(key->id, jwt->key_id) == 0);
+           (key->algorithm == nullptr || strcmp(key->algorithm, jwt->algorithm->name) == 0) &&
+           (key->id == nullptr || jwt->key_id == nullptr || strcmp(key->id, jwt->key_id) == 0);
 }
 
 bool esk_key_set_verifies(const struct esk_key_set *set, struct esk_slice token,
@@ -185,7 +187,7 @@ bool esk_key_set_verifies(const struct esk_key_set *set, struct esk_slice token,
          * they verify one object twice. */
         cjose_err reason;
         cjose_jws_t *jws = set->cjose.jws_import((const char *)token.data, token.size, &reason);
-        if (jws != NULL) {
+        if (jws != nullptr) {
             is_signed = set->cjose.jws_verify(jws, set->keys[i].jwk, &reason);
             set->cjose.jws_release(jws);
         }

@@ -13,7 +13,7 @@ struct esk_key_set;
  * ESK_ERR_UNSUPPORTED if cjose is not installed. */
 enum esk_err esk_key_set_create(struct esk_slice text, struct esk_key_set **set,
                                 struct esk_error *error);
-void esk_key_set_destroy(struct esk_key_set *set); /* Does nothing for NULL. */
+void esk_key_set_destroy(struct esk_key_set *set); /* Does nothing for nullptr. */
 size_t esk_key_set_count(const struct esk_key_set *set);
 
 /* Returns whether a key of the set has signed the token, from which esk_jwt_read has read `jwt`.

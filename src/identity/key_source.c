@@ -15,7 +15,7 @@
 static bool is_loopback(const char *url) {
     const char *start = strstr(url, "://") + 3;
     size_t size = strcspn(start, "/?#");
-    return memchr(start, '@', size) == NULL &&
+    return memchr(start, '@', size) == nullptr &&
            (strncmp(start, "[::1]", 5) == 0 ||
             (strncasecmp(start, "localhost", 9) == 0 && (size == 9 || start[9] == ':')) ||
             (strncmp(start, "127.", 4) == 0 && strspn(start, "0123456789.:") == size));
@@ -39,7 +39,7 @@ static enum esk_err load_text(const struct eski_key_source *source, const char *
 /* Appends the bearer token with a final NUL, or nothing if the source has no token. */
 static enum esk_err load_token(const struct eski_key_source *source, struct esk_buffer *token,
                                struct esk_error *error) {
-    if (source->token_path == NULL) {
+    if (source->token_path == nullptr) {
         return ESK_OK;
     }
     struct esk_buffer text = {0};
@@ -69,9 +69,9 @@ enum esk_err eski_key_source_init(struct eski_key_source *source, struct esk_err
     if (strncmp(source->location, "file:///", 8) == 0) {
         source->location += 7; /* Kafka's option takes a file in this form. */
     }
-    source->is_url = strstr(source->location, "://") != NULL;
+    source->is_url = strstr(source->location, "://") != nullptr;
     if (!source->is_url) {
-        return source->token_path == NULL
+        return source->token_path == nullptr
                    ? ESK_OK
                    : esk_fail(error, ESK_ERR_INVALID,
                               "it is a file, but --oidc-jwks-token-file needs a URL");
@@ -112,12 +112,12 @@ static enum esk_err download(struct eski_key_source *source, const char *token,
                              struct esk_buffer *text, struct esk_error *error) {
     const struct esk_curl *curl = &source->curl;
     CURL *handle = curl->easy_init();
-    if (handle == NULL) {
+    if (handle == nullptr) {
         return esk_fail(error, ESK_ERR_UNAVAILABLE,
                         "libcurl is out of memory; give the broker more memory");
     }
     esk_curl_prepare(curl, handle, source->location, !source->is_loopback, source->authorities);
-    if (token != NULL) {
+    if (token != nullptr) {
         SET(HTTPAUTH, CURLAUTH_BEARER);
         SET(XOAUTH2_BEARER, token);
     }

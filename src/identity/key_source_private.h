@@ -11,8 +11,8 @@
 struct eski_key_source {
     struct esk_platform *platform;
     const char *location;    /* A URL or a path; borrowed. */
-    const char *authorities; /* A PEM file that replaces the system's CAs, or NULL; borrowed. */
-    const char *token_path;  /* A file with a bearer token, or NULL; borrowed. */
+    const char *authorities; /* A PEM file that replaces the system's CAs, or nullptr; borrowed. */
+    const char *token_path;  /* A file with a bearer token, or nullptr; borrowed. */
     atomic_bool is_closing;  /* Any thread may set this to end a request. */
     /* eski_key_source_init sets the remaining members. */
     bool is_url;

@@ -22,7 +22,7 @@ static struct eski_checked_token *slot_of(struct esk_oidc *oidc, struct esk_slic
 
 static struct esk_jwt copy_claims(const struct esk_jwt *jwt) {
     return (struct esk_jwt){.user = esk_text_copy(jwt->user),
-                            .groups = jwt->groups != NULL ? esk_text_copy(jwt->groups) : NULL,
+                            .groups = jwt->groups != nullptr ? esk_text_copy(jwt->groups) : nullptr,
                             .expires_ms = jwt->expires_ms};
 }
 
@@ -31,7 +31,7 @@ bool esk_oidc_find_checked(struct esk_oidc *oidc, struct esk_slice token, struct
     const struct eski_checked_token *slot = slot_of(oidc, token, hash);
     int64_t now_ms = esk_wall_ms(oidc->options.platform);
     pthread_mutex_lock(&oidc->lock);
-    bool is_valid = slot->jwt.user != NULL && memcmp(slot->hash, hash, sizeof hash) == 0 &&
+    bool is_valid = slot->jwt.user != nullptr && memcmp(slot->hash, hash, sizeof hash) == 0 &&
                     slot->generation == oidc->generation && now_ms < slot->jwt.expires_ms;
     if (is_valid) {
         *jwt = copy_claims(&slot->jwt);
@@ -58,9 +58,9 @@ static uint64_t take_new_keys(struct esk_oidc *oidc) {
     pthread_mutex_lock(&oidc->lock);
     struct esk_key_set *keys = oidc->new_keys;
     uint64_t generation = oidc->generation;
-    oidc->new_keys = NULL;
+    oidc->new_keys = nullptr;
     pthread_mutex_unlock(&oidc->lock);
-    if (keys != NULL) {
+    if (keys != nullptr) {
         esk_key_set_destroy(oidc->keys);
         oidc->keys = keys;
     }
@@ -84,7 +84,7 @@ static bool wait_for_fetch(struct esk_token_check *check) {
 static enum esk_err check_signature(struct esk_token_check *check) {
     struct esk_oidc *oidc = check->oidc;
     uint64_t generation = take_new_keys(oidc);
-    if (oidc->keys != NULL && esk_key_set_verifies(oidc->keys, check->token, &check->jwt)) {
+    if (oidc->keys != nullptr && esk_key_set_verifies(oidc->keys, check->token, &check->jwt)) {
         remember(check, generation);
         return ESK_OK;
     }
@@ -163,7 +163,7 @@ static enum esk_err open_source(struct esk_oidc *oidc, struct esk_error *error) 
         esk_log_line(oidc->options.log, ESK_LOG_WARN, "oidc-unencrypted",
                      "--oidc-jwks does not use https, so whoever can alter that traffic can log in "
                      "as any user",
-                     NULL, 0);
+                     nullptr, 0);
     }
     return err;
 }
@@ -174,7 +174,7 @@ enum esk_err esk_oidc_create(const struct esk_oidc_options *options, struct esk_
     pthread_condattr_t attributes;
     made->options = *options;
     esk_list_init(&made->waiting);
-    pthread_mutex_init(&made->lock, NULL);
+    pthread_mutex_init(&made->lock, nullptr);
     pthread_condattr_init(&attributes);
     pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
     pthread_cond_init(&made->is_needed, &attributes);
@@ -196,7 +196,7 @@ const struct esk_oidc_options *esk_oidc_options_of(const struct esk_oidc *oidc) 
 }
 
 void esk_oidc_close(struct esk_oidc *oidc) {
-    if (oidc != NULL) {
+    if (oidc != nullptr) {
         pthread_mutex_lock(&oidc->lock);
         atomic_store(&oidc->source.is_closing, true);
         pthread_cond_signal(&oidc->is_needed);
@@ -205,7 +205,7 @@ void esk_oidc_close(struct esk_oidc *oidc) {
 }
 
 void esk_oidc_destroy(struct esk_oidc *oidc) {
-    if (oidc != NULL) {
+    if (oidc != nullptr) {
         esk_oidc_close(oidc);
         esk_worker_destroy(oidc->options.platform, oidc->fetcher);
         eski_key_source_fini(&oidc->source);

@@ -17,10 +17,10 @@ struct esk_oidc_options {
     const struct esk_log *log;
     struct esk_jwt_policy policy;
     const char *key_set;     /* The URL or the path of the provider's JSON Web Key Set. */
-    const char *authorities; /* A PEM file with the CAs for the URL; NULL for the system's. */
-    const char *token_path;  /* A file with a bearer token for the URL, or NULL. */
+    const char *authorities; /* A PEM file with the CAs for the URL; nullptr for the system's. */
+    const char *token_path;  /* A file with a bearer token for the URL, or nullptr. */
     uint64_t refresh_ms;
-    const char *console_client; /* The console's client id at the provider, or NULL. */
+    const char *console_client; /* The console's client id at the provider, or nullptr. */
     const char *console_scope;
 };
 
@@ -31,9 +31,9 @@ struct esk_oidc;
 enum esk_err esk_oidc_create(const struct esk_oidc_options *options, struct esk_oidc **oidc,
                              struct esk_error *error);
 const struct esk_oidc_options *esk_oidc_options_of(const struct esk_oidc *oidc);
-/* Stops fetching, so that waiting checks end soon. Any thread may call this. Accepts NULL. */
+/* Stops fetching, so that waiting checks end soon. Any thread may call this. Accepts nullptr. */
 void esk_oidc_close(struct esk_oidc *oidc);
-/* Waits for the thread and frees everything. No check may be in progress. Accepts NULL. */
+/* Waits for the thread and frees everything. No check may be in progress. Accepts nullptr. */
 void esk_oidc_destroy(struct esk_oidc *oidc);
 
 struct esk_token_check {

@@ -14,14 +14,14 @@
 struct eski_checked_token {
     uint8_t hash[ESKI_TOKEN_HASH_BYTES];
     uint64_t generation; /* Of the keys that verified the token. */
-    struct esk_jwt jwt;  /* Its `user` is NULL if the slot is empty. */
+    struct esk_jwt jwt;  /* Its `user` is nullptr if the slot is empty. */
 };
 
 struct esk_oidc {
     struct esk_oidc_options options;
 
     /* The running check owns the keys. ESK_WORK_TOKENS runs one check at a time. */
-    struct esk_key_set *keys; /* NULL until a fetch has succeeded. */
+    struct esk_key_set *keys; /* nullptr until a fetch has succeeded. */
 
     /* The fetching thread owns these members. */
     struct esk_executor *fetcher;
@@ -34,7 +34,7 @@ struct esk_oidc {
     pthread_mutex_t lock;
     pthread_cond_t is_needed;     /* Wakes the fetching thread. */
     struct esk_link waiting;      /* The checks that wait for the next fetch. */
-    struct esk_key_set *new_keys; /* Keys that no check has taken yet, or NULL. */
+    struct esk_key_set *new_keys; /* Keys that no check has taken yet, or nullptr. */
     uint64_t generation;          /* Counts the changes of the keys. */
     struct eski_checked_token checked[ESKI_CHECKED_TOKENS];
 };

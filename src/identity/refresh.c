@@ -13,13 +13,13 @@
 
 enum esk_err eski_oidc_fetch(struct esk_oidc *oidc, struct esk_error *error) {
     struct esk_buffer text = {0};
-    struct esk_key_set *keys = NULL;
+    struct esk_key_set *keys = nullptr;
     enum esk_err err = eski_key_source_read(&oidc->source, &text, error);
     if (err == ESK_OK && (text.size == 0 || !esk_slice_equal(esk_buffer_slice(&text),
                                                              esk_buffer_slice(&oidc->keys_text)))) {
         err = esk_key_set_create(esk_buffer_slice(&text), &keys, error);
     }
-    if (keys == NULL) {
+    if (keys == nullptr) {
         esk_buffer_fini(&text);
         return err;
     }
@@ -50,7 +50,7 @@ static void fetch_and_log(struct esk_oidc *oidc) {
                 esk_field_text("error", error.text));
     } else if (!has_failed && oidc->is_failing) {
         esk_log_line(oidc->options.log, ESK_LOG_INFO, "oidc-keys-recovered",
-                     "the keys of --oidc-jwks can be read again", NULL, 0);
+                     "the keys of --oidc-jwks can be read again", nullptr, 0);
     }
     oidc->is_failing = has_failed;
 }
@@ -77,7 +77,7 @@ static bool await_fetch(struct esk_oidc *oidc, uint64_t refresh_due_ns, uint64_t
                                      (long)(due_ns % ESK_NS_PER_S)};
         (void)pthread_cond_timedwait(&oidc->is_needed, &oidc->lock, &due);
     }
-    for (struct esk_link *link; (link = esk_list_first(&oidc->waiting)) != NULL;) {
+    for (struct esk_link *link; (link = esk_list_first(&oidc->waiting)) != nullptr;) {
         esk_list_remove(link);
         esk_list_append(checks, link);
     }
@@ -99,7 +99,7 @@ void eski_oidc_refresh(struct esk_mail *mail) {
         wait_ms = oidc->is_failing && wait_ms > RETRY_MS ? RETRY_MS : wait_ms;
         refresh_due_ns = now_ns() + wait_ms * ESK_NS_PER_MS;
         demand_due_ns = esk_list_empty(&checks) ? demand_due_ns : now_ns() + DEMAND_INTERVAL_NS;
-        for (struct esk_link *link; (link = esk_list_first(&checks)) != NULL;) {
+        for (struct esk_link *link; (link = esk_list_first(&checks)) != nullptr;) {
             struct esk_token_check *check = ESK_CONTAINER(link, struct esk_token_check, link);
             esk_list_remove(link);
             check->has_waited = true;

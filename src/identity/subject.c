@@ -42,7 +42,7 @@ static void append_text(struct esk_buffer *out, const gnutls_datum_t *value) {
             esk_buffer_append_text(out, "\\00");
             continue;
         }
-        if (i < start || i >= end || strchr(",=+<>#;\"\\", byte) != NULL) {
+        if (i < start || i >= end || strchr(",=+<>#;\"\\", byte) != nullptr) {
             esk_buffer_u8(out, '\\');
         }
         esk_buffer_u8(out, byte);
@@ -64,16 +64,16 @@ static void append_encoded(struct esk_buffer *out, const gnutls_x509_ava_st *att
 }
 
 static void append_attribute(struct esk_buffer *out, const gnutls_x509_ava_st *attribute) {
-    const char *oid = (const char *)attribute->oid.data, *name = NULL;
+    const char *oid = (const char *)attribute->oid.data, *name = nullptr;
     struct esk_slice type = esk_slice(oid, strnlen(oid, attribute->oid.size));
     for (size_t i = 0; i < sizeof attributes / sizeof *attributes; i++) {
         name = esk_slice_equal(type, esk_slice_text(attributes[i].oid)) ? attributes[i].name : name;
     }
-    type = name != NULL ? esk_slice_text(name) : type;
+    type = name != nullptr ? esk_slice_text(name) : type;
     esk_buffer_append(out, type.data, type.size);
     esk_buffer_u8(out, '=');
     unsigned long tag = attribute->value_tag;
-    if (name != NULL &&
+    if (name != nullptr &&
         (tag == UTF8_STRING || tag == PRINTABLE_STRING || tag == T61_STRING || tag == IA5_STRING)) {
         append_text(out, &attribute->value);
     } else {
@@ -81,7 +81,8 @@ static void append_attribute(struct esk_buffer *out, const gnutls_x509_ava_st *a
     }
 }
 
-/* Returns NULL if an attribute cannot be read, because the rest might be another user's subject. */
+/* Returns nullptr if an attribute cannot be read, because the rest might be another user's subject.
+ */
 static char *format_name(gnutls_x509_dn_t name) {
     struct esk_buffer out = {0};
     gnutls_x509_ava_st attribute;
@@ -100,7 +101,7 @@ static char *format_name(gnutls_x509_dn_t name) {
     }
     if (result != GNUTLS_E_ASN1_ELEMENT_NOT_FOUND) {
         esk_buffer_fini(&out);
-        return NULL;
+        return nullptr;
     }
     esk_buffer_u8(&out, 0);
     return (char *)out.data;
@@ -111,26 +112,26 @@ char *esk_certificate_subject(struct esk_slice certificate) {
     gnutls_x509_crt_t parsed;
     gnutls_x509_dn_t name;
     if (gnutls_x509_crt_init(&parsed) < 0) {
-        return NULL;
+        return nullptr;
     }
     bool is_valid = gnutls_x509_crt_import(parsed, &bytes, GNUTLS_X509_FMT_DER) == 0 &&
                     gnutls_x509_crt_get_subject(parsed, &name) == 0;
-    char *text = is_valid ? format_name(name) : NULL;
+    char *text = is_valid ? format_name(name) : nullptr;
     gnutls_x509_crt_deinit(parsed);
     return text;
 }
 
 static char *find_only_uri(gnutls_x509_crt_t parsed) {
-    char *uri = NULL, name[URI_BYTES_MAX + 1];
+    char *uri = nullptr, name[URI_BYTES_MAX + 1];
     for (unsigned i = 0;; i++) {
         size_t size = sizeof name;
-        int type = gnutls_x509_crt_get_subject_alt_name(parsed, i, name, &size, NULL);
+        int type = gnutls_x509_crt_get_subject_alt_name(parsed, i, name, &size, nullptr);
         if (type == GNUTLS_E_REQUESTED_DATA_NOT_AVAILABLE) {
             return uri;
         }
-        if (type < 0 || (type == GNUTLS_SAN_URI && (uri != NULL || memchr(name, 0, size)))) {
+        if (type < 0 || (type == GNUTLS_SAN_URI && (uri != nullptr || memchr(name, 0, size)))) {
             free(uri);
-            return NULL;
+            return nullptr;
         }
         if (type == GNUTLS_SAN_URI) {
             uri = esk_text_format(ESK_URI_PREFIX "%.*s", (int)size, name);
@@ -142,10 +143,10 @@ char *esk_certificate_uri(struct esk_slice certificate) {
     const gnutls_datum_t bytes = {(unsigned char *)certificate.data, (unsigned)certificate.size};
     gnutls_x509_crt_t parsed;
     if (gnutls_x509_crt_init(&parsed) < 0) {
-        return NULL;
+        return nullptr;
     }
     bool is_valid = gnutls_x509_crt_import(parsed, &bytes, GNUTLS_X509_FMT_DER) == 0;
-    char *text = is_valid ? find_only_uri(parsed) : NULL;
+    char *text = is_valid ? find_only_uri(parsed) : nullptr;
     gnutls_x509_crt_deinit(parsed);
     return text;
 }

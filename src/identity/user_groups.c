@@ -19,7 +19,7 @@ bool esk_user_groups_add(struct esk_buffer *groups, struct esk_slice name) {
 static struct esk_slice take_name(struct esk_slice *list, char separator) {
     const uint8_t *end = memchr(list->data, separator, list->size);
     const struct esk_slice name =
-        esk_slice(list->data, end != NULL ? (size_t)(end - list->data) : list->size);
+        esk_slice(list->data, end != nullptr ? (size_t)(end - list->data) : list->size);
     *list = esk_slice(list->data + name.size, list->size - name.size);
     return name;
 }

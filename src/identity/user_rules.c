@@ -16,10 +16,10 @@
 #define RESULT_BYTES_MAX 8192
 
 struct rule {
-    pcre2_code *pattern; /* NULL for DEFAULT. */
+    pcre2_code *pattern; /* nullptr for DEFAULT. */
     bool is_for_uri;
     char *replacement;
-    const char *case_change; /* A replacement that changes the case of the result, or NULL. */
+    const char *case_change; /* A replacement that changes the case of the result, or nullptr. */
 };
 
 struct esk_user_rules {
@@ -35,8 +35,8 @@ static enum esk_err compile(struct esk_slice text, uint32_t options, pcre2_code 
     int code;
     PCRE2_SIZE position;
     PCRE2_UCHAR reason[120];
-    *pattern = pcre2_compile(text.data, text.size, PCRE2_UTF | options, &code, &position, NULL);
-    if (*pattern != NULL) {
+    *pattern = pcre2_compile(text.data, text.size, PCRE2_UTF | options, &code, &position, nullptr);
+    if (*pattern != nullptr) {
         return ESK_OK;
     }
     (void)pcre2_get_error_message(code, reason, sizeof reason);
@@ -137,7 +137,7 @@ enum esk_err esk_user_rules_create(const char *text, struct esk_user_rules **rul
 }
 
 void esk_user_rules_destroy(struct esk_user_rules *rules) {
-    if (rules == NULL) {
+    if (rules == nullptr) {
         return;
     }
     for (size_t i = 0; i < rules->count; i++) {
@@ -153,29 +153,30 @@ void esk_user_rules_destroy(struct esk_user_rules *rules) {
 
 /* Returns the result of pcre2_match for the whole subject. */
 static int match_whole(const pcre2_code *pattern, const char *subject) {
-    pcre2_match_data *match = pcre2_match_data_create(1, NULL);
+    pcre2_match_data *match = pcre2_match_data_create(1, nullptr);
     int result = pcre2_match(pattern, (PCRE2_SPTR)subject, PCRE2_ZERO_TERMINATED, 0,
-                             PCRE2_ANCHORED | PCRE2_ENDANCHORED, match, NULL);
+                             PCRE2_ANCHORED | PCRE2_ENDANCHORED, match, nullptr);
     pcre2_match_data_free(match);
     return result;
 }
 
-/* Replaces every match, as Java's replaceAll does. Returns an owned text, or NULL on failure. */
+/* Replaces every match, as Java's replaceAll does. Returns an owned text, or nullptr on failure. */
 static char *replace(const pcre2_code *pattern, const char *text, const char *replacement,
                      uint32_t options) {
     PCRE2_UCHAR out[RESULT_BYTES_MAX];
     PCRE2_SIZE size = sizeof out;
     int result =
         pcre2_substitute(pattern, (PCRE2_SPTR)text, PCRE2_ZERO_TERMINATED, 0,
-                         PCRE2_SUBSTITUTE_GLOBAL | PCRE2_SUBSTITUTE_UNSET_EMPTY | options, NULL,
-                         NULL, (PCRE2_SPTR)replacement, PCRE2_ZERO_TERMINATED, out, &size);
-    return result >= 0 ? esk_text_copy((const char *)out) : NULL;
+                         PCRE2_SUBSTITUTE_GLOBAL | PCRE2_SUBSTITUTE_UNSET_EMPTY | options, nullptr,
+                         nullptr, (PCRE2_SPTR)replacement, PCRE2_ZERO_TERMINATED, out, &size);
+    return result >= 0 ? esk_text_copy((const char *)out) : nullptr;
 }
 
 /* Only a rule with a fixed name, such as RULE:^$/mesh/, can give one to an empty subject. */
 static bool names_empty_subject(const struct rule *rule) {
-    char *name = rule->pattern != NULL ? replace(rule->pattern, "", rule->replacement, 0) : NULL;
-    bool has_name = name != NULL && *name != '\0';
+    char *name =
+        rule->pattern != nullptr ? replace(rule->pattern, "", rule->replacement, 0) : nullptr;
+    bool has_name = name != nullptr && *name != '\0';
     free(name);
     return has_name;
 }
@@ -185,10 +186,10 @@ char *esk_user_rules_apply(const struct esk_user_rules *rules, const char *subje
     for (size_t i = 0; i < rules->count; i++) {
         const struct rule *rule = &rules->list[i];
         const char *text = rule->is_for_uri ? uri : subject;
-        if (text == NULL || (*text == '\0' && !names_empty_subject(rule))) {
+        if (text == nullptr || (*text == '\0' && !names_empty_subject(rule))) {
             continue;
         }
-        if (rule->pattern == NULL) {
+        if (rule->pattern == nullptr) {
             return esk_text_copy(text);
         }
         int result = match_whole(rule->pattern, text);
@@ -196,8 +197,8 @@ char *esk_user_rules_apply(const struct esk_user_rules *rules, const char *subje
             continue;
         }
         /* After any other error, a later rule must not give the subject a different name. */
-        char *name = result >= 0 ? replace(rule->pattern, text, rule->replacement, 0) : NULL;
-        if (name == NULL || rule->case_change == NULL) {
+        char *name = result >= 0 ? replace(rule->pattern, text, rule->replacement, 0) : nullptr;
+        if (name == nullptr || rule->case_change == nullptr) {
             return name;
         }
         char *changed =
@@ -205,5 +206,5 @@ char *esk_user_rules_apply(const struct esk_user_rules *rules, const char *subje
         free(name);
         return changed;
     }
-    return NULL;
+    return nullptr;
 }

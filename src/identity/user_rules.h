@@ -19,10 +19,10 @@ struct esk_user_rules;
 /* Compiles a list of rules. Returns ESK_ERR_INVALID with a message that names the wrong rule. */
 enum esk_err esk_user_rules_create(const char *text, struct esk_user_rules **rules,
                                    struct esk_error *error);
-void esk_user_rules_destroy(struct esk_user_rules *rules); /* Does nothing for NULL. */
+void esk_user_rules_destroy(struct esk_user_rules *rules); /* Does nothing for nullptr. */
 
-/* Returns the user name, which the caller frees, or NULL if no rule gives a name. A rule that would
- * give an empty subject an empty name is skipped. `uri` (see subject.h) may be NULL. Matching can
- * backtrack, so do not call this on an event loop. */
+/* Returns the user name, which the caller frees, or nullptr if no rule gives a name. A rule that
+ * would give an empty subject an empty name is skipped. `uri` (see subject.h) may be nullptr.
+ * Matching can backtrack, so do not call this on an event loop. */
 char *esk_user_rules_apply(const struct esk_user_rules *rules, const char *subject,
                            const char *uri);

@@ -8,13 +8,13 @@
 
 #include <cmocka.h>
 
-/* `expected` is NULL if the subject must get no name. */
+/* `expected` is nullptr if the subject must get no name. */
 static void assert_maps_with_uri(const char *text, const char *subject, const char *uri,
                                  const char *expected) {
     struct esk_user_rules *rules;
-    assert_int_equal(esk_user_rules_create(text, &rules, NULL), ESK_OK);
+    assert_int_equal(esk_user_rules_create(text, &rules, nullptr), ESK_OK);
     char *name = esk_user_rules_apply(rules, subject, uri);
-    if (expected == NULL) {
+    if (expected == nullptr) {
         assert_null(name);
     } else {
         assert_non_null(name);
@@ -25,7 +25,7 @@ static void assert_maps_with_uri(const char *text, const char *subject, const ch
 }
 
 static void assert_maps(const char *text, const char *subject, const char *expected) {
-    assert_maps_with_uri(text, subject, NULL, expected);
+    assert_maps_with_uri(text, subject, nullptr, expected);
 }
 
 static void only_a_rule_for_uris_sees_the_uri(void **state) {
@@ -34,13 +34,13 @@ static void only_a_rule_for_uris_sees_the_uri(void **state) {
     assert_maps_with_uri(rules, "", "URI:spiffe://shop/app", "app");
     assert_maps_with_uri(rules, "O=SPIRE", "URI:spiffe://shop/app", "app");
     assert_maps_with_uri(rules, "CN=ann", "URI:spiffe://shop/app", "ann");
-    assert_maps_with_uri(rules, "", "URI:spiffe://other/CN=admin", NULL);
+    assert_maps_with_uri(rules, "", "URI:spiffe://other/CN=admin", nullptr);
 }
 
 static void an_empty_subject_gets_only_a_fixed_name(void **state) {
     (void)state;
     assert_maps("RULE:^$/mesh/,DEFAULT", "", "mesh");
-    assert_maps("RULE:^(.*)$/$1/,DEFAULT", "", NULL);
+    assert_maps("RULE:^(.*)$/$1/,DEFAULT", "", nullptr);
     assert_maps_with_uri("RULE:^(.*)$/$1/,RULE:^URI:(.*)$/$1/", "", "URI:app", "app");
 }
 
@@ -51,8 +51,8 @@ static void the_first_rule_that_matches_the_whole_subject_decides(void **state) 
     assert_maps(rules, "CN=Billing,OU=Services,O=Shop", "Billing");
     assert_maps(rules, "CN=Ann,OU=Staff,O=Shop,C=DE", "ann@staff");
     assert_maps(rules, "O=Shop", "O=Shop");
-    assert_maps("RULE:CN=(\\w+)/$1/", "CN=ann,O=Shop", NULL);
-    assert_maps("RULE:CN=(\\w+)/$1/", "O=Shop,CN=ann", NULL);
+    assert_maps("RULE:CN=(\\w+)/$1/", "CN=ann,O=Shop", nullptr);
+    assert_maps("RULE:CN=(\\w+)/$1/", "O=Shop,CN=ann", nullptr);
     assert_maps("RULE:CN=(\\w{1,3}),O=(.*)/$2/", "CN=ann,O=Shop", "Shop");
 }
 
@@ -75,7 +75,7 @@ static void a_replacement_has_the_syntax_of_java(void **state) {
 
 static void a_subject_that_is_not_utf8_does_not_reach_a_later_rule(void **state) {
     (void)state;
-    assert_maps("RULE:CN=(.*)/$1/,DEFAULT", "CN=\xff", NULL);
+    assert_maps("RULE:CN=(.*)/$1/,DEFAULT", "CN=\xff", nullptr);
 }
 
 static void assert_refused(const char *text, const char *reason) {
@@ -106,5 +106,5 @@ int main(void) {
         cmocka_unit_test(a_subject_that_is_not_utf8_does_not_reach_a_later_rule),
         cmocka_unit_test(an_invalid_rule_is_named),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

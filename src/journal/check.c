@@ -41,7 +41,7 @@ void esk_journal_check_init(struct esk_journal_check *check, const struct esk_jo
             add_file(check, journal, ESK_CONTAINER(link, struct eski_file, link));
         }
     }
-    if (journal->rotation.next != NULL) {
+    if (journal->rotation.next != nullptr) {
         add_file(check, journal, journal->rotation.next);
     }
 }
@@ -55,7 +55,7 @@ static enum esk_err verify_window(struct eski_read_window *window, struct checke
     if (err != ESK_OK) {
         return err;
     }
-    if (bytes == NULL || eski_file_header_decode(bytes, &header, &file->error) != ESK_OK ||
+    if (bytes == nullptr || eski_file_header_decode(bytes, &header, &file->error) != ESK_OK ||
         header.file != file->number) {
         return esk_fail(&file->error, ESK_ERR_CORRUPT, "%s: the header is damaged", window->path);
     }
@@ -66,7 +66,7 @@ static enum esk_err verify_window(struct eski_read_window *window, struct checke
         if (err != ESK_OK) {
             return err;
         }
-        if (bytes == NULL) {
+        if (bytes == nullptr) {
             return esk_fail(&file->error, ESK_ERR_CORRUPT, "%s at %" PRIu64 ": a frame is damaged",
                             window->path, position);
         }
@@ -104,7 +104,7 @@ static bool is_listed(const struct esk_link *files, uint64_t number) {
 
 static bool is_in_use(const struct esk_journal *journal, uint64_t number) {
     return is_listed(&journal->rotation.files, number) ||
-           (journal->rotation.next != NULL && journal->rotation.next->number == number);
+           (journal->rotation.next != nullptr && journal->rotation.next->number == number);
 }
 
 void esk_journal_check_repair(const struct esk_journal_check *check, struct esk_journal *journal) {

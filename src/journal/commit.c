@@ -45,7 +45,7 @@ static enum esk_err flush_write(struct eski_write_slot *slot, struct esk_file *f
     enum esk_err err;
     do {
         err = esk_file_write(file, &bytes, 1, slot->position, &slot->error);
-    } while (options->make_room != NULL &&
+    } while (options->make_room != nullptr &&
              options->make_room(options->room_context, &tries, &err, &slot->error));
     return err;
 }
@@ -137,7 +137,7 @@ struct eski_write_slot *eski_slot_free(struct esk_journal *journal) {
             return &journal->commit.slots[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* --- Building frames in the loop --- */
@@ -174,7 +174,7 @@ void eski_slot_drop_buffer(struct eski_write_slot *slot) {
     } else {
         free(slot->buffer);
     }
-    slot->buffer = NULL;
+    slot->buffer = nullptr;
     slot->capacity = 0;
     slot->has_huge_page = false;
 }
@@ -185,7 +185,7 @@ static void reserve(struct eski_write_slot *slot, size_t size) {
     }
     eski_slot_drop_buffer(slot);
     if (size > SMALL_PAGES_BYTES_MAX && size <= ESK_HUGE_PAGE_BYTES &&
-        (slot->buffer = esk_huge_page_create()) != NULL) {
+        (slot->buffer = esk_huge_page_create()) != nullptr) {
         slot->has_huge_page = true;
         slot->capacity = ESK_HUGE_PAGE_BYTES;
         return;
@@ -322,7 +322,7 @@ static void frame_finish(struct esk_journal *journal, struct eski_write_slot *sl
     memset(slot->buffer + used, 0, size - used);
     slot->size = (uint32_t)size;
     slot->files[0] = file;
-    slot->files[1] = NULL;
+    slot->files[1] = nullptr;
     slot->position = file->position;
     slot->syncing = false;
     struct eski_frame_header header = {
@@ -433,7 +433,7 @@ static void build_run(struct esk_mail *mail) {
     bool built = false;
     while (!eski_journal_has_failed(journal) && journal->commit.stalled == 0 &&
            !journal->cut.is_running && journal->commit.frame_count < ESKI_FRAMES_MAX - 1 &&
-           is_due(journal) && eski_slot_free(journal) != NULL) {
+           is_due(journal) && eski_slot_free(journal) != nullptr) {
         enter_next_mode(journal);
         build_frame(journal, eski_slot_free(journal));
         built = true;

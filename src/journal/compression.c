@@ -44,10 +44,10 @@ bool eski_frame_should_compress(const struct esk_journal *journal, size_t frame_
 size_t eski_frame_compress(struct esk_journal *journal, uint8_t *frame, size_t used) {
     struct eski_frame_compressor *compressor = &journal->commit.compressor;
     uint8_t *records = frame + ESKI_FRAME_HEADER_BYTES;
-    if (compressor->context == NULL) {
+    if (compressor->context == nullptr) {
         compressor->context = ZSTD_createCCtx();
     }
-    if (compressor->context == NULL || used <= ESKI_BLOCK_BYTES) {
+    if (compressor->context == nullptr || used <= ESKI_BLOCK_BYTES) {
         return used;
     }
     const size_t room =

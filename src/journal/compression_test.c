@@ -13,7 +13,7 @@ static int setup(void **unused) {
     fixture_init(&f);
     f.options.compression = ESK_JOURNAL_COMPRESSION_ON;
     assert_int_equal(try_recover(&f), ESK_OK);
-    fixture_open_recovered(&f, NULL, 0);
+    fixture_open_recovered(&f, nullptr, 0);
     fake_run_all(&f.fake);
     return 0;
 }
@@ -82,8 +82,9 @@ static void the_golden_frame_has_the_records_of_the_plain_one(void **unused) {
     assert_int_equal(header.flags, ESKI_FRAME_COMPRESSED);
     struct eski_frame_header truncated = header;
     truncated.used--;
-    assert_int_equal(eski_frame_decompress(compressed, &truncated, &output, NULL), ESK_ERR_CORRUPT);
-    assert_int_equal(eski_frame_decompress(compressed, &header, &output, NULL), ESK_OK);
+    assert_int_equal(eski_frame_decompress(compressed, &truncated, &output, nullptr),
+                     ESK_ERR_CORRUPT);
+    assert_int_equal(eski_frame_decompress(compressed, &header, &output, nullptr), ESK_OK);
     assert_int_equal(header.used, expected_header.used);
     assert_memory_equal(output.data + ESKI_FRAME_HEADER_BYTES, expected + ESKI_FRAME_HEADER_BYTES,
                         header.used - ESKI_FRAME_HEADER_BYTES);
@@ -97,5 +98,5 @@ int main(void) {
                                         teardown),
         cmocka_unit_test(the_golden_frame_has_the_records_of_the_plain_one),
     };
-    return cmocka_run_group_tests_name("compression", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("compression", tests, nullptr, nullptr);
 }

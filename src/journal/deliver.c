@@ -48,7 +48,7 @@ static void write_done(struct esk_journal *journal, struct eski_write_slot *slot
                 slot->frame->end_position;
         }
     }
-    slot->frame = NULL;
+    slot->frame = nullptr;
     frames_advance(journal);
 }
 
@@ -139,7 +139,7 @@ void eski_deliver(struct esk_journal *journal) {
         struct esk_journal_append *next =
             journal->commit.unpersisted
                 ? ESK_CONTAINER(journal->commit.unpersisted, struct esk_journal_append, link)
-                : NULL;
+                : nullptr;
         bool notify_durable = first != next && first->position <= durable;
         bool tell_persisted = next && next->position <= (next->strict ? durable : written);
         if (!notify_durable && !tell_persisted) {
@@ -158,7 +158,7 @@ void eski_deliver(struct esk_journal *journal) {
             first->durable(first);
         } else {
             struct esk_link *behind = next->link.next;
-            journal->commit.unpersisted = behind == &journal->commit.pending ? NULL : behind;
+            journal->commit.unpersisted = behind == &journal->commit.pending ? nullptr : behind;
             if (next->position > durable) {
                 ESK_REACHED(RELAXED_FLUSH);
             }
@@ -171,7 +171,7 @@ void eski_deliver(struct esk_journal *journal) {
 
 static struct eski_file *older_file(const struct esk_journal *journal) {
     struct esk_link *link = journal->rotation.current->link.previous;
-    return link == &journal->rotation.files ? NULL : ESK_CONTAINER(link, struct eski_file, link);
+    return link == &journal->rotation.files ? nullptr : ESK_CONTAINER(link, struct eski_file, link);
 }
 
 uint64_t eski_sync_due_ns(const struct esk_journal *journal) {
@@ -197,7 +197,7 @@ void eski_sync_start(struct esk_journal *journal) {
     }
     struct eski_file *older = older_file(journal);
     size_t count = 0;
-    slot->files[1] = NULL;
+    slot->files[1] = nullptr;
     if (older && older->last_sequence > journal->commit.durable_sequence) {
         slot->files[count++] = older;
     }

@@ -197,7 +197,7 @@ static void a_file_that_was_left_early_is_no_damage_if_it_stays_the_last(void **
     }
     f.journal->evidence.is_enabled = false;
     esk_file_close(f.journal->evidence.file);
-    f.journal->evidence.file = NULL;
+    f.journal->evidence.file = nullptr;
     const uint64_t number = f.journal->rotation.current->number;
     f.fake.now_ns += 400000000;
     append_index(&f, 7, index);
@@ -354,7 +354,7 @@ static void truncation_frees_space_on_a_copy_on_write_disk(void **unused) {
 static bool is_anywhere(const char *text) {
     for (size_t i = 0; i < f.fake.disk.count; i++) {
         const struct fake_node *file = f.fake.disk.nodes[i];
-        if (file->size > 0 && memmem(file->bytes, file->size, text, strlen(text)) != NULL) {
+        if (file->size > 0 && memmem(file->bytes, file->size, text, strlen(text)) != nullptr) {
             return true;
         }
     }
@@ -459,7 +459,7 @@ static void no_file_is_prepared_after_a_failed_release(void **unused) {
     uint64_t last = 0;
     start();
     append_state(&f, 7, 1, 0);
-    while (f.journal->rotation.next == NULL || f.journal->rotation.next->previous_number == 0) {
+    while (f.journal->rotation.next == nullptr || f.journal->rotation.next->previous_number == 0) {
         last++;
         append_many(last, last);
         append_state(&f, 7, 1, last - 1);
@@ -771,5 +771,5 @@ int main(void) {
         TEST(relaxed_mode_rolls_only_with_one_file_unsynced),
         TEST(a_slow_disk_gets_filled_files_unless_its_bandwidth_is_short),
     };
-    return cmocka_run_group_tests_name("disk", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("disk", tests, nullptr, nullptr);
 }

@@ -10,7 +10,7 @@ uint64_t esk_journal_erase(struct esk_journal *journal, const struct esk_topic_g
     for (uint32_t i = 0; i < groups->count; i++) {
         const struct eski_journal_group *group =
             eski_journal_group_find(&journal->groups, esk_partition_group(groups, i));
-        if (group != NULL) {
+        if (group != nullptr) {
             files = eski_file_set_union(files, group->payload_files);
         }
     }

@@ -55,10 +55,10 @@ static char *evidence_path(const char *folder) {
 bool esk_journal_has_stopped_cleanly(struct esk_platform *platform, const char *folder) {
     char *path = evidence_path(folder);
     struct eski_evidence evidence;
-    uint8_t *bytes = NULL;
+    uint8_t *bytes = nullptr;
     size_t size = 0;
     bool is_clean =
-        esk_file_load(platform, path, ESKI_BLOCK_BYTES, &bytes, &size, NULL) == ESK_OK &&
+        esk_file_load(platform, path, ESKI_BLOCK_BYTES, &bytes, &size, nullptr) == ESK_OK &&
         eski_evidence_decode(esk_slice(bytes, size), &evidence) && evidence.generation == 0;
     free(bytes);
     free(path);
@@ -98,16 +98,16 @@ static enum esk_err check_size(const struct esk_journal_recovery *recovery,
     }
     struct eski_read_window window;
     struct eski_frame_header header;
-    const uint8_t *block = NULL;
+    const uint8_t *block = nullptr;
     enum esk_err err = eski_read_window_open(&window, recovery->platform, recovery->folder,
                                              last->number, ESKI_BLOCK_BYTES, error);
     if (err != ESK_OK) {
         return err;
     }
     err = eski_read_window_get(&window, last->position, ESKI_BLOCK_BYTES, &block, error);
-    bool reaches_cut =
-        block == NULL || (eski_frame_header_decode(block, &header) && header.file == last->number &&
-                          last->position + header.size > window.file_bytes);
+    bool reaches_cut = block == nullptr ||
+                       (eski_frame_header_decode(block, &header) && header.file == last->number &&
+                        last->position + header.size > window.file_bytes);
     if (err == ESK_OK && reaches_cut && window.file_bytes < evidence->prepared_bytes) {
         err = esk_fail(error, ESK_ERR_CORRUPT,
                        "%s was truncated: it has %" PRIu64 " of its %" PRIu64 " bytes", window.path,
@@ -132,12 +132,12 @@ enum esk_err eski_evidence_check(struct esk_journal_recovery *recovery, struct e
     }
     if (recovery->sequence < evidence.sequence) {
         const struct eski_file *last =
-            recovery->file_count > 0 ? recovery->files[recovery->file_count - 1] : NULL;
+            recovery->file_count > 0 ? recovery->files[recovery->file_count - 1] : nullptr;
         return esk_fail(error, ESK_ERR_CORRUPT,
                         "%s: durable frames %" PRIu64 " to %" PRIu64
                         " are missing; the journal ends in %016" PRIx64 ".journal at %" PRIu64,
                         recovery->folder, recovery->sequence + 1, evidence.sequence,
-                        last != NULL ? last->number : 0, last != NULL ? last->position : 0);
+                        last != nullptr ? last->number : 0, last != nullptr ? last->position : 0);
     }
     return names_files && recovery->file_count > 0 ? check_size(recovery, &evidence, error)
                                                    : ESK_OK;
@@ -154,7 +154,7 @@ static enum esk_err store_evidence(struct esk_platform *platform, const char *fo
                                    struct esk_error *error) {
     uint8_t bytes[ESKI_EVIDENCE_BYTES] = {0};
     const struct esk_slice slice = esk_slice(bytes, sizeof(bytes));
-    bool is_first = writer->file == NULL;
+    bool is_first = writer->file == nullptr;
     enum esk_err err = ESK_OK;
     if (is_first) {
         char *path = evidence_path(folder);
@@ -162,7 +162,7 @@ static enum esk_err store_evidence(struct esk_platform *platform, const char *fo
         free(path);
     }
     if (err != ESK_OK) {
-        writer->file = NULL;
+        writer->file = nullptr;
         return err;
     }
     eski_evidence_encode(evidence, bytes);
@@ -249,7 +249,7 @@ static struct eski_evidence current_evidence(const struct esk_journal *journal) 
         evidence.generation = journal->rotation.header.generation;
         evidence.current_file = current->number;
         evidence.prepared_bytes = is_shortened ? 0 : current->prepared_bytes;
-        evidence.next_file = journal->rotation.next != NULL ? journal->rotation.next->number : 0;
+        evidence.next_file = journal->rotation.next != nullptr ? journal->rotation.next->number : 0;
     }
     return evidence;
 }
@@ -261,7 +261,7 @@ static void begin_write(struct esk_journal *journal, bool withdraws) {
                                      .journal = journal,
                                      .evidence = current_evidence(journal),
                                      .withdraws = withdraws};
-    if (writer->worker == NULL) {
+    if (writer->worker == nullptr) {
         writer->worker = esk_worker_create(journal->options.platform, "evidence", 1);
     }
     writer->requested = write->evidence;
@@ -310,7 +310,7 @@ bool eski_evidence_await(struct esk_journal *journal) {
 }
 
 void eski_evidence_fini(struct esk_journal *journal) {
-    if (journal->evidence.worker != NULL) {
+    if (journal->evidence.worker != nullptr) {
         esk_worker_destroy(journal->options.platform, journal->evidence.worker);
     }
     esk_file_close(journal->evidence.file);

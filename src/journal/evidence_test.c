@@ -42,5 +42,5 @@ int main(void) {
         cmocka_unit_test(evidence_has_its_golden_bytes),
         cmocka_unit_test(damaged_or_short_evidence_is_refused),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

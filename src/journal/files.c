@@ -58,7 +58,7 @@ void eski_file_close(struct eski_file *file) {
     for (unsigned i = 0; i < ESKI_WRITES_MAX; i++) {
         esk_file_close(file->direct[i]);
         esk_file_close(file->buffered[i]);
-        file->direct[i] = file->buffered[i] = NULL;
+        file->direct[i] = file->buffered[i] = nullptr;
     }
 }
 
@@ -86,13 +86,13 @@ struct eski_file *eski_relocation_file(const struct esk_journal *journal) {
          link != &journal->rotation.current->link; link = link->next) {
         struct eski_file *file = ESK_CONTAINER(link, struct eski_file, link);
         if (file->number >= journal->rotation.relocate_below) {
-            return NULL;
+            return nullptr;
         }
         if (!esk_list_empty(&file->states)) {
             return file;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* One frame's excess is not counted. A single batch that waits for its majority could otherwise
@@ -324,7 +324,7 @@ static void truncated(struct esk_mail *mail) {
 
 static void truncate_in_helper(struct esk_mail *mail) {
     struct truncation *job = ESK_CONTAINER(mail, struct truncation, mail);
-    (void)eski_cut_run(job->journal, job->number, job->bytes, NULL); /* A failure costs space. */
+    (void)eski_cut_run(job->journal, job->number, job->bytes, nullptr); /* A failure costs space. */
     mail->run = truncated;
     esk_post(&job->journal->options.loop->executor, mail);
 }
@@ -373,7 +373,7 @@ bool eski_files_roll(struct esk_journal *journal, size_t frame_bytes) {
     }
     journal->rotation.is_fill_too_slow = false;
     journal->rotation.current = journal->rotation.next;
-    journal->rotation.next = NULL;
+    journal->rotation.next = nullptr;
     begin_step(journal);
     esk_list_append(&journal->rotation.files, &journal->rotation.current->link);
     return true;
@@ -523,7 +523,7 @@ static void cut_in_helper(struct esk_mail *mail) {
     struct esk_journal *journal = ESK_CONTAINER(mail, struct esk_journal, cut.mail);
     journal->cut.result =
         eski_evidence_await(journal)
-            ? eski_cut_run(journal, journal->rotation.current->number, journal->cut.bytes, NULL)
+            ? eski_cut_run(journal, journal->rotation.current->number, journal->cut.bytes, nullptr)
             : ESK_ERR_IO;
     mail->run = cut_done;
     esk_post(&journal->options.loop->executor, mail);
@@ -536,7 +536,7 @@ void eski_files_make_room(struct esk_journal *journal) {
     }
     if (current->position >= current->prepared_bytes) {
         /* A stalled frame cannot move to the next file, so that file must give its space back. */
-        if (journal->rotation.spare_count == 0 && journal->rotation.next != NULL) {
+        if (journal->rotation.spare_count == 0 && journal->rotation.next != nullptr) {
             withdraw_next(journal);
         }
         discard_last_spare(journal);
@@ -573,7 +573,7 @@ static void mark_stale(struct esk_link *files, struct eski_file_set set) {
 
 static void withdraw_next(struct esk_journal *journal) {
     struct eski_file *next = journal->rotation.next;
-    journal->rotation.next = NULL;
+    journal->rotation.next = nullptr;
     eski_evidence_withdraw(journal);
     drop_next(next);
 }

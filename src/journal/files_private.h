@@ -222,7 +222,7 @@ uint8_t *eski_aligned_alloc(size_t size); /* Aligns to ESKI_BLOCK_BYTES; release
 /* A sliding window that reads a journal file from the device in large chunks. All calls block. */
 #define ESKI_CHUNK_BYTES (2u << 20) /* Large enough to reach the device's full read rate. */
 struct eski_read_window {
-    struct esk_disk_scheduler *scheduler; /* NULL after the opening, which suits a recovery. */
+    struct esk_disk_scheduler *scheduler; /* nullptr after the opening, which suits a recovery. */
     struct esk_file *file;
     char *path;
     uint64_t file_bytes; /* The file size, rounded down to whole blocks. */
@@ -237,11 +237,11 @@ enum esk_err eski_read_window_open(struct eski_read_window *window, struct esk_p
                                    const char *folder, uint64_t number, size_t piece_bytes,
                                    struct esk_error *error);
 void eski_read_window_close(struct eski_read_window *window);
-/* Points *bytes at `size` bytes from `position`, valid until the next call. Sets *bytes to NULL if
- * the range extends past the end of the file. */
+/* Points *bytes at `size` bytes from `position`, valid until the next call. Sets *bytes to nullptr
+ * if the range extends past the end of the file. */
 enum esk_err eski_read_window_get(struct eski_read_window *window, uint64_t position, size_t size,
                                   const uint8_t **bytes, struct esk_error *error);
-/* Points *frame at the frame that starts at `position`, or sets it to NULL if no intact frame of
+/* Points *frame at the frame that starts at `position`, or sets it to nullptr if no intact frame of
  * this file `number` and `generation` starts there. A compressed frame is returned decompressed,
  * and header->size remains its size in the file. */
 enum esk_err eski_read_window_frame(struct eski_read_window *window, uint64_t position,

@@ -71,8 +71,8 @@ static void encoding_gives_the_golden_bytes(void **unused) {
     for (size_t i = 0; i < 300; i++) {
         memcpy(payload + 21 * i, "a batch would be here", 21);
     }
-    const struct esk_entry term = {41, 6, ESK_ENTRY_TERM, {NULL, 0}};
-    const struct esk_entry other_term = {101, 6, ESK_ENTRY_TERM, {NULL, 0}};
+    const struct esk_entry term = {41, 6, ESK_ENTRY_TERM, {nullptr, 0}};
+    const struct esk_entry other_term = {101, 6, ESK_ENTRY_TERM, {nullptr, 0}};
     const struct esk_entry batch = {102, 6, ESK_ENTRY_BATCH, esk_slice(payload, 6300)};
     at = bytes + SECOND + ESKI_FRAME_HEADER_BYTES;
     at = eski_entry_encode(at, 0, &term, 0);
@@ -93,13 +93,13 @@ static void a_state_of_version_1_may_have_a_clock(void **unused) {
     esk_store_u32(bytes, 92 + 32);
     esk_store_u64(bytes + sizeof(bytes) - 8, 1234);
     struct esk_reader reader = esk_reader(esk_slice(bytes, sizeof(bytes)));
-    assert_int_equal(eski_record_decode(&reader, &record, NULL), ESK_OK);
+    assert_int_equal(eski_record_decode(&reader, &record, nullptr), ESK_OK);
     assert_int_equal(record.state.clock.segment_begun_ms, 1234);
     assert_int_equal(record.state.checkpoint.snapshot_index, 40);
     assert_true(esk_raft_group_state_is_alone(&record.state));
     esk_store_u32(bytes, 92 + 24); /* Ends the record in the middle of the clock. */
     reader = esk_reader(esk_slice(bytes, sizeof(bytes) - 8));
-    assert_int_equal(eski_record_decode(&reader, &record, NULL), ESK_ERR_CORRUPT);
+    assert_int_equal(eski_record_decode(&reader, &record, nullptr), ESK_ERR_CORRUPT);
 }
 
 static void assert_recovered(const uint8_t *content, const struct esk_raft_group_state *expected) {
@@ -145,7 +145,7 @@ static void every_flipped_bit_of_a_file_header_is_noticed(void **unused) {
     for (size_t bit = 0; bit < 8 * ESKI_BLOCK_BYTES; bit++) {
         struct eski_file_header header;
         golden[bit / 8] ^= (uint8_t)(1 << bit % 8);
-        assert_int_equal(eski_file_header_decode(golden, &header, NULL), ESK_ERR_CORRUPT);
+        assert_int_equal(eski_file_header_decode(golden, &header, nullptr), ESK_ERR_CORRUPT);
         golden[bit / 8] ^= (uint8_t)(1 << bit % 8);
     }
 }
@@ -182,5 +182,5 @@ int main(void) {
         cmocka_unit_test(every_flipped_bit_of_a_frame_is_noticed),
         cmocka_unit_test(names_are_sixteen_digits),
     };
-    return cmocka_run_group_tests_name("format", tests, load, NULL);
+    return cmocka_run_group_tests_name("format", tests, load, nullptr);
 }

@@ -73,7 +73,7 @@ static enum esk_err continues(struct eski_journal_scan *scan, size_t index, uint
     const struct eski_file_header *file = &scan->files[index].header;
     struct eski_read_window window;
     struct eski_frame_header header;
-    const uint8_t *frame = NULL;
+    const uint8_t *frame = nullptr;
     enum esk_err err = eski_read_window_open(&window, recovery->platform, recovery->folder,
                                              file->file, ESKI_BLOCK_BYTES, error);
     if (err != ESK_OK) {
@@ -203,7 +203,7 @@ static struct eski_file *file_of(struct esk_journal_recovery *recovery,
         recovery->files[recovery->file_count - 1]->number == header->file) {
         return recovery->files[recovery->file_count - 1];
     }
-    struct eski_file *file = eski_file_create(NULL, header->file);
+    struct eski_file *file = eski_file_create(nullptr, header->file);
     file->generation = header->generation;
     recovery->files =
         esk_realloc(recovery->files, (recovery->file_count + 1) * sizeof(*recovery->files));

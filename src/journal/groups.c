@@ -13,7 +13,7 @@
 
 void eski_journal_groups_init(struct eski_journal_groups *groups) {
     esk_u64_map_init(&groups->map);
-    groups->free_holds = NULL;
+    groups->free_holds = nullptr;
 }
 
 static void hold_free(struct eski_journal_groups *groups, struct eski_file_hold *hold) {
@@ -25,7 +25,7 @@ static void hold_free(struct eski_journal_groups *groups, struct eski_file_hold 
 void eski_journal_groups_fini(struct eski_journal_groups *groups) {
     size_t position = 0;
     void *value;
-    while (esk_u64_map_next(&groups->map, &position, NULL, &value)) {
+    while (esk_u64_map_next(&groups->map, &position, nullptr, &value)) {
         struct eski_journal_group *group = value;
         while (group->first) {
             struct eski_file_hold *hold = group->first;
@@ -69,7 +69,7 @@ static void release_upto(struct eski_journal_groups *groups, struct eski_journal
         hold_free(groups, hold);
     }
     if (!group->first) {
-        group->last = NULL;
+        group->last = nullptr;
     }
 }
 
@@ -147,7 +147,7 @@ bool eski_journal_group_enter(struct eski_journal_groups *groups, struct eski_jo
     } else {
         hold = esk_alloc(sizeof(*hold));
     }
-    *hold = (struct eski_file_hold){NULL, file, index};
+    *hold = (struct eski_file_hold){nullptr, file, index};
     if (group->last) {
         group->last->next = hold;
     } else {

@@ -150,7 +150,7 @@ double esk_journal_fullness(const struct esk_journal *journal) {
 const struct esk_raft_group_state *esk_journal_state(const struct esk_journal *journal,
                                                      uint64_t group_id) {
     const struct eski_journal_group *group = eski_journal_group_find(&journal->groups, group_id);
-    return group && group->has_state ? &group->state : NULL;
+    return group && group->has_state ? &group->state : nullptr;
 }
 
 void eski_room_update(struct esk_journal *journal) {
@@ -318,7 +318,7 @@ static void handle_time(struct esk_journal *journal) {
 static bool is_finished(const struct esk_journal *journal) {
     if (!eski_journal_is_closing(journal) || journal->helper_jobs > 0 ||
         journal->commit.build_posted || journal->commit.deliver_posted || journal->close_posted ||
-        journal->recovery != NULL || journal->evidence.writes_out > 0) {
+        journal->recovery != nullptr || journal->evidence.writes_out > 0) {
         return false;
     }
     for (unsigned i = 0; i < journal->options.writes_max; i++) {
@@ -391,7 +391,7 @@ void eski_journal_advance(struct esk_journal *journal) {
 void eski_start_in_loop(struct esk_mail *mail) {
     struct esk_journal *journal = ESK_CONTAINER(mail, struct esk_journal, start_mail);
     struct esk_journal_recovery *recovery = journal->recovery;
-    journal->recovery = NULL;
+    journal->recovery = nullptr;
     for (size_t i = 0; i < recovery->spare_count; i++) {
         struct eski_file *spare = eski_file_create(journal, recovery->spares[i]);
         spare->stale = journal->erasure.renewed;

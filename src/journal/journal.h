@@ -55,7 +55,7 @@ uint64_t esk_journal_recovery_last_index(const struct esk_journal_recovery *reco
 size_t esk_journal_recovery_count(const struct esk_journal_recovery *recovery);
 const struct esk_raft_group_state *
 esk_journal_recovery_state(const struct esk_journal_recovery *recovery, size_t index);
-/* Returns the group's recovered state, or NULL for an unknown group. */
+/* Returns the group's recovered state, or nullptr for an unknown group. */
 const struct esk_raft_group_state *
 esk_journal_recovery_find(const struct esk_journal_recovery *recovery, uint64_t group_id);
 /* Returns the index of the group's last ESK_ENTRY_BATCH_REFERENCE or, if that entry was replaced,
@@ -112,7 +112,7 @@ struct esk_journal_append {
     struct esk_link link;
     uint64_t group_id;
     struct esk_entry entry; /* The entry to append. Its payload is borrowed until `durable`. */
-    /* If not NULL, stored as the group's newest state instead of `entry`. */
+    /* If not nullptr, stored as the group's newest state instead of `entry`. */
     const struct esk_raft_group_state *state;
     /* With an entry: raises the stored commit index, at most to entry.index - 1. */
     uint64_t commit_index;
@@ -163,7 +163,7 @@ double esk_journal_fullness(const struct esk_journal *journal);
  * release the old files that may hold such data. */
 bool esk_journal_is_erasing(const struct esk_journal *journal);
 
-/* Returns the group's newest stored state, or NULL if it has none. */
+/* Returns the group's newest stored state, or nullptr if it has none. */
 const struct esk_raft_group_state *esk_journal_state(const struct esk_journal *journal,
                                                      uint64_t group_id);
 

@@ -53,10 +53,10 @@ struct esk_journal_options {
     struct esk_journal_metrics *metrics;
     /* Called on a worker after a write returned *err. Returns true to retry the write because the
      * disk was full and space has been freed. *tries starts at 0. A failure to free space replaces
-     * *err. May be NULL if there is no space to free. */
+     * *err. May be nullptr if there is no space to free. */
     bool (*make_room)(void *context, unsigned *tries, enum esk_err *err, struct esk_error *error);
     /* Called on a worker around the growth of a file. claim_room returns how many of the bytes the
-     * file may take, and release_room gets that number. Both may be NULL. */
+     * file may take, and release_room gets that number. Both may be nullptr. */
     uint64_t (*claim_room)(void *context, uint64_t bytes);
     void (*release_room)(void *context, uint64_t bytes);
     void *room_context;

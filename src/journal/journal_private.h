@@ -51,8 +51,9 @@ struct eski_write_slot {
     bool compresses;
     uint8_t *buffer;
     size_t capacity;
-    bool has_huge_page;         /* The buffer is from platform/huge_page.h. */
-    struct eski_file *files[2]; /* The file to write, or up to two files to sync; NULL if unused. */
+    bool has_huge_page; /* The buffer is from platform/huge_page.h. */
+    struct eski_file
+        *files[2]; /* The file to write, or up to two files to sync; nullptr if unused. */
     uint64_t position;
     uint32_t size;
     struct eski_frame *frame;
@@ -83,7 +84,7 @@ enum eski_journal_state {
 struct eski_journal_rotation {
     struct esk_link files; /* The live files, oldest first; the last is `current`. */
     struct eski_file *current;
-    struct eski_file *next; /* The prepared next file, or NULL. */
+    struct eski_file *next; /* The prepared next file, or nullptr. */
     /* Group states in files with lower numbers must be written again to the current file. */
     uint64_t relocate_below;
     struct esk_link retiring;  /* Files that wait for their release_sequence to be durable. */
@@ -192,7 +193,7 @@ struct esk_journal {
 
     struct esk_mail close_mail, start_mail;
     bool close_posted;
-    struct esk_journal_recovery *recovery; /* Not NULL until start_mail has run. */
+    struct esk_journal_recovery *recovery; /* Not nullptr until start_mail has run. */
     struct esk_timer timer;
     uint64_t timer_due_ns; /* 0 if the timer is not running. */
     uint64_t active_ns;    /* When the last write or sync completed. */
@@ -263,6 +264,6 @@ void eski_journal_advance(struct esk_journal *journal);
 void eski_room_update(struct esk_journal *journal);
 void eski_journal_tick(struct esk_timer *timer);
 void eski_start_in_loop(struct esk_mail *mail);
-/* Returns the oldest file with states to relocate, or NULL. */
+/* Returns the oldest file with states to relocate, or nullptr. */
 struct eski_file *eski_relocation_file(const struct esk_journal *journal);
 uint64_t eski_oldest_file(const struct esk_journal *journal);

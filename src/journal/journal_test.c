@@ -8,7 +8,7 @@ static struct fixture f;
 
 static int setup(void **unused) {
     (void)unused;
-    fixture_open(&f, NULL, 0);
+    fixture_open(&f, nullptr, 0);
     fake_run_all(&f.fake);
     return 0;
 }
@@ -279,5 +279,5 @@ int main(void) {
         TEST(open_forgets_groups_without_a_state),
         TEST(callbacks_of_a_large_commit_are_spread_over_iterations),
     };
-    return cmocka_run_group_tests_name("journal", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("journal", tests, nullptr, nullptr);
 }

@@ -23,7 +23,7 @@
 struct head {
     uint8_t *bytes;
     size_t size;
-    uint8_t *at; /* The write position in the open frame; NULL if no frame is open. */
+    uint8_t *at; /* The write position in the open frame; nullptr if no frame is open. */
     uint32_t records;
     struct esk_slice entries;        /* Encoded entry records to write after the states. */
     struct eski_frame_header header; /* The header of the next frame. */
@@ -47,7 +47,7 @@ static void head_end(struct head *head) {
     head->header.position += size;
     head->header.sequence++;
     head->size += size;
-    head->at = NULL;
+    head->at = nullptr;
 }
 
 static void head_need(struct head *head, size_t size) {
@@ -84,7 +84,7 @@ static uint64_t *adopt_states(struct esk_journal *journal,
     size_t position = 0;
     void *value;
     *forgets = 0;
-    while (esk_u64_map_next(&groups->map, &position, NULL, &value)) {
+    while (esk_u64_map_next(&groups->map, &position, nullptr, &value)) {
         const struct eski_journal_group *group = value;
         if (group->state_file != journal->rotation.current) {
             ids[(*forgets)++] = group->state.group_id;
@@ -201,7 +201,7 @@ static enum esk_err make_file(struct esk_journal *journal, const struct head *he
         err = eski_prepare_run(journal, &prepare, error);
     }
     const struct esk_journal_options *options = &journal->options;
-    for (unsigned tries = 0; options->make_room != NULL &&
+    for (unsigned tries = 0; options->make_room != nullptr &&
                              options->make_room(options->room_context, &tries, &err, error);) {
         err = eski_prepare_run(journal, &prepare, error);
     }
@@ -314,7 +314,7 @@ enum esk_err esk_journal_open(const struct esk_journal_options *options,
     ESK_ASSERT(options->writes_max >= 1 && options->writes_max <= ESKI_WRITES_MAX);
     ESK_ASSERT(options->frame_bytes_max <= ESK_ENTRY_BYTES_MAX);
     struct esk_journal_recovery *recovery = *taken;
-    *taken = NULL;
+    *taken = nullptr;
     struct esk_journal *journal = create(options, recovery);
     struct head head = {.entries = esk_buffer_slice(&recovery->added)};
     size_t forgets;

@@ -124,7 +124,7 @@ enum esk_err eski_cut_run(struct esk_journal *journal, uint64_t number, uint64_t
 
 /* A failure only leaves a spare, which the next start finds. */
 static void remove_spare(struct esk_journal *journal, const char *path) {
-    enum esk_err err = esk_path_remove(journal->options.platform, path, NULL);
+    enum esk_err err = esk_path_remove(journal->options.platform, path, nullptr);
     if (err != ESK_OK && err != ESK_ERR_NOT_FOUND) {
         atomic_store(&journal->erasure.has_left_spare, true);
     }
@@ -134,8 +134,8 @@ void eski_discard_run(struct esk_journal *journal, uint64_t number) {
     struct esk_platform *platform = journal->options.platform;
     char *path = eski_path(journal->folder, number, "spare");
     struct esk_file *file;
-    if (esk_file_open(platform, path, ESK_FILE_WRITE, &file, NULL) == ESK_OK) {
-        (void)shrink(journal, file, 0, NULL);
+    if (esk_file_open(platform, path, ESK_FILE_WRITE, &file, nullptr) == ESK_OK) {
+        (void)shrink(journal, file, 0, nullptr);
         esk_file_close(file);
     }
     remove_spare(journal, path);
@@ -164,9 +164,9 @@ static bool clear_end(const struct eski_file *released, struct esk_file *file) {
     const size_t size = (size_t)(end - released->position);
     uint8_t *zeros = esk_alloc_zeroed(1, size);
     const struct esk_slice bytes = esk_slice(zeros, size);
-    enum esk_err err = esk_file_write(file, &bytes, 1, released->position, NULL);
+    enum esk_err err = esk_file_write(file, &bytes, 1, released->position, nullptr);
     free(zeros);
-    return err == ESK_OK && esk_file_sync(file, NULL) == ESK_OK;
+    return err == ESK_OK && esk_file_sync(file, nullptr) == ESK_OK;
 }
 
 enum esk_err eski_release_run(struct eski_file *released) {
@@ -228,7 +228,7 @@ static enum esk_err plan_size(struct esk_journal *journal, struct eski_prepare *
         return err;
     }
     uint64_t share = ESK_MIN(free_bytes / 4, usual - bytes);
-    if (options->claim_room != NULL) {
+    if (options->claim_room != nullptr) {
         share = prepare->claimed_bytes = options->claim_room(options->room_context, share);
     }
     if (share == usual - bytes) {
@@ -315,7 +315,7 @@ static enum esk_err write_next(struct esk_journal *journal, struct eski_prepare 
     unsigned flags = ESK_FILE_READ | ESK_FILE_WRITE | ESK_FILE_CREATE |
                      (journal->has_direct_io ? ESK_FILE_DIRECT : 0);
     uint8_t *block = eski_aligned_alloc(ESKI_BLOCK_BYTES);
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     uint64_t bytes = 0;
     uint64_t target = 0;
     enum esk_err err = esk_file_open(journal->options.platform, path, flags, &file, error);
@@ -338,7 +338,7 @@ static enum esk_err write_next(struct esk_journal *journal, struct eski_prepare 
             err = extend(journal, file, &prepare->file->filled_bytes, target, error);
             /* Give the disk's last free space back to other writers. */
             if (err == ESK_ERR_NO_SPACE) {
-                (void)esk_file_truncate(file, bytes, NULL);
+                (void)esk_file_truncate(file, bytes, nullptr);
             }
             bytes = target;
         }

@@ -44,7 +44,7 @@ static enum esk_err copy_file(void *context, const char *name, bool is_folder) {
     }
     char *from_path = esk_text_format("%s/%s", copying->recovery->folder, name);
     char *to_path = esk_text_format("%s/%s", copying->target, name);
-    struct esk_file *from = NULL, *to = NULL;
+    struct esk_file *from = nullptr, *to = nullptr;
     enum esk_err err = esk_file_open(platform, from_path, ESK_FILE_READ, &from, copying->error);
     if (err == ESK_OK) {
         err =
@@ -56,7 +56,7 @@ static enum esk_err copy_file(void *context, const char *name, bool is_folder) {
     esk_file_close(from);
     esk_file_close(to);
     if (err != ESK_OK) { /* Remove the partial copy, because the start needs the disk space. */
-        (void)esk_path_remove(platform, to_path, NULL);
+        (void)esk_path_remove(platform, to_path, nullptr);
     }
     free(from_path);
     free(to_path);

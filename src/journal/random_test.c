@@ -138,7 +138,7 @@ static void recover_and_check(void) {
         assert_true(states[group - 1].term <= model->term);
         model->applied_index = states[group - 1].checkpoint.applied_index;
     }
-    if (esk_journal_recovery_replay(f.recovery, UINT64_MAX, check_entry, NULL, &f.error) !=
+    if (esk_journal_recovery_replay(f.recovery, UINT64_MAX, check_entry, nullptr, &f.error) !=
         ESK_OK) {
         fail_msg("%s", f.error.text);
     }
@@ -199,9 +199,9 @@ static void random_runs_lose_and_invent_nothing(void **unused) {
 
 int main(int argc, char **argv) {
     if (argc == 2) { /* Runs only the given seed. */
-        run_seed(strtoull(argv[1], NULL, 10));
+        run_seed(strtoull(argv[1], nullptr, 10));
         return 0;
     }
     const struct CMUnitTest tests[] = {cmocka_unit_test(random_runs_lose_and_invent_nothing)};
-    return cmocka_run_group_tests_name("random", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("random", tests, nullptr, nullptr);
 }

@@ -51,7 +51,7 @@ static enum esk_err read_header(struct eski_journal_scan *scan, struct eski_scan
     struct esk_journal_recovery *recovery = scan->recovery;
     struct eski_read_window window;
     uint64_t number = file->header.file;
-    const uint8_t *block = NULL;
+    const uint8_t *block = nullptr;
     enum esk_err err = eski_read_window_open(&window, recovery->platform, recovery->folder, number,
                                              ESKI_BLOCK_BYTES, error);
     if (err != ESK_OK) {
@@ -144,7 +144,7 @@ static void leave_out_newest(struct eski_journal_scan *scan, size_t count, uint6
     for (; count > 0 && scan->count > 0; count--) {
         struct eski_scan_file file = scan->files[--scan->count];
         eski_numbers_add(&recovery->discarded_files, &recovery->discarded_count, file.header.file);
-        if (read_header(scan, &file, NULL) == ESK_OK && file.header.generation > *generation) {
+        if (read_header(scan, &file, nullptr) == ESK_OK && file.header.generation > *generation) {
             *generation = file.header.generation;
         }
     }

@@ -7,7 +7,7 @@ static struct fixture f;
 
 static int setup(void **unused) {
     (void)unused;
-    fixture_open(&f, NULL, 0);
+    fixture_open(&f, nullptr, 0);
     fake_run_all(&f.fake);
     return 0;
 }
@@ -154,7 +154,7 @@ static void a_missing_file_is_named(void **unused) {
         append_durable(i);
     }
     fixture_crash(&f);
-    uint64_t newest = strtoull(strrchr(newest_file(&f)->path, '/') + 1, NULL, 16);
+    uint64_t newest = strtoull(strrchr(newest_file(&f)->path, '/') + 1, nullptr, 16);
     assert_true(newest >= 3);
     for (uint64_t number = 1; number < newest; number++) {
         struct fake_node *file = numbered_file(&f, number);
@@ -258,5 +258,5 @@ int main(void) {
         TEST(recovery_syncs_what_it_accepts),
         TEST(recovery_changes_nothing_until_open),
     };
-    return cmocka_run_group_tests_name("recovery", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("recovery", tests, nullptr, nullptr);
 }

@@ -35,7 +35,7 @@ static uint8_t *copy_entry(uint8_t *at, uint64_t group_id, const struct esk_entr
 static bool is_overgrown(const struct esk_journal *journal) {
     const struct eski_file *current = journal->rotation.current;
     const uint64_t bytes = eski_file_counted_bytes(current);
-    return journal->rotation.next != NULL && bytes > current->prepared_bytes &&
+    return journal->rotation.next != nullptr && bytes > current->prepared_bytes &&
            bytes - current->excess_bytes > journal->options.held_bytes_max;
 }
 
@@ -73,7 +73,7 @@ static bool is_worth_emptying(const struct esk_journal *journal, const struct es
 static bool has_room_for_copies(const struct esk_journal *journal) {
     const struct eski_journal_rotation *rotation = &journal->rotation;
     uint64_t end = rotation->current->prepared_bytes;
-    end += rotation->next != NULL ? rotation->next->prepared_bytes : 0;
+    end += rotation->next != nullptr ? rotation->next->prepared_bytes : 0;
     return journal->relocating_bytes == 0 ||
            eski_file_counted_bytes(rotation->current) + journal->relocating_bytes < end;
 }
@@ -83,7 +83,7 @@ static bool has_room_for_copies(const struct esk_journal *journal) {
 bool esk_journal_should_relocate(const struct esk_journal *journal, uint64_t group_id,
                                  uint64_t index) {
     const struct eski_journal_group *group = eski_journal_group_find(&journal->groups, group_id);
-    const struct eski_file_hold *hold = group && !group->relocating ? group->first : NULL;
+    const struct eski_file_hold *hold = group && !group->relocating ? group->first : nullptr;
     while (hold && hold->index_max < index) {
         hold = hold->next;
     }
@@ -126,7 +126,7 @@ void esk_journal_recovery_add(struct esk_journal_recovery *recovery, uint64_t gr
 struct esk_slice eski_relocated_enter(struct esk_journal *journal, struct esk_reader *records) {
     const uint8_t *start = records->at;
     struct eski_record record;
-    ESK_ASSERT(eski_record_decode(records, &record, NULL) == ESK_OK);
+    ESK_ASSERT(eski_record_decode(records, &record, nullptr) == ESK_OK);
     struct eski_journal_group *group = eski_journal_group_obtain(&journal->groups, record.group_id);
     group->relocating = false;
     eski_journal_group_note_payload(group, journal->rotation.current);

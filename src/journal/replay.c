@@ -75,7 +75,7 @@ static void take_record(struct esk_journal_recovery *recovery, struct eski_file 
         eski_journal_group_remove(&recovery->groups, group);
     }
     if (record->kind == ESKI_RECORD_STATE) {
-        eski_journal_group_store(&recovery->groups, &record->state, record->part, NULL);
+        eski_journal_group_store(&recovery->groups, &record->state, record->part, nullptr);
     }
 }
 
@@ -125,7 +125,7 @@ void eski_recovery_sort(struct esk_journal_recovery *recovery) {
     recovery->sorted = esk_alloc(recovery->groups.map.count * sizeof(struct eski_journal_group *));
     size_t position = 0;
     void *value;
-    while (esk_u64_map_next(&recovery->groups.map, &position, NULL, &value)) {
+    while (esk_u64_map_next(&recovery->groups.map, &position, nullptr, &value)) {
         struct eski_journal_group *group = value;
         if (group->has_state) {
             recovery->sorted[recovery->sorted_count++] = group;
@@ -150,7 +150,7 @@ esk_journal_recovery_state(const struct esk_journal_recovery *recovery, size_t i
 const struct esk_raft_group_state *
 esk_journal_recovery_find(const struct esk_journal_recovery *recovery, uint64_t group_id) {
     const struct eski_journal_group *group = eski_journal_group_find(&recovery->groups, group_id);
-    return group && group->has_state ? &group->state : NULL;
+    return group && group->has_state ? &group->state : nullptr;
 }
 
 uint64_t esk_journal_recovery_reference_index(const struct esk_journal_recovery *recovery,
@@ -166,10 +166,10 @@ bool esk_journal_recovery_is_new(const struct esk_journal_recovery *recovery) {
 uint64_t esk_journal_recovery_last_index(const struct esk_journal_recovery *recovery,
                                          uint64_t group_id) {
     const struct eski_journal_group *group = eski_journal_group_find(&recovery->groups, group_id);
-    if (group == NULL) {
+    if (group == nullptr) {
         return 0;
     }
-    return group->last != NULL ? group->last->index_max : group->state.checkpoint.applied_index;
+    return group->last != nullptr ? group->last->index_max : group->state.checkpoint.applied_index;
 }
 
 struct replay {
@@ -257,11 +257,11 @@ static bool is_needed(const struct esk_journal_recovery *recovery, const struct 
         return file->held > 0;
     }
     const struct eski_journal_group *group = eski_journal_group_find(&recovery->groups, only_group);
-    const struct eski_file_hold *hold = group ? group->first : NULL;
+    const struct eski_file_hold *hold = group ? group->first : nullptr;
     while (hold && hold->file != file) {
         hold = hold->next;
     }
-    return hold != NULL;
+    return hold != nullptr;
 }
 
 static enum esk_err replay_file(struct replay *replay, const struct eski_file *file,
@@ -318,7 +318,7 @@ void esk_journal_recovery_destroy(struct esk_journal_recovery *recovery) {
     }
     size_t position = 0;
     void *value;
-    while (esk_u64_map_next(&recovery->cutoffs, &position, NULL, &value)) {
+    while (esk_u64_map_next(&recovery->cutoffs, &position, nullptr, &value)) {
         free(((struct eski_cutoffs *)value)->items);
         free(value);
     }

@@ -7,7 +7,7 @@ static struct fixture f;
 
 static int setup(void **unused) {
     (void)unused;
-    fixture_open(&f, NULL, 0);
+    fixture_open(&f, nullptr, 0);
     append_state(&f, 7, 1, 0);
     append(&f, 7, 1, "a");
     append(&f, 7, 2, "b");
@@ -185,5 +185,5 @@ int main(void) {
         TEST(entries_of_another_journal_are_there_after_the_open),
         TEST(a_write_that_hangs_is_seen),
     };
-    return cmocka_run_group_tests_name("replicas", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("replicas", tests, nullptr, nullptr);
 }

@@ -23,7 +23,7 @@
 
 uint8_t *eski_aligned_alloc(size_t size) {
     uint8_t *memory = aligned_alloc(ESKI_BLOCK_BYTES, ESK_ALIGN_UP(size, ESKI_BLOCK_BYTES));
-    ESK_ASSERT(memory != NULL);
+    ESK_ASSERT(memory != nullptr);
     return memory;
 }
 
@@ -55,7 +55,7 @@ static enum esk_err open_any(struct eski_read_window *window, struct esk_platfor
             return err == ESK_ERR_IO ? ESK_OK : err; /* A read that needs the block reports it. */
         }
         esk_file_close(window->file);
-        window->file = NULL;
+        window->file = nullptr;
     }
     return err == ESK_ERR_UNSUPPORTED ? open_buffered(window, platform, error) : err;
 }
@@ -123,7 +123,7 @@ static enum esk_err fill_window(struct eski_read_window *window, size_t needed, 
         return err;
     }
     window->is_unreadable = true;
-    if (error != NULL) {
+    if (error != nullptr) {
         error->code = ESK_ERR_CORRUPT;
     }
     return ESK_ERR_CORRUPT;
@@ -131,7 +131,7 @@ static enum esk_err fill_window(struct eski_read_window *window, size_t needed, 
 
 enum esk_err eski_read_window_get(struct eski_read_window *window, uint64_t position, size_t size,
                                   const uint8_t **bytes, struct esk_error *error) {
-    *bytes = NULL;
+    *bytes = nullptr;
     if (position > window->file_bytes || size > window->file_bytes - position) {
         return ESK_OK;
     }
@@ -160,7 +160,7 @@ enum esk_err eski_read_window_frame(struct eski_read_window *window, uint64_t po
                                     struct eski_frame_header *header, const uint8_t **frame,
                                     struct esk_error *error) {
     const uint8_t *bytes;
-    *frame = NULL;
+    *frame = nullptr;
     enum esk_err err = eski_read_window_get(window, position, ESKI_BLOCK_BYTES, &bytes, error);
     if (err != ESK_OK || !bytes || !eski_frame_header_decode(bytes, header) ||
         header->file != number || header->generation != generation ||

@@ -25,8 +25,8 @@ bool eski_recovery_can_renew(const struct esk_journal_recovery *recovery, uint64
     uint64_t free_bytes = 0;
     uint64_t total_bytes = 0;
     return !recovery->reuses_files &&
-           esk_path_space(recovery->platform, recovery->folder, &free_bytes, &total_bytes, NULL) ==
-               ESK_OK &&
+           esk_path_space(recovery->platform, recovery->folder, &free_bytes, &total_bytes,
+                          nullptr) == ESK_OK &&
            free_bytes >= 2 * file_bytes;
 }
 
@@ -66,7 +66,7 @@ static enum esk_err write_zeros(struct esk_file *file, uint64_t position, uint64
 static enum esk_err allocate_next(struct esk_journal_recovery *recovery, uint64_t bytes,
                                   struct esk_error *error) {
     char *path = next_path(recovery);
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     uint64_t size = 0;
     enum esk_err err =
         esk_file_open(recovery->platform, path, ESK_FILE_WRITE | ESK_FILE_CREATE, &file, error);
@@ -126,7 +126,7 @@ enum esk_err esk_journal_reserve_start(struct esk_journal_recovery *recovery, ui
  * the file has no more than that. The sync makes the file system release the blocks. */
 static enum esk_err shorten(const struct esk_journal_recovery *recovery, char *path,
                             uint64_t kept_bytes, uint64_t bytes, struct esk_error *error) {
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     uint64_t size = 0;
     enum esk_err err = esk_file_open(recovery->platform, path, ESK_FILE_WRITE, &file, error);
     err = err == ESK_OK ? esk_file_size(file, &size, error) : err;

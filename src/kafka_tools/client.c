@@ -49,7 +49,7 @@ static struct node *node_of(int32_t id) {
         }
     }
     /* After the bootstrap servers, the brokers that they have named get their turns. */
-    return id == ESK_ANY_NODE ? &nodes[turn] : NULL;
+    return id == ESK_ANY_NODE ? &nodes[turn] : nullptr;
 }
 
 static void note_node(int32_t id, struct esk_slice host, int32_t port) {
@@ -65,17 +65,17 @@ static int32_t timeout_of(const char *name, const char *otherwise) {
 
 void esk_client_configure(const char *id, const char *file_flags, const char *property_flags) {
     esk_properties_add(ESK_OF_CLIENT, file_flags, property_flags);
-    const char *of_file = esk_property_value(ESK_OF_CLIENT, "bootstrap.servers", NULL);
+    const char *of_file = esk_property_value(ESK_OF_CLIENT, "bootstrap.servers", nullptr);
     const char *rest =
         esk_flag_value("bootstrap-server broker-list bootstrap_broker_list b") ?: of_file;
-    for (char *address; (address = esk_tool_split(&rest, ",")) != NULL;) {
+    for (char *address; (address = esk_tool_split(&rest, ",")) != nullptr;) {
         if (address[strspn(address, " ")] == '\0') {
             continue;
         }
         const char *scheme = strstr(address, "://");
         /* As in Java, the host may be empty, or an IPv6 address without brackets. */
         const struct esk_address split =
-            esk_address_of(scheme != NULL ? scheme + 3 : address + strspn(address, " "));
+            esk_address_of(scheme != nullptr ? scheme + 3 : address + strspn(address, " "));
         if (split.port <= 0) {
             esk_tool_fail("--bootstrap-server needs HOST:PORT, and not '%s'", address);
         }
@@ -95,12 +95,12 @@ void esk_client_configure(const char *id, const char *file_flags, const char *pr
 struct esk_status esk_status_of(int16_t code, struct esk_slice message) {
     const struct esk_kafka_error *known = esk_kafka_error_of(code);
     char *text = esk_tool_text(
-        message.size > 0 ? message : esk_slice_text(known != NULL ? known->about : ""));
+        message.size > 0 ? message : esk_slice_text(known != nullptr ? known->about : ""));
     for (char *at = text; *at != '\0'; at++) {
         *at = (char)((uint8_t)*at < ' ' ? ' ' : *at);
     }
     return (struct esk_status){
-        code, esk_tool_format("%s (%s)", text, known != NULL ? known->name : "unknown error")};
+        code, esk_tool_format("%s (%s)", text, known != nullptr ? known->name : "unknown error")};
 }
 
 static struct esk_status find_error(const struct esk_kafka_layout *layout, const uint8_t *body) {
@@ -113,7 +113,7 @@ static struct esk_status find_error(const struct esk_kafka_layout *layout, const
             memcpy(&code, body + op->offset, sizeof code);
         } else if (strcmp(op->field->name, "ErrorMessage") == 0) {
             memcpy(&message, body + op->offset, sizeof message);
-        } else if (op->layout != NULL && op->kind != ESK_KAFKA_STRUCT) {
+        } else if (op->layout != nullptr && op->kind != ESK_KAFKA_STRUCT) {
             struct esk_kafka_array array;
             memcpy(&array, body + op->offset, sizeof array);
             for (int32_t i = 0; i < array.count && inner.code == 0; i++) {
@@ -134,7 +134,7 @@ static const void *lose(struct node *node, const struct esk_error *error,
     *status = (struct esk_status){
         ESK_KAFKA_ERR_NETWORK_EXCEPTION,
         esk_tool_format("%s:%s: %s", node->link.host, node->link.port, error->text)};
-    return NULL;
+    return nullptr;
 }
 
 static const void *exchange(struct node *node, enum esk_tool_api api, const void *request,
@@ -178,15 +178,15 @@ static const void *exchange(struct node *node, enum esk_tool_api api, const void
     return body;
 }
 
-/* Sends a message of the login, and returns the reply, or NULL if the connection has failed. */
+/* Sends a message of the login, and returns the reply, or nullptr if the connection has failed. */
 static const struct esk_slice *authenticate(struct node *node, const struct esk_buffer *message,
                                             struct esk_status *status) {
     const struct esk_kafka_sasl_authenticate_request request = {.auth_bytes =
                                                                     esk_buffer_slice(message)};
     const struct esk_kafka_sasl_authenticate_response *response =
         exchange(node, ESK_API_sasl_authenticate, &request, status);
-    if (response == NULL) {
-        return NULL;
+    if (response == nullptr) {
+        return nullptr;
     }
     esk_client_check(status);
     const int64_t lifetime_ms = ESK_MIN(response->session_lifetime_ms, (int64_t)INT32_MAX);
@@ -197,7 +197,7 @@ static const struct esk_slice *authenticate(struct node *node, const struct esk_
 static void log_in(struct node *node, struct esk_status *status) {
     const struct esk_kafka_sasl_handshake_request request = {.mechanism =
                                                                  esk_slice_text(login.mechanism)};
-    if (exchange(node, ESK_API_sasl_handshake, &request, status) == NULL) {
+    if (exchange(node, ESK_API_sasl_handshake, &request, status) == nullptr) {
         return;
     }
     esk_client_check(status);
@@ -209,18 +209,18 @@ static void log_in(struct node *node, struct esk_status *status) {
         return;
     }
     struct esk_scram_client scram = {
-        .hash = strstr(login.mechanism, "256") != NULL ? ESK_SCRAM_SHA_256 : ESK_SCRAM_SHA_512};
+        .hash = strstr(login.mechanism, "256") != nullptr ? ESK_SCRAM_SHA_256 : ESK_SCRAM_SHA_512};
     struct esk_error error;
     uint8_t bits[ESK_SCRAM_NONCE_BYTES / 4 * 3];
     esk_tool_random(bits, sizeof bits);
     esk_scram_client_begin(&scram, login.user, bits, &message);
     const struct esk_slice *reply = authenticate(node, &message, status);
     enum esk_err err = ESK_OK;
-    if (reply != NULL &&
+    if (reply != nullptr &&
         (err = esk_scram_client_challenge(&scram, *reply, &message, &error)) == ESK_OK) {
         esk_scram_client_prove(&scram, login.password, &message);
         reply = authenticate(node, &message, status);
-        err = reply != NULL ? esk_scram_client_verify(&scram, *reply, &error) : ESK_OK;
+        err = reply != nullptr ? esk_scram_client_verify(&scram, *reply, &error) : ESK_OK;
     }
     if (err != ESK_OK) {
         esk_tool_fail("%s:%s: %s", node->link.host, node->link.port, error.text);
@@ -233,9 +233,9 @@ const void *esk_client_call(int32_t id, enum esk_tool_api api, const void *reque
                             struct esk_status *status) {
     esk_flags_check_used();
     struct node *node = node_of(id);
-    if (node == NULL) {
+    if (node == nullptr) {
         *status = esk_status_of(ESK_KAFKA_ERR_LEADER_NOT_AVAILABLE, esk_slice_text(""));
-        return NULL;
+        return nullptr;
     }
     if (node->expiry_ms != 0 && esk_tool_now_ms() > node->expiry_ms) {
         esk_link_close(&node->link);
@@ -246,7 +246,7 @@ const void *esk_client_call(int32_t id, enum esk_tool_api api, const void *reque
         if (esk_link_open(&node->link, login.tls, &error) != ESK_OK) {
             return lose(node, &error, status);
         }
-        if (login.mechanism != NULL) {
+        if (login.mechanism != nullptr) {
             log_in(node, status);
         }
     }
@@ -254,7 +254,7 @@ const void *esk_client_call(int32_t id, enum esk_tool_api api, const void *reque
         node->link.deadline_ms +=
             ((const struct esk_kafka_join_group_request *)request)->rebalance_timeout_ms;
     }
-    return node->link.is_open ? exchange(node, api, request, status) : NULL;
+    return node->link.is_open ? exchange(node, api, request, status) : nullptr;
 }
 
 void esk_client_check(const struct esk_status *status) {
@@ -265,7 +265,7 @@ void esk_client_check(const struct esk_status *status) {
 
 bool esk_client_retries(const struct esk_status *status, int64_t *since_ms) {
     const struct esk_kafka_error *known = esk_kafka_error_of(status->code);
-    if (known == NULL || !known->retriable) {
+    if (known == nullptr || !known->retriable) {
         return false;
     }
     *since_ms = *since_ms ?: esk_tool_now_ms();
@@ -281,7 +281,7 @@ bool esk_client_retries(const struct esk_status *status, int64_t *since_ms) {
         has_warned = true;
         fprintf(stderr, "Warning: %s; trying again.\n", status->text);
     }
-    (void)poll(NULL, 0, RETRY_PAUSE_MS);
+    (void)poll(nullptr, 0, RETRY_PAUSE_MS);
     return true;
 }
 
@@ -289,9 +289,10 @@ const void *esk_client_ask(const char *group, enum esk_tool_api api, const void 
                            struct esk_status *status) {
     for (int64_t since_ms = esk_tool_now_ms();;) {
         struct esk_status got;
-        const int32_t node = group != NULL ? esk_client_coordinator(group)->node_id : ESK_ANY_NODE;
+        const int32_t node =
+            group != nullptr ? esk_client_coordinator(group)->node_id : ESK_ANY_NODE;
         const void *response = esk_client_call(node, api, request, &got);
-        const bool is_passing = response == NULL || got.code == ESK_KAFKA_ERR_NOT_CONTROLLER ||
+        const bool is_passing = response == nullptr || got.code == ESK_KAFKA_ERR_NOT_CONTROLLER ||
                                 got.code == ESK_KAFKA_ERR_NOT_COORDINATOR ||
                                 got.code == ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE ||
                                 got.code == ESK_KAFKA_ERR_COORDINATOR_LOAD_IN_PROGRESS ||
@@ -299,25 +300,25 @@ const void *esk_client_ask(const char *group, enum esk_tool_api api, const void 
         if (is_passing && esk_client_retries(&got, &since_ms)) {
             continue;
         }
-        if (status == NULL || response == NULL) {
+        if (status == nullptr || response == nullptr) {
             esk_client_check(&got);
         } else {
             *status = got;
         }
-        ESK_ASSERT(response != NULL);
+        ESK_ASSERT(response != nullptr);
         return response;
     }
 }
 
 const struct esk_kafka_metadata_response *esk_client_metadata(const struct esk_texts *topics,
                                                               bool may_create) {
-    struct esk_kafka_metadata_request request = {.topics.count = topics != NULL ? 0 : -1,
+    struct esk_kafka_metadata_request request = {.topics.count = topics != nullptr ? 0 : -1,
                                                  .allow_auto_topic_creation = may_create};
-    for (int32_t i = 0; topics != NULL && i < topics->count; i++) {
+    for (int32_t i = 0; topics != nullptr && i < topics->count; i++) {
         ESK_ADD(request.topics, {.name = esk_slice_text(topics->items[i])});
     }
     struct esk_status status;
-    const __auto_type response = ESK_ASK(NULL, metadata, &request, &status);
+    const __auto_type response = ESK_ASK(nullptr, metadata, &request, &status);
     ESK_EACH(broker, response->brokers) {
         note_node(broker->node_id, broker->host, broker->port);
     }
@@ -326,7 +327,7 @@ const struct esk_kafka_metadata_response *esk_client_metadata(const struct esk_t
 
 const struct esk_kafka_find_coordinator_response *esk_client_coordinator(const char *group) {
     const struct esk_kafka_find_coordinator_request request = {.key = esk_slice_text(group)};
-    const __auto_type response = ESK_ASK(NULL, find_coordinator, &request, NULL);
+    const __auto_type response = ESK_ASK(nullptr, find_coordinator, &request, nullptr);
     note_node(response->node_id, response->host, response->port);
     return response;
 }

@@ -61,10 +61,10 @@ struct esk_status {
 /* Reads --bootstrap-server and the client's properties. `file_flags` name the properties' file. */
 void esk_client_configure(const char *id, const char *file_flags, const char *property_flags);
 
-/* Sends a request once. Returns NULL if the connection has failed. */
+/* Sends a request once. Returns nullptr if the connection has failed. */
 const void *esk_client_call(int32_t node, enum esk_tool_api api, const void *request,
                             struct esk_status *status);
-/* Sends a request to a group's coordinator, or to any node if `group` is NULL, until it gets a
+/* Sends a request to a group's coordinator, or to any node if `group` is nullptr, until it gets a
  * lasting response. Without `status`, an error in the response ends the program. */
 const void *esk_client_ask(const char *group, enum esk_tool_api api, const void *request,
                            struct esk_status *status);
@@ -81,7 +81,7 @@ bool esk_client_retries(const struct esk_status *status, int64_t *since_ms);
 void esk_client_check(const struct esk_status *status); /* Ends the program at an error. */
 struct esk_status esk_status_of(int16_t code, struct esk_slice message);
 
-/* Describes these topics, or all if `topics` is NULL. Errors remain in the response. */
+/* Describes these topics, or all if `topics` is nullptr. Errors remain in the response. */
 const struct esk_kafka_metadata_response *esk_client_metadata(const struct esk_texts *topics,
                                                               bool may_create);
 const struct esk_kafka_find_coordinator_response *esk_client_coordinator(const char *group);

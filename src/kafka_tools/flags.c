@@ -19,15 +19,16 @@ static struct {
 } flags, properties[2];
 
 static bool is_listed(const char *list, const char *name, const char *ending) {
-    return strstr(esk_tool_format(" %s ", list), esk_tool_format(" %s%s ", name, ending)) != NULL;
+    return strstr(esk_tool_format(" %s ", list), esk_tool_format(" %s%s ", name, ending)) !=
+           nullptr;
 }
 
 static _Noreturn void print_help(const struct esk_tool *tool) {
     printf("Usage: %s %s%sFLAG...\nEsker's version of this command has these flags; see " MANUAL
            ".\n",
-           tool->name, tool->operands ?: "", tool->operands != NULL ? " " : "");
+           tool->name, tool->operands ?: "", tool->operands != nullptr ? " " : "");
     const char *rest = tool->flags;
-    for (const char *flag; (flag = esk_tool_split(&rest, " ")) != NULL;) {
+    for (const char *flag; (flag = esk_tool_split(&rest, " ")) != nullptr;) {
         const int size = (int)strcspn(flag, "=?");
         if (size > 0) {
             printf("  %s%.*s%s\n", size > 1 ? "--" : "-", size, flag,
@@ -43,7 +44,7 @@ static _Noreturn void print_help(const struct esk_tool *tool) {
 static struct esk_texts allow_flags(const struct esk_tool *tool, struct esk_words *line) {
     struct esk_texts names = {0};
     const char *rest = esk_tool_format("%s help h version", tool->flags);
-    for (char *flag; (flag = esk_tool_split(&rest, " ")) != NULL;) {
+    for (char *flag; (flag = esk_tool_split(&rest, " ")) != nullptr;) {
         char *ending = flag + strcspn(flag, "=?");
         if (ending > flag) {
             esk_words_allow(line, flag, '\0',
@@ -59,7 +60,7 @@ static struct esk_texts allow_flags(const struct esk_tool *tool, struct esk_word
 
 void esk_flags_parse(const struct esk_tool *tool, char **words) {
     struct esk_words line = {.count = 1, .texts = words - 1, .allows_one_dash = true};
-    while (line.texts[line.count] != NULL) {
+    while (line.texts[line.count] != nullptr) {
         line.count++;
     }
     const struct esk_texts names = allow_flags(tool, &line);
@@ -80,7 +81,7 @@ void esk_flags_parse(const struct esk_tool *tool, char **words) {
             esk_tool_fail("--%s needs a value", name);
         } else if (word.kind == ESK_WORD_HAS_EXCESS_VALUE) {
             esk_tool_fail("--%s takes no value", name);
-        } else if (word.value == NULL && is_listed(tool->flags, name, "?")) {
+        } else if (word.value == nullptr && is_listed(tool->flags, name, "?")) {
             word.value = esk_words_take_unless(&line, "-");
         }
         ESK_ADD(flags, {.name = name, .value = word.value ?: ""});
@@ -104,12 +105,12 @@ const char *esk_flag_value(const char *names) {
     if (values.count > 1) {
         esk_tool_fail("--%s is given more than once", esk_tool_split(&names, " "));
     }
-    return values.count > 0 ? values.items[0] : NULL;
+    return values.count > 0 ? values.items[0] : nullptr;
 }
 
 const char *esk_flag_required(const char *names) {
     const char *value = esk_flag_value(names);
-    if (value == NULL) {
+    if (value == nullptr) {
         esk_tool_fail("--%s is missing", esk_tool_split(&names, " "));
     }
     return value;
@@ -121,16 +122,16 @@ bool esk_flag_given(const char *names) {
 
 int64_t esk_flag_number(const char *names, int64_t otherwise, int64_t min, int64_t max) {
     const char *value = esk_flag_value(names);
-    return value != NULL
+    return value != nullptr
                ? esk_tool_number(value, esk_tool_format("--%s", esk_tool_split(&names, " ")), min,
                                  max)
                : otherwise;
 }
 
 const char *esk_flag_choice(const char *names, const char *what) {
-    const char *chosen = NULL, *all = "";
+    const char *chosen = nullptr, *all = "";
     unsigned count = 0;
-    for (const char *name; (name = esk_tool_split(&names, " ")) != NULL;) {
+    for (const char *name; (name = esk_tool_split(&names, " ")) != nullptr;) {
         all = esk_tool_format("%s --%s", all, name);
         if (esk_flag_given(name)) {
             chosen = name;
@@ -156,12 +157,12 @@ const char *esk_flag_operand(const char *what) {
 void esk_properties_add(enum esk_property_kind kind, const char *file_flags,
                         const char *pair_flags) {
     const char *path = esk_flag_value(file_flags);
-    struct esk_property *line = NULL;
+    struct esk_property *line = nullptr;
     struct esk_error error;
-    if (path != NULL && esk_properties_load(esk_tool_arena, path, &line, &error) != ESK_OK) {
+    if (path != nullptr && esk_properties_load(esk_tool_arena, path, &line, &error) != ESK_OK) {
         esk_tool_fail("%s", error.text);
     }
-    for (; line != NULL; line = line->next) {
+    for (; line != nullptr; line = line->next) {
         ESK_ADD(properties[kind], {.name = line->name, .value = line->value, .is_from_file = true});
     }
     const struct esk_texts pairs = esk_flag_values(pair_flags);

@@ -24,12 +24,12 @@ static int await(const struct esk_link *link, short events) {
 }
 
 static int send_all(const struct esk_link *link, struct esk_slice bytes) {
-    if (link->tls != NULL && bytes.size > 0 && esk_tls_client_encrypt(link->tls, bytes) != 0) {
+    if (link->tls != nullptr && bytes.size > 0 && esk_tls_client_encrypt(link->tls, bytes) != 0) {
         return EPROTO;
     }
     int number = EAGAIN;
     while (number == EAGAIN && (number = await(link, POLLOUT)) == 0) {
-        if (link->tls != NULL) {
+        if (link->tls != nullptr) {
             number = esk_tls_client_flush(link->tls);
             continue;
         }
@@ -88,7 +88,7 @@ enum esk_err esk_link_open(struct esk_link *link, struct esk_tls_client_options 
     if (number != 0) {
         return esk_fail(error, ESK_ERR_IO, "%s", gai_strerror(number));
     }
-    for (const struct addrinfo *each = addresses; each != NULL && !link->is_open;
+    for (const struct addrinfo *each = addresses; each != nullptr && !link->is_open;
          each = each->ai_next) {
         number = esk_socket_connect(each, &link->fd);
         if (number == EINPROGRESS && (number = await(link, POLLOUT)) == 0) {
@@ -101,7 +101,7 @@ enum esk_err esk_link_open(struct esk_link *link, struct esk_tls_client_options 
     }
     freeaddrinfo(addresses);
     tls.server_name = link->host;
-    if (number == 0 && tls.credentials != NULL) {
+    if (number == 0 && tls.credentials != nullptr) {
         number = shake_hands(link, &tls);
         if (number != 0) {
             return esk_fail_errno(error, ESK_ERR_IO, number,
@@ -125,7 +125,7 @@ enum esk_err esk_link_exchange(struct esk_link *link, struct esk_slice request,
         *response = esk_slice(bytes, esk_load_u32(size));
         number = receive_all(link, bytes, response->size);
     }
-    if (number == EPROTO && link->tls != NULL) {
+    if (number == EPROTO && link->tls != nullptr) {
         check_tls(link, link->tls->failure);
     }
     return number == 0 ? ESK_OK
@@ -138,6 +138,6 @@ void esk_link_close(struct esk_link *link) {
         esk_tls_client_destroy(link->tls, false);
         close(link->fd);
     }
-    link->tls = NULL;
+    link->tls = nullptr;
     link->is_open = false;
 }

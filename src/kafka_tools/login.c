@@ -13,14 +13,14 @@
 
 static const char *property(const char *name) {
     const char *value = esk_property_value(ESK_OF_CLIENT, name, "");
-    return *value != '\0' ? value : NULL;
+    return *value != '\0' ? value : nullptr;
 }
 
-/* Returns a file in memory with the property's value, or NULL. */
+/* Returns a file in memory with the property's value, or nullptr. */
 static const char *as_file(const char *name) {
     const char *value = property(name);
-    if (value == NULL) {
-        return NULL;
+    if (value == nullptr) {
+        return nullptr;
     }
     const int fd = memfd_create(name, MFD_CLOEXEC);
     if (fd < 0 || write(fd, value, strlen(value)) != (ssize_t)strlen(value)) {
@@ -47,13 +47,13 @@ static struct esk_tls_client_options read_tls(bool has_tls) {
     /* A store's contents show its type, and Esker's brokers offer only TLS 1.2 and 1.3. */
     const char *unneeded =
         "ssl.keystore.type ssl.truststore.type ssl.protocol ssl.enabled.protocols";
-    while (unneeded != NULL) {
+    while (unneeded != nullptr) {
         (void)property(esk_tool_split(&unneeded, " "));
     }
     if (!has_tls) {
         return tls;
     }
-    if ((files.certificate == NULL) != (files.key == NULL)) {
+    if ((files.certificate == nullptr) != (files.key == nullptr)) {
         esk_tool_fail("set both ssl.keystore.key and ssl.keystore.certificate.chain");
     }
     static struct esk_certificates *certificates;
@@ -61,10 +61,11 @@ static struct esk_tls_client_options read_tls(bool has_tls) {
     if (esk_certificates_load(&files, &certificates, &error) != ESK_OK) {
         /* The message begins with an option of the broker. */
         const char *cause = error.text, *option = esk_tool_split(&cause, ": ");
-        esk_tool_fail("the %s store: %s", strstr(option, "-ca") != NULL ? "trust" : "key", cause);
+        esk_tool_fail("the %s store: %s", strstr(option, "-ca") != nullptr ? "trust" : "key",
+                      cause);
     }
     tls.credentials = esk_certificates_credentials(certificates);
-    if (files.client_authorities == NULL) {
+    if (files.client_authorities == nullptr) {
         esk_tls_trust_system(tls.credentials);
     }
     return tls;
@@ -74,27 +75,27 @@ static struct esk_tls_client_options read_tls(bool has_tls) {
 static void read_user(const char *jaas, struct esk_tool_login *login) {
     const char *path = esk_jaas_file_named(esk_tool_arena, getenv("KAFKA_OPTS") ?: "");
     struct esk_buffer options = {0};
-    struct esk_property *line = NULL;
+    struct esk_property *line = nullptr;
     struct esk_error error;
     enum esk_err err = ESK_OK;
     char *text;
-    if (jaas != NULL) {
-        err = esk_jaas_read_options(jaas, NULL, &options, &error);
-    } else if (path != NULL &&
+    if (jaas != nullptr) {
+        err = esk_jaas_read_options(jaas, nullptr, &options, &error);
+    } else if (path != nullptr &&
                (err = esk_java_text_load(esk_tool_arena, path, &text, &error)) == ESK_OK) {
         err = esk_jaas_read_options(text, "KafkaClient", &options, &error);
     }
     if (err != ESK_OK ||
         esk_properties_parse(esk_tool_arena, esk_tool_text(esk_buffer_slice(&options)), &line,
                              &error) != ESK_OK) {
-        esk_tool_fail("%s: %s", jaas != NULL ? "sasl.jaas.config" : "KAFKA_OPTS", error.text);
+        esk_tool_fail("%s: %s", jaas != nullptr ? "sasl.jaas.config" : "KAFKA_OPTS", error.text);
     }
     esk_buffer_fini(&options);
-    for (; line != NULL; line = line->next) {
+    for (; line != nullptr; line = line->next) {
         login->user = strcmp(line->name, "username") == 0 ? line->value : login->user;
         login->password = strcmp(line->name, "password") == 0 ? line->value : login->password;
     }
-    if (login->user == NULL || login->password == NULL) {
+    if (login->user == nullptr || login->password == nullptr) {
         esk_tool_fail("set sasl.jaas.config to a login module with a username and a password");
     }
 }

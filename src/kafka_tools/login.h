@@ -5,8 +5,8 @@
 #include "client/tls/session.h"
 
 struct esk_tool_login {
-    struct esk_tls_client_options tls; /* tls.credentials is NULL without TLS. */
-    const char *mechanism;             /* NULL without SASL. */
+    struct esk_tls_client_options tls; /* tls.credentials is nullptr without TLS. */
+    const char *mechanism;             /* nullptr without SASL. */
     const char *user, *password;
 };
 

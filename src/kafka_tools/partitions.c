@@ -21,7 +21,7 @@ struct esk_tool_partition *esk_partitions_find(struct esk_partitions list, const
                                                int32_t index) {
     const struct esk_tool_partition wanted = {.topic = topic, .index = index};
     return list.count > 0 ? bsearch(&wanted, list.items, (size_t)list.count, sizeof wanted, compare)
-                          : NULL;
+                          : nullptr;
 }
 
 struct esk_partitions esk_partitions_of(const struct esk_kafka_metadata_response *metadata) {
@@ -71,7 +71,7 @@ void esk_partitions_find_leaders(struct esk_partitions list) {
     ESK_EACH(each, list) {
         const struct esk_tool_partition *found =
             esk_partitions_find(current, each->topic, each->index);
-        each->leader = found != NULL ? found->leader : -1;
+        each->leader = found != nullptr ? found->leader : -1;
     }
 }
 
@@ -81,12 +81,12 @@ static struct esk_status list_offsets(struct esk_partitions waiting, int32_t lea
     struct esk_kafka_list_offsets_request request = {.replica_id = -1,
                                                      .isolation_level = is_committed};
     ESK_EACH(each, waiting) {
-        if (each->topic != NULL && each->leader == leader) {
+        if (each->topic != nullptr && each->leader == leader) {
             __auto_type topic = ESK_TOPIC_IN(request.topics, name, each->topic);
             ESK_ADD(
                 topic->partitions,
                 {.partition_index = each->index, .current_leader_epoch = -1, .timestamp = time});
-            each->topic = NULL;
+            each->topic = nullptr;
         }
     }
     struct esk_status status;
@@ -99,7 +99,7 @@ static struct esk_status list_offsets(struct esk_partitions waiting, int32_t lea
         ESK_EACH(partition, topic->partitions) {
             struct esk_tool_partition *result =
                 esk_partitions_find(results, name, partition->partition_index);
-            if (result != NULL) {
+            if (result != nullptr) {
                 result->offset = partition->offset;
             }
         }
@@ -118,12 +118,13 @@ struct esk_partitions esk_partitions_at(struct esk_partitions list, int64_t time
     do {
         const struct esk_partitions waiting = describe(list);
         ESK_EACH(each, waiting) {
-            each->topic =
-                esk_partitions_find(list, each->topic, each->index) != NULL ? each->topic : NULL;
+            each->topic = esk_partitions_find(list, each->topic, each->index) != nullptr
+                              ? each->topic
+                              : nullptr;
         }
         status.code = ESK_KAFKA_ERR_NONE;
         ESK_EACH(each, waiting) {
-            if (each->topic != NULL && status.code == ESK_KAFKA_ERR_NONE) {
+            if (each->topic != nullptr && status.code == ESK_KAFKA_ERR_NONE) {
                 status = list_offsets(waiting, each->leader, time, is_committed, results);
             }
         }
@@ -135,7 +136,7 @@ struct esk_partitions esk_partitions_at(struct esk_partitions list, int64_t time
 struct esk_partitions esk_offsets_fetch(const char *group) {
     const struct esk_kafka_offset_fetch_request request = {.group_id = esk_slice_text(group),
                                                            .topics.count = -1};
-    const __auto_type response = ESK_ASK(group, offset_fetch, &request, NULL);
+    const __auto_type response = ESK_ASK(group, offset_fetch, &request, nullptr);
     struct esk_partitions list = {0};
     ESK_EACH(topic, response->topics) {
         const char *name = esk_tool_text(topic->name);
@@ -173,7 +174,7 @@ struct esk_slice esk_consumer_protocol_encode(const char *name, const void *body
     struct esk_buffer bytes = {0};
     esk_buffer_u16(&bytes, 0);
     ESK_ASSERT(esk_kafka_encode(esk_kafka_layout_of(esk_kafka_message_named(name, 0), 0), body,
-                                &bytes, NULL) == ESK_OK);
+                                &bytes, nullptr) == ESK_OK);
     const struct esk_slice copy = esk_arena_copy(esk_tool_arena, esk_buffer_slice(&bytes));
     esk_buffer_fini(&bytes);
     return copy;
@@ -182,18 +183,19 @@ struct esk_slice esk_consumer_protocol_encode(const char *name, const void *body
 const void *esk_consumer_protocol_decode(const char *name, struct esk_slice bytes) {
     const void *body;
     size_t used;
-    return bytes.size > 2 && esk_kafka_decode_message(esk_kafka_message_named(name, 0), 0,
-                                                      esk_slice(bytes.data + 2, bytes.size - 2),
-                                                      esk_tool_arena, &body, &used, NULL) == ESK_OK
+    return bytes.size > 2 &&
+                   esk_kafka_decode_message(esk_kafka_message_named(name, 0), 0,
+                                            esk_slice(bytes.data + 2, bytes.size - 2),
+                                            esk_tool_arena, &body, &used, nullptr) == ESK_OK
                ? body
-               : NULL;
+               : nullptr;
 }
 
 struct esk_partitions esk_partitions_assigned(struct esk_slice assignment) {
     const struct esk_kafka_consumer_protocol_assignment *decoded =
         esk_consumer_protocol_decode("ConsumerProtocolAssignment", assignment);
     struct esk_partitions list = {0};
-    if (decoded != NULL) {
+    if (decoded != nullptr) {
         ESK_EACH(topic, decoded->assigned_partitions) {
             const char *name = esk_tool_text(topic->topic);
             ESK_EACH(index, topic->partitions) {

@@ -26,7 +26,7 @@ struct esk_partitions {
 
 void esk_partitions_add(struct esk_partitions *list, const char *topic, int32_t index);
 void esk_partitions_sort(struct esk_partitions *list); /* By topic, and then by index. */
-/* Searches a sorted list, and returns NULL if the partition is missing. */
+/* Searches a sorted list, and returns nullptr if the partition is missing. */
 struct esk_tool_partition *esk_partitions_find(struct esk_partitions list, const char *topic,
                                                int32_t index);
 /* Returns the sorted partitions of the metadata's topics, with their leaders. */
@@ -46,7 +46,7 @@ struct esk_status esk_offsets_commit(const char *group, int32_t generation, cons
                                      struct esk_partitions list);
 
 /* The consumer protocol's subscriptions and assignments, by the name of their definition. Decoding
- * returns NULL for other bytes. */
+ * returns nullptr for other bytes. */
 struct esk_slice esk_consumer_protocol_encode(const char *name, const void *body);
 const void *esk_consumer_protocol_decode(const char *name, struct esk_slice bytes);
 struct esk_partitions esk_partitions_assigned(struct esk_slice assignment); /* Sorted. */

@@ -26,7 +26,7 @@ _Noreturn void esk_tool_fail(const char *format, ...) {
     va_start(arguments, format);
     const char *message = format_list(format, arguments);
     va_end(arguments);
-    if (esk_tool_failure_prefix != NULL) {
+    if (esk_tool_failure_prefix != nullptr) {
         printf("%s%s\n", esk_tool_failure_prefix, message);
     }
     (void)fflush(stdout);
@@ -43,17 +43,17 @@ char *esk_tool_format(const char *format, ...) {
 }
 
 char *esk_tool_text(struct esk_slice bytes) {
-    return esk_arena_text(esk_tool_arena, bytes.data != NULL ? bytes : esk_slice_text(""));
+    return esk_arena_text(esk_tool_arena, bytes.data != nullptr ? bytes : esk_slice_text(""));
 }
 
 char *esk_tool_split(const char **rest, const char *separator) {
     const char *start = *rest;
-    if (start == NULL) {
-        return NULL;
+    if (start == nullptr) {
+        return nullptr;
     }
     const char *end = strstr(start, separator);
-    *rest = end != NULL ? end + strlen(separator) : NULL;
-    return esk_tool_text(esk_slice(start, end != NULL ? (size_t)(end - start) : strlen(start)));
+    *rest = end != nullptr ? end + strlen(separator) : nullptr;
+    return esk_tool_text(esk_slice(start, end != nullptr ? (size_t)(end - start) : strlen(start)));
 }
 
 int64_t esk_tool_number(const char *text, const char *what, int64_t min, int64_t max) {
@@ -71,7 +71,7 @@ struct esk_regex *esk_tool_pattern(const char *text) {
     const char *rest = text ?: ".*";
     char *pattern = esk_tool_format("%s", rest), *end = pattern;
     for (; *rest != '\0'; rest++) {
-        if (strchr(" \"'", *rest) == NULL) {
+        if (strchr(" \"'", *rest) == nullptr) {
             *end++ = (char)(*rest == ',' ? '|' : *rest);
         }
     }

@@ -19,7 +19,7 @@ struct esk_tool {
     const char *name;
     /* Each flag has a blank on both sides. It ends in "=" if it takes a value, in "?" if it may. */
     const char *flags;
-    const char *operands; /* For --help; may be NULL. */
+    const char *operands; /* For --help; may be nullptr. */
     void (*run)(void);
 };
 #define ESK_TOOL_CLIENT_FLAGS " bootstrap-server= command-config= "
@@ -37,12 +37,13 @@ extern const char *esk_tool_failure_prefix;
 _Noreturn void esk_tool_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 char *esk_tool_format(const char *format, ...) __attribute__((format(printf, 1, 2)));
 char *esk_tool_text(struct esk_slice bytes); /* A null slice gives "". */
-/* Returns the text before the separator, and moves *rest behind it, or to NULL if there is none.
- * Returns NULL if *rest is NULL. */
+/* Returns the text before the separator, and moves *rest behind it, or to nullptr if there is none.
+ * Returns nullptr if *rest is nullptr. */
 char *esk_tool_split(const char **rest, const char *separator);
 /* Fails unless the text is a number in the range. `what` names it. */
 int64_t esk_tool_number(const char *text, const char *what, int64_t min, int64_t max);
-/* Compiles a pattern of topics, in which a comma separates alternatives too. NULL matches all. */
+/* Compiles a pattern of topics, in which a comma separates alternatives too. nullptr matches all.
+ */
 struct esk_regex *esk_tool_pattern(const char *text);
 int64_t esk_tool_now_ms(void); /* A monotonic time. */
 int64_t esk_tool_wall_ms(void);
@@ -56,8 +57,8 @@ void *esk_tool_append(const void *items, int32_t *count, const void *item, size_
                          (__typeof__ (*(array).items)[]){__VA_ARGS__}, sizeof(*(array).items)))
 /* NOLINTBEGIN(bugprone-macro-parentheses): `item` is declared here. */
 #define ESK_EACH(item, array)                                                                      \
-    for (__auto_type item = (array).items; item != NULL && item - (array).items < (array).count;   \
-         item++)
+    for (__auto_type item = (array).items;                                                         \
+         item != nullptr && item - (array).items < (array).count; item++)
 /* NOLINTEND(bugprone-macro-parentheses) */
 /* Returns the last item without its const, which the comma removes. */
 #define ESK_LAST(array)                                                                            \
@@ -80,7 +81,7 @@ const char *esk_tool_join(const int32_t *numbers, int32_t count);
 void esk_flags_parse(const struct esk_tool *tool, char **words);
 /* These mark a flag as used. `names` may list several spellings, separated by blanks. */
 struct esk_texts esk_flag_values(const char *names);
-const char *esk_flag_value(const char *names); /* NULL if it is not given. */
+const char *esk_flag_value(const char *names); /* nullptr if it is not given. */
 const char *esk_flag_required(const char *names);
 bool esk_flag_given(const char *names);
 int64_t esk_flag_number(const char *names, int64_t otherwise, int64_t min, int64_t max);

@@ -15,7 +15,7 @@ struct eski_aborted_store {
 };
 
 void esk_aborted_fini(struct esk_aborted *aborted) {
-    if (aborted->store != NULL && atomic_fetch_sub(&aborted->store->references, 1) == 1) {
+    if (aborted->store != nullptr && atomic_fetch_sub(&aborted->store->references, 1) == 1) {
         free(aborted->store);
     }
     *aborted = (struct esk_aborted){0};
@@ -37,7 +37,7 @@ static void move_to_new_store(struct esk_aborted *aborted) {
 }
 
 static void append_range(struct esk_aborted *aborted, const struct esk_aborted_range *range) {
-    if (aborted->store == NULL || aborted->store->used == aborted->store->capacity) {
+    if (aborted->store == nullptr || aborted->store->used == aborted->store->capacity) {
         move_to_new_store(aborted);
     }
     struct eski_aborted_store *store = aborted->store;
@@ -73,8 +73,8 @@ static void insert_range(struct esk_aborted *aborted, struct esk_aborted_range r
 
 void esk_aborted_add(struct esk_aborted *aborted, const struct esk_aborted_range *range) {
     const struct esk_aborted_range *last =
-        aborted->count > 0 ? &aborted->ranges[aborted->count - 1] : NULL;
-    if (last != NULL &&
+        aborted->count > 0 ? &aborted->ranges[aborted->count - 1] : nullptr;
+    if (last != nullptr &&
         (last->marker_offset > range->marker_offset || last->stable_offset > range->first_offset)) {
         insert_range(aborted, *range);
     } else {
@@ -118,7 +118,7 @@ void esk_aborted_trim(struct esk_aborted *aborted, uint64_t start_offset) {
 }
 
 size_t esk_aborted_bytes(const struct esk_aborted *aborted) {
-    return aborted->store == NULL ? 0 : aborted->store->capacity * sizeof(*aborted->ranges);
+    return aborted->store == nullptr ? 0 : aborted->store->capacity * sizeof(*aborted->ranges);
 }
 
 bool esk_aborted_has_batch(const struct esk_aborted *aborted,

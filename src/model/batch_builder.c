@@ -40,7 +40,7 @@ static inline uint8_t *store_sized_bytes(uint8_t *at, struct esk_slice bytes) {
     return at + bytes.size;
 }
 
-/* Returns the header's name. A name cannot be null, so a NULL pointer means an empty name. */
+/* Returns the header's name. A name cannot be null, so a nullptr pointer means an empty name. */
 static inline struct esk_slice name_of(const struct esk_record_header *header) {
     return header->name.data ? header->name : esk_slice("", 0);
 }
@@ -107,7 +107,7 @@ void esk_batch_write_empty(uint8_t batch[ESK_BATCH_HEADER_BYTES], uint64_t offse
 }
 
 struct esk_block *esk_batch_builder_finish(struct esk_batch_builder *builder) {
-    ESK_ASSERT(builder->block != NULL);
+    ESK_ASSERT(builder->block != nullptr);
     bool is_empty = builder->record_count == 0; /* An empty batch still takes one offset. */
     struct esk_block *block = builder->block;
     uint8_t *at = block->data;
@@ -124,13 +124,13 @@ struct esk_block *esk_batch_builder_finish(struct esk_batch_builder *builder) {
     esk_store_u32(at + ESK_BATCH_AT_BASE_SEQUENCE, (uint32_t)builder->base_sequence);
     esk_store_u32(at + ESK_BATCH_AT_RECORD_COUNT, (uint32_t)builder->record_count);
     esk_batch_seal(at, block->size);
-    builder->block = NULL;
+    builder->block = nullptr;
     return block;
 }
 
 void esk_batch_builder_abandon(struct esk_batch_builder *builder) {
     esk_block_release(builder->block);
-    builder->block = NULL;
+    builder->block = nullptr;
 }
 
 void esk_batch_builder_mark(struct esk_batch_builder *builder, uint32_t position,

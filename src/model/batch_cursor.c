@@ -12,7 +12,7 @@ const char *esk_batch_cursor_peek(struct esk_batch_cursor *cursor, const uint8_t
     }
     const char *fault =
         esk_batch_parse_stored(head, cursor->end_position - cursor->position, header);
-    if (fault != NULL) {
+    if (fault != nullptr) {
         return fault;
     }
     if (!cursor->allows_gaps &&
@@ -22,7 +22,7 @@ const char *esk_batch_cursor_peek(struct esk_batch_cursor *cursor, const uint8_t
     uint64_t base = (uint64_t)header->base_offset;
     bool follows = cursor->allows_gaps ? base >= cursor->next_offset : base == cursor->next_offset;
     return follows && esk_batch_end_offset(header) <= cursor->end_offset
-               ? NULL
+               ? nullptr
                : "a batch with an unexpected offset";
 }
 
@@ -36,7 +36,7 @@ static const char *end_batch(struct esk_batch_cursor *cursor, bool is_crc_valid)
         return "a batch whose checksum is wrong";
     }
     esk_batch_cursor_skip(cursor);
-    return NULL;
+    return nullptr;
 }
 
 const char *esk_batch_cursor_take(struct esk_batch_cursor *cursor, const uint8_t *batch) {
@@ -45,7 +45,7 @@ const char *esk_batch_cursor_take(struct esk_batch_cursor *cursor, const uint8_t
 
 void esk_batch_stream_feed(struct esk_batch_stream *stream, struct esk_slice chunk) {
     const struct esk_batch_header *header = &stream->cursor.header;
-    while (chunk.size > 0 && stream->fault == NULL) {
+    while (chunk.size > 0 && stream->fault == nullptr) {
         bool is_in_head = stream->fed_bytes < ESK_BATCH_HEADER_BYTES;
         size_t size =
             (is_in_head ? ESK_BATCH_HEADER_BYTES : header->size_bytes) - stream->fed_bytes;
@@ -62,7 +62,7 @@ void esk_batch_stream_feed(struct esk_batch_stream *stream, struct esk_slice chu
             stream->crc = esk_crc32c(0, stream->head + ESK_BATCH_AT_ATTRIBUTES,
                                      ESK_BATCH_HEADER_BYTES - ESK_BATCH_AT_ATTRIBUTES);
         }
-        if (stream->fault == NULL && stream->fed_bytes == header->size_bytes) {
+        if (stream->fault == nullptr && stream->fed_bytes == header->size_bytes) {
             stream->fault = end_batch(&stream->cursor, stream->crc == header->crc);
             stream->fed_bytes = 0;
         }

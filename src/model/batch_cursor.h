@@ -3,7 +3,7 @@
  * neither the length nor the base offset, so these are checked against the batch's neighbours. The
  * records are not examined, and a batch may have fewer records than offsets.
  *
- * The caller supplies the bytes, on any thread. A check returns NULL or describes the fault, and
+ * The caller supplies the bytes, on any thread. A check returns nullptr or describes the fault, and
  * the cursor then stays at the damaged batch. */
 #pragma once
 

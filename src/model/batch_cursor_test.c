@@ -18,7 +18,7 @@ static struct esk_buffer make_segment(void) {
         struct esk_batch_builder builder;
         esk_batch_builder_begin(&builder, 1, 0);
         assert_int_equal(esk_batch_builder_add(&builder, esk_slice_text("key"),
-                                               esk_slice_text("value"), NULL, 0),
+                                               esk_slice_text("value"), nullptr, 0),
                          ESK_OK);
         struct esk_block *batch = esk_batch_builder_finish(&builder);
         esk_batch_patch(batch->data, FIRST_OFFSET + i, 1);
@@ -61,7 +61,7 @@ static void each_flipped_bit_is_found_but_those_of_the_leader_epoch(void **state
     for (size_t bit = 0; bit < 8 * segment.size; bit++) {
         size_t at = bit / 8 % (segment.size / BATCHES);
         segment.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
-        assert_int_equal(audit_in_chunks(&segment, 1 + bit % 100).fault == NULL,
+        assert_int_equal(audit_in_chunks(&segment, 1 + bit % 100).fault == nullptr,
                          at >= ESK_BATCH_AT_LEADER_EPOCH && at < ESK_BATCH_AT_MAGIC);
         segment.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
     }
@@ -106,5 +106,5 @@ int main(void) {
         cmocka_unit_test(a_gap_passes_only_where_it_is_allowed),
         cmocka_unit_test(a_wrong_base_offset_is_counted_only_below_the_wanted_offset),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

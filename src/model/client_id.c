@@ -34,7 +34,7 @@ static size_t suffix_size(struct esk_slice id) {
 }
 
 static bool is_separator(uint8_t byte) {
-    return byte != 0 && strchr("-_.:#@/ ", byte) != NULL;
+    return byte != 0 && strchr("-_.:#@/ ", byte) != nullptr;
 }
 
 struct esk_slice esk_client_id_stem(struct esk_slice id) {

@@ -32,5 +32,5 @@ static void a_stem_has_no_trailing_number_or_uuid(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_stem_has_no_trailing_number_or_uuid)};
-    return cmocka_run_group_tests_name("model.client_id", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("model.client_id", tests, nullptr, nullptr);
 }

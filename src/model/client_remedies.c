@@ -19,15 +19,15 @@ static uint64_t rank_of_version(const char *text) {
         if (digits == 0 || digits > PART_DIGITS_MAX || text[digits] != (part < 2 ? '.' : '\0')) {
             return 0;
         }
-        rank = rank << PART_BITS | strtoul(text, NULL, 10);
+        rank = rank << PART_BITS | strtoul(text, nullptr, 10);
         text += digits + 1;
     }
     return rank;
 }
 
 static bool is_binding(const struct esk_client_remedy *row, const char *name, const char *version) {
-    for (size_t i = 0; i < ESK_CLIENT_MARKS_MAX && row->marks[i] != NULL; i++) {
-        if (strstr(name, row->marks[i]) != NULL || strstr(version, row->marks[i]) != NULL) {
+    for (size_t i = 0; i < ESK_CLIENT_MARKS_MAX && row->marks[i] != nullptr; i++) {
+        if (strstr(name, row->marks[i]) != nullptr || strstr(version, row->marks[i]) != nullptr) {
             return true;
         }
     }
@@ -38,7 +38,7 @@ static bool is_binding(const struct esk_client_remedy *row, const char *name, co
 static const char *wrapped_version(const char *mark, const char *version) {
     const char *found = strstr(version, mark);
     size_t size = strlen(mark);
-    return found != NULL && found[size] == '-' ? found + size + 1 : "";
+    return found != nullptr && found[size] == '-' ? found + size + 1 : "";
 }
 
 static bool is_fixed(const struct esk_client_remedy *row, const char *version) {
@@ -56,7 +56,7 @@ static bool applies(const struct esk_client_remedy *row, const char *name, const
 uint32_t esk_client_remedies_select(const struct esk_client_remedy *table, const char *name,
                                     const char *version) {
     uint32_t flags = 0;
-    for (const struct esk_client_remedy *row = table; row->software != NULL; row++) {
+    for (const struct esk_client_remedy *row = table; row->software != nullptr; row++) {
         if (applies(row, name, version)) {
             flags |= (uint32_t)row->flag;
         }
@@ -66,7 +66,7 @@ uint32_t esk_client_remedies_select(const struct esk_client_remedy *table, const
 
 const char *esk_client_software_remark(const char *software) {
     if (strcmp(software, ESK_SOFTWARE_KAFKAJS) != 0) {
-        return NULL;
+        return nullptr;
     }
     return "This client appears to be KafkaJS. If a leader moves during a send to several "
            "partitions, KafkaJS can drop records and still report success, on Kafka too. Use "

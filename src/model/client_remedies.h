@@ -14,7 +14,7 @@
 struct esk_client_remedy {
     enum esk_remedy_flag flag;
     const char *software;
-    const char *marks[ESK_CLIENT_MARKS_MAX]; /* Unused ones are NULL. */
+    const char *marks[ESK_CLIENT_MARKS_MAX]; /* Unused ones are nullptr. */
     const char *fixed_in;                    /* Empty if no fix is known. */
 };
 
@@ -25,5 +25,5 @@ extern const struct esk_client_remedy esk_client_remedies[];
 uint32_t esk_client_remedies_select(const struct esk_client_remedy *table, const char *name,
                                     const char *version);
 
-/* Returns a warning about a bug of this software that the broker cannot remedy, or NULL. */
+/* Returns a warning about a bug of this software that the broker cannot remedy, or nullptr. */
 const char *esk_client_software_remark(const char *software);

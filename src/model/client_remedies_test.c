@@ -49,5 +49,5 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_remedy_applies_unless_the_version_is_known_to_be_fixed),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

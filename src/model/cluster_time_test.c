@@ -50,5 +50,5 @@ int main(void) {
         cmocka_unit_test(the_bounds_enclose_a_right_clock),
         cmocka_unit_test(only_the_wrong_one_of_three_clocks_has_a_large_skew),
     };
-    return cmocka_run_group_tests_name("model.cluster_time", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("model.cluster_time", tests, nullptr, nullptr);
 }

@@ -155,8 +155,8 @@ static enum esk_err inflate_lz4(struct esk_slice input, size_t limit_bytes,
         size_t room = offer_room(output, output->size - start, input.size, limit_bytes);
         size_t consumed = left;
         size_t produced = room;
-        hint =
-            LZ4F_decompress(context, output->data + output->size, &produced, at, &consumed, NULL);
+        hint = LZ4F_decompress(context, output->data + output->size, &produced, at, &consumed,
+                               nullptr);
         if (LZ4F_isError(hint)) {
             err = damaged(ESK_CODEC_LZ4, LZ4F_getErrorName(hint), error);
             break;
@@ -203,7 +203,7 @@ static enum esk_err inflate_zstd(struct esk_slice input, size_t limit_bytes,
         rest = esk_slice(rest.data + frame, rest.size - frame);
     }
     ZSTD_DCtx *context = eski_inflater_zstd_context();
-    if (context == NULL) {
+    if (context == nullptr) {
         return esk_fail(error, ESK_ERR_INTERNAL,
                         "cannot start zstd: there is no memory for its state");
     }
@@ -269,7 +269,7 @@ enum esk_err esk_inflate(enum esk_codec codec, struct esk_slice input, size_t li
     ESK_ASSERT(limit_bytes < SIZE_MAX / 4);
     size_t allowance = esk_large_work_allowance();
     if (allowance < limit_bytes && input.size < allowance &&
-        inflate_any(codec, input, allowance, output, NULL) == ESK_OK) {
+        inflate_any(codec, input, allowance, output, nullptr) == ESK_OK) {
         return ESK_OK;
     }
     esk_large_work_begin(limit_bytes);

@@ -25,7 +25,7 @@ static struct esk_slice sample(size_t size) {
 /* Returns whether the compressed bytes are portable, and frees the buffer. */
 static bool is_portable(enum esk_codec codec, struct esk_buffer *packed) {
     struct esk_buffer inflated = {0};
-    assert_int_equal(esk_inflate(codec, esk_buffer_slice(packed), 1 << 21, &inflated, NULL),
+    assert_int_equal(esk_inflate(codec, esk_buffer_slice(packed), 1 << 21, &inflated, nullptr),
                      ESK_OK);
     bool answer =
         esk_codec_is_portable(codec, esk_buffer_slice(packed), esk_buffer_slice(&inflated));
@@ -36,7 +36,7 @@ static bool is_portable(enum esk_codec codec, struct esk_buffer *packed) {
 }
 
 static void compress_with(enum esk_codec codec, size_t size, struct esk_buffer *packed) {
-    assert_int_equal(esk_compress(codec, sample(size), packed, NULL), ESK_OK);
+    assert_int_equal(esk_compress(codec, sample(size), packed, nullptr), ESK_OK);
 }
 
 static void lz4_frame(LZ4F_frameInfo_t info, struct esk_buffer *packed) {
@@ -153,5 +153,5 @@ int main(void) {
         cmocka_unit_test(snappy_is_a_bare_block_or_framing_of_version_1),
         cmocka_unit_test(zstd_keeps_to_a_window_of_at_most_128_mib),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -35,7 +35,7 @@ static inline uint64_t eski_zstd_window_bytes(uint8_t descriptor) {
  * its decompressed size. */
 size_t eski_inflater_first_room(const struct esk_buffer *output, size_t input_size, size_t most);
 
-/* Returns the calling thread's zstd context, or NULL if there is no memory for it. */
+/* Returns the calling thread's zstd context, or nullptr if there is no memory for it. */
 struct ZSTD_DCtx_s *eski_inflater_zstd_context(void);
 
 /* Decompresses a single LZ4 frame of independent blocks straight into `output`, and verifies its

@@ -99,7 +99,7 @@ static void a_cut_or_flipped_input_is_an_error_or_bounded(void **state) {
         for (size_t size = 0; size < packed.size; size++) {
             output.size = 0;
             enum esk_err err = esk_inflate((enum esk_codec)codec, esk_slice(packed.data, size),
-                                           plain.size, &output, NULL);
+                                           plain.size, &output, nullptr);
             if (codec == ESK_CODEC_SNAPPY && size <= 16) {
                 /* A truncated header is parsed as the length of a raw block. A complete header
                  * alone is a valid empty stream. */
@@ -112,8 +112,8 @@ static void a_cut_or_flipped_input_is_an_error_or_bounded(void **state) {
         for (size_t bit = 0; bit < packed.size * 8; bit++) {
             packed.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
             output.size = 0;
-            enum esk_err err =
-                esk_inflate((enum esk_codec)codec, esk_buffer_slice(&packed), 4096, &output, NULL);
+            enum esk_err err = esk_inflate((enum esk_codec)codec, esk_buffer_slice(&packed), 4096,
+                                           &output, nullptr);
             assert_true(err == ESK_OK || err == ESK_ERR_CORRUPT || err == ESK_ERR_TOO_LARGE);
             assert_true(output.size <= 4096);
             packed.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
@@ -152,18 +152,18 @@ static void declared_sizes_are_checked_before_allocation(void **state) {
     esk_buffer_init(&output);
     const uint8_t snappy_4g[] = {0xff, 0xff, 0xff, 0xff, 0x0f, 0x00, 'x'};
     assert_int_equal(esk_inflate(ESK_CODEC_SNAPPY, esk_slice(snappy_4g, sizeof(snappy_4g)), 1 << 20,
-                                 &output, NULL),
+                                 &output, nullptr),
                      ESK_ERR_TOO_LARGE);
     const uint8_t snappy_1m[] = {0x80, 0x80, 0x40, 0x00, 'x'};
     assert_int_equal(esk_inflate(ESK_CODEC_SNAPPY, esk_slice(snappy_1m, sizeof(snappy_1m)), 1 << 20,
-                                 &output, NULL),
+                                 &output, nullptr),
                      ESK_ERR_CORRUPT);
     const uint8_t zstd_4g[] = {0x28, 0xb5, 0x2f, 0xfd, 0xa0, 0xff, 0xff, 0xff, 0xff, 0x01, 0, 0};
     assert_int_equal(
-        esk_inflate(ESK_CODEC_ZSTD, esk_slice(zstd_4g, sizeof(zstd_4g)), 1 << 20, &output, NULL),
+        esk_inflate(ESK_CODEC_ZSTD, esk_slice(zstd_4g, sizeof(zstd_4g)), 1 << 20, &output, nullptr),
         ESK_ERR_TOO_LARGE);
     assert_int_equal(output.capacity, 0);
-    assert_int_equal(esk_inflate((enum esk_codec)5, esk_slice(zstd_4g, 4), 100, &output, NULL),
+    assert_int_equal(esk_inflate((enum esk_codec)5, esk_slice(zstd_4g, 4), 100, &output, nullptr),
                      ESK_ERR_UNSUPPORTED);
     esk_buffer_fini(&output);
 }
@@ -176,5 +176,5 @@ int main(void) {
         cmocka_unit_test(a_bomb_is_refused_within_the_limit),
         cmocka_unit_test(declared_sizes_are_checked_before_allocation),
     };
-    return cmocka_run_group_tests_name("model.codec", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("model.codec", tests, nullptr, nullptr);
 }

@@ -26,10 +26,10 @@
 static inline uint32_t esk_feature_level(void) {
     uint32_t level = ESK_FEATURE_LEVEL;
 #ifdef ESK_TEST_HOOKS
-    level += getenv("ESKER_NEXT_RELEASE") != NULL;
+    level += getenv("ESKER_NEXT_RELEASE") != nullptr;
     const char *previous = getenv("ESKER_PREVIOUS_RELEASE");
-    if (previous != NULL) {
-        level = (uint32_t)strtoul(previous, NULL, 10);
+    if (previous != nullptr) {
+        level = (uint32_t)strtoul(previous, nullptr, 10);
     }
 #endif
     return level;

@@ -15,13 +15,13 @@ struct esk_idempotency_hash {
     uint32_t contents; /* The hash of the record's key and value. */
 };
 
-/* Hashes a record as its client sent it. NULL data means a null key or value. */
+/* Hashes a record as its client sent it. nullptr data means a null key or value. */
 static inline struct esk_idempotency_hash esk_idempotency_hash(struct esk_slice idempotency_key,
                                                                struct esk_slice key,
                                                                struct esk_slice value) {
     const struct esk_hash128 id = esk_hash128(idempotency_key.data, idempotency_key.size, 0);
-    uint64_t of_key = key.data != NULL ? esk_hash64(key.data, key.size) : 0;
-    uint64_t of_value = value.data != NULL ? esk_hash64(value.data, value.size) : 0;
+    uint64_t of_key = key.data != nullptr ? esk_hash64(key.data, key.size) : 0;
+    uint64_t of_value = value.data != nullptr ? esk_hash64(value.data, value.size) : 0;
     return (struct esk_idempotency_hash){id.low, (uint32_t)id.high,
                                          (uint32_t)(of_key >> 32) ^ (uint32_t)of_value};
 }

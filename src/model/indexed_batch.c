@@ -43,11 +43,11 @@ static bool build_index(struct esk_indexed_batch *batch) {
 
 struct esk_indexed_batch *esk_indexed_batch_create(struct esk_slice batch, size_t limit_bytes) {
     struct esk_indexed_batch *made = esk_alloc_zeroed(1, sizeof *made);
-    if (esk_batch_parse(batch, &made->header, NULL) != ESK_OK ||
-        esk_batch_inflate(batch, limit_bytes, &made->records, NULL) != ESK_OK ||
+    if (esk_batch_parse(batch, &made->header, nullptr) != ESK_OK ||
+        esk_batch_inflate(batch, limit_bytes, &made->records, nullptr) != ESK_OK ||
         !build_index(made)) {
         esk_indexed_batch_destroy(made);
-        return NULL;
+        return nullptr;
     }
     memcpy(made->header_bytes, batch.data, ESK_BATCH_HEADER_BYTES);
     made->records.data = esk_realloc(made->records.data, made->records.size);
@@ -56,7 +56,7 @@ struct esk_indexed_batch *esk_indexed_batch_create(struct esk_slice batch, size_
 }
 
 void esk_indexed_batch_destroy(struct esk_indexed_batch *batch) {
-    if (batch != NULL) {
+    if (batch != nullptr) {
         esk_buffer_fini(&batch->records);
         esk_buffer_fini(&batch->index);
         free(batch);

@@ -9,10 +9,10 @@
 
 struct esk_indexed_batch;
 
-/* Copies a complete batch. Returns NULL if its records are malformed, or are larger than
+/* Copies a complete batch. Returns nullptr if its records are malformed, or are larger than
  * limit_bytes, which must be below 2 GiB. */
 struct esk_indexed_batch *esk_indexed_batch_create(struct esk_slice batch, size_t limit_bytes);
-void esk_indexed_batch_destroy(struct esk_indexed_batch *batch); /* Does nothing for NULL. */
+void esk_indexed_batch_destroy(struct esk_indexed_batch *batch); /* Does nothing for nullptr. */
 /* Returns the memory that the batch and its index use. */
 size_t esk_indexed_batch_bytes(const struct esk_indexed_batch *batch);
 

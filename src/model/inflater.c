@@ -37,7 +37,7 @@ static struct inflater *own_inflater(void) {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     (void)pthread_once(&once, create_key);
     struct inflater *inflater = pthread_getspecific(inflater_key);
-    if (inflater == NULL) {
+    if (inflater == nullptr) {
         inflater = esk_alloc_zeroed(1, sizeof *inflater);
         int result = pthread_setspecific(inflater_key, inflater);
         ESK_ASSERT(result == 0);
@@ -47,7 +47,7 @@ static struct inflater *own_inflater(void) {
 
 ZSTD_DCtx *eski_inflater_zstd_context(void) {
     struct inflater *inflater = own_inflater();
-    if (inflater->zstd == NULL) {
+    if (inflater->zstd == nullptr) {
         inflater->zstd = ZSTD_createDCtx();
     }
     return inflater->zstd;
@@ -61,7 +61,7 @@ struct esk_buffer esk_inflater_take_buffer(void) {
 }
 
 void esk_inflater_keep_buffer(struct esk_buffer *buffer) {
-    if (buffer->data == NULL || buffer->capacity > ESK_INFLATER_KEPT_BYTES_MAX) {
+    if (buffer->data == nullptr || buffer->capacity > ESK_INFLATER_KEPT_BYTES_MAX) {
         esk_buffer_fini(buffer);
         return;
     }

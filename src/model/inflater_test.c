@@ -135,7 +135,7 @@ static void a_later_gzip_block_with_an_incomplete_code_is_refused(void **state) 
         assert_int_equal(check_gzip_against_library(esk_buffer_slice(&packed), LIMIT_BYTES),
                          i == 0);
         assert_int_equal(
-            esk_inflate(ESK_CODEC_GZIP, esk_buffer_slice(&packed), LIMIT_BYTES, &plain, NULL),
+            esk_inflate(ESK_CODEC_GZIP, esk_buffer_slice(&packed), LIMIT_BYTES, &plain, nullptr),
             i == 0 ? ESK_OK : ESK_ERR_CORRUPT);
         esk_buffer_fini(&packed);
         esk_buffer_fini(&plain);
@@ -220,7 +220,7 @@ static void a_zstd_frame_of_unknown_size_does_not_allocate_the_limit(void **stat
     struct esk_buffer text = {0}, packed = {0}, output = {0};
     deflate_zstd(make_text(500000, 100, &text), false, &packed);
     assert_int_equal(
-        esk_inflate(ESK_CODEC_ZSTD, esk_buffer_slice(&packed), 64 << 20, &output, NULL), ESK_OK);
+        esk_inflate(ESK_CODEC_ZSTD, esk_buffer_slice(&packed), 64 << 20, &output, nullptr), ESK_OK);
     assert_int_equal(output.size, text.size);
     assert_memory_equal(output.data, text.data, text.size);
     assert_true(output.capacity <= ESK_INFLATER_KEPT_BYTES_MAX);
@@ -240,7 +240,7 @@ static void *use_buffer(void *context) {
     *size = buffer.size == 0 ? buffer.capacity : SIZE_MAX;
     esk_inflater_keep_buffer(&buffer);
     (void)eski_inflater_zstd_context(); /* A sanitizer checks that the thread's exit frees it. */
-    return NULL;
+    return nullptr;
 }
 
 static void a_thread_keeps_a_buffer_up_to_the_limit(void **state) {
@@ -248,8 +248,8 @@ static void a_thread_keeps_a_buffer_up_to_the_limit(void **state) {
     for (size_t excess = 0; excess <= 1; excess++) {
         size_t size = ESK_INFLATER_KEPT_BYTES_MAX + excess;
         pthread_t thread;
-        assert_int_equal(pthread_create(&thread, NULL, use_buffer, &size), 0);
-        assert_int_equal(pthread_join(thread, NULL), 0);
+        assert_int_equal(pthread_create(&thread, nullptr, use_buffer, &size), 0);
+        assert_int_equal(pthread_join(thread, nullptr), 0);
         assert_int_equal(size, excess ? 0 : ESK_INFLATER_KEPT_BYTES_MAX);
     }
 }
@@ -266,5 +266,5 @@ int main(void) {
         cmocka_unit_test(a_zstd_frame_of_unknown_size_does_not_allocate_the_limit),
         cmocka_unit_test(a_thread_keeps_a_buffer_up_to_the_limit),
     };
-    return cmocka_run_group_tests_name("model.inflater", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("model.inflater", tests, nullptr, nullptr);
 }

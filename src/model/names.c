@@ -50,7 +50,7 @@ size_t esk_utf8_valid_size(struct esk_slice bytes) {
         if (stop == bytes.data + i) {
             break;
         }
-        i = stop != NULL ? (size_t)(stop - bytes.data) : i + size;
+        i = stop != nullptr ? (size_t)(stop - bytes.data) : i + size;
     }
     return i;
 }

@@ -7,7 +7,7 @@
 #include "base/error.h"
 
 /* Checks a topic name: 1 to 249 characters from A-Z a-z 0-9 . - _, but not "." or "..". `error` may
- * be NULL. */
+ * be nullptr. */
 enum esk_err esk_topic_name_check(struct esk_slice name, struct esk_error *error);
 /* Returns whether two topic names differ only in case and separators, and in at most one letter
  * that is added, changed or swapped with the next. Names of a series, such as "logs-1" and "logs-2"
@@ -16,7 +16,7 @@ bool esk_topic_names_are_close(struct esk_slice one, struct esk_slice other);
 
 /* Checks a group id or producer id: 1 to 200 bytes of UTF-8 without control characters (U+0000 to
  * U+001F, U+007F to U+009F). The error message begins with `what`, such as "group" or
- * "producer_id". `error` may be NULL. */
+ * "producer_id". `error` may be nullptr. */
 enum esk_err esk_id_check(struct esk_slice id, const char *what, struct esk_error *error);
 
 /* Returns whether the bytes are strict UTF-8 (RFC 3629): no surrogates, no overlong encodings and

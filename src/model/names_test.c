@@ -8,11 +8,11 @@
 #include <cmocka.h>
 
 static enum esk_err topic(const char *name) {
-    return esk_topic_name_check(esk_slice_text(name), NULL);
+    return esk_topic_name_check(esk_slice_text(name), nullptr);
 }
 
 static enum esk_err id(const void *bytes, size_t size) {
-    return esk_id_check(esk_slice(bytes, size), "group", NULL);
+    return esk_id_check(esk_slice(bytes, size), "group", nullptr);
 }
 
 static void topic_names_have_their_alphabet_and_length(void **state) {
@@ -31,9 +31,9 @@ static void topic_names_have_their_alphabet_and_length(void **state) {
     for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++) {
         assert_int_equal(topic(refused[i]), ESK_ERR_INVALID);
     }
-    assert_int_equal(esk_topic_name_check(esk_slice("a\0b", 3), NULL), ESK_ERR_INVALID);
+    assert_int_equal(esk_topic_name_check(esk_slice("a\0b", 3), nullptr), ESK_ERR_INVALID);
     struct esk_error error;
-    esk_topic_name_check(esk_slice(NULL, 0), &error);
+    esk_topic_name_check(esk_slice(nullptr, 0), &error);
     assert_string_equal(error.text, "topic name must have 1 to 249 characters, not 0");
 }
 
@@ -43,7 +43,7 @@ static void ids_are_text_without_control_characters(void **state) {
     memset(long_id, 'x', sizeof(long_id));
     assert_int_equal(id(long_id, 200), ESK_OK);
     assert_int_equal(id(long_id, 201), ESK_ERR_INVALID);
-    assert_int_equal(id(NULL, 0), ESK_ERR_INVALID);
+    assert_int_equal(id(nullptr, 0), ESK_ERR_INVALID);
     assert_int_equal(id("checkout svc/1 \xe2\x82\xac", 18), ESK_OK);
     assert_int_equal(id("\xc2\xa0", 2), ESK_OK);
     assert_int_equal(id("\xc2\x9f", 2), ESK_ERR_INVALID);
@@ -105,7 +105,7 @@ static void utf8_finds_the_first_bad_byte_at_every_place(void **state) {
         bytes[at] = 0xff;
         assert_int_equal(esk_utf8_valid_size(esk_slice(bytes, sizeof(bytes))), at);
     }
-    assert_true(esk_utf8_valid(esk_slice(NULL, 0)));
+    assert_true(esk_utf8_valid(esk_slice(nullptr, 0)));
 }
 
 static void misspellings_are_close_and_series_are_not(void **state) {
@@ -144,5 +144,5 @@ int main(void) {
         cmocka_unit_test(utf8_accepts_exactly_the_scalar_values),
         cmocka_unit_test(utf8_finds_the_first_bad_byte_at_every_place),
     };
-    return cmocka_run_group_tests_name("model.names", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("model.names", tests, nullptr, nullptr);
 }

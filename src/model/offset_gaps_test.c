@@ -41,5 +41,5 @@ int main(void) {
         cmocka_unit_test(billions_of_records_are_no_gap),
         cmocka_unit_test(an_estimate_that_begins_inside_a_gap_is_small),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -14,7 +14,7 @@ void esk_participants_init(struct esk_participants *participants) {
 void esk_participants_fini(struct esk_participants *participants) {
     size_t position = 0;
     void *row;
-    while (esk_u64_map_next(&participants->by_id, &position, NULL, &row)) {
+    while (esk_u64_map_next(&participants->by_id, &position, nullptr, &row)) {
         free(row);
     }
     esk_u64_map_fini(&participants->by_id);
@@ -23,13 +23,13 @@ void esk_participants_fini(struct esk_participants *participants) {
 const struct esk_participant *
 esk_participants_find_open(const struct esk_participants *participants, uint64_t producer_id) {
     const struct esk_participant *row = esk_u64_map_get(&participants->by_id, producer_id);
-    return row != NULL && row->is_open ? row : NULL;
+    return row != nullptr && row->is_open ? row : nullptr;
 }
 
 bool esk_participants_have_ended(const struct esk_participants *participants, uint64_t producer_id,
                                  uint64_t serial) {
     const struct esk_participant *row = esk_u64_map_get(&participants->by_id, producer_id);
-    return row != NULL && (serial < row->serial || (serial == row->serial && !row->is_open));
+    return row != nullptr && (serial < row->serial || (serial == row->serial && !row->is_open));
 }
 
 void esk_participants_remove(struct esk_participants *participants, uint64_t producer_id) {
@@ -40,7 +40,7 @@ void esk_participants_remove(struct esk_participants *participants, uint64_t pro
 
 static void forget_ended_before(struct esk_participants *participants, int64_t time_ms) {
     struct esk_participant *row;
-    while ((row = (void *)esk_list_first(&participants->ended)) != NULL &&
+    while ((row = (void *)esk_list_first(&participants->ended)) != nullptr &&
            row->changed_ms < time_ms) {
         esk_participants_remove(participants, row->producer_id);
     }
@@ -52,7 +52,7 @@ void esk_participants_put(struct esk_participants *participants,
         forget_ended_before(participants, row->changed_ms - ESK_PARTICIPANT_IDLE_MS);
     }
     struct esk_participant *own = esk_u64_map_get(&participants->by_id, row->producer_id);
-    if (own == NULL) {
+    if (own == nullptr) {
         own = esk_alloc(sizeof(*own));
         esk_u64_map_put(&participants->by_id, row->producer_id, own);
     } else {

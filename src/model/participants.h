@@ -39,7 +39,8 @@ struct esk_participants {
 void esk_participants_init(struct esk_participants *participants);
 void esk_participants_fini(struct esk_participants *participants);
 
-/* Returns the producer's open transaction, or NULL. The result is valid until the next change. */
+/* Returns the producer's open transaction, or nullptr. The result is valid until the next change.
+ */
 const struct esk_participant *
 esk_participants_find_open(const struct esk_participants *participants, uint64_t producer_id);
 bool esk_participants_have_ended(const struct esk_participants *participants, uint64_t producer_id,

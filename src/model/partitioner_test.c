@@ -51,5 +51,5 @@ int main(void) {
         cmocka_unit_test(murmur2_is_java_s_to_positive),
         cmocka_unit_test(crc32_is_unsigned_as_in_librdkafka),
     };
-    return cmocka_run_group_tests_name("model.partitioner", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("model.partitioner", tests, nullptr, nullptr);
 }

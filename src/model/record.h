@@ -5,8 +5,8 @@
 
 #include "base/bytes.h"
 
-/* A decoded record, which points into the batch's bytes. A slice whose `data` is NULL means null,
- * which differs from empty. */
+/* A decoded record, which points into the batch's bytes. A slice whose `data` is nullptr means
+ * null, which differs from empty. */
 struct esk_record {
     int64_t timestamp_delta;
     int32_t offset_delta;

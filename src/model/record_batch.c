@@ -64,7 +64,7 @@ const char *esk_batch_parse_stored(const uint8_t *at, uint64_t left,
     read_header(at, header);
     return header->base_offset < 0 || header->last_offset_delta < 0
                ? "a batch with an unexpected offset"
-               : NULL;
+               : nullptr;
 }
 
 bool esk_batch_crc_valid(const uint8_t *batch, const struct esk_batch_header *header) {
@@ -100,7 +100,7 @@ enum esk_err esk_batch_records(struct esk_slice batch, const struct esk_batch_he
     }
     scratch->size = 0;
     enum esk_err err = esk_inflate(esk_batch_codec(header), payload, limit_bytes, scratch, error);
-    *records = err ? esk_slice(NULL, 0) : esk_buffer_slice(scratch);
+    *records = err ? esk_slice(nullptr, 0) : esk_buffer_slice(scratch);
     return err;
 }
 
@@ -161,7 +161,7 @@ static inline bool sized_bytes(const uint8_t **at, const uint8_t *end, bool null
         return false;
     }
     if (size < 0) {
-        *bytes = (struct esk_slice){NULL, 0};
+        *bytes = (struct esk_slice){nullptr, 0};
         return nullable && size == -1;
     }
     if (size > end - *at) {
@@ -246,7 +246,7 @@ bool esk_batch_may_have_delays(struct esk_slice batch) {
     return (esk_load_u16(batch.data + ESK_BATCH_AT_ATTRIBUTES) & ESK_BATCH_CODEC_MASK) !=
                ESK_CODEC_NONE ||
            memmem(batch.data, batch.size, ESK_DELIVER_AT_HEADER,
-                  sizeof ESK_DELIVER_AT_HEADER - 1) != NULL;
+                  sizeof ESK_DELIVER_AT_HEADER - 1) != nullptr;
 }
 
 /* --- Validating a batch --- */
@@ -318,8 +318,8 @@ __attribute__((flatten)) enum esk_err esk_batch_stats(struct esk_slice records,
         seen.record_bytes += size;
         seen.oldest_ms = ESK_MIN(timestamp, seen.oldest_ms);
         seen.newest_ms = ESK_MAX(timestamp, seen.newest_ms);
-        seen.has_keyless |= record.key.data == NULL;
-        if (compares_prefixes && record.value.data != NULL) {
+        seen.has_keyless |= record.key.data == nullptr;
+        if (compares_prefixes && record.value.data != nullptr) {
             uint64_t prefix = has_headers ? UINT64_MAX : prefix_of(record.value);
             bits_of_any |= prefix;
             bits_of_all &= prefix;

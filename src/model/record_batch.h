@@ -49,8 +49,8 @@
 
 /* Returns whether the record has a key and an empty value that is stored as such. */
 static inline bool esk_record_keeps_empty(const struct esk_record *record) {
-    return record->key.data != NULL && record->value.data != NULL && record->value.size == 0 &&
-           !(record->attributes & ESK_RECORD_CAME_EMPTY);
+    return record->key.data != nullptr && record->value.data != nullptr &&
+           record->value.size == 0 && !(record->attributes & ESK_RECORD_CAME_EMPTY);
 }
 
 struct esk_batch_header {
@@ -85,13 +85,13 @@ static inline int64_t esk_batch_largest_ms(const uint8_t *batch) {
 
 /* Parses the header of the first batch in `bytes`, without checking the CRC or the records. Returns
  * ESK_ERR_CORRUPT if `bytes` is shorter than the header or the declared length, or if that length
- * is below 49. Returns ESK_ERR_VERSION for a wrong magic. `error` may be NULL. */
+ * is below 49. Returns ESK_ERR_VERSION for a wrong magic. `error` may be nullptr. */
 enum esk_err esk_batch_parse(struct esk_slice bytes, struct esk_batch_header *header,
                              struct esk_error *error);
 
 /* Parses the header of a batch in a file of consecutive batches, without checking the CRC or the
  * records. `at` points to the header, and `left` is the number of batch bytes in the file from
- * there on. Returns NULL on success, and otherwise a description of the problem. */
+ * there on. Returns nullptr on success, and otherwise a description of the problem. */
 const char *esk_batch_parse_stored(const uint8_t *at, uint64_t left,
                                    struct esk_batch_header *header);
 
@@ -112,7 +112,7 @@ struct esk_batch_limits {
 /* Fully validates an untrusted batch: lengths, magic, CRC, codec, counts and every record, which it
  * decompresses within the limits. Sets *record_bytes to the sum of the records' sizes. Returns
  * ESK_ERR_CORRUPT, ESK_ERR_VERSION (magic), ESK_ERR_UNSUPPORTED (codec) or ESK_ERR_TOO_LARGE.
- * `record_bytes` and `error` may be NULL. */
+ * `record_bytes` and `error` may be nullptr. */
 enum esk_err esk_batch_check(struct esk_slice bytes, const struct esk_batch_limits *limits,
                              struct esk_batch_header *header, uint64_t *record_bytes,
                              struct esk_error *error);
@@ -187,8 +187,8 @@ struct esk_batch_builder {
  * necessary. */
 void esk_batch_builder_begin(struct esk_batch_builder *builder, int64_t timestamp_ms,
                              size_t size_hint);
-/* Adds a record. A key or value whose `data` is NULL is stored as null. Returns ESK_ERR_TOO_LARGE
- * and adds nothing if the batch would exceed 2^31-1 bytes. */
+/* Adds a record. A key or value whose `data` is nullptr is stored as null. Returns
+ * ESK_ERR_TOO_LARGE and adds nothing if the batch would exceed 2^31-1 bytes. */
 enum esk_err esk_batch_builder_add(struct esk_batch_builder *builder, struct esk_slice key,
                                    struct esk_slice value, const struct esk_record_header *headers,
                                    int32_t header_count);

@@ -12,7 +12,7 @@
 
 static const struct esk_batch_limits dense = {1 << 20, 1 << 20, 1 << 20, true, false};
 static const struct esk_batch_limits sparse = {1 << 20, 1 << 20, 1 << 20, false, false};
-static const struct esk_slice null_bytes = {NULL, 0};
+static const struct esk_slice null_bytes = {nullptr, 0};
 
 /* A batch in which all fields are 0 except the length and magic. An independent program generated
  * this batch and the next from the protocol guide. Kafka's clients compute the same CRC. */
@@ -36,7 +36,7 @@ static enum esk_err check(const uint8_t *bytes, size_t size,
     memcpy(copy, bytes, size);
     struct esk_batch_header header;
     struct esk_error error;
-    enum esk_err err = esk_batch_check(esk_slice(copy, size), limits, &header, NULL, &error);
+    enum esk_err err = esk_batch_check(esk_slice(copy, size), limits, &header, nullptr, &error);
     free(copy);
     return err;
 }
@@ -54,7 +54,7 @@ static struct esk_block *build_two(void) {
         {esk_slice_text("b"), null_bytes},
     };
     assert_int_equal(esk_batch_builder_add(&builder, esk_slice_text("user-1"),
-                                           esk_slice_text("checkout"), NULL, 0),
+                                           esk_slice_text("checkout"), nullptr, 0),
                      ESK_OK);
     assert_int_equal(esk_batch_builder_add(&builder, null_bytes, esk_slice_text(""), headers, 2),
                      ESK_OK);
@@ -74,8 +74,8 @@ static void the_builder_makes_the_golden_bytes(void **state) {
 static void the_empty_batch_is_sound_but_no_producer_may_send_it(void **state) {
     (void)state;
     struct esk_batch_header header;
-    assert_int_equal(esk_batch_check(esk_slice(golden_empty, 61), &sparse, &header, NULL, NULL),
-                     ESK_OK);
+    assert_int_equal(
+        esk_batch_check(esk_slice(golden_empty, 61), &sparse, &header, nullptr, nullptr), ESK_OK);
     assert_int_equal(header.size_bytes, 61);
     assert_int_equal(header.crc, 0x595fb7dd);
     assert_int_equal(header.record_count, 0);
@@ -88,9 +88,9 @@ static void a_patch_leaves_the_crc_right(void **state) {
     esk_batch_patch(block->data, 1234567890123, 77);
     struct esk_batch_header header;
     uint64_t record_bytes;
-    assert_int_equal(
-        esk_batch_check(esk_slice(block->data, block->size), &dense, &header, &record_bytes, NULL),
-        ESK_OK);
+    assert_int_equal(esk_batch_check(esk_slice(block->data, block->size), &dense, &header,
+                                     &record_bytes, nullptr),
+                     ESK_OK);
     assert_true(header.base_offset == 1234567890123);
     assert_int_equal(header.leader_epoch, 77);
     assert_int_equal(record_bytes, 6 + 8 + 3);
@@ -146,17 +146,18 @@ static void records_come_back_through_every_codec(void **state) {
         struct esk_batch_header header;
         uint64_t record_bytes = 0;
         assert_int_equal(
-            esk_batch_check(esk_buffer_slice(&batch), &dense, &header, &record_bytes, NULL),
+            esk_batch_check(esk_buffer_slice(&batch), &dense, &header, &record_bytes, nullptr),
             ESK_OK);
         assert_int_equal(record_bytes, 17);
         assert_int_equal(esk_batch_codec(&header), codec);
         struct esk_slice records;
         assert_int_equal(
-            esk_batch_records(esk_buffer_slice(&batch), &header, 1000, &scratch, &records, NULL),
+            esk_batch_records(esk_buffer_slice(&batch), &header, 1000, &scratch, &records, nullptr),
             ESK_OK);
         expect_the_two_records(records);
         scratch.size = 0;
-        assert_int_equal(esk_batch_inflate(esk_buffer_slice(&batch), 1000, &scratch, NULL), ESK_OK);
+        assert_int_equal(esk_batch_inflate(esk_buffer_slice(&batch), 1000, &scratch, nullptr),
+                         ESK_OK);
         expect_the_two_records(esk_buffer_slice(&scratch));
         struct esk_batch_limits small = dense;
         small.inflated_bytes = 20;
@@ -193,7 +194,7 @@ static bool is_structure(size_t at) {
     static const uint8_t places[] = {61, 64, 65, 72, 81, 82, 85, 86, 87, 88, 89, 91, 93, 95};
     return (at >= ESK_BATCH_AT_LAST_DELTA && at < ESK_BATCH_AT_BASE_TIMESTAMP) ||
            (at >= ESK_BATCH_AT_RECORD_COUNT && at < ESK_BATCH_HEADER_BYTES) ||
-           memchr(places, (int)at, sizeof(places)) != NULL;
+           memchr(places, (int)at, sizeof(places)) != nullptr;
 }
 
 static void malformed_batches_with_a_valid_crc_are_refused(void **state) {
@@ -320,14 +321,15 @@ static void the_builder_grows_from_nothing_to_any_size(void **state) {
     memset(large, 'v', sizeof(large));
     for (int32_t i = 0; i < 20000; i++) {
         struct esk_slice value = esk_slice(large, i == 10000 ? sizeof(large) : (size_t)(i % 200));
-        assert_int_equal(esk_batch_builder_add(&builder, esk_slice(&i, sizeof(i)), value, NULL, 0),
-                         ESK_OK);
+        assert_int_equal(
+            esk_batch_builder_add(&builder, esk_slice(&i, sizeof(i)), value, nullptr, 0), ESK_OK);
     }
     struct esk_block *block = esk_batch_builder_finish(&builder);
     struct esk_batch_limits limits = {INT32_MAX, 0, 100000, true, false};
     struct esk_batch_header header;
     assert_int_equal(
-        esk_batch_check(esk_slice(block->data, block->size), &limits, &header, NULL, NULL), ESK_OK);
+        esk_batch_check(esk_slice(block->data, block->size), &limits, &header, nullptr, nullptr),
+        ESK_OK);
     assert_int_equal(header.size_bytes, block->size);
     assert_int_equal(header.producer_id, 1004);
     assert_int_equal(header.producer_epoch, 3);
@@ -405,5 +407,5 @@ int main(void) {
         cmocka_unit_test(timestamps_of_hostile_batches_do_not_overflow),
         cmocka_unit_test(a_frame_in_a_file_is_bounded_before_it_is_read),
     };
-    return cmocka_run_group_tests_name("model.record_batch", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("model.record_batch", tests, nullptr, nullptr);
 }

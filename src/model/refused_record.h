@@ -20,5 +20,5 @@ struct esk_refused_record esk_refused_record_of(const char *message);
 /* These words tell a sequence that was used for another record from a retry that is too old. */
 #define ESK_NOT_STORED_TEXT "was not stored"
 static inline bool esk_refusal_says_not_stored(const char *message) {
-    return strstr(message, ESK_NOT_STORED_TEXT) != NULL;
+    return strstr(message, ESK_NOT_STORED_TEXT) != nullptr;
 }

@@ -66,13 +66,13 @@ static void make_room(struct esk_timeline *timeline, uint64_t start_offset, int6
 void esk_timeline_add(struct esk_timeline *timeline, struct esk_timeline_span span,
                       uint64_t start_offset, int64_t now_ms) {
     struct esk_timeline_span *last =
-        timeline->count > 0 ? &timeline->spans[timeline->count - 1] : NULL;
+        timeline->count > 0 ? &timeline->spans[timeline->count - 1] : nullptr;
     timeline->end_offset = span.end_offset;
     timeline->is_end_unsure &= span.producer_id >= 0;
-    span.first_ms = ESK_MAX(span.first_ms, last != NULL ? last->last_ms : 0);
+    span.first_ms = ESK_MAX(span.first_ms, last != nullptr ? last->last_ms : 0);
     span.last_ms = ESK_MAX(span.last_ms, span.first_ms);
     int64_t length_max_ms = ESK_MAX((now_ms - span.last_ms) / SPANS_PER_AGE, (int64_t)SPAN_MS);
-    if (last != NULL && last->end_offset == span.first_offset &&
+    if (last != nullptr && last->end_offset == span.first_offset &&
         last->producer_id == span.producer_id && span.last_ms - last->first_ms < length_max_ms) {
         absorb(last, &span);
         return;
@@ -108,8 +108,8 @@ void esk_timeline_cut(struct esk_timeline *timeline, uint64_t offset) {
         timeline->count--;
     }
     struct esk_timeline_span *last =
-        timeline->count > 0 ? &timeline->spans[timeline->count - 1] : NULL;
-    if (last != NULL && last->end_offset > offset) {
+        timeline->count > 0 ? &timeline->spans[timeline->count - 1] : nullptr;
+    if (last != nullptr && last->end_offset > offset) {
         last->end_offset = offset;
         last->records = ESK_MIN(last->records, offset - last->first_offset);
     }
@@ -230,14 +230,14 @@ void esk_rate_serde(struct esk_serde *serde, double *per_s) {
 }
 
 void esk_backlog_serde(struct esk_serde *serde, struct esk_backlog **backlog) {
-    bool is_present = esk_serde_number(serde, *backlog != NULL) != 0;
+    bool is_present = esk_serde_number(serde, *backlog != nullptr) != 0;
     uint32_t count = is_present ? serde_span_count(serde, *backlog ? (*backlog)->count : 0) : 0;
     if (esk_serde_is_decoding(serde)) {
         size_t size = sizeof(**backlog) + count * sizeof(struct esk_timeline_span);
         free(*backlog);
-        *backlog = is_present ? esk_alloc_zeroed(1, size) : NULL;
+        *backlog = is_present ? esk_alloc_zeroed(1, size) : nullptr;
     }
-    if (*backlog != NULL) {
+    if (*backlog != nullptr) {
         (*backlog)->count = count;
         ESK_SERDE(serde, (*backlog)->now_ms);
         ESK_SERDE(serde, (*backlog)->retention_ms);

@@ -68,7 +68,7 @@ struct esk_backlog {
 /* Returns a backlog with the spans that end above `offset`. The caller frees it with free(). */
 struct esk_backlog *esk_backlog_create(const struct esk_timeline *timeline, uint64_t offset,
                                        int64_t now_ms);
-/* Encodes or decodes a backlog, which may be NULL. Decoding frees the previous backlog. */
+/* Encodes or decodes a backlog, which may be nullptr. Decoding frees the previous backlog. */
 void esk_backlog_serde(struct esk_serde *serde, struct esk_backlog **backlog);
 void esk_rate_serde(struct esk_serde *serde, double *per_s); /* Keeps three decimals. */
 

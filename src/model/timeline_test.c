@@ -158,5 +158,5 @@ int main(void) {
         cmocka_unit_test(the_nearer_retention_limit_counts),
         cmocka_unit_test(the_file_matches_its_golden_copy_and_any_damage_empties_it),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -48,11 +48,12 @@ enum esk_err esk_setting_values_read(struct esk_slice stored, struct esk_setting
         values->of[id] = esk_topic_settings[id].preset;
     }
     while (stored.size > 0 && esk_setting_split(&stored, '\n', &line)) {
-        if (stored.data != NULL && esk_slice_equal(line, esk_slice_text(ESK_ADOPTION_LINE))) {
+        if (stored.data != nullptr && esk_slice_equal(line, esk_slice_text(ESK_ADOPTION_LINE))) {
             values->adopts_partitioner = true;
             continue;
         }
-        if (stored.data == NULL || !esk_setting_split(&line, '=', &name) || line.data == NULL) {
+        if (stored.data == nullptr || !esk_setting_split(&line, '=', &name) ||
+            line.data == nullptr) {
             return esk_fail(error, ESK_ERR_CORRUPT,
                             "a topic's stored settings are not in the form name=value");
         }
@@ -124,9 +125,9 @@ void esk_topic_config_resolve(struct esk_topic_config *config, struct esk_slice 
                               struct esk_slice own) {
     struct esk_setting_values values;
     esk_topic_config_init(config);
-    ESK_ASSERT(esk_setting_values_read(defaults, &values, NULL) == ESK_OK);
+    ESK_ASSERT(esk_setting_values_read(defaults, &values, nullptr) == ESK_OK);
     esk_topic_config_overlay(config, &values);
-    ESK_ASSERT(esk_setting_values_read(own, &values, NULL) == ESK_OK);
+    ESK_ASSERT(esk_setting_values_read(own, &values, nullptr) == ESK_OK);
     if (values.given & ESK_SETTING_BIT(ESK_SETTING_RETENTION_MS)) {
         /* The default of seal_expired applies only together with that of retention_ms. */
         config->seal_expired = false;
@@ -138,11 +139,11 @@ void esk_topic_config_resolve(struct esk_topic_config *config, struct esk_slice 
 /* --- Changing a topic's settings --- */
 
 /* Appends to `out` the list's items that are not in `seen`, and adds them to `seen`. `out` may be
- * NULL. */
+ * nullptr. */
 static void append_unseen(struct esk_slice list, struct esk_map *seen, struct esk_buffer *out) {
     struct esk_slice item;
     while (list.size > 0 && esk_setting_split(&list, ',', &item)) {
-        if (out != NULL && esk_map_get(seen, item) == NULL) {
+        if (out != nullptr && esk_map_get(seen, item) == nullptr) {
             esk_buffer_format(out, "%s%.*s", out->size ? "," : "", (int)item.size,
                               (const char *)item.data);
         }
@@ -160,7 +161,7 @@ static void write_combined(enum esk_setting_id id, const struct esk_setting_valu
     esk_map_init(&seen);
     esk_setting_values_format(adds ? old : items, id, &first);
     esk_setting_values_format(adds ? items : old, id, &second);
-    append_unseen(esk_buffer_slice(&first), &seen, adds ? &list : NULL);
+    append_unseen(esk_buffer_slice(&first), &seen, adds ? &list : nullptr);
     append_unseen(esk_buffer_slice(&second), &seen, &list);
     esk_buffer_format(stored, "%s=", esk_topic_settings[id].name);
     esk_buffer_append(stored, list.data, list.size);
@@ -210,11 +211,11 @@ enum esk_err esk_topic_config_check(const struct esk_topic_config *config,
     return ESK_OK;
 }
 
-/* Checks the rules that go beyond a single setting's range. `old` is NULL for a new topic. */
+/* Checks the rules that go beyond a single setting's range. `old` is nullptr for a new topic. */
 static enum esk_err check_together(const struct esk_setting_values *old,
                                    const struct esk_setting_values *values,
                                    struct esk_error *error) {
-    for (enum esk_setting_id id = 0; old != NULL && id < ESK_SETTING_COUNT; id++) {
+    for (enum esk_setting_id id = 0; old != nullptr && id < ESK_SETTING_COUNT; id++) {
         if (esk_topic_settings[id].is_fixed && values->of[id].number != old->of[id].number) {
             return esk_fail(error, ESK_ERR_INVALID, "%s is fixed when the topic is created",
                             esk_topic_settings[id].name);
@@ -234,7 +235,7 @@ enum esk_err esk_topic_config_apply(const struct esk_slice *before,
     struct esk_error reason;
     ESK_ASSERT(after->size == 0);
     ESK_ASSERT(((change->added | change->subtracted) & ~change->values.given) == 0);
-    ESK_ASSERT(esk_setting_values_read(before ? *before : esk_slice(NULL, 0), &old, NULL) ==
+    ESK_ASSERT(esk_setting_values_read(before ? *before : esk_slice(nullptr, 0), &old, nullptr) ==
                ESK_OK);
     uint64_t reset = change->reset;
     if ((change->values.given | reset) & ESK_SETTING_BIT(ESK_SETTING_RETENTION_MS)) {
@@ -265,6 +266,6 @@ enum esk_err esk_topic_config_apply(const struct esk_slice *before,
     esk_topic_config_init(config);
     esk_topic_config_overlay(config, &values);
     enum esk_err err =
-        check_together(before && !change->may_change_fixed ? &old : NULL, &values, error);
+        check_together(before && !change->may_change_fixed ? &old : nullptr, &values, error);
     return err == ESK_OK ? esk_topic_config_check(config, error) : err;
 }

@@ -65,11 +65,11 @@ union esk_setting_value {
 /* The definition of a setting. The head of definitions/topic_settings.toml explains the fields. */
 struct esk_setting {
     const char *name;
-    const char *kafka_name;    /* NULL if Kafka has no such setting. */
-    const char *kafka_synonym; /* The Kafka broker setting that is its default, or NULL. */
+    const char *kafka_name;    /* nullptr if Kafka has no such setting. */
+    const char *kafka_synonym; /* The Kafka broker setting that is its default, or nullptr. */
     const char *about;
     const char *allowed;        /* A description of the allowed values, for messages. */
-    const char *const *choices; /* A NULL-terminated array, or NULL. */
+    const char *const *choices; /* A nullptr-terminated array, or nullptr. */
     union esk_setting_value preset;
     int64_t min, max;
     int64_t accepted_min, accepted_max;
@@ -82,7 +82,7 @@ struct esk_setting {
     bool is_kept_only;
 };
 extern const struct esk_setting esk_topic_settings[ESK_SETTING_COUNT];
-/* The NULL-terminated names of the settings that have an effect in Esker. */
+/* The nullptr-terminated names of the settings that have an effect in Esker. */
 extern const char *const esk_topic_config_names[];
 
 bool esk_setting_find(struct esk_slice name, enum esk_setting_id *id);
@@ -178,7 +178,7 @@ struct esk_topic_config_change {
     bool may_change_fixed; /* A mirror follows its source even in the settings that are fixed. */
 };
 
-/* Applies a change to the stored form `before`, which is NULL for a new topic. Writes the new
+/* Applies a change to the stored form `before`, which is nullptr for a new topic. Writes the new
  * stored form to `after`, which must be empty, and the effective configuration to *config. Returns
  * ESK_ERR_INVALID with the reason if the result is not allowed. */
 enum esk_err esk_topic_config_apply(const struct esk_slice *before,

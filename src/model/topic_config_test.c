@@ -17,7 +17,7 @@ static struct esk_topic_config check_change(const char *before,
     struct esk_buffer after;
     esk_buffer_init(&after);
     enum esk_err err =
-        esk_topic_config_apply(before ? &stored : NULL, change, &after, &config, &error);
+        esk_topic_config_apply(before ? &stored : nullptr, change, &after, &config, &error);
     esk_buffer_u8(&after, 0);
     assert_string_equal(err ? error.text : (const char *)after.data, expected);
     esk_buffer_fini(&after);
@@ -30,10 +30,10 @@ static void every_default_is_stored_and_read_back(void **state) {
     struct esk_buffer first, second;
     esk_buffer_init(&first);
     esk_buffer_init(&second);
-    assert_int_equal(esk_setting_values_read(esk_slice(NULL, 0), &values, NULL), ESK_OK);
+    assert_int_equal(esk_setting_values_read(esk_slice(nullptr, 0), &values, nullptr), ESK_OK);
     values.given = UINT64_MAX;
     esk_setting_values_write(&values, &first);
-    assert_int_equal(esk_setting_values_read(esk_buffer_slice(&first), &values, NULL), ESK_OK);
+    assert_int_equal(esk_setting_values_read(esk_buffer_slice(&first), &values, nullptr), ESK_OK);
     assert_int_equal(__builtin_popcountll(values.given), ESK_SETTING_COUNT);
     esk_setting_values_write(&values, &second);
     assert_true(esk_slice_equal(esk_buffer_slice(&first), esk_buffer_slice(&second)));
@@ -47,7 +47,7 @@ static void the_partitioner_is_fixed(void **state) {
     esk_setting_give(&change.values, ESK_SETTING_PARTITIONER, ESK_PARTITIONER_MURMUR2);
     check_change("", &change, "partitioner is fixed when the topic is created");
     check_change("partitioner=murmur2\n", &change, "partitioner=murmur2\n");
-    assert_int_equal(check_change(NULL, &change, "partitioner=murmur2\n").partitioner,
+    assert_int_equal(check_change(nullptr, &change, "partitioner=murmur2\n").partitioner,
                      ESK_PARTITIONER_MURMUR2);
 }
 
@@ -87,10 +87,10 @@ static void damaged_and_unknown_settings_give_different_errors(void **state) {
                                    "partitioner=FNV1A\n"};
     struct esk_setting_values values;
     for (size_t i = 0; i < sizeof(damaged) / sizeof(*damaged); i++) {
-        assert_int_equal(esk_setting_values_read(esk_slice_text(damaged[i]), &values, NULL),
+        assert_int_equal(esk_setting_values_read(esk_slice_text(damaged[i]), &values, nullptr),
                          ESK_ERR_CORRUPT);
     }
-    assert_int_equal(esk_setting_values_read(esk_slice_text("colour=red\n"), &values, NULL),
+    assert_int_equal(esk_setting_values_read(esk_slice_text("colour=red\n"), &values, nullptr),
                      ESK_ERR_VERSION);
 }
 
@@ -102,5 +102,5 @@ int main(void) {
         cmocka_unit_test(a_policy_is_added_to_and_subtracted_from),
         cmocka_unit_test(damaged_and_unknown_settings_give_different_errors),
     };
-    return cmocka_run_group_tests_name("model.topic_config", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("model.topic_config", tests, nullptr, nullptr);
 }

@@ -22,18 +22,18 @@ bool esk_setting_find(struct esk_slice name, enum esk_setting_id *id) {
 }
 
 bool esk_setting_split(struct esk_slice *rest, char separator, struct esk_slice *part) {
-    if (rest->data == NULL) {
+    if (rest->data == nullptr) {
         return false;
     }
     const uint8_t *end = memchr(rest->data, separator, rest->size);
     *part = end ? esk_slice(rest->data, (size_t)(end - rest->data)) : *rest;
-    *rest = end ? esk_slice(end + 1, rest->size - part->size - 1) : esk_slice(NULL, 0);
+    *rest = end ? esk_slice(end + 1, rest->size - part->size - 1) : esk_slice(nullptr, 0);
     return true;
 }
 
 static bool consists_of(struct esk_slice text, const char *characters) {
     for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] == 0 || strchr(characters, text.data[i]) == NULL) {
+        if (text.data[i] == 0 || strchr(characters, text.data[i]) == nullptr) {
             return false;
         }
     }
@@ -59,7 +59,7 @@ static bool parse_number(const struct esk_setting *setting, struct esk_slice tex
 }
 
 static bool parse_choice(const struct esk_setting *setting, struct esk_slice text, int64_t *index) {
-    for (*index = 0; setting->choices[*index] != NULL; (*index)++) {
+    for (*index = 0; setting->choices[*index] != nullptr; (*index)++) {
         if (esk_slice_equal(text, esk_slice_text(setting->choices[*index]))) {
             return true;
         }
@@ -117,7 +117,7 @@ bool esk_setting_parse(enum esk_setting_id id, struct esk_slice text,
 static void format_ratio(double ratio, struct esk_buffer *out) {
     char text[NUMBER_BYTES_MAX];
     snprintf(text, sizeof(text), "%.1f", ratio);
-    for (int digits = 1; digits <= 17 && strtod(text, NULL) != ratio; digits++) {
+    for (int digits = 1; digits <= 17 && strtod(text, nullptr) != ratio; digits++) {
         snprintf(text, sizeof(text), "%.*g", digits, ratio);
     }
     esk_buffer_append_text(out, text);
@@ -131,7 +131,7 @@ void esk_setting_format(enum esk_setting_id id, union esk_setting_value value,
         format_ratio(value.ratio, out);
     } else if (setting->type == ESK_SETTING_TYPE_REPLICAS) {
         esk_buffer_append(out, value.list.data, value.list.size);
-    } else if (setting->choices == NULL || value.number < 0 || value.number > setting->max) {
+    } else if (setting->choices == nullptr || value.number < 0 || value.number > setting->max) {
         /* An out-of-range choice is also written as a number, which then fails to parse. */
         esk_buffer_format(out, "%lld", (long long)value.number);
     } else if (setting->type == ESK_SETTING_TYPE_SET) {

@@ -30,7 +30,7 @@ struct esk_block *esk_marker_batch(const struct esk_marker *marker, int64_t time
     builder.producer_id = (int64_t)marker->producer_id;
     builder.producer_epoch = marker->epoch;
     ESK_ASSERT(esk_batch_builder_add(&builder, esk_slice(key, sizeof(key)),
-                                     esk_slice(value, sizeof(value)), NULL, 0) == ESK_OK);
+                                     esk_slice(value, sizeof(value)), nullptr, 0) == ESK_OK);
     struct esk_block *block = esk_batch_builder_finish(&builder);
     ESK_ASSERT(block->size == MARKER_BYTES);
     esk_store_u16(block->data + ESK_BATCH_AT_ATTRIBUTES,

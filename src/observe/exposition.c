@@ -120,7 +120,7 @@ void esk_metrics_sample(struct esk_buffer *out, enum esk_metric metric, struct e
     esk_buffer_u8(out, '\n');
 }
 
-/* Appends the line `NAME_bucket{labels,le="bound"} count`. A NULL bound means +Inf. */
+/* Appends the line `NAME_bucket{labels,le="bound"} count`. A nullptr bound means +Inf. */
 static void append_bucket(struct esk_buffer *out, const struct esk_metric_description *d,
                           struct esk_slice labels, const uint64_t *bound, uint64_t count) {
     esk_buffer_append_text(out, d->name);
@@ -157,7 +157,7 @@ static void append_histogram(struct esk_buffer *out, const struct esk_metric_des
     if (count == 0) {
         return;
     }
-    append_bucket(out, d, labels, NULL, count);
+    append_bucket(out, d, labels, nullptr, count);
     esk_buffer_append_text(out, d->name);
     esk_buffer_append_text(out, "_sum");
     esk_buffer_append(out, labels.data, labels.size);
@@ -260,15 +260,15 @@ struct family {
 static void add_to_family(struct family *family, const struct series *series) {
     const struct esk_slice labels = esk_buffer_slice(&series->labels);
     struct total *total = esk_map_get(&family->by_labels, labels);
-    if (total == NULL) {
-        size_t bucket_count = series->histogram != NULL ? ESK_HISTOGRAM_BUCKETS + 1 : 0;
+    if (total == nullptr) {
+        size_t bucket_count = series->histogram != nullptr ? ESK_HISTOGRAM_BUCKETS + 1 : 0;
         total = esk_alloc_zeroed(1, sizeof *total + bucket_count * sizeof *total->buckets);
         total->labels = labels;
         (void)esk_map_put(&family->by_labels, labels, total);
-        *(family->last != NULL ? &family->last->next : &family->first) = total;
+        *(family->last != nullptr ? &family->last->next : &family->first) = total;
         family->last = total;
     }
-    if (series->histogram != NULL) {
+    if (series->histogram != nullptr) {
         sum_histogram(series->histogram, total->buckets, &total->sum);
     } else {
         total->sum += esk_counter_get(series->counter);
@@ -278,10 +278,10 @@ static void add_to_family(struct family *family, const struct series *series) {
 static void write_and_free_family(struct esk_buffer *out, enum esk_metric metric,
                                   struct family *family) {
     const struct esk_metric_description *d = describe(metric);
-    if (family->first != NULL) {
+    if (family->first != nullptr) {
         esk_metrics_family(out, metric);
     }
-    for (struct total *total = family->first, *next; total != NULL; total = next) {
+    for (struct total *total = family->first, *next; total != nullptr; total = next) {
         if (d->kind == ESK_METRIC_HISTOGRAM) {
             append_histogram(out, d, total->labels, total->buckets, total->sum);
         } else {

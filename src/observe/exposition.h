@@ -15,7 +15,7 @@
 
 struct esk_metrics;
 struct esk_metrics *esk_metrics_create(uint32_t shard);
-void esk_metrics_destroy(struct esk_metrics *metrics); /* Does nothing for NULL. */
+void esk_metrics_destroy(struct esk_metrics *metrics); /* Does nothing for nullptr. */
 
 /* These functions register a counter or gauge, or a histogram, which is borrowed until the registry
  * is destroyed. `values` are the label values in the order of definitions/metrics.toml, and are

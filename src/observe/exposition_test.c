@@ -53,9 +53,9 @@ static void registries_are_summed_unless_labelled_by_shard(void **state) {
     struct esk_counter healths = {1};
     for (uint32_t i = 0; i < 2; i++) {
         shards[i] = esk_metrics_create(i);
-        esk_metrics_add(shards[i], ESK_METRIC_LOOP_TURN_MAX_SECONDS, NULL, &iterations[i]);
+        esk_metrics_add(shards[i], ESK_METRIC_LOOP_TURN_MAX_SECONDS, nullptr, &iterations[i]);
         esk_metrics_add(shards[i], ESK_METRIC_REQUESTS_TOTAL, produce, &requests[i]);
-        esk_metrics_add(shards[i], ESK_METRIC_JOURNAL_FLUSHES_TOTAL, NULL, &flushes[i]);
+        esk_metrics_add(shards[i], ESK_METRIC_JOURNAL_FLUSHES_TOTAL, nullptr, &flushes[i]);
     }
     esk_metrics_add(shards[1], ESK_METRIC_REQUESTS_TOTAL, health, &healths);
     struct esk_buffer out;
@@ -146,5 +146,5 @@ int main(void) {
         cmocka_unit_test(histograms_are_cumulative_in_seconds),
         cmocka_unit_test(label_values_are_escaped),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -29,7 +29,7 @@ void esk_limit_refuse(enum esk_limit limit) {
     struct limit_state *state = &states[limit];
     uint64_t refusals = atomic_fetch_add(&state->refusals, 1) + 1;
     const struct esk_log *log = atomic_load(&limit_log);
-    if (log == NULL) {
+    if (log == nullptr) {
         return;
     }
     int64_t now_ms = log->wall_ms(log->context);

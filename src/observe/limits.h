@@ -17,8 +17,8 @@ struct esk_limit_usage {
     uint64_t max; /* The value of the limit; 0 if the limit does not apply. */
 };
 
-/* Sets the log for the warnings, or disables them if `log` is NULL. The log is borrowed until the
- * next call. */
+/* Sets the log for the warnings, or disables them if `log` is nullptr. The log is borrowed until
+ * the next call. */
 void esk_limits_set_log(const struct esk_log *log);
 
 /* Counts one refusal. Logs a warning at most once in ten seconds for each limit. */

@@ -41,14 +41,14 @@ static inline struct esk_field esk_field_text(const char *name, const char *text
     return (struct esk_field){name, ESK_FIELD_TEXT, text, 0};
 }
 static inline struct esk_field esk_field_i64(const char *name, int64_t value) {
-    return (struct esk_field){name, ESK_FIELD_INTEGER, NULL, value};
+    return (struct esk_field){name, ESK_FIELD_INTEGER, nullptr, value};
 }
 static inline struct esk_field esk_field_u64(const char *name, uint64_t value) {
-    return (struct esk_field){name, ESK_FIELD_UNSIGNED, NULL, (int64_t)value};
+    return (struct esk_field){name, ESK_FIELD_UNSIGNED, nullptr, (int64_t)value};
 }
 
 /* Logs a line. `event` is a short, stable name such as "listening", and `text` is the readable
- * message. `log` may be NULL. */
+ * message. `log` may be nullptr. */
 void esk_log_line(const struct esk_log *log, enum esk_log_level level, const char *event,
                   const char *text, const struct esk_field *fields, size_t count);
 

@@ -30,19 +30,21 @@ void esk_log_repeats_limit(void) {
 }
 
 static bool is_among(const char *name, const char *const *names) {
-    while (*names != NULL && strcmp(*names, name) != 0) {
+    while (*names != nullptr && strcmp(*names, name) != 0) {
         names++;
     }
-    return *names != NULL;
+    return *names != nullptr;
 }
 
 static bool remember_subject(uint32_t hash, const struct esk_field *fields, size_t count) {
-    static const char *const names[] = {"topic", "partition", "group", "node", "file", "id", NULL};
+    static const char *const names[] = {"topic", "partition", "group", "node",
+                                        "file",  "id",        nullptr};
     for (size_t i = 0; i < count; i++) {
         const struct esk_field *field = &fields[i];
         if (is_among(field->name, names)) {
-            hash = field->text != NULL ? esk_crc32c(hash, field->text, strlen(field->text))
-                                       : esk_crc32c(hash, &field->integer, sizeof(field->integer));
+            hash = field->text != nullptr
+                       ? esk_crc32c(hash, field->text, strlen(field->text))
+                       : esk_crc32c(hash, &field->integer, sizeof(field->integer));
         }
     }
     uint8_t *byte = &subjects[hash % SUBJECT_BITS / 8];
@@ -73,7 +75,7 @@ static bool take_token(struct bucket *bucket, int64_t now_ms) {
 bool esk_log_repeats_admit(const struct esk_log *log, const char *event,
                            const struct esk_field *fields, size_t count, uint64_t *suppressed) {
     /* A crashed thread may hold the mutex, and `log-dropped` marks the gaps among audit lines. */
-    static const char *const unlimited[] = {"audit", "crashed", "log-dropped", NULL};
+    static const char *const unlimited[] = {"audit", "crashed", "log-dropped", nullptr};
     *suppressed = 0;
     if (!atomic_load(&is_limited) || is_among(event, unlimited)) {
         return true;

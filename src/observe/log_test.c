@@ -53,11 +53,11 @@ static void lines_have_event_text_and_fields(void **state) {
 static void lines_above_the_level_are_dropped(void **state) {
     (void)state;
     struct esk_log log = make(false);
-    esk_log_line(&log, ESK_LOG_DEBUG, "event", "text", NULL, 0);
+    esk_log_line(&log, ESK_LOG_DEBUG, "event", "text", nullptr, 0);
     assert_int_equal(writes, 0);
-    esk_log_line(&log, ESK_LOG_ERROR, "event", "text", NULL, 0);
+    esk_log_line(&log, ESK_LOG_ERROR, "event", "text", nullptr, 0);
     assert_int_equal(writes, 1);
-    esk_log_line(NULL, ESK_LOG_ERROR, "event", "text", NULL, 0);
+    esk_log_line(nullptr, ESK_LOG_ERROR, "event", "text", nullptr, 0);
 }
 
 static void any_bytes_stay_one_line_and_valid(void **state) {
@@ -139,5 +139,5 @@ int main(void) {
         cmocka_unit_test(long_values_are_cut_inside_their_quotes),
         cmocka_unit_test(repeated_warnings_are_counted_instead_of_written),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

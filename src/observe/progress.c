@@ -38,7 +38,7 @@ void esk_progress_advance(uint64_t bytes) {
 }
 
 void esk_progress_end(void) {
-    esk_progress_begin(NULL, 0);
+    esk_progress_begin(nullptr, 0);
 }
 
 struct esk_progress esk_progress_read(void) {

@@ -11,7 +11,7 @@
 
 struct esk_progress {
     bool is_starting, has_waited_for_nodes;
-    const char *step;                 /* NULL between steps, as while a node waits for others. */
+    const char *step;                 /* nullptr between steps, as while a node waits for others. */
     uint64_t done_bytes, total_bytes; /* The total is 0 if the step does not count its bytes. */
     /* The successful operations on files and objects, in all steps so far. */
     uint64_t operations, read_bytes, written_bytes;

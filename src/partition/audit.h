@@ -39,7 +39,7 @@ static inline bool esk_state_may_be_salvaged(const struct esk_raft_group_state *
 struct esk_journal_audit {
     struct esk_journal_options journal;
     uint64_t first_topic_group;
-    /* Returns the folder that has the Raft group's folder, or NULL to leave the group out. */
+    /* Returns the folder that has the Raft group's folder, or nullptr to leave the group out. */
     const char *(*groups_folder_of)(void *context, uint64_t group_id);
     void (*advance)(void *context, uint64_t bytes); /* Is told of each read of a segment. */
     void *context;

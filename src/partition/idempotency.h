@@ -44,7 +44,7 @@ struct esk_keyed_records {
     uint32_t new_count; /* The items in the state ESK_KEYED_NEW at the time of the submit. */
     /* Outputs: */
     bool has_duplicates; /* Nothing was written. */
-    /* The first duplicate whose key or value differs from its original's, or NULL. */
+    /* The first duplicate whose key or value differs from its original's, or nullptr. */
     const struct esk_keyed_record *conflict;
 };
 

@@ -6,5 +6,5 @@
 struct esk_node_links;
 
 struct esk_node_links *esk_node_links_create(void);
-/* Frees the links once no shard uses them. Accepts NULL. */
+/* Frees the links once no shard uses them. Accepts nullptr. */
 void esk_node_links_destroy(struct esk_node_links *links);

@@ -6,7 +6,8 @@
 #include "model/mirrored_state.h"
 #include "partition/partition.h"
 
-/* Returns the applied state, borrowed for this loop iteration, or NULL if no mirroring has begun.
+/* Returns the applied state, borrowed for this loop iteration, or nullptr if no mirroring has
+ * begun.
  */
 const struct esk_mirrored_state *
 esk_partition_mirrored_state(const struct esk_partition *partition);
@@ -29,7 +30,8 @@ struct esk_mirrored_write {
     uint64_t source_start_offset, source_end_offset;
     uint64_t gap_end_offset; /* The source has no further batch below this offset; may be 0. */
     int64_t complete_ms;     /* As in the state, once all batches are stored. */
-    const char *failure; /* If not NULL, the mirroring fails after the batches for this reason. */
+    const char
+        *failure; /* If not nullptr, the mirroring fails after the batches for this reason. */
     /* Called once, never inside the call. After an error, a prefix of the write may be stored. */
     void (*done)(struct esk_mirrored_write *write, enum esk_err err);
 };

@@ -35,11 +35,11 @@ struct esk_state_machine_ops {
                      void (*emit)(void *context, struct esk_slice payload), void *context);
     /* Replace the state with a leader's snapshot within one loop iteration: `clear` empties the
      * state, the snapshot's payloads are applied, and then `restored` is called unless it is
-     * NULL. */
+     * nullptr. */
     void (*clear)(struct esk_state_machine *machine);
     void (*restored)(struct esk_state_machine *machine);
-    /* May be NULL. Works like `snapshot`, but may pass a payload to `share` as a head and the block
-     * that follows it. Copying large blocks is then left to another thread. */
+    /* May be nullptr. Works like `snapshot`, but may pass a payload to `share` as a head and the
+     * block that follows it. Copying large blocks is then left to another thread. */
     void (*snapshot_sharing)(
         struct esk_state_machine *machine, void (*emit)(void *context, struct esk_slice payload),
         void (*share)(void *context, struct esk_slice head, struct esk_block *rest), void *context);
@@ -52,7 +52,7 @@ struct esk_state_machine {
 struct esk_partition_spec {
     uint64_t group_id; /* The id of the Raft group, which is never reused. */
     struct esk_topic_config settings;
-    /* NULL for a record partition. Borrowed for the lifetime of the partition. */
+    /* nullptr for a record partition. Borrowed for the lifetime of the partition. */
     struct esk_state_machine *machine;
     /* Set if other components act on the entries, so a restart must not undo an applied entry. An
      * entry is then applied only when a restart would apply it too, and followers are notified of
@@ -134,7 +134,7 @@ struct esk_submit {
      * ESK_ERR_AGAIN is no refusal: the disk became full during the write, and the entry may still
      * be written once there is space. */
     void (*done)(struct esk_submit *submit, enum esk_err err);
-    /* If not NULL, this callback replaces the call of `done` with ESK_ERR_AGAIN. `done` is then
+    /* If not nullptr, this callback replaces the call of `done` with ESK_ERR_AGAIN. `done` is then
      * called later with the final result. */
     void (*late)(struct esk_submit *submit);
     uint64_t base_offset;           /* Output: the offset of the batch's first record. */

@@ -65,7 +65,7 @@ struct esk_read {
     int64_t since_ms;
     uint32_t wait_ms; /* How long to wait at the log end for a record. */
     /* The queue of the loop that does large copies from the page cache, so that the data is in the
-     * cache of the CPU that sends it. NULL means the partition's shard. */
+     * cache of the CPU that sends it. nullptr means the partition's shard. */
     struct esk_read_queue *reader;
     /* The memory of the blocks that are read from files. A read that is refused memory ends with
      * the batches that it has, and waits for memory if it has none. Batches that are in memory

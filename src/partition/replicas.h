@@ -42,7 +42,7 @@ struct esk_peer_ops {
      * from then on, and must be replaced by a replica with a new id. */
     void (*lost)(void *context, struct esk_partition *partition);
     /* Asks to send (as the leader) or receive up to `bytes` of a snapshot's batches. Returns false
-     * if the replica is not throttled, and otherwise fills in *grant. May be NULL. */
+     * if the replica is not throttled, and otherwise fills in *grant. May be nullptr. */
     bool (*throttle)(void *context, uint64_t group_id, bool is_leader, uint32_t bytes,
                      struct esk_copy_grant *grant);
 };
@@ -140,7 +140,7 @@ void esk_partition_await_in_sync(struct esk_partition *partition, struct esk_in_
 
 /* Sets the target membership (Raft thesis, 4), which is copied but not persisted. Whenever this
  * replica leads, it adds new replicas as learners, promotes them when they have caught up, and
- * removes old replicas last. NULL keeps the current members. */
+ * removes old replicas last. nullptr keeps the current members. */
 void esk_partition_change_membership(struct esk_partition *partition,
                                      const struct esk_configuration *wanted);
 /* Returns whether this replica leads exactly the target members and a majority has stored that

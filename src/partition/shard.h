@@ -21,7 +21,7 @@ struct esk_log_shard_options {
     /* Threads for reads that miss the page cache, shared by all shards. */
     struct esk_executor *helpers;
     const struct esk_storage *storage; /* Shared by all shards. */
-    /* Shared by all shards; NULL for no limit. */
+    /* Shared by all shards; nullptr for no limit. */
     struct esk_read_memory *read_memory;
     uint32_t node;  /* This broker's node id in Raft configurations. */
     uint64_t start; /* What other nodes have as this process's `start` in its health. */
@@ -42,35 +42,35 @@ struct esk_log_shard_options {
     uint64_t index_bytes_max;
     uint64_t key_map_bytes; /* The memory that compaction's key map can always have. */
     /* The unused part of the further memory that any shard's key map may borrow. Shared; may be
-     * NULL. */
+     * nullptr. */
     atomic_uint_fast64_t *spare_key_map_bytes;
     uint64_t scrub_bytes_per_second; /* The rate of this shard's background scrub; 0 disables it. */
     uint64_t scrub_interval_ms;      /* The pause between two background scrubs. */
-    /* The monotonic time at which any shard last persisted an entry. Shared; may be NULL. */
+    /* The monotonic time at which any shard last persisted an entry. Shared; may be nullptr. */
     atomic_uint_fast64_t *active_ns;
-    /* The highest feature level that may be used. Shared; NULL allows all levels. */
+    /* The highest feature level that may be used. Shared; nullptr allows all levels. */
     const atomic_uint *feature_level;
     const struct esk_log *log;
     /* Called once, in the shard's loop, after a fatal error. */
     void (*failed)(void *context, const struct esk_error *error);
     void *context;
-    const struct esk_peer_ops *peers; /* See replicas.h; NULL if there are no other nodes. */
+    const struct esk_peer_ops *peers; /* See replicas.h; nullptr if there are no other nodes. */
     void *peers_context;
     struct esk_node_links *links; /* See links.h. Shared; needed only with `peers`. */
-    /* Returns a group's topic for log messages, or NULL if it is unknown. Called in the loop with
-     * peers_context. The name is borrowed until the next loop iteration. The function may be
-     * NULL. */
+    /* Returns a group's topic for log messages, or nullptr if it is unknown. Called in the loop
+     * with peers_context. The name is borrowed until the next loop iteration. The function may be
+     * nullptr. */
     const char *(*topic_of)(void *context, uint64_t group_id, uint32_t *partition);
     /* Likewise returns a node's name, or else its address, or else "". */
     const char *(*node_name_of)(void *context, uint32_t node);
     /* Called in the loop with peers_context when a leader has deleted the records in the offsets
-     * [first_offset, end_offset). Must not call the partition. May be NULL. */
+     * [first_offset, end_offset). Must not call the partition. May be nullptr. */
     void (*records_removed)(void *context, uint64_t group_id, uint64_t first_offset,
                             uint64_t end_offset);
     /* Called in the loop with peers_context once in each retention pass, even if the query is
-     * empty. If it is NULL, nothing holds retention back. */
+     * empty. If it is nullptr, nothing holds retention back. */
     void (*find_holds)(void *context, struct esk_hold_query *query);
-    /* Used in recovery (salvage.h). If NULL, damage fails the start. */
+    /* Used in recovery (salvage.h). If nullptr, damage fails the start. */
     struct esk_salvage *salvage;
     bool has_journal; /* An earlier start created a journal, so a missing journal is damage. */
 };
@@ -82,8 +82,8 @@ bool esk_log_shard_knows(const struct esk_log_shard *shard, uint64_t group_id);
 /* Returns the replica id that the journal has for the group, or 0 if it has none. */
 uint64_t esk_log_shard_stored_replica(const struct esk_log_shard *shard, uint64_t group_id);
 /* Loads the partition from its files and its state in the journal, or creates it. `carried` is the
- * partition's state from its old shard if the number of shards has changed, and NULL otherwise. An
- * ESK_ERR_CORRUPT error names the damaged file. */
+ * partition's state from its old shard if the number of shards has changed, and nullptr otherwise.
+ * An ESK_ERR_CORRUPT error names the damaged file. */
 enum esk_err esk_log_shard_recover_partition(struct esk_log_shard *shard,
                                              const struct esk_partition_spec *spec,
                                              const struct esk_raft_group_state *carried,
@@ -136,8 +136,8 @@ bool esk_log_shard_has_space(const struct esk_log_shard *shard);
  * or 0 if none is in flight. Any thread may call it until the stop. */
 uint64_t esk_log_shard_unfinished_since_ns(const struct esk_log_shard *shard);
 struct esk_partition *esk_log_shard_find(const struct esk_log_shard *shard, uint64_t group_id);
-/* Returns the next partition, or NULL at the end. *position starts at 0. No partition may be added
- * or removed during the iteration. */
+/* Returns the next partition, or nullptr at the end. *position starts at 0. No partition may be
+ * added or removed during the iteration. */
 struct esk_partition *esk_log_shard_next_partition(const struct esk_log_shard *shard,
                                                    size_t *position);
 
@@ -158,7 +158,7 @@ void esk_log_shard_create_partitions(struct esk_log_shard *shard,
 struct esk_partition_removal {
     const uint64_t *group_ids;
     size_t count;
-    /* For each group, whether its files are moved to lost/ instead of deleted. May be NULL. */
+    /* For each group, whether its files are moved to lost/ instead of deleted. May be nullptr. */
     const bool *sets_aside;
     void (*done)(struct esk_partition_removal *removal);
     bool incomplete; /* Output: a stop left some files for the next start to delete. */

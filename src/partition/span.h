@@ -40,6 +40,6 @@ uint32_t esk_partition_fitting_bytes(struct esk_partition *partition, uint64_t o
                                      uint32_t bytes_max);
 
 /* Starts to load what a fetch from `offset` would read from the disk. Returns the size of those
- * batches, or bytes_max if it is unknown. Accepts any offset, and NULL for the partition. */
+ * batches, or bytes_max if it is unknown. Accepts any offset, and nullptr for the partition. */
 uint32_t esk_partition_expect_read(struct esk_partition *partition, uint64_t offset,
                                    uint32_t bytes_max);

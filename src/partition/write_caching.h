@@ -19,7 +19,7 @@
 uint64_t esk_log_shard_early_mark(const struct esk_log_shard *shard);
 /* Returns whether the partition has an early batch that the mark covers. */
 bool esk_partition_has_early_batches(const struct esk_partition *partition, uint64_t mark);
-/* Returns a partition that this shard leads and that has such a batch, or NULL. */
+/* Returns a partition that this shard leads and that has such a batch, or nullptr. */
 struct esk_partition *esk_log_shard_find_early_batches(const struct esk_log_shard *shard,
                                                        uint64_t mark);
 

@@ -11,9 +11,10 @@
 
 enum esk_err esk_curl_load(struct esk_curl *curl, const char *purpose, struct esk_error *error) {
     void *library = dlopen("libcurl-gnutls.so.4", RTLD_NOW); /* Uses the broker's TLS library. */
-    library = library != NULL ? library : dlopen("libcurl.so.4", RTLD_NOW);
-    bool is_whole = library != NULL;
-#define LOOK_UP(name) is_whole = is_whole && (curl->name = dlsym(library, "curl_" #name)) != NULL;
+    library = library != nullptr ? library : dlopen("libcurl.so.4", RTLD_NOW);
+    bool is_whole = library != nullptr;
+#define LOOK_UP(name)                                                                              \
+    is_whole = is_whole && (curl->name = dlsym(library, "curl_" #name)) != nullptr;
     ESK_CURL_FUNCTIONS(LOOK_UP)
     if (!is_whole || curl->version_info(CURLVERSION_FIRST)->version_num < VERSION_MIN ||
         curl->global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK) {
@@ -37,9 +38,9 @@ void esk_curl_prepare(const struct esk_curl *curl, CURL *handle, const char *url
     if (!may_use_proxy) {
         SET(PROXY, "");
     }
-    authorities_path = authorities_path != NULL ? authorities_path : esk_authorities_fallback();
-    if (authorities_path != NULL) {
+    authorities_path = authorities_path != nullptr ? authorities_path : esk_authorities_fallback();
+    if (authorities_path != nullptr) {
         SET(CAINFO, authorities_path);
-        SET(CAPATH, (const char *)NULL); /* Otherwise the system's directory is trusted too. */
+        SET(CAPATH, (const char *)nullptr); /* Otherwise the system's directory is trusted too. */
     }
 }

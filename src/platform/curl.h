@@ -42,6 +42,6 @@ struct esk_curl {
  * message says that `purpose`, such as "a bucket", needs the library. */
 enum esk_err esk_curl_load(struct esk_curl *curl, const char *purpose, struct esk_error *error);
 /* Sets the options that every request needs: the URL, the proxy and the trusted authorities.
- * `authorities_path` is a PEM file that replaces the system's authorities, or NULL. */
+ * `authorities_path` is a PEM file that replaces the system's authorities, or nullptr. */
 void esk_curl_prepare(const struct esk_curl *curl, CURL *handle, const char *url,
                       bool may_use_proxy, const char *authorities_path);

@@ -137,7 +137,7 @@ struct esk_platform *esk_descriptors_guard_create(struct esk_platform *inner,
 }
 
 void esk_descriptors_guard_destroy(struct esk_platform *guard) {
-    if (guard != NULL) {
+    if (guard != nullptr) {
         free(guard_of(guard));
     }
 }

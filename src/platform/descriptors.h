@@ -32,4 +32,4 @@ struct esk_descriptors esk_descriptors_divide(uint64_t limit, uint32_t shard_cou
  * thread, closes files that can be reopened later, and returns whether it closed any. */
 struct esk_platform *esk_descriptors_guard_create(struct esk_platform *inner,
                                                   bool (*relieve)(void *context), void *context);
-void esk_descriptors_guard_destroy(struct esk_platform *guard); /* Does nothing for NULL. */
+void esk_descriptors_guard_destroy(struct esk_platform *guard); /* Does nothing for nullptr. */

@@ -46,7 +46,7 @@ static enum esk_err scarce_open(struct esk_platform *platform, const char *path,
                                 struct esk_file **file, struct esk_error *error) {
     (void)path;
     (void)flags;
-    *file = NULL;
+    *file = nullptr;
     return refuse(platform, error);
 }
 
@@ -93,15 +93,15 @@ static void an_open_without_a_descriptor_is_tried_again(void **state) {
     struct scarce scarce = {.platform = {.ops = &ops}, .refusals = 5, .closable = 3};
     struct esk_platform *guard = esk_descriptors_guard_create(&scarce.platform, relieve, &scarce);
     struct esk_file *file;
-    assert_int_equal(esk_file_open(guard, "x", ESK_FILE_READ, &file, NULL), ESK_OK);
+    assert_int_equal(esk_file_open(guard, "x", ESK_FILE_READ, &file, nullptr), ESK_OK);
     assert_int_equal(scarce.calls, 6);
     /* Two retries needed no pause, because a file was closed. */
     assert_int_equal(scarce.pauses, 3);
     scarce.refusals = 2;
-    assert_int_equal(esk_folder_sync(guard, "x", NULL), ESK_OK);
+    assert_int_equal(esk_folder_sync(guard, "x", nullptr), ESK_OK);
     scarce.refusals = 2;
     unsigned names = 0;
-    assert_int_equal(esk_folder_list(guard, "x", count_name, &names, NULL), ESK_ERR_LIMIT);
+    assert_int_equal(esk_folder_list(guard, "x", count_name, &names, nullptr), ESK_ERR_LIMIT);
     assert_int_equal(names, 1);
     scarce.refusals = UINT32_MAX;
     struct esk_error error = {0};
@@ -115,5 +115,5 @@ int main(void) {
         cmocka_unit_test(shares_fit_into_the_limit),
         cmocka_unit_test(an_open_without_a_descriptor_is_tried_again),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -211,5 +211,5 @@ int main(void) {
         cmocka_unit_test_setup(a_burst_of_random_records_ends_it_only_meanwhile, setup),
         cmocka_unit_test_setup(the_sample_of_an_earlier_load_does_not_count, setup),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

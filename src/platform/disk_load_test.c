@@ -192,5 +192,5 @@ int main(void) {
         cmocka_unit_test(a_low_limit_lowers_the_break_even_size_for_a_minute),
         cmocka_unit_test(only_a_load_above_half_of_the_bandwidth_needs_single_writes),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

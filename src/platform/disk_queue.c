@@ -77,13 +77,13 @@ void eski_disk_queue_push(struct eski_disk_queue *queue, struct eski_disk_reques
 
 struct eski_disk_request *eski_disk_queue_grant(struct eski_disk_queue *queue) {
     struct esk_deadline *turn = esk_deadlines_min(&queue->requests);
-    if (turn == NULL) {
-        return NULL;
+    if (turn == nullptr) {
+        return nullptr;
     }
     struct eski_disk_request *request = ESK_CONTAINER(turn, struct eski_disk_request, turn);
     if (is_bounded(queue) && queue->used_bytes > 0 &&
         queue->used_bytes + request->permit.bytes > queue->window.bytes) {
-        return NULL;
+        return nullptr;
     }
     queue->virtual_time = turn->due_ns;
     esk_deadlines_remove(&queue->requests, turn);

@@ -46,7 +46,7 @@ void eski_disk_queue_note_flush(struct eski_disk_queue *queue, uint64_t bytes,
 /* Chooses the size of the request's permit, and queues the request. */
 void eski_disk_queue_push(struct eski_disk_queue *queue, struct eski_disk_request *request,
                           enum esk_disk_work work, size_t wanted_bytes, bool prefers_whole);
-/* Grants and returns the next request, or returns NULL if that one does not fit in the window.
+/* Grants and returns the next request, or returns nullptr if that one does not fit in the window.
  * Repeat it after a push, a release or a wait. */
 struct eski_disk_request *eski_disk_queue_grant(struct eski_disk_queue *queue);
 /* Counts the time that the request has waited. Call it when the request is granted after a wait,

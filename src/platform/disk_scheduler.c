@@ -46,16 +46,16 @@ struct esk_disk_scheduler *esk_disk_scheduler_create(struct esk_platform *platfo
                                                 .chunk_bytes = ESK_HUGE_PAGE_BYTES};
     struct esk_disk_scheduler *scheduler = esk_alloc_zeroed(1, sizeof(*scheduler));
     scheduler->platform = platform;
-    scheduler->sizes = sizes != NULL ? *sizes : usual;
+    scheduler->sizes = sizes != nullptr ? *sizes : usual;
     scheduler->load.unit_bytes = scheduler->sizes.unit_bytes;
-    pthread_mutex_init(&scheduler->mutex, NULL);
+    pthread_mutex_init(&scheduler->mutex, nullptr);
     eski_disk_queue_init(&scheduler->queue, scheduler->sizes.unit_bytes);
     publish(scheduler);
     return scheduler;
 }
 
 void esk_disk_scheduler_destroy(struct esk_disk_scheduler *scheduler) {
-    if (scheduler != NULL) {
+    if (scheduler != nullptr) {
         eski_disk_queue_fini(&scheduler->queue);
         pthread_mutex_destroy(&scheduler->mutex);
         free(scheduler);
@@ -95,18 +95,18 @@ static void lock(struct esk_disk_scheduler *scheduler) {
 
 static void wake_granted(struct esk_disk_scheduler *scheduler) {
     struct eski_disk_request *request;
-    while ((request = eski_disk_queue_grant(&scheduler->queue)) != NULL) {
+    while ((request = eski_disk_queue_grant(&scheduler->queue)) != nullptr) {
         esk_condition_wake(&ESK_CONTAINER(request, struct waiter, request)->granted);
     }
 }
 
 static struct esk_disk_permit acquire(struct esk_disk_scheduler *scheduler, enum esk_disk_work work,
                                       size_t wanted_bytes, bool prefers_whole) {
-    if (scheduler == NULL) {
+    if (scheduler == nullptr) {
         return (struct esk_disk_permit){.bytes = wanted_bytes};
     }
     struct waiter waiter;
-    pthread_cond_init(&waiter.granted, NULL);
+    pthread_cond_init(&waiter.granted, nullptr);
     lock(scheduler);
     eski_disk_queue_push(&scheduler->queue, &waiter.request, work, wanted_bytes, prefers_whole);
     /* In parts below the backlog's size, a direct write would pay the disk's latency several times,
@@ -142,7 +142,7 @@ struct esk_disk_permit esk_disk_acquire_whole(struct esk_disk_scheduler *schedul
 }
 
 void esk_disk_release(struct esk_disk_scheduler *scheduler, struct esk_disk_permit permit) {
-    if (scheduler == NULL) {
+    if (scheduler == nullptr) {
         return;
     }
     lock(scheduler);

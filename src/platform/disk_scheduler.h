@@ -9,8 +9,8 @@
  * second permit. If no transfer ends for a quarter of a second, the permits in use stop counting,
  * so that a call that hangs holds up no other work.
  *
- * Any thread may call the functions. A transfer with NULL for its scheduler gets its whole permit
- * at once, which suits small appends and recovery. The decisions are in disk_queue.c. */
+ * Any thread may call the functions. A transfer with nullptr for its scheduler gets its whole
+ * permit at once, which suits small appends and recovery. The decisions are in disk_queue.c. */
 #pragma once
 
 #include "platform/platform.h"
@@ -46,7 +46,8 @@ struct esk_disk_scheduler_stats {
 };
 
 struct esk_disk_scheduler;
-/* Borrows the platform's clock. If `sizes` is NULL, they are ESK_DISK_UNIT_BYTES and a huge page.
+/* Borrows the platform's clock. If `sizes` is nullptr, they are ESK_DISK_UNIT_BYTES and a huge
+ * page.
  */
 struct esk_disk_scheduler *esk_disk_scheduler_create(struct esk_platform *platform,
                                                      const struct esk_disk_sizes *sizes);

@@ -30,7 +30,7 @@ static void begin(struct esk_disk_permit permits[2]) {
     static const struct esk_platform_ops ops = {.monotonic_ns = read_clock};
     static struct esk_platform platform = {.ops = &ops};
     served_count = 0;
-    scheduler = esk_disk_scheduler_create(&platform, NULL);
+    scheduler = esk_disk_scheduler_create(&platform, nullptr);
     esk_disk_report_flush(scheduler, 4096, ESK_NS_PER_MS);
     for (int i = 0; i < 2; i++) {
         permits[i] = esk_disk_acquire(scheduler, ESK_DISK_READ, 100 * HALF);
@@ -50,13 +50,13 @@ static void *transfer(void *context) {
     const struct esk_disk_permit permit = esk_disk_acquire(scheduler, job->work, HALF);
     job->place = ++served_count;
     esk_disk_release(scheduler, permit);
-    return NULL;
+    return nullptr;
 }
 
 static void start_waiting(struct job *job, enum esk_disk_work work) {
     size_t before = esk_disk_scheduler_stats(scheduler).waiting_count;
     job->work = work;
-    assert_int_equal(pthread_create(&job->thread, NULL, transfer, job), 0);
+    assert_int_equal(pthread_create(&job->thread, nullptr, transfer, job), 0);
     while (esk_disk_scheduler_stats(scheduler).waiting_count == before) {
         assert_int_equal(served_count, 0);
         sched_yield();
@@ -73,7 +73,7 @@ static void work_that_frees_room_overtakes_reads_and_produces(void **state) {
     start_waiting(&jobs[2], ESK_DISK_BACKGROUND_WRITE);
     esk_disk_release(scheduler, permits[0]);
     for (unsigned i = 0; i < 3; i++) {
-        pthread_join(jobs[i].thread, NULL);
+        pthread_join(jobs[i].thread, nullptr);
         assert_int_equal(jobs[i].place, 3 - i);
     }
     esk_disk_scheduler_destroy(scheduler);
@@ -108,8 +108,8 @@ static void a_stream_of_small_transfers_does_not_starve_a_large_one(void **state
     struct job later;
     start_waiting(&later, ESK_DISK_READ);
     esk_disk_release(scheduler, permits[0]);
-    pthread_join(job.thread, NULL);
-    pthread_join(later.thread, NULL);
+    pthread_join(job.thread, nullptr);
+    pthread_join(later.thread, nullptr);
     assert_int_equal(job.place, 1);
     esk_disk_scheduler_destroy(scheduler);
 }
@@ -121,7 +121,7 @@ static void transfers_that_hang_hold_up_no_others(void **state) {
     begin(permits);
     start_waiting(&job, ESK_DISK_READ);
     now_ns += ESK_NS_PER_S;
-    pthread_join(job.thread, NULL);
+    pthread_join(job.thread, nullptr);
     assert_int_equal(esk_disk_scheduler_stats(scheduler).waited_ns, ESK_NS_PER_S);
     esk_disk_scheduler_destroy(scheduler);
 }
@@ -145,5 +145,5 @@ int main(void) {
         cmocka_unit_test(transfers_that_hang_hold_up_no_others),
         cmocka_unit_test(the_window_is_unbounded_while_no_journal_flushes),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

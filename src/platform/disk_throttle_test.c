@@ -115,5 +115,5 @@ int main(void) {
         cmocka_unit_test_setup(short_queues_compress_nothing, setup),
         cmocka_unit_test_setup(a_higher_rate_rules_out_a_limit_for_a_while, setup),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -196,7 +196,7 @@ static const struct esk_file_ops file_ops = {
 
 static enum esk_err file_open(struct esk_platform *platform, const char *path, unsigned flags,
                               struct esk_file **file, struct esk_error *error) {
-    struct esk_file *inner = NULL;
+    struct esk_file *inner = nullptr;
     const struct call call = begin_call(timer_of(platform));
     enum esk_err err = esk_file_open(platform->inner, path, flags, &inner, error);
     if (err == ESK_OK) {
@@ -287,7 +287,7 @@ struct esk_platform *esk_disk_timer_create(struct esk_platform *inner) {
 }
 
 void esk_disk_timer_destroy(struct esk_platform *platform) {
-    if (platform != NULL) {
+    if (platform != nullptr) {
         free(timer_of(platform));
     }
 }

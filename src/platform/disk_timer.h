@@ -19,6 +19,6 @@ struct esk_disk_times {
 
 /* `inner` is borrowed until the timer is destroyed. */
 struct esk_platform *esk_disk_timer_create(struct esk_platform *inner);
-void esk_disk_timer_destroy(struct esk_platform *platform); /* Does nothing for NULL. */
+void esk_disk_timer_destroy(struct esk_platform *platform); /* Does nothing for nullptr. */
 /* Advances the timer's clock by elapsed_ms, and returns the measurements. */
 struct esk_disk_times esk_disk_timer_advance(struct esk_platform *platform, uint32_t elapsed_ms);

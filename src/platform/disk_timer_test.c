@@ -60,9 +60,9 @@ static void expect_waited_ms(uint32_t ms) {
 
 static void a_close_is_timed(void **state) {
     (void)state;
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     create_timer();
-    assert_int_equal(esk_file_open(timer, "file", ESK_FILE_READ, &file, NULL), ESK_OK);
+    assert_int_equal(esk_file_open(timer, "file", ESK_FILE_READ, &file, nullptr), ESK_OK);
     esk_file_close(file);
     expect_waited_ms(7);
 }
@@ -70,7 +70,8 @@ static void a_close_is_timed(void **state) {
 static void a_listing_is_timed_without_its_visitor(void **state) {
     (void)state;
     create_timer();
-    assert_int_equal(esk_folder_list(timer, "folder", visit_slowly, NULL, NULL), ESK_ERR_CORRUPT);
+    assert_int_equal(esk_folder_list(timer, "folder", visit_slowly, nullptr, nullptr),
+                     ESK_ERR_CORRUPT);
     expect_waited_ms(21);
 }
 
@@ -79,5 +80,5 @@ int main(void) {
         cmocka_unit_test(a_close_is_timed),
         cmocka_unit_test(a_listing_is_timed_without_its_visitor),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -110,5 +110,5 @@ int main(void) {
         cmocka_unit_test(busy_processors_do_not_close_the_window),
         cmocka_unit_test(bulk_producers_get_a_wide_window_until_a_service_writes),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -29,13 +29,13 @@ struct esk_fair_queue {
     pthread_mutex_t mutex;
     struct esk_u64_map clients;
     struct esk_link turns; /* The clients, in the order of their next turns. */
-    struct slot *idle;     /* NULL if any mail waits. */
+    struct slot *idle;     /* nullptr if any mail waits. */
     struct slot slots[];
 };
 
 static void add_job(struct esk_fair_queue *queue, uint64_t id, struct esk_mail *job) {
     struct client *client = esk_u64_map_get(&queue->clients, id);
-    if (client == NULL) {
+    if (client == nullptr) {
         client = esk_alloc(sizeof *client);
         *client = (struct client){.id = id, .first = job};
         esk_u64_map_put(&queue->clients, id, client);
@@ -48,8 +48,8 @@ static void add_job(struct esk_fair_queue *queue, uint64_t id, struct esk_mail *
 
 static struct esk_mail *take_job(struct esk_fair_queue *queue) {
     struct esk_link *link = esk_list_first(&queue->turns);
-    if (link == NULL) {
-        return NULL;
+    if (link == nullptr) {
+        return nullptr;
     }
     struct client *client = ESK_CONTAINER(link, struct client, link);
     struct esk_mail *job = client->first;
@@ -69,12 +69,12 @@ static void run_slot(struct esk_mail *mail) {
     slot->job->run(slot->job);
     pthread_mutex_lock(&queue->mutex);
     struct esk_mail *job = take_job(queue);
-    if (job == NULL) {
+    if (job == nullptr) {
         slot->next_idle = queue->idle;
         queue->idle = slot;
     }
     pthread_mutex_unlock(&queue->mutex);
-    if (job != NULL) {
+    if (job != nullptr) {
         slot->job = job;
         esk_post(queue->worker, mail);
     }
@@ -83,13 +83,13 @@ static void run_slot(struct esk_mail *mail) {
 void esk_fair_queue_post(struct esk_fair_queue *queue, uint64_t client_id, struct esk_mail *mail) {
     pthread_mutex_lock(&queue->mutex);
     struct slot *slot = queue->idle;
-    if (slot != NULL) {
+    if (slot != nullptr) {
         queue->idle = slot->next_idle;
     } else {
         add_job(queue, client_id, mail);
     }
     pthread_mutex_unlock(&queue->mutex);
-    if (slot != NULL) {
+    if (slot != nullptr) {
         slot->job = mail;
         esk_post(queue->worker, &slot->mail);
     }
@@ -99,7 +99,7 @@ struct esk_fair_queue *esk_fair_queue_create(struct esk_executor *worker, unsign
     struct esk_fair_queue *queue =
         esk_alloc_zeroed(1, sizeof *queue + thread_count * sizeof(struct slot));
     queue->worker = worker;
-    pthread_mutex_init(&queue->mutex, NULL);
+    pthread_mutex_init(&queue->mutex, nullptr);
     esk_list_init(&queue->turns);
     for (unsigned i = 0; i < thread_count; i++) {
         queue->slots[i] =

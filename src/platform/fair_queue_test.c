@@ -43,5 +43,5 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_client_with_many_requests_gets_one_turn_in_each_round),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

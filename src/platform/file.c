@@ -62,7 +62,7 @@ enum esk_err esk_file_read(struct esk_file *file, void *buffer, size_t size, uin
 bool esk_file_is_unreadable_at(struct esk_file *file, uint64_t position, struct esk_error *cause) {
     uint8_t byte;
     size_t got;
-    return esk_file_read(file, &byte, 1, position, 0, &got, NULL) == ESK_ERR_IO &&
+    return esk_file_read(file, &byte, 1, position, 0, &got, nullptr) == ESK_ERR_IO &&
            esk_file_read(file, &byte, 1, position, 0, &got, cause) == ESK_ERR_IO;
 }
 
@@ -152,7 +152,7 @@ enum esk_err esk_file_shrink(struct esk_platform *platform, struct esk_file *fil
                              uint64_t to, const atomic_bool *stop, struct esk_error *error) {
     enum esk_err err = ESK_OK;
     while (err == ESK_OK && from > to &&
-           (stop == NULL || !atomic_load_explicit(stop, memory_order_relaxed))) {
+           (stop == nullptr || !atomic_load_explicit(stop, memory_order_relaxed))) {
         from = from - to > SHRINK_STEP_BYTES ? from - SHRINK_STEP_BYTES : to;
         err = esk_file_truncate(file, from, error);
         if (from > to) {
@@ -197,12 +197,12 @@ enum esk_err esk_file_write_some(struct esk_file *file, const struct esk_slice *
 
 enum esk_err esk_file_load(struct esk_platform *platform, const char *path, size_t limit_bytes,
                            uint8_t **bytes, size_t *size, struct esk_error *error) {
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     enum esk_err err = esk_file_open(platform, path, ESK_FILE_READ, &file, error);
     if (err != ESK_OK) {
         return err;
     }
-    uint8_t *memory = NULL;
+    uint8_t *memory = nullptr;
     uint64_t file_size = 0;
     err = esk_file_size(file, &file_size, error);
     if (err != ESK_OK) {
@@ -221,7 +221,7 @@ enum esk_err esk_file_load(struct esk_platform *platform, const char *path, size
     }
     *bytes = memory;
     *size = (size_t)file_size;
-    memory = NULL;
+    memory = nullptr;
 out:
     free(memory);
     esk_file_close(file);
@@ -271,7 +271,7 @@ static bool try_recover(struct esk_replacement *replacement, unsigned *tries, en
 enum esk_err esk_file_replace(struct esk_platform *platform, struct esk_replacement *replacement,
                               struct esk_error *error) {
     char *temporary = esk_text_format("%s" ESK_FILE_TEMP_SUFFIX, replacement->path);
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     unsigned tries = 0;
     enum esk_err err;
     bool is_written;
@@ -292,7 +292,7 @@ enum esk_err esk_file_replace(struct esk_platform *platform, struct esk_replacem
     }
     if (err != ESK_OK) {
         /* If the removal fails, the next replacement overwrites the file. */
-        esk_path_remove(platform, temporary, NULL);
+        esk_path_remove(platform, temporary, nullptr);
     }
     free(temporary);
     return err;

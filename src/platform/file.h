@@ -66,9 +66,10 @@ struct esk_file_ops {
     /* May write fewer bytes than requested, but writes at least one. */
     enum esk_err (*write)(struct esk_file *file, const struct esk_slice *slices, size_t count,
                           uint64_t position, size_t *written, struct esk_error *error);
-    bool (*write_begin)(struct esk_file *file, struct esk_write *write); /* NULL if unsupported. */
+    bool (*write_begin)(struct esk_file *file,
+                        struct esk_write *write); /* nullptr if unsupported. */
     enum esk_err (*write_back)(struct esk_file *file, uint64_t position, uint64_t size,
-                               uint64_t lag, struct esk_error *error); /* NULL if not needed. */
+                               uint64_t lag, struct esk_error *error); /* nullptr if not needed. */
     enum esk_err (*sync)(struct esk_file *file, struct esk_error *error);
     enum esk_err (*truncate)(struct esk_file *file, uint64_t size, struct esk_error *error);
     enum esk_err (*allocate)(struct esk_file *file, uint64_t position, uint64_t size,
@@ -86,13 +87,13 @@ struct esk_file {
 
 /* Moves `layer`, a platform or a file, inwards past the wrappers that leave `operation` out. */
 #define ESKI_FIND_LAYER(layer, operation)                                                          \
-    while ((layer)->ops->operation == NULL && (layer)->inner != NULL) {                            \
+    while ((layer)->ops->operation == nullptr && (layer)->inner != nullptr) {                      \
         (layer) = (layer)->inner;                                                                  \
     }
 
 enum esk_err esk_file_open(struct esk_platform *platform, const char *path, unsigned flags,
                            struct esk_file **file, struct esk_error *error);
-void esk_file_close(struct esk_file *file); /* Does nothing for NULL. */
+void esk_file_close(struct esk_file *file); /* Does nothing for nullptr. */
 
 /* Reads up to `size` bytes and sets *got. A read is short only at the end of the file or, with
  * ESK_READ_NOWAIT, where the cached data ends after at least one byte. */
@@ -127,7 +128,7 @@ enum esk_err esk_file_write_back(struct esk_file *file, uint64_t position, uint6
 enum esk_err esk_file_sync(struct esk_file *file, struct esk_error *error);
 enum esk_err esk_file_truncate(struct esk_file *file, uint64_t size, struct esk_error *error);
 /* Truncates a file from `from` to `to` bytes in small steps, because one large truncation stalls
- * other disk I/O. If `stop` is not NULL and *stop becomes true, returns with the size reached so
+ * other disk I/O. If `stop` is not nullptr and *stop becomes true, returns with the size reached so
  * far. */
 enum esk_err esk_file_shrink(struct esk_platform *platform, struct esk_file *file, uint64_t from,
                              uint64_t to, const atomic_bool *stop, struct esk_error *error);
@@ -159,7 +160,7 @@ struct esk_replacement {
      * each step's first failure. */
     bool (*recover)(struct esk_replacement *replacement, unsigned *tries, enum esk_err *err,
                     struct esk_error *error);
-    /* Syncs the temporary file. If NULL, esk_file_sync is used. */
+    /* Syncs the temporary file. If nullptr, esk_file_sync is used. */
     enum esk_err (*sync)(struct esk_file *file, const char *path, struct esk_error *error);
 };
 /* Writes a temporary file, syncs it, and renames it over the path. The replacement is atomic across

@@ -56,7 +56,7 @@ static void writes_go_on_after_short_ones(void **state) {
                                        esk_slice_text("cdefg"), esk_slice_text("h")};
     for (size_t step = 1; step <= 9; step++) {
         struct memory_file memory = {.file = {.ops = &memory_ops}, .step = step, .fail_behind = 64};
-        assert_int_equal(esk_file_write(&memory.file, slices, 4, 3, NULL), ESK_OK);
+        assert_int_equal(esk_file_write(&memory.file, slices, 4, 3, nullptr), ESK_OK);
         assert_int_equal(memory.size, 11);
         assert_memory_equal(memory.bytes + 3, "abcdefgh", 8);
     }
@@ -110,7 +110,7 @@ static void a_wrapper_forwards_what_it_leaves_out(void **state) {
     struct memory_file memory = {.file = {.ops = &memory_ops}, .step = 2, .fail_behind = 64};
     struct esk_file wrapper = {&no_file_ops, &memory.file};
     const struct esk_slice text = esk_slice_text("12345");
-    assert_int_equal(esk_file_write(&wrapper, &text, 1, 0, NULL), ESK_OK);
+    assert_int_equal(esk_file_write(&wrapper, &text, 1, 0, nullptr), ESK_OK);
     assert_memory_equal(memory.bytes, "12345", 5);
     assert_false(esk_file_write_begin(&wrapper, &(struct esk_write){0}));
 }
@@ -123,5 +123,5 @@ int main(void) {
         cmocka_unit_test(a_write_reports_the_error_after_a_short_one),
         cmocka_unit_test(an_exact_read_of_a_short_file_is_corrupt),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

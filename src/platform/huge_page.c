@@ -14,9 +14,9 @@
 uint8_t *esk_huge_page_create(void) {
     const size_t size = ESK_HUGE_PAGE_BYTES;
     uint8_t *twice =
-        mmap(NULL, 2 * size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+        mmap(nullptr, 2 * size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (twice == MAP_FAILED) {
-        return NULL;
+        return nullptr;
     }
     size_t before = (size - (uintptr_t)twice % size) % size;
     uint8_t *page = twice + before;

@@ -9,7 +9,7 @@
 
 #define ESK_HUGE_PAGE_BYTES (2u << 20)
 
-uint8_t *esk_huge_page_create(void); /* Returns NULL if memory runs out. */
+uint8_t *esk_huge_page_create(void); /* Returns nullptr if memory runs out. */
 void esk_huge_page_destroy(uint8_t *page);
 
 /* Moves memory that is in use to huge pages, as far as the kernel can (from Linux 6.1 on). That

@@ -44,7 +44,7 @@ static inline size_t esk_frame_size(const struct esk_frame *frame) {
 
 /* A channel. The network owns it, and embeds it at the start of a larger private struct. */
 struct esk_peer_channel {
-    void *context; /* For the caller's use; initially NULL. */
+    void *context; /* For the caller's use; initially nullptr. */
 };
 
 enum esk_channel_end {
@@ -63,7 +63,7 @@ struct esk_port {
     void (*received)(struct esk_port *port, struct esk_peer_channel *channel,
                      struct esk_slice frame);
     /* Called when a channel ends. The channel is invalid after the call, and its context may still
-     * be NULL. `detail` is text for the log. */
+     * be nullptr. `detail` is text for the log. */
     void (*ended)(struct esk_port *port, struct esk_peer_channel *channel, enum esk_channel_end why,
                   const char *detail);
     void (*closed)(struct esk_port *port);

@@ -42,7 +42,7 @@ static void examine(struct esk_mail *own) {
     struct esk_pacer *pacer = ESK_CONTAINER(own, struct esk_pacer, mail);
     uint64_t now_ns = esk_loop_now_ns(pacer->loop);
     pthread_mutex_lock(&pacer->mutex);
-    bool has_work = pacer->first != NULL;
+    bool has_work = pacer->first != nullptr;
     if (has_work && pacer->latest_ns == 0) {
         pacer->latest_ns = now_ns + pacer->pace->interval_ms_max * ESK_NS_PER_MS;
     }
@@ -52,7 +52,7 @@ static void examine(struct esk_mail *own) {
     }
     if (has_work && (pacer->is_urgent || now_ns >= pacer->due_ns)) {
         pacer->released = pacer->first;
-        pacer->first = NULL;
+        pacer->first = nullptr;
         pacer->bytes = 0;
         pacer->latest_ns = 0;
         pacer->is_urgent = false;
@@ -60,7 +60,7 @@ static void examine(struct esk_mail *own) {
         pacer->state = has_work ? ESK_PACER_TIMED : ESK_PACER_IDLE;
     }
     pthread_mutex_unlock(&pacer->mutex);
-    if (pacer->released != NULL) {
+    if (pacer->released != nullptr) {
         uint64_t step_ns = interval_ns(pacer->pace);
         pacer->due_ns = (now_ns / step_ns + 1) * step_ns;
         pacer->needs_duration = true;
@@ -73,7 +73,7 @@ static void examine(struct esk_mail *own) {
 
 static void run_released(struct esk_mail *own) {
     struct esk_pacer *pacer = ESK_CONTAINER(own, struct esk_pacer, mail);
-    for (unsigned count = 0; pacer->released != NULL; count++) {
+    for (unsigned count = 0; pacer->released != nullptr; count++) {
         if (count == MAILS_AT_ONCE) {
             post(pacer, run_released);
             return;
@@ -104,8 +104,8 @@ void esk_pacer_init(struct esk_pacer *pacer, struct esk_loop *loop, struct esk_p
 /* Adds a mail with the mutex held. Returns whether the loop must be told. */
 static bool add(struct esk_pacer *pacer, struct esk_mail *mail, uint64_t bytes,
                 enum esk_pacer_wait wait) {
-    mail->next = NULL;
-    *(pacer->first == NULL ? &pacer->first : &pacer->last->next) = mail;
+    mail->next = nullptr;
+    *(pacer->first == nullptr ? &pacer->first : &pacer->last->next) = mail;
     pacer->last = mail;
     pacer->bytes += bytes;
     pacer->is_urgent |= wait == ESK_WAIT_NOT ||

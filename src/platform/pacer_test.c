@@ -45,8 +45,8 @@ static bool is_current(const struct esk_executor *executor) {
 
 /* Returns the number of mails that still wait. */
 static size_t deliver(void) {
-    for (struct esk_mail *mail; (mail = mailbox) != NULL;) {
-        mailbox = NULL;
+    for (struct esk_mail *mail; (mail = mailbox) != nullptr;) {
+        mailbox = nullptr;
         mail->run(mail);
     }
     return given - run;
@@ -205,5 +205,5 @@ int main(void) {
         cmocka_unit_test(work_waits_briefly_for_the_next_of_its_sender),
         cmocka_unit_test(such_waits_end_with_the_longest_interval),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

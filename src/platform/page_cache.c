@@ -20,7 +20,7 @@
 size_t esk_page_cache_bytes(const struct esk_file *file, uint64_t position, size_t size) {
     size_t page = (size_t)sysconf(_SC_PAGESIZE);
     size_t count = (position % page + size + page - 1) / page;
-    void *mapping = mmap(NULL, count * page, PROT_NONE, MAP_PRIVATE, esk_file_descriptor(file),
+    void *mapping = mmap(nullptr, count * page, PROT_NONE, MAP_PRIVATE, esk_file_descriptor(file),
                          (off_t)(position - position % page));
     if (mapping == MAP_FAILED) {
         return 0;
@@ -48,7 +48,7 @@ static bool has_short_readahead(dev_t device, const char *disk) {
     char text[32] = "";
     bool is_read = read(fd, text, sizeof(text) - 1) > 0;
     close(fd);
-    return is_read && strtoul(text, NULL, 10) <= DEVICE_READAHEAD_KIB_MAX;
+    return is_read && strtoul(text, nullptr, 10) <= DEVICE_READAHEAD_KIB_MAX;
 }
 
 bool esk_page_cache_can_load_huge(const struct esk_file *file) {
@@ -60,7 +60,7 @@ bool esk_page_cache_can_load_huge(const struct esk_file *file) {
 bool esk_page_cache_load_huge(const struct esk_file *file, uint64_t position) {
     const size_t size = ESK_HUGE_PAGE_BYTES;
     int fd = esk_file_descriptor(file);
-    uint8_t *mapping = mmap(NULL, size, PROT_READ, MAP_SHARED, fd, (off_t)position);
+    uint8_t *mapping = mmap(nullptr, size, PROT_READ, MAP_SHARED, fd, (off_t)position);
     if (mapping == MAP_FAILED) {
         return false;
     }

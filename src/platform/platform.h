@@ -44,7 +44,7 @@ struct esk_platform_ops {
 };
 struct esk_platform {
     const struct esk_platform_ops *ops;
-    /* The wrapped platform, which serves every operation that is NULL in `ops`. NULL if this
+    /* The wrapped platform, which serves every operation that is nullptr in `ops`. nullptr if this
      * platform wraps none. */
     struct esk_platform *inner;
 };
@@ -61,7 +61,7 @@ static inline int64_t esk_wall_ms(struct esk_platform *platform) {
 
 static inline uint64_t esk_boot_id(struct esk_platform *platform) {
     ESKI_FIND_LAYER(platform, boot_id);
-    return platform->ops->boot_id != NULL ? platform->ops->boot_id(platform) : 0;
+    return platform->ops->boot_id != nullptr ? platform->ops->boot_id(platform) : 0;
 }
 
 static inline void esk_random_bytes(struct esk_platform *platform, void *bytes, size_t size) {

@@ -54,7 +54,7 @@ struct esk_read_memory {
 
 struct esk_read_memory *esk_read_memory_create(const uint64_t bytes_max[ESK_READ_POOLS]) {
     struct esk_read_memory *memory = esk_alloc_zeroed(1, sizeof *memory);
-    pthread_mutex_init(&memory->mutex, NULL);
+    pthread_mutex_init(&memory->mutex, nullptr);
     for (unsigned i = 0; i < ESK_READ_POOLS; i++) {
         memory->pools[i].bytes_max = bytes_max[i];
         esk_list_init(&memory->pools[i].classes[ORDINARY].waiters);
@@ -64,7 +64,7 @@ struct esk_read_memory *esk_read_memory_create(const uint64_t bytes_max[ESK_READ
 }
 
 void esk_read_memory_destroy(struct esk_read_memory *memory) {
-    if (memory != NULL) {
+    if (memory != nullptr) {
         pthread_mutex_destroy(&memory->mutex);
         esk_u64_map_fini(&memory->shared);
         free(memory);
@@ -109,7 +109,7 @@ static uint64_t held_bytes(const struct esk_reservation *reservation, unsigned p
 static uint64_t shared_bytes(const struct esk_reservation *reservation,
                              const struct size_class *charged) {
     uint64_t bytes = 0;
-    for (const struct eski_block_use *use = reservation->shared; use != NULL; use = use->next) {
+    for (const struct eski_block_use *use = reservation->shared; use != nullptr; use = use->next) {
         bytes += use->shared->charged == charged ? use->shared->block->size : 0;
     }
     return bytes;
@@ -151,7 +151,7 @@ static void hold(struct esk_reservation *reservation, unsigned pool, enum size_k
 /* Appends the waiters that get their memory now to the chain of mails at **end. */
 static void grant_waiters(struct pool *pool, enum size_kind kind, struct esk_mail ***end) {
     struct esk_link *link;
-    while ((link = esk_list_first(&pool->classes[kind].waiters)) != NULL) {
+    while ((link = esk_list_first(&pool->classes[kind].waiters)) != nullptr) {
         struct esk_reservation *waiter = waiter_of(link);
         if (!fits_essential(pool, kind, 0, waiter->wanted_bytes)) {
             return;
@@ -161,20 +161,20 @@ static void grant_waiters(struct pool *pool, enum size_kind kind, struct esk_mai
         hold(waiter, waiter->wanted_pool, kind, waiter->wanted_bytes);
         waiter->credit_bytes = waiter->wanted_bytes;
         waiter->wanted_bytes = 0;
-        waiter->mail.next = NULL;
+        waiter->mail.next = nullptr;
         **end = &waiter->mail;
         *end = &waiter->mail.next;
     }
 }
 
 static void unlock_and_grant(struct esk_read_memory *memory) {
-    struct esk_mail *granted = NULL, **end = &granted;
+    struct esk_mail *granted = nullptr, **end = &granted;
     for (struct pool *pool = memory->pools; pool < memory->pools + ESK_READ_POOLS; pool++) {
         grant_waiters(pool, ORDINARY, &end);
         grant_waiters(pool, OVERSIZED, &end);
     }
     pthread_mutex_unlock(&memory->mutex);
-    for (struct esk_mail *next; granted != NULL; granted = next) {
+    for (struct esk_mail *next; granted != nullptr; granted = next) {
         next = granted->next;
         esk_post(ESK_CONTAINER(granted, struct esk_reservation, mail)->waiter, granted);
     }
@@ -184,7 +184,7 @@ static void unlock_and_grant(struct esk_read_memory *memory) {
 
 static bool needs_no_more(const struct esk_reservation *reservation, unsigned pool,
                           uint64_t bytes) {
-    return reservation->memory == NULL || bytes <= held_bytes(reservation, pool) ||
+    return reservation->memory == nullptr || bytes <= held_bytes(reservation, pool) ||
            (bytes <= ESK_UNRESERVED_BYTES && !reservation->reserves_all);
 }
 
@@ -251,23 +251,23 @@ bool esk_reserve_shared(struct esk_reservation *reservation, enum esk_read_pool 
                         struct esk_block *block, enum esk_urgency need) {
     struct esk_read_memory *memory = reservation->memory;
     const uint64_t bytes = reservation->used[pool] + block->size;
-    if (memory == NULL) {
+    if (memory == nullptr) {
         return true;
     }
     pthread_mutex_lock(&memory->mutex);
     struct shared_block *shared = esk_u64_map_get(&memory->shared, (uintptr_t)block);
-    if (shared == NULL &&
+    if (shared == nullptr &&
         (bytes <= held_bytes(reservation, pool) || grow(reservation, pool, bytes, need))) {
         shared = share(reservation, pool, block);
     }
-    if (shared != NULL) {
+    if (shared != nullptr) {
         struct eski_block_use *use = esk_alloc(sizeof *use);
         *use = (struct eski_block_use){shared, reservation->shared};
         reservation->shared = use;
         shared->reader_count++;
     }
     pthread_mutex_unlock(&memory->mutex);
-    return shared != NULL;
+    return shared != nullptr;
 }
 
 static void release_shared(struct esk_reservation *reservation) {
@@ -313,7 +313,7 @@ bool esk_reservation_is_held(const struct esk_reservation *reservation) {
     for (unsigned i = 0; i < ESK_READ_POOLS; i++) {
         bytes += held_bytes(reservation, i);
     }
-    return bytes > 0 || reservation->shared != NULL;
+    return bytes > 0 || reservation->shared != nullptr;
 }
 
 uint64_t esk_reservation_awaited_bytes(const struct esk_reservation *reservation) {
@@ -329,7 +329,7 @@ uint64_t esk_reservation_awaited_bytes(const struct esk_reservation *reservation
                 memory->pools[i].classes[kind].waiter_count > 0 ? reservation->held[i][kind] : 0;
         }
     }
-    for (const struct eski_block_use *use = reservation->shared; use != NULL; use = use->next) {
+    for (const struct eski_block_use *use = reservation->shared; use != nullptr; use = use->next) {
         if (use->shared->charged->waiter_count > 0) {
             bytes += ESK_MAX(use->shared->block->size / use->shared->reader_count, UINT64_C(1));
         }
@@ -344,13 +344,13 @@ void esk_reservation_merge(struct esk_reservation *to, struct esk_reservation *f
         to->held[i][ORDINARY] += from->held[i][ORDINARY];
         to->held[i][OVERSIZED] += from->held[i][OVERSIZED];
     }
-    while (from->shared != NULL) {
+    while (from->shared != nullptr) {
         struct eski_block_use *use = from->shared;
         from->shared = use->next;
         use->next = to->shared;
         to->shared = use;
     }
-    to->memory = to->memory != NULL ? to->memory : from->memory;
+    to->memory = to->memory != nullptr ? to->memory : from->memory;
     to->is_shrunk |= from->is_shrunk;
     to->is_contended |= from->is_contended;
     to->credit_bytes = ESK_MAX(to->credit_bytes, from->credit_bytes);
@@ -395,7 +395,7 @@ void esk_reservation_release_transient(struct esk_reservation *reservation) {
 }
 
 void esk_reservation_release(struct esk_reservation *reservation) {
-    while (reservation->shared != NULL) {
+    while (reservation->shared != nullptr) {
         release_shared(reservation);
     }
     release_pools(reservation, ESK_READ_POOLS);

@@ -49,7 +49,7 @@ struct esk_block;
 struct esk_read_memory;
 
 struct esk_read_memory *esk_read_memory_create(const uint64_t bytes_max[ESK_READ_POOLS]);
-void esk_read_memory_destroy(struct esk_read_memory *memory); /* Does nothing for NULL. */
+void esk_read_memory_destroy(struct esk_read_memory *memory); /* Does nothing for nullptr. */
 /* Returns the bytes that are reserved in a pool. They may exceed its size by one large batch. */
 uint64_t esk_read_memory_used(struct esk_read_memory *memory, enum esk_read_pool pool);
 /* Returns whether a reader waits for a pool of responses. */
@@ -61,7 +61,7 @@ enum esk_urgency { ESK_ESSENTIAL, ESK_OPTIONAL };
 
 /* One reader's memory. It must be zeroed, except for the first three members. */
 struct esk_reservation {
-    struct esk_read_memory *memory; /* If NULL, all requests succeed. */
+    struct esk_read_memory *memory; /* If nullptr, all requests succeed. */
     bool reserves_all;              /* ESK_UNRESERVED_BYTES does not apply. */
     /* Essential bytes of transient pools up to this size are granted even beyond the pool's size,
      * because the reader has waited for as much in another pool. A wait sets it. */

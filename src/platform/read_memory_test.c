@@ -164,5 +164,5 @@ int main(void) {
         TEST(batches_above_the_pool_take_turns_beside_it),
         TEST(a_wait_for_a_response_covers_its_repeated_read),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -48,7 +48,7 @@ struct esk_store_call {
      * the repeat. Every call with `receive` needs it. */
     bool (*rewind)(struct esk_store_call *call);
     bool is_urgent; /* A client may be waiting, so esk_tier_call gives up early. */
-    /* Once this is true, esk_tier_call makes no further attempt. It may be NULL. */
+    /* Once this is true, esk_tier_call makes no further attempt. It may be nullptr. */
     const atomic_bool *is_cancelled;
     /* The remaining members are results of the call. */
     /* The call failed for a reason that may pass, such as status 500 or a broken connection. */

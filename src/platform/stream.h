@@ -10,9 +10,10 @@
 #include "base/error.h"
 #include "platform/executor.h"
 
-/* The client's side of TLS. Each path and password may be NULL. */
+/* The client's side of TLS. Each path and password may be nullptr. */
 struct esk_stream_tls_settings {
-    const char *authorities_path; /* A PEM file, or a directory of them; NULL for the system's. */
+    const char
+        *authorities_path; /* A PEM file, or a directory of them; nullptr for the system's. */
     const char *certificate_path, *key_path, *key_password; /* PEM files. */
     const char *keystore_path, *keystore_password;          /* A PKCS #12 file. */
     bool accepts_any_host;
@@ -35,7 +36,7 @@ struct esk_dialer {
     enum esk_err (*tls_load)(const struct esk_stream_tls_settings *settings,
                              struct esk_stream_tls **tls, struct esk_error *error);
     void (*tls_free)(struct esk_stream_tls *tls);
-    /* Connects to HOST:PORT or [HOST]:PORT. Takes *tls, which is NULL for plain TCP. */
+    /* Connects to HOST:PORT or [HOST]:PORT. Takes *tls, which is nullptr for plain TCP. */
     struct esk_stream *(*open)(struct esk_dialer *dialer, struct esk_loop *loop,
                                const char *address, struct esk_stream_tls **tls);
     /* Queues a copy of the bytes. They are sent while the caller reads. */

@@ -62,13 +62,13 @@ const struct esk_queue_block *esk_queue_index_match(const struct esk_queue_encod
         (*cursor)++;
     }
     if (*cursor == encoded->block_count) {
-        return NULL;
+        return nullptr;
     }
     const struct esk_queue_block *block = &encoded->blocks[*cursor];
     return block->first == offset && block->size <= esk_reader_left(reader) &&
                    memcmp(reader->at, encoded->bytes.data + block->position, block->size) == 0
                ? block
-               : NULL;
+               : nullptr;
 }
 
 void esk_queue_counts_add(struct esk_queue_counts *counts, struct esk_queue_counts more) {
@@ -104,8 +104,8 @@ static struct esk_queue_block block_of_run(const struct esk_queue_run *run, uint
 
 static void append_block(struct esk_buffer *index, const struct esk_queue_block *block) {
     struct esk_queue_block *last =
-        index->size > 0 ? (void *)(index->data + index->size - sizeof *last) : NULL;
-    if (last == NULL || last->run_count + block->run_count > ESK_QUEUE_BLOCK_RUNS_MAX) {
+        index->size > 0 ? (void *)(index->data + index->size - sizeof *last) : nullptr;
+    if (last == nullptr || last->run_count + block->run_count > ESK_QUEUE_BLOCK_RUNS_MAX) {
         esk_buffer_append(index, block, sizeof *block);
         return;
     }
@@ -141,7 +141,7 @@ enum esk_err esk_queue_index_build(const struct esk_queue_encoded *old, uint64_t
             esk_queue_index_match(old, offset, &reader, &cursor);
         struct esk_queue_block block;
         struct esk_queue_run run;
-        if (unchanged != NULL) {
+        if (unchanged != nullptr) {
             block = *unchanged;
             offset = block.next;
             (void)esk_read_bytes(&reader, block.size);

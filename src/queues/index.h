@@ -45,7 +45,7 @@ enum esk_err esk_queue_index_build(const struct esk_queue_encoded *old, uint64_t
                                    size_t *decoded_count);
 
 /* Returns the block of `encoded` that begins at this offset and equals the reader's next bytes, or
- * NULL. *cursor must start at 0, and the offsets of successive calls must ascend. */
+ * nullptr. *cursor must start at 0, and the offsets of successive calls must ascend. */
 const struct esk_queue_block *esk_queue_index_match(const struct esk_queue_encoded *encoded,
                                                     uint64_t offset,
                                                     const struct esk_reader *reader,

@@ -229,5 +229,5 @@ int main(void) {
         cmocka_unit_test(an_indexed_window_behaves_like_a_decoded_one),
         cmocka_unit_test(unchanged_blocks_count_towards_the_limit_of_records),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

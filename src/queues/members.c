@@ -12,7 +12,7 @@ size_t esk_queue_member_bytes(const struct esk_queue_member *member) {
 }
 
 static struct esk_slice copy_text(struct esk_slice text, uint8_t **at) {
-    if (text.data != NULL) {
+    if (text.data != nullptr) {
         text.data = memcpy(*at, text.data, text.size);
         *at += text.size;
     }

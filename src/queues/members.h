@@ -8,7 +8,7 @@
 
 struct esk_queue_member {
     struct esk_slice id;
-    struct esk_slice rack; /* NULL data if the member has no rack. */
+    struct esk_slice rack; /* nullptr data if the member has no rack. */
     struct esk_slice client_id;
     struct esk_slice host;
     const struct esk_slice *topics;

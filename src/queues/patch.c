@@ -55,7 +55,7 @@ static size_t skip_equal_blocks(const struct esk_queue_encoded *old, size_t *blo
     size_t size = 0;
     while (from->next_offset == to->next_offset &&
            (block = esk_queue_index_match(old, to->next_offset, &to->reader, block_cursor)) !=
-               NULL) {
+               nullptr) {
         (void)esk_read_bytes(&from->reader, block->size);
         (void)esk_read_bytes(&to->reader, block->size);
         from->next_offset = to->next_offset = block->next;

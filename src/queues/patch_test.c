@@ -88,5 +88,5 @@ int main(void) {
         cmocka_unit_test(a_patch_is_small_and_restores_the_window),
         cmocka_unit_test(a_patch_that_reaches_beyond_its_input_is_refused),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -78,8 +78,8 @@ bool esk_redrive_progress_handle(struct esk_redrive_progress *progress, uint64_t
 static void decode_handled(struct esk_slice metadata, struct esk_redrive_progress *progress) {
     const uint8_t *word = metadata.size > 0
                               ? memmem(metadata.data, metadata.size, HANDLED " ", sizeof HANDLED)
-                              : NULL;
-    if (word == NULL) {
+                              : nullptr;
+    if (word == nullptr) {
         return;
     }
     struct esk_slice rest = esk_slice(

@@ -53,10 +53,10 @@ static size_t position_of(const struct esk_queue_schedule *schedule, uint64_t ba
 
 static const struct esk_queue_chunk *find_chunk(const struct esk_queue_schedule *schedule,
                                                 uint64_t base) {
-    size_t at = schedule != NULL ? position_of(schedule, base) : 0;
-    return schedule != NULL && at < schedule->count && schedule->chunks[at].base == base
+    size_t at = schedule != nullptr ? position_of(schedule, base) : 0;
+    return schedule != nullptr && at < schedule->count && schedule->chunks[at].base == base
                ? &schedule->chunks[at]
-               : NULL;
+               : nullptr;
 }
 
 /* Returns the index of the chunk, which is added as an empty one if it is missing. */
@@ -141,7 +141,7 @@ void esk_queue_chunks_encode(const struct esk_queue_chunk *chunks, size_t count,
 }
 
 static void store_chunk(struct esk_queue_schedule *schedule, const struct esk_queue_chunk *chunk) {
-    if (is_empty(chunk) && find_chunk(schedule, chunk->base) == NULL) {
+    if (is_empty(chunk) && find_chunk(schedule, chunk->base) == nullptr) {
         return;
     }
     const size_t at = obtain_chunk(schedule, chunk->base);
@@ -180,14 +180,14 @@ enum esk_err esk_queue_schedule_apply(struct esk_queue_schedule *schedule, struc
             (chunk.parked & chunk.due) != 0 || chunk.earliest_ms < 0) {
             return ESK_ERR_CORRUPT;
         }
-        if (schedule != NULL) {
+        if (schedule != nullptr) {
             store_chunk(schedule, &chunk);
         }
     }
-    if (schedule != NULL && schedule->empty_count > schedule->count / 4) {
+    if (schedule != nullptr && schedule->empty_count > schedule->count / 4) {
         remove_empty_chunks(schedule);
     }
-    while (schedule != NULL && schedule->head < schedule->count &&
+    while (schedule != nullptr && schedule->head < schedule->count &&
            is_empty(&schedule->chunks[schedule->head])) {
         schedule->head++;
     }
@@ -198,7 +198,7 @@ enum esk_err esk_queue_schedule_apply(struct esk_queue_schedule *schedule, struc
 
 struct esk_schedule_edit esk_schedule_edit(const struct esk_queue_schedule *stored) {
     struct esk_schedule_edit edit = {.stored = stored};
-    if (stored != NULL) {
+    if (stored != nullptr) {
         edit.next.parked_count = stored->parked_count;
         edit.next.due_count = stored->due_count;
         edit.next.scanned_offset = stored->scanned_offset;
@@ -208,8 +208,8 @@ struct esk_schedule_edit esk_schedule_edit(const struct esk_queue_schedule *stor
 
 struct esk_queue_chunk esk_schedule_edit_get(const struct esk_schedule_edit *edit, uint64_t base) {
     const struct esk_queue_chunk *chunk = find_chunk(&edit->next, base);
-    chunk = chunk != NULL ? chunk : find_chunk(edit->stored, base);
-    return chunk != NULL ? *chunk : (struct esk_queue_chunk){.base = base};
+    chunk = chunk != nullptr ? chunk : find_chunk(edit->stored, base);
+    return chunk != nullptr ? *chunk : (struct esk_queue_chunk){.base = base};
 }
 
 void esk_schedule_edit_put(struct esk_schedule_edit *edit, struct esk_queue_chunk chunk) {
@@ -254,7 +254,7 @@ uint64_t esk_schedule_edit_find(const struct esk_schedule_edit *edit, bool is_pa
 /* Only stored chunks are searched, so a job can be taken once its review has been stored. */
 uint64_t esk_schedule_edit_take_due(struct esk_schedule_edit *edit, uint64_t end, size_t *cursor) {
     const struct esk_queue_schedule *stored = edit->stored;
-    for (; stored != NULL && edit->next.due_count > 0 && *cursor < stored->count; ++*cursor) {
+    for (; stored != nullptr && edit->next.due_count > 0 && *cursor < stored->count; ++*cursor) {
         if (stored->chunks[*cursor].due == 0) {
             continue;
         }
@@ -273,8 +273,8 @@ uint64_t esk_schedule_edit_drop(struct esk_schedule_edit *edit, uint64_t end,
                                 uint64_t counted_end) {
     const struct esk_queue_schedule *stored = edit->stored;
     uint64_t count = 0;
-    for (size_t at = stored != NULL ? stored->head : 0;
-         stored != NULL && at < stored->count && stored->chunks[at].base < end &&
+    for (size_t at = stored != nullptr ? stored->head : 0;
+         stored != nullptr && at < stored->count && stored->chunks[at].base < end &&
          edit->next.count < ESK_SCHEDULE_DROPPED_CHUNKS_MAX;
          at++) {
         struct esk_queue_chunk chunk = esk_schedule_edit_get(edit, stored->chunks[at].base);
@@ -290,10 +290,10 @@ uint64_t esk_schedule_edit_drop(struct esk_schedule_edit *edit, uint64_t end,
 uint64_t esk_schedule_edit_parked_from(const struct esk_schedule_edit *edit, uint64_t offset) {
     const struct esk_queue_schedule *both[] = {edit->stored, &edit->next};
     uint64_t count = 0;
-    for (size_t i = edit->stored == NULL; i < 2; i++) {
+    for (size_t i = edit->stored == nullptr; i < 2; i++) {
         for (size_t at = position_of(both[i], esk_chunk_base(offset)); at < both[i]->count; at++) {
             const struct esk_queue_chunk *chunk = &both[i]->chunks[at];
-            if (both[i] == &edit->next || find_chunk(&edit->next, chunk->base) == NULL) {
+            if (both[i] == &edit->next || find_chunk(&edit->next, chunk->base) == nullptr) {
                 count += count_bits(chunk->parked & ~bits_below(chunk->base, offset));
             }
         }

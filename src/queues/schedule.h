@@ -55,13 +55,13 @@ void esk_queue_schedule_list_reviews(struct esk_queue_schedule *schedule, int64_
 void esk_queue_chunks_encode(const struct esk_queue_chunk *chunks, size_t count,
                              struct esk_buffer *out);
 /* Replaces the schedule's chunks with the encoded ones, or only validates them if `schedule` is
- * NULL. Returns ESK_ERR_CORRUPT at the first invalid chunk. */
+ * nullptr. Returns ESK_ERR_CORRUPT at the first invalid chunk. */
 enum esk_err esk_queue_schedule_apply(struct esk_queue_schedule *schedule, struct esk_slice bytes);
 
 /* --- Changing a schedule without touching the stored one --- */
 
 struct esk_schedule_edit {
-    const struct esk_queue_schedule *stored; /* Borrowed; may be NULL. */
+    const struct esk_queue_schedule *stored; /* Borrowed; may be nullptr. */
     /* The changed chunks, with the counts and the scanned_offset of the whole result. */
     struct esk_queue_schedule next;
     bool is_changed;

@@ -182,5 +182,5 @@ int main(void) {
         cmocka_unit_test(every_job_comes_once_when_it_is_due),
         cmocka_unit_test(a_trim_counts_each_delayed_job_once),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -226,7 +226,7 @@ static void advance_run(struct esk_queue_window *window, const struct esk_queue_
         run->former_holder = 0;
     }
     if (!esk_queue_run_is_archiving(run)) {
-        run->reason = esk_slice(NULL, 0);
+        run->reason = esk_slice(nullptr, 0);
     }
 }
 
@@ -406,8 +406,8 @@ bool esk_queue_window_starts_with_retry(struct esk_queue_window *window) {
     const uint64_t start = esk_queue_window_start(window);
     eski_window_decode_range(window, 0, start, start + 1);
     const struct esk_queue_schedule *schedule = window->schedule.stored;
-    return (schedule == NULL || esk_queue_schedule_first(schedule) > start) && window->count > 0 &&
-           window->runs[0].holder == 0 && window->runs[0].deliveries > 0;
+    return (schedule == nullptr || esk_queue_schedule_first(schedule) > start) &&
+           window->count > 0 && window->runs[0].holder == 0 && window->runs[0].deliveries > 0;
 }
 
 /* --- Encoding and decoding a window --- */

@@ -342,5 +342,5 @@ int main(void) {
         cmocka_unit_test(jobs_that_are_not_due_wait_without_a_delivery),
         cmocka_unit_test(a_gap_is_skipped_only_if_it_covers_the_next_offset),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -82,7 +82,7 @@ void eski_aio_reap(struct eski_aio *aio) {
     if (aio->out == 0) {
         return;
     }
-    long count = syscall(SYS_io_getevents, aio->context, 0, EVENTS_MAX, events, NULL);
+    long count = syscall(SYS_io_getevents, aio->context, 0, EVENTS_MAX, events, nullptr);
     for (long i = 0; i < count; i++) {
         struct esk_write *write = (struct esk_write *)(uintptr_t)events[i].data;
         aio->out--;

@@ -66,5 +66,5 @@ int main(void) {
         cmocka_unit_test(a_submission_that_is_only_slow_starts_no_pause),
         cmocka_unit_test(writes_are_refused_until_the_pause_ends),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

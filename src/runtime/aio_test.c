@@ -73,7 +73,8 @@ static unsigned write_blocks(struct esk_file *file, const uint8_t *bytes) {
     for (unsigned i = 0; i < BLOCKS; i++) {
         const struct esk_write *write = &begun[i].write;
         if (write->result == ESK_ERR_AGAIN) {
-            assert_int_equal(esk_file_write(file, &write->bytes, 1, write->position, NULL), ESK_OK);
+            assert_int_equal(esk_file_write(file, &write->bytes, 1, write->position, nullptr),
+                             ESK_OK);
         } else {
             assert_int_equal(write->result, ESK_OK);
         }
@@ -90,14 +91,14 @@ static void begun_writes_end_in_the_loop_and_are_in_the_file(void **state) {
         bytes[i] = (uint8_t)(i / BLOCK + i);
     }
     unsigned flags = ESK_FILE_READ | ESK_FILE_WRITE | ESK_FILE_DIRECT | ESK_FILE_DSYNC;
-    enum esk_err err = esk_file_open(platform, path, flags, &file, NULL);
+    enum esk_err err = esk_file_open(platform, path, flags, &file, nullptr);
     if (err == ESK_ERR_UNSUPPORTED) {
         free(bytes);
         skip(); /* This file system does not support O_DIRECT. */
     }
     assert_int_equal(err, ESK_OK);
     print_message("%u of %d writes were begun\n", write_blocks(file, bytes), BLOCKS);
-    assert_int_equal(esk_file_read_exactly(file, back, (size_t)BLOCKS * BLOCK, 0, NULL), ESK_OK);
+    assert_int_equal(esk_file_read_exactly(file, back, (size_t)BLOCKS * BLOCK, 0, nullptr), ESK_OK);
     assert_memory_equal(back, bytes, (size_t)BLOCKS * BLOCK);
     esk_file_close(file);
     free(bytes);
@@ -105,9 +106,10 @@ static void begun_writes_end_in_the_loop_and_are_in_the_file(void **state) {
 
 static void kernel_results_map_to_error_codes(void **state) {
     (void)state;
-    struct esk_write write = {.bytes = esk_slice(NULL, BLOCK), .position = 3 * BLOCK};
+    struct esk_write write = {.bytes = esk_slice(nullptr, BLOCK), .position = 3 * BLOCK};
     assert_int_equal(
-        esk_file_open(platform, path, ESK_FILE_READ | ESK_FILE_WRITE, &write.file, NULL), ESK_OK);
+        esk_file_open(platform, path, ESK_FILE_READ | ESK_FILE_WRITE, &write.file, nullptr),
+        ESK_OK);
     const struct {
         int64_t said;
         enum esk_err result;
@@ -131,5 +133,5 @@ int main(void) {
                                         tear_down),
         cmocka_unit_test_setup_teardown(kernel_results_map_to_error_codes, set_up, tear_down),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -49,18 +49,18 @@ static void restore_defaults(void) {
 static void on_alarm(int number) {
     (void)number;
     restore_defaults();
-    pthread_sigmask(SIG_UNBLOCK, &fatal_set, NULL);
+    pthread_sigmask(SIG_UNBLOCK, &fatal_set, nullptr);
     raise(first_signal);
     _exit(128 + first_signal); /* Process 1 of a container ignores the signals that it raises. */
 }
 
 static void start_alarm(void) {
     const struct sigaction action = {.sa_handler = on_alarm};
-    sigaction(SIGALRM, &action, NULL);
+    sigaction(SIGALRM, &action, nullptr);
     sigset_t set;
     sigemptyset(&set);
     sigaddset(&set, SIGALRM);
-    pthread_sigmask(SIG_UNBLOCK, &set, NULL);
+    pthread_sigmask(SIG_UNBLOCK, &set, nullptr);
     alarm(REPORT_TIMEOUT_S);
 }
 
@@ -68,16 +68,16 @@ static void start_alarm(void) {
 static __attribute__((noinline)) void unwind(void) {
     if (sigsetjmp(unwinding_failed, 1) == 0) {
         unwinding_thread = gettid();
-        pthread_sigmask(SIG_UNBLOCK, &fatal_set, NULL);
+        pthread_sigmask(SIG_UNBLOCK, &fatal_set, nullptr);
         backtrace(frames, FRAMES_MAX);
-        pthread_sigmask(SIG_BLOCK, &fatal_set, NULL);
+        pthread_sigmask(SIG_BLOCK, &fatal_set, nullptr);
     }
     unwinding_thread = 0;
 }
 
 static void format_frames(char *text, size_t capacity) {
     size_t size = 0;
-    for (int i = HANDLER_FRAMES; i < FRAMES_MAX && frames[i] != NULL && size < capacity; i++) {
+    for (int i = HANDLER_FRAMES; i < FRAMES_MAX && frames[i] != nullptr && size < capacity; i++) {
         /* A return address may belong to the line after the call. */
         uintptr_t offset = (uintptr_t)frames[i] - (i > HANDLER_FRAMES);
         const char *file = "?";
@@ -128,21 +128,21 @@ static void on_fatal_signal(int number, siginfo_t *cause, void *context) {
 }
 
 static void free_stack(void *memory) {
-    sigaltstack(&(stack_t){.ss_flags = SS_DISABLE}, NULL);
+    sigaltstack(&(stack_t){.ss_flags = SS_DISABLE}, nullptr);
     munmap(memory, STACK_BYTES);
 }
 
 void esk_crash_watch_thread(void) {
-    if (reporter == NULL) {
+    if (reporter == nullptr) {
         return;
     }
-    void *memory = mmap(NULL, STACK_BYTES, PROT_READ | PROT_WRITE,
+    void *memory = mmap(nullptr, STACK_BYTES, PROT_READ | PROT_WRITE,
                         MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
     if (memory != MAP_FAILED) {
-        sigaltstack(&(stack_t){.ss_sp = memory, .ss_size = STACK_BYTES}, NULL);
+        sigaltstack(&(stack_t){.ss_sp = memory, .ss_size = STACK_BYTES}, nullptr);
         pthread_setspecific(stack_key, memory);
     }
-    pthread_sigmask(SIG_UNBLOCK, &fatal_set, NULL);
+    pthread_sigmask(SIG_UNBLOCK, &fatal_set, nullptr);
 }
 
 void esk_crash_install(void (*report)(const struct esk_crash *crash)) {
@@ -159,7 +159,7 @@ void esk_crash_install(void (*report)(const struct esk_crash *crash)) {
     const struct sigaction action = {
         .sa_sigaction = on_fatal_signal, .sa_mask = fatal_set, .sa_flags = SA_SIGINFO | SA_ONSTACK};
     for (size_t i = 0; i < FATAL_COUNT; i++) {
-        sigaction(fatal[i].number, &action, NULL);
+        sigaction(fatal[i].number, &action, nullptr);
     }
     esk_crash_watch_thread();
 }

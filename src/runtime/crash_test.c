@@ -31,7 +31,7 @@ static void report_and_block(const struct esk_crash *crash) {
     report(crash);
     getitimer(ITIMER_REAL, &timer);
     timer.it_value = (struct timeval){0, timerisset(&timer.it_value)}; /* Shortens the alarm. */
-    setitimer(ITIMER_REAL, &timer, NULL);
+    setitimer(ITIMER_REAL, &timer, nullptr);
     for (;;) {
         pause();
     }
@@ -49,7 +49,7 @@ static void *call_badly(void *context) {
 
 static void *overflow_stack(void *context) {
     void *(*volatile again)(void *context) = overflow_stack;
-    return again(&context) == context ? NULL : context;
+    return again(&context) == context ? nullptr : context;
 }
 
 static void *call_abort(void *context) {
@@ -71,12 +71,12 @@ static int status_after(void *fault(void *context), void (*reporter)(const struc
         setrlimit(RLIMIT_CORE, &(struct rlimit){CORE_BYTES, CORE_BYTES});
         signal(SIGSEGV, SIG_DFL);
         signal(SIGABRT, SIG_DFL);
-        if (reporter != NULL) {
+        if (reporter != nullptr) {
             esk_crash_install(reporter);
         }
         if (chdir(folder) == 0 &&
-            eski_thread_start(&thread, "faulty", fault, NULL, NULL) == ESK_OK) {
-            pthread_join(thread, NULL);
+            eski_thread_start(&thread, "faulty", fault, nullptr, nullptr) == ESK_OK) {
+            pthread_join(thread, nullptr);
         }
         _exit(0);
     }
@@ -107,7 +107,7 @@ static void faults_are_reported_and_still_dump_core(void **state) {
         char text[64] = "";
         assert_int_equal(pipe(ends), 0);
         assert_int_equal(status_after(cases[i].fault, cases[i].reporter),
-                         status_after(cases[i].fault, NULL));
+                         status_after(cases[i].fault, nullptr));
         close(ends[1]);
         assert_true(read(ends[0], text, strlen(cases[i].start)) > 0);
         close(ends[0]);
@@ -118,7 +118,7 @@ static void faults_are_reported_and_still_dump_core(void **state) {
 static void a_sanitizer_keeps_its_handler(void **state) {
     struct sigaction before, after;
     (void)state;
-    sigaction(SIGSEGV, NULL, &before);
+    sigaction(SIGSEGV, nullptr, &before);
     esk_crash_install(report);
     sigaction(SIGSEGV, &before, &after);
     assert_int_equal(before.sa_sigaction == after.sa_sigaction, ESK_IS_SANITIZED);
@@ -129,5 +129,5 @@ int main(void) {
         cmocka_unit_test(faults_are_reported_and_still_dump_core),
         cmocka_unit_test(a_sanitizer_keeps_its_handler),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

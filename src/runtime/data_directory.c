@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 static struct {
-    char *path;          /* NULL if no directory is held. */
+    char *path;          /* nullptr if no directory is held. */
     size_t prefix_bytes; /* The size of `path` without its final slashes. */
     int fd;
     char first_place[PATH_MAX]; /* The result of find_place when the directory was opened. */
@@ -33,7 +33,7 @@ static void find_place(char place[PATH_MAX]) {
 }
 
 enum esk_err esk_data_directory_hold(const char *path, struct esk_error *error) {
-    ESK_ASSERT(held.path == NULL);
+    ESK_ASSERT(held.path == nullptr);
     held.fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (held.fd < 0) {
         return esk_fail_errno(error, esk_err_from_errno(errno), errno, "open %s", path);
@@ -75,7 +75,7 @@ static char *describe_place(const struct stat *own) {
 
 enum esk_err esk_data_directory_check(struct esk_error *error) {
     struct stat own, named;
-    if (held.path == NULL || stat(held.path, &named) != 0 || !S_ISDIR(named.st_mode) ||
+    if (held.path == nullptr || stat(held.path, &named) != 0 || !S_ISDIR(named.st_mode) ||
         fstat(held.fd, &own) != 0 || is_same(&own, &named)) {
         return ESK_OK;
     }
@@ -91,7 +91,7 @@ enum esk_err esk_data_directory_check(struct esk_error *error) {
 /* --- Operations on paths --- */
 
 struct esk_path_at esk_path_at(const char *path) {
-    if (held.path == NULL || *path == '\0' || strncmp(path, held.path, held.prefix_bytes) != 0 ||
+    if (held.path == nullptr || *path == '\0' || strncmp(path, held.path, held.prefix_bytes) != 0 ||
         (path[held.prefix_bytes] != '/' && path[held.prefix_bytes] != '\0')) {
         return (struct esk_path_at){AT_FDCWD, path};
     }
@@ -107,8 +107,8 @@ int esk_path_open(const char *path, int flags, mode_t mode) {
 
 DIR *esk_path_opendir(const char *path) {
     int fd = esk_path_open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
-    DIR *folder = fd >= 0 ? fdopendir(fd) : NULL;
-    if (fd >= 0 && folder == NULL) {
+    DIR *folder = fd >= 0 ? fdopendir(fd) : nullptr;
+    if (fd >= 0 && folder == nullptr) {
         int number = errno;
         close(fd);
         errno = number;

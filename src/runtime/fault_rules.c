@@ -36,7 +36,7 @@ static const struct {
 };
 
 static bool parse_number(const char **at, uint64_t *number) {
-    char *end = NULL;
+    char *end = nullptr;
     if (**at < '0' || **at > '9') {
         return false;
     }
@@ -100,7 +100,7 @@ static enum esk_err parse_rule(struct eski_fault_rule *rule, char *text, struct 
     const char *when = rest ? strsep(&rest, ":") : "";
     const char *what = rest ? strsep(&rest, ":") : "";
     rule->pattern = esk_text_copy(rest ? rest : "*");
-    const char *wrong = NULL;
+    const char *wrong = nullptr;
     if (!parse_operation(rule, operation)) {
         wrong = "the operation is unknown";
     } else if (!parse_when(rule, when)) {
@@ -114,7 +114,7 @@ static enum esk_err parse_rule(struct eski_fault_rule *rule, char *text, struct 
 enum esk_err eski_fault_rules_parse(struct eski_fault_rules *rules, const char *text,
                                     struct esk_error *error) {
     memset(rules, 0, sizeof(*rules));
-    pthread_mutex_init(&rules->mutex, NULL);
+    pthread_mutex_init(&rules->mutex, nullptr);
     char *copy = esk_text_copy(text);
     char *rest = copy;
     enum esk_err err = ESK_OK;

@@ -94,7 +94,7 @@ static enum esk_err file_write(struct esk_file *file, const struct esk_slice *sl
         return write_half(f, slices, count, position, written, error);
     }
     if (what == ESKI_FAULT_LOST) {
-        write_half(f, slices, count, position, written, NULL);
+        write_half(f, slices, count, position, written, nullptr);
         what = EIO;
     }
     if (what != 0) {
@@ -176,7 +176,7 @@ static const struct esk_file_ops file_ops = {
 static enum esk_err file_open(struct esk_platform *platform, const char *path, unsigned flags,
                               struct esk_file **file, struct esk_error *error) {
     struct faults *faults = faults_of(platform);
-    struct esk_file *inner = NULL;
+    struct esk_file *inner = nullptr;
     enum esk_err err = inject(faults, ESKI_FAULT_OPEN, "open", path, error);
     if (err == ESK_OK) {
         err = esk_file_open(platform->inner, path, flags, &inner, error);

@@ -38,4 +38,4 @@
  * Returns ESK_ERR_INVALID, with the rule and the reason, if a rule cannot be parsed. */
 enum esk_err esk_faults_create(struct esk_platform *inner, const char *rules,
                                struct esk_platform **faulty, struct esk_error *error);
-void esk_faults_destroy(struct esk_platform *faulty); /* Does nothing for NULL. */
+void esk_faults_destroy(struct esk_platform *faulty); /* Does nothing for nullptr. */

@@ -37,7 +37,7 @@ struct eski_fault_rule {
     uint64_t first; /* The first matching call that gets the fault, counted from 1. */
     uint64_t last;
     uint64_t every;     /* N for a %N rule; 0 if `first` and `last` apply. */
-    char *while_exists; /* FILE for an @FILE rule; NULL if the rule counts calls. */
+    char *while_exists; /* FILE for an @FILE rule; nullptr if the rule counts calls. */
     int what;
     char *pattern;
     uint64_t calls;   /* The number of matching calls so far, protected by the mutex. */

@@ -33,7 +33,7 @@ static int tear_down(void **state) {
 }
 
 static struct esk_platform *with_rules(const char *rules) {
-    struct esk_platform *faulty = NULL;
+    struct esk_platform *faulty = nullptr;
     struct esk_error error = {0};
     if (esk_faults_create(real, rules, &faulty, &error) != ESK_OK) {
         fail_msg("%s", error.text);
@@ -42,8 +42,8 @@ static struct esk_platform *with_rules(const char *rules) {
 }
 
 static struct esk_file *open_file(struct esk_platform *platform) {
-    struct esk_file *file = NULL;
-    assert_int_equal(esk_file_open(platform, path, ESK_FILE_READ | ESK_FILE_WRITE, &file, NULL),
+    struct esk_file *file = nullptr;
+    assert_int_equal(esk_file_open(platform, path, ESK_FILE_READ | ESK_FILE_WRITE, &file, nullptr),
                      ESK_OK);
     return file;
 }
@@ -56,9 +56,9 @@ static void the_nth_sync_fails_and_no_other(void **state) {
                                      ESK_ERR_NO_SPACE, ESK_ERR_NO_SPACE, ESK_OK};
     for (size_t i = 0; i < 7; i++) {
         /* Waiting for write-back counts as a sync, but starting write-back does not. */
-        assert_int_equal(esk_file_write_back(file, 4096, 4096, 0, NULL), ESK_OK);
-        assert_int_equal(i % 2 ? esk_file_write_back(file, 4096, 4096, 4096, NULL)
-                               : esk_file_sync(file, NULL),
+        assert_int_equal(esk_file_write_back(file, 4096, 4096, 0, nullptr), ESK_OK);
+        assert_int_equal(i % 2 ? esk_file_write_back(file, 4096, 4096, 4096, nullptr)
+                               : esk_file_sync(file, nullptr),
                          expected[i]);
     }
     esk_file_close(file);
@@ -76,10 +76,10 @@ static void a_short_write_is_made_whole_and_a_lost_one_is_not(void **state) {
     assert_non_null(strstr(error.text, "at position 4 (fault of a test)"));
     char got[16];
     size_t count = 0;
-    assert_int_equal(esk_file_read(file, got, 16, 0, 0, &count, NULL), ESK_OK);
+    assert_int_equal(esk_file_read(file, got, 16, 0, 0, &count, nullptr), ESK_OK);
     assert_int_equal(count, 6);
     assert_memory_equal(got, "abcdef", 6);
-    assert_int_equal(esk_file_write(file, &slice, 1, 0, NULL), ESK_OK);
+    assert_int_equal(esk_file_write(file, &slice, 1, 0, nullptr), ESK_OK);
     esk_file_close(file);
     esk_faults_destroy(faulty);
 }
@@ -91,13 +91,14 @@ static void a_fault_lasts_as_long_as_its_file(void **state) {
     struct esk_platform *faulty = with_rules(rules);
     struct esk_file *file = open_file(faulty);
     struct esk_slice slice = esk_slice_text("x");
-    assert_int_equal(esk_file_write(file, &slice, 1, 0, NULL), ESK_OK);
+    assert_int_equal(esk_file_write(file, &slice, 1, 0, nullptr), ESK_OK);
     fclose(fopen(mark, "w"));
-    struct esk_file *second = NULL;
-    assert_int_equal(esk_file_write(file, &slice, 1, 0, NULL), ESK_ERR_NO_SPACE);
-    assert_int_equal(esk_file_open(faulty, path, ESK_FILE_READ, &second, NULL), ESK_ERR_PERMISSION);
+    struct esk_file *second = nullptr;
+    assert_int_equal(esk_file_write(file, &slice, 1, 0, nullptr), ESK_ERR_NO_SPACE);
+    assert_int_equal(esk_file_open(faulty, path, ESK_FILE_READ, &second, nullptr),
+                     ESK_ERR_PERMISSION);
     unlink(mark);
-    assert_int_equal(esk_file_write(file, &slice, 1, 0, NULL), ESK_OK);
+    assert_int_equal(esk_file_write(file, &slice, 1, 0, nullptr), ESK_OK);
     esk_file_close(file);
     esk_faults_destroy(faulty);
 }
@@ -108,7 +109,7 @@ static void wrong_rules_are_refused(void **state) {
                            "sync:1",       "sync:1:EWHAT", "sync:1:short",
                            "sync:1-x:EIO", "write:%:EIO",  "write:@:EIO"};
     for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
-        struct esk_platform *faulty = NULL;
+        struct esk_platform *faulty = nullptr;
         struct esk_error error = {0};
         assert_int_equal(esk_faults_create(real, wrong[i], &faulty, &error), ESK_ERR_INVALID);
         assert_non_null(strstr(error.text, wrong[i]));

@@ -41,19 +41,19 @@ static int set_up(void **state) {
 static enum esk_err remove_entry(void *context, const char *name, bool is_folder) {
     (void)context;
     (void)is_folder;
-    return esk_path_remove(platform, path(name), NULL);
+    return esk_path_remove(platform, path(name), nullptr);
 }
 
 static int tear_down(void **state) {
     (void)state;
-    int failed = esk_folder_list(platform, folder, remove_entry, NULL, NULL) ||
-                 esk_path_remove(platform, folder, NULL);
+    int failed = esk_folder_list(platform, folder, remove_entry, nullptr, nullptr) ||
+                 esk_path_remove(platform, folder, nullptr);
     esk_runtime_platform_destroy(platform);
     return failed;
 }
 
 static struct esk_file *open_file(const char *name, unsigned flags) {
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     struct esk_error error = {0};
     if (esk_file_open(platform, path(name), flags, &file, &error) != ESK_OK) {
         fail_msg("%s", error.text);
@@ -63,7 +63,7 @@ static struct esk_file *open_file(const char *name, unsigned flags) {
 
 static void write_text(struct esk_file *file, const char *text, uint64_t position) {
     struct esk_slice slice = esk_slice_text(text);
-    assert_int_equal(esk_file_write(file, &slice, 1, position, NULL), ESK_OK);
+    assert_int_equal(esk_file_write(file, &slice, 1, position, nullptr), ESK_OK);
 }
 
 static void what_was_written_reads_back(void **state) {
@@ -73,36 +73,36 @@ static void what_was_written_reads_back(void **state) {
     for (size_t i = 0; i < 300; i++) {
         slices[i] = esk_slice(&"0123456789"[i % 10], i % 10 == 3 ? 0 : 1);
     }
-    assert_int_equal(esk_file_write(file, slices, 300, 5, NULL), ESK_OK);
-    assert_int_equal(esk_file_sync(file, NULL), ESK_OK);
+    assert_int_equal(esk_file_write(file, slices, 300, 5, nullptr), ESK_OK);
+    assert_int_equal(esk_file_sync(file, nullptr), ESK_OK);
     uint64_t size = 0;
-    assert_int_equal(esk_file_size(file, &size, NULL), ESK_OK);
+    assert_int_equal(esk_file_size(file, &size, nullptr), ESK_OK);
     assert_int_equal(size, 275);
     char got[300];
     size_t count = 0;
-    assert_int_equal(esk_file_read(file, got, sizeof(got), 0, 0, &count, NULL), ESK_OK);
+    assert_int_equal(esk_file_read(file, got, sizeof(got), 0, 0, &count, nullptr), ESK_OK);
     assert_int_equal(count, 275);
     assert_memory_equal(got,
                         "\0\0\0\0\0"
                         "012456789012",
                         17);
     assert_memory_equal(got + 266, "012456789", 9);
-    assert_int_equal(esk_file_read(file, got, sizeof(got), 275, 0, &count, NULL), ESK_OK);
+    assert_int_equal(esk_file_read(file, got, sizeof(got), 275, 0, &count, nullptr), ESK_OK);
     assert_int_equal(count, 0);
-    assert_int_equal(esk_file_truncate(file, 7, NULL), ESK_OK);
-    assert_int_equal(esk_file_allocate(file, 0, 100, NULL), ESK_OK);
-    assert_int_equal(esk_file_size(file, &size, NULL), ESK_OK);
+    assert_int_equal(esk_file_truncate(file, 7, nullptr), ESK_OK);
+    assert_int_equal(esk_file_allocate(file, 0, 100, nullptr), ESK_OK);
+    assert_int_equal(esk_file_size(file, &size, nullptr), ESK_OK);
     assert_int_equal(size, 100);
     esk_file_close(file);
 }
 
 static void direct_durable_writes_and_reads_to_the_end(void **state) {
     (void)state;
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     enum esk_err err = esk_file_open(platform, path("d"),
                                      ESK_FILE_READ | ESK_FILE_WRITE | ESK_FILE_CREATE |
                                          ESK_FILE_DIRECT | ESK_FILE_DSYNC,
-                                     &file, NULL);
+                                     &file, nullptr);
     if (err == ESK_ERR_UNSUPPORTED) {
         skip(); /* This file system lacks O_DIRECT, so the journal would use buffered writes. */
     }
@@ -110,10 +110,10 @@ static void direct_durable_writes_and_reads_to_the_end(void **state) {
     uint8_t *block = aligned_alloc(4096, 8192);
     memset(block, 'x', 8192);
     struct esk_slice slice = {block, 8192};
-    assert_int_equal(esk_file_write(file, &slice, 1, 0, NULL), ESK_OK);
-    assert_int_equal(esk_file_truncate(file, 5000, NULL), ESK_OK);
+    assert_int_equal(esk_file_write(file, &slice, 1, 0, nullptr), ESK_OK);
+    assert_int_equal(esk_file_truncate(file, 5000, nullptr), ESK_OK);
     size_t got = 0;
-    assert_int_equal(esk_file_read(file, block, 8192, 0, 0, &got, NULL), ESK_OK);
+    assert_int_equal(esk_file_read(file, block, 8192, 0, 0, &got, nullptr), ESK_OK);
     assert_int_equal(got, 5000);
     /* An unaligned write must fail with a code that lets the caller fall back to buffered I/O. */
     struct esk_error error = {0};
@@ -130,17 +130,17 @@ static void a_nowait_read_gives_cached_bytes_or_says_again(void **state) {
     write_text(file, "cached", 0);
     char got[16];
     size_t count = 0;
-    enum esk_err err = esk_file_read(file, got, 16, 0, ESK_READ_NOWAIT, &count, NULL);
+    enum esk_err err = esk_file_read(file, got, 16, 0, ESK_READ_NOWAIT, &count, nullptr);
     if (err == ESK_OK) {
         assert_int_equal(count, 6);
         assert_memory_equal(got, "cached", 6);
-        assert_int_equal(esk_file_sync(file, NULL), ESK_OK);
-        assert_int_equal(esk_file_drop_cache(file, NULL), ESK_OK);
-        err = esk_file_read(file, got, 16, 0, ESK_READ_NOWAIT, &count, NULL);
+        assert_int_equal(esk_file_sync(file, nullptr), ESK_OK);
+        assert_int_equal(esk_file_drop_cache(file, nullptr), ESK_OK);
+        err = esk_file_read(file, got, 16, 0, ESK_READ_NOWAIT, &count, nullptr);
     }
     /* Dropped pages may stay cached, and some file systems do not support NOWAIT reads. */
     assert_true(err == ESK_OK || err == ESK_ERR_AGAIN);
-    assert_int_equal(esk_file_read(file, got, 16, 0, 0, &count, NULL), ESK_OK);
+    assert_int_equal(esk_file_read(file, got, 16, 0, 0, &count, nullptr), ESK_OK);
     assert_memory_equal(got, "cached", 6);
     esk_file_close(file);
 }
@@ -163,7 +163,7 @@ static void a_file_over_its_size_limit_is_no_space(void **state) {
     assert_int_equal(err, ESK_ERR_NO_SPACE);
     assert_non_null(strstr(error.text, "big at position 4096: File too large"));
     uint64_t size = 0;
-    assert_int_equal(esk_file_size(file, &size, NULL), ESK_OK);
+    assert_int_equal(esk_file_size(file, &size, nullptr), ESK_OK);
     assert_int_equal(size, 4096); /* The bytes of the short write remain. */
     assert_int_equal(stored, ESK_ERR_NO_SPACE);
     assert_int_equal(access(path("store"), F_OK), -1);
@@ -174,7 +174,7 @@ static void a_file_over_its_size_limit_is_no_space(void **state) {
 
 static void errors_name_the_path_and_the_kind(void **state) {
     (void)state;
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     struct esk_error error = {0};
     assert_int_equal(esk_file_open(platform, path("none"), ESK_FILE_READ, &file, &error),
                      ESK_ERR_NOT_FOUND);
@@ -192,22 +192,22 @@ static void a_second_lock_is_a_conflict_until_the_first_closes(void **state) {
     struct esk_file *first = open_file("lock", ESK_FILE_WRITE | ESK_FILE_CREATE);
     struct esk_file *second = open_file("lock", ESK_FILE_WRITE);
     struct esk_error error = {0};
-    assert_int_equal(esk_file_lock(first, NULL), ESK_OK);
+    assert_int_equal(esk_file_lock(first, nullptr), ESK_OK);
     assert_int_equal(esk_file_lock(second, &error), ESK_ERR_CONFLICT);
     assert_non_null(strstr(error.text, "in use by another process"));
     esk_file_close(first);
-    assert_int_equal(esk_file_lock(second, NULL), ESK_OK);
+    assert_int_equal(esk_file_lock(second, nullptr), ESK_OK);
     esk_file_close(second);
 }
 
 static void a_store_replaces_the_whole_file(void **state) {
     (void)state;
-    uint8_t *bytes = NULL;
+    uint8_t *bytes = nullptr;
     size_t size = 0;
-    assert_int_equal(esk_file_store(platform, path("s"), esk_slice_text("long text"), NULL), 0);
-    assert_int_equal(esk_file_store(platform, path("s"), esk_slice_text("short"), NULL), 0);
+    assert_int_equal(esk_file_store(platform, path("s"), esk_slice_text("long text"), nullptr), 0);
+    assert_int_equal(esk_file_store(platform, path("s"), esk_slice_text("short"), nullptr), 0);
     assert_int_equal(access(path("s.new"), F_OK), -1);
-    assert_int_equal(esk_file_load(platform, path("s"), 5, &bytes, &size, NULL), ESK_OK);
+    assert_int_equal(esk_file_load(platform, path("s"), 5, &bytes, &size, nullptr), ESK_OK);
     assert_int_equal(size, 5);
     assert_memory_equal(bytes, "short", 5);
     free(bytes);
@@ -228,7 +228,7 @@ static void folders_are_closed_to_others(void **state) {
     (void)state;
     struct stat status;
     mode_t before = umask(0);
-    assert_int_equal(esk_folder_make(platform, path("closed"), NULL), ESK_OK);
+    assert_int_equal(esk_folder_make(platform, path("closed"), nullptr), ESK_OK);
     umask(before);
     assert_int_equal(stat(path("closed"), &status), 0);
     assert_int_equal(status.st_mode & 0777, 0750);
@@ -237,26 +237,26 @@ static void folders_are_closed_to_others(void **state) {
 static void folders_list_sorted_and_stop_at_an_error(void **state) {
     (void)state;
     listed[0] = '\0';
-    assert_int_equal(esk_folder_make(platform, path("list"), NULL), ESK_OK);
-    assert_int_equal(esk_folder_make(platform, path("list"), NULL), ESK_OK);
+    assert_int_equal(esk_folder_make(platform, path("list"), nullptr), ESK_OK);
+    assert_int_equal(esk_folder_make(platform, path("list"), nullptr), ESK_OK);
     const char *names[] = {"list/d", "list/c", "list/a"};
     for (size_t i = 0; i < 3; i++) {
         esk_file_close(open_file(names[i], ESK_FILE_WRITE | ESK_FILE_CREATE));
     }
-    assert_int_equal(esk_folder_make(platform, path("list/b"), NULL), ESK_OK);
-    assert_int_equal(esk_folder_list(platform, path("list"), note_entry, NULL, NULL),
+    assert_int_equal(esk_folder_make(platform, path("list/b"), nullptr), ESK_OK);
+    assert_int_equal(esk_folder_list(platform, path("list"), note_entry, nullptr, nullptr),
                      ESK_ERR_CORRUPT);
     assert_string_equal(listed, "a b/ c ");
-    assert_int_equal(esk_path_rename(platform, path("list/c"), path("list/e"), NULL), ESK_OK);
-    assert_int_equal(esk_folder_sync(platform, path("list"), NULL), ESK_OK);
-    assert_int_equal(esk_path_remove(platform, path("list/c"), NULL), ESK_ERR_NOT_FOUND);
+    assert_int_equal(esk_path_rename(platform, path("list/c"), path("list/e"), nullptr), ESK_OK);
+    assert_int_equal(esk_folder_sync(platform, path("list"), nullptr), ESK_OK);
+    assert_int_equal(esk_path_remove(platform, path("list/c"), nullptr), ESK_ERR_NOT_FOUND);
     const char *left[] = {"list/a", "list/b", "list/d", "list/e", "list"};
     for (size_t i = 0; i < 5; i++) {
-        assert_int_equal(esk_path_remove(platform, path(left[i]), NULL), ESK_OK);
+        assert_int_equal(esk_path_remove(platform, path(left[i]), nullptr), ESK_OK);
     }
     uint64_t free_bytes = 0;
     uint64_t total_bytes = 0;
-    assert_int_equal(esk_path_space(platform, folder, &free_bytes, &total_bytes, NULL), ESK_OK);
+    assert_int_equal(esk_path_space(platform, folder, &free_bytes, &total_bytes, nullptr), ESK_OK);
     assert_true(free_bytes > 0 && free_bytes <= total_bytes);
 }
 
@@ -292,7 +292,7 @@ static void a_write_that_lacks_memory_is_made_again(void **state) {
     write_text(file, "written in the end", 0);
     assert_int_equal(poor_writes, 0);
     char text[18];
-    assert_int_equal(esk_file_read_exactly(file, text, sizeof(text), 0, NULL), ESK_OK);
+    assert_int_equal(esk_file_read_exactly(file, text, sizeof(text), 0, nullptr), ESK_OK);
     assert_memory_equal(text, "written in the end", sizeof(text));
     esk_file_close(file);
 }
@@ -301,7 +301,7 @@ static void a_failed_write_back_is_reported(void **state) {
     (void)state;
     struct esk_file *file = open_file("back", ESK_FILE_WRITE | ESK_FILE_CREATE);
     write_text(file, "some bytes", 0);
-    assert_int_equal(esk_file_write_back(file, 4096, 4096, 4096, NULL), ESK_OK);
+    assert_int_equal(esk_file_write_back(file, 4096, 4096, 4096, nullptr), ESK_OK);
     const struct {
         int number;
         enum esk_err err;
@@ -309,10 +309,10 @@ static void a_failed_write_back_is_reported(void **state) {
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         range_errno = cases[i].number;
         range_flags = SYNC_FILE_RANGE_WRITE;
-        assert_int_equal(esk_file_write_back(file, 4096, 4096, 0, NULL), cases[i].err);
+        assert_int_equal(esk_file_write_back(file, 4096, 4096, 0, nullptr), cases[i].err);
         range_flags = SYNC_FILE_RANGE_WAIT_BEFORE;
-        assert_int_equal(esk_file_write_back(file, 4096, 4096, 0, NULL), ESK_OK);
-        assert_int_equal(esk_file_write_back(file, 4096, 4096, 4096, NULL), cases[i].err);
+        assert_int_equal(esk_file_write_back(file, 4096, 4096, 0, nullptr), ESK_OK);
+        assert_int_equal(esk_file_write_back(file, 4096, 4096, 4096, nullptr), cases[i].err);
     }
     range_errno = 0;
     esk_file_close(file);
@@ -324,12 +324,12 @@ static void lack_of_descriptors_is_a_limit_error(void **state) {
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
     struct rlimit none = {0, before.rlim_max};
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &none), 0);
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     struct esk_error error = {0};
     enum esk_err opened =
         esk_file_open(platform, path("more"), ESK_FILE_WRITE | ESK_FILE_CREATE, &file, &error);
-    enum esk_err synced = esk_folder_sync(platform, folder, NULL);
-    enum esk_err listed_none = esk_folder_list(platform, folder, note_entry, NULL, NULL);
+    enum esk_err synced = esk_folder_sync(platform, folder, nullptr);
+    enum esk_err listed_none = esk_folder_list(platform, folder, note_entry, nullptr, nullptr);
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
     assert_int_equal(opened, ESK_ERR_LIMIT);
     assert_non_null(strstr(error.text, "/more: Too many open files"));

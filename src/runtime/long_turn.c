@@ -21,7 +21,7 @@ static uint64_t coarse_ns(void) {
 void eski_turn_begin(struct eski_turn *turn) {
     turn->span_start_ns = coarse_ns();
     turn->longest_ns = 0;
-    turn->current.operation = turn->longest.operation = NULL;
+    turn->current.operation = turn->longest.operation = nullptr;
     turn->current.function = turn->longest.function = 0;
 }
 
@@ -32,7 +32,7 @@ void eski_turn_enter(struct eski_turn *turn, uintptr_t function) {
         turn->longest = turn->current;
     }
     turn->span_start_ns = now_ns;
-    turn->current.operation = NULL;
+    turn->current.operation = nullptr;
     turn->current.function = function;
 }
 
@@ -40,7 +40,7 @@ void esk_loop_note_request(struct esk_loop *loop, const char *protocol, const ch
                            struct esk_slice user, const uint8_t peer[16]) {
     struct eski_turn *turn = eski_loop_turn(loop);
     struct eski_span *span = &turn->current;
-    if (span->operation != NULL) {
+    if (span->operation != nullptr) {
         eski_turn_enter(turn, span->function);
     }
     size_t size = user.size < sizeof span->user ? user.size : sizeof span->user - 1;
@@ -62,12 +62,12 @@ void esk_loop_log_long_turns(struct esk_loop *loop, const struct esk_log *log, u
 void eski_turn_end(struct eski_turn *turn, const char *name, uint64_t cpu_ns) {
     static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
     const struct esk_log *log = atomic_load(&turn->log);
-    if (log == NULL || cpu_ns < turn->limit_ns) {
+    if (log == nullptr || cpu_ns < turn->limit_ns) {
         return;
     }
     eski_turn_enter(turn, 0);
     const struct eski_span *span = &turn->longest;
-    const bool is_request = span->operation != NULL;
+    const bool is_request = span->operation != nullptr;
     char peer[INET6_ADDRSTRLEN] = "", function[48];
     if (is_request) {
         bool is_ipv4 = memcmp(span->peer, mapped, sizeof mapped) == 0;

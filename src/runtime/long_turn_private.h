@@ -5,14 +5,14 @@
 #include "runtime/long_turn.h"
 
 struct eski_span {
-    const char *protocol, *operation; /* NULL if no request has been noted. */
+    const char *protocol, *operation; /* nullptr if no request has been noted. */
     uintptr_t function;               /* The callback's address. */
     uint8_t peer[16];
     char user[64]; /* A longer name is cut. */
 };
 
 struct eski_turn {
-    _Atomic(const struct esk_log *) log; /* NULL until long turns are logged. */
+    _Atomic(const struct esk_log *) log; /* nullptr until long turns are logged. */
     uint64_t limit_ns;                   /* Written before `log`. */
     uint64_t span_start_ns, longest_ns;
     struct eski_span current, longest;

@@ -99,7 +99,7 @@ static void queue_move(struct queue *to, struct queue *from) {
         to->last = from->last;
         to->count += from->count;
         from->count = 0;
-        from->first = NULL;
+        from->first = nullptr;
         from->last = &from->first;
     }
 }
@@ -110,7 +110,7 @@ static struct esk_mail *queue_take(struct queue *queue) {
     queue->first = mail->next;
     queue->count--;
     /* Posting a mail that is already queued overwrites its link, so the count no longer matches. */
-    ESK_ASSERT((queue->first == NULL) == (queue->count == 0));
+    ESK_ASSERT((queue->first == nullptr) == (queue->count == 0));
     if (!queue->first) {
         queue->last = &queue->first;
     }
@@ -125,7 +125,7 @@ static void post(struct esk_executor *to, struct esk_mail *mail) {
     struct runtime_loop *l = (struct runtime_loop *)to;
     if (is_current(to)) {
         ESK_ASSERT(l->own.last != &mail->next); /* The mail would be linked to itself. */
-        mail->next = NULL;
+        mail->next = nullptr;
         queue_append(&l->own, mail, mail);
         return;
     }
@@ -240,11 +240,11 @@ void esk_poll_stop(struct esk_loop *loop, struct esk_poll *poll) {
     if (poll->events == 0) {
         return;
     }
-    (void)epoll_ctl(l->epoll_fd, EPOLL_CTL_DEL, poll->fd, NULL);
+    (void)epoll_ctl(l->epoll_fd, EPOLL_CTL_DEL, poll->fd, nullptr);
     poll->events = 0;
     for (int i = 0; i < l->event_count; i++) {
         if (l->events[i].data.ptr == poll) {
-            l->events[i].data.ptr = NULL;
+            l->events[i].data.ptr = nullptr;
         }
     }
 }
@@ -252,7 +252,7 @@ void esk_poll_stop(struct esk_loop *loop, struct esk_poll *poll) {
 void esk_loop_post_after_polls(struct esk_loop *loop, struct esk_mail *mail) {
     struct runtime_loop *l = runtime_loop(loop);
     ESK_ASSERT(l->event_count > 0);
-    mail->next = NULL;
+    mail->next = nullptr;
     queue_append(&l->after_polls, mail, mail);
 }
 
@@ -297,7 +297,7 @@ static void run_polls(struct runtime_loop *l) {
 }
 
 static void collect(struct runtime_loop *l) {
-    struct esk_mail *last = NULL;
+    struct esk_mail *last = nullptr;
     struct esk_mail *first = eski_mailbox_take(&l->mailbox, &last);
     queue_append(&l->ready, first, last);
     queue_move(&l->ready, &l->own);
@@ -365,7 +365,7 @@ static struct esk_loop *create(const char *name, struct esk_error *error) {
         free(l);
         esk_fail_errno(error, esk_err_from_errno(failed), failed, "cannot open the event loop '%s'",
                        name);
-        return NULL;
+        return nullptr;
     }
     l->loop.executor.ops = &executor_ops;
     l->loop.ops = &loop_ops;
@@ -418,7 +418,7 @@ void esk_loop_run(struct esk_loop *loop) {
 
 static void *run_in_thread(void *context) {
     esk_loop_run(context);
-    return NULL;
+    return nullptr;
 }
 
 static enum esk_err open_loop(struct esk_loop *loop, struct esk_error *error) {
@@ -438,13 +438,13 @@ enum esk_err esk_loop_launch(const char *name, struct esk_loop **loop, struct es
     enum esk_err err = *loop ? open_loop(*loop, error) : error->code;
     if (*loop && err != ESK_OK) {
         esk_loop_destroy(*loop);
-        *loop = NULL;
+        *loop = nullptr;
     }
     return err;
 }
 
 void esk_loop_join(struct esk_loop *loop) {
-    pthread_join(runtime_loop(loop)->thread, NULL);
+    pthread_join(runtime_loop(loop)->thread, nullptr);
 }
 
 void esk_loop_stop(struct esk_loop *loop) {

@@ -49,19 +49,19 @@ static void run_step(struct esk_mail *mail) {
 }
 
 static struct step make_step(struct esk_loop *loop, char letter, struct step *then) {
-    return (struct step){{NULL, run_step}, loop, letter, then};
+    return (struct step){{nullptr, run_step}, loop, letter, then};
 }
 
 static void mails_to_self_run_after_mails_that_have_arrived(void **state) {
     (void)state;
     traced = 0;
     struct esk_loop *loop = esk_loop_create("test");
-    struct step end = make_step(loop, '!', NULL);
+    struct step end = make_step(loop, '!', nullptr);
     struct step second = make_step(loop, '2', &end);
     struct step first = make_step(loop, '1', &second);
     struct step a = make_step(loop, 'a', &first);
-    struct step b = make_step(loop, 'b', NULL);
-    struct step c = make_step(loop, 'c', NULL);
+    struct step b = make_step(loop, 'b', nullptr);
+    struct step c = make_step(loop, 'c', nullptr);
     esk_post(&loop->executor, &a.mail);
     esk_post(&loop->executor, &b.mail);
     esk_post(&loop->executor, &c.mail);
@@ -91,7 +91,7 @@ struct io {
 static void *post_foreign(void *context) {
     struct io *io = context;
     esk_post(&io->loop->executor, io->foreign);
-    return NULL;
+    return nullptr;
 }
 
 /* An I/O callback during which a mail from another thread arrives, after the callback has posted a
@@ -102,8 +102,8 @@ static void on_io(struct esk_poll *poll, uint32_t events) {
     note('i');
     esk_post(&io->loop->executor, &io->steps[0].mail);
     pthread_t thread;
-    assert_int_equal(eski_thread_start(&thread, "foreign", post_foreign, io, NULL), ESK_OK);
-    pthread_join(thread, NULL);
+    assert_int_equal(eski_thread_start(&thread, "foreign", post_foreign, io, nullptr), ESK_OK);
+    pthread_join(thread, nullptr);
     esk_loop_post_after_polls(io->loop, io->after_polls);
     note('o');
     stop_readable(io->loop, poll);
@@ -113,9 +113,9 @@ static void mails_run_after_the_io_callbacks_of_the_iteration(void **state) {
     (void)state;
     traced = 0;
     struct esk_loop *loop = esk_loop_create("test");
-    struct step steps[] = {make_step(loop, 's', &steps[1]), make_step(loop, '!', NULL)};
-    struct step foreign = make_step(loop, 'f', NULL);
-    struct step after = make_step(loop, 'a', NULL);
+    struct step steps[] = {make_step(loop, 's', &steps[1]), make_step(loop, '!', nullptr)};
+    struct step foreign = make_step(loop, 'f', nullptr);
+    struct step after = make_step(loop, 'a', nullptr);
     struct io io = {{.ready = on_io}, steps, &after.mail, &foreign.mail, loop};
     start_readable(loop, &io.poll);
     esk_loop_run(loop);
@@ -180,7 +180,8 @@ static void end_endless(struct esk_timer *timer) {
 static void a_mail_that_posts_itself_for_ever_starves_nothing(void **state) {
     (void)state;
     struct esk_loop *loop = esk_loop_create("test");
-    struct endless endless = {.mail = {NULL, run_endless}, .timer.run = end_endless, .loop = loop};
+    struct endless endless = {
+        .mail = {nullptr, run_endless}, .timer.run = end_endless, .loop = loop};
     esk_post(&loop->executor, &endless.mail);
     esk_timer_start(loop, &endless.timer, eski_monotonic_ns() + 2000000);
     esk_loop_run(loop);
@@ -205,10 +206,10 @@ static void an_iteration_runs_a_bounded_number_of_mails(void **state) {
     start_readable(loop, &counter);
     struct endless *mails = esk_alloc_zeroed(COUNT, sizeof(*mails));
     for (size_t i = 0; i < COUNT; i++) {
-        mails[i] = (struct endless){.mail = {NULL, run_endless}, .done = true};
+        mails[i] = (struct endless){.mail = {nullptr, run_endless}, .done = true};
         esk_post(&loop->executor, &mails[i].mail);
     }
-    struct step end = make_step(loop, '!', NULL);
+    struct step end = make_step(loop, '!', nullptr);
     esk_post(&loop->executor, &end.mail);
     esk_loop_run(loop);
     assert_true(iterations >= COUNT / 256);
@@ -243,12 +244,12 @@ static void timers_run_in_order_and_never_early(void **state) {
     (void)state;
     traced = 0;
     struct esk_loop *loop = esk_loop_create("test");
-    struct alarm stopped = {{.run = ring}, loop, 'x', NULL};
+    struct alarm stopped = {{.run = ring}, loop, 'x', nullptr};
     struct alarm a = {{.run = ring}, loop, 'a', &stopped};
-    struct alarm b = {{.run = ring}, loop, 'b', NULL};
-    struct alarm c = {{.run = ring}, loop, 'c', NULL};
-    struct alarm moved = {{.run = ring}, loop, 'm', NULL};
-    struct alarm end = {{.run = ring}, loop, '!', NULL};
+    struct alarm b = {{.run = ring}, loop, 'b', nullptr};
+    struct alarm c = {{.run = ring}, loop, 'c', nullptr};
+    struct alarm moved = {{.run = ring}, loop, 'm', nullptr};
+    struct alarm end = {{.run = ring}, loop, '!', nullptr};
     uint64_t now = eski_monotonic_ns();
     esk_timer_start(loop, &moved.timer, now);
     esk_timer_start(loop, &end.timer, now + 7300000);
@@ -289,12 +290,12 @@ static void burn(struct esk_mail *mail) {
 static void an_iteration_is_measured_without_its_sleep(void **state) {
     (void)state;
     struct esk_loop *loop = esk_loop_create("test");
-    struct alarm end = {{.run = ring}, loop, '!', NULL};
+    struct alarm end = {{.run = ring}, loop, '!', nullptr};
     traced = 0;
     esk_timer_start(loop, &end.timer, eski_monotonic_ns() + 40000000);
     esk_loop_run(loop); /* The loop is idle for 40 ms. */
     assert_true(esk_counter_get(esk_loop_iteration_max_ns(loop)) < 30000000);
-    struct busy_mail busy = {{NULL, burn}, {{.run = ring}, loop, '!', NULL}};
+    struct busy_mail busy = {{nullptr, burn}, {{.run = ring}, loop, '!', nullptr}};
     esk_post(&loop->executor, &busy.mail);
     esk_loop_run(loop);
     assert_true(esk_counter_get(esk_loop_iteration_max_ns(loop)) >= 30000000);
@@ -433,7 +434,7 @@ static void no_wake_up_is_lost(void **state) {
     (void)state;
     struct esk_loop *sides[2] = {esk_loop_create("left"), esk_loop_create("right")};
     struct ball ball = {
-        .mail = {NULL, hop}, .sides = {sides[0], sides[1]}, .home = esk_loop_create("home")};
+        .mail = {nullptr, hop}, .sides = {sides[0], sides[1]}, .home = esk_loop_create("home")};
     esk_loop_start(sides[0]);
     esk_loop_start(sides[1]);
     esk_post(&sides[0]->executor, &ball.mail);
@@ -478,8 +479,8 @@ static int exit_code_after_posting(const char *order, bool from_inside) {
     pid_t child = fork();
     if (child == 0) {
         struct esk_loop *loop = esk_loop_create("test");
-        const struct step step = make_step(loop, 'a', NULL);
-        struct poster poster = {{NULL, post_in_order}, {step, step, step}, order};
+        const struct step step = make_step(loop, 'a', nullptr);
+        struct poster poster = {{nullptr, post_in_order}, {step, step, step}, order};
         esk_abort_writer = exit_on_assertion;
         traced = 0;
         if (from_inside) {
@@ -519,5 +520,5 @@ int main(void) {
         cmocka_unit_test(no_wake_up_is_lost),
         cmocka_unit_test(a_mail_that_is_posted_twice_fails_an_assertion),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

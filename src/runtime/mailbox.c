@@ -16,20 +16,21 @@ bool eski_mailbox_push(struct eski_mailbox *mailbox, struct esk_mail *mail) {
     do {
         mail->next = before;
     } while (!atomic_compare_exchange_weak(&mailbox->newest, &before, mail));
-    return before == NULL; /* The receiver may already own the mail, so do not read mail->next. */
+    return before ==
+           nullptr; /* The receiver may already own the mail, so do not read mail->next. */
 }
 
 bool eski_mailbox_empty(const struct eski_mailbox *mailbox) {
-    return atomic_load(&mailbox->newest) == NULL;
+    return atomic_load(&mailbox->newest) == nullptr;
 }
 
 struct esk_mail *eski_mailbox_take(struct eski_mailbox *mailbox, struct esk_mail **last) {
     if (eski_mailbox_empty(mailbox)) {
-        return NULL;
+        return nullptr;
     }
     struct esk_mail *newest =
-        atomic_exchange_explicit(&mailbox->newest, NULL, memory_order_acquire);
-    struct esk_mail *first = NULL;
+        atomic_exchange_explicit(&mailbox->newest, nullptr, memory_order_acquire);
+    struct esk_mail *first = nullptr;
     *last = newest;
     while (newest) {
         struct esk_mail *next = newest->next;

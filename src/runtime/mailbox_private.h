@@ -17,6 +17,6 @@ struct eski_mailbox {
  * eski_mailbox_empty. */
 bool eski_mailbox_push(struct eski_mailbox *mailbox, struct esk_mail *mail);
 bool eski_mailbox_empty(const struct eski_mailbox *mailbox);
-/* Removes all mails and returns them oldest first, or NULL if there are none. Sets *last to the
+/* Removes all mails and returns them oldest first, or nullptr if there are none. Sets *last to the
  * newest mail. Only the receiver may call this. */
 struct esk_mail *eski_mailbox_take(struct eski_mailbox *mailbox, struct esk_mail **last);

@@ -22,7 +22,7 @@ _Thread_local const struct esk_executor *eski_current_executor;
 
 struct runtime_platform {
     struct esk_platform platform;
-    struct esk_executor *fallback; /* NULL until esk_runtime_platform_prepare is called. */
+    struct esk_executor *fallback; /* nullptr until esk_runtime_platform_prepare is called. */
     const struct esk_log *log;
     /* The wall clock offset from ESKER_CLOCK_AHEAD_MS in builds with test hooks; otherwise 0. */
     int64_t wall_ahead_ms;
@@ -53,8 +53,8 @@ enum esk_err eski_thread_start(pthread_t *thread, const char *name, void *(*run)
     sigset_t before;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    int failed = pthread_create(thread, NULL, run_thread, start);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    int failed = pthread_create(thread, nullptr, run_thread, start);
+    pthread_sigmask(SIG_SETMASK, &before, nullptr);
     if (failed) {
         free(start);
         return esk_fail_errno(error, ESK_ERR_LIMIT, failed,
@@ -93,7 +93,7 @@ static uint64_t boot_id(struct esk_platform *platform) {
 
 static uint64_t read_boot_id(void) {
     FILE *file = fopen("/proc/sys/kernel/random/boot_id", "re");
-    if (file == NULL) {
+    if (file == nullptr) {
         return 0;
     }
     char text[64];
@@ -172,8 +172,8 @@ struct esk_platform *esk_runtime_platform_create(void) {
     p->boot_id = read_boot_id();
 #ifdef ESK_TEST_HOOKS
     const char *ahead = getenv("ESKER_CLOCK_AHEAD_MS");
-    p->wall_ahead_ms = ahead != NULL ? strtoll(ahead, NULL, 10) : 0;
-    if (getenv("ESKER_REBOOTED") != NULL) {
+    p->wall_ahead_ms = ahead != nullptr ? strtoll(ahead, nullptr, 10) : 0;
+    if (getenv("ESKER_REBOOTED") != nullptr) {
         random_bytes(&p->platform, &p->boot_id, sizeof(p->boot_id));
     }
 #endif
@@ -192,7 +192,7 @@ enum esk_err esk_runtime_platform_prepare(struct esk_platform *platform, const s
                                           struct esk_error *error) {
     struct runtime_platform *p = runtime_platform(platform);
     p->log = log;
-    p->fallback = eski_worker_create("fallback", 1, NULL, error);
+    p->fallback = eski_worker_create("fallback", 1, nullptr, error);
     return p->fallback ? ESK_OK : error->code;
 }
 

@@ -19,4 +19,4 @@ void esk_runtime_platform_skip_syncs(struct esk_platform *platform);
  * `log` is borrowed. Returns ESK_ERR_LIMIT if the fallback thread cannot be started. */
 enum esk_err esk_runtime_platform_prepare(struct esk_platform *platform, const struct esk_log *log,
                                           struct esk_error *error);
-void esk_runtime_platform_destroy(struct esk_platform *platform); /* Does nothing for NULL. */
+void esk_runtime_platform_destroy(struct esk_platform *platform); /* Does nothing for nullptr. */

@@ -36,12 +36,12 @@ static uint64_t bytes_below(int parent, const char *name, unsigned depth) {
         return 0;
     }
     DIR *folder = fdopendir(descriptor);
-    if (folder == NULL) {
+    if (folder == nullptr) {
         close(descriptor);
         return 0;
     }
     uint64_t bytes = 0;
-    for (const struct dirent *entry; (entry = readdir(folder)) != NULL;) {
+    for (const struct dirent *entry; (entry = readdir(folder)) != nullptr;) {
         if (entry->d_name[0] != '.') {
             bytes += bytes_below(descriptor, entry->d_name, depth + 1);
         }
@@ -81,11 +81,11 @@ static uint64_t count_descriptors(void) {
         return (uint64_t)status.st_size;
     }
     DIR *folder = opendir("/proc/self/fd");
-    if (folder == NULL) {
+    if (folder == nullptr) {
         return 0;
     }
     uint64_t count = 0;
-    for (const struct dirent *entry; (entry = readdir(folder)) != NULL;) {
+    for (const struct dirent *entry; (entry = readdir(folder)) != nullptr;) {
         count += entry->d_name[0] != '.';
     }
     closedir(folder);
@@ -94,13 +94,13 @@ static uint64_t count_descriptors(void) {
 
 static uint64_t number_after(const char *text, const char *label) {
     const char *at = strstr(text, label);
-    return at ? strtoull(at + strlen(label), NULL, 10) : 0;
+    return at ? strtoull(at + strlen(label), nullptr, 10) : 0;
 }
 
 static void read_process(struct esk_process_stats *stats) {
     char status[4096] = "";
     FILE *file = fopen("/proc/self/status", "re");
-    if (file != NULL) {
+    if (file != nullptr) {
         status[fread(status, 1, sizeof status - 1, file)] = '\0';
         (void)fclose(file);
     }

@@ -7,7 +7,7 @@
 
 #include <pthread.h>
 
-/* The loop or worker that this thread serves; NULL on other threads. */
+/* The loop or worker that this thread serves; nullptr on other threads. */
 extern _Thread_local const struct esk_executor *eski_current_executor;
 
 /* Starts a named thread with all signals blocked, so that signals go to the main thread. Returns
@@ -24,7 +24,7 @@ struct eski_aio *eski_loop_aio(struct esk_loop *loop);
 
 /* Creates a worker. If fewer threads than requested could be started, `error` gives the reason;
  * otherwise its code is ESK_OK. If no thread could be started, `fallback` runs the worker's mails.
- * Returns NULL if there is neither a thread nor a fallback. */
+ * Returns nullptr if there is neither a thread nor a fallback. */
 struct esk_executor *eski_worker_create(const char *name, unsigned threads,
                                         struct esk_executor *fallback, struct esk_error *error);
 void eski_worker_destroy(struct esk_executor *worker);

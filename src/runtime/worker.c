@@ -30,7 +30,7 @@ struct worker {
     bool is_fallback_posted; /* fallback_mail is queued or running on the fallback. */
     atomic_uint posting;     /* The number of threads inside post(). Destruction waits for them. */
     /* The remaining members are fixed after startup and need no lock. */
-    struct esk_executor *fallback; /* NULL if the worker has its own threads. */
+    struct esk_executor *fallback; /* nullptr if the worker has its own threads. */
     struct esk_mail fallback_mail;
     char name[16];
     pthread_t threads[];
@@ -50,7 +50,7 @@ static void add_thread(struct worker *worker, struct esk_error *error) {
 
 static void post(struct esk_executor *to, struct esk_mail *mail) {
     struct worker *worker = (struct worker *)to;
-    mail->next = NULL;
+    mail->next = nullptr;
     atomic_fetch_add(&worker->posting, 1);
     pthread_mutex_lock(&worker->mutex);
     *worker->last = mail;
@@ -80,7 +80,7 @@ static bool is_current(const struct esk_executor *executor) {
 
 static const struct esk_executor_ops ops = {post, is_current};
 
-/* Removes and returns the first mail, or NULL. The caller must hold the mutex. */
+/* Removes and returns the first mail, or nullptr. The caller must hold the mutex. */
 static struct esk_mail *take_first(struct worker *worker) {
     struct esk_mail *mail = worker->first;
     if (mail) {
@@ -88,7 +88,7 @@ static struct esk_mail *take_first(struct worker *worker) {
         worker->queued--;
         /* Posting a mail that is already queued overwrites its link, so the count no longer
          * matches. */
-        ESK_ASSERT((worker->first == NULL) == (worker->queued == 0));
+        ESK_ASSERT((worker->first == nullptr) == (worker->queued == 0));
         if (!worker->first) {
             worker->last = &worker->first;
         }
@@ -96,7 +96,7 @@ static struct esk_mail *take_first(struct worker *worker) {
     return mail;
 }
 
-/* Waits for the next mail and returns it. Returns NULL when the worker is stopping and has no
+/* Waits for the next mail and returns it. Returns nullptr when the worker is stopping and has no
  * mails. */
 static struct esk_mail *take_mail(struct worker *worker) {
     pthread_mutex_lock(&worker->mutex);
@@ -121,7 +121,7 @@ static void run_on_fallback(struct esk_mail *fallback_mail) {
     mail->run(mail);
     eski_current_executor = fallback;
     pthread_mutex_lock(&worker->mutex);
-    worker->is_fallback_posted = worker->first != NULL;
+    worker->is_fallback_posted = worker->first != nullptr;
     if (worker->is_fallback_posted) {
         esk_post(worker->fallback, fallback_mail);
     } else {
@@ -139,7 +139,7 @@ static void *serve(void *context) {
         mail->run(mail);
         esk_large_work_end();
     }
-    return NULL;
+    return nullptr;
 }
 
 struct esk_executor *eski_worker_create(const char *name, unsigned threads,
@@ -150,8 +150,8 @@ struct esk_executor *eski_worker_create(const char *name, unsigned threads,
     worker->executor.ops = &ops;
     worker->last = &worker->first;
     worker->fallback_mail.run = run_on_fallback;
-    pthread_mutex_init(&worker->mutex, NULL);
-    pthread_cond_init(&worker->changed, NULL);
+    pthread_mutex_init(&worker->mutex, nullptr);
+    pthread_cond_init(&worker->changed, nullptr);
     error->code = ESK_OK;
     worker->count_max = threads;
     strncpy(worker->name, name, sizeof(worker->name) - 1);
@@ -161,7 +161,7 @@ struct esk_executor *eski_worker_create(const char *name, unsigned threads,
     }
     if (worker->count == 0 && !fallback) {
         eski_worker_destroy(&worker->executor);
-        return NULL;
+        return nullptr;
     }
     return &worker->executor;
 }
@@ -177,7 +177,7 @@ void eski_worker_destroy(struct esk_executor *executor) {
     }
     pthread_mutex_unlock(&worker->mutex);
     for (unsigned i = 0; i < worker->count; i++) {
-        pthread_join(worker->threads[i], NULL);
+        pthread_join(worker->threads[i], nullptr);
     }
     ESK_ASSERT(!worker->first);
     while (atomic_load(&worker->posting) > 0) {

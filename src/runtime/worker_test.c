@@ -151,5 +151,5 @@ int main(void) {
         cmocka_unit_test(without_a_thread_of_its_own_a_worker_is_served_by_another),
         cmocka_unit_test(clocks_run_and_random_bytes_differ),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

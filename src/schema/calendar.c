@@ -23,7 +23,7 @@ static bool is_in_range(unsigned parts, int64_t seconds) {
 
 void eski_put_fraction(struct eski_conversion *conversion, uint32_t nanos) {
     int digits = 9;
-    if (conversion->out == NULL || nanos == 0) {
+    if (conversion->out == nullptr || nanos == 0) {
         return;
     }
     for (; nanos % 1000 == 0; nanos /= 1000) {
@@ -34,7 +34,7 @@ void eski_put_fraction(struct eski_conversion *conversion, uint32_t nanos) {
 
 bool eski_put_time(struct eski_conversion *conversion, unsigned parts, struct eski_time time) {
     struct esk_buffer *out = conversion->out;
-    if (out == NULL || !is_in_range(parts, time.seconds)) {
+    if (out == nullptr || !is_in_range(parts, time.seconds)) {
         return is_in_range(parts, time.seconds);
     }
     int64_t days = (time.seconds - SECONDS_MIN) / DAY_SECONDS;
@@ -70,11 +70,11 @@ static bool accept(struct esk_reader *reader, const char *choices) {
     return is_there;
 }
 
-/* Reads one of the `separators`, unless that is NULL, and then a number of fixed width. */
+/* Reads one of the `separators`, unless that is nullptr, and then a number of fixed width. */
 static int64_t read_number(struct esk_reader *reader, const char *separators, int digits,
                            int64_t low, int64_t high) {
     int64_t number = 0;
-    bool is_valid = separators == NULL || accept(reader, separators);
+    bool is_valid = separators == nullptr || accept(reader, separators);
     while (digits-- > 0) {
         int digit = esk_read_u8(reader) - '0';
         is_valid = is_valid && digit >= 0 && digit <= 9;
@@ -102,7 +102,7 @@ bool eski_parse_time(struct esk_slice text, unsigned parts, struct eski_time *ti
     struct esk_reader reader = esk_reader(text);
     *time = (struct eski_time){0};
     if (parts & ESKI_TIME_DATE) {
-        int64_t year = read_number(&reader, NULL, 4, 1, 9999);
+        int64_t year = read_number(&reader, nullptr, 4, 1, 9999);
         int64_t month = read_number(&reader, "-", 2, 1, 12);
         int64_t first = days_before(year, month);
         int64_t day = read_number(&reader, "-", 2, 1, days_before(year, month + 1) - first);
@@ -110,7 +110,7 @@ bool eski_parse_time(struct esk_slice text, unsigned parts, struct eski_time *ti
     }
     if (parts & ESKI_TIME_CLOCK) {
         time->seconds +=
-            read_number(&reader, parts & ESKI_TIME_DATE ? "Tt " : NULL, 2, 0, 23) * 3600;
+            read_number(&reader, parts & ESKI_TIME_DATE ? "Tt " : nullptr, 2, 0, 23) * 3600;
         time->seconds += read_number(&reader, ":", 2, 0, 59) * 60;
         time->seconds += read_number(&reader, ":", 2, 0, 59);
         time->nanos = eski_read_fraction(&reader);
@@ -119,7 +119,7 @@ bool eski_parse_time(struct esk_slice text, unsigned parts, struct eski_time *ti
         int sign = esk_reader_left(&reader) > 0 && *reader.at == '-' ? -1 : 1;
         time->seconds -= sign * read_number(&reader, "+-", 2, 0, 23) * 3600;
         if (accept(&reader, ":") || esk_reader_left(&reader) > 0) { /* +01:00, +0100 or +01 */
-            time->seconds -= sign * read_number(&reader, NULL, 2, 0, 59) * 60;
+            time->seconds -= sign * read_number(&reader, nullptr, 2, 0, 59) * 60;
         }
     }
     return !reader.failed && reader.at == reader.end && is_in_range(parts, time->seconds);

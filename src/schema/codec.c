@@ -40,13 +40,13 @@ enum esk_err esk_schema_codec_create(enum esk_schema_type type, struct esk_schem
     enum esk_err err = (*codec)->kind->create(&source, &(*codec)->state, error);
     if (err) {
         esk_schema_codec_destroy(*codec);
-        *codec = NULL;
+        *codec = nullptr;
     }
     return err;
 }
 
 void esk_schema_codec_destroy(struct esk_schema_codec *codec) {
-    if (codec != NULL) {
+    if (codec != nullptr) {
         codec->kind->destroy(codec->state);
         free(codec);
     }
@@ -61,7 +61,7 @@ void esk_schema_workspace_fini(struct esk_schema_workspace *workspace) {
 
 enum esk_err eski_workspace_parse(struct esk_schema_workspace *workspace, struct esk_slice text,
                                   struct esk_json_value *value, struct esk_error *error) {
-    if (workspace->document == NULL) {
+    if (workspace->document == nullptr) {
         workspace->document = esk_json_document_create();
     }
     workspace->padded.size = 0;
@@ -86,11 +86,11 @@ static size_t begin(struct eski_conversion *conversion, const struct esk_schema_
     conversion->out_bytes_max = eski_output_size(conversion) + ESK_MIN(room, OUTPUT_BYTES_MAX);
     /* Reading the input is counted here, unless writing the output counts as much. */
     conversion->steps =
-        workspace->steps + STEPS_PER_RECORD + (out == NULL ? input_bytes / BYTES_PER_STEP : 0);
+        workspace->steps + STEPS_PER_RECORD + (out == nullptr ? input_bytes / BYTES_PER_STEP : 0);
     conversion->steps_max = conversion->steps + STEPS_BASE +
                             (uint64_t)input_bytes * STEPS_PER_BYTE +
                             ESK_MIN(schema_steps, SCHEMA_STEPS_MAX);
-    workspace->message = esk_slice(NULL, 0);
+    workspace->message = esk_slice(nullptr, 0);
     return eski_output_size(conversion);
 }
 
@@ -104,7 +104,7 @@ static enum esk_err finish(struct eski_conversion *conversion, size_t start, boo
     if (fits) {
         return ESK_OK;
     }
-    if (conversion->out != NULL) {
+    if (conversion->out != nullptr) {
         conversion->out->size = start;
     }
     if (refusal->path_size == 0) {
@@ -144,7 +144,7 @@ enum esk_err esk_schema_decode(const struct esk_schema_codec *codec,
 enum esk_err esk_schema_validate(const struct esk_schema_codec *codec,
                                  struct esk_schema_workspace *workspace, struct esk_slice payload,
                                  struct esk_error *error) {
-    return esk_schema_decode(codec, workspace, payload, NULL, error);
+    return esk_schema_decode(codec, workspace, payload, nullptr, error);
 }
 
 enum esk_err esk_schema_encode(const struct esk_schema_codec *codec,

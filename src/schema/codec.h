@@ -33,7 +33,7 @@ struct esk_schema_codec;
  * ESK_ERR_TOO_LARGE if the schema cannot be used. */
 enum esk_err esk_schema_codec_create(enum esk_schema_type type, struct esk_schema_source source,
                                      struct esk_schema_codec **codec, struct esk_error *error);
-void esk_schema_codec_destroy(struct esk_schema_codec *codec); /* Accepts NULL. */
+void esk_schema_codec_destroy(struct esk_schema_codec *codec); /* Accepts nullptr. */
 
 /* The memory that a series of calls reuses, and their account of work. A zeroed workspace is ready.
  * One thread at a time may use it. */
@@ -68,7 +68,7 @@ enum esk_err esk_schema_decode(const struct esk_schema_codec *codec,
 enum esk_err esk_schema_validate(const struct esk_schema_codec *codec,
                                  struct esk_schema_workspace *workspace, struct esk_slice payload,
                                  struct esk_error *error);
-/* Decodes a frame's payload or, if `out` is NULL, validates it. */
+/* Decodes a frame's payload or, if `out` is nullptr, validates it. */
 enum esk_err esk_schema_read(const struct esk_schema_codec *codec,
                              struct esk_schema_workspace *workspace,
                              const struct esk_schema_frame *frame, struct esk_buffer *out,

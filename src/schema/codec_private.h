@@ -22,7 +22,7 @@ struct eski_refusal {
 /* The conversion of one payload or JSON text. */
 struct eski_conversion {
     struct esk_schema_workspace *workspace;
-    struct esk_buffer *out; /* NULL if the payload is only validated. */
+    struct esk_buffer *out; /* nullptr if the payload is only validated. */
     size_t out_bytes_max;
     uint64_t steps, steps_max;
     unsigned depth;
@@ -36,7 +36,7 @@ struct eski_conversion {
     struct eski_refusal refusal;
 };
 
-/* The implementation of one schema type. `decode` also validates, if conversion->out is NULL. */
+/* The implementation of one schema type. `decode` also validates, if conversion->out is nullptr. */
 struct eski_codec_kind {
     /* Sets *state even if it fails. */
     enum esk_err (*create)(const struct esk_schema_source *source, void **state,
@@ -54,7 +54,7 @@ extern const struct eski_codec_kind eski_avro_codec, eski_proto_codec, eski_json
 /* Parses a text into the workspace's document. The value is valid until the next parse. */
 enum esk_err eski_workspace_parse(struct esk_schema_workspace *workspace, struct esk_slice text,
                                   struct esk_json_value *value, struct esk_error *error);
-void eski_json_matcher_destroy(struct eski_json_matcher *matcher); /* Accepts NULL. */
+void eski_json_matcher_destroy(struct eski_json_matcher *matcher); /* Accepts nullptr. */
 
 /* --- Failures and limits (conversion.c) --- */
 
@@ -80,7 +80,7 @@ bool eski_refuse_limit(struct eski_conversion *conversion);
 static inline bool eski_spend(struct eski_conversion *conversion, uint64_t steps) {
     conversion->steps += steps;
     return (conversion->steps <= conversion->steps_max &&
-            (conversion->out == NULL || conversion->out->size <= conversion->out_bytes_max)) ||
+            (conversion->out == nullptr || conversion->out->size <= conversion->out_bytes_max)) ||
            eski_refuse_limit(conversion);
 }
 /* Increments conversion->depth, or fails at ESK_SCHEMA_DEPTH_MAX. */
@@ -91,7 +91,7 @@ bool eski_check_depth(struct eski_conversion *conversion, struct esk_slice text)
 bool eski_parse_json(struct eski_conversion *conversion, struct esk_slice text,
                      struct esk_json_value *value);
 
-/* --- JSON output; nothing is written if conversion->out is NULL (conversion.c) --- */
+/* --- JSON output; nothing is written if conversion->out is nullptr (conversion.c) --- */
 
 bool eski_put_open(struct eski_conversion *conversion, char bracket);
 bool eski_put_close(struct eski_conversion *conversion, char bracket); /* Returns true. */
@@ -109,7 +109,7 @@ void eski_put_real(struct eski_conversion *conversion, uint64_t bits, size_t siz
  * key, only the last is kept. */
 bool eski_put_close_map(struct eski_conversion *conversion, size_t start);
 static inline size_t eski_output_size(const struct eski_conversion *conversion) {
-    return conversion->out != NULL ? conversion->out->size : 0;
+    return conversion->out != nullptr ? conversion->out->size : 0;
 }
 
 /* --- Reading JSON values, and binary numbers (scalars.c) --- */

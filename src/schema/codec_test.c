@@ -26,12 +26,12 @@ struct example {
     enum esk_schema_type type;
     enum action action;
     const char *schema, *json, *payload;
-    const char *error; /* A part of the expected message, or NULL. */
+    const char *error; /* A part of the expected message, or nullptr. */
 };
 
 static struct esk_slice quoted(struct esk_arena *arena, const char *text) {
     char *copy = esk_arena_text(arena, esk_slice_text(text));
-    for (char *at = copy; (at = strchr(at, '\'')) != NULL;) {
+    for (char *at = copy; (at = strchr(at, '\'')) != nullptr;) {
         *at = '"';
     }
     return esk_slice_text(copy);
@@ -41,7 +41,7 @@ static struct esk_slice from_hex(struct esk_arena *arena, const char *hex) {
     size_t size = strlen(hex) / 2;
     uint8_t *bytes = esk_arena_alloc(arena, size + 1);
     for (size_t i = 0; i < size; i++) {
-        bytes[i] = (uint8_t)strtoul((char[]){hex[2 * i], hex[2 * i + 1], '\0'}, NULL, 16);
+        bytes[i] = (uint8_t)strtoul((char[]){hex[2 * i], hex[2 * i + 1], '\0'}, nullptr, 16);
     }
     return esk_slice(bytes, size);
 }
@@ -64,7 +64,7 @@ static uint64_t check_action(const struct example *example, enum action action) 
         : action == DECODE ? esk_schema_decode(codec, &workspace, payload, &out, &error)
                            : esk_schema_validate(codec, &workspace, payload, &error);
     bool is_right =
-        example->error != NULL
+        example->error != nullptr
             ? err == ESK_ERR_SCHEMA_VIOLATION && strstr(error.text, example->error) && out.size == 0
             : err == ESK_OK &&
                   (action == VALIDATE ||
@@ -93,32 +93,33 @@ static void check_all(const struct example *examples, size_t count) {
 
 static void avro_is_plain_and_exact(void **state) {
     static const struct example examples[] = {
-        {AVRO, BOTH, "'long'", "-9223372036854775808", "ffffffffffffffffff01", NULL},
-        {AVRO, BOTH, "'float'", "0.1", "cdcccc3d", NULL},
-        {AVRO, BOTH, "'double'", "'-Infinity'", "000000000000f0ff", NULL},
-        {AVRO, BOTH, "'bytes'", "'/w=='", "ff", NULL},
-        {AVRO, BOTH, "['null','bytes','string']", "'abcd'", "040861626364", NULL},
-        {AVRO, BOTH, "['double','int']", "1", "0202", NULL},
-        {AVRO, BOTH, DECIMAL, "'-1.28'", "80", NULL},
-        {AVRO, BOTH, DECIMAL, "'0.05'", "05", NULL},
-        {AVRO, ENCODE, DECIMAL, "184467440737095516.17", "010000000000000001", NULL},
+        {AVRO, BOTH, "'long'", "-9223372036854775808", "ffffffffffffffffff01", nullptr},
+        {AVRO, BOTH, "'float'", "0.1", "cdcccc3d", nullptr},
+        {AVRO, BOTH, "'double'", "'-Infinity'", "000000000000f0ff", nullptr},
+        {AVRO, BOTH, "'bytes'", "'/w=='", "ff", nullptr},
+        {AVRO, BOTH, "['null','bytes','string']", "'abcd'", "040861626364", nullptr},
+        {AVRO, BOTH, "['double','int']", "1", "0202", nullptr},
+        {AVRO, BOTH, DECIMAL, "'-1.28'", "80", nullptr},
+        {AVRO, BOTH, DECIMAL, "'0.05'", "05", nullptr},
+        {AVRO, ENCODE, DECIMAL, "184467440737095516.17", "010000000000000001", nullptr},
         {AVRO, ENCODE, DECIMAL, "1.005", "", "2 digits after the point"},
         {AVRO, ENCODE, DECIMAL, "1e20", "", "20 digits before the point"},
-        {AVRO, BOTH, LOGICAL("bytes", "big-decimal"), "'1.5'", "020f02", NULL},
-        {AVRO, BOTH, LOGICAL("int", "date"), "'1969-12-31'", "01", NULL},
-        {AVRO, BOTH, LOGICAL("int", "date"), "2147483647", "feffffff0f", NULL},
+        {AVRO, BOTH, LOGICAL("bytes", "big-decimal"), "'1.5'", "020f02", nullptr},
+        {AVRO, BOTH, LOGICAL("int", "date"), "'1969-12-31'", "01", nullptr},
+        {AVRO, BOTH, LOGICAL("int", "date"), "2147483647", "feffffff0f", nullptr},
         {AVRO, ENCODE, LOGICAL("int", "date"), "'2026-02-29'", "", "must be a date"},
-        {AVRO, BOTH, LOGICAL("long", "timestamp-millis"), "'1969-12-31T23:59:59.999Z'", "01", NULL},
+        {AVRO, BOTH, LOGICAL("long", "timestamp-millis"), "'1969-12-31T23:59:59.999Z'", "01",
+         nullptr},
         {AVRO, ENCODE, LOGICAL("long", "timestamp-millis"), "'1970-01-01T01:00:00+01:00'", "00",
-         NULL},
+         nullptr},
         {AVRO, BOTH, "{'type':'fixed','name':'D','size':12,'logicalType':'duration'}",
-         "{'months':1,'days':2,'milliseconds':3}", "010000000200000003000000", NULL},
+         "{'months':1,'days':2,'milliseconds':3}", "010000000200000003000000", nullptr},
         {AVRO, DECODE, "{'type':'map','values':'int'}", "{'b':2,'a':3}", "0602610202620402610600",
-         NULL},
-        {AVRO, DECODE, "{'type':'array','items':'int'}", "[1,2]", "0304020400", NULL},
+         nullptr},
+        {AVRO, DECODE, "{'type':'array','items':'int'}", "[1,2]", "0304020400", nullptr},
         {AVRO, ENCODE,
          "{'type':'record','name':'R','fields':[{'name':'a','type':'bytes','default':'\\u00ff'}]}",
-         "{}", "02ff", NULL},
+         "{}", "02ff", nullptr},
         {AVRO, ENCODE, "{'type':'record','name':'R','fields':[]}", "{'a':1}", "",
          "field 'a': the record R has no such field"},
         {AVRO, DECODE, "'int'", "", "0200", "1 bytes follow"},
@@ -132,31 +133,31 @@ static void avro_is_plain_and_exact(void **state) {
 static void protobuf_has_the_standard_mapping(void **state) {
     static const struct example examples[] = {
         {PROTO, BOTH, PROTO3("sint64 a_b = 1; repeated int32 c = 2;"), "{'aB':'-1','c':[1,2]}",
-         "00080112020102", NULL},
+         "00080112020102", nullptr},
         {PROTO, ENCODE, PROTO3("int32 a = 1; optional int32 b = 2;"), "{'b':0,'a':0}", "001000",
-         NULL},
+         nullptr},
         {PROTO, BOTH, PROTO3("map<bool, string> a = 1;"), "{'a':{'true':'x'}}", "000a050801120178",
-         NULL},
+         nullptr},
         {PROTO, DECODE, PROTO3("M m = 1; int32 a = 2; int32 b = 3;"), "{'m':{'a':1,'b':2}}",
-         "000a0210010a021802", NULL},
+         "000a0210010a021802", nullptr},
         {PROTO, DECODE, PROTO3("oneof o { int32 a = 1; int32 b = 2; }"), "{'a':0}", "0010010800",
-         NULL},
+         nullptr},
         {PROTO, ENCODE, PROTO3("oneof o { int32 a = 1; int32 b = 2; }"), "{'a':1,'b':1}", "",
          "cannot be set together with 'a'"},
-        {PROTO, DECODE, PROTO3("int32 a = 1;"), "{}", "001001", NULL},
+        {PROTO, DECODE, PROTO3("int32 a = 1;"), "{}", "001001", nullptr},
         {PROTO, VALIDATE, PROTO3("int32 a = 1;"), "", "001001", "no field with the number 2"},
         {PROTO, DECODE, PROTO3("int32 a = 1;"), "", "000a00", "field 'a': has the wire type 2"},
         {PROTO, DECODE, PROTO3(""), "", "0202", "name no message"},
         {PROTO, BOTH, "message M { required int32 a = 1; }", "{}", "00", "field 'a': is required"},
         {PROTO, BOTH, "message M { optional group G = 1 { optional int32 a = 2; } }",
-         "{'g':{'a':0}}", "000b10000c", NULL},
+         "{'g':{'a':0}}", "000b10000c", nullptr},
         {PROTO, BOTH, KNOWN("timestamp", "Timestamp"), "{'a':'1970-01-01T00:00:01.000000002Z'}",
-         "000a0408011002", NULL},
+         "000a0408011002", nullptr},
         {PROTO, BOTH, KNOWN("duration", "Duration"), "{'a':'-1s'}", "000a0b08ffffffffffffffffff01",
-         NULL},
-        {PROTO, BOTH, KNOWN("struct", "Value"), "{'a':[null]}", "000a0632040a020800", NULL},
+         nullptr},
+        {PROTO, BOTH, KNOWN("struct", "Value"), "{'a':[null]}", "000a0632040a020800", nullptr},
         {PROTO, BOTH, KNOWN("any", "Any"), "{'a':{'@type':'/X','@value':'AQ=='}}",
-         "000a070a022f58120101", NULL},
+         "000a070a022f58120101", nullptr},
     };
     (void)state;
     CHECK_ALL(examples);
@@ -164,9 +165,9 @@ static void protobuf_has_the_standard_mapping(void **state) {
 
 static void json_schema_names_the_field_and_the_reason(void **state) {
     static const struct example examples[] = {
-        {JSON, BOTH, "{'multipleOf':0.01}", "19.99", "", NULL},
-        {JSON, BOTH, "{'type':'integer'}", "123456789012345678901234567890", "", NULL},
-        {JSON, DECODE, "false", "1", "", NULL},
+        {JSON, BOTH, "{'multipleOf':0.01}", "19.99", "", nullptr},
+        {JSON, BOTH, "{'type':'integer'}", "123456789012345678901234567890", "", nullptr},
+        {JSON, DECODE, "false", "1", "", nullptr},
         {JSON, DECODE, "true", "{", "", "invalid JSON"},
         {JSON, ENCODE, "{'items':{'required':['a']}}", "[{'a':1},{}]", "",
          "field '[1].a': is required"},
@@ -232,17 +233,17 @@ static void work_that_grows_with_the_schema_is_counted(void **state) {
         {AVRO, VALIDATE,
          repeated(&arena, "{'type':'array','items':{'type':'enum','name':'E','symbols':['", "A",
                   64000, "']}}"),
-         "", repeated(&arena, "a01f", "00", 2001, ""), NULL},
+         "", repeated(&arena, "a01f", "00", 2001, ""), nullptr},
         {JSON, VALIDATE, large_class, repeated(&arena, "'", "\\u3999", 200, "'"), "", "pattern"},
         {JSON, VALIDATE,
          repeated(&arena, "{", "'k#':0,", 8000,
                   "'$dynamicAnchor':'a','items':{'$dynamicRef':'#a'}}"),
-         repeated(&arena, "[", "0,", 2000, "0]"), "", NULL},
+         repeated(&arena, "[", "0,", 2000, "0]"), "", nullptr},
         {JSON, VALIDATE, repeated(&arena, "{'allOf':[", "{'uniqueItems':true},", 2000, "true]}"),
-         repeated(&arena, "[1,{'", "k", 64000, "':1}]"), "", NULL},
+         repeated(&arena, "[1,{'", "k", 64000, "':1}]"), "", nullptr},
     };
     const struct example cheap = {
-        JSON, VALIDATE, large_class, repeated(&arena, "'", "a", 50000, "z'"), "", NULL};
+        JSON, VALIDATE, large_class, repeated(&arena, "'", "a", 50000, "z'"), "", nullptr};
     (void)state;
     for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
         assert_true(check_action(&examples[i], VALIDATE) > 1000000);
@@ -259,5 +260,5 @@ int main(void) {
         cmocka_unit_test(hostile_schemas_and_records_end_at_a_limit),
         cmocka_unit_test(work_that_grows_with_the_schema_is_counted),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -22,11 +22,11 @@ struct table {
 };
 
 static struct esk_slice keep(struct table *table, struct esk_slice text) {
-    return text.data == NULL ? text : esk_slice(esk_arena_text(table->arena, text), text.size);
+    return text.data == nullptr ? text : esk_slice(esk_arena_text(table->arena, text), text.size);
 }
 
 static void add(struct table *table, struct esk_schema_column column) {
-    if (esk_map_put(&table->names, column.name, table) == NULL) {
+    if (esk_map_put(&table->names, column.name, table) == nullptr) {
         column.json_name = keep(table, column.json_name.data ? column.json_name : column.name);
         column.name = keep(table, column.name);
         column.zero = keep(table, column.zero);
@@ -113,14 +113,14 @@ static unsigned proto_takes(const struct eski_proto_member *field) {
 
 static struct esk_slice proto_zero(const struct eski_proto_member *field, unsigned takes) {
     if (!field->is_implicit || (takes & ESK_COLUMN_NESTED) != 0) {
-        return esk_slice(NULL, 0);
+        return esk_slice(nullptr, 0);
     }
     const struct eski_proto_member *first =
-        field->kind == ESKI_PROTO_ENUM ? eski_proto_member_of(field->type, 0) : NULL;
-    return first != NULL ? first->name
-                         : esk_slice_text(takes == ESK_COLUMN_BOOL                       ? "false"
-                                          : takes & (ESK_COLUMN_TEXT | ESK_COLUMN_BYTES) ? ""
-                                                                                         : "0");
+        field->kind == ESKI_PROTO_ENUM ? eski_proto_member_of(field->type, 0) : nullptr;
+    return first != nullptr ? first->name
+                            : esk_slice_text(takes == ESK_COLUMN_BOOL ? "false"
+                                             : takes & (ESK_COLUMN_TEXT | ESK_COLUMN_BYTES) ? ""
+                                                                                            : "0");
 }
 
 static bool list_proto(struct table *table, const struct eski_proto_tables *tables,
@@ -132,13 +132,13 @@ static bool list_proto(struct table *table, const struct eski_proto_tables *tabl
         message = message ? message : eski_proto_message_of(&tables->own, esk_slice("", 0), name);
     }
     const struct eski_proto_table *type =
-        message != NULL ? esk_map_get(&tables->by_name, message->full_name) : NULL;
-    if (type == NULL || type->form != ESKI_FORM_PLAIN) {
+        message != nullptr ? esk_map_get(&tables->by_name, message->full_name) : nullptr;
+    if (type == nullptr || type->form != ESKI_FORM_PLAIN) {
         return false;
     }
-    for (const struct eski_proto_field *at = message->fields; at != NULL; at = at->next) {
+    for (const struct eski_proto_field *at = message->fields; at != nullptr; at = at->next) {
         const struct eski_proto_member *field = eski_proto_member_of(type, at->number);
-        if (field != NULL) {
+        if (field != nullptr) {
             unsigned takes = proto_takes(field);
             add(table, (struct esk_schema_column){field->name, field->json_name, takes,
                                                   !field->is_required, proto_zero(field, takes)});
@@ -163,7 +163,7 @@ static unsigned takes_of_types(uint64_t mask) {
 }
 
 static bool may_enter(struct table *table, const struct eski_json_node *node, unsigned depth) {
-    return node != NULL && depth < JSON_DEPTH_MAX && table->steps++ < JSON_STEPS_MAX;
+    return node != nullptr && depth < JSON_DEPTH_MAX && table->steps++ < JSON_STEPS_MAX;
 }
 
 static bool has_branches(const struct eski_json_rule *rule) {
@@ -179,7 +179,7 @@ static unsigned json_takes(struct table *table, const struct eski_json_node *nod
     if (!may_enter(table, node, depth)) {
         return takes;
     }
-    for (const struct eski_json_rule *rule = node->rules; rule != NULL; rule = rule->next) {
+    for (const struct eski_json_rule *rule = node->rules; rule != nullptr; rule = rule->next) {
         unsigned some = 0;
         struct esk_json_iterator each = esk_json_each(&rule->value);
         for (struct esk_json_value value;
@@ -203,7 +203,7 @@ static void collect_json(struct table *table, const struct eski_json_node *node,
     if (!may_enter(table, node, depth)) {
         return;
     }
-    for (const struct eski_json_rule *rule = node->rules; rule != NULL; rule = rule->next) {
+    for (const struct eski_json_rule *rule = node->rules; rule != nullptr; rule = rule->next) {
         struct esk_json_iterator each = esk_json_each(&rule->value);
         for (struct esk_json_value name;
              rule->keyword == ESKI_KEY_REQUIRED && esk_json_next_element(&each, &name);) {
@@ -229,7 +229,7 @@ static bool list_json(struct table *table, const struct eski_json_graph *graph) 
     collect_json(table, graph->root, 0);
     struct esk_schema_column *columns = (void *)table->columns.data;
     for (size_t i = 0; i < table->columns.size / sizeof *columns; i++) {
-        columns[i].prefers_absence = esk_map_get(&table->required, columns[i].name) == NULL;
+        columns[i].prefers_absence = esk_map_get(&table->required, columns[i].name) == nullptr;
     }
     return (json_takes(table, graph->root, 0) & ESK_COLUMN_NESTED) != 0;
 }

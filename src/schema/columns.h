@@ -23,7 +23,7 @@ struct esk_schema_column {
     struct esk_slice json_name; /* The name in decoded JSON, which differs only for Protobuf. */
     unsigned takes;
     bool prefers_absence;  /* An empty text is better left out than given. */
-    struct esk_slice zero; /* The value that Protobuf's JSON leaves out; NULL data if none. */
+    struct esk_slice zero; /* The value that Protobuf's JSON leaves out; nullptr data if none. */
 };
 
 struct esk_schema_columns {

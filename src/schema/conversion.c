@@ -101,7 +101,7 @@ bool eski_check_depth(struct eski_conversion *conversion, struct esk_slice text)
 /* --- JSON output --- */
 
 static void put_byte(struct eski_conversion *conversion, char byte) {
-    if (conversion->out != NULL) {
+    if (conversion->out != nullptr) {
         esk_buffer_u8(conversion->out, (uint8_t)byte);
     }
 }
@@ -119,24 +119,24 @@ bool eski_put_close(struct eski_conversion *conversion, char bracket) {
 
 void eski_put_comma(struct eski_conversion *conversion) {
     const struct esk_buffer *out = conversion->out;
-    if (out != NULL && depth_change(out->data[out->size - 1]) <= 0) {
+    if (out != nullptr && depth_change(out->data[out->size - 1]) <= 0) {
         put_byte(conversion, ',');
     }
 }
 
 void eski_put_text(struct eski_conversion *conversion, const char *text) {
-    if (conversion->out != NULL) {
+    if (conversion->out != nullptr) {
         esk_buffer_append_text(conversion->out, text);
     }
 }
 
-/* The writer takes NULL data for JSON's null, but here it is an empty string. */
+/* The writer takes nullptr data for JSON's null, but here it is an empty string. */
 static struct esk_slice not_null(struct esk_slice bytes) {
-    return bytes.data != NULL ? bytes : esk_slice("", 0);
+    return bytes.data != nullptr ? bytes : esk_slice("", 0);
 }
 
 void eski_put_key(struct eski_conversion *conversion, struct esk_slice key) {
-    if (conversion->out != NULL) {
+    if (conversion->out != nullptr) {
         eski_put_comma(conversion);
         struct esk_json_writer writer = esk_json_writer(conversion->out);
         esk_json_write_key_bytes(&writer, not_null(key));
@@ -148,7 +148,7 @@ bool eski_put_string(struct eski_conversion *conversion, struct esk_slice text) 
     if (text.size > 0 && !esk_utf8_valid(text)) {
         return ESKI_REFUSE(conversion, "the string is not UTF-8");
     }
-    if (conversion->out != NULL) {
+    if (conversion->out != nullptr) {
         struct esk_json_writer writer = esk_json_writer(conversion->out);
         esk_json_write_string(&writer, not_null(text));
     }
@@ -156,28 +156,28 @@ bool eski_put_string(struct eski_conversion *conversion, struct esk_slice text) 
 }
 
 void eski_put_base64(struct eski_conversion *conversion, struct esk_slice bytes) {
-    if (conversion->out != NULL) {
+    if (conversion->out != nullptr) {
         struct esk_json_writer writer = esk_json_writer(conversion->out);
         esk_json_write_base64(&writer, not_null(bytes));
     }
 }
 
 void eski_put_int64(struct eski_conversion *conversion, int64_t number) {
-    if (conversion->out != NULL) {
+    if (conversion->out != nullptr) {
         struct esk_json_writer writer = esk_json_writer(conversion->out);
         esk_json_write_int64(&writer, number);
     }
 }
 
 void eski_put_uint64(struct eski_conversion *conversion, uint64_t number) {
-    if (conversion->out != NULL) {
+    if (conversion->out != nullptr) {
         struct esk_json_writer writer = esk_json_writer(conversion->out);
         esk_json_write_uint64(&writer, number);
     }
 }
 
 void eski_put_real(struct eski_conversion *conversion, uint64_t bits, size_t size) {
-    if (conversion->out == NULL) {
+    if (conversion->out == nullptr) {
         return;
     }
     uint32_t narrow_bits = (uint32_t)bits;
@@ -195,7 +195,7 @@ void eski_put_real(struct eski_conversion *conversion, uint64_t bits, size_t siz
     char text[40];
     for (int digits = size == 4 ? 6 : 15; digits <= 17; digits++) {
         (void)snprintf(text, sizeof text, "%.*g", digits, real);
-        if (size == 4 ? strtof(text, NULL) == narrow : strtod(text, NULL) == real) {
+        if (size == 4 ? strtof(text, nullptr) == narrow : strtod(text, nullptr) == real) {
             break;
         }
     }
@@ -213,7 +213,7 @@ static size_t member_end(const uint8_t *json, size_t size, size_t at) {
 
 bool eski_put_close_map(struct eski_conversion *conversion, size_t start) {
     struct esk_buffer *out = conversion->out;
-    if (out == NULL || member_end(out->data, out->size, start) == out->size) {
+    if (out == nullptr || member_end(out->data, out->size, start) == out->size) {
         return eski_put_close(conversion, '}');
     }
     struct esk_map last; /* key -> the last member with that key */
@@ -221,7 +221,7 @@ bool eski_put_close_map(struct eski_conversion *conversion, size_t start) {
     esk_map_init(&last);
     for (size_t at = start; at < out->size; at = member_end(out->data, out->size, at) + 1) {
         struct esk_slice key = esk_slice(out->data + at, skip_token(out->data, at) - at);
-        has_duplicate |= esk_map_put(&last, key, out->data + at) != NULL;
+        has_duplicate |= esk_map_put(&last, key, out->data + at) != nullptr;
     }
     size_t kept = start;
     for (size_t at = start, end; has_duplicate && at < out->size; at = end + 1) {

@@ -67,7 +67,7 @@ static unsigned compare_number(const struct esk_field_filter *filter,
                                const struct esk_json_value *value) {
     char text[24];
     if (value->type == ESK_JSON_REAL) {
-        return value->digits != NULL
+        return value->digits != nullptr
                    ? compare_decimals(esk_slice_text(value->digits), filter->value)
                    : OUTCOME(value->real, filter->real);
     }
@@ -127,11 +127,12 @@ static unsigned compare(const struct esk_field_filter *filter, const struct esk_
         return compare_number(filter, value);
     }
     const char *word = value->type == ESK_JSON_NULL   ? "null"
-                       : value->type != ESK_JSON_BOOL ? NULL
+                       : value->type != ESK_JSON_BOOL ? nullptr
                        : value->boolean               ? "true"
                                                       : "false";
-    return word != NULL && !filter->is_quoted && is_text(filter->value, word) ? ESK_FIELD_EQUAL
-                                                                              : ESK_FIELD_UNORDERED;
+    return word != nullptr && !filter->is_quoted && is_text(filter->value, word)
+               ? ESK_FIELD_EQUAL
+               : ESK_FIELD_UNORDERED;
 }
 
 /* --- Finding the fields --- */
@@ -186,7 +187,7 @@ unsigned esk_field_filter_compare(const struct esk_field_filter *filter,
                                   struct esk_schema_workspace *workspace, struct esk_slice json,
                                   bool is_decoded) {
     struct esk_json_value value;
-    if (json.size == 0 || eski_workspace_parse(workspace, json, &value, NULL) != ESK_OK) {
+    if (json.size == 0 || eski_workspace_parse(workspace, json, &value, nullptr) != ESK_OK) {
         return 0;
     }
     unsigned outcomes = walk(filter, &value, filter->path, is_decoded);

@@ -25,7 +25,7 @@ static const struct comparison {
 
 /* Returns whether the text has one of the `letters` at this position, which may be out of range. */
 static bool has(struct esk_slice text, size_t at, const char *letters) {
-    return at < text.size && text.data[at] != 0 && strchr(letters, text.data[at]) != NULL;
+    return at < text.size && text.data[at] != 0 && strchr(letters, text.data[at]) != nullptr;
 }
 
 static struct esk_slice after(struct esk_slice text, size_t size) {
@@ -57,7 +57,7 @@ static size_t skip(struct esk_slice text, size_t at) {
 static bool unquote(struct esk_slice quoted, uint8_t **out) {
     struct esk_schema_workspace workspace = {0};
     struct esk_json_value value;
-    bool is_string = eski_workspace_parse(&workspace, quoted, &value, NULL) == ESK_OK &&
+    bool is_string = eski_workspace_parse(&workspace, quoted, &value, nullptr) == ESK_OK &&
                      value.type == ESK_JSON_STRING;
     if (is_string) {
         *out = mempcpy(*out, value.string.data, value.string.size);
@@ -77,7 +77,7 @@ static const struct comparison *split(struct esk_slice text, struct esk_field_fi
             }
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Turns a path such as .lines[0]."a=b" into lines.0.a=b. Returns false for a wildcard, a function
@@ -138,7 +138,7 @@ static void choose_operand(struct esk_field_filter *filter, bool may_be_number) 
     filter->nanos = time.nanos;
 }
 
-/* Returns NULL, or else what is wrong with the value. */
+/* Returns nullptr, or else what is wrong with the value. */
 static const char *read_value(struct esk_field_filter *filter, uint8_t *storage) {
     const struct esk_slice text = filter->value = trimmed(filter->written_value);
     const bool is_ordering = filter->wanted != ESK_FIELD_EQUAL && filter->unwanted == 0;
@@ -163,14 +163,15 @@ static const char *read_value(struct esk_field_filter *filter, uint8_t *storage)
     choose_operand(filter, is_ordering || !filter->is_quoted);
     return is_ordering && !filter->is_quoted && filter->operand == ESK_OPERAND_TEXT
                ? "needs a number, or a time such as 2026-01-31T12:00:00Z, after <, <=, > and >="
-               : NULL;
+               : nullptr;
 }
 
 enum esk_err esk_field_filter_parse(struct esk_slice text, uint8_t *storage,
                                     struct esk_field_filter *filter, struct esk_error *error) {
     *filter = (struct esk_field_filter){0};
     const struct comparison *comparison = split(text, filter);
-    if (comparison == NULL || !read_path(trimmed(filter->written_path), storage, &filter->path)) {
+    if (comparison == nullptr ||
+        !read_path(trimmed(filter->written_path), storage, &filter->path)) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "where must be FIELD=VALUE, or compare with !=, <, <=, > or >=, as in "
                         "lines.0.total>=200; put a name with other signs in double quotes");
@@ -178,7 +179,7 @@ enum esk_err esk_field_filter_parse(struct esk_slice text, uint8_t *storage,
     filter->wanted = comparison->wanted;
     filter->unwanted = comparison->unwanted;
     const char *fault = read_value(filter, storage + filter->path.size);
-    return fault == NULL
+    return fault == nullptr
                ? ESK_OK
                : esk_fail(error, ESK_ERR_INVALID,
                           "where %s; if the value is a text, put it in double quotes", fault);

@@ -26,11 +26,11 @@ struct esk_schema_part esk_schema_part_of(const struct esk_record *record, bool 
 
 enum esk_err esk_schema_frame_read(struct esk_schema_part part, struct esk_schema_frame *frame,
                                    struct esk_error *error) {
-    bool has_header = part.header.data != NULL;
+    bool has_header = part.header.data != nullptr;
     struct esk_slice from = has_header ? part.header : part.bytes;
     bool is_id = from.size >= ESK_SCHEMA_FRAME_BYTES && from.data[0] == MAGIC_ID;
     *frame = (struct esk_schema_frame){0};
-    if (part.bytes.data == NULL || (!has_header && !is_id)) {
+    if (part.bytes.data == nullptr || (!has_header && !is_id)) {
         return ESK_ERR_NOT_FOUND;
     }
     if (!is_id && (from.size <= ESK_SCHEMA_GUID_BYTES || from.data[0] != MAGIC_GUID)) {
@@ -43,8 +43,8 @@ enum esk_err esk_schema_frame_read(struct esk_schema_part part, struct esk_schem
     *frame = (struct esk_schema_frame){
         .name = esk_slice(from.data, size),
         .id = is_id ? esk_load_u32(from.data + 1) : 0,
-        .guid = is_id ? NULL : from.data + 1,
-        .indexes = has_header ? rest : esk_slice(NULL, 0),
+        .guid = is_id ? nullptr : from.data + 1,
+        .indexes = has_header ? rest : esk_slice(nullptr, 0),
         .payload = has_header ? part.bytes : rest,
     };
     return ESK_OK;
@@ -65,7 +65,7 @@ struct esk_slice esk_schema_name_of_guid(const uint8_t *guid,
 
 const char *esk_schema_frame_text(const struct esk_schema_frame *frame,
                                   char text[ESK_SCHEMA_FRAME_TEXT_BYTES]) {
-    if (frame->guid != NULL) {
+    if (frame->guid != nullptr) {
         esk_schema_guid_text(frame->guid, stpcpy(text, "GUID "));
     } else {
         (void)snprintf(text, ESK_SCHEMA_FRAME_TEXT_BYTES, "id %u", frame->id);

@@ -16,21 +16,23 @@
 struct esk_schema_part {
     bool is_key;
     struct esk_slice bytes;
-    struct esk_slice header; /* The value of its last schema header; NULL data if there is none. */
+    struct esk_slice
+        header; /* The value of its last schema header; nullptr data if there is none. */
 };
 struct esk_schema_part esk_schema_part_of(const struct esk_record *record, bool is_key);
 /* Returns whether `name` is __key_schema_id or, for a value, __value_schema_id. */
 bool esk_schema_is_header(struct esk_slice name, bool is_key);
 
 struct esk_schema_frame {
-    struct esk_slice name;    /* The id or GUID with its magic byte. */
-    uint32_t id;              /* 0 with a GUID. */
-    const uint8_t *guid;      /* NULL with an id. */
-    struct esk_slice indexes; /* The rest of the header; NULL data if the payload has a prefix. */
+    struct esk_slice name; /* The id or GUID with its magic byte. */
+    uint32_t id;           /* 0 with a GUID. */
+    const uint8_t *guid;   /* nullptr with an id. */
+    struct esk_slice
+        indexes; /* The rest of the header; nullptr data if the payload has a prefix. */
     struct esk_slice payload;
 };
 /* Returns ESK_ERR_NOT_FOUND, without a message, if the part is null or names no schema, and
- * ESK_ERR_SCHEMA_VIOLATION if its header is malformed. `error` may be NULL. */
+ * ESK_ERR_SCHEMA_VIOLATION if its header is malformed. `error` may be nullptr. */
 enum esk_err esk_schema_frame_read(struct esk_schema_part part, struct esk_schema_frame *frame,
                                    struct esk_error *error);
 /* These build a frame's `name` in `room`. */

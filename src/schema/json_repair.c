@@ -20,7 +20,7 @@ static size_t token_size(struct esk_slice rest) {
     if (rest.size > 1 && text[0] == '/' && (text[1] == '/' || text[1] == '*')) {
         const char *mark = text[1] == '/' ? "\n" : "*/";
         const uint8_t *end = memmem(text + 2, rest.size - 2, mark, strlen(mark));
-        return end != NULL ? (size_t)(end - text) + strlen(mark) : rest.size;
+        return end != nullptr ? (size_t)(end - text) + strlen(mark) : rest.size;
     }
     while ((text[0] == '-' || isalpha(text[0])) && size < rest.size && isalpha(text[size])) {
         size++;
@@ -35,7 +35,7 @@ struct member {
 
 struct container {
     bool is_object;
-    struct member *current; /* NULL before a key. */
+    struct member *current; /* nullptr before a key. */
     struct esk_map members; /* key as it is written -> struct member */
 };
 
@@ -56,14 +56,14 @@ static void track(struct repair *repair, struct esk_slice token) {
         esk_map_init(&top->members);
     } else if ((first == '}' || first == ']') && repair->depth > 0) {
         esk_map_fini(&repair->stack[repair->depth--].members);
-    } else if (first == ',' && top->current != NULL) {
+    } else if (first == ',' && top->current != nullptr) {
         top->current->end = repair->out->size + 1;
-        top->current = NULL;
-    } else if (first == '"' && top->is_object && top->current == NULL) {
+        top->current = nullptr;
+    } else if (first == '"' && top->is_object && top->current == nullptr) {
         top->current = esk_arena_alloc(&repair->arena, sizeof *top->current);
         *top->current = (struct member){repair->out->size, repair->out->size};
         const struct member *earlier = esk_map_put(&top->members, token, top->current);
-        if (earlier != NULL) {
+        if (earlier != nullptr) {
             memset(repair->out->data + earlier->start, ' ', earlier->end - earlier->start);
         }
     }
@@ -71,7 +71,7 @@ static void track(struct repair *repair, struct esk_slice token) {
 
 static bool is_json(struct esk_slice text) {
     struct eski_json_text parsed;
-    bool is_valid = eski_json_text_init(&parsed, text, NULL) == ESK_OK;
+    bool is_valid = eski_json_text_init(&parsed, text, nullptr) == ESK_OK;
     eski_json_text_fini(&parsed);
     return is_valid;
 }

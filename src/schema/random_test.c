@@ -40,17 +40,17 @@ static void check(enum esk_schema_type type, const struct esk_buffer *newer,
 
 struct object {
     bool has[NAMES], needs[NAMES];
-    struct object *below[NAMES]; /* Each property's schema; NULL means a string. */
+    struct object *below[NAMES]; /* Each property's schema; nullptr means a string. */
 };
 
 static struct object *draw_object(unsigned depth, const struct object *like) {
     struct object *object = esk_alloc_zeroed(1, sizeof *object);
     for (unsigned i = 0; i < NAMES; i++) {
-        bool keep = like != NULL && draw(20) > 0;
+        bool keep = like != nullptr && draw(20) > 0;
         object->has[i] = keep ? like->has[i] : draw(2) > 0;
         object->needs[i] = keep ? like->needs[i] : draw(3) == 0;
-        const struct object *old = like != NULL && like->has[i] ? like->below[i] : NULL;
-        if (object->has[i] && depth > 0 && (old != NULL || draw(4) == 0)) {
+        const struct object *old = like != nullptr && like->has[i] ? like->below[i] : nullptr;
+        if (object->has[i] && depth > 0 && (old != nullptr || draw(4) == 0)) {
             object->below[i] = draw_object(depth - 1, old);
         }
     }
@@ -58,7 +58,7 @@ static struct object *draw_object(unsigned depth, const struct object *like) {
 }
 
 static void free_object(struct object *object) {
-    for (unsigned i = 0; object != NULL && i < NAMES; i++) {
+    for (unsigned i = 0; object != nullptr && i < NAMES; i++) {
         free_object(object->below[i]);
     }
     free(object);
@@ -71,7 +71,7 @@ static void write_object(struct esk_buffer *out, const struct object *object) {
         if (object->has[i]) {
             esk_buffer_format(out, "%s\"p%u\":", comma, i);
             comma = ",";
-            if (object->below[i] != NULL) {
+            if (object->below[i] != nullptr) {
                 write_object(out, object->below[i]);
             } else {
                 esk_buffer_append_text(out, "{\"type\":\"string\"}");
@@ -92,8 +92,8 @@ static void write_object(struct esk_buffer *out, const struct object *object) {
 /* Models compatibility. An object's schema has no `type`, so it also accepts strings; a string's
  * schema accepts only strings. */
 static bool object_readable(const struct object *newer, const struct object *older) {
-    if (newer == NULL || older == NULL) {
-        return older == NULL;
+    if (newer == nullptr || older == nullptr) {
+        return older == nullptr;
     }
     for (unsigned i = 0; i < NAMES; i++) {
         if ((newer->needs[i] && !older->needs[i]) || (older->has[i] && !newer->has[i]) ||
@@ -109,7 +109,7 @@ static void json_schema_agrees_with_a_model(void **state) {
     unsigned seen[2] = {0};
     state_of_random = 1;
     for (unsigned round = 0; round < ROUNDS; round++) {
-        struct object *older = draw_object(3, NULL);
+        struct object *older = draw_object(3, nullptr);
         struct object *newer = draw_object(3, older);
         struct esk_buffer texts[2];
         esk_buffer_init(&texts[0]);
@@ -136,7 +136,7 @@ struct fields {
 static struct fields draw_fields(unsigned types, const struct fields *like) {
     struct fields fields;
     for (unsigned i = 0; i < NAMES; i++) {
-        bool keep = like != NULL && draw(12) > 0;
+        bool keep = like != nullptr && draw(12) > 0;
         fields.has[i] = keep ? like->has[i] : draw(2) > 0;
         fields.has_default[i] = keep ? like->has_default[i] : draw(2) > 0;
         fields.type[i] = keep ? like->type[i] : draw(types);
@@ -213,7 +213,7 @@ static void run_fields(enum esk_schema_type type, unsigned types,
     unsigned seen[2] = {0};
     state_of_random = 2;
     for (unsigned round = 0; round < ROUNDS; round++) {
-        struct fields older = draw_fields(types, NULL);
+        struct fields older = draw_fields(types, nullptr);
         struct fields newer = draw_fields(types, &older);
         struct esk_buffer texts[2];
         esk_buffer_init(&texts[0]);
@@ -243,5 +243,5 @@ int main(void) {
         cmocka_unit_test(avro_agrees_with_a_model),
         cmocka_unit_test(protobuf_agrees_with_a_model),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

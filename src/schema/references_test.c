@@ -10,7 +10,7 @@ static void avro_types_are_found_by_full_name(void **state) {
     (void)state;
     static const struct referring_pair pairs[] = {
         {"common.Money", RECORD("common.Money", FIELD("units", "\"int\"")), ORDER,
-         RECORD("common.Money", FIELD("units", "\"long\"")), ORDER, NULL},
+         RECORD("common.Money", FIELD("units", "\"long\"")), ORDER, nullptr},
         {"common.Money", RECORD("common.Money", FIELD("units", "\"long\"")), ORDER,
          RECORD("common.Money", FIELD("units", "\"int\"")), ORDER,
          "type of 'price.units' changes from long to int"},
@@ -36,7 +36,7 @@ static void json_schemas_are_found_by_uri_or_name(void **state) {
     (void)state;
     static const struct referring_pair pairs[] = {
         {"common/money.json", MONEY("\"a\":" TEXT), REFERS("common/money.json"),
-         MONEY("\"a\":" TEXT ",\"b\":" TEXT), REFERS("common/money.json"), NULL},
+         MONEY("\"a\":" TEXT ",\"b\":" TEXT), REFERS("common/money.json"), nullptr},
         {"common/money.json", MONEY("\"a\":" TEXT), REFERS("common/money.json"), MONEY(""),
          REFERS("common/money.json#"), "new schema removes property 'price.a'"},
         /* The older schema had the definition inline. */
@@ -95,7 +95,7 @@ static void protobuf_imports_are_found_by_path(void **state) {
     (void)state;
     static const struct referring_pair pairs[] = {
         {"common/money.proto", MONEY_PROTO "int32 units = 1; }", ORDER_PROTO,
-         MONEY_PROTO "int64 units = 1; string currency = 2; }", ORDER_PROTO, NULL},
+         MONEY_PROTO "int64 units = 1; string currency = 2; }", ORDER_PROTO, nullptr},
         {"common/money.proto", MONEY_PROTO "int32 units = 1; }", ORDER_PROTO,
          MONEY_PROTO "string units = 1; }", ORDER_PROTO,
          "type of 'Money.units' changes from int32 to string"},
@@ -104,7 +104,7 @@ static void protobuf_imports_are_found_by_path(void **state) {
          "syntax = \"proto3\"; package common; message Money { int32 units = 1; }",
          MONEY_PROTO "int32 units = 1; }",
          "syntax = \"proto3\"; package common; import \"common/money.proto\"; message Order {}",
-         NULL},
+         nullptr},
     };
     check_referring_pairs(ESK_SCHEMA_PROTOBUF, pairs, sizeof pairs / sizeof pairs[0]);
     check_refused_with(ESK_SCHEMA_PROTOBUF, "common/money.proto", "package common; message Mony {}",
@@ -154,5 +154,5 @@ int main(void) {
         cmocka_unit_test(texts_of_older_releases_are_still_compared),
         cmocka_unit_test(utf16_is_refused_by_name),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

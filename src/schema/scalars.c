@@ -44,7 +44,7 @@ bool eski_parse_number(struct esk_slice text, struct esk_json_value *number) {
         *number = (struct esk_json_value){ESK_JSON_UINT64, .uint64 = strtoull(copy, &end, 10)};
     }
     if (errno != 0 || *end != '\0') {
-        *number = (struct esk_json_value){ESK_JSON_REAL, .real = strtod(copy, NULL)};
+        *number = (struct esk_json_value){ESK_JSON_REAL, .real = strtod(copy, nullptr)};
     }
     return true;
 }

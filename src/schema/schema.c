@@ -29,7 +29,7 @@ const char *esk_schema_type_name(enum esk_schema_type type) {
             return kinds[i].name;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 const char *esk_schema_type_label(enum esk_schema_type type) {
@@ -38,7 +38,7 @@ const char *esk_schema_type_label(enum esk_schema_type type) {
             return kinds[i].label;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 bool esk_schema_type_from_name(struct esk_slice name, enum esk_schema_type *type) {

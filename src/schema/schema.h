@@ -16,7 +16,7 @@ enum esk_schema_type {
     ESK_SCHEMA_PROTOBUF = 3,
 };
 
-/* Returns "json_schema", "avro" or "protobuf", or NULL for an invalid type. */
+/* Returns "json_schema", "avro" or "protobuf", or nullptr for an invalid type. */
 const char *esk_schema_type_name(enum esk_schema_type type);
 /* Returns the name in Confluent's Schema Registry API: "JSON", "AVRO" or "PROTOBUF". */
 const char *esk_schema_type_label(enum esk_schema_type type);

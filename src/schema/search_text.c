@@ -32,7 +32,7 @@ bool esk_search_text_is_in(struct esk_slice text, struct esk_slice bytes) {
         next += ESK_VECTOR_BYTES;
     }
     return next < positions &&
-           memmem(bytes.data + next, bytes.size - next, text.data, text.size) != NULL;
+           memmem(bytes.data + next, bytes.size - next, text.data, text.size) != nullptr;
 }
 
 /* Returns the code unit of an escape such as \u00fc at `at`, or -1. */
@@ -49,15 +49,15 @@ static bool is_ascii(struct esk_slice text) {
 }
 
 bool esk_search_text_needs_unescaping(struct esk_slice text, struct esk_slice bytes) {
-    const uint8_t *escape = bytes.size > 0 ? memchr(bytes.data, '\\', bytes.size) : NULL;
-    if (escape == NULL || !is_ascii(text)) {
-        return escape != NULL;
+    const uint8_t *escape = bytes.size > 0 ? memchr(bytes.data, '\\', bytes.size) : nullptr;
+    if (escape == nullptr || !is_ascii(text)) {
+        return escape != nullptr;
     }
     const uint8_t *end = bytes.data + bytes.size;
-    while (escape != NULL && code_unit(escape, end) >= 0x80) {
+    while (escape != nullptr && code_unit(escape, end) >= 0x80) {
         escape = memchr(escape + 1, '\\', (size_t)(end - escape - 1));
     }
-    return escape != NULL;
+    return escape != nullptr;
 }
 
 /* Appends the character of the escape at `at`, and returns the escape's size. */
@@ -73,17 +73,17 @@ static size_t take_escape(const uint8_t *at, const uint8_t *end, struct esk_buff
         esk_utf8_append(out, (uint32_t)high);
         return 6;
     }
-    const char *letter = end - at >= 2 ? memchr(letters, at[1], sizeof letters - 1) : NULL;
-    esk_buffer_u8(out, letter != NULL ? (uint8_t)characters[letter - letters] : '\\');
-    return letter != NULL ? 2 : 1;
+    const char *letter = end - at >= 2 ? memchr(letters, at[1], sizeof letters - 1) : nullptr;
+    esk_buffer_u8(out, letter != nullptr ? (uint8_t)characters[letter - letters] : '\\');
+    return letter != nullptr ? 2 : 1;
 }
 
 void esk_search_text_unescape(struct esk_slice bytes, struct esk_buffer *out) {
     for (size_t at = 0; at < bytes.size;) {
         const uint8_t *escape = memchr(bytes.data + at, '\\', bytes.size - at);
-        size_t plain = escape != NULL ? (size_t)(escape - bytes.data) - at : bytes.size - at;
+        size_t plain = escape != nullptr ? (size_t)(escape - bytes.data) - at : bytes.size - at;
         esk_buffer_append(out, bytes.data + at, plain);
-        at += plain + (escape != NULL ? take_escape(escape, bytes.data + bytes.size, out) : 0);
+        at += plain + (escape != nullptr ? take_escape(escape, bytes.data + bytes.size, out) : 0);
     }
 }
 

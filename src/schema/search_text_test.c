@@ -30,7 +30,7 @@ static void a_text_is_found_exactly_where_memmem_finds_it(void **state) {
         uint32_t letters = 2 + draw(&random, 6);
         const struct esk_slice bytes = draw_text(&random, draw(&random, 300), letters);
         const struct esk_slice text = draw_text(&random, 1 + draw(&random, 12), letters);
-        bool expected = memmem(bytes.data, bytes.size, text.data, text.size) != NULL;
+        bool expected = memmem(bytes.data, bytes.size, text.data, text.size) != nullptr;
         assert_int_equal(esk_search_text_is_in(text, bytes), expected);
         found += expected;
         free((void *)bytes.data);
@@ -57,5 +57,5 @@ int main(void) {
         cmocka_unit_test(a_text_is_found_exactly_where_memmem_finds_it),
         cmocka_unit_test(only_escapes_that_the_text_may_contain_are_replaced),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -13,7 +13,7 @@
 #include <ctype.h>
 
 static bool is_punctuation(uint8_t byte) {
-    return byte != 0 && strchr("{}[],:\"", byte) != NULL;
+    return byte != 0 && strchr("{}[],:\"", byte) != nullptr;
 }
 
 /* Drops white space next to JSON's punctuation, and reduces any other run of it to one space. */
@@ -93,7 +93,7 @@ void esk_shown_text_fini(struct esk_shown_text *shown) {
 
 static bool holds(struct esk_slice bytes, struct esk_slice part) {
     return part.size == 0 || (bytes.size >= part.size &&
-                              memmem(bytes.data, bytes.size, part.data, part.size) != NULL);
+                              memmem(bytes.data, bytes.size, part.data, part.size) != nullptr);
 }
 
 static bool is_form(const struct esk_buffer *form, struct esk_slice bytes) {
@@ -119,8 +119,8 @@ bool esk_shown_text_is_in(struct esk_shown_text *shown, struct esk_slice bytes) 
 
 bool esk_shown_text_equals(struct esk_shown_text *shown, struct esk_slice bytes, bool is_decoded) {
     prepare(shown);
-    if (bytes.data == NULL || esk_slice_equal(bytes, shown->text)) {
-        return bytes.data != NULL;
+    if (bytes.data == nullptr || esk_slice_equal(bytes, shown->text)) {
+        return bytes.data != nullptr;
     }
     if (is_decoded) {
         return is_form(&shown->json, bytes) || is_form(&shown->quoted, bytes);

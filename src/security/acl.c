@@ -12,18 +12,18 @@
 static const char *const field_names[] = {"resource type", "pattern type", "operation",
                                           "permission"};
 static const char *const value_names[][VALUES_MAX] = {
-    [ESK_ACL_FIELD_RESOURCE] = {NULL, "any", "topic", "group", "cluster", "transactional_id",
+    [ESK_ACL_FIELD_RESOURCE] = {nullptr, "any", "topic", "group", "cluster", "transactional_id",
                                 "delegation_token", "user", "subject"},
-    [ESK_ACL_FIELD_PATTERN] = {NULL, "any", "match", "literal", "prefixed"},
-    [ESK_ACL_FIELD_OPERATION] = {NULL, "any", "all", "read", "write", "create", "delete", "alter",
-                                 "describe", "cluster_action", "describe_configs", "alter_configs",
-                                 "idempotent_write", "create_tokens", "describe_tokens",
-                                 "two_phase_commit"},
-    [ESK_ACL_FIELD_PERMISSION] = {NULL, "any", "deny", "allow"},
+    [ESK_ACL_FIELD_PATTERN] = {nullptr, "any", "match", "literal", "prefixed"},
+    [ESK_ACL_FIELD_OPERATION] = {nullptr, "any", "all", "read", "write", "create", "delete",
+                                 "alter", "describe", "cluster_action", "describe_configs",
+                                 "alter_configs", "idempotent_write", "create_tokens",
+                                 "describe_tokens", "two_phase_commit"},
+    [ESK_ACL_FIELD_PERMISSION] = {nullptr, "any", "deny", "allow"},
 };
 
 const char *esk_acl_value_name(enum esk_acl_field field, int value) {
-    return value >= 0 && value < VALUES_MAX ? value_names[field][value] : NULL;
+    return value >= 0 && value < VALUES_MAX ? value_names[field][value] : nullptr;
 }
 
 static bool is_spelling_of(struct esk_slice text, const char *name) {
@@ -41,7 +41,8 @@ static bool is_spelling_of(struct esk_slice text, const char *name) {
 
 int esk_acl_value_parse(enum esk_acl_field field, struct esk_slice text) {
     for (int value = 0; value < VALUES_MAX; value++) {
-        if (value_names[field][value] != NULL && is_spelling_of(text, value_names[field][value])) {
+        if (value_names[field][value] != nullptr &&
+            is_spelling_of(text, value_names[field][value])) {
             return value;
         }
     }
@@ -66,7 +67,7 @@ static enum esk_err check_values(const struct esk_acl *acl, bool is_filter,
                           (int)acl->permission};
     for (enum esk_acl_field field = 0; field <= ESK_ACL_FIELD_PERMISSION; field++) {
         const char *name = esk_acl_value_name(field, values[field]);
-        if (name == NULL) {
+        if (name == nullptr) {
             return esk_fail(error, ESK_ERR_INVALID, "%d is not a valid %s", values[field],
                             field_names[field]);
         }
@@ -99,11 +100,11 @@ enum esk_err esk_acl_check(const struct esk_acl *acl, struct esk_error *error) {
     if (err != ESK_OK) {
         return err;
     }
-    if (memchr(acl->principal.data, ':', acl->principal.size) == NULL) {
+    if (memchr(acl->principal.data, ':', acl->principal.size) == nullptr) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "the principal must have a type and a name, as in User:alice");
     }
-    if (memchr(acl->host.data, '/', acl->host.size) != NULL &&
+    if (memchr(acl->host.data, '/', acl->host.size) != nullptr &&
         !esk_acl_network_parse(acl->host).is_valid) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "a host with '/' must be a network, as in 10.0.0.0/8");
@@ -134,7 +135,7 @@ static bool is_value_wanted(unsigned wanted, unsigned value) {
 }
 
 static bool is_text_wanted(struct esk_slice wanted, struct esk_slice text) {
-    return wanted.data == NULL || esk_slice_equal(wanted, text);
+    return wanted.data == nullptr || esk_slice_equal(wanted, text);
 }
 
 static bool is_pattern_wanted(const struct esk_acl *filter, const struct esk_acl *acl) {
@@ -204,7 +205,7 @@ bool esk_acl_decode(struct esk_reader *reader, struct esk_acl *acl) {
     acl->name = esk_read_bytes(reader, esk_read_u16(reader));
     acl->principal = esk_read_bytes(reader, esk_read_u16(reader));
     acl->host = esk_read_bytes(reader, esk_read_u16(reader));
-    return !reader->failed && esk_acl_check(acl, NULL) == ESK_OK;
+    return !reader->failed && esk_acl_check(acl, nullptr) == ESK_OK;
 }
 
 struct esk_acl esk_acl_copy(const struct esk_acl *acl, struct esk_arena *arena) {
@@ -232,7 +233,7 @@ struct esk_acl_network esk_acl_network_parse(struct esk_slice host) {
     }
     memcpy(text, host.data, host.size);
     char *slash = strchr(text, '/');
-    if (slash != NULL) {
+    if (slash != nullptr) {
         *slash = '\0';
     }
     int width = 128;
@@ -242,7 +243,7 @@ struct esk_acl_network esk_acl_network_parse(struct esk_slice host) {
     } else if (inet_pton(AF_INET6, text, network.address) != 1) {
         return network;
     }
-    int bits = slash != NULL ? parse_prefix_bits(slash + 1, width) : width;
+    int bits = slash != nullptr ? parse_prefix_bits(slash + 1, width) : width;
     network.is_valid = bits >= 0;
     network.prefix_bits = (uint8_t)(128 - width + bits);
     return network;

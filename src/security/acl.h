@@ -50,7 +50,7 @@ enum esk_acl_permission { ESK_ACL_DENY = 2, ESK_ACL_ALLOW };
 #define ESK_USER_GROUP_PREFIX "Group:"
 #define ESK_ACL_TEXT_BYTES_MAX 1100 /* The longest name, principal or host. */
 
-/* An ACL, or a filter for ACLs. In a filter, a NULL slice and ESK_ACL_ANY match everything. */
+/* An ACL, or a filter for ACLs. In a filter, a nullptr slice and ESK_ACL_ANY match everything. */
 struct esk_acl {
     enum esk_acl_resource resource;
     enum esk_acl_pattern pattern;
@@ -76,7 +76,7 @@ enum esk_acl_field {
     ESK_ACL_FIELD_PERMISSION,
 };
 /* Returns the name of an enum's value, such as "transactional_id", "prefixed", "describe_configs",
- * "allow" or "any". Returns NULL if the field has no such value. */
+ * "allow" or "any". Returns nullptr if the field has no such value. */
 const char *esk_acl_value_name(enum esk_acl_field field, int value);
 /* Returns the value with this name, or 0 if there is none. Case, '_' and '-' are ignored, so
  * Kafka's spellings "DescribeConfigs" and "DESCRIBE_CONFIGS" are accepted too. */
@@ -87,7 +87,7 @@ int esk_acl_value_parse(enum esk_acl_field field, struct esk_slice text);
 void esk_acl_format(const struct esk_acl *acl, char text[ESK_ACL_FORMATTED_BYTES]);
 
 /* Validate an ACL and a filter. They return ESK_ERR_INVALID with a message that names the field.
- * `error` may be NULL. */
+ * `error` may be nullptr. */
 enum esk_err esk_acl_check(const struct esk_acl *acl, struct esk_error *error);
 enum esk_err esk_acl_filter_check(const struct esk_acl *filter, struct esk_error *error);
 

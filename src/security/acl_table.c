@@ -71,7 +71,7 @@ struct esk_acl_table {
     atomic_size_t count;
     atomic_uint_fast64_t version;
     bool has_groups, is_open_by_default;
-    struct esk_acl_snapshot *snapshot; /* NULL until it is needed. */
+    struct esk_acl_snapshot *snapshot; /* nullptr until it is needed. */
 };
 
 /* --- Name indexes --- */
@@ -107,7 +107,7 @@ static void update_user(struct user *user, enum place place, struct stored_acl *
     struct name_index *index = &user->indexes[position_of(acl->resource)];
     struct esk_map *map = acl->pattern == ESK_PATTERN_LITERAL ? &index->literal : &index->prefixed;
     struct bucket *bucket = esk_map_get(map, acl->name);
-    size_t count = bucket != NULL ? bucket->count : 0;
+    size_t count = bucket != nullptr ? bucket->count : 0;
     if (acl->pattern == ESK_PATTERN_PREFIXED) {
         count_prefix(index, acl->name.size, adds);
     }
@@ -120,7 +120,7 @@ static void update_user(struct user *user, enum place place, struct stored_acl *
         esk_map_put(map, acl->name, bucket);
         return;
     }
-    ESK_ASSERT(bucket != NULL);
+    ESK_ASSERT(bucket != nullptr);
     size_t at = stored->places[place];
     bucket->acls[at] = bucket->acls[--bucket->count];
     bucket->acls[at]->places[place] = at;
@@ -131,7 +131,7 @@ static void update_user(struct user *user, enum place place, struct stored_acl *
 
 static void free_values(struct esk_map *map) {
     void *value;
-    for (size_t position = 0; esk_map_next(map, &position, NULL, &value);) {
+    for (size_t position = 0; esk_map_next(map, &position, nullptr, &value);) {
         free(value);
     }
     esk_map_fini(map);
@@ -173,12 +173,12 @@ static void update_indexes(struct contents *contents, struct stored_acl *stored,
     struct esk_slice name = stored->acl.principal;
     struct esk_map *users = take_type(&name, ESK_USER_PREFIX)         ? &contents->users
                             : take_type(&name, ESK_USER_GROUP_PREFIX) ? &contents->groups
-                                                                      : NULL;
-    if (position_of(stored->acl.resource) == INDEXED_TYPES || users == NULL) {
+                                                                      : nullptr;
+    if (position_of(stored->acl.resource) == INDEXED_TYPES || users == nullptr) {
         return;
     }
     struct user *user = esk_map_get(users, name);
-    if (user == NULL) {
+    if (user == nullptr) {
         user = esk_alloc_zeroed(1, sizeof *user);
         esk_map_put(users, name, user);
     }
@@ -195,17 +195,17 @@ static void update_indexes(struct contents *contents, struct stored_acl *stored,
 /* --- Changing and listing a table --- */
 
 static void release_acl(struct stored_acl *stored) {
-    if (stored != NULL && atomic_fetch_sub(&stored->references, 1) == 1) {
+    if (stored != nullptr && atomic_fetch_sub(&stored->references, 1) == 1) {
         free(stored);
     }
 }
 
 struct esk_acl_snapshot *esk_acl_table_snapshot(struct esk_acl_table *table) {
-    if (table->snapshot == NULL) {
+    if (table->snapshot == nullptr) {
         struct esk_acl_snapshot *made = esk_alloc_zeroed(
             1, sizeof *made + table->contents.all.count * sizeof(struct esk_acl *));
         void *value;
-        for (size_t at = 0; esk_map_next(&table->contents.all, &at, NULL, &value);) {
+        for (size_t at = 0; esk_map_next(&table->contents.all, &at, nullptr, &value);) {
             struct stored_acl *stored = value;
             atomic_fetch_add(&stored->references, 1);
             made->acls[made->count++] = &stored->acl;
@@ -218,7 +218,7 @@ struct esk_acl_snapshot *esk_acl_table_snapshot(struct esk_acl_table *table) {
 }
 
 void esk_acl_snapshot_release(struct esk_acl_snapshot *snapshot) {
-    if (snapshot != NULL && atomic_fetch_sub(&snapshot->references, 1) == 1) {
+    if (snapshot != nullptr && atomic_fetch_sub(&snapshot->references, 1) == 1) {
         for (size_t i = 0; i < snapshot->count; i++) {
             release_acl((struct stored_acl *)(uintptr_t)snapshot->acls[i]);
         }
@@ -228,27 +228,27 @@ void esk_acl_snapshot_release(struct esk_acl_snapshot *snapshot) {
 
 struct esk_acl_table *esk_acl_table_create(void) {
     struct esk_acl_table *table = esk_alloc_zeroed(1, sizeof *table);
-    pthread_mutex_init(&table->lock, NULL);
+    pthread_mutex_init(&table->lock, nullptr);
     return table;
 }
 
 void esk_acl_table_destroy(struct esk_acl_table *table) {
-    if (table == NULL) {
+    if (table == nullptr) {
         return;
     }
     void *user;
-    for (size_t position = 0; esk_map_next(&table->contents.groups, &position, NULL, &user);) {
+    for (size_t position = 0; esk_map_next(&table->contents.groups, &position, nullptr, &user);) {
         fini_user(user);
     }
     free_values(&table->contents.groups);
-    for (size_t position = 0; esk_map_next(&table->contents.users, &position, NULL, &user);) {
+    for (size_t position = 0; esk_map_next(&table->contents.users, &position, nullptr, &user);) {
         fini_user(user);
     }
     fini_user(&table->contents.reserved);
     fini_user(&table->contents.anybody);
     free_values(&table->contents.users);
     void *stored;
-    for (size_t position = 0; esk_map_next(&table->contents.all, &position, NULL, &stored);) {
+    for (size_t position = 0; esk_map_next(&table->contents.all, &position, nullptr, &stored);) {
         release_acl(stored);
     }
     esk_map_fini(&table->contents.all);
@@ -266,13 +266,13 @@ static void publish_and_unlock(struct esk_acl_table *table) {
     atomic_fetch_add(&table->version, 1);
     pthread_mutex_unlock(&table->lock);
     esk_acl_snapshot_release(table->snapshot);
-    table->snapshot = NULL;
+    table->snapshot = nullptr;
 }
 
 void esk_acl_table_add(struct esk_acl_table *table, const struct esk_acl *acl) {
     struct esk_buffer key = {0};
     esk_acl_encode(acl, &key);
-    if (esk_map_get(&table->contents.all, esk_buffer_slice(&key)) == NULL) {
+    if (esk_map_get(&table->contents.all, esk_buffer_slice(&key)) == nullptr) {
         struct stored_acl *stored = esk_alloc(sizeof *stored + key.size);
         atomic_init(&stored->references, 1);
         memcpy(stored->encoded, key.data, key.size);
@@ -294,7 +294,7 @@ void esk_acl_table_remove(struct esk_acl_table *table, const struct esk_acl *acl
     esk_acl_encode(acl, &key);
     pthread_mutex_lock(&table->lock);
     struct stored_acl *stored = esk_map_remove(&table->contents.all, esk_buffer_slice(&key));
-    if (stored != NULL) {
+    if (stored != nullptr) {
         const bool adds = false;
         update_indexes(&table->contents, stored, adds);
     }
@@ -310,30 +310,30 @@ void esk_acl_table_replace(struct esk_acl_table *table, struct esk_acl_table **s
     publish_and_unlock(table);
     (*source)->contents = old;
     esk_acl_table_destroy(*source);
-    *source = NULL;
+    *source = nullptr;
 }
 
 bool esk_acl_table_has(const struct esk_acl_table *table, const struct esk_acl *acl) {
     struct esk_buffer key = {0};
     esk_acl_encode(acl, &key);
-    bool has = esk_map_get(&table->contents.all, esk_buffer_slice(&key)) != NULL;
+    bool has = esk_map_get(&table->contents.all, esk_buffer_slice(&key)) != nullptr;
     esk_buffer_fini(&key);
     return has;
 }
 
 const struct esk_acl *esk_acl_table_next(const struct esk_acl_table *table, size_t *position) {
     void *stored;
-    return esk_map_next(&table->contents.all, position, NULL, &stored)
+    return esk_map_next(&table->contents.all, position, nullptr, &stored)
                ? &((const struct stored_acl *)stored)->acl
-               : NULL;
+               : nullptr;
 }
 
 size_t esk_acl_table_count(const struct esk_acl_table *table) {
-    return table != NULL ? atomic_load(&table->count) : 0;
+    return table != nullptr ? atomic_load(&table->count) : 0;
 }
 
 uint64_t esk_acl_table_version(const struct esk_acl_table *table) {
-    return table != NULL ? atomic_load(&table->version) : 0;
+    return table != nullptr ? atomic_load(&table->version) : 0;
 }
 
 /* --- Matching --- */
@@ -341,7 +341,7 @@ uint64_t esk_acl_table_version(const struct esk_acl_table *table) {
 static const struct esk_acl no_acl; /* Stands in the cache for a search that found no ACL. */
 
 struct search {
-    const struct esk_acl_client *client; /* NULL matches every ACL. */
+    const struct esk_acl_client *client; /* nullptr matches every ACL. */
     enum esk_acl_operation operation;
     bool skips_allows;
     bool (*visit)(void *context, const struct esk_acl *acl);
@@ -351,7 +351,7 @@ struct search {
 
 static bool is_match(const struct search *search, const struct stored_acl *stored) {
     static const uint8_t unknown[ESK_CLIENT_ADDRESS_BYTES];
-    if (search->client == NULL) {
+    if (search->client == nullptr) {
         return true;
     }
     bool is_allow = stored->acl.permission == ESK_ACL_ALLOW;
@@ -366,27 +366,27 @@ static bool is_match(const struct search *search, const struct stored_acl *store
 }
 
 static void search_bucket(struct search *search, const struct bucket *bucket) {
-    for (size_t i = 0; bucket != NULL && i < bucket->count && !search->is_over; i++) {
+    for (size_t i = 0; bucket != nullptr && i < bucket->count && !search->is_over; i++) {
         search->is_over = is_match(search, bucket->acls[i]) &&
                           !search->visit(search->context, &bucket->acls[i]->acl);
     }
 }
 
-/* Visits the matching ACLs that apply to *name, or those for all names if `name` is NULL. */
+/* Visits the matching ACLs that apply to *name, or those for all names if `name` is nullptr. */
 static void search_user(struct search *search, const struct user *user,
                         enum esk_acl_resource resource, const struct esk_slice *name) {
-    if (user == NULL || position_of(resource) == INDEXED_TYPES) {
+    if (user == nullptr || position_of(resource) == INDEXED_TYPES) {
         return;
     }
     const struct name_index *index = &user->indexes[position_of(resource)];
-    if (name == NULL) {
+    if (name == nullptr) {
         void *bucket;
         for (size_t at = 0;
-             !search->is_over && esk_map_next(&index->literal, &at, NULL, &bucket);) {
+             !search->is_over && esk_map_next(&index->literal, &at, nullptr, &bucket);) {
             search_bucket(search, bucket);
         }
         for (size_t at = 0;
-             !search->is_over && esk_map_next(&index->prefixed, &at, NULL, &bucket);) {
+             !search->is_over && esk_map_next(&index->prefixed, &at, nullptr, &bucket);) {
             search_bucket(search, bucket);
         }
         return;
@@ -428,7 +428,7 @@ static void search_client(struct search *search, const struct contents *contents
 /* Keeps the first ALLOW until a DENY ends the search. */
 static bool keep_deciding(void *context, const struct esk_acl *acl) {
     const struct esk_acl **deciding = context;
-    if (*deciding == NULL || acl->permission == ESK_ACL_DENY) {
+    if (*deciding == nullptr || acl->permission == ESK_ACL_DENY) {
         *deciding = acl;
     }
     return acl->permission != ESK_ACL_DENY;
@@ -447,8 +447,8 @@ static bool keep_first_of_user(void *context, const struct esk_acl *acl) {
 /* Reports the deciding ACL, and then releases the lock that keeps that ACL valid. */
 static enum esk_acl_permission end_search(struct esk_acl_table *table,
                                           const struct esk_acl *deciding, struct esk_buffer *rule) {
-    enum esk_acl_permission permission = deciding != NULL ? deciding->permission : 0;
-    if (deciding != NULL && rule != NULL) {
+    enum esk_acl_permission permission = deciding != nullptr ? deciding->permission : 0;
+    if (deciding != nullptr && rule != nullptr) {
         esk_acl_encode(deciding, rule);
     }
     pthread_mutex_unlock(&table->lock);
@@ -490,14 +490,14 @@ enum esk_acl_permission esk_acl_table_match(struct esk_acl_table *table,
     if (esk_acl_table_count(table) == 0) {
         return 0;
     }
-    const struct esk_acl *deciding = NULL;
+    const struct esk_acl *deciding = nullptr;
     struct search search = {client, operation, .visit = keep_deciding, .context = &deciding};
     uint8_t bytes[CACHE_KEY_BYTES_MAX];
     const struct esk_slice key = esk_slice(bytes, make_cache_key(bytes, &search, resource, name));
     pthread_mutex_lock(&table->lock);
-    const struct esk_acl *cached = key.size > 0 ? esk_map_get(&table->decisions, key) : NULL;
-    if (cached != NULL) {
-        return end_search(table, cached != &no_acl ? cached : NULL, rule);
+    const struct esk_acl *cached = key.size > 0 ? esk_map_get(&table->decisions, key) : nullptr;
+    if (cached != nullptr) {
+        return end_search(table, cached != &no_acl ? cached : nullptr, rule);
     }
     search_client(&search, &table->contents, resource, &name);
     if (table->decisions.count == CACHED_DECISIONS_MAX &&
@@ -506,7 +506,7 @@ enum esk_acl_permission esk_acl_table_match(struct esk_acl_table *table,
     }
     if (key.size > 0 && table->decisions.count < CACHED_DECISIONS_MAX) {
         esk_map_put(&table->decisions, key,
-                    (void *)(uintptr_t)(deciding != NULL ? deciding : &no_acl));
+                    (void *)(uintptr_t)(deciding != nullptr ? deciding : &no_acl));
     }
     return end_search(table, deciding, rule);
 }
@@ -518,7 +518,7 @@ void esk_acl_table_each_match(struct esk_acl_table *table, const struct esk_acl_
     if (esk_acl_table_count(table) > 0) {
         struct search search = {client, operation, .visit = visit, .context = context};
         pthread_mutex_lock(&table->lock);
-        search_client(&search, &table->contents, resource, NULL);
+        search_client(&search, &table->contents, resource, nullptr);
         pthread_mutex_unlock(&table->lock);
     }
 }
@@ -532,14 +532,14 @@ static bool find_given(struct esk_acl_table *table, enum esk_acl_resource resour
     if (esk_acl_table_count(table) == 0) {
         return false;
     }
-    const struct esk_acl *deciding = NULL;
+    const struct esk_acl *deciding = nullptr;
     struct search search = {.visit = table->has_groups ? keep_first : keep_first_of_user,
                             .context = &deciding};
     pthread_mutex_lock(&table->lock);
     search_user(&search, &table->contents.reserved, resource, &name);
     /* A search visits the wildcard last. */
-    if (deciding != NULL && !counts_wildcard && esk_acl_is_wildcard(deciding)) {
-        deciding = NULL;
+    if (deciding != nullptr && !counts_wildcard && esk_acl_is_wildcard(deciding)) {
+        deciding = nullptr;
     }
     return end_search(table, deciding, rule) == ESK_ACL_ALLOW;
 }
@@ -551,7 +551,7 @@ bool esk_acl_table_is_reserved(struct esk_acl_table *table, enum esk_acl_resourc
 
 bool esk_acl_table_allows_somebody(struct esk_acl_table *table, enum esk_acl_resource resource,
                                    struct esk_slice name) {
-    return find_given(table, resource, name, true, NULL);
+    return find_given(table, resource, name, true, nullptr);
 }
 
 void esk_acl_table_open_by_default(struct esk_acl_table *table) {
@@ -560,20 +560,20 @@ void esk_acl_table_open_by_default(struct esk_acl_table *table) {
 
 bool esk_acl_table_is_open(struct esk_acl_table *table, enum esk_acl_resource resource,
                            struct esk_slice name) {
-    if (table == NULL || !table->is_open_by_default || position_of(resource) == INDEXED_TYPES) {
+    if (table == nullptr || !table->is_open_by_default || position_of(resource) == INDEXED_TYPES) {
         return false;
     }
     struct contents *contents = &table->contents;
-    const struct esk_acl *found = NULL;
+    const struct esk_acl *found = nullptr;
     struct search search = {.visit = keep_first, .context = &found};
     pthread_mutex_lock(&table->lock);
     if (!contents->has_anybody) {
         void *stored;
         contents->has_anybody = true;
-        for (size_t at = 0; esk_map_next(&contents->all, &at, NULL, &stored);) {
+        for (size_t at = 0; esk_map_next(&contents->all, &at, nullptr, &stored);) {
             update_anybody(contents, stored, true);
         }
     }
     search_user(&search, &contents->anybody, resource, &name);
-    return end_search(table, found, NULL) == 0;
+    return end_search(table, found, nullptr) == 0;
 }

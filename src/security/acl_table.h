@@ -15,7 +15,7 @@
 
 struct esk_acl_table;
 struct esk_acl_table *esk_acl_table_create(void);
-void esk_acl_table_destroy(struct esk_acl_table *table); /* Does nothing for NULL. */
+void esk_acl_table_destroy(struct esk_acl_table *table); /* Does nothing for nullptr. */
 
 /* Adds a copy of a valid ACL. Adding an ACL twice, or removing an absent one, changes nothing. */
 void esk_acl_table_add(struct esk_acl_table *table, const struct esk_acl *acl);
@@ -24,8 +24,8 @@ void esk_acl_table_remove(struct esk_acl_table *table, const struct esk_acl *acl
 void esk_acl_table_replace(struct esk_acl_table *table, struct esk_acl_table **source);
 
 bool esk_acl_table_has(const struct esk_acl_table *table, const struct esk_acl *acl);
-/* Returns the next ACL in no particular order, or NULL at the end. *position must start at 0. The
- * ACL is valid until the table changes. */
+/* Returns the next ACL in no particular order, or nullptr at the end. *position must start at 0.
+ * The ACL is valid until the table changes. */
 const struct esk_acl *esk_acl_table_next(const struct esk_acl_table *table, size_t *position);
 
 /* The ACLs of a table at one time, in no particular order. Any thread may read and release it. */
@@ -36,12 +36,12 @@ struct esk_acl_snapshot {
 };
 /* Returns a snapshot, which is shared until the table changes. Its ACLs are not copied. */
 struct esk_acl_snapshot *esk_acl_table_snapshot(struct esk_acl_table *table);
-void esk_acl_snapshot_release(struct esk_acl_snapshot *snapshot); /* Does nothing for NULL. */
+void esk_acl_snapshot_release(struct esk_acl_snapshot *snapshot); /* Does nothing for nullptr. */
 
 /* --- Matching --- */
 
-size_t esk_acl_table_count(const struct esk_acl_table *table); /* Returns 0 for NULL. */
-/* Returns a number that grows with every change, or 0 for NULL. */
+size_t esk_acl_table_count(const struct esk_acl_table *table); /* Returns 0 for nullptr. */
+/* Returns a number that grows with every change, or 0 for nullptr. */
 uint64_t esk_acl_table_version(const struct esk_acl_table *table);
 
 /* The client that ACLs are matched against. The names have no "User:" in front. */
@@ -57,7 +57,7 @@ struct esk_acl_client {
 };
 
 /* Returns ESK_ACL_DENY if a DENY matches, otherwise ESK_ACL_ALLOW if an ALLOW matches, and
- * otherwise 0. Unless `rule` is NULL, appends the deciding ACL to it, in its stored form. */
+ * otherwise 0. Unless `rule` is nullptr, appends the deciding ACL to it, in its stored form. */
 enum esk_acl_permission esk_acl_table_match(struct esk_acl_table *table,
                                             const struct esk_acl_client *client,
                                             enum esk_acl_operation operation,
@@ -83,6 +83,6 @@ bool esk_acl_table_allows_somebody(struct esk_acl_table *table, enum esk_acl_res
 /* Opens the resources to which no ACL applies. Call it before other threads use the table. */
 void esk_acl_table_open_by_default(struct esk_acl_table *table);
 /* Returns whether the table is open by default, and no ACL of any user or operation applies to the
- * resource. An empty name asks whether any resource of the type can be open. Accepts NULL. */
+ * resource. An empty name asks whether any resource of the type can be open. Accepts nullptr. */
 bool esk_acl_table_is_open(struct esk_acl_table *table, enum esk_acl_resource resource,
                            struct esk_slice name);

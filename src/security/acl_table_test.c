@@ -41,7 +41,7 @@ static enum esk_acl_permission scan(const struct esk_acl_table *table,
     filter.name = asked->name;
     enum esk_acl_permission result = 0;
     const struct esk_acl *acl;
-    for (size_t at = 0; (acl = esk_acl_table_next(table, &at)) != NULL;) {
+    for (size_t at = 0; (acl = esk_acl_table_next(table, &at)) != nullptr;) {
         bool is_hers = esk_slice_equal(acl->principal, esk_slice_text(principals[0])) ||
                        esk_slice_equal(acl->principal, esk_slice_text(principals[1]));
         bool is_elsewhere = esk_slice_equal(acl->host, esk_slice_text(hosts[3])) ||
@@ -69,8 +69,8 @@ static void the_index_agrees_with_a_scan(void **state) {
         *slot = random_acl(&seed);
         esk_acl_table_add(table, slot);
         const struct esk_acl asked = random_acl(&seed);
-        enum esk_acl_permission found =
-            esk_acl_table_match(table, &alice, asked.operation, asked.resource, asked.name, NULL);
+        enum esk_acl_permission found = esk_acl_table_match(table, &alice, asked.operation,
+                                                            asked.resource, asked.name, nullptr);
         assert_int_equal(found, scan(table, &asked));
         seen[found]++;
     }
@@ -135,7 +135,8 @@ static void values_are_parsed_in_kafkas_spellings(void **state) {
 static enum esk_acl_permission decide(struct esk_acl_table *table,
                                       const struct esk_acl_client *client,
                                       const struct esk_acl *asked) {
-    return esk_acl_table_match(table, client, asked->operation, asked->resource, asked->name, NULL);
+    return esk_acl_table_match(table, client, asked->operation, asked->resource, asked->name,
+                               nullptr);
 }
 
 static void a_cached_decision_answers_only_the_same_question(void **state) {
@@ -196,5 +197,5 @@ int main(void) {
         cmocka_unit_test(a_host_is_an_address_in_any_spelling_or_a_network),
         cmocka_unit_test(values_are_parsed_in_kafkas_spellings),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

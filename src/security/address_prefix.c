@@ -6,12 +6,12 @@
 #include <stdio.h>
 
 static bool is_written_with(const char *text, struct esk_slice prefix) {
-    const int family = strchr(text, ':') != NULL ? AF_INET6 : AF_INET;
+    const int family = strchr(text, ':') != nullptr ? AF_INET6 : AF_INET;
     struct in6_addr address;
     char written[INET6_ADDRSTRLEN];
     return inet_pton(family, text, &address) == 1 &&
            !(family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(&address)) &&
-           inet_ntop(family, &address, written, sizeof written) != NULL &&
+           inet_ntop(family, &address, written, sizeof written) != nullptr &&
            strncmp(written, (const char *)prefix.data, prefix.size) == 0;
 }
 

@@ -31,19 +31,19 @@ struct esk_budget_table {
 
 struct esk_budget_table *esk_budget_table_create(void) {
     struct esk_budget_table *table = esk_alloc_zeroed(1, sizeof(*table));
-    pthread_mutex_init(&table->lock, NULL);
+    pthread_mutex_init(&table->lock, nullptr);
     esk_u64_map_init(&table->buckets);
     table->sweep_count = SWEEP_COUNT_MIN;
     return table;
 }
 
 void esk_budget_table_destroy(struct esk_budget_table *table) {
-    if (table == NULL) {
+    if (table == nullptr) {
         return;
     }
     size_t position = 0;
     void *bucket;
-    while (esk_u64_map_next(&table->buckets, &position, NULL, &bucket)) {
+    while (esk_u64_map_next(&table->buckets, &position, nullptr, &bucket)) {
         free(bucket);
     }
     esk_u64_map_fini(&table->buckets);
@@ -89,7 +89,7 @@ static void drop_full_buckets(struct esk_budget_table *table, uint64_t now_ns) {
 static struct bucket *open_bucket(struct esk_budget_table *table, uint64_t id, uint64_t rate,
                                   uint64_t now_ns, bool forgets) {
     struct bucket *bucket = esk_u64_map_get(&table->buckets, id);
-    if (bucket == NULL) {
+    if (bucket == nullptr) {
         if (table->buckets.count >= table->sweep_count) {
             drop_full_buckets(table, now_ns);
         }
@@ -140,7 +140,7 @@ bool esk_budget_table_exchange(struct esk_budget_table *table,
                                uint64_t *wait_ns) {
     pthread_mutex_lock(&table->lock);
     struct bucket *bucket = open_bucket(table, taken->id, taken->rate, now_ns, true);
-    if (returned != NULL && returned->id == taken->id) {
+    if (returned != nullptr && returned->id == taken->id) {
         put_back(bucket, returned);
     }
     bool is_taken = debt_ns(bucket, now_ns) <= debt_max_ns;

@@ -13,7 +13,7 @@
 struct esk_budget_table;
 
 struct esk_budget_table *esk_budget_table_create(void);
-void esk_budget_table_destroy(struct esk_budget_table *table); /* Does nothing for NULL. */
+void esk_budget_table_destroy(struct esk_budget_table *table); /* Does nothing for nullptr. */
 
 /* Takes `bytes` from the bucket `id`, which refills at `rate` bytes per second and may go into
  * debt. A bucket whose rate has changed starts full. Returns the nanoseconds until the bucket is
@@ -32,7 +32,7 @@ struct esk_budget_hold {
     uint64_t bytes;
     uint64_t second; /* Internal: when the bytes were taken. */
 };
-/* In one step, puts back `returned`, which may be NULL, and then takes `taken` as
+/* In one step, puts back `returned`, which may be nullptr, and then takes `taken` as
  * esk_budget_table_charge_in_window does. If the bucket's debt exceeds debt_max_ns in between,
  * takes nothing and returns false. Sets *wait_ns to the debt that remains. */
 bool esk_budget_table_exchange(struct esk_budget_table *table,

@@ -73,8 +73,8 @@ static void a_hold_is_refused_in_debt_and_can_be_put_back(void **state) {
     struct esk_budget_hold first = {.id = 1, .rate = 1000, .bytes = 3000}, second = first;
     uint64_t wait_ns;
     (void)state;
-    assert_true(esk_budget_table_exchange(table, NULL, &first, 0, START_NS, &wait_ns));
-    assert_false(esk_budget_table_exchange(table, NULL, &second, 0, START_NS, &wait_ns));
+    assert_true(esk_budget_table_exchange(table, nullptr, &first, 0, START_NS, &wait_ns));
+    assert_false(esk_budget_table_exchange(table, nullptr, &second, 0, START_NS, &wait_ns));
     assert_int_equal(wait_ns / ESK_NS_PER_MS, 2000);
     second.bytes = 1500;
     assert_true(esk_budget_table_exchange(table, &first, &second, 0, START_NS, &wait_ns));
@@ -96,5 +96,5 @@ int main(void) {
         cmocka_unit_test(senders_that_serve_their_waits_keep_to_the_rate),
         cmocka_unit_test(a_hold_is_refused_in_debt_and_can_be_put_back),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

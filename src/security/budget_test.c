@@ -55,19 +55,19 @@ static void *member_run(void *context) {
         draw_all(member->crowd, &member->seed, 5 * ESK_NS_PER_S + step * STEP_NS);
         pthread_barrier_wait(&member->crowd->barrier);
     }
-    return NULL;
+    return nullptr;
 }
 
 static uint64_t draw_in_a_crowd(uint64_t rate, uint64_t draw_max, bool in_debt) {
     struct crowd crowd = {.rate = rate, .draw_max = draw_max, .in_debt = in_debt};
     struct member members[THREADS];
-    pthread_barrier_init(&crowd.barrier, NULL, THREADS);
+    pthread_barrier_init(&crowd.barrier, nullptr, THREADS);
     for (unsigned i = 0; i < THREADS; i++) {
         members[i] = (struct member){.crowd = &crowd, .seed = i + 1};
-        assert_int_equal(pthread_create(&members[i].thread, NULL, member_run, &members[i]), 0);
+        assert_int_equal(pthread_create(&members[i].thread, nullptr, member_run, &members[i]), 0);
     }
     for (unsigned i = 0; i < THREADS; i++) {
-        pthread_join(members[i].thread, NULL);
+        pthread_join(members[i].thread, nullptr);
     }
     pthread_barrier_destroy(&crowd.barrier);
     return atomic_load(&crowd.drawn);
@@ -169,5 +169,5 @@ int main(void) {
         cmocka_unit_test(refunded_bytes_can_be_taken_again),
         cmocka_unit_test(debt_is_paid_before_the_next_read),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -34,7 +34,7 @@
 struct esk_certificates {
     atomic_uint references;
     bool ask_clients;
-    struct esk_user_rules *user_rules; /* NULL if certificates name no users. */
+    struct esk_user_rules *user_rules; /* nullptr if certificates name no users. */
     int64_t from_ms;
     int64_t until_ms;
     struct esk_authority_expiry authority;
@@ -68,12 +68,12 @@ static enum esk_err read_file(const char *option, const char *path, struct esk_b
     return ESK_OK;
 }
 
-/* Leaves password->data NULL if `path` is NULL, and otherwise makes it a string. */
+/* Leaves password->data nullptr if `path` is nullptr, and otherwise makes it a string. */
 static enum esk_err read_password(const char *path, struct esk_buffer *password,
                                   struct esk_error *error) {
     enum esk_err err =
-        path != NULL ? read_file("the password's file", path, password, error) : ESK_OK;
-    if (path != NULL && err == ESK_OK) {
+        path != nullptr ? read_file("the password's file", path, password, error) : ESK_OK;
+    if (path != nullptr && err == ESK_OK) {
         esk_buffer_u8(password, '\0');
         char *text = (char *)password->data;
         text[strcspn(text, "\r\n")] = '\0';
@@ -121,7 +121,7 @@ static enum esk_err read_chain(const char *option, const char *path, const char 
                                                   GNUTLS_X509_FMT_PEM, 0);
         if (result < 0) {
             chain->count = 0;
-            chain->certificates = NULL;
+            chain->certificates = nullptr;
             err = esk_fail(error, ESK_ERR_INVALID, "%s: %s holds no valid certificate in PEM: %s",
                            option, path, gnutls_strerror(result));
         }
@@ -140,7 +140,7 @@ static enum esk_err read_key(const char *path, const char *password, gnutls_x509
         int result = gnutls_x509_privkey_import2(key, &datum, GNUTLS_X509_FMT_PEM, password, 0);
         if (result == GNUTLS_E_DECRYPTION_FAILED) {
             err = esk_fail(error, ESK_ERR_INVALID, "--tls-key: %s is encrypted; %s", path,
-                           password != NULL
+                           password != nullptr
                                ? "its password is wrong, or it is an EC key of keytool; convert "
                                  "that to PEM with openssl pkcs12 -nodes, and then with openssl ec"
                                : "remove its password");
@@ -233,10 +233,10 @@ static bool put_in_order(struct chain *chain, gnutls_x509_privkey_t key) {
     uint8_t wanted[KEY_ID_BYTES];
     uint8_t found[KEY_ID_BYTES];
     unsigned own = 0;
-    if (!key_id_of(NULL, key, wanted)) {
+    if (!key_id_of(nullptr, key, wanted)) {
         return false;
     }
-    while (own < chain->count && !(key_id_of(chain->certificates[own], NULL, found) &&
+    while (own < chain->count && !(key_id_of(chain->certificates[own], nullptr, found) &&
                                    memcmp(wanted, found, KEY_ID_BYTES) == 0)) {
         own++;
     }
@@ -261,7 +261,7 @@ static bool put_in_order(struct chain *chain, gnutls_x509_privkey_t key) {
 static enum esk_err add_own_certificate(struct esk_certificates *made,
                                         const struct esk_certificate_files *files,
                                         gnutls_x509_privkey_t key, struct esk_error *error) {
-    struct chain chain = {NULL, 0};
+    struct chain chain = {nullptr, 0};
     struct esk_buffer password = {0};
     enum esk_err err = read_password(files->password, &password, error);
     if (err == ESK_OK) {
@@ -295,7 +295,7 @@ static enum esk_err add_authorities(struct esk_certificates *made,
                                     const struct esk_certificate_files *files,
                                     struct esk_error *error) {
     const char *path = files->client_authorities;
-    struct chain chain = {NULL, 0};
+    struct chain chain = {nullptr, 0};
     struct esk_buffer password = {0};
     enum esk_err err = read_password(files->authorities_password, &password, error);
     if (err == ESK_OK) {
@@ -320,7 +320,7 @@ static enum esk_err load_credentials(struct esk_certificates *made,
                                      gnutls_x509_privkey_t key, struct esk_error *error) {
     int result = gnutls_certificate_allocate_credentials(&made->credentials);
     if (result == 0) {
-        result = gnutls_priority_init2(&made->priorities, PRIORITIES, NULL, 0);
+        result = gnutls_priority_init2(&made->priorities, PRIORITIES, nullptr, 0);
     }
     if (result == 0) {
         result = gnutls_session_ticket_key_generate(&made->ticket_key);
@@ -329,7 +329,7 @@ static enum esk_err load_credentials(struct esk_certificates *made,
         return esk_fail(error, ESK_ERR_IO, "cannot start TLS: %s", gnutls_strerror(result));
     }
     enum esk_err err = ESK_OK;
-    if (files->certificate != NULL) {
+    if (files->certificate != nullptr) {
         err = add_own_certificate(made, files, key, error);
     }
     if (err == ESK_OK && files->client_authorities) {
@@ -428,7 +428,7 @@ static int verify_client(gnutls_session_t session) {
 /* Lets the handshake continue if the client has a valid certificate, or has none. */
 static int verify_if_present(gnutls_session_t session) {
     unsigned count = 0;
-    return gnutls_certificate_get_peers(session, &count) == NULL || count == 0
+    return gnutls_certificate_get_peers(session, &count) == nullptr || count == 0
                ? 0
                : verify_client(session);
 }
@@ -458,7 +458,7 @@ struct esk_client_certificate *
 esk_client_certificate_create(const struct esk_certificates *certificates,
                               struct gnutls_session_int *session) {
     if (!certificates->user_rules) {
-        return NULL;
+        return nullptr;
     }
     struct esk_client_certificate *client = esk_alloc_zeroed(1, sizeof *client);
     unsigned count = 0;

@@ -12,12 +12,13 @@
 struct esk_certificate_files {
     const char *certificate;        /* A PEM file with the server's certificate and its chain. */
     const char *key;                /* A PEM file with the private key. */
-    const char *client_authorities; /* A PEM file of CAs; NULL if clients need no certificate. */
-    /* The rules that turn a client's subject into a user name (identity/user_rules.h); NULL if
+    const char *client_authorities; /* A PEM file of CAs; nullptr if clients need no certificate. */
+    /* The rules that turn a client's subject into a user name (identity/user_rules.h); nullptr if
      * certificates name no users. */
     const char *user_rules;
-    /* The files above may be PKCS #12 stores too. These files, which may be NULL, have the password
-     * of `certificate` and `key`, and that of `client_authorities`, on their first line. */
+    /* The files above may be PKCS #12 stores too. These files, which may be nullptr, have the
+     * password of `certificate` and `key`, and that of `client_authorities`, on their first line.
+     */
     const char *password, *authorities_password;
     int64_t now_ms; /* The time of the load, since 1970; see struct esk_authority_expiry. */
 };
@@ -33,10 +34,11 @@ enum esk_err esk_certificates_load(const struct esk_certificate_files *files,
 
 /* Any thread may retain and release references. */
 struct esk_certificates *esk_certificates_retain(struct esk_certificates *certificates);
-void esk_certificates_release(struct esk_certificates *certificates); /* Does nothing for NULL. */
+void esk_certificates_release(
+    struct esk_certificates *certificates); /* Does nothing for nullptr. */
 
 /* For a TLS client, whose `client_authorities` verify the server, and whose `certificate` may be
- * NULL. The result is borrowed. */
+ * nullptr. The result is borrowed. */
 struct gnutls_certificate_credentials_st *
 esk_certificates_credentials(const struct esk_certificates *certificates);
 
@@ -68,13 +70,13 @@ bool esk_certificates_apply(const struct esk_certificates *certificates, bool ma
 unsigned esk_certificates_session_flags(const struct esk_certificates *certificates);
 
 struct esk_client_certificate {
-    char *subject; /* NULL if the client has presented no certificate. */
+    char *subject; /* nullptr if the client has presented no certificate. */
     char *uri;     /* See esk_certificate_uri. */
-    char *user;    /* NULL if there is no certificate, or if no rule gives it a name. */
+    char *user;    /* nullptr if there is no certificate, or if no rule gives it a name. */
 };
-/* Returns the client's certificate after a successful handshake, or NULL if certificates name no
+/* Returns the client's certificate after a successful handshake, or nullptr if certificates name no
  * users. This applies the rules, so do not call it on an event loop. */
 struct esk_client_certificate *
 esk_client_certificate_create(const struct esk_certificates *certificates,
                               struct gnutls_session_int *session);
-void esk_client_certificate_destroy(struct esk_client_certificate *client); /* Accepts NULL. */
+void esk_client_certificate_destroy(struct esk_client_certificate *client); /* Accepts nullptr. */

@@ -53,19 +53,19 @@ static const struct {
     const char *said;  /* A substring of the expected message. */
     const char *named; /* The file that the message must name. */
 } wrong[] = {
-    {"none.pem", "server.key", NULL, ESK_ERR_IO, "--tls-cert: open", "none.pem"},
-    {"server.pem", "none.key", NULL, ESK_ERR_IO, "--tls-key: open", "none.key"},
+    {"none.pem", "server.key", nullptr, ESK_ERR_IO, "--tls-cert: open", "none.pem"},
+    {"server.pem", "none.key", nullptr, ESK_ERR_IO, "--tls-key: open", "none.key"},
     {"server.pem", "server.key", "none.pem", ESK_ERR_IO, "--tls-client-ca: open", "none.pem"},
-    {".", "server.key", NULL, ESK_ERR_IO, "--tls-cert: ", "directory"},
-    {"empty.pem", "server.key", NULL, ESK_ERR_INVALID, "no valid certificate", "empty.pem"},
-    {"text.pem", "server.key", NULL, ESK_ERR_INVALID, "no valid certificate", "text.pem"},
-    {"broken.pem", "server.key", NULL, ESK_ERR_INVALID, "no valid certificate", "broken.pem"},
-    {"large.pem", "server.key", NULL, ESK_ERR_INVALID, "over 1 MiB", "large.pem"},
-    {"server.key", "server.key", NULL, ESK_ERR_INVALID, "no valid certificate", "server.key"},
-    {"server.pem", "server.pem", NULL, ESK_ERR_INVALID, "--tls-key: ", "no valid key"},
-    {"server.pem", "text.pem", NULL, ESK_ERR_INVALID, "no valid key", "text.pem"},
-    {"server.pem", "encrypted.key", NULL, ESK_ERR_INVALID, "is encrypted", "encrypted.key"},
-    {"server.pem", "other.key", NULL, ESK_ERR_INVALID, "is not the key of", "other.key"},
+    {".", "server.key", nullptr, ESK_ERR_IO, "--tls-cert: ", "directory"},
+    {"empty.pem", "server.key", nullptr, ESK_ERR_INVALID, "no valid certificate", "empty.pem"},
+    {"text.pem", "server.key", nullptr, ESK_ERR_INVALID, "no valid certificate", "text.pem"},
+    {"broken.pem", "server.key", nullptr, ESK_ERR_INVALID, "no valid certificate", "broken.pem"},
+    {"large.pem", "server.key", nullptr, ESK_ERR_INVALID, "over 1 MiB", "large.pem"},
+    {"server.key", "server.key", nullptr, ESK_ERR_INVALID, "no valid certificate", "server.key"},
+    {"server.pem", "server.pem", nullptr, ESK_ERR_INVALID, "--tls-key: ", "no valid key"},
+    {"server.pem", "text.pem", nullptr, ESK_ERR_INVALID, "no valid key", "text.pem"},
+    {"server.pem", "encrypted.key", nullptr, ESK_ERR_INVALID, "is encrypted", "encrypted.key"},
+    {"server.pem", "other.key", nullptr, ESK_ERR_INVALID, "is not the key of", "other.key"},
     {"server.pem", "server.key", "text.pem", ESK_ERR_INVALID, "--tls-client-ca: ", "text.pem"},
 };
 
@@ -74,7 +74,7 @@ static enum esk_err load(const char *certificate, const char *key, const char *a
     struct esk_certificate_files files = {
         .certificate = test_path(certificate),
         .key = test_path(key),
-        .client_authorities = authorities ? test_path(authorities) : NULL,
+        .client_authorities = authorities ? test_path(authorities) : nullptr,
     };
     return esk_certificates_load(&files, loaded, error);
 }
@@ -82,7 +82,7 @@ static enum esk_err load(const char *certificate, const char *key, const char *a
 static void errors_describe_the_invalid_file(void **state) {
     (void)state;
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
-        struct esk_certificates *loaded = NULL;
+        struct esk_certificates *loaded = nullptr;
         struct esk_error error = {0};
         enum esk_err err =
             load(wrong[i].certificate, wrong[i].key, wrong[i].authorities, &loaded, &error);
@@ -99,11 +99,11 @@ static void an_unreadable_file_is_reported(void **state) {
     (void)state;
     test_put_key("secret.key", &server);
     assert_int_equal(chmod(test_path("secret.key"), 0), 0);
-    struct esk_certificates *loaded = NULL;
+    struct esk_certificates *loaded = nullptr;
     struct esk_error error = {0};
     uid_t user = geteuid();
     assert_int_equal(seteuid(user == 0 ? 65534 : user), 0); /* Root can read every file. */
-    enum esk_err err = load("server.pem", "secret.key", NULL, &loaded, &error);
+    enum esk_err err = load("server.pem", "secret.key", nullptr, &loaded, &error);
     assert_int_equal(seteuid(user), 0);
     assert_int_equal(err, ESK_ERR_IO);
     assert_non_null(strstr(error.text, "Permission denied"));
@@ -117,8 +117,8 @@ static void validity_dates_are_reported_but_not_enforced(void **state) {
     test_put_key("old.key", &old);
     struct esk_certificates *loaded;
     struct esk_error error;
-    assert_int_equal(load("old.pem", "old.key", NULL, &loaded, &error), ESK_OK);
-    int64_t now_ms = (int64_t)time(NULL) * 1000;
+    assert_int_equal(load("old.pem", "old.key", nullptr, &loaded, &error), ESK_OK);
+    int64_t now_ms = (int64_t)time(nullptr) * 1000;
     int64_t days = (now_ms - esk_certificates_until_ms(loaded)) / (DAY_S * INT64_C(1000));
     assert_in_range(days, 9, 10);
     days = (now_ms - esk_certificates_from_ms(loaded)) / (DAY_S * INT64_C(1000));

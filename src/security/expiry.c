@@ -9,7 +9,7 @@ static void on_due(struct esk_timer *timer) {
     struct esk_expiry *expiry = ESK_CONTAINER(timer, struct esk_expiry, timer);
     expiry->has_passed = true;
     esk_expiry_retain(expiry); /* A callback may release the last other reference. */
-    for (struct esk_link *link; (link = esk_list_first(&expiry->watches)) != NULL;) {
+    for (struct esk_link *link; (link = esk_list_first(&expiry->watches)) != nullptr;) {
         struct esk_key_watch *watch = ESK_CONTAINER(link, struct esk_key_watch, link);
         esk_list_remove(link);
         watch->revoked(watch);
@@ -26,13 +26,13 @@ struct esk_expiry *esk_expiry_create(struct esk_loop *loop, uint64_t due_ns) {
 }
 
 void esk_expiry_retain(struct esk_expiry *expiry) {
-    if (expiry != NULL) {
+    if (expiry != nullptr) {
         expiry->uses++;
     }
 }
 
 void esk_expiry_release(struct esk_expiry *expiry) {
-    if (expiry != NULL && --expiry->uses == 0) {
+    if (expiry != nullptr && --expiry->uses == 0) {
         esk_timer_stop(expiry->loop, &expiry->timer);
         free(expiry);
     }

@@ -19,7 +19,7 @@ struct esk_expiry {
 
 /* Creates an expiry with one reference. */
 struct esk_expiry *esk_expiry_create(struct esk_loop *loop, uint64_t due_ns);
-void esk_expiry_retain(struct esk_expiry *expiry);  /* Does nothing for NULL. */
-void esk_expiry_release(struct esk_expiry *expiry); /* Does nothing for NULL. */
+void esk_expiry_retain(struct esk_expiry *expiry);  /* Does nothing for nullptr. */
+void esk_expiry_release(struct esk_expiry *expiry); /* Does nothing for nullptr. */
 /* Like esk_key_watch, with the expiry in place of a revocation. */
 void esk_expiry_watch(struct esk_expiry *expiry, struct esk_key_watch *watch);

@@ -12,10 +12,10 @@ struct esk_file_user {
     struct esk_scram_verifier verifiers[ESK_SCRAM_HASHES];
 };
 
-/* Returns NULL if the list, which may be NULL, lacks the user. */
+/* Returns nullptr if the list, which may be nullptr, lacks the user. */
 static inline const struct esk_file_user *esk_file_user_find(const struct esk_file_user *list,
                                                              struct esk_slice name) {
-    while (list != NULL && !esk_slice_equal(esk_slice_text(list->name), name)) {
+    while (list != nullptr && !esk_slice_equal(esk_slice_text(list->name), name)) {
         list = list->next;
     }
     return list;

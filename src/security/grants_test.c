@@ -93,7 +93,7 @@ static void read_is_part_of_write_and_both_of_admin(void **state) {
             assert_int_equal(esk_grants_allow(grants, 2, asked, topic), asked <= has);
         }
     }
-    assert_false(esk_grants_allow(NULL, 0, ESK_ACTION_READ, topic));
+    assert_false(esk_grants_allow(nullptr, 0, ESK_ACTION_READ, topic));
 }
 
 static void invalid_grants_are_refused_with_the_field_name(void **state) {
@@ -126,7 +126,7 @@ static void invalid_grants_are_refused_with_the_field_name(void **state) {
         assert_int_equal(strncmp(error.text, "topic_prefix", 12) == 0, !examples[i].valid);
     }
     const struct esk_grant nul = {ESK_ACTION_READ, esk_slice("a\0b", 3)};
-    assert_int_equal(esk_grant_check(&nul, NULL), ESK_ERR_INVALID);
+    assert_int_equal(esk_grant_check(&nul, nullptr), ESK_ERR_INVALID);
 }
 
 static void actions_have_names(void **state) {
@@ -148,5 +148,5 @@ int main(void) {
         cmocka_unit_test(invalid_grants_are_refused_with_the_field_name),
         cmocka_unit_test(actions_have_names),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

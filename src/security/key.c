@@ -60,9 +60,9 @@ struct esk_key *esk_key_create(const struct esk_key_description *description,
 }
 
 void esk_key_release(struct esk_key *key) {
-    if (key != NULL && --key->uses == 0) {
+    if (key != nullptr && --key->uses == 0) {
         esk_usage_release(key->usage);
-        for (struct eski_grant_set *set = atomic_load(&key->grant_set); set != NULL;) {
+        for (struct eski_grant_set *set = atomic_load(&key->grant_set); set != nullptr;) {
             struct eski_grant_set *earlier = set->earlier;
             free(set);
             set = earlier;
@@ -84,7 +84,7 @@ const struct esk_grant *esk_key_find_grant(const struct esk_key *key, enum esk_a
             return &set->grants[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 bool esk_key_can_update(const struct esk_key *key, const struct esk_key_description *description) {
@@ -125,7 +125,7 @@ void esk_key_watch(struct esk_key *key, struct esk_key_watch *watch) {
 }
 
 void esk_key_watch_end(struct esk_key_watch *watch) {
-    if (watch->link.next != NULL) {
+    if (watch->link.next != nullptr) {
         esk_list_remove(&watch->link);
     }
 }
@@ -133,7 +133,7 @@ void esk_key_watch_end(struct esk_key_watch *watch) {
 void esk_key_revoke(struct esk_key *key) {
     key->revoked = true;
     struct esk_link *link;
-    while ((link = esk_list_first(&key->watches)) != NULL) {
+    while ((link = esk_list_first(&key->watches)) != nullptr) {
         esk_list_remove(link);
         struct esk_key_watch *watch = ESK_CONTAINER(link, struct esk_key_watch, link);
         watch->revoked(watch);
@@ -156,8 +156,8 @@ bool esk_key_id_parse(struct esk_slice text, uint64_t *id) {
     }
     *id = 0;
     for (size_t i = 2; i < 18; i++) {
-        const char *digit = text.data[i] == '\0' ? NULL : strchr(digits, text.data[i]);
-        if (digit == NULL) {
+        const char *digit = text.data[i] == '\0' ? nullptr : strchr(digits, text.data[i]);
+        if (digit == nullptr) {
             return false;
         }
         *id = *id << 4 | (uint64_t)(digit - digits);

@@ -52,7 +52,7 @@ static inline struct esk_key *esk_key_retain(struct esk_key *key) {
     key->uses++;
     return key;
 }
-void esk_key_release(struct esk_key *key); /* Does nothing for NULL. */
+void esk_key_release(struct esk_key *key); /* Does nothing for nullptr. */
 
 static inline bool esk_key_has_expired(const struct esk_key *key, int64_t now_ms) {
     return key->about.expires_ms != 0 && now_ms >= key->about.expires_ms;
@@ -60,12 +60,12 @@ static inline bool esk_key_has_expired(const struct esk_key *key, int64_t now_ms
 /* Returns the last use that this node has seen or the catalogue has recorded; 0 if none. */
 int64_t esk_key_last_used_ms(const struct esk_key *key);
 
-/* Returns a grant that allows the action on the topic, or NULL. It lives as long as the key. */
+/* Returns a grant that allows the action on the topic, or nullptr. It lives as long as the key. */
 const struct esk_grant *esk_key_find_grant(const struct esk_key *key, enum esk_action action,
                                            struct esk_slice topic);
 static inline bool esk_key_allows(const struct esk_key *key, enum esk_action action,
                                   struct esk_slice topic) {
-    return esk_key_find_grant(key, action, topic) != NULL;
+    return esk_key_find_grant(key, action, topic) != nullptr;
 }
 
 /* Returns whether the key can be updated in place, without disturbing its current users. The new

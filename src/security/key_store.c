@@ -29,9 +29,9 @@ static int append_bag(gnutls_pkcs12_bag_t bag, const char *password, struct esk_
         const char *label = type == GNUTLS_BAG_CERTIFICATE           ? "CERTIFICATE"
                             : type == GNUTLS_BAG_PKCS8_KEY           ? "PRIVATE KEY"
                             : type == GNUTLS_BAG_PKCS8_ENCRYPTED_KEY ? "ENCRYPTED PRIVATE KEY"
-                                                                     : NULL;
+                                                                     : nullptr;
         gnutls_datum_t der;
-        if (label != NULL && (result = gnutls_pkcs12_bag_get_data(bag, i, &der)) >= 0) {
+        if (label != nullptr && (result = gnutls_pkcs12_bag_get_data(bag, i, &der)) >= 0) {
             *has_key |= type != GNUTLS_BAG_CERTIFICATE;
             result = eski_pem_append(label, esk_slice(der.data, der.size), pem);
         }
@@ -71,7 +71,7 @@ enum esk_err eski_key_store_to_pem(const char *path, const char *password, bool 
             gnutls_pkcs12_deinit(store);
             return ESK_OK;
         }
-        bool is_wrong = password != NULL &&
+        bool is_wrong = password != nullptr &&
                         gnutls_pkcs12_verify_mac(store, password) == GNUTLS_E_MAC_VERIFY_FAILED;
         result = is_wrong ? GNUTLS_E_MAC_VERIFY_FAILED
                           : append_bags(store, password ?: "", &pem, &has_key);

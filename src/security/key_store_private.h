@@ -6,7 +6,7 @@
 #include "base/memory.h"
 
 /* Replaces the contents of a PKCS #12 file by its certificates and keys in PEM, and leaves other
- * contents alone. A key stays encrypted with `password`, which may be NULL. A trust store with a
+ * contents alone. A key stays encrypted with `password`, which may be nullptr. A trust store with a
  * key gives only its trusted entries. Returns ESK_ERR_INVALID for a wrong password and for JKS.
  * Blocks for milliseconds. */
 enum esk_err eski_key_store_to_pem(const char *path, const char *password, bool is_trust_store,

@@ -149,5 +149,5 @@ int main(void) {
         cmocka_unit_test(a_key_s_copies_share_its_usage),
         cmocka_unit_test(a_watch_is_notified_once_of_a_revocation),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -42,8 +42,8 @@ enum esk_err esk_principal_name_check(struct esk_slice name, struct esk_error *e
 }
 
 bool esk_former_name_next(struct esk_slice *names, struct esk_slice *name) {
-    const uint8_t *end = names->size > 0 ? memchr(names->data, '\0', names->size) : NULL;
-    if (end == NULL) {
+    const uint8_t *end = names->size > 0 ? memchr(names->data, '\0', names->size) : nullptr;
+    if (end == nullptr) {
         return false;
     }
     *name = esk_slice(names->data, (size_t)(end - names->data));
@@ -78,8 +78,8 @@ enum esk_err esk_super_users_check(const char *list, struct esk_error *error) {
 }
 
 bool esk_super_users_have(const char *list, struct esk_slice name) {
-    bool has = list != NULL && strcmp(list, "*") == 0;
-    for (struct esk_slice listed; !has && list != NULL && next_super_user(&list, &listed);) {
+    bool has = list != nullptr && strcmp(list, "*") == 0;
+    for (struct esk_slice listed; !has && list != nullptr && next_super_user(&list, &listed);) {
         has = esk_slice_equal(listed, name);
     }
     return has;

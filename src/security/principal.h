@@ -26,7 +26,7 @@ const char *esk_principal_source_name(enum esk_principal_source source);
 /* Returns whether the text is UTF-8 without control characters. */
 bool esk_text_is_printable(struct esk_slice text);
 /* Returns ESK_ERR_INVALID unless the name has 1 to ESK_PRINCIPAL_NAME_BYTES_MAX bytes of UTF-8
- * without control characters. `error` may be NULL. */
+ * without control characters. `error` may be nullptr. */
 enum esk_err esk_principal_name_check(struct esk_slice name, struct esk_error *error);
 
 /* A key's former names are the ids and names of the keys before it in its chain of rotations, each
@@ -34,7 +34,7 @@ enum esk_err esk_principal_name_check(struct esk_slice name, struct esk_error *e
 bool esk_former_name_next(struct esk_slice *names, struct esk_slice *name);
 
 /* A list of super users has principals such as User:alice, separated by semicolons. The list "*"
- * has every user, and NULL has none. The check returns ESK_ERR_INVALID for any other text. */
+ * has every user, and nullptr has none. The check returns ESK_ERR_INVALID for any other text. */
 enum esk_err esk_super_users_check(const char *list, struct esk_error *error);
 bool esk_super_users_have(const char *list, struct esk_slice name);
 

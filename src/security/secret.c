@@ -58,7 +58,7 @@ bool esk_secret_equal(const uint8_t *a, const uint8_t *b, size_t size) {
 bool esk_secret_is_within(struct esk_slice text) {
     size_t run = 0; /* The digits from `at` on. */
     for (size_t at = text.size; at-- > 0;) {
-        run = memchr(digits, text.data[at], sizeof digits - 1) != NULL ? run + 1 : 0;
+        run = memchr(digits, text.data[at], sizeof digits - 1) != nullptr ? run + 1 : 0;
         if (run >= ESK_SECRET_BYTES - 1 && memcmp(text.data + at, "esk_", 4) == 0) {
             return true;
         }

@@ -15,13 +15,13 @@ struct esk_usage_registry {
 
 struct esk_usage_registry *esk_usage_registry_create(void) {
     struct esk_usage_registry *registry = esk_alloc_zeroed(1, sizeof(*registry));
-    pthread_mutex_init(&registry->lock, NULL);
+    pthread_mutex_init(&registry->lock, nullptr);
     esk_u64_map_init(&registry->by_key);
     return registry;
 }
 
 void esk_usage_registry_destroy(struct esk_usage_registry *registry) {
-    if (registry == NULL) {
+    if (registry == nullptr) {
         return;
     }
     ESK_ASSERT(registry->by_key.count == 0);
@@ -34,7 +34,7 @@ struct esk_usage *esk_usage_find(struct esk_usage_registry *registry, uint64_t k
                                  uint64_t produce_rate, uint64_t consume_rate) {
     pthread_mutex_lock(&registry->lock);
     struct esk_usage *usage = esk_u64_map_get(&registry->by_key, key_id);
-    if (usage == NULL) {
+    if (usage == nullptr) {
         usage = esk_alloc_zeroed(1, sizeof(*usage));
         usage->key_id = key_id;
         usage->produce_rate = produce_rate;

@@ -28,7 +28,7 @@ struct esk_usage {
 };
 
 struct esk_usage_registry *esk_usage_registry_create(void);
-/* Destroys the registry, whose usages must all have been released. Does nothing for NULL. */
+/* Destroys the registry, whose usages must all have been released. Does nothing for nullptr. */
 void esk_usage_registry_destroy(struct esk_usage_registry *registry);
 
 /* Returns a new reference to the key's usage, and creates the usage if it does not exist. */

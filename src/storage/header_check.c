@@ -37,7 +37,7 @@ static void load_index(struct esk_header_check *check, const struct esk_segment 
     check->base_offset = segment->base_offset;
     check->revision = segment->revision;
     if (eski_index_load(segment->storage, segment->group_id, segment->base_offset, &summary,
-                        &check->index, NULL) == ESK_OK &&
+                        &check->index, nullptr) == ESK_OK &&
         summary.revision == segment->revision) {
         check->bytes = summary.bytes;
     } else {
@@ -69,7 +69,7 @@ static bool walk_headers(struct range *range, uint64_t at, uint64_t end, uint32_
             magic_at < range->position + range->size) {
             range->bytes[magic_at - range->position] = INVALID_MAGIC;
         }
-        if (esk_batch_parse_stored(bytes, end - at, &header) != NULL) {
+        if (esk_batch_parse_stored(bytes, end - at, &header) != nullptr) {
             return false;
         }
         crc = esk_index_head_crc(crc, bytes);

@@ -25,7 +25,7 @@ enum esk_err esk_incoming_discard(const struct esk_storage *storage, uint64_t gr
                                   struct esk_error *error) {
     const struct esk_storage incoming = esk_incoming_storage(storage);
     char *folder = eski_raft_group_path(&incoming, group_id);
-    enum esk_err err = esk_folder_list(storage->platform, folder, pass_over, NULL, NULL);
+    enum esk_err err = esk_folder_list(storage->platform, folder, pass_over, nullptr, nullptr);
     free(folder);
     return err == ESK_ERR_NOT_FOUND ? ESK_OK
                                     : esk_raft_group_files_remove(&incoming, group_id, error);

@@ -25,13 +25,13 @@ static bool visit_file(const struct search *search, struct esk_file *file) {
     uint64_t at = ESK_SEGMENT_HEADER_BYTES + search->position;
     uint8_t first[ESK_BATCH_HEADER_BYTES];
     struct esk_batch_header header;
-    if (esk_file_read_exactly(file, first, sizeof(first), at, NULL) != ESK_OK ||
-        esk_batch_parse_stored(first, ESK_BATCH_ENTRY_BYTES_MAX, &header) != NULL) {
+    if (esk_file_read_exactly(file, first, sizeof(first), at, nullptr) != ESK_OK ||
+        esk_batch_parse_stored(first, ESK_BATCH_ENTRY_BYTES_MAX, &header) != nullptr) {
         return false;
     }
     size_t size = (size_t)header.size_bytes + FURTHER_BYTES;
     uint8_t *bytes = esk_alloc_uninitialized(size);
-    bool is_done = esk_file_read(file, bytes, size, at, 0, &size, NULL) == ESK_OK &&
+    bool is_done = esk_file_read(file, bytes, size, at, 0, &size, nullptr) == ESK_OK &&
                    search->visit(search->context, esk_slice(bytes, size));
     free(bytes);
     return is_done;
@@ -43,10 +43,10 @@ static enum esk_err visit_folder(void *context, const char *name, bool is_folder
         return ESK_OK;
     }
     search->has_folder = true;
-    if (search->visit != NULL && !search->is_done) {
+    if (search->visit != nullptr && !search->is_done) {
         char *path = esk_text_format("%s/%s/%s", search->lost, name, search->file_name);
-        struct esk_file *file = NULL;
-        if (esk_file_open(search->platform, path, ESK_FILE_READ, &file, NULL) == ESK_OK) {
+        struct esk_file *file = nullptr;
+        if (esk_file_open(search->platform, path, ESK_FILE_READ, &file, nullptr) == ESK_OK) {
             search->is_done = visit_file(search, file);
             esk_file_close(file);
         }
@@ -63,9 +63,9 @@ static char *run_search(struct search *search, const struct esk_storage *storage
     search->platform = storage->platform;
     search->lost = esk_text_format("%s/lost", data);
     search->prefix = esk_text_format("%016" PRIx64 "-", group_id);
-    (void)esk_folder_list(storage->platform, search->lost, visit_folder, search, NULL);
+    (void)esk_folder_list(storage->platform, search->lost, visit_folder, search, nullptr);
     char *pattern =
-        search->has_folder ? esk_text_format("%s/%s*", search->lost, search->prefix) : NULL;
+        search->has_folder ? esk_text_format("%s/%s*", search->lost, search->prefix) : nullptr;
     free(search->prefix);
     free(search->lost);
     free(data);

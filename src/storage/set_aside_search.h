@@ -12,6 +12,6 @@
 void esk_set_aside_read(const struct esk_segment *segment, uint64_t position,
                         bool (*visit)(void *context, struct esk_slice bytes), void *context);
 
-/* Returns a glob pattern for the Raft group's folders in lost/, or NULL if there are none. The
+/* Returns a glob pattern for the Raft group's folders in lost/, or nullptr if there are none. The
  * caller frees it. */
 char *esk_set_aside_pattern(const struct esk_storage *storage, uint64_t group_id);

@@ -31,10 +31,10 @@ enum esk_err esk_snapshot_store(const struct esk_storage *storage, uint64_t grou
 enum esk_err esk_snapshot_load(const struct esk_storage *storage, uint64_t group_id, uint64_t index,
                                uint8_t **payload, size_t *size, struct esk_error *error) {
     char *path = eski_file_path(storage, group_id, index, ESKI_SNAPSHOT_SUFFIX);
-    uint8_t *bytes = NULL;
+    uint8_t *bytes = nullptr;
     size_t bytes_size = 0;
     struct eski_snapshot_header header = {0};
-    struct esk_slice found = {NULL, 0};
+    struct esk_slice found = {nullptr, 0};
     enum esk_err err = esk_file_load(storage->platform, path, ESKI_SNAPSHOT_FILE_BYTES_MAX, &bytes,
                                      &bytes_size, error);
     if (err == ESK_OK) {
@@ -63,14 +63,14 @@ static enum esk_err list(const struct esk_storage *storage, uint64_t group_id, u
                          size_t *count, struct esk_error *error) {
     char *folder = eski_raft_group_path(storage, group_id);
     enum esk_err err = eski_folder_numbers(storage->platform, folder, 10, ESKI_SNAPSHOT_SUFFIX,
-                                           false, indexes, count, NULL, NULL, error);
+                                           false, indexes, count, nullptr, nullptr, error);
     free(folder);
     return err;
 }
 
 enum esk_err esk_snapshot_newest(const struct esk_storage *storage, uint64_t group_id,
                                  uint64_t *index, struct esk_error *error) {
-    uint64_t *indexes = NULL;
+    uint64_t *indexes = nullptr;
     size_t count = 0;
     enum esk_err err = list(storage, group_id, &indexes, &count, error);
     *index = count > 0 ? indexes[count - 1] : 0;
@@ -80,7 +80,7 @@ enum esk_err esk_snapshot_newest(const struct esk_storage *storage, uint64_t gro
 
 enum esk_err esk_snapshot_prune(const struct esk_storage *storage, uint64_t group_id,
                                 struct esk_kept_snapshots kept, struct esk_error *error) {
-    uint64_t *indexes = NULL;
+    uint64_t *indexes = nullptr;
     size_t count = 0;
     enum esk_err err = list(storage, group_id, &indexes, &count, error);
     for (size_t i = 0; err == ESK_OK && i < count; i++) {

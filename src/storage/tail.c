@@ -26,7 +26,7 @@ static void resize(struct esk_tail *tail, size_t capacity) {
 }
 
 void esk_tail_init(struct esk_tail *tail) {
-    *tail = (struct esk_tail){NULL, 0, 0, 0, 0};
+    *tail = (struct esk_tail){nullptr, 0, 0, 0, 0};
 }
 
 void esk_tail_fini(struct esk_tail *tail) {

@@ -107,5 +107,5 @@ int main(void) {
         cmocka_unit_test(an_empty_tail_holds_no_memory),
         cmocka_unit_test(a_reader_keeps_a_dropped_block),
     };
-    return cmocka_run_group_tests_name("storage.tail", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("storage.tail", tests, nullptr, nullptr);
 }

@@ -42,7 +42,7 @@ static void drop_entry(struct eski_cache_entry *entry) {
         location = &(*location)->sibling;
     }
     *location = entry->sibling;
-    if (first != NULL) {
+    if (first != nullptr) {
         esk_u64_map_put(&cache->by_id, entry->item.name.id, first);
     }
     if (entry->state == ESKI_CACHE_QUEUED) {
@@ -94,13 +94,13 @@ static void entry_loaded(struct esk_mail *mail) {
     struct eski_cache_entry *entry = ESK_CONTAINER(mail, struct eski_cache_entry, mail);
     struct esk_tier_cache *cache = entry->cache;
     cache->loading--;
-    entry->state = entry->error == NULL ? ESKI_CACHE_READY : ESKI_CACHE_FAILED;
+    entry->state = entry->error == nullptr ? ESKI_CACHE_READY : ESKI_CACHE_FAILED;
     entry->until_ns = now_ns(cache) + esk_tier_tick_ns(cache->options.tier);
     if (entry->kind == ESKI_CACHE_RANGE) { /* The load may have been partial. */
         size_t last = entry->index.size / ESK_OBJECT_INDEX_ENTRY_BYTES - 1;
         entry->end_offset =
             esk_object_index_entry(esk_buffer_slice(&entry->index), last).end_offset;
-        entry->overhang_bytes = entry->overhang != NULL ? entry->overhang_bytes : 0;
+        entry->overhang_bytes = entry->overhang != nullptr ? entry->overhang_bytes : 0;
     }
     esk_list_append(&pool_of(entry)->held, &entry->link);
     cache->options.wake(&entry->waiters);
@@ -136,7 +136,7 @@ static bool is_abandoned(const struct eski_cache_entry *entry) {
 
 static void serve_queue(struct esk_tier_cache *cache, struct eski_cache_pool *pool) {
     struct esk_link *link;
-    while (cache->loading < ESK_TIER_READERS && (link = esk_list_first(&pool->queue)) != NULL) {
+    while (cache->loading < ESK_TIER_READERS && (link = esk_list_first(&pool->queue)) != nullptr) {
         struct eski_cache_entry *entry = ESK_CONTAINER(link, struct eski_cache_entry, link);
         if (is_abandoned(entry)) {
             drop_entry(entry);
@@ -206,15 +206,15 @@ struct eski_cache_entry *eski_cache_get(struct esk_tier_cache *cache,
                                         const struct esk_manifest_item *item,
                                         enum eski_cache_entry_kind kind, uint64_t offset) {
     struct eski_cache_entry *entry = esk_u64_map_get(&cache->by_id, item->name.id);
-    while (entry != NULL &&
+    while (entry != nullptr &&
            (entry->kind != kind || offset < entry->base_offset || offset >= entry->end_offset)) {
         entry = entry->sibling;
     }
-    if (entry != NULL && entry->state == ESKI_CACHE_FAILED && entry->until_ns < now_ns(cache)) {
+    if (entry != nullptr && entry->state == ESKI_CACHE_FAILED && entry->until_ns < now_ns(cache)) {
         drop_entry(entry);
-        return NULL;
+        return nullptr;
     }
-    if (entry != NULL) {
+    if (entry != nullptr) {
         mark_used(entry);
     }
     return entry;
@@ -226,7 +226,7 @@ struct eski_cache_entry *eski_cache_add(struct esk_tier_cache *cache,
     struct eski_cache_pool *pool = pool_of(entry);
     if (cache->queued >= QUEUED_MAX || (entry->is_ahead && !esk_list_empty(&pool->queue))) {
         eski_cache_entry_destroy(entry);
-        return NULL;
+        return nullptr;
     }
     esk_list_init(&entry->waiters.reads);
     esk_list_init(&entry->waiters.watches);
@@ -266,8 +266,8 @@ void esk_tier_cache_stop(struct esk_tier_cache *cache) {
 void esk_tier_cache_destroy(struct esk_tier_cache *cache) {
     ESK_ASSERT(cache->loading == 0);
     size_t position = 0;
-    for (void *first; esk_u64_map_next(&cache->by_id, &position, NULL, &first);) {
-        for (struct eski_cache_entry *entry = first, *next; entry != NULL; entry = next) {
+    for (void *first; esk_u64_map_next(&cache->by_id, &position, nullptr, &first);) {
+        for (struct eski_cache_entry *entry = first, *next; entry != nullptr; entry = next) {
             next = entry->sibling;
             eski_cache_entry_destroy(entry);
         }

@@ -46,7 +46,7 @@ struct esk_tier_cache_lookup {
     uint64_t end_offset;
     int64_t since_ms; /* If positive, blocks whose timestamps are all earlier are skipped. */
     /* The remaining members are results of the lookup. */
-    /* Verified batches, borrowed from the cache. NULL if `offset` reached end_offset. */
+    /* Verified batches, borrowed from the cache. nullptr if `offset` reached end_offset. */
     struct esk_block *block;
     /* With ESK_ERR_AGAIN: the waiter lists of the entry that is loading. */
     struct esk_tier_cache_waiters *waiters;

@@ -35,7 +35,7 @@ static bool accept_block(const struct eski_cache_entry *entry, struct esk_block 
     }
     for (uint32_t at = 0; at < block->size; at += header.size_bytes) {
         if (block->size - at < ESK_BATCH_HEADER_BYTES ||
-            esk_batch_parse_stored(block->data + at, block->size - at, &header) != NULL) {
+            esk_batch_parse_stored(block->data + at, block->size - at, &header) != nullptr) {
             return false;
         }
         if (entry->is_restored) { /* Terms restart after a restore, and epochs must not decrease. */
@@ -53,7 +53,7 @@ static bool receive_blocks(struct esk_store_call *call, struct esk_slice bytes) 
         const struct esk_object_index_entry point =
             esk_object_index_entry(esk_buffer_slice(&entry->index), range->sound_count);
         struct esk_block **block = &entry->blocks[range->sound_count];
-        *block = *block != NULL ? *block : esk_block_create(point.size);
+        *block = *block != nullptr ? *block : esk_block_create(point.size);
         uint32_t size = point.size - range->filled;
         size = size < bytes.size ? size : (uint32_t)bytes.size;
         memcpy((*block)->data + range->filled, bytes.data, size);
@@ -68,7 +68,7 @@ static bool receive_blocks(struct esk_store_call *call, struct esk_slice bytes) 
     }
     if (bytes.size > 0 && !range->is_damaged) {
         struct esk_block *overhang = entry->overhang;
-        ESK_ASSERT(overhang != NULL && bytes.size <= overhang->capacity - overhang->size);
+        ESK_ASSERT(overhang != nullptr && bytes.size <= overhang->capacity - overhang->size);
         memcpy(overhang->data + overhang->size, bytes.data, bytes.size);
         overhang->size += (uint32_t)bytes.size;
     }
@@ -88,7 +88,7 @@ static enum esk_err load_range(struct eski_cache_entry *entry, struct esk_error 
     enum esk_err err;
     unsigned reads = 0;
     entry->blocks = esk_alloc_zeroed(point_count(entry), sizeof(struct esk_block *));
-    entry->overhang = entry->overhang_bytes > 0 ? esk_block_create(entry->overhang_bytes) : NULL;
+    entry->overhang = entry->overhang_bytes > 0 ? esk_block_create(entry->overhang_bytes) : nullptr;
     do {
         range = (struct range_call){.call = {.method = ESK_STORE_GET,
                                              .name = path.text,
@@ -112,7 +112,7 @@ static enum esk_err load_range(struct eski_cache_entry *entry, struct esk_error 
     }
     if (err != ESK_OK) {
         esk_block_release(entry->overhang);
-        entry->overhang = NULL;
+        entry->overhang = nullptr;
     }
     /* Keep the valid blocks before the failure. The next range starts at the failed block. */
     size_t kept = range.sound_count > 0 ? range.sound_count : 1;
@@ -127,7 +127,7 @@ void eski_cache_entry_load(struct eski_cache_entry *entry) {
     struct esk_error error;
     enum esk_err err;
     if (entry->kind == ESKI_CACHE_PAGE) {
-        err = esk_remote_get_page(&entry->location, &entry->item, &entry->objects, NULL, &error);
+        err = esk_remote_get_page(&entry->location, &entry->item, &entry->objects, nullptr, &error);
     } else if (entry->kind == ESKI_CACHE_INDEX) {
         err = esk_remote_get_index(&entry->location, &entry->item, &entry->index, &error);
     } else {
@@ -144,19 +144,19 @@ bool eski_range_join(struct eski_cache_entry *range) {
     const struct esk_object_index_entry point =
         esk_object_index_entry(esk_buffer_slice(&range->index), 0);
     ESK_ASSERT(range->state == ESKI_CACHE_READY);
-    if (range->front != NULL) {
+    if (range->front != nullptr) {
         memcpy(range->blocks[0]->data, range->front->data, range->lacking_bytes);
     }
-    bool is_sound = range->front != NULL && accept_block(range, range->blocks[0], &point);
+    bool is_sound = range->front != nullptr && accept_block(range, range->blocks[0], &point);
     range->base_offset = is_sound ? range->base_offset : point.end_offset;
     range->lacking_bytes = 0;
     esk_block_release(range->front);
-    range->front = NULL;
+    range->front = nullptr;
     return is_sound;
 }
 
 void eski_cache_entry_destroy(struct eski_cache_entry *entry) {
-    for (size_t i = 0; entry->blocks != NULL && i < point_count(entry); i++) {
+    for (size_t i = 0; entry->blocks != nullptr && i < point_count(entry); i++) {
         esk_block_release(entry->blocks[i]);
     }
     esk_block_release(entry->overhang);

@@ -33,12 +33,12 @@ struct eski_cache_entry {
     uint32_t lacking_bytes;
     uint32_t overhang_bytes; /* The bytes that this range loads of the next range's first block. */
     /* The worker owns the members from here to `error` during the load. */
-    /* The overhang_bytes that were loaded; NULL if there are none or the load was incomplete. */
+    /* The overhang_bytes that were loaded; nullptr if there are none or the load was incomplete. */
     struct esk_block *overhang;
     struct esk_manifest_items objects; /* For a manifest page: the objects that it lists. */
     struct esk_buffer index;           /* An object's whole index, or a range's part of it. */
     struct esk_block **blocks;         /* A range's blocks, one for each index entry. */
-    struct esk_error *error;           /* NULL unless the load failed. */
+    struct esk_error *error;           /* nullptr unless the load failed. */
     /* The loop owns the remaining members. */
     struct esk_tier_cache *cache;
     enum eski_cache_entry_state state;
@@ -75,12 +75,12 @@ struct esk_tier_cache {
 
 /* --- cache.c --- */
 
-/* Returns the entry of this kind that covers `offset` and marks it as used, or returns NULL. */
+/* Returns the entry of this kind that covers `offset` and marks it as used, or returns nullptr. */
 struct eski_cache_entry *eski_cache_get(struct esk_tier_cache *cache,
                                         const struct esk_manifest_item *item,
                                         enum eski_cache_entry_kind kind, uint64_t offset);
-/* Takes ownership of a new entry and queues its load. Destroys it and returns NULL if the queue is
- * full, or if it is a prefetch and its pool's queue is not empty. */
+/* Takes ownership of a new entry and queues its load. Destroys it and returns nullptr if the queue
+ * is full, or if it is a prefetch and its pool's queue is not empty. */
 struct eski_cache_entry *eski_cache_add(struct esk_tier_cache *cache,
                                         struct eski_cache_entry *entry);
 /* Returns the number of ranges that are not fully read, plus the entries that are queued or

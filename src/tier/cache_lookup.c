@@ -29,7 +29,7 @@ struct descent {
     bool is_ahead;
     /* The leading bytes of the wanted block that the previous range loads. */
     uint32_t lacking_bytes;
-    /* The last entry reached; NULL if the cache refused to queue it. */
+    /* The last entry reached; nullptr if the cache refused to queue it. */
     struct eski_cache_entry *entry;
 };
 
@@ -51,7 +51,7 @@ static struct eski_cache_entry *new_entry(const struct descent *descent,
 }
 
 static bool is_ready(const struct eski_cache_entry *entry) {
-    return entry != NULL && entry->state == ESKI_CACHE_READY;
+    return entry != nullptr && entry->state == ESKI_CACHE_READY;
 }
 
 /* Finds or queues the cache entry for the item's manifest page or object index, and returns whether
@@ -59,7 +59,7 @@ static bool is_ready(const struct eski_cache_entry *entry) {
 static bool open_item(struct descent *descent, const struct esk_manifest_item *item) {
     enum eski_cache_entry_kind kind = item->name.is_page ? ESKI_CACHE_PAGE : ESKI_CACHE_INDEX;
     descent->entry = eski_cache_get(descent->cache, item, kind, item->name.base_offset);
-    if (descent->entry == NULL) {
+    if (descent->entry == nullptr) {
         struct eski_cache_entry *entry = new_entry(descent, item, kind);
         entry->bytes = item->name.is_page ? item->object_count * sizeof(*item) : item->index_size;
         descent->entry = eski_cache_add(descent->cache, entry);
@@ -74,7 +74,7 @@ static bool is_too_early(const struct esk_tier_cache_lookup *lookup, int64_t lar
 }
 
 /* Advances the offset to the next manifest item that may have matching records, and returns that
- * item. If there is none, advances to `end_offset` and returns NULL. */
+ * item. If there is none, advances to `end_offset` and returns nullptr. */
 static const struct esk_manifest_item *seek_item(struct esk_tier_cache_lookup *lookup,
                                                  const struct esk_manifest_items *items,
                                                  uint64_t end_offset) {
@@ -84,7 +84,7 @@ static const struct esk_manifest_item *seek_item(struct esk_tier_cache_lookup *l
     }
     uint64_t offset = i < items->count ? items->at[i].name.base_offset : end_offset;
     lookup->offset = ESK_MAX(offset, lookup->offset);
-    return i < items->count && lookup->offset < lookup->end_offset ? &items->at[i] : NULL;
+    return i < items->count && lookup->offset < lookup->end_offset ? &items->at[i] : nullptr;
 }
 
 /* Advances the offset to the entry's next block that may have matching records, and sets *number to
@@ -158,7 +158,7 @@ static bool descend_into(struct descent *descent, const struct esk_manifest_item
             lookup->block = descent->entry->blocks[number];
         }
     }
-    if (descent->entry != NULL) {
+    if (descent->entry != nullptr) {
         return is_ready(descent->entry);
     }
     if (!open_item(descent, object) || descent->range_bytes == 0) {
@@ -173,23 +173,23 @@ static bool descend_into(struct descent *descent, const struct esk_manifest_item
 
 static bool descend(struct descent *descent) {
     struct esk_tier_cache_lookup *lookup = descent->lookup;
-    lookup->block = NULL;
-    while (lookup->block == NULL && lookup->offset < lookup->end_offset) {
+    lookup->block = nullptr;
+    while (lookup->block == nullptr && lookup->offset < lookup->end_offset) {
         const struct esk_manifest_item *item =
             seek_item(lookup, &lookup->manifest->items, lookup->end_offset);
-        if (item != NULL && item->name.is_page) {
+        if (item != nullptr && item->name.is_page) {
             if (!open_item(descent, item)) {
                 return false;
             }
             item = seek_item(lookup, &descent->entry->objects, item->end_offset);
         }
-        if (item != NULL && !descend_into(descent, item)) {
+        if (item != nullptr && !descend_into(descent, item)) {
             return false;
         }
     }
     if (lookup->offset >= lookup->end_offset) {
         lookup->offset = lookup->end_offset;
-        lookup->block = NULL;
+        lookup->block = nullptr;
     }
     return true;
 }
@@ -201,8 +201,8 @@ static void load_next_range(const struct eski_cache_entry *range,
     lookup.offset = range->end_offset;
     descend(&descent);
     struct eski_cache_entry *next = descent.entry;
-    if (is_ready(range) && range->overhang != NULL && next != NULL && next->front == NULL &&
-        next->lacking_bytes == range->overhang->size) {
+    if (is_ready(range) && range->overhang != nullptr && next != nullptr &&
+        next->front == nullptr && next->lacking_bytes == range->overhang->size) {
         next->front = esk_block_retain(range->overhang);
     }
 }
@@ -238,12 +238,12 @@ enum esk_err esk_tier_cache_find(struct esk_tier_cache *cache, struct esk_tier_c
                                  struct esk_error *error) {
     struct descent descent = {.cache = cache, .lookup = lookup, .range_bytes = RANGE_BYTES_MIN};
     if (descend(&descent)) {
-        if (lookup->block != NULL) {
+        if (lookup->block != nullptr) {
             track_read(descent.entry, lookup);
         }
         return ESK_OK;
     }
-    if (descent.entry == NULL) {
+    if (descent.entry == nullptr) {
         esk_limit_refuse(ESK_LIMIT_COLD_STORAGE_READS);
         return esk_fail(error, ESK_ERR_COLD_STORAGE,
                         "tiered storage: too many reads are waiting; try again");

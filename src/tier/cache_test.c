@@ -18,7 +18,7 @@ static enum esk_err find(struct esk_tier_cache *cache, const struct esk_manifest
                          uint64_t offset) {
     struct esk_tier_cache_lookup lookup = {
         .manifest = manifest, .offset = offset, .end_offset = UINT64_MAX};
-    return esk_tier_cache_find(cache, &lookup, NULL);
+    return esk_tier_cache_find(cache, &lookup, nullptr);
 }
 
 static void a_full_queue_refuses_and_counts_only_further_downloads(void **state) {
@@ -55,5 +55,5 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_full_queue_refuses_and_counts_only_further_downloads),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -15,7 +15,7 @@
 #define ORPHANS_MAX 4096
 
 void esk_manifest_destroy(struct esk_manifest *manifest) {
-    if (manifest != NULL) {
+    if (manifest != nullptr) {
         esk_manifest_items_fini(&manifest->items);
         esk_manifest_items_fini(&manifest->open_page);
         free(manifest->orphans);
@@ -40,7 +40,7 @@ const struct esk_manifest_item *esk_manifest_item_at(const struct esk_manifest *
     const struct esk_manifest_items *open = &manifest->open_page;
     size_t position = esk_manifest_items_find(&manifest->items, offset);
     if (position == manifest->items.count) {
-        return NULL;
+        return nullptr;
     }
     const struct esk_manifest_item *item = &manifest->items.at[position];
     bool is_open = open->count > 0 && open->at[open->count - 1].end_offset == item->end_offset;
@@ -48,14 +48,14 @@ const struct esk_manifest_item *esk_manifest_item_at(const struct esk_manifest *
 }
 
 static bool knows_item(const struct esk_manifest *manifest, const struct esk_manifest_item *item) {
-    if (manifest == NULL) {
+    if (manifest == nullptr) {
         return false;
     }
     const struct esk_manifest_item *found = esk_manifest_item_at(manifest, item->end_offset - 1);
     if (item->end_offset <= manifest->gone_offset) {
         return true;
     }
-    return found != NULL && found->name.base_offset < item->end_offset &&
+    return found != nullptr && found->name.base_offset < item->end_offset &&
            (found->name.is_page || item->name.is_page || found->name.id == item->name.id);
 }
 
@@ -66,7 +66,7 @@ const struct esk_manifest_item *esk_manifest_first_unknown(const struct esk_uplo
     while (known < items->count && knows_item(other, &items->at[known])) {
         known++;
     }
-    return known < items->count ? &items->at[known] : NULL;
+    return known < items->count ? &items->at[known] : nullptr;
 }
 
 void esk_manifest_sum(const struct esk_manifest *manifest, uint64_t offset, uint64_t *batch_bytes,
@@ -254,7 +254,7 @@ enum esk_err esk_manifest_inherit(struct esk_uploaded_manifest *copy, uint64_t r
     manifest->end_offset = manifest->released_offset = manifest->restored_offset = end;
     manifest->is_borrowed = manifest->items.count + manifest->orphan_count > 0;
     manifest->index = manifest->begun_count = manifest->mark_count = 0;
-    if (esk_manifest_item_at(manifest, copy->start_offset) == NULL) {
+    if (esk_manifest_item_at(manifest, copy->start_offset) == nullptr) {
         copy->start_offset = end;
     }
     return end < ESK_MANIFEST_OFFSET_MAX / 2

@@ -119,7 +119,7 @@ struct esk_uploaded_manifest {
 
 /* --- manifest.c --- */
 
-void esk_manifest_destroy(struct esk_manifest *manifest); /* NULL is allowed. */
+void esk_manifest_destroy(struct esk_manifest *manifest); /* nullptr is allowed. */
 /* Applies an entry, except ABORTED and RESTORED, which the partition handles. An entry that does
  * not match the manifest's state leaves `items` unchanged. */
 void esk_manifest_apply(struct esk_manifest *manifest, const struct esk_manifest_entry *entry);
@@ -132,12 +132,12 @@ enum esk_err esk_manifest_inherit(struct esk_uploaded_manifest *copy, uint64_t r
 /* Returns the offset below which this replica knows that a restore finds the records. */
 uint64_t esk_manifest_restorable_offset(const struct esk_manifest *manifest);
 size_t esk_manifest_page_count(const struct esk_manifest *manifest);
-/* Returns the first item whose end offset is above `offset`, or NULL. If that item summarizes the
- * manifest page in open_page, returns the object within the page. */
+/* Returns the first item whose end offset is above `offset`, or nullptr. If that item summarizes
+ * the manifest page in open_page, returns the object within the page. */
 const struct esk_manifest_item *esk_manifest_item_at(const struct esk_manifest *manifest,
                                                      uint64_t offset);
 /* Returns the first item of `copy`, from its log start on, that `other` neither lists nor has
- * deleted, or NULL. `other` may be NULL. */
+ * deleted, or nullptr. `other` may be nullptr. */
 const struct esk_manifest_item *esk_manifest_first_unknown(const struct esk_uploaded_manifest *copy,
                                                            const struct esk_manifest *other);
 /* Sums the batch bytes and the object counts of the items whose end offset is above `offset`. */

@@ -121,7 +121,7 @@ enum esk_err esk_uploaded_manifest_decode(struct esk_slice bytes,
     enum esk_err err = validate_decoded(&serde, serde_copy(&serde, copy), error);
     if (err != ESK_OK) {
         esk_manifest_destroy(copy->manifest);
-        copy->manifest = NULL;
+        copy->manifest = nullptr;
     }
     return err;
 }

@@ -52,8 +52,9 @@ static void an_object_and_its_page_have_their_golden_bytes(void **state) {
     assert_true(esk_slice_equal(esk_buffer_slice(&page), golden("page")));
     for (size_t at = 0; at < page.size; page.data[at++] ^= 1) {
         page.data[at] ^= 1;
-        assert_int_equal(esk_manifest_page_decode(esk_buffer_slice(&page), &head, &objects, NULL),
-                         ESK_ERR_CORRUPT);
+        assert_int_equal(
+            esk_manifest_page_decode(esk_buffer_slice(&page), &head, &objects, nullptr),
+            ESK_ERR_CORRUPT);
     }
     esk_buffer_fini(&page);
 }
@@ -63,9 +64,9 @@ static void a_manifest_has_its_golden_bytes(void **state) {
     struct esk_uploaded_manifest copy;
     struct esk_slice payload;
     struct esk_buffer again = {0};
-    assert_int_equal(esk_remote_frame_decode(golden("list"), &(uint64_t){0}, &payload, NULL),
+    assert_int_equal(esk_remote_frame_decode(golden("list"), &(uint64_t){0}, &payload, nullptr),
                      ESK_OK);
-    assert_int_equal(esk_uploaded_manifest_decode(payload, &copy, NULL), ESK_OK);
+    assert_int_equal(esk_uploaded_manifest_decode(payload, &copy, nullptr), ESK_OK);
     assert_int_equal(esk_manifest_page_count(copy.manifest), 1);
     assert_int_equal(copy.manifest->begun[0].base_offset, copy.manifest->end_offset);
     assert_int_equal(copy.manifest->marks[0].offset, 4);
@@ -74,10 +75,10 @@ static void a_manifest_has_its_golden_bytes(void **state) {
     esk_manifest_destroy(copy.manifest);
     assert_true(esk_slice_equal(esk_buffer_slice(&again), payload));
     while (payload.size-- > 0) {
-        assert_int_equal(esk_uploaded_manifest_decode(payload, &copy, NULL), ESK_ERR_CORRUPT);
+        assert_int_equal(esk_uploaded_manifest_decode(payload, &copy, nullptr), ESK_ERR_CORRUPT);
     }
     again.data[0] += 2;
-    assert_int_equal(esk_uploaded_manifest_decode(esk_buffer_slice(&again), &copy, NULL),
+    assert_int_equal(esk_uploaded_manifest_decode(esk_buffer_slice(&again), &copy, nullptr),
                      ESK_ERR_VERSION);
     esk_buffer_fini(&again);
 }
@@ -88,7 +89,7 @@ static void each_entry_has_its_golden_bytes(void **state) {
     for (unsigned verb = ESK_MANIFEST_BEGIN; verb <= ESK_MANIFEST_LISTED; verb++) {
         struct esk_slice bytes = esk_read_bytes(&reader, esk_read_u32(&reader));
         struct esk_manifest_entry entry;
-        assert_int_equal(esk_manifest_entry_decode(bytes, &entry, NULL), ESK_OK);
+        assert_int_equal(esk_manifest_entry_decode(bytes, &entry, nullptr), ESK_OK);
         assert_int_equal(entry.verb, verb);
         struct esk_block *again = esk_manifest_entry_encode(&entry);
         assert_true(esk_slice_equal(esk_slice(again->data, again->size), bytes));
@@ -151,5 +152,5 @@ int main(void) {
         cmocka_unit_test(each_entry_has_its_golden_bytes),
         cmocka_unit_test(each_offset_is_added_once_and_other_uploads_are_orphaned),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -33,7 +33,7 @@ struct esk_tier *esk_tier_create(const struct esk_tier_options *options,
 }
 
 void esk_tier_destroy(struct esk_tier *tier) {
-    if (tier != NULL) {
+    if (tier != nullptr) {
         esk_worker_destroy(tier->platform, tier->uploaders);
         esk_worker_destroy(tier->platform, tier->readers);
         free(atomic_load(&tier->last_failure));
@@ -76,7 +76,7 @@ int64_t esk_tier_stamp_ms(const struct esk_tier *tier) {
 
 int64_t esk_tier_horizon_ms(const struct esk_tier *tier, uint64_t age_ms) {
     int64_t wall_ms, skew_ms;
-    if (tier == NULL || !read_clocks(tier, &wall_ms, &skew_ms)) {
+    if (tier == nullptr || !read_clocks(tier, &wall_ms, &skew_ms)) {
         return INT64_MIN;
     }
     skew_ms = ESK_MUTATED(TIER_CLOCKS_NOT_COMPARED) ? 0 : skew_ms;
@@ -107,15 +107,15 @@ void esk_tier_report_failure(struct esk_tier *tier, const struct esk_error *erro
     free(atomic_exchange(&tier->last_failure, last_failure));
     esk_tier_count(&tier->metrics.errors, 1);
     if (may_log(tier, &tier->failure_log_ns)) {
-        esk_log_line(tier->log, ESK_LOG_WARN, "tier-failed", error->text, NULL, 0);
+        esk_log_line(tier->log, ESK_LOG_WARN, "tier-failed", error->text, nullptr, 0);
     }
 }
 
 struct esk_tier_failure esk_tier_last_failure(struct esk_tier *tier) {
-    struct esk_tier_failure *last_failure = atomic_exchange(&tier->last_failure, NULL),
-                            *none = NULL;
+    struct esk_tier_failure *last_failure = atomic_exchange(&tier->last_failure, nullptr),
+                            *none = nullptr;
     struct esk_tier_failure copy =
-        last_failure != NULL ? *last_failure : (struct esk_tier_failure){0};
+        last_failure != nullptr ? *last_failure : (struct esk_tier_failure){0};
     if (!atomic_compare_exchange_strong(&tier->last_failure, &none, last_failure)) {
         free(last_failure);
     }
@@ -197,7 +197,7 @@ static void wait_for_turn(struct esk_tier *tier, uint64_t until_ns) {
 }
 
 static bool is_cancelled(const struct esk_store_call *call) {
-    return call->is_cancelled != NULL && atomic_load(call->is_cancelled);
+    return call->is_cancelled != nullptr && atomic_load(call->is_cancelled);
 }
 
 static enum esk_err attempt_call(struct esk_tier *tier, struct esk_store_call *call,
@@ -245,7 +245,7 @@ static bool is_exhausted(const struct esk_tier *tier, const struct esk_store_cal
 
 enum esk_err esk_tier_call(struct esk_tier *tier, struct esk_store_call *call,
                            struct esk_error *error) {
-    bool needs_claim = esk_tier_is_writable(tier) && call->receive == NULL;
+    bool needs_claim = esk_tier_is_writable(tier) && call->receive == nullptr;
     uint64_t pause_ns = 0, first_failure_ns = 0;
     wait_for_turn(tier, 0);
     for (unsigned attempts = 1;; attempts++) {
@@ -254,7 +254,7 @@ enum esk_err esk_tier_call(struct esk_tier *tier, struct esk_store_call *call,
         first_failure_ns = attempts == 1 ? now_ns : first_failure_ns;
         if (err == ESK_OK || !call->is_transient ||
             is_exhausted(tier, call, err, attempts, now_ns - first_failure_ns) ||
-            (call->receive != NULL && !call->rewind(call))) {
+            (call->receive != nullptr && !call->rewind(call))) {
             bool is_fine = err == ESK_OK || err == ESK_ERR_NOT_FOUND || esk_tier_is_closing(tier);
             if (!is_cancelled(call)) {
                 count_failures(&tier->failed_calls, is_fine ? 0 : attempts);
@@ -262,7 +262,7 @@ enum esk_err esk_tier_call(struct esk_tier *tier, struct esk_store_call *call,
             return err;
         }
         if (may_log(tier, &tier->retry_log_ns)) {
-            esk_log_line(tier->log, ESK_LOG_INFO, "tier-retried", error->text, NULL, 0);
+            esk_log_line(tier->log, ESK_LOG_INFO, "tier-retried", error->text, nullptr, 0);
         }
         pause_ns = longer_pause_ns(tier, pause_ns);
         wait_for_turn(tier, end_of_pause_ns(tier, pause_ns));

@@ -37,8 +37,9 @@ struct esk_tier_options {
     uint64_t object_bytes; /* Segments are combined into one object up to this size. */
     uint32_t page_items;
     bool is_rehearsal; /* The broker never claims the store, and so only reads it. */
-    /* Returns the place of the data directory of the node at `address`, which may be NULL. Blocks.
-     * Without this function, the broker makes no inquiry (broker/tier/inquiry_private.h). */
+    /* Returns the place of the data directory of the node at `address`, which may be nullptr.
+     * Blocks. Without this function, the broker makes no inquiry (broker/tier/inquiry_private.h).
+     */
     struct esk_tier_place (*locate)(struct esk_platform *platform, const char *folder,
                                     const char *address);
 };
@@ -123,7 +124,7 @@ struct esk_tier_failure {
 
 struct esk_tier *esk_tier_create(const struct esk_tier_options *options,
                                  struct esk_platform *platform, const struct esk_log *log);
-void esk_tier_destroy(struct esk_tier *tier); /* NULL is allowed. */
+void esk_tier_destroy(struct esk_tier *tier); /* nullptr is allowed. */
 
 static inline void esk_tier_count(struct esk_counter *counter, uint64_t more) {
     atomic_fetch_add_explicit(&counter->value, more, memory_order_relaxed);
@@ -157,7 +158,7 @@ void esk_tier_set_cluster_time(struct esk_tier *tier, int64_t earliest_offset_ms
 int64_t esk_tier_stamp_ms(const struct esk_tier *tier);
 /* Returns a time such that anything whose esk_tier_stamp_ms is at or before it is certainly at
  * least age_ms old. Returns INT64_MIN if the clocks disagree, the store's clock is unknown, or
- * `tier` is NULL. */
+ * `tier` is nullptr. */
 int64_t esk_tier_horizon_ms(const struct esk_tier *tier, uint64_t age_ms);
 
 /* Counts a failure and keeps it for the status. Logs at most one failure per interval_ms. */

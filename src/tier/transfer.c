@@ -17,7 +17,7 @@
 struct simple_call {
     struct esk_store_call call;
     struct esk_slice sent;
-    struct esk_buffer *kept; /* Receives the bytes; if NULL, they are only checksummed. */
+    struct esk_buffer *kept; /* Receives the bytes; if nullptr, they are only checksummed. */
     uint64_t size, size_max;
     uint32_t checksum;
 };
@@ -31,7 +31,7 @@ static bool supply_slice(struct esk_store_call *call, uint64_t position, uint8_t
 static bool receive_bytes(struct esk_store_call *call, struct esk_slice bytes) {
     struct simple_call *simple = (struct simple_call *)call;
     simple->size += bytes.size;
-    if (simple->kept != NULL) {
+    if (simple->kept != nullptr) {
         esk_buffer_append(simple->kept, bytes.data, bytes.size);
     } else {
         simple->checksum = esk_crc32c(simple->checksum, bytes.data, bytes.size);
@@ -42,7 +42,7 @@ static bool receive_bytes(struct esk_store_call *call, struct esk_slice bytes) {
 static bool discard_received(struct esk_store_call *call) {
     struct simple_call *simple = (struct simple_call *)call;
     simple->size = simple->checksum = 0;
-    if (simple->kept != NULL) {
+    if (simple->kept != nullptr) {
         simple->kept->size = 0;
     }
     return true;
@@ -134,7 +134,7 @@ static enum esk_err list_names(struct esk_tier *tier, const char *prefix, bool i
 enum esk_err esk_tier_list(struct esk_tier *tier, const char *prefix, struct esk_buffer *names,
                            struct esk_error *error) {
     /* A cluster or claim that a truncated listing omits would be considered absent. */
-    bool is_complete = *prefix == '\0' || strstr(prefix, ESK_STORE_CLAIMS) != NULL;
+    bool is_complete = *prefix == '\0' || strstr(prefix, ESK_STORE_CLAIMS) != nullptr;
     return list_names(tier, prefix, is_complete, names, error);
 }
 
@@ -260,12 +260,12 @@ static bool load_local_page(const struct esk_remote_location *location,
                             const struct esk_manifest_item *head,
                             struct esk_manifest_items *objects) {
     char *file = esk_manifest_page_file(location, head->name.id);
-    uint8_t *bytes = NULL;
+    uint8_t *bytes = nullptr;
     size_t size;
     bool is_loaded =
-        esk_file_load(location->storage->platform, file, PAGE_BYTES_MAX, &bytes, &size, NULL) ==
+        esk_file_load(location->storage->platform, file, PAGE_BYTES_MAX, &bytes, &size, nullptr) ==
             ESK_OK &&
-        esk_manifest_page_decode(esk_slice(bytes, size), head, objects, NULL) == ESK_OK;
+        esk_manifest_page_decode(esk_slice(bytes, size), head, objects, nullptr) == ESK_OK;
     free(bytes);
     free(file);
     return is_loaded;
@@ -275,7 +275,7 @@ enum esk_err esk_remote_get_page(const struct esk_remote_location *location,
                                  const struct esk_manifest_item *head,
                                  struct esk_manifest_items *objects, struct esk_buffer *fetched,
                                  struct esk_error *error) {
-    if (location->storage != NULL && load_local_page(location, head, objects)) {
+    if (location->storage != nullptr && load_local_page(location, head, objects)) {
         return ESK_OK;
     }
     const struct esk_remote_path path = esk_remote_path(&location->owner, &head->name);

@@ -10,10 +10,10 @@
 struct esk_remote_location {
     struct esk_tier *tier;
     struct esk_remote_owner owner;
-    /* Holds the partition's local segments and manifest pages; NULL if there are none. */
+    /* Holds the partition's local segments and manifest pages; nullptr if there are none. */
     const struct esk_storage *storage;
     uint64_t group_id;
-    /* Once this is true, no further PUT begins for the partition. It may be NULL. */
+    /* Once this is true, no further PUT begins for the partition. It may be nullptr. */
     const atomic_bool *is_removed;
 };
 
@@ -56,7 +56,7 @@ enum esk_err esk_remote_get_index(const struct esk_remote_location *location,
                                   const struct esk_manifest_item *item, struct esk_buffer *index,
                                   struct esk_error *error);
 /* Loads a manifest page from its local file, or else from the store. After a download, `fetched`
- * has the page's bytes unless it is NULL. */
+ * has the page's bytes unless it is nullptr. */
 enum esk_err esk_remote_get_page(const struct esk_remote_location *location,
                                  const struct esk_manifest_item *head,
                                  struct esk_manifest_items *objects, struct esk_buffer *fetched,

@@ -45,9 +45,9 @@ static enum esk_err open_source(struct sending *sending, const struct esk_upload
     if (esk_tier_is_closing(location->tier)) {
         return esk_fail(&sending->error, ESK_ERR_UNAVAILABLE, "the broker is stopping");
     }
-    if (sending->open != source || sending->file == NULL) {
+    if (sending->open != source || sending->file == nullptr) {
         esk_segment_release(sending->file);
-        sending->file = NULL;
+        sending->file = nullptr;
         sending->open = source;
         err = esk_segment_open_revision(location->storage, location->group_id, source->base_offset,
                                         source->revision, &sending->file, &sending->error);
@@ -74,7 +74,7 @@ static void record_caching(struct sending *sending, struct esk_upload_source *so
     source->was_uncached =
         open_source(sending, source) == ESK_OK &&
         esk_segment_read(sending->file, &byte, 1, source->bytes / 2, source->bytes, ESK_READ_NOWAIT,
-                         &got, NULL) == ESK_ERR_AGAIN;
+                         &got, nullptr) == ESK_ERR_AGAIN;
 }
 
 static void leave_cache(struct sending *sending) {
@@ -88,8 +88,8 @@ static void leave_cache(struct sending *sending) {
 
 /* --- First pass: validate the batches, and compute the index and the checksum --- */
 
-/* Adds a batch, whose header the cursor has accepted, to the object. Returns NULL, or a description
- * of the fault. */
+/* Adds a batch, whose header the cursor has accepted, to the object. Returns nullptr, or a
+ * description of the fault. */
 static const char *index_batch(struct sending *sending, struct esk_upload_source *source,
                                struct esk_batch_cursor *cursor, const uint8_t *batch) {
     uint64_t base = (uint64_t)cursor->header.base_offset;
@@ -98,13 +98,13 @@ static const char *index_batch(struct sending *sending, struct esk_upload_source
         /* Compaction gave this replica other segment boundaries. */
         esk_batch_cursor_skip(cursor);
         source->skipped_bytes = cursor->position;
-        return NULL;
+        return nullptr;
     }
     if (base < sending->next_offset || (base > sending->next_offset && !sending->has_gaps)) {
         return "a batch with an unexpected offset"; /* The segment does not continue the object. */
     }
     const char *fault = esk_batch_cursor_take(cursor, batch);
-    if (fault == NULL) {
+    if (fault == nullptr) {
         sending->next_offset = cursor->next_offset;
         esk_object_add(&sending->builder, batch, &cursor->header);
     }
@@ -142,10 +142,11 @@ static enum esk_err scan_source(struct sending *sending, struct esk_upload_sourc
         const uint8_t *at = held->data;
         for (; held->size >= ESK_BATCH_HEADER_BYTES; at += cursor.header.size_bytes) {
             const char *fault = esk_batch_cursor_peek(&cursor, at);
-            if (fault == NULL && cursor.header.size_bytes > held->size) {
+            if (fault == nullptr && cursor.header.size_bytes > held->size) {
                 break;
             }
-            if (fault != NULL || (fault = index_batch(sending, source, &cursor, at)) != NULL) {
+            if (fault != nullptr ||
+                (fault = index_batch(sending, source, &cursor, at)) != nullptr) {
                 return report_segment(sending, fault);
             }
             held->size -= cursor.header.size_bytes;
@@ -194,15 +195,15 @@ static bool supply_object(struct esk_store_call *call, uint64_t position, uint8_
     sending->is_all_sent |= position + size == call->object_bytes;
     for (size_t i = 0; size > 0; i++) {
         const struct esk_upload_source *source =
-            i > 0 && i <= upload->source_count ? &upload->sources[i - 1] : NULL;
+            i > 0 && i <= upload->source_count ? &upload->sources[i - 1] : nullptr;
         struct esk_slice made = i == 0 ? head : tail;
-        uint64_t length = source != NULL ? source->bytes - source->skipped_bytes : made.size;
+        uint64_t length = source != nullptr ? source->bytes - source->skipped_bytes : made.size;
         if (position >= length) {
             position -= length;
             continue;
         }
         size_t part = ESK_MIN(length - position, size);
-        if (source == NULL) {
+        if (source == nullptr) {
             memcpy(bytes, made.data + position, part);
         } else if (read_source(sending, source, source->skipped_bytes + position, bytes, part)) {
             return false;

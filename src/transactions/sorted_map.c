@@ -86,7 +86,7 @@ static size_t find_page(const struct esk_sorted_map *map, struct esk_slice key) 
     return low;
 }
 
-/* Inserts a slot for a page at the index. The slot is NULL until store_page fills it. */
+/* Inserts a slot for a page at the index. The slot is nullptr until store_page fills it. */
 static void insert_page(struct esk_sorted_map *map, size_t index) {
     if (map->page_count == map->page_capacity) {
         map->page_capacity = 2 * map->page_capacity + 4;
@@ -94,13 +94,13 @@ static void insert_page(struct esk_sorted_map *map, size_t index) {
     }
     memmove(map->pages + index + 1, map->pages + index,
             (map->page_count++ - index) * sizeof(struct esk_block *));
-    map->pages[index] = NULL;
+    map->pages[index] = nullptr;
 }
 
 /* Replaces the page with the writer's entries, or removes it if there are none. Frees the writer's
  * buffer. */
 static void store_page(struct esk_sorted_map *map, size_t index, struct page_writer *writer) {
-    if (map->pages[index] != NULL) {
+    if (map->pages[index] != nullptr) {
         map->bytes -= map->pages[index]->size + PAGE_OVERHEAD_BYTES;
         esk_block_release(map->pages[index]);
     }
@@ -127,7 +127,7 @@ static void split_page(struct esk_sorted_map *map, size_t index) {
     store_page(map, index, &low);
 }
 
-/* Rewrites the key's page with the key set to *value, or without the key if value is NULL. */
+/* Rewrites the key's page with the key set to *value, or without the key if value is nullptr. */
 static void rewrite_page(struct esk_sorted_map *map, struct esk_slice key,
                          const struct esk_slice *value) {
     size_t index = find_page(map, key);
@@ -140,13 +140,13 @@ static void rewrite_page(struct esk_sorted_map *map, struct esk_slice key,
     } else {
         cursor_open(&cursor, map->pages[index]);
     }
-    map->count += value != NULL;
-    map->key_bytes += value != NULL ? key.size : 0;
+    map->count += value != nullptr;
+    map->key_bytes += value != nullptr ? key.size : 0;
     while (cursor_next(&cursor)) {
         int order = esk_slice_compare(cursor.key, key);
-        if (order >= 0 && value != NULL) {
+        if (order >= 0 && value != nullptr) {
             writer_add(&writer, key, *value);
-            value = NULL;
+            value = nullptr;
         }
         if (order == 0) {
             map->count--;
@@ -155,7 +155,7 @@ static void rewrite_page(struct esk_sorted_map *map, struct esk_slice key,
             writer_add(&writer, cursor.key, cursor.value);
         }
     }
-    if (value != NULL) {
+    if (value != nullptr) {
         writer_add(&writer, key, *value);
     }
     store_page(map, index, &writer);
@@ -183,7 +183,7 @@ void esk_sorted_map_put(struct esk_sorted_map *map, struct esk_slice key, struct
 void esk_sorted_map_remove(struct esk_sorted_map *map, struct esk_slice key) {
     struct esk_slice value;
     if (esk_sorted_map_get(map, key, &value)) {
-        rewrite_page(map, key, NULL);
+        rewrite_page(map, key, nullptr);
     }
 }
 

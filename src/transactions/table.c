@@ -51,7 +51,7 @@ static void destroy_transaction(struct esk_transaction *transaction) {
 void esk_transaction_table_fini(struct esk_transaction_table *ids) {
     size_t position = 0;
     void *transaction;
-    while (esk_map_next(&ids->open, &position, NULL, &transaction)) {
+    while (esk_map_next(&ids->open, &position, nullptr, &transaction)) {
         destroy_transaction(transaction);
     }
     esk_map_fini(&ids->open);
@@ -125,7 +125,7 @@ bool esk_transaction_table_find(const struct esk_transaction_table *ids, struct 
                                 struct esk_transaction *state) {
     const struct esk_transaction *open = esk_map_get(&ids->open, id);
     struct esk_slice packed;
-    if (open != NULL) {
+    if (open != nullptr) {
         *state = *open;
         return true;
     }
@@ -168,7 +168,7 @@ size_t esk_transaction_table_scan_idle(const struct esk_transaction_table *ids,
 
 static void drop_state(struct esk_transaction_table *ids, struct esk_slice id,
                        struct esk_transaction *old) {
-    if (old != NULL) {
+    if (old != nullptr) {
         ids->open_bytes -= bytes_of_id(id, old);
         destroy_transaction(old);
     }
@@ -189,12 +189,12 @@ static bool is_sound_change(const struct esk_offsets_transaction_changed *change
     return added.size % 8 == 0 && change->phase < ESK_TRANSACTION_PHASES &&
            change->producer_id >= 0 && change->epoch < INT16_MAX &&
            (change->serial > 0 || change->phase == ESK_TRANSACTION_EMPTY) &&
-           esk_transactional_id_check(change->transactional_id, NULL) == ESK_OK;
+           esk_transactional_id_check(change->transactional_id, nullptr) == ESK_OK;
 }
 
 static void merge_groups(struct esk_transaction *next, const struct esk_transaction *old,
                          struct esk_slice added) {
-    size_t old_count = old != NULL && old->serial == next->serial ? old->group_count : 0;
+    size_t old_count = old != nullptr && old->serial == next->serial ? old->group_count : 0;
     next->groups = esk_alloc(old_count * sizeof(uint64_t) + added.size);
     for (size_t i = 0, at = 0; i < old_count || at < added.size;) {
         uint64_t kept = i < old_count ? old->groups[i] : UINT64_MAX;
@@ -231,7 +231,7 @@ enum esk_err esk_transaction_table_apply(struct esk_transaction_table *ids,
     struct esk_transaction *next = esk_alloc(sizeof(*next));
     *next = state;
     struct esk_transaction *old = esk_map_put(&ids->open, id, next);
-    if (old == NULL) {
+    if (old == nullptr) {
         esk_sorted_map_remove(&ids->idle, id);
     }
     merge_groups(next, old, change->added);
@@ -245,7 +245,7 @@ static void encode_change(struct esk_slice id, const struct esk_transaction *nex
     struct esk_offsets_change change = {.kind = ESK_OFFSETS_TRANSACTION_FORGOTTEN,
                                         .transaction_forgotten = {id}};
     struct esk_buffer added = {0};
-    if (next != NULL) {
+    if (next != nullptr) {
         for (size_t i = 0; i < next->group_count; i++) {
             esk_buffer_u64(&added, next->groups[i]);
         }

@@ -85,7 +85,7 @@ size_t esk_transaction_table_scan_idle(const struct esk_transaction_table *ids,
                                        void *context);
 
 /* Validates a transactional id. Returns ESK_ERR_INVALID, with a message for the client, if it is
- * invalid. `error` may be NULL. */
+ * invalid. `error` may be nullptr. */
 enum esk_err esk_transactional_id_check(struct esk_slice id, struct esk_error *error);
 
 enum esk_err esk_transaction_table_apply(struct esk_transaction_table *ids,
@@ -96,7 +96,7 @@ void esk_transaction_table_forget(struct esk_transaction_table *ids, struct esk_
 void esk_transaction_table_snapshot(const struct esk_transaction_table *ids,
                                     void (*emit)(void *context, struct esk_slice payload),
                                     void *context);
-/* Builds the entry that sets the id's state to `next`, or that removes the id if `next` is NULL.
+/* Builds the entry that sets the id's state to `next`, or that removes the id if `next` is nullptr.
  * The partitions in next->groups are added to those that the transaction already has. The caller
  * owns the block. */
 struct esk_block *esk_transaction_table_payload(struct esk_slice id,

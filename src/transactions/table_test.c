@@ -12,8 +12,9 @@
 
 static void apply_payload(void *ids, struct esk_slice payload) {
     struct esk_offsets_change change;
-    assert_int_equal(esk_offsets_decode(payload, &change, NULL), ESK_OK);
-    assert_int_equal(esk_transaction_table_apply(ids, &change.transaction_changed, NULL), ESK_OK);
+    assert_int_equal(esk_offsets_decode(payload, &change, nullptr), ESK_OK);
+    assert_int_equal(esk_transaction_table_apply(ids, &change.transaction_changed, nullptr),
+                     ESK_OK);
 }
 
 static void store(struct esk_transaction_table *ids, const char *id,
@@ -153,5 +154,5 @@ int main(void) {
         cmocka_unit_test(ids_that_pack_well_still_count_half_of_their_snapshot),
         cmocka_unit_test(random_changes_agree_with_a_model_and_survive_a_snapshot),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -239,18 +239,18 @@ esk_transaction_decide(const struct esk_transaction *state,
         [ESK_TRANSACTION_CANCEL_NAMED] = decide_named_cancel,
     };
     const struct esk_transaction unknown = {.producer = nobody, .previous = nobody};
-    if (state == NULL && command->action != ESK_TRANSACTION_INIT) {
+    if (state == nullptr && command->action != ESK_TRANSACTION_INIT) {
         bool cancels = command->action == ESK_TRANSACTION_CANCEL ||
                        command->action == ESK_TRANSACTION_CANCEL_NAMED;
         return (struct esk_transaction_transition){.err = cancels ? ESK_ERR_NOT_FOUND
                                                                   : ESK_ERR_PRODUCER_UNKNOWN};
     }
-    state = state != NULL ? state : &unknown;
+    state = state != nullptr ? state : &unknown;
     if (state->owner != 0 && state->owner != command->owner && !command->admin) {
         return (struct esk_transaction_transition){.err = ESK_ERR_FORBIDDEN};
     }
     struct decision decision = {state, command, fresh_id, {.next = *state}};
-    decision.transition.next.groups = NULL;
+    decision.transition.next.groups = nullptr;
     decision.transition.next.group_count = 0;
     decision.transition.next.changed_ms = now_ms;
     if (state->owner == 0 && command->owner == ESK_OWNER_ACLS) {

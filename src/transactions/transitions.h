@@ -59,7 +59,7 @@ struct esk_transaction_transition {
     struct esk_transaction next;
 };
 
-/* Decides what the command does. `state` is NULL for an unknown id. `fresh_id` is an unused
+/* Decides what the command does. `state` is nullptr for an unknown id. `fresh_id` is an unused
  * producer id, or -1 if none has been allocated. */
 struct esk_transaction_transition
 esk_transaction_decide(const struct esk_transaction *state,

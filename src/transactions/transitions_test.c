@@ -50,5 +50,5 @@ int main(void) {
         cmocka_unit_test(the_last_epoch_ends_under_the_old_id_and_goes_on_under_a_fresh_one),
         cmocka_unit_test(a_new_producer_in_the_last_epoch_fences_the_old_producer),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

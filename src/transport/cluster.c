@@ -38,7 +38,7 @@ bool esk_cluster_uses_relay(const struct esk_cluster *cluster) {
 }
 
 void esk_cluster_destroy(struct esk_cluster *cluster) {
-    if (cluster == NULL) {
+    if (cluster == nullptr) {
         return;
     }
     ESK_ASSERT(esk_cluster_is_quiet(cluster));

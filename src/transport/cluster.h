@@ -88,7 +88,7 @@ struct esk_cluster *esk_cluster_create(const struct esk_cluster_options *options
 /* Returns whether all transports are closed and no mail is in flight between them. Any thread may
  * call it. */
 bool esk_cluster_is_quiet(const struct esk_cluster *cluster);
-void esk_cluster_destroy(struct esk_cluster *cluster); /* Accepts NULL. */
+void esk_cluster_destroy(struct esk_cluster *cluster); /* Accepts nullptr. */
 
 /* Returns a shard's transport. A transport drops all messages while it is not open. */
 struct esk_transport *esk_cluster_transport(struct esk_cluster *cluster, uint32_t shard);
@@ -100,7 +100,7 @@ void esk_transport_close(struct esk_transport *transport);
 struct esk_cluster_member {
     uint32_t node;
     const char *address; /* Used until the node itself reports another address. */
-    const char *name;    /* For the log; may be NULL. */
+    const char *name;    /* For the log; may be nullptr. */
 };
 /* Sets the member list, in shard 0's loop. Unlisted ids below next_node count as removed. A node
  * with a later id is accepted, because this node's catalogue may be out of date. */

@@ -21,7 +21,7 @@ struct eski_endpoint {
         ESKI_ENDPOINT_PROBE,
         ESKI_ENDPOINT_RELAYED
     } role;
-    struct esk_peer_channel *channel; /* NULL while there is no channel. */
+    struct esk_peer_channel *channel; /* nullptr while there is no channel. */
 };
 
 struct eski_node_route {

@@ -163,7 +163,7 @@ size_t eski_node_frame_send(const struct esk_network *network, struct esk_peer_c
                             const struct esk_message_body *body) {
     uint8_t head[ESKI_FRAME_HEAD_BYTES_MAX];
     struct esk_frame whole = {.heads = {esk_slice(head, eski_node_frame_encode(frame, head))}};
-    if (body != NULL) {
+    if (body != nullptr) {
         whole.heads[1] = body->head;
         whole.parts = body->parts;
         whole.part_count = body->part_count;

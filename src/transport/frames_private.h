@@ -73,7 +73,8 @@ size_t eski_node_frame_encode(const struct eski_node_frame *frame,
 /* Decodes a frame, which borrows from `bytes`. Returns false if the frame is damaged or has an
  * unknown version or type. */
 bool eski_node_frame_decode(struct esk_slice bytes, struct eski_node_frame *frame);
-/* Sends a frame and returns its size. `body` is a message's body, a heartbeat's padding, or NULL.
+/* Sends a frame and returns its size. `body` is a message's body, a heartbeat's padding, or
+ * nullptr.
  */
 size_t eski_node_frame_send(const struct esk_network *network, struct esk_peer_channel *channel,
                             const struct eski_node_frame *frame,

@@ -19,7 +19,7 @@ enum received_state { FREE, AWAITS_ANSWER, ANSWERED };
 struct received {
     struct esk_join_port *port;
     atomic_int state;
-    struct esk_peer_channel *channel; /* NULL once the channel has ended. */
+    struct esk_peer_channel *channel; /* nullptr once the channel has ended. */
     struct esk_buffer request, response;
     struct esk_mail mail;
 };
@@ -61,7 +61,7 @@ static void send_message(const struct esk_join_port *port, struct esk_peer_chann
 static void end_attempt(struct esk_timer *timer) {
     struct esk_join_port *port = ESK_CONTAINER(timer, struct esk_join_port, attempt.timer);
     esk_timer_stop(port->options.loop, timer);
-    if (port->attempt.channel != NULL) {
+    if (port->attempt.channel != nullptr) {
         port->options.network->ops->close(port->attempt.channel);
     }
     atomic_store(&port->attempt.is_over, true);
@@ -80,7 +80,7 @@ static void send_request(struct esk_mail *mail) {
     port->attempt_count++;
     port->port.first_address =
         (uint32_t)esk_hash64(&port->attempt_count, sizeof(port->attempt_count));
-    eski_node_frame_send(network, attempt->channel, &hello, NULL);
+    eski_node_frame_send(network, attempt->channel, &hello, nullptr);
     send_message(port, attempt->channel, attempt->request);
     esk_timer_start(port->options.loop, &attempt->timer,
                     esk_loop_now_ns(port->options.loop) + attempt->timeout_ms * ESK_NS_PER_MS);
@@ -89,8 +89,8 @@ static void send_request(struct esk_mail *mail) {
 /* Sends the response. The requesting broker then closes the channel. */
 static void send_response(struct esk_mail *mail) {
     struct received *received = ESK_CONTAINER(mail, struct received, mail);
-    if (received->channel != NULL) {
-        received->channel->context = NULL;
+    if (received->channel != nullptr) {
+        received->channel->context = nullptr;
         send_message(received->port, received->channel, esk_buffer_slice(&received->response));
     }
     atomic_store(&received->state, FREE);
@@ -130,7 +130,7 @@ static void frame_received(struct esk_port *user, struct esk_peer_channel *chann
             port->attempt.error.code = ESK_OK;
         }
         end_attempt(&port->attempt.timer);
-    } else if (channel->context == NULL && !is_join_hello &&
+    } else if (channel->context == nullptr && !is_join_hello &&
                !(is_join && queue_request(port, channel, frame.message.body))) {
         port->options.network->ops->close(channel);
     }
@@ -143,10 +143,10 @@ static void channel_ended(struct esk_port *user, struct esk_peer_channel *channe
         bool is_denied = why == ESK_CHANNEL_DENIED;
         esk_fail(&attempt->error, is_denied ? ESK_ERR_PERMISSION : ESK_ERR_UNAVAILABLE, "%s",
                  is_denied ? ESKI_DENIED_TEXT : detail);
-        attempt->channel = NULL;
+        attempt->channel = nullptr;
         end_attempt(&attempt->timer);
-    } else if (channel->context != NULL) {
-        ((struct received *)channel->context)->channel = NULL;
+    } else if (channel->context != nullptr) {
+        ((struct received *)channel->context)->channel = nullptr;
     }
 }
 

@@ -42,7 +42,7 @@ void eski_ping_if_due(struct esk_transport *transport, struct eski_outbound_chan
         atomic_store(&peer->ping_ns, now_ns + peer->excused_ns);
         peer->excused_ns = 0;
         eski_node_frame_send(transport->cluster->options.network, peer->endpoint.channel, &ping,
-                             NULL);
+                             nullptr);
     }
 }
 
@@ -146,5 +146,5 @@ void eski_link_heartbeat(struct esk_cluster *cluster, struct eski_monitored_node
         monitored->plain_beats_left = is_due ? PLAIN_BEATS : monitored->plain_beats_left - 1;
     }
     eski_node_frame_send(cluster->options.network, endpoint->channel, &heartbeat,
-                         is_due ? &padding : NULL);
+                         is_due ? &padding : nullptr);
 }

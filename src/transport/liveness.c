@@ -100,7 +100,7 @@ static void declare_dead(struct esk_cluster *cluster, struct eski_monitored_node
 }
 
 static void send_heartbeat(struct esk_cluster *cluster, struct eski_monitored_node *monitored) {
-    bool is_first = monitored->endpoint.channel == NULL;
+    bool is_first = monitored->endpoint.channel == nullptr;
     if (is_first) {
         monitored->has_acked = false;
         monitored->channel_beats = 0;
@@ -142,7 +142,7 @@ static void beat_for(struct esk_cluster *cluster, struct eski_monitored_node *mo
     if (++monitored->channel_beats > CHANNEL_BEATS + grace_beats) {
         eski_endpoint_close(cluster, &monitored->endpoint);
     }
-    if (monitored->endpoint.channel != NULL ||
+    if (monitored->endpoint.channel != nullptr ||
         monitored->peer_info.status.liveness != ESK_NODE_DEAD ||
         monitored->channel_beats >= DEAD_RETRY_BEATS) {
         send_heartbeat(cluster, monitored);
@@ -301,7 +301,7 @@ void eski_liveness_on_heartbeat(struct esk_cluster *cluster, uint32_t node, bool
     }
 }
 
-/* Returns the node's entry, creating it if needed. Returns NULL if no slot is free. */
+/* Returns the node's entry, creating it if needed. Returns nullptr if no slot is free. */
 static struct eski_monitored_node *monitor_node(struct esk_cluster *cluster, uint32_t node) {
     size_t slot = slot_of(cluster, node);
     if (slot == ESKI_PEERS_MAX && (slot = slot_of(cluster, 0)) < ESKI_PEERS_MAX) {
@@ -309,7 +309,7 @@ static struct eski_monitored_node *monitor_node(struct esk_cluster *cluster, uin
             .endpoint = {.role = ESKI_ENDPOINT_HEARTBEAT},
             .peer_info = {.node = node, .status = {.liveness = ESK_NODE_UNKNOWN}}};
     }
-    return slot < ESKI_PEERS_MAX ? &cluster->monitored[slot] : NULL;
+    return slot < ESKI_PEERS_MAX ? &cluster->monitored[slot] : nullptr;
 }
 
 static void set_address(struct esk_cluster *cluster, struct eski_monitored_node *monitored,
@@ -330,7 +330,7 @@ enum eski_admission eski_liveness_on_hello(struct esk_cluster *cluster,
         return ESKI_SENDER_REMOVED;
     }
     struct eski_monitored_node *monitored = monitor_node(cluster, hello->sender);
-    if (monitored == NULL) {
+    if (monitored == nullptr) {
         return ESKI_ADMITTED;
     }
     if (is_former_run(monitored, hello->start)) {
@@ -348,7 +348,7 @@ enum eski_admission eski_liveness_on_hello(struct esk_cluster *cluster,
         /* The channel leads to the node's previous run. */
         eski_endpoint_close(cluster, &monitored->endpoint);
     }
-    if (monitored->endpoint.channel == NULL) {
+    if (monitored->endpoint.channel == nullptr) {
         send_heartbeat(cluster, monitored);
     }
     return ESKI_ADMITTED;
@@ -382,11 +382,11 @@ void esk_cluster_set_members(struct esk_cluster *cluster, const struct esk_clust
     for (size_t i = 0; i < count; i++) {
         struct eski_monitored_node *monitored = members[i].node != cluster->options.node
                                                     ? monitor_node(cluster, members[i].node)
-                                                    : NULL;
-        if (monitored != NULL && members[i].name != NULL) {
+                                                    : nullptr;
+        if (monitored != nullptr && members[i].name != nullptr) {
             snprintf(monitored->name, sizeof(monitored->name), "%s", members[i].name);
         }
-        if (monitored != NULL &&
+        if (monitored != nullptr &&
             (!monitored->has_connected || monitored->peer_info.status.liveness == ESK_NODE_DEAD)) {
             set_address(cluster, monitored, esk_slice_text(members[i].address));
         }

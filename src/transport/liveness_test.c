@@ -38,14 +38,14 @@ static struct {
 static void post_mail(struct esk_executor *to, struct esk_mail *mail) {
     struct esk_mail **end = &world.mails;
     (void)to;
-    while (*end != NULL) {
+    while (*end != nullptr) {
         end = &(*end)->next;
     }
     *end = mail;
 }
 
 static bool is_current(const struct esk_executor *executor) {
-    return executor != NULL;
+    return executor != nullptr;
 }
 
 static uint64_t frozen_time(struct esk_loop *loop) {
@@ -137,7 +137,7 @@ static struct esk_heartbeat_stats no_stats(void *shard) {
 }
 
 static enum esk_liveness verdict(void) {
-    for (struct esk_mail *mail; (mail = world.mails) != NULL; mail->run(mail)) {
+    for (struct esk_mail *mail; (mail = world.mails) != nullptr; mail->run(mail)) {
         world.mails = mail->next;
     }
     return esk_transport_status(world.transport, 2).liveness;
@@ -187,7 +187,7 @@ static int setup(void **state) {
     static const struct esk_loop_ops timers = {frozen_time, ignore_start, ignore_timer};
     static const struct esk_network_ops ops = {open_or_close, open_or_close,      dial,
                                                note_frame,    queued_on,          hang_up,
-                                               NULL,          retransmissions_on, NULL};
+                                               nullptr,       retransmissions_on, nullptr};
     static const struct esk_cluster_events events = {count_message,
                                                      ignore_node,
                                                      count_disconnection,
@@ -203,10 +203,10 @@ static int setup(void **state) {
     static struct esk_network network = {&ops};
     memset(&world, 0, sizeof(world));
     *state = world.cluster = esk_cluster_create(&(struct esk_cluster_options){
-        &network, &loops, 1, 1, esk_uuid(7, 7), 1, 1, "one:1", QUEUE_BYTES, &events, NULL});
+        &network, &loops, 1, 1, esk_uuid(7, 7), 1, 1, "one:1", QUEUE_BYTES, &events, nullptr});
     world.transport = esk_cluster_transport(world.cluster, 0);
-    esk_transport_open(world.transport, NULL);
-    esk_cluster_set_members(world.cluster, &(struct esk_cluster_member){2, "two:1", NULL}, 1, 4);
+    esk_transport_open(world.transport, nullptr);
+    esk_cluster_set_members(world.cluster, &(struct esk_cluster_member){2, "two:1", nullptr}, 1, 4);
     assert_int_equal(verdict(), ESK_NODE_UNKNOWN);
     /* A channel opened before the first ack could lead to an unknown run. */
     assert_null(world.data);
@@ -281,7 +281,7 @@ static void only_members_of_this_cluster_are_heard(void **state) {
                                         {7, 2, 1, 0}};
     (void)state;
     for (size_t i = 0; i < 4; i++) {
-        struct fake_channel *inbound = (struct fake_channel *)dial(NULL, NULL, NULL);
+        struct fake_channel *inbound = (struct fake_channel *)dial(nullptr, nullptr, nullptr);
         const struct eski_hello hello = {esk_uuid(7, cases[i][0]),
                                          cases[i][1],
                                          cases[i][2],
@@ -300,7 +300,7 @@ static void only_members_of_this_cluster_are_heard(void **state) {
 }
 
 static struct fake_channel *call_with(uint64_t number) {
-    struct fake_channel *inbound = (struct fake_channel *)dial(NULL, NULL, NULL);
+    struct fake_channel *inbound = (struct fake_channel *)dial(nullptr, nullptr, nullptr);
     const struct eski_hello hello = {esk_uuid(7, 7), 2, 1, 0, 5, esk_slice_text("two:1"), number};
     bring(inbound, (struct eski_node_frame){.type = ESKI_FRAME_HELLO, .hello = hello});
     bring(inbound, (struct eski_node_frame){.type = ESKI_FRAME_MESSAGE,
@@ -340,7 +340,7 @@ static void a_node_without_a_level_is_refused_unless_it_may_run_the_previous_rel
 }
 
 static void a_node_that_sends_acks_but_no_heartbeats_is_dead(void **state) {
-    struct fake_channel *inbound = (struct fake_channel *)dial(NULL, NULL, NULL);
+    struct fake_channel *inbound = (struct fake_channel *)dial(nullptr, nullptr, nullptr);
     const struct eski_hello hello = {.uuid = esk_uuid(7, 7),
                                      .sender = 2,
                                      .receiver = 1,
@@ -360,7 +360,7 @@ static void a_node_that_sends_acks_but_no_heartbeats_is_dead(void **state) {
 }
 
 static struct fake_channel *heartbeat_from(uint64_t start, const char *address) {
-    struct fake_channel *inbound = (struct fake_channel *)dial(NULL, NULL, NULL);
+    struct fake_channel *inbound = (struct fake_channel *)dial(nullptr, nullptr, nullptr);
     const struct eski_hello hello = {esk_uuid(7, 7),          2, 1, ESKI_HEARTBEAT_STREAM, start,
                                      esk_slice_text(address), 1};
     bring(inbound, (struct eski_node_frame){.type = ESKI_FRAME_HELLO, .hello = hello});
@@ -559,5 +559,5 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_full_queue_refuses, setup, teardown),
         cmocka_unit_test_setup_teardown(only_members_of_this_cluster_are_heard, setup, teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

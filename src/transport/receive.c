@@ -108,7 +108,7 @@ void eski_contested_channels_decide(struct esk_transport *transport, uint32_t no
                                                 .refusal = refuse_duplicate(transport, node)};
         inbound->is_contested = false;
         eski_node_frame_send(transport->cluster->options.network, inbound->endpoint.channel,
-                             &verdict, NULL);
+                             &verdict, nullptr);
     }
 }
 
@@ -169,7 +169,7 @@ static void add_inbound(struct esk_transport *transport, struct esk_peer_channel
     esk_list_append(&transport->inbound_channels, &inbound->link);
     esk_u64_map_put(&transport->inbound_by_number, inbound->number, inbound);
     if (verdict.refusal != 0) {
-        eski_node_frame_send(transport->cluster->options.network, channel, &verdict, NULL);
+        eski_node_frame_send(transport->cluster->options.network, channel, &verdict, nullptr);
     }
 }
 
@@ -241,13 +241,13 @@ static bool serve_inbound(struct esk_transport *transport,
             .level = esk_feature_level(),
             .ack = {options->start, options->events->stats(transport->shard)}};
         ack.ack.stats.data_ms = esk_cluster_data_delay_ms(transport->cluster, inbound->node);
-        eski_node_frame_send(options->network, inbound->endpoint.channel, &ack, NULL);
+        eski_node_frame_send(options->network, inbound->endpoint.channel, &ack, nullptr);
         eski_liveness_on_heartbeat(transport->cluster, inbound->node, frame->wants_padding);
         return true;
     }
     if (frame->type == ESKI_FRAME_PING) {
         static const struct eski_node_frame pong = {.type = ESKI_FRAME_PONG};
-        eski_node_frame_send(options->network, inbound->endpoint.channel, &pong, NULL);
+        eski_node_frame_send(options->network, inbound->endpoint.channel, &pong, nullptr);
         return true;
     }
     if (frame->type != ESKI_FRAME_MESSAGE ||
@@ -265,10 +265,10 @@ static bool serve_inbound(struct esk_transport *transport,
 static bool dispatch_frame(struct esk_transport *transport, struct esk_peer_channel *channel,
                            const struct eski_node_frame *frame) {
     struct eski_endpoint *endpoint = channel->context;
-    if (endpoint == NULL && frame->type == ESKI_FRAME_RELAY) {
+    if (endpoint == nullptr && frame->type == ESKI_FRAME_RELAY) {
         return eski_relay_open(transport, channel, &frame->relay);
     }
-    if (endpoint == NULL) {
+    if (endpoint == nullptr) {
         if (frame->type == ESKI_FRAME_HELLO) {
             add_inbound(transport, channel, frame);
         }
@@ -306,10 +306,10 @@ static bool dispatch_frame(struct esk_transport *transport, struct esk_peer_chan
 
 static void endpoint_ended(struct esk_transport *transport, struct eski_endpoint *endpoint,
                            enum esk_channel_end why, const char *detail) {
-    if (endpoint == NULL) {
+    if (endpoint == nullptr) {
         return;
     }
-    endpoint->channel = NULL;
+    endpoint->channel = nullptr;
     switch (endpoint->role) {
     case ESKI_ENDPOINT_IN:
         close_inbound(transport, ESK_CONTAINER(endpoint, struct eski_inbound_channel, endpoint));
@@ -337,7 +337,7 @@ void eski_port_received(struct esk_port *port, struct esk_peer_channel *channel,
     struct eski_node_frame frame;
     esk_counter_add(&transport->metrics.received_bytes, bytes.size);
     struct eski_endpoint *endpoint = channel->context;
-    if (endpoint != NULL && endpoint->role == ESKI_ENDPOINT_RELAYED) {
+    if (endpoint != nullptr && endpoint->role == ESKI_ENDPOINT_RELAYED) {
         eski_relay_forward(transport, endpoint, bytes);
     } else if (!eski_node_frame_decode(bytes, &frame) ||
                !dispatch_frame(transport, channel, &frame)) {

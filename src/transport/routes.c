@@ -73,7 +73,7 @@ void eski_route_beat(struct esk_cluster *cluster, struct eski_monitored_node *mo
     } else {
         probe->beats_left--;
     }
-    if (probe->endpoint.channel != NULL) {
+    if (probe->endpoint.channel != nullptr) {
         eski_link_heartbeat(cluster, monitored, &probe->endpoint, is_first);
     }
 }

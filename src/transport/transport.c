@@ -45,20 +45,20 @@ void eski_endpoint_connect(struct esk_transport *transport, struct eski_endpoint
         const struct eski_node_frame request = {
             .type = ESKI_FRAME_RELAY,
             .relay = {options->uuid, peer_info->node, transport->port.index}};
-        eski_node_frame_send(options->network, endpoint->channel, &request, NULL);
+        eski_node_frame_send(options->network, endpoint->channel, &request, nullptr);
     }
-    eski_node_frame_send(options->network, endpoint->channel, &hello, NULL);
+    eski_node_frame_send(options->network, endpoint->channel, &hello, nullptr);
 }
 
 void eski_endpoint_close(const struct esk_cluster *cluster, struct eski_endpoint *endpoint) {
-    if (endpoint->channel != NULL) {
+    if (endpoint->channel != nullptr) {
         cluster->options.network->ops->close(endpoint->channel);
-        endpoint->channel = NULL;
+        endpoint->channel = nullptr;
     }
 }
 
 static void connect_if_due(struct esk_transport *transport, struct eski_outbound_channel *peer) {
-    if (peer->endpoint.channel == NULL && peer->peer_info.status.liveness >= ESK_NODE_STALLED) {
+    if (peer->endpoint.channel == nullptr && peer->peer_info.status.liveness >= ESK_NODE_STALLED) {
         eski_endpoint_connect(transport, &peer->endpoint, &peer->peer_info);
         transport->cluster->options.events->connected(transport->shard, peer->peer_info.node);
     }
@@ -66,7 +66,7 @@ static void connect_if_due(struct esk_transport *transport, struct eski_outbound
 
 static void reconnect_all(struct esk_timer *timer) {
     struct esk_transport *transport = ESK_CONTAINER(timer, struct esk_transport, reconnect);
-    timer->run = NULL;
+    timer->run = nullptr;
     for (size_t i = 0; i < ESKI_PEERS_MAX; i++) {
         connect_if_due(transport, &transport->peers[i]);
     }
@@ -74,7 +74,7 @@ static void reconnect_all(struct esk_timer *timer) {
 
 void eski_outbound_ended(struct esk_transport *transport, struct eski_outbound_channel *peer) {
     atomic_store(&peer->ping_ns, 0);
-    if (transport->reconnect.run == NULL) {
+    if (transport->reconnect.run == nullptr) {
         transport->reconnect.run = reconnect_all;
         esk_timer_start(transport->loop, &transport->reconnect,
                         esk_loop_now_ns(transport->loop) + RECONNECT_MS * ESK_NS_PER_MS);
@@ -104,7 +104,7 @@ static void update_peer(struct esk_transport *transport, struct eski_outbound_ch
     if (peer_info->node == 0 || (is_dead && before.liveness != ESK_NODE_DEAD)) {
         eski_inbound_channels_close(transport, node);
     }
-    if ((is_dead || is_another) && peer->endpoint.channel != NULL) {
+    if ((is_dead || is_another) && peer->endpoint.channel != nullptr) {
         eski_endpoint_close(transport->cluster, &peer->endpoint);
         atomic_store(&peer->ping_ns, 0);
         events->disconnected(transport->shard, node);
@@ -164,7 +164,8 @@ struct esk_node_status esk_transport_status(const struct esk_transport *transpor
 
 size_t esk_transport_arriving_bytes(const struct esk_transport *transport, uint32_t node) {
     const struct esk_peer_channel *channel = find_peer(transport, node)->endpoint.channel;
-    return channel != NULL ? transport->cluster->options.network->ops->arriving_bytes(channel) : 0;
+    return channel != nullptr ? transport->cluster->options.network->ops->arriving_bytes(channel)
+                              : 0;
 }
 
 static size_t send_message(struct esk_transport *transport, struct esk_peer_channel *channel,
@@ -182,7 +183,7 @@ bool esk_transport_send(struct esk_transport *transport, uint32_t node, enum esk
     const struct esk_cluster_options *options = &transport->cluster->options;
     const struct eski_outbound_channel *found = find_peer(transport, node);
     struct esk_peer_channel *channel = found->endpoint.channel;
-    if (channel == NULL) {
+    if (channel == nullptr) {
         return false;
     }
     struct eski_outbound_channel *peer = &transport->peers[found - transport->peers];
@@ -207,7 +208,7 @@ void esk_transport_announce(struct esk_transport *transport, uint32_t only_node,
     const struct esk_message_body body = {.head = bytes};
     for (size_t i = 0; i < ESKI_PEERS_MAX; i++) {
         const struct eski_outbound_channel *peer = &transport->peers[i];
-        if (peer->endpoint.channel != NULL &&
+        if (peer->endpoint.channel != nullptr &&
             (only_node == 0 || only_node == peer->peer_info.node)) {
             send_message(transport, peer->endpoint.channel, kind, ESK_ANY_SHARD, &body);
         }
@@ -218,7 +219,7 @@ bool esk_transport_reply(struct esk_transport *transport, uint64_t channel,
                          enum esk_delivery_kind kind, const struct esk_message_body *body) {
     const struct eski_inbound_channel *inbound =
         esk_u64_map_get(&transport->inbound_by_number, channel);
-    if (inbound == NULL) {
+    if (inbound == nullptr) {
         return false;
     }
     size_t size = send_message(transport, inbound->endpoint.channel, kind, ESK_ANY_SHARD, body);

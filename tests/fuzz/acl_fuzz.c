@@ -17,7 +17,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         esk_acl_encode(&acl, &encoded);
         esk_acl_table_add(table, &acl);
         ESK_ASSERT(esk_acl_table_has(table, &acl));
-        (void)esk_acl_table_match(table, &client, acl.operation, acl.resource, acl.name, NULL);
+        (void)esk_acl_table_match(table, &client, acl.operation, acl.resource, acl.name, nullptr);
     }
     ESK_ASSERT(encoded.size == 0 || memcmp(encoded.data, data, encoded.size) == 0);
     for (struct esk_reader reader = esk_reader(esk_slice(data, size));

@@ -43,7 +43,7 @@ static void read_as_segment(struct esk_slice bytes) {
         {ESK_ARCHIVE_FILE, bytes.size + 5000,
          esk_slice_text("groups/1/00000000000000000000.segment")},
         {ESK_ARCHIVE_DATA, 4096, bytes},
-        {ESK_ARCHIVE_END, 0, esk_slice(NULL, 0)}};
+        {ESK_ARCHIVE_END, 0, esk_slice(nullptr, 0)}};
     struct esk_batch_check check = {0};
     for (size_t i = 0; i < sizeof frames / sizeof *frames; i++) {
         esk_batch_check_frame(&check, &frames[i]);

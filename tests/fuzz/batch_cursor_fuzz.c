@@ -14,8 +14,8 @@ static const char *walk(struct esk_batch_cursor *cursor, const uint8_t *bytes) {
         const uint8_t *batch = bytes + cursor->position;
         uint64_t due = cursor->next_offset;
         const char *fault = esk_batch_cursor_peek(cursor, batch);
-        fault = fault == NULL ? esk_batch_cursor_take(cursor, batch) : fault;
-        if (fault != NULL) {
+        fault = fault == nullptr ? esk_batch_cursor_take(cursor, batch) : fault;
+        if (fault != nullptr) {
             ESK_ASSERT(bytes + cursor->position == batch);
             return fault;
         }
@@ -27,7 +27,7 @@ static const char *walk(struct esk_batch_cursor *cursor, const uint8_t *bytes) {
         ESK_ASSERT(cursor->next_offset <= cursor->end_offset);
         ESK_ASSERT(cursor->position <= cursor->end_position);
     }
-    return NULL;
+    return nullptr;
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
@@ -48,6 +48,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     ESK_ASSERT(stream.cursor.next_offset == cursor.next_offset);
     /* A stream still waits for the rest of an incomplete header. */
     bool has_header = size - cursor.position >= ESK_BATCH_HEADER_BYTES;
-    ESK_ASSERT((stream.fault != NULL) == (fault != NULL && has_header));
+    ESK_ASSERT((stream.fault != nullptr) == (fault != nullptr && has_header));
     return 0;
 }

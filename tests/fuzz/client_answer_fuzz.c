@@ -54,7 +54,7 @@ static struct esk_pipeline *make(uint8_t flags, struct seen *seen) {
     options.answer_bytes_max = 1 << 20;
     options.gzip = (flags & 2) != 0;
     options.idempotent = (flags & 4) != 0;
-    enum esk_client_code code = eski_pipeline_create(&options, &pipeline, NULL);
+    enum esk_client_code code = eski_pipeline_create(&options, &pipeline, nullptr);
     ESK_ASSERT(code == ESK_CLIENT_OK);
     pipeline->state = flags & 1 ? ESKI_PIPELINE_HELLO : ESKI_PIPELINE_UP;
     pipeline->has_gzip = (flags & 3) == 2;
@@ -68,22 +68,22 @@ static struct esk_pipeline *make(uint8_t flags, struct seen *seen) {
     };
     bool adds = (flags & 8) != 0;
     const struct esk_client_header header = {"h", 1, "1", 1};
-    const struct esk_client_headers headers[2] = {{&header, 1}, {NULL, 0}};
+    const struct esk_client_headers headers[2] = {{&header, 1}, {nullptr, 0}};
     const struct esk_client_read read = {.topic = "t", .max_records = MAX_RECORDS};
-    code = esk_pipeline_produce_with_headers(pipeline, "t", records, adds ? headers : NULL, 2, see,
-                                             seen, NULL);
+    code = esk_pipeline_produce_with_headers(pipeline, "t", records, adds ? headers : nullptr, 2,
+                                             see, seen, nullptr);
     ESK_ASSERT(code == ESK_CLIENT_OK);
-    code = adds ? esk_pipeline_fetch(pipeline, &read, see, seen, NULL)
-                : esk_pipeline_consume(pipeline, "t", 0, 0, MAX_RECORDS, 100, see, seen, NULL);
+    code = adds ? esk_pipeline_fetch(pipeline, &read, see, seen, nullptr)
+                : esk_pipeline_consume(pipeline, "t", 0, 0, MAX_RECORDS, 100, see, seen, nullptr);
     ESK_ASSERT(code == ESK_CLIENT_OK);
-    code = adds ? esk_pipeline_commit(pipeline, "g", "t", 0, 1, see, seen, NULL)
-                : esk_pipeline_ping(pipeline, "ping", 4, see, seen, NULL);
+    code = adds ? esk_pipeline_commit(pipeline, "g", "t", 0, 1, see, seen, nullptr)
+                : esk_pipeline_ping(pipeline, "ping", 4, see, seen, nullptr);
     ESK_ASSERT(code == ESK_CLIENT_OK);
     for (uint32_t i = 0; i < pipeline->slot_count; i++) {
         pipeline->slots[i]->is_sent = true;
         pipeline->sent++;
     }
-    pipeline->unsent = NULL;
+    pipeline->unsent = nullptr;
     return pipeline;
 }
 

@@ -10,7 +10,7 @@
 #define SLOW_FLAG_POSITION 56
 
 static void restore(void *copy, struct esk_slice payload) {
-    ESK_ASSERT(esk_catalogue_apply(copy, payload, NULL, NULL) == ESK_OK);
+    ESK_ASSERT(esk_catalogue_apply(copy, payload, nullptr, nullptr) == ESK_OK);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
@@ -37,7 +37,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct esk_error error;
     esk_catalogue_init(&made, 17);
     esk_catalogue_init(&copy, 17);
-    if (esk_catalogue_apply(&made, esk_slice(data, size), NULL, &error) == ESK_OK &&
+    if (esk_catalogue_apply(&made, esk_slice(data, size), nullptr, &error) == ESK_OK &&
         made.by_id.count == 0) {
         eski_cluster_snapshot(&made, restore, &copy);
         ESK_ASSERT(copy.placements.count == made.placements.count);

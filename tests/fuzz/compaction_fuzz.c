@@ -33,11 +33,11 @@ static void fill_map(struct esk_key_map *map, struct esk_slice batch,
     struct esk_record record;
     bool odd = false;
     esk_buffer_init(&scratch);
-    if (esk_batch_records(batch, header, LIMIT_BYTES, &scratch, &records, NULL) == ESK_OK) {
+    if (esk_batch_records(batch, header, LIMIT_BYTES, &scratch, &records, nullptr) == ESK_OK) {
         struct esk_record_iterator at = esk_record_iterator(records, header->record_count);
         while (esk_record_next(&at, &record)) {
             odd = !odd;
-            if (odd && record.key.data != NULL) {
+            if (odd && record.key.data != nullptr) {
                 esk_key_map_put(map, esk_key_map_hash(map, record.key), INT64_MAX);
             }
         }
@@ -58,16 +58,16 @@ static void check_outcome(struct esk_compaction_filter *filter,
     uint8_t *copy = esk_alloc(outcome->batch.size);
     memcpy(copy, outcome->batch.data, outcome->batch.size);
     struct esk_slice batch = esk_slice(copy, outcome->batch.size);
-    if (esk_batch_check(batch, &limits, &found, NULL, NULL) == ESK_OK) {
+    if (esk_batch_check(batch, &limits, &found, nullptr, nullptr) == ESK_OK) {
         ESK_ASSERT((uint64_t)found.record_count + outcome->removed ==
                    (uint64_t)header->record_count);
         ESK_ASSERT(found.base_offset == header->base_offset);
         ESK_ASSERT(found.last_offset_delta == header->last_offset_delta);
         struct esk_compaction_outcome again;
-        ESK_ASSERT(esk_compaction_filter_batch(filter, batch, &found, &again, NULL) == ESK_OK);
+        ESK_ASSERT(esk_compaction_filter_batch(filter, batch, &found, &again, nullptr) == ESK_OK);
         ESK_ASSERT(!again.changed);
     } else { /* The filter does not validate record headers or timestamps. */
-        ESK_ASSERT(esk_batch_parse(batch, &found, NULL) == ESK_OK);
+        ESK_ASSERT(esk_batch_parse(batch, &found, nullptr) == ESK_OK);
         ESK_ASSERT(esk_batch_crc_valid(batch.data, &found));
     }
     free(copy);
@@ -85,7 +85,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct esk_key_map map;
     struct esk_compaction_filter filter;
     struct esk_compaction_outcome outcome;
-    ESK_ASSERT(esk_batch_parse(esk_slice(batch, size), &header, NULL) == ESK_OK);
+    ESK_ASSERT(esk_batch_parse(esk_slice(batch, size), &header, nullptr) == ESK_OK);
     esk_key_map_init(&map, 4096, UINT64_MAX, 1);
     esk_compaction_filter_init(&filter);
     filter.map = &map;
@@ -98,7 +98,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (data[0] & 1) {
         fill_map(&map, esk_slice(batch, size), &header);
     }
-    if (esk_compaction_filter_batch(&filter, esk_slice(batch, size), &header, &outcome, NULL) ==
+    if (esk_compaction_filter_batch(&filter, esk_slice(batch, size), &header, &outcome, nullptr) ==
         ESK_OK) {
         check_outcome(&filter, &outcome, &header);
     }

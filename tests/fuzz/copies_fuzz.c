@@ -45,7 +45,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (eski_inventory_serde(DECODER(input, &arena), &inventory)) {
         for (size_t i = 0; i < inventory.file_count; i++) {
             ESK_ASSERT(inventory.files[i].path[0] != '/');
-            ESK_ASSERT(strstr(inventory.files[i].path, "/..") == NULL);
+            ESK_ASSERT(strstr(inventory.files[i].path, "/..") == nullptr);
         }
     }
     struct eski_audits audits = {0};

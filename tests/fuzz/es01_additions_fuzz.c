@@ -12,7 +12,7 @@
 static void try_query(uint8_t opcode, struct esk_slice payload) {
     struct esk_es01_query query;
     struct esk_buffer again;
-    if (esk_es01_query_parse(opcode, payload, &query, NULL) != ESK_OK) {
+    if (esk_es01_query_parse(opcode, payload, &query, nullptr) != ESK_OK) {
         return;
     }
     esk_buffer_init(&again);
@@ -47,7 +47,7 @@ static void try_append(struct esk_slice payload, bool has_options) {
     struct esk_es01_produce produce;
     struct esk_es01_record record;
     struct esk_reader r;
-    if (esk_es01_produce_parse(payload, &produce, &r, NULL) != ESK_OK) {
+    if (esk_es01_produce_parse(payload, &produce, &r, nullptr) != ESK_OK) {
         return;
     }
     for (uint32_t i = 0; i < produce.record_count; i++) {
@@ -67,7 +67,7 @@ static void try_conditional_append(struct esk_slice payload) {
         esk_es01_mismatch_write(again, end_offset);
         ESK_ASSERT(esk_slice_equal(esk_slice(again, ESK_ES01_MISMATCH_BYTES), payload));
     }
-    if (esk_es01_condition_take(&payload, &condition, NULL) == ESK_OK) {
+    if (esk_es01_condition_take(&payload, &condition, nullptr) == ESK_OK) {
         esk_es01_condition_write(again, &condition);
         ESK_ASSERT(memcmp(again, payload.data + payload.size, ESK_ES01_CONDITION_BYTES) == 0);
         try_append(payload, false);
@@ -77,7 +77,7 @@ static void try_conditional_append(struct esk_slice payload) {
 static void try_fetch(struct esk_slice payload) {
     struct esk_es01_consume consume;
     uint32_t wait_ms;
-    if (esk_es01_fetch_parse(payload, &consume, &wait_ms, NULL) == ESK_OK) {
+    if (esk_es01_fetch_parse(payload, &consume, &wait_ms, nullptr) == ESK_OK) {
         ESK_ASSERT(payload.size ==
                    ESK_ES01_CONSUME_BYTES(consume.topic.size) + ESK_ES01_WAIT_BYTES);
     }

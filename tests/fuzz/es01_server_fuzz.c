@@ -83,7 +83,7 @@ static void check_responses(struct esk_slice bytes, uint64_t unanswered_ids) {
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct esk_reader input = esk_reader(esk_slice(data, ESK_MIN(size, LOOPBACK_INPUT_BYTES_MAX)));
     struct esk_buffer bytes = {0};
-    if (loopback_prepare(NULL)) {
+    if (loopback_prepare(nullptr)) {
         create_topic();
     }
     uint8_t flags = esk_read_u8(&input);

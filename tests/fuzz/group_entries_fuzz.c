@@ -23,7 +23,7 @@ static void restore(void *offsets, struct esk_slice payload) {
  * limit. */
 static bool is_absurd(struct esk_slice payload) {
     struct esk_offsets_change change;
-    return esk_offsets_decode(payload, &change, NULL) == ESK_OK &&
+    return esk_offsets_decode(payload, &change, nullptr) == ESK_OK &&
            ((change.kind == ESK_OFFSETS_GROUP_ASSIGNED &&
              change.group_assigned.generation > UINT64_C(1) << 61) ||
             (change.kind == ESK_OFFSETS_SERVED_CHANGED &&

@@ -13,7 +13,7 @@ static enum esk_err feed(struct esk_http_answer *answer, struct esk_slice input,
         size_t left = input.size - *taken;
         size_t consumed;
         struct esk_slice next = esk_slice(input.data + *taken, left < piece ? left : piece);
-        err = esk_http_answer_feed(answer, next, &consumed, NULL);
+        err = esk_http_answer_feed(answer, next, &consumed, nullptr);
         ESK_ASSERT(consumed <= next.size);
         ESK_ASSERT(err != ESK_ERR_AGAIN || consumed == next.size);
         *taken += consumed;

@@ -44,12 +44,12 @@ static void check_origin(struct esk_slice bytes) {
 /* Decompresses the bytes after the head according to its Content-Encoding. */
 static void check_coding(struct esk_slice body) {
     enum esk_http_coding coding;
-    if (esk_http_coding_find(&head, &coding, NULL) != ESK_OK || coding == ESK_HTTP_PLAIN) {
+    if (esk_http_coding_find(&head, &coding, nullptr) != ESK_OK || coding == ESK_HTTP_PLAIN) {
         return;
     }
     struct esk_buffer out;
     esk_buffer_init(&out);
-    enum esk_err err = esk_http_inflate(coding, body, BODY_BYTES_MAX, &out, NULL);
+    enum esk_err err = esk_http_inflate(coding, body, BODY_BYTES_MAX, &out, nullptr);
     ESK_ASSERT(err == ESK_OK || err == ESK_ERR_INVALID || err == ESK_ERR_TOO_LARGE);
     ESK_ASSERT(err == ESK_ERR_TOO_LARGE || out.size <= BODY_BYTES_MAX);
     esk_buffer_fini(&out);
@@ -69,7 +69,7 @@ static void check_head(struct esk_slice input) {
     }
     check_origin(bytes);
     struct esk_slice token;
-    if (esk_http_token_find(&head, &token, NULL) == ESK_OK) {
+    if (esk_http_token_find(&head, &token, nullptr) == ESK_OK) {
         check_inside(token, bytes);
     }
     struct esk_arena arena;
@@ -94,7 +94,7 @@ static void check_pieces(struct esk_slice input, enum esk_err expected) {
     enum esk_err err = ESK_ERR_AGAIN;
     size_t scanned = 0;
     for (size_t size = 1; size <= input.size && err == ESK_ERR_AGAIN; size++) {
-        err = esk_http_head_parse(esk_slice(input.data, size), &scanned, &same, NULL);
+        err = esk_http_head_parse(esk_slice(input.data, size), &scanned, &same, nullptr);
     }
     ESK_ASSERT(err == expected);
     ESK_ASSERT(err != ESK_OK || same.size == head.size);
@@ -109,7 +109,7 @@ static enum esk_err feed(struct esk_slice input, size_t step, struct esk_buffer 
         size_t size = input.size - *taken < step ? input.size - *taken : step;
         size_t consumed;
         err = esk_http_chunks_feed(chunks, esk_slice(input.data + *taken, size), BODY_BYTES_MAX,
-                                   body, &consumed, NULL);
+                                   body, &consumed, nullptr);
         ESK_ASSERT(consumed <= size && body->size <= BODY_BYTES_MAX);
         *taken += consumed;
     }

@@ -35,10 +35,10 @@ static void move_bytes(struct esk_slice *rest, size_t size, struct esk_buffer *b
 static void take_body(struct esk_slice head, struct esk_slice *rest, struct esk_buffer *body) {
     if (loopback_contains(head, LENGTH)) {
         (void)loopback_take(&head, LENGTH);
-        move_bytes(rest, strtoul((const char *)head.data, NULL, 10), body);
+        move_bytes(rest, strtoul((const char *)head.data, nullptr, 10), body);
     } else if (loopback_contains(head, "\r\nTransfer-Encoding: chunked")) {
         for (size_t size = 1; size > 0 && rest->size > 0;) {
-            size = strtoul((const char *)loopback_take(rest, "\r\n").data, NULL, 16);
+            size = strtoul((const char *)loopback_take(rest, "\r\n").data, nullptr, 16);
             move_bytes(rest, size, body);
             ESK_ASSERT(loopback_take(rest, "\r\n").size == 0);
         }
@@ -68,7 +68,7 @@ static void check_responses(struct esk_slice rest) {
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct esk_buffer bytes = {0};
-    loopback_prepare(NULL);
+    loopback_prepare(nullptr);
     make_requests(esk_slice(data, ESK_MIN(size, LOOPBACK_INPUT_BYTES_MAX)), &bytes);
     /* A response to HEAD lacks the body that it announces, and a schema's text need not be JSON. */
     bool is_checked = !loopback_contains(esk_buffer_slice(&bytes), "HEAD") &&

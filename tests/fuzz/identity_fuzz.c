@@ -18,15 +18,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
                                                  "oidc:",  "aud",       "realm.roles"};
     struct esk_slice input = esk_slice(data, size);
     struct esk_jwt jwt;
-    if (esk_jwt_read(input, &policy, NOW_MS, &jwt, NULL) == ESK_OK) {
-        ESK_ASSERT(jwt.algorithm != NULL);
+    if (esk_jwt_read(input, &policy, NOW_MS, &jwt, nullptr) == ESK_OK) {
+        ESK_ASSERT(jwt.algorithm != nullptr);
         ESK_ASSERT(jwt.expires_ms > NOW_MS);
         ESK_ASSERT(strlen(jwt.user) > strlen(policy.user_prefix));
     }
     esk_jwt_fini(&jwt);
 
     struct esk_key_set *keys;
-    if (esk_key_set_create(input, &keys, NULL) == ESK_OK) {
+    if (esk_key_set_create(input, &keys, nullptr) == ESK_OK) {
         static const struct esk_jwt_algorithm algorithm = {"ES256", "P-256"};
         jwt.algorithm = &algorithm;
         ESK_ASSERT(
@@ -38,7 +38,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
 
     struct esk_user_rules *rules;
     char *text = esk_text_format("%.*s", (int)size, size > 0 ? (const char *)data : "");
-    if (esk_user_rules_create(text, &rules, NULL) == ESK_OK) {
+    if (esk_user_rules_create(text, &rules, nullptr) == ESK_OK) {
         free(esk_user_rules_apply(rules, "CN=ann,O=Shop", "URI:spiffe://shop/ann"));
         esk_user_rules_destroy(rules);
     }

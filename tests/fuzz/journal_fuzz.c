@@ -30,7 +30,7 @@ static void make_frames_right(uint8_t *bytes, size_t size) {
 static void fuzz_header(const uint8_t *bytes, size_t size) {
     struct eski_file_header header;
     uint8_t again[ESKI_BLOCK_BYTES];
-    if (size >= sizeof(again) && eski_file_header_decode(bytes, &header, NULL) == ESK_OK) {
+    if (size >= sizeof(again) && eski_file_header_decode(bytes, &header, nullptr) == ESK_OK) {
         eski_file_header_encode(&header, again);
         ESK_ASSERT(memcmp(again, bytes, 8) == 0 && memcmp(again + 16, bytes + 16, 48) == 0);
     }
@@ -64,7 +64,8 @@ static void fuzz_frame(const uint8_t *bytes, size_t size) {
         esk_slice(bytes + ESKI_FRAME_HEADER_BYTES, header.used - ESKI_FRAME_HEADER_BYTES));
     struct eski_record record;
     const uint8_t *at = reader.at;
-    while (esk_reader_left(&reader) > 0 && eski_record_decode(&reader, &record, NULL) == ESK_OK) {
+    while (esk_reader_left(&reader) > 0 &&
+           eski_record_decode(&reader, &record, nullptr) == ESK_OK) {
         check_record(&record, at, (size_t)(reader.at - at));
         at = reader.at;
     }
@@ -86,10 +87,10 @@ static void fuzz_recovery(const uint8_t *bytes, size_t size) {
     struct esk_file *file;
     struct esk_slice slice = esk_slice(bytes, size);
     enum esk_err err = esk_file_open(&disk.platform, FOLDER "/0000000000000001.journal",
-                                     ESK_FILE_WRITE | ESK_FILE_CREATE, &file, NULL);
+                                     ESK_FILE_WRITE | ESK_FILE_CREATE, &file, nullptr);
     ESK_ASSERT(err == ESK_OK);
-    err = esk_file_write(file, &slice, 1, 0, NULL);
-    ESK_ASSERT(err == ESK_OK && esk_file_sync(file, NULL) == ESK_OK);
+    err = esk_file_write(file, &slice, 1, 0, nullptr);
+    ESK_ASSERT(err == ESK_OK && esk_file_sync(file, nullptr) == ESK_OK);
     esk_file_close(file);
     const struct esk_journal_options options = {.platform = &disk.platform, .folder = FOLDER};
     struct esk_journal_recovery *recovery;

@@ -29,7 +29,7 @@ static void on_warning(void *context, const struct esk_kafka_scan_node *parent,
 }
 
 static void on_open(void *context, const struct esk_kafka_scan_node *node) {
-    ((struct oddities *)context)->tags += node->part == ESK_KAFKA_PART_TAG && node->op != NULL;
+    ((struct oddities *)context)->tags += node->part == ESK_KAFKA_PART_TAG && node->op != nullptr;
 }
 
 static void check_encoding(const struct esk_kafka_layout *layout, const void *body,
@@ -76,7 +76,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct esk_slice bytes = esk_slice(data + CHOICE_BYTES, size - CHOICE_BYTES);
     struct esk_arena arena;
     struct esk_error error;
-    const void *body = NULL;
+    const void *body = nullptr;
     size_t used = 0;
     esk_arena_init(&arena, ARENA_BYTES);
     enum esk_err err =
@@ -86,13 +86,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct esk_kafka_scan scan;
     esk_kafka_scan_init(&scan, bytes, &visitor);
     scan.shallow_records = true;
-    bool scanned = esk_kafka_scan_struct(&scan, layout, NULL);
+    bool scanned = esk_kafka_scan_struct(&scan, layout, nullptr);
     if (err == ESK_OK) {
         ESK_ASSERT(scanned && (size_t)(scan.at - scan.start) == used);
         check_encoding(layout, body, esk_slice(bytes.data, used), &oddities);
     } else if (err == ESK_ERR_CORRUPT) {
         ESK_ASSERT(!scanned && scan.problem_position <= bytes.size);
-        ESK_ASSERT(strstr(error.text, message->name) != NULL);
+        ESK_ASSERT(strstr(error.text, message->name) != nullptr);
     } else {
         ESK_ASSERT(err == ESK_ERR_TOO_LARGE);
     }

@@ -22,7 +22,7 @@ static void on_message(void *context, const struct esk_atlas_input *input) {
     struct esk_atlas_sink sink;
     struct esk_atlas_problem problem;
     (void)context;
-    esk_atlas_sink_init(&sink, NULL);
+    esk_atlas_sink_init(&sink, nullptr);
     bool good = esk_atlas_tree(input, VALUE_CHARS, &sink, &problem);
     ESK_ASSERT(good || problem.offset <= input->bytes.size);
     esk_atlas_warnings(input, "", &sink);
@@ -39,7 +39,7 @@ static const struct esk_capture_visitor visitor = {.message = on_message, .note 
 
 static size_t warnings(const struct esk_atlas_input *input) {
     struct esk_atlas_sink sink;
-    esk_atlas_sink_init(&sink, NULL);
+    esk_atlas_sink_init(&sink, nullptr);
     size_t count = esk_atlas_warnings(input, "", &sink);
     esk_atlas_sink_fini(&sink);
     return count;
@@ -57,12 +57,12 @@ static void check_way_back(struct esk_atlas_input *input, struct esk_atlas_sink 
     memset(esk_buffer_grow(&json->buffer, ESK_JSON_PADDING), 0, ESK_JSON_PADDING);
     ESK_ASSERT(esk_json_document_parse(document, esk_slice(json->buffer.data, size), &root,
                                        &error) == ESK_OK);
-    if (warnings(input) > 0 || (input->message == NULL && input->version != 2))
+    if (warnings(input) > 0 || (input->message == nullptr && input->version != 2))
         return; /* Such an input need not survive a round trip. */
     esk_buffer_init(&bytes);
-    esk_atlas_sink_init(&again, NULL);
+    esk_atlas_sink_init(&again, nullptr);
     enum esk_err err = esk_atlas_from_json(input, &root, &bytes, &error);
-    if (input->message != NULL) {
+    if (input->message != nullptr) {
         ESK_ASSERT(err == ESK_OK);
         input->bytes = esk_buffer_slice(&bytes);
         ESK_ASSERT(esk_atlas_json_line(input, &again));
@@ -76,8 +76,8 @@ static void check_way_back(struct esk_atlas_input *input, struct esk_atlas_sink 
 static void check_named(struct esk_atlas_input *input, bool tree) {
     struct esk_atlas_sink json;
     if (tree)
-        on_message(NULL, input);
-    esk_atlas_sink_init(&json, NULL);
+        on_message(nullptr, input);
+    esk_atlas_sink_init(&json, nullptr);
     if (esk_atlas_json_line(input, &json))
         check_way_back(input, &json);
     esk_atlas_sink_fini(&json);
@@ -103,7 +103,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     const struct esk_kafka_message *messages = esk_kafka_messages(&count);
     size_t choice = esk_load_u16(data) % (count + 4);
     struct esk_slice bytes = esk_slice(data + CHOICE_BYTES, size - CHOICE_BYTES);
-    struct esk_atlas_input input = {NULL, data[2] % 3, bytes};
+    struct esk_atlas_input input = {nullptr, data[2] % 3, bytes};
     if (choice == count && data[2] % 2 == 1) {
         decode_hex(bytes);
     } else if (choice == count) {

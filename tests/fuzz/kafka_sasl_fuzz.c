@@ -56,7 +56,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         ESK_ASSERT(!step.is_last);
         /* Success with an empty secret would admit the client without any check. */
         ESK_ASSERT(eski_sasl_plain(&step) != ESK_OK || step.secret.size > 0);
-        step.secret = esk_slice(NULL, 0);
+        step.secret = esk_slice(nullptr, 0);
         ESK_ASSERT(eski_sasl_bearer(&step) != ESK_OK || step.secret.size > 0);
     }
     void **rooms = (void *)allocations.data;

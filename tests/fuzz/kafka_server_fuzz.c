@@ -22,7 +22,7 @@ static void make_frames(struct esk_slice input, struct esk_buffer *out) {
     for (size_t at = 0; at < out->size; at++) {
         struct esk_batch_header header;
         uint8_t *batch = out->data + at;
-        if (esk_batch_parse(esk_slice(batch, out->size - at), &header, NULL) == ESK_OK) {
+        if (esk_batch_parse(esk_slice(batch, out->size - at), &header, nullptr) == ESK_OK) {
             esk_store_u32(batch + ESK_BATCH_AT_CRC,
                           esk_crc32c(0, batch + ESK_BATCH_AT_ATTRIBUTES,
                                      header.size_bytes - ESK_BATCH_AT_ATTRIBUTES));
@@ -31,7 +31,7 @@ static void make_frames(struct esk_slice input, struct esk_buffer *out) {
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-    loopback_prepare(NULL);
+    loopback_prepare(nullptr);
     struct esk_buffer bytes = {0};
     make_frames(esk_slice(data, ESK_MIN(size, LOOPBACK_INPUT_BYTES_MAX)), &bytes);
     loopback_exchange(LOOPBACK_KAFKA, &bytes);

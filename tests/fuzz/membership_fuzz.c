@@ -13,7 +13,7 @@ static void check_same(const struct esk_membership *membership) {
     esk_buffer_init(&bytes);
     esk_buffer_init(&again);
     esk_membership_encode(membership, &bytes);
-    ESK_ASSERT(esk_membership_decode(esk_buffer_slice(&bytes), &read, NULL) == ESK_OK);
+    ESK_ASSERT(esk_membership_decode(esk_buffer_slice(&bytes), &read, nullptr) == ESK_OK);
     esk_membership_encode(&read, &again);
     ESK_ASSERT(esk_slice_equal(esk_buffer_slice(&bytes), esk_buffer_slice(&again)));
     esk_membership_fini(&read);
@@ -55,7 +55,7 @@ static void check_assignment(struct esk_membership *membership) {
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct esk_membership membership;
     if (size > 1u << 16 ||
-        esk_membership_decode(esk_slice(data, size), &membership, NULL) != ESK_OK) {
+        esk_membership_decode(esk_slice(data, size), &membership, nullptr) != ESK_OK) {
         return 0;
     }
     check_same(&membership);

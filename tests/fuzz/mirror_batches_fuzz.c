@@ -29,7 +29,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         return 0;
     }
     struct esk_block *records = esk_block_copy(esk_slice(data + 3, size - 3));
-    const struct esk_kafka_fetch_response_aborted_transaction aborted = {data[1], data[2], NULL};
+    const struct esk_kafka_fetch_response_aborted_transaction aborted = {data[1], data[2], nullptr};
     const struct esk_kafka_fetch_response_partition_data response = {
         .last_stable_offset = ESK_MIRRORED_OFFSET_MAX,
         .aborted_transactions = {&aborted, 1},

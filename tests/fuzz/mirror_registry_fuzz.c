@@ -24,8 +24,8 @@ static enum esk_err get(struct esk_registry_client *client, struct esk_registry_
 static void apply(struct esk_catalogue *catalogue, struct esk_catalogue_change *entry) {
     if (entry->kind != 0) {
         struct esk_block *payload = esk_catalogue_payload(entry);
-        enum esk_err err =
-            esk_catalogue_apply(catalogue, esk_slice(payload->data, payload->size), NULL, NULL);
+        enum esk_err err = esk_catalogue_apply(catalogue, esk_slice(payload->data, payload->size),
+                                               nullptr, nullptr);
         ESK_ASSERT(err == ESK_OK);
         esk_block_release(payload);
     }
@@ -35,14 +35,14 @@ static void apply(struct esk_catalogue *catalogue, struct esk_catalogue_change *
 static void copy(struct esk_catalogue *catalogue, const struct esk_registry_reading *reading) {
     struct esk_catalogue_change entry = {0};
     struct eski_schema_plan plan = {.catalogue = catalogue, .mirror_id = 1, .reading = reading};
-    plan.keeps_all = eski_schema_plan_check_source(&plan, NULL) != ESK_OK;
+    plan.keeps_all = eski_schema_plan_check_source(&plan, nullptr) != ESK_OK;
     void *value;
-    for (size_t at = 0; esk_map_next(&reading->subjects, &at, NULL, &value);) {
+    for (size_t at = 0; esk_map_next(&reading->subjects, &at, nullptr, &value);) {
         const struct esk_registry_subject *subject = value;
         eski_schema_plan_settings(&plan, subject, &entry);
         apply(catalogue, &entry);
-        for (size_t each = 0; esk_u64_map_next(&subject->versions, &each, NULL, &value);) {
-            (void)eski_schema_plan_version(&plan, value, &entry, NULL);
+        for (size_t each = 0; esk_u64_map_next(&subject->versions, &each, nullptr, &value);) {
+            (void)eski_schema_plan_version(&plan, value, &entry, nullptr);
             apply(catalogue, &entry);
         }
     }
@@ -55,7 +55,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     input = esk_reader(esk_slice(data, size));
     for (enum esk_err err = ESK_OK; err == ESK_OK;) {
         struct esk_registry_reading reading = {0};
-        err = esk_registry_read(&(struct esk_registry_client){.get = get}, &reading, NULL);
+        err = esk_registry_read(&(struct esk_registry_client){.get = get}, &reading, nullptr);
         for (int pass = 0; err == ESK_OK && pass < 4; pass++) {
             copy(&catalogue, &reading);
         }

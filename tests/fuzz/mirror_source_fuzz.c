@@ -12,7 +12,7 @@ static unsigned ends;
 
 static void on_done(struct esk_source_call *call) {
     ends++;
-    ESK_ASSERT((call->response != NULL) == (call->error.code == ESK_OK));
+    ESK_ASSERT((call->response != nullptr) == (call->error.code == ESK_OK));
     for (const char *at = call->error.text; *at != '\0'; at++) {
         ESK_ASSERT(*at >= ' ' && *at <= '~');
     }
@@ -40,8 +40,8 @@ static const void *empty_request(enum esk_source_api api) {
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     static struct fake_source source;
-    const uint8_t *nul = size > 1 ? memchr(data + 1, 0, size - 1) : NULL;
-    if (nul == NULL) {
+    const uint8_t *nul = size > 1 ? memchr(data + 1, 0, size - 1) : nullptr;
+    if (nul == nullptr) {
         return 0;
     }
     fake_source_init(&source, esk_slice(data + 1, (size_t)(nul - data) - 1));

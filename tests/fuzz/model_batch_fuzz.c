@@ -16,7 +16,8 @@ static void read_back(struct esk_slice batch, const struct esk_batch_header *hea
     struct esk_buffer scratch;
     esk_buffer_init(&scratch);
     struct esk_slice records;
-    ESK_ASSERT(esk_batch_records(batch, header, LIMIT_BYTES, &scratch, &records, NULL) == ESK_OK);
+    ESK_ASSERT(esk_batch_records(batch, header, LIMIT_BYTES, &scratch, &records, nullptr) ==
+               ESK_OK);
     ESK_ASSERT(esk_batch_codec(header) == ESK_CODEC_NONE || records.size <= LIMIT_BYTES);
     struct esk_record_iterator iterator = esk_record_iterator(records, header->record_count);
     struct esk_record record;

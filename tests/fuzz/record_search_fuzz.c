@@ -7,8 +7,8 @@
 #include <stdlib.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-    const uint8_t *end = size > 0 ? memchr(data, '\n', size) : NULL;
-    if (end == NULL || end == data) {
+    const uint8_t *end = size > 0 ? memchr(data, '\n', size) : nullptr;
+    if (end == nullptr || end == data) {
         return 0;
     }
     const struct esk_slice text = esk_slice(data, (size_t)(end - data));

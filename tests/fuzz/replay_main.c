@@ -13,7 +13,7 @@ static void replay_file(const char *path) {
         perror(path);
         exit(1);
     }
-    uint8_t *data = NULL;
+    uint8_t *data = nullptr;
     size_t size = 0;
     size_t count;
     do {
@@ -40,7 +40,7 @@ static int replay_folder(const char *folder) {
     }
     int count = 0;
     struct dirent *entry;
-    while ((entry = readdir(directory)) != NULL) {
+    while ((entry = readdir(directory)) != nullptr) {
         if (entry->d_name[0] != '.') {
             char path[4096];
             (void)snprintf(path, sizeof path, "%s/%s", folder, entry->d_name);

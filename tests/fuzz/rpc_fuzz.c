@@ -11,19 +11,19 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct esk_arena arena = {0};
     struct esk_serde serde = {.in = esk_reader(esk_slice(data, size)), .arena = &arena};
     const struct esk_rpc_kind *kind = eski_rpc_kinds[esk_read_u8(&serde.in) % ESK_RPC_NUMBER_LIMIT];
-    if (kind == NULL) {
+    if (kind == nullptr) {
         return 0;
     }
     struct esk_rpc *rpc = esk_alloc_zeroed(1, kind->size);
     rpc->kind = kind;
     rpc->arena = &arena;
-    if (kind->request != NULL) {
+    if (kind->request != nullptr) {
         kind->request(&serde, rpc);
     }
-    if (kind->answer != NULL && !serde.in.failed) {
+    if (kind->answer != nullptr && !serde.in.failed) {
         kind->answer(&serde, rpc);
     }
-    if (kind->clean != NULL) {
+    if (kind->clean != nullptr) {
         kind->clean(rpc);
     }
     esk_arena_fini(&arena);

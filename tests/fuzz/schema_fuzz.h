@@ -25,7 +25,7 @@ static inline bool check_one(enum esk_schema_type type, struct esk_slice text, b
         err = esk_schema_backward(type, esk_schema_standalone(text), esk_schema_standalone(text),
                                   &error);
         ESK_ASSERT(err == ESK_OK ||
-                   (err == ESK_ERR_INVALID && strstr(error.text, "too complex") != NULL));
+                   (err == ESK_ERR_INVALID && strstr(error.text, "too complex") != nullptr));
         err = ESK_OK;
     }
     if (err == ESK_OK && is_text) {
@@ -46,7 +46,7 @@ static inline bool check_one(enum esk_schema_type type, struct esk_slice text, b
         esk_schema_repair_json(type, text, &again);
     }
     text = again.size > 0 ? esk_buffer_slice(&again) : text;
-    ESK_ASSERT(esk_schema_identify(type, esk_schema_standalone(text), true, &identity, NULL) ==
+    ESK_ASSERT(esk_schema_identify(type, esk_schema_standalone(text), true, &identity, nullptr) ==
                    ESK_OK ||
                err != ESK_OK);
     esk_schema_identity_fini(&identity);
@@ -76,8 +76,8 @@ static inline void check_input(enum esk_schema_type type, const uint8_t *data, s
     struct esk_slice texts[3];
     size_t count = 0;
     for (size_t at = 0; count < 3 && at <= size; count++) {
-        const uint8_t *end = count < 2 && size > at ? memchr(data + at, 0, size - at) : NULL;
-        texts[count] = esk_slice(data + at, end != NULL ? (size_t)(end - data) - at : size - at);
+        const uint8_t *end = count < 2 && size > at ? memchr(data + at, 0, size - at) : nullptr;
+        texts[count] = esk_slice(data + at, end != nullptr ? (size_t)(end - data) - at : size - at);
         at += texts[count].size + 1;
     }
     bool good = check_one(type, texts[0], is_text);

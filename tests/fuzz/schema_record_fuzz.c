@@ -11,7 +11,7 @@ static void check_is_json(struct esk_buffer *text) {
     struct esk_json_document *document = esk_json_document_create();
     struct esk_json_value root;
     memset(esk_buffer_grow(text, ESK_JSON_PADDING), 0, ESK_JSON_PADDING);
-    ESK_ASSERT(esk_json_document_parse(document, esk_buffer_slice(text), &root, NULL) == ESK_OK);
+    ESK_ASSERT(esk_json_document_parse(document, esk_buffer_slice(text), &root, nullptr) == ESK_OK);
     esk_json_document_destroy(document);
 }
 
@@ -25,7 +25,7 @@ static void check_record(const struct esk_schema_codec *codec, struct esk_slice 
         check_is_json(&json);
         record = esk_buffer_slice(&json);
     }
-    if (esk_schema_encode(codec, &workspace, record, esk_slice(NULL, 0), &payload, &error) ==
+    if (esk_schema_encode(codec, &workspace, record, esk_slice(nullptr, 0), &payload, &error) ==
         ESK_OK) {
         json.size = 0;
         if (esk_schema_decode(codec, &workspace, esk_buffer_slice(&payload), &json, &error) ==
@@ -46,17 +46,17 @@ static void check_record(const struct esk_schema_codec *codec, struct esk_slice 
 static void check_named_unions(const struct esk_schema_codec *codec, struct esk_slice record) {
     struct esk_schema_workspace workspace = {.unions = ESK_UNIONS_NAMED};
     struct esk_buffer json = {0}, payload = {0}, again = {0};
-    if (esk_schema_decode(codec, &workspace, record, &json, NULL) == ESK_OK) {
+    if (esk_schema_decode(codec, &workspace, record, &json, nullptr) == ESK_OK) {
         check_is_json(&json);
-        if (esk_schema_encode(codec, &workspace, esk_buffer_slice(&json), esk_slice(NULL, 0),
-                              &payload, NULL) == ESK_OK &&
-            esk_schema_decode(codec, &workspace, esk_buffer_slice(&payload), &again, NULL) ==
+        if (esk_schema_encode(codec, &workspace, esk_buffer_slice(&json), esk_slice(nullptr, 0),
+                              &payload, nullptr) == ESK_OK &&
+            esk_schema_decode(codec, &workspace, esk_buffer_slice(&payload), &again, nullptr) ==
                 ESK_OK) {
             ESK_ASSERT(esk_slice_equal(esk_buffer_slice(&json), esk_buffer_slice(&again)));
         }
     }
     workspace.unions = ESK_UNIONS_STRICT;
-    (void)esk_schema_encode(codec, &workspace, record, esk_slice(NULL, 0), &payload, NULL);
+    (void)esk_schema_encode(codec, &workspace, record, esk_slice(nullptr, 0), &payload, nullptr);
     esk_buffer_fini(&json);
     esk_buffer_fini(&payload);
     esk_buffer_fini(&again);
@@ -66,19 +66,19 @@ static void check_named_unions(const struct esk_schema_codec *codec, struct esk_
 static void check_as_header(const struct esk_schema_codec *codec, struct esk_slice record) {
     struct esk_schema_workspace workspace = {0};
     struct esk_schema_frame frame;
-    if (esk_schema_frame_read((struct esk_schema_part){false, record, record}, &frame, NULL) ==
+    if (esk_schema_frame_read((struct esk_schema_part){false, record, record}, &frame, nullptr) ==
         ESK_OK) {
         (void)esk_schema_record_name(codec, &workspace, &frame);
-        (void)esk_schema_read(codec, &workspace, &frame, NULL, NULL);
+        (void)esk_schema_read(codec, &workspace, &frame, nullptr, nullptr);
     }
     esk_schema_workspace_fini(&workspace);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-    const uint8_t *end = size > 1 ? memchr(data + 1, 0, size - 1) : NULL;
+    const uint8_t *end = size > 1 ? memchr(data + 1, 0, size - 1) : nullptr;
     struct esk_schema_codec *codec;
     struct esk_error error;
-    if (end == NULL) {
+    if (end == nullptr) {
         return 0;
     }
     enum esk_schema_type type = data[0] == 'a'   ? ESK_SCHEMA_AVRO

@@ -18,7 +18,7 @@ static void fuzz_header(const uint8_t *bytes, size_t size) {
     struct eski_segment_header header;
     uint8_t again[ESK_SEGMENT_HEADER_BYTES];
     if (size >= sizeof(again) &&
-        eski_segment_header_parse(bytes, "fuzz", &header, NULL) == ESK_OK) {
+        eski_segment_header_parse(bytes, "fuzz", &header, nullptr) == ESK_OK) {
         eski_segment_header_encode(again, &header);
         ESK_ASSERT(memcmp(again, bytes, 12) == 0);
         ESK_ASSERT(memcmp(again + 16, bytes + 16, 28) == 0); /* The padding after it may differ. */
@@ -44,7 +44,7 @@ static void fuzz_index(const uint8_t *bytes, size_t size) {
         esk_buffer_fini(&again);
         ESK_ASSERT(index.count == 0 || esk_index_find(&index, UINT64_MAX).position < summary.bytes);
     } else {
-        ESK_ASSERT(index.entries == NULL);
+        ESK_ASSERT(index.entries == nullptr);
     }
     esk_index_fini(&index);
 }
@@ -53,7 +53,7 @@ static void fuzz_snapshot(const uint8_t *bytes, size_t size) {
     struct eski_snapshot_header header;
     struct esk_slice payload;
     uint8_t again[ESKI_SNAPSHOT_HEADER_BYTES];
-    if (eski_snapshot_parse(esk_slice(bytes, size), "fuzz", &header, &payload, NULL) == ESK_OK) {
+    if (eski_snapshot_parse(esk_slice(bytes, size), "fuzz", &header, &payload, nullptr) == ESK_OK) {
         eski_snapshot_encode(again, &header, payload);
         ESK_ASSERT(memcmp(again, bytes, sizeof(again)) == 0);
     }
@@ -100,16 +100,16 @@ static void fuzz_active_index(uint8_t *bytes, size_t size, bool corrects_checksu
 
 static void fuzz_batches(const uint8_t *bytes, size_t size) {
     struct fixture *fixture = fixture_create(0);
-    struct esk_segment *segment = NULL;
+    struct esk_segment *segment = nullptr;
     enum esk_err err = esk_segment_create(&fixture->storage, 1, 0, &segment, &fixture->error);
     ESK_ASSERT(err == ESK_OK);
     struct esk_slice slice = esk_slice(bytes, size);
-    err = esk_segment_append(segment, 0, &slice, 1, NULL);
+    err = esk_segment_append(segment, 0, &slice, 1, nullptr);
     ESK_ASSERT(err == ESK_OK);
     struct esk_index index;
     esk_index_init(&index);
     err = esk_index_build(segment, 0, size, &index, &fixture->error);
-    ESK_ASSERT(err == ESK_OK || index.entries == NULL);
+    ESK_ASSERT(err == ESK_OK || index.entries == nullptr);
     for (size_t i = 0; i < index.count; i++) {
         ESK_ASSERT(index.entries[i].position < size);
     }

@@ -12,7 +12,7 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     const struct esk_slice bytes = esk_slice(data, size);
     struct esk_regex *pattern;
-    if (esk_regex_compile(bytes, &pattern, NULL) == ESK_OK) {
+    if (esk_regex_compile(bytes, &pattern, nullptr) == ESK_OK) {
         (void)esk_regex_matches(pattern, esk_slice_text("orders.eu-1"));
         (void)esk_regex_matches(pattern, esk_slice(data, size % 64));
         esk_regex_destroy(pattern);

@@ -27,7 +27,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     }
     page.size = 0;
     esk_telemetry_write(telemetry, 60000, &page);
-    ESK_ASSERT(memmem(page.data, page.size, ESK_OTLP_PREFIX, strlen(ESK_OTLP_PREFIX)) == NULL);
+    ESK_ASSERT(memmem(page.data, page.size, ESK_OTLP_PREFIX, strlen(ESK_OTLP_PREFIX)) == nullptr);
     esk_buffer_fini(&page);
     esk_telemetry_destroy(telemetry);
     return 0;

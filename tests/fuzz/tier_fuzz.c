@@ -35,15 +35,16 @@ static void read_as_answer(struct esk_slice bytes) {
 static void read_as_list(struct esk_slice bytes) {
     struct esk_uploaded_manifest copy;
     struct esk_buffer again = {0};
-    if (esk_uploaded_manifest_decode(bytes, &copy, NULL) != ESK_OK) {
+    if (esk_uploaded_manifest_decode(bytes, &copy, nullptr) != ESK_OK) {
         return;
     }
     uint64_t end = copy.manifest->end_offset > copy.start_offset ? copy.manifest->end_offset
                                                                  : copy.start_offset;
-    if (esk_manifest_inherit(&copy, end + ESK_RESTORE_GAP, NULL) == ESK_OK) {
+    if (esk_manifest_inherit(&copy, end + ESK_RESTORE_GAP, nullptr) == ESK_OK) {
         esk_uploaded_manifest_encode(&copy, &again);
         esk_manifest_destroy(copy.manifest);
-        ESK_ASSERT(esk_uploaded_manifest_decode(esk_buffer_slice(&again), &copy, NULL) == ESK_OK);
+        ESK_ASSERT(esk_uploaded_manifest_decode(esk_buffer_slice(&again), &copy, nullptr) ==
+                   ESK_OK);
     }
     esk_manifest_destroy(copy.manifest);
     esk_buffer_fini(&again);
@@ -53,8 +54,8 @@ static void read_as_entries(struct esk_slice bytes) {
     struct esk_manifest *manifest = esk_alloc_zeroed(1, sizeof(*manifest));
     struct esk_reader reader = esk_reader(bytes);
     struct esk_manifest_entry entry;
-    while (
-        !esk_manifest_entry_decode(esk_read_bytes(&reader, esk_read_u8(&reader)), &entry, NULL)) {
+    while (!esk_manifest_entry_decode(esk_read_bytes(&reader, esk_read_u8(&reader)), &entry,
+                                      nullptr)) {
         esk_manifest_apply(manifest, &entry);
         esk_manifest_sum(manifest, entry.offset, &(uint64_t){0}, &(uint64_t){0});
     }
@@ -68,7 +69,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     read_as_list(esk_slice(data, size));
     read_as_entries(esk_slice(data, size));
     (void)esk_object_index_fits(esk_slice(data, size), &item);
-    (void)esk_manifest_page_decode(esk_slice(data, size), &item, &objects, NULL);
+    (void)esk_manifest_page_decode(esk_slice(data, size), &item, &objects, nullptr);
     esk_manifest_items_fini(&objects);
     return 0;
 }

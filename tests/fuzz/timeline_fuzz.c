@@ -32,7 +32,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     read_backlog(backlog);
     struct esk_serde serde = {.in = esk_reader(esk_slice(data, size))};
     esk_backlog_serde(&serde, &backlog);
-    if (backlog != NULL && !serde.in.failed) {
+    if (backlog != nullptr && !serde.in.failed) {
         read_backlog(backlog);
     }
     free(backlog);

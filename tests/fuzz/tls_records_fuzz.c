@@ -170,7 +170,7 @@ static gnutls_session_t create_session(unsigned side, bool is_tls13, void *crede
                                       : "NORMAL:-KX-ALL:+PSK:-VERS-TLS1.3";
     gnutls_session_t session;
     ESK_ASSERT(gnutls_init(&session, side | GNUTLS_NONBLOCK) == 0);
-    ESK_ASSERT(gnutls_priority_set_direct(session, priorities, NULL) == 0);
+    ESK_ASSERT(gnutls_priority_set_direct(session, priorities, nullptr) == 0);
     ESK_ASSERT(gnutls_credentials_set(session, GNUTLS_CRD_PSK, credentials) == 0);
     gnutls_handshake_set_timeout(session, GNUTLS_INDEFINITE_TIMEOUT);
     return session;
@@ -223,7 +223,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         client_read, update_keys, client_close, damage};
     struct esk_reader script = esk_reader(esk_slice(data, size));
     struct link links[2] = {{.is_tls13 = true}, {.is_tls13 = false}};
-    if (server_credentials == NULL) {
+    if (server_credentials == nullptr) {
         set_up();
     }
     open_link(&links[0]);

@@ -11,9 +11,9 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     const struct esk_slice topic = esk_slice_text("t");
     struct esk_trim trim = {0}, again = {0};
-    if (esk_trim_extent_parse(esk_slice(data, size), topic, &trim, NULL) == ESK_OK) {
+    if (esk_trim_extent_parse(esk_slice(data, size), topic, &trim, nullptr) == ESK_OK) {
         char *text = esk_trim_extent_format(trim.queries.items, trim.queries.count);
-        ESK_ASSERT(esk_trim_extent_parse(esk_slice_text(text), topic, &again, NULL) == ESK_OK);
+        ESK_ASSERT(esk_trim_extent_parse(esk_slice_text(text), topic, &again, nullptr) == ESK_OK);
         ESK_ASSERT(again.queries.count == trim.queries.count);
         for (size_t i = 0; i < trim.queries.count; i++) {
             const struct esk_offset_query *item = &trim.queries.items[i];

@@ -51,7 +51,7 @@ static void persist(const struct cached_write *write, size_t from, size_t size) 
 
 static void persist_some(size_t sector_bytes) {
     double survival = (double)(lrand48() % 5) / 4, tearing = (double)(lrand48() % 3) / 2;
-    for (const struct cached_write *write = cache; write != NULL; write = write->next) {
+    for (const struct cached_write *write = cache; write != nullptr; write = write->next) {
         bool survives = drand48() < survival;
         bool is_torn = drand48() < tearing && write->position >= SUPERBLOCKS_END;
         for (size_t at = 0; survives && at < write->size; at += sector_bytes) {
@@ -77,7 +77,7 @@ static int on_write(const char *path, const char *from, size_t size, off_t posit
     memcpy(contents + position, from, size);
     if (!power->is_off) {
         struct cached_write *write = malloc(sizeof(*write) + size);
-        if (write == NULL) {
+        if (write == nullptr) {
             return -ENOMEM;
         }
         *write = (struct cached_write){.position = position, .size = size};
@@ -89,7 +89,7 @@ static int on_write(const char *path, const char *from, size_t size, off_t posit
 }
 
 static int on_fsync(const char *path, int is_data_only, struct fuse_file_info *file) {
-    if (power->is_off || cache == NULL) {
+    if (power->is_off || cache == nullptr) {
         return 0;
     }
     int64_t left = power->flushes_left--;
@@ -98,7 +98,7 @@ static int on_fsync(const char *path, int is_data_only, struct fuse_file_info *f
          * response that was sent too early. */
         (void)getchar();
     } else if (left > power->ignored_flushes) {
-        for (struct cached_write *write; (write = cache) != NULL; free(write)) {
+        for (struct cached_write *write; (write = cache) != nullptr; free(write)) {
             persist(write, 0, write->size);
             cache = write->next;
         }
@@ -113,7 +113,7 @@ static int on_getattr(const char *path, struct stat *status, struct fuse_file_in
 
 static void *on_init(struct fuse_conn_info *connection, struct fuse_config *config) {
     config->direct_io = true;
-    return NULL;
+    return nullptr;
 }
 
 int main(int count, char **arguments) {
@@ -127,14 +127,14 @@ int main(int count, char **arguments) {
     }
     image = open(arguments[2], O_RDWR);
     image_bytes = lseek(image, 0, SEEK_END);
-    contents = mmap(NULL, (size_t)image_bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE, image, 0);
-    power = mmap(NULL, sizeof(*power), PROT_READ | PROT_WRITE, MAP_SHARED,
+    contents = mmap(nullptr, (size_t)image_bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE, image, 0);
+    power = mmap(nullptr, sizeof(*power), PROT_READ | PROT_WRITE, MAP_SHARED,
                  open(arguments[3], O_RDWR), 0);
     if (contents == MAP_FAILED || power == MAP_FAILED) {
         return 2;
     }
     char *options[] = {arguments[0], "-f", "-s", arguments[1]};
-    int code = fuse_main(4, options, &handlers, NULL);
+    int code = fuse_main(4, options, &handlers, nullptr);
     srand48(atol(arguments[4]));
     /* After ignored flushes, a part of the writes would mostly just prevent the next mount. */
     if (power->ignored_flushes == 0) {

@@ -42,7 +42,7 @@ static void check_share(struct broker_sim *broker_sim, int32_t generation, const
     void *plan = (void *)(uintptr_t)share.plan;
     void *before = esk_u64_map_put(&broker_sim->classic.reported, (uint64_t)generation, plan);
     bool is_own = id[0] == 's' ? share.member[0] == 's' : strcmp(share.member, id) == 0;
-    if (!is_own || (before != NULL && before != plan)) {
+    if (!is_own || (before != nullptr && before != plan)) {
         sim_run_fail(broker_sim->run, "classic generation %d has two assignments, for %s",
                      generation, id);
     }
@@ -78,14 +78,14 @@ static void succeeded(struct broker_sim *broker_sim, struct action *action) {
 
 static void refused(struct broker_sim *broker_sim, const struct action *action, enum esk_err err) {
     struct classic_member *member = action->member;
-    bool was_cancelled = err == ESK_ERR_UNAVAILABLE && member->canceller == NULL;
+    bool was_cancelled = err == ESK_ERR_UNAVAILABLE && member->canceller == nullptr;
     member->next = ESK_CLASSIC_JOIN;
     if (err == ESK_ERR_MEMBER_ID_REQUIRED) {
         copy_id(member->id, action->operation.call.answer.member_id);
     } else if (err == ESK_ERR_UNKNOWN_MEMBER || err == ESK_ERR_FENCED_MEMBER) {
         member->id[0] = '\0';
     } else if (err != ESK_ERR_REBALANCING && err != ESK_ERR_GENERATION && !was_cancelled &&
-               !broker_sim_tolerates(broker_sim, err, NULL)) {
+               !broker_sim_tolerates(broker_sim, err, nullptr)) {
         sim_run_fail(broker_sim->run, "classic member: error %d: %s", (int)err,
                      action->operation.request.error.text);
     }
@@ -98,7 +98,7 @@ static void answered(struct esk_group_request *request, enum esk_err err) {
     sim_trace(&broker_sim->run->world, "classic answer", member->id, action->operation.call.action,
               err);
     broker_sim->in_flight--;
-    member->waiting = NULL;
+    member->waiting = nullptr;
     if (err == ESK_OK) {
         succeeded(broker_sim, action);
     } else {
@@ -151,7 +151,7 @@ static void send(struct sim_client *client, struct classic_member *member,
     call->action = what;
     call->member.id = esk_slice_text(member->id);
     call->member.instance_id =
-        is_static(broker_sim, member) ? esk_slice_text("static") : esk_slice(NULL, 0);
+        is_static(broker_sim, member) ? esk_slice_text("static") : esk_slice(nullptr, 0);
     call->member.generation = member->generation;
     if (what == ESK_CLASSIC_JOIN) {
         prepare_join(broker_sim, call);
@@ -229,9 +229,9 @@ void classic_step(struct sim_client *client) {
     struct classic_member *member =
         &broker_sim->classic.members[sim_below(random, CLASSIC_MEMBERS)];
     classic_check(broker_sim, client->shard);
-    if (member->waiting != NULL) {
+    if (member->waiting != nullptr) {
         if (member->canceller == client && sim_one_in(random, 20)) {
-            member->canceller = NULL;
+            member->canceller = nullptr;
             esk_broker_classic_cancel(member->waiting);
         }
         return;
@@ -245,6 +245,6 @@ void classic_step(struct sim_client *client) {
 
 void classic_on_broker_exit(struct broker_sim *broker_sim) {
     for (size_t i = 0; i < CLASSIC_MEMBERS; i++) {
-        broker_sim->classic.members[i].waiting = NULL;
+        broker_sim->classic.members[i].waiting = nullptr;
     }
 }

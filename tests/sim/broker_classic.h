@@ -19,7 +19,7 @@ struct classic_member {
     int32_t generation;
     enum esk_classic_action next;     /* The next call; a heartbeat once it has its assignment. */
     struct esk_classic_answer joined; /* The response to the last join. */
-    struct esk_classic_operation *waiting; /* The call in flight in this process, or NULL. */
+    struct esk_classic_operation *waiting; /* The call in flight in this process, or nullptr. */
     struct sim_client *canceller;          /* The client that may still cancel that call. */
 };
 

@@ -40,11 +40,11 @@ static void refused(struct sim_client *client, const char *what, const struct mo
     }
 }
 
-/* Picks a random topic, and returns it if it exists and is not being deleted; otherwise NULL. */
+/* Picks a random topic, and returns it if it exists and is not being deleted; otherwise nullptr. */
 static struct model_topic *pick_topic(struct broker_sim *broker_sim) {
     struct model_topic *topic =
         broker_sim->model.names[sim_below(&broker_sim->run->random, MODEL_NAMES)];
-    return topic && topic->created && !topic->deleting ? topic : NULL;
+    return topic && topic->created && !topic->deleting ? topic : nullptr;
 }
 
 static struct esk_slice name_of(const struct model_topic *topic) {
@@ -157,7 +157,7 @@ static void do_produce(struct sim_client *client) {
         if (model_is_tombstone(own->request, i)) { /* null or empty */
             own->headers[i] = (struct esk_produce_header){
                 .name = esk_slice_text("id"), .value = esk_slice(own->values[i], MODEL_VALUE_MIN)};
-            own->records[i].value = esk_slice(record->size % 2 ? own->values[i] : NULL, 0);
+            own->records[i].value = esk_slice(record->size % 2 ? own->values[i] : nullptr, 0);
             own->records[i].headers = &own->headers[i];
             own->records[i].header_count = 1;
         }
@@ -297,7 +297,7 @@ static void deleted(struct esk_topic_operation *operation, enum esk_err err) {
         sim_trace(&own->client->broker_sim->run->world, "deleted", own->topic->name, 0, 0);
         own->topic->deleted = true;
     } else {
-        refused(own->client, "delete", NULL, err, &operation->error);
+        refused(own->client, "delete", nullptr, err, &operation->error);
     }
     free(own);
 }

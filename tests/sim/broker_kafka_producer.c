@@ -70,7 +70,7 @@ static void appended(struct esk_append *append, enum esk_err err) {
         broker_sim->kafka_writer.sent = 0;
     }
     bool follows_refusal =
-        err == ESK_ERR_SEQUENCE_GAP && broker_sim_tolerates(broker_sim, ESK_ERR_NO_SPACE, NULL);
+        err == ESK_ERR_SEQUENCE_GAP && broker_sim_tolerates(broker_sim, ESK_ERR_NO_SPACE, nullptr);
     action_end(action, "appended", follows_refusal ? ESK_OK : err);
 }
 
@@ -88,7 +88,7 @@ static struct esk_block *build_batch(const struct kafka_producer *producer,
                                              esk_slice(value, MODEL_VALUE_MIN)};
         bool is_null = model_is_tombstone(batch->request, i);
         if (esk_batch_builder_add(&builder, model_key(batch->request, i, key),
-                                  is_null ? esk_slice(NULL, 0)
+                                  is_null ? esk_slice(nullptr, 0)
                                           : esk_slice(value, batch->request->records[i].size),
                                   &id, is_null) != ESK_OK) {
             abort();
@@ -234,7 +234,7 @@ void kafka_producer_step(struct sim_client *client) {
         write_on(client, producer);
     } else if (is_there && client->in_flight == 0) {
         struct action *action = action_begin(client, topic);
-        producer->topic = NULL;
+        producer->topic = nullptr;
         action->ids.done = id_taken;
         esk_broker_take_producer_ids(client->shard, &action->ids);
     }

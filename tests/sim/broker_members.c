@@ -49,7 +49,7 @@ static void check_partitions(struct broker_sim *broker_sim, const struct member_
         uint64_t topic = name_index(broker_sim, partition->topic);
         uint64_t key = operation->generation << 16 | (uint64_t)member_call->member->group << 12 |
                        topic << 8 | partition->partition;
-        uint64_t id = strtoull(operation->member + 2, NULL, 16);
+        uint64_t id = strtoull(operation->member + 2, nullptr, 16);
         void *before = esk_u64_map_put(&broker_sim->members.holders, key, (void *)(uintptr_t)id);
         if (topic == MODEL_NAMES || partition->partition >= MODEL_PARTITIONS) {
             sim_run_fail(broker_sim->run, "a member has %s/%u", partition->topic,
@@ -77,7 +77,7 @@ static void note_topics(const struct broker_sim *broker_sim,
     for (uint32_t i = 0; i < member_call->operation.topic_count; i++) {
         const struct model_topic **noted =
             &member_call->member->topics[name_index(broker_sim, member_call->models[i]->name)];
-        *noted = *noted != NULL ? *noted : member_call->models[i];
+        *noted = *noted != nullptr ? *noted : member_call->models[i];
     }
 }
 
@@ -88,7 +88,7 @@ static void gone(struct broker_sim *broker_sim, const struct member_call *member
     bool silent = broker_sim->run->world.now_ns - member->sign_ns >= timeout_ns(broker_sim);
     bool has_lost_topic = false;
     for (size_t i = 0; i < MODEL_NAMES; i++) {
-        has_lost_topic |= member->topics[i] != NULL && member->topics[i]->deleting;
+        has_lost_topic |= member->topics[i] != nullptr && member->topics[i]->deleting;
     }
     if (!member->uncertain && !silent && !has_lost_topic) {
         sim_run_fail(broker_sim->run,
@@ -101,7 +101,7 @@ static void gone(struct broker_sim *broker_sim, const struct member_call *member
 
 static bool tolerates(const struct broker_sim *broker_sim, const struct member_call *member_call,
                       enum esk_err err) {
-    bool tolerated = broker_sim_tolerates(broker_sim, err, NULL);
+    bool tolerated = broker_sim_tolerates(broker_sim, err, nullptr);
     for (size_t i = 0; i < TOPICS_MAX; i++) {
         tolerated |=
             member_call->models[i] && broker_sim_tolerates(broker_sim, err, member_call->models[i]);
@@ -155,7 +155,7 @@ static void done(struct esk_member_operation *operation, enum esk_err err) {
         record_generation(broker_sim, member_call);
         check_partitions(broker_sim, member_call);
         /* Fetching an assignment does not renew the session. */
-        if (member_call->is_join || operation->partitions == NULL) {
+        if (member_call->is_join || operation->partitions == nullptr) {
             /* A removal that began before a late heartbeat still completes eventually. */
             member->uncertain |=
                 !member_call->is_join &&

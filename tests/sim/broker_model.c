@@ -50,7 +50,7 @@ struct esk_slice model_key(const struct model_request *request, uint32_t index, 
 
 bool model_is_tombstone(const struct model_request *request, uint32_t index) {
     uint8_t space[8];
-    return request->topic->tombstones && model_key(request, index, space).data != NULL &&
+    return request->topic->tombstones && model_key(request, index, space).data != nullptr &&
            sim_mix(request->id * 16 + index) / 1024 % 4 == 0;
 }
 
@@ -127,7 +127,7 @@ void model_seen(struct broker_model *model, struct model_topic *topic, uint32_t 
     }
     uint64_t id = found.size >= MODEL_VALUE_MIN ? esk_load_u64(found.data) : 0;
     uint32_t index = id ? esk_load_u32(found.data + 8) : 0;
-    struct model_request *request = id && id <= model->count ? model->requests[id - 1] : NULL;
+    struct model_request *request = id && id <= model->count ? model->requests[id - 1] : nullptr;
     if (!request || request->topic != topic || index >= request->count || offset > OFFSET_MAX) {
         sim_run_fail(run,
                      "%s/%u at %" PRIu64 ": a record that was never sent there (%" PRIu64
@@ -142,7 +142,8 @@ void model_seen(struct broker_model *model, struct model_topic *topic, uint32_t 
     bool tombstone = model_is_tombstone(request, index);
     struct esk_slice whole = esk_slice(value, tombstone ? MODEL_VALUE_MIN : size);
     if (!esk_slice_equal(found, whole) || tombstone != (record->value.size == 0) ||
-        (key.data == NULL) != (record->key.data == NULL) || !esk_slice_equal(record->key, key)) {
+        (key.data == nullptr) != (record->key.data == nullptr) ||
+        !esk_slice_equal(record->key, key)) {
         sim_run_fail(run, "%s/%u at %" PRIu64 ": record %" PRIu64 ".%u is modified", topic->name,
                      partition, offset, id, index);
     }
@@ -195,7 +196,7 @@ static bool may_be_gone(const struct model_log *log, uint64_t offset, uint64_t e
     const struct model_slot *slot = &log->slots[offset];
     uint8_t space[8], other_space[8];
     struct esk_slice key = key_at(log, offset, space);
-    if (key.data == NULL) {
+    if (key.data == nullptr) {
         return false;
     }
     if (model_is_tombstone(slot->request, slot->index)) {
@@ -247,7 +248,7 @@ static void check_gaps(struct broker_model *model, struct model_topic *topic, ui
     struct model_log *log = &topic->logs[partition];
     bool quiet = model->compactions == esk_reached_count[ESK_REACHED_COMPACTION];
     for (uint64_t offset = start; offset < end && !model->run->failed; offset++) {
-        struct model_slot *slot = offset < log->count ? &log->slots[offset] : NULL;
+        struct model_slot *slot = offset < log->count ? &log->slots[offset] : nullptr;
         if (!slot || !slot->request || slot->scan == model->scan) {
             continue;
         }

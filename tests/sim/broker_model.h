@@ -37,7 +37,7 @@ struct model_request {
 };
 
 struct model_slot {
-    struct model_request *request; /* NULL if no record was seen here yet. */
+    struct model_request *request; /* nullptr if no record was seen here yet. */
     uint32_t index;
     bool answered;
     bool gone;     /* A scan did not find the record, because it was compacted away. */
@@ -82,7 +82,7 @@ struct model_topic {
 
 struct broker_model {
     struct sim_run *run;
-    struct model_topic *names[MODEL_NAMES]; /* The newest topic of each name, or NULL. */
+    struct model_topic *names[MODEL_NAMES]; /* The newest topic of each name, or nullptr. */
     struct model_request **requests;        /* Indexed by id - 1. */
     size_t count, capacity;
     /* A process with relaxed flushing crashed, so its last records may be only in the page

@@ -25,10 +25,10 @@ void broker_sim_check_parts(struct broker_sim *broker_sim, struct model_topic *t
             struct esk_slice records;
             struct esk_record record;
             esk_buffer_init(&scratch);
-            if (esk_batch_parse(bytes, &header, NULL) != ESK_OK ||
+            if (esk_batch_parse(bytes, &header, nullptr) != ESK_OK ||
                 !esk_batch_crc_valid(bytes.data, &header) ||
                 esk_batch_records(esk_slice(bytes.data, header.size_bytes), &header, 1u << 20,
-                                  &scratch, &records, NULL) != ESK_OK) {
+                                  &scratch, &records, nullptr) != ESK_OK) {
                 sim_run_fail(run, "%s/%u: a broken batch was read at %" PRIu64, topic->name,
                              consume->partition, *next);
                 return;
@@ -69,7 +69,7 @@ static void record_batch(struct broker_sim *broker_sim, struct esk_slice batch,
     struct esk_slice records;
     struct esk_record record;
     esk_buffer_init(&scratch);
-    if (esk_batch_records(batch, header, 1u << 20, &scratch, &records, NULL) == ESK_OK) {
+    if (esk_batch_records(batch, header, 1u << 20, &scratch, &records, nullptr) == ESK_OK) {
         struct esk_record_iterator at = esk_record_iterator(records, header->record_count);
         while (esk_record_next(&at, &record)) {
             uint64_t id =
@@ -91,7 +91,7 @@ static void record_segment(struct broker_sim *broker_sim, const struct sim_inode
     while (at < file->media_size) {
         struct esk_slice bytes = esk_slice(media + at, file->media_size - at);
         struct esk_batch_header header;
-        if (esk_batch_parse(bytes, &header, NULL) != ESK_OK ||
+        if (esk_batch_parse(bytes, &header, nullptr) != ESK_OK ||
             !esk_batch_crc_valid(bytes.data, &header)) {
             break; /* The end mark, or unsynced bytes. */
         }
@@ -107,7 +107,7 @@ void broker_sim_record_segments(struct broker_sim *broker_sim, const struct sim_
         const char *dot = strchr(entry->name, '.');
         if (entry->inode->is_folder) {
             broker_sim_record_segments(broker_sim, entry->inode);
-        } else if (dot && strstr(dot, ".segment") != NULL) {
+        } else if (dot && strstr(dot, ".segment") != nullptr) {
             record_segment(broker_sim, entry->inode);
         }
     }
@@ -239,7 +239,7 @@ static const char *const group_names[MODEL_GROUPS] = {"analytics", "billing"};
 static void resolve_commit(struct broker_sim *broker_sim, struct model_topic *topic,
                            uint32_t partition, struct model_commit *commit,
                            const struct esk_offset_fetch *fetch) {
-    const struct esk_offset_view *view = NULL;
+    const struct esk_offset_view *view = nullptr;
     for (size_t i = 0; i < fetch->count; i++) {
         if (strcmp(fetch->offsets[i].topic, topic->name) == 0 &&
             fetch->offsets[i].partition == partition) {
@@ -254,7 +254,7 @@ static void resolve_commit(struct broker_sim *broker_sim, struct model_topic *to
                      commit->known ? (int64_t)commit->offset : -1);
     }
     commit->pending = false;
-    commit->known = view != NULL;
+    commit->known = view != nullptr;
     commit->offset = view ? view->offset : 0;
 }
 
@@ -262,7 +262,7 @@ static void scan_fetched(struct esk_offset_fetch *fetch, enum esk_err err) {
     struct fetch *own = ESK_CONTAINER(fetch, struct fetch, fetch);
     struct broker_sim *broker_sim = own->broker_sim;
     broker_sim->in_flight--;
-    if (err != ESK_OK && broker_sim_tolerates(broker_sim, err, NULL)) {
+    if (err != ESK_OK && broker_sim_tolerates(broker_sim, err, nullptr)) {
         broker_sim->failed = true;
     } else if (err != ESK_OK) {
         sim_run_fail(broker_sim->run, "fetch of offsets: error %d: %s", (int)err,
@@ -306,7 +306,7 @@ static void scan_step(struct broker_sim *broker_sim) {
         struct model_topic *topic = model->names[broker_sim->scan_name];
         if (topic && broker_sim->scan_partition == 0 && !broker_sim->scan_begun &&
             !resolve_topic(broker_sim, topic)) {
-            topic = NULL;
+            topic = nullptr;
         }
         if (topic) {
             break;

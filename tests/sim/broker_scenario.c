@@ -104,7 +104,7 @@ static void start_clients(struct broker_sim *broker_sim) {
                    : sim_one_in(random, 2) ? CLIENT_MEMBER
                                            : CLIENT_PRODUCER;
         }
-        struct idempotent_writer *writer = NULL;
+        struct idempotent_writer *writer = nullptr;
         if (i > 2 && writers < WRITERS && sim_one_in(random, 3)) {
             kind = CLIENT_WRITER;
             writer = &broker_sim->writers[writers++];
@@ -177,7 +177,7 @@ static void process(void *argument) {
     broker_sim->stopping = true;
     sim_trace(&broker_sim->run->world, "STOPPING", "", broker_sim->in_flight, 0);
     enum esk_err err = esk_broker_stop(broker_sim->broker, &broker_sim->error);
-    bool full = err == ESK_ERR_NO_SPACE && broker_sim_tolerates(broker_sim, err, NULL);
+    bool full = err == ESK_ERR_NO_SPACE && broker_sim_tolerates(broker_sim, err, nullptr);
     if (err != ESK_OK && !broker_sim->failed && !full) {
         sim_run_fail(broker_sim->run, "the stop fails: %s", broker_sim->error.text);
     } else if (err == ESK_OK && broker_sim->in_flight) {
@@ -305,14 +305,14 @@ static void file_repair(struct file_damage *file) {
 /* Picks a journal, provided that all journals belong to one layout and are therefore in use. */
 static bool pick_journal(struct broker_run *broker_run) {
     struct sim_run *run = broker_run->broker_sim.run;
-    struct sim_inode *folder = sim_disk_find(&run->world.disk, JOURNALS, NULL, NULL);
+    struct sim_inode *folder = sim_disk_find(&run->world.disk, JOURNALS, nullptr, nullptr);
     size_t count = folder ? folder->entries.count : 0;
     for (size_t i = 0; i < count; i++) {
         if (atoi(folder->entries.items[i].name) != atoi(folder->entries.items[0].name)) {
             return false;
         }
     }
-    if (count == 0 || !sim_disk_find(&run->world.disk, META, NULL, NULL)) {
+    if (count == 0 || !sim_disk_find(&run->world.disk, META, nullptr, nullptr)) {
         return false;
     }
     const char *name = folder->entries.items[sim_below(&run->random, count)].name;
@@ -332,7 +332,7 @@ static void run_broker(struct broker_run *broker_run, bool fault_free) {
     broker_sim->damaged_segment = broker_run->file.done;
     broker_sim->client_count = 0;
     broker_sim->in_flight = 0;
-    broker_sim->broker = NULL;
+    broker_sim->broker = nullptr;
     broker_sim->delay_ns = 50 * ESK_NS_PER_US << sim_between(random, 0, 8);
     memcpy(broker_sim->counts, run->world.counts + SIM_COUNT_FAULTS, sizeof(broker_sim->counts));
     draw_options(broker_run);
@@ -381,7 +381,8 @@ static void run_broker(struct broker_run *broker_run, bool fault_free) {
         journal_damage_tear_edges(run, broker_run->journal_folder, GROUPS);
     }
     if (!broker_run->places) {
-        broker_sim_record_segments(broker_sim, sim_disk_find(&run->world.disk, GROUPS, NULL, NULL));
+        broker_sim_record_segments(broker_sim,
+                                   sim_disk_find(&run->world.disk, GROUPS, nullptr, nullptr));
     }
 }
 
@@ -408,9 +409,9 @@ static void damage_file(struct broker_run *broker_run) {
     struct sim_run *run = broker_run->broker_sim.run;
     struct file_damage *file = &broker_run->file;
     static char paths[256][160];
-    const struct sim_inode *groups = sim_disk_find(&run->world.disk, GROUPS, NULL, NULL);
+    const struct sim_inode *groups = sim_disk_find(&run->world.disk, GROUPS, nullptr, nullptr);
     size_t count = groups ? list_files(groups, GROUPS, paths, 0, 255) : 0;
-    if (sim_disk_find(&run->world.disk, META, NULL, NULL)) {
+    if (sim_disk_find(&run->world.disk, META, nullptr, nullptr)) {
         snprintf(paths[count++], sizeof(paths[0]), META);
     }
     if (count == 0) {
@@ -418,7 +419,7 @@ static void damage_file(struct broker_run *broker_run) {
     }
     file->done = true;
     memcpy(file->path, paths[sim_below(&run->random, count)], sizeof(file->path));
-    file->inode = sim_disk_find(&run->world.disk, file->path, NULL, NULL);
+    file->inode = sim_disk_find(&run->world.disk, file->path, nullptr, nullptr);
     uint64_t size = file->inode->size;
     file->position =
         sim_below(&run->random, size > 4200 && sim_one_in(&run->random, 2) ? 300 : size);

@@ -27,7 +27,7 @@ struct record {
 struct produce {
     struct esk_produce produce;
     struct sim_client *client;
-    struct idempotent_writer *writer; /* NULL for a short-lived producer id. */
+    struct idempotent_writer *writer; /* nullptr for a short-lived producer id. */
     struct model_topic *topic;
     char name[32];
     struct writer_request *parts[PARTS]; /* They stay in the writer's queue while in flight. */
@@ -132,7 +132,7 @@ static void produced(struct esk_produce *base, enum esk_err err) {
     }
     if (own->writer) {
         own->writer->in_flight--;
-        own->writer->held = own->writer->held == own ? NULL : own->writer->held;
+        own->writer->held = own->writer->held == own ? nullptr : own->writer->held;
         if (own->writer->failed && own->writer->in_flight == 0) {
             reset_after_error(broker_sim,
                               own->writer); /* Resends from the first unacknowledged request. */
@@ -163,7 +163,7 @@ static void add_record(struct produce *own, struct model_request *request, uint3
     if (model_is_tombstone(request, index)) {
         record->header = (struct esk_produce_header){
             .name = esk_slice_text("id"), .value = esk_slice(record->value, MODEL_VALUE_MIN)};
-        own->asked[own->count].value = esk_slice(model->size % 2 ? record->value : NULL, 0);
+        own->asked[own->count].value = esk_slice(model->size % 2 ? record->value : nullptr, 0);
         own->asked[own->count].headers = &record->header;
         own->asked[own->count].header_count = 1;
     }
@@ -197,7 +197,7 @@ static void send(struct produce *own) {
         for (uint32_t i = 0; i < own->count; i++) {
             held |= !own->writer->begun[own->asked[i].partition];
         }
-        own->writer->held = held ? own : NULL;
+        own->writer->held = held ? own : nullptr;
     }
 }
 
@@ -386,7 +386,8 @@ static void removed(struct esk_producer_removal *base, enum esk_err err) {
     struct broker_sim *broker_sim = own->client->broker_sim;
     end(own->client);
     sim_trace(&broker_sim->run->world, "forgotten", own->name, err, 0);
-    if (err != ESK_OK && err != ESK_ERR_NOT_FOUND && !broker_sim_tolerates(broker_sim, err, NULL)) {
+    if (err != ESK_OK && err != ESK_ERR_NOT_FOUND &&
+        !broker_sim_tolerates(broker_sim, err, nullptr)) {
         sim_run_fail(broker_sim->run, "forget %s: error %d: %s", own->name, (int)err,
                      base->error.text);
     }
@@ -443,6 +444,6 @@ void writers_on_broker_exit(struct idempotent_writer *writers) {
         }
         writer->in_flight = 0;
         writer->failed = writer->explained = false;
-        writer->held = NULL;
+        writer->held = nullptr;
     }
 }

@@ -37,7 +37,7 @@ struct idempotent_writer {
     bool explained;
     char text[SIM_TEXT_BYTES]; /* The text of the last error. */
     unsigned in_flight;        /* The number of produces in flight. */
-    const void *held;          /* A produce that must finish before another is sent, or NULL. */
+    const void *held;          /* A produce that must finish before another is sent, or nullptr. */
 };
 
 struct broker_sim;

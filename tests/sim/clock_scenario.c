@@ -270,7 +270,7 @@ void sim_clock_scenario(struct sim_run *run) {
     cluster->run = cluster->model.run = run;
     cluster->random = &run->random;
     sim_network_init(&cluster->network, sim_random_u64(cluster->random), run->world.trace);
-    scenario->client = cluster_actor_create(cluster, sizeof(struct client), "client", NULL, 0);
+    scenario->client = cluster_actor_create(cluster, sizeof(struct client), "client", nullptr, 0);
     scenario->node_count = sim_one_in(cluster->random, 4) ? 5 : 3;
     found_cluster(scenario);
     for (uint64_t left = sim_between(cluster->random, 1, 3); left > 0 && !run->failed; left--) {

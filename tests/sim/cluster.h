@@ -54,7 +54,7 @@ struct cluster_actor {
     bool seeks_leader; /* The actor finds the leader itself, and other nodes refuse it. */
     bool is_paused;    /* The actor begins no new steps. */
     struct cluster_node *preferred_node; /* The node for the next step, if it is available. */
-    struct cluster_node *node;           /* The node of the current step; NULL while idle. */
+    struct cluster_node *node;           /* The node of the current step; nullptr while idle. */
     struct esk_broker_shard *shard;
     struct esk_mail mail;
     uint64_t begun_ns, next_ns;
@@ -99,9 +99,10 @@ void cluster_pass_time(struct cluster *cluster, uint64_t ns);
 /* Occupies the helper thread for a moment, if the node is serving. */
 void cluster_node_keep_helper_busy(struct cluster_node *node);
 void cluster_node_end(struct cluster_node *node, bool power_loss);
-/* Returns a random serving node that is not avoided, or NULL. */
+/* Returns a random serving node that is not avoided, or nullptr. */
 struct cluster_node *cluster_any_node(struct cluster *cluster);
-struct cluster_node *cluster_node_of(struct cluster *cluster, uint32_t id); /* NULL if unknown. */
+struct cluster_node *cluster_node_of(struct cluster *cluster,
+                                     uint32_t id); /* nullptr if unknown. */
 void cluster_trace(struct cluster *cluster, const char *what, const struct cluster_node *node,
                    uint64_t number);
 /* Creates an actor at the start of `size` zeroed bytes. With pause_ms 0 the actor is not a client,
@@ -111,7 +112,7 @@ void *cluster_actor_create(struct cluster *cluster, size_t size, const char *nam
 /* Ends the step. An unexpected error fails the run. */
 void cluster_actor_done(struct cluster_actor *actor, enum esk_err err);
 /* Runs one step to completion in the Raft group's shard. Returns ESK_ERR_UNAVAILABLE if `node` is
- * NULL. */
+ * nullptr. */
 enum esk_err cluster_actor_call(struct cluster_actor *actor, struct cluster_node *node,
                                 uint64_t group_id);
 /* Finds the Raft group of the actor's log. If the node does not know the topic, ends the step and
@@ -125,8 +126,9 @@ void cluster_add_members(struct cluster *cluster);
 /* Waits until every replica is on its assigned node and has caught up, and checks the contents of
  * all replicas. No client may be writing. */
 void cluster_audit(struct cluster *cluster);
-struct cluster_node *cluster_leader_of(struct cluster *cluster,
-                                       struct history_log *log); /* NULL if no leader is known. */
+struct cluster_node *
+cluster_leader_of(struct cluster *cluster,
+                  struct history_log *log); /* nullptr if no leader is known. */
 
 /* Fails the run unless every unpaused client is served within that time (cluster_scenario.c). */
 void cluster_await_service(struct cluster *cluster, uint64_t within_ns, const char *when);

@@ -144,7 +144,7 @@ static void leave_room(struct cluster_node *node, uint64_t spare_bytes) {
 /* The first sender_count nodes send a large record to each partition that they lead. */
 static void burst_over_slow_links(struct cluster *cluster, size_t sender_count) {
     uint64_t bytes_per_s = sim_between(cluster->random, 20000, 200000);
-    cluster_trace(cluster, "BURST", NULL, bytes_per_s);
+    cluster_trace(cluster, "BURST", nullptr, bytes_per_s);
     for (size_t i = 0; i < NODES; i++) {
         cluster->nodes[i].host->bytes_per_s = bytes_per_s;
     }
@@ -166,7 +166,8 @@ static void burst_from_all(struct cluster *cluster, struct loader *loader) {
 
 static uint64_t received_bytes(const struct cluster_node *node) {
     uint64_t bytes = 0;
-    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(node->broker, owned)) != NULL;) {
+    for (struct eski_owned *owned = nullptr;
+         (owned = eski_next_owned(node->broker, owned)) != nullptr;) {
         bytes += esk_counter_get(&esk_log_shard_metrics(owned->log)->received_bytes);
     }
     return bytes;

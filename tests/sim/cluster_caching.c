@@ -270,7 +270,7 @@ static void write_record(struct cluster_actor *actor) {
         .sequence = kind == SEQUENCED ? probe->sequence : ESK_SEQUENCE_NONE};
     operation->produce = (struct esk_produce){
         .topic = esk_slice_text(TOPIC),
-        .producer_id = kind == SEQUENCED ? esk_slice_text(probe->producer) : esk_slice(NULL, 0),
+        .producer_id = kind == SEQUENCED ? esk_slice_text(probe->producer) : esk_slice(nullptr, 0),
         .records = &operation->record,
         .record_count = 1,
         .condition = {.is_set = kind == CONDITIONAL, .expected_offset = probe->next_offset++},
@@ -514,7 +514,7 @@ static void run_round(struct probe *probe) {
 }
 
 void cluster_probe_write_caching(struct cluster *cluster) {
-    struct probe *probe = cluster_actor_create(cluster, sizeof(*probe), "probe", NULL, 0);
+    struct probe *probe = cluster_actor_create(cluster, sizeof(*probe), "probe", nullptr, 0);
     struct esk_setting_values *values = &probe->config.values;
     probe->log.topic = TOPIC;
     probe->producer[0] = 'a';
@@ -548,7 +548,7 @@ static void check_end(struct esk_read_barrier *barrier, enum esk_err err) {
     struct cluster_actor *actor = &checker->actor;
     const struct esk_partition *partition =
         esk_log_shard_find(actor->shard->owned->log, checker->group_id);
-    if (err == ESK_OK && partition != NULL &&
+    if (err == ESK_OK && partition != nullptr &&
         esk_partition_end_offset(partition) < checker->acknowledged_end) {
         sim_run_fail(actor->cluster->run, "a read barrier misses an acknowledged record");
     }
@@ -564,7 +564,7 @@ static void pass_barrier(struct cluster_actor *actor) {
     }
     struct esk_partition *partition =
         esk_log_shard_find(actor->shard->owned->log, checker->group_id);
-    if (partition == NULL) {
+    if (partition == nullptr) {
         cluster_actor_done(actor, ESK_OK);
         return;
     }

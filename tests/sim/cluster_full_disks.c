@@ -13,11 +13,12 @@
 #define FILL_NS (300 * ESK_NS_PER_S)
 #define RECOVERY_NS (30 * ESK_NS_PER_S)
 
-/* Pauses all clients except those of the log, or with NULL, except the consumer group. */
+/* Pauses all clients except those of the log, or with nullptr, except the consumer group. */
 static void wake_only(struct cluster *cluster, const struct history_log *log) {
     for (size_t i = 0; i < cluster->actor_count; i++) {
         struct cluster_actor *actor = cluster->actors[i];
-        actor->is_paused = log != NULL ? actor->log != log : strcmp(actor->name, "committer") != 0;
+        actor->is_paused =
+            log != nullptr ? actor->log != log : strcmp(actor->name, "committer") != 0;
     }
 }
 
@@ -87,7 +88,7 @@ static void shrink_disk(struct cluster_node *node) {
 }
 
 static void kill_node(struct cluster_node *node) {
-    if (node != NULL && node->serves) {
+    if (node != nullptr && node->serves) {
         cluster_trace(node->cluster, "KILL", node, 0);
         cluster_node_end(node, false);
     }
@@ -126,7 +127,7 @@ void cluster_fill_disks(struct cluster *cluster) {
             cluster, &cluster->logs[sim_below(cluster->random, cluster->log_count)]));
         kill_some(cluster);
     }
-    wake_only(cluster, NULL);
+    wake_only(cluster, nullptr);
     cluster_await_service(cluster, RECOVERY_NS, "with full disks");
     wake_all(cluster);
     cluster_trim(cluster);
@@ -136,7 +137,7 @@ void cluster_fill_disks(struct cluster *cluster) {
 static void lose_other_node(struct cluster_node *spared, struct history_log *log) {
     struct cluster *cluster = spared->cluster;
     struct cluster_node *node = cluster_leader_of(cluster, log);
-    if (node == NULL || node == spared || sim_one_in(cluster->random, 2)) {
+    if (node == nullptr || node == spared || sim_one_in(cluster->random, 2)) {
         node = &cluster->nodes[((uint64_t)(spared - cluster->nodes) +
                                 sim_between(cluster->random, 1, 2)) %
                                3];
@@ -173,7 +174,7 @@ void cluster_trim_for_needed_follower(struct cluster *cluster) {
     if (sim_one_in(random, 3)) { /* The follower may crash while it drops its segment. */
         small->host->world.crash_at = small->host->world.points + sim_scaled(random, 1000);
     }
-    cluster_trace(cluster, "TRIM", NULL, (uint64_t)offset);
+    cluster_trace(cluster, "TRIM", nullptr, (uint64_t)offset);
     cluster_trim_to(cluster, filler, offset);
     filler->largest_one_in = 0;
     wake_only(cluster, filler);
@@ -181,7 +182,7 @@ void cluster_trim_for_needed_follower(struct cluster *cluster) {
 }
 
 void cluster_free_disks(struct cluster *cluster) {
-    cluster_trace(cluster, "LOWER RETENTION", NULL, 0);
+    cluster_trace(cluster, "LOWER RETENTION", nullptr, 0);
     wake_all(cluster);
     cluster_set_retention(cluster, &cluster->logs[CLUSTER_RETAINED_LOG], 1);
     cluster_await_service(cluster, RECOVERY_NS, "after the retention was lowered");

@@ -22,7 +22,8 @@ struct leaderships {
 
 static struct leaderships leaderships_of(const struct cluster_node *node) {
     struct leaderships found = {0};
-    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(node->broker, owned)) != NULL;) {
+    for (struct eski_owned *owned = nullptr;
+         (owned = eski_next_owned(node->broker, owned)) != nullptr;) {
         size_t position = 0;
         for (const struct esk_partition *partition;
              (partition = esk_log_shard_next_partition(owned->log, &position));) {
@@ -70,7 +71,7 @@ void cluster_impair(struct cluster *cluster) {
     uint64_t flush_ns = sim_between(cluster->random, 400, 1500) * ESK_NS_PER_MS;
     cluster_pass_time(cluster, WATCH_NS); /* The preferred leaders take over. */
     struct cluster_node *node = cluster_leader_of(cluster, &cluster->logs[0]);
-    if (node == NULL) {
+    if (node == nullptr) {
         sim_run_fail(cluster->run, "a sound cluster has no leader");
         return;
     }

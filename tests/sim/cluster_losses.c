@@ -55,7 +55,7 @@ static void find_files(struct sim_inode *folder, const char *suffix, struct foun
         const char *dot = strrchr(entry->name, '.');
         if (entry->inode->is_folder) {
             find_files(entry->inode, suffix, found);
-        } else if (dot != NULL && strcmp(dot, suffix) == 0) {
+        } else if (dot != nullptr && strcmp(dot, suffix) == 0) {
             found->folders[found->count] = folder;
             found->entries[found->count++] = *entry;
         }
@@ -71,7 +71,7 @@ static void damage_file(struct cluster_node *node, struct sim_inode *folder,
     cluster_trace(node->cluster, entry.name, node, drawn == 0 ? 0 : kept);
     if (drawn == 0) {
         char *name = esk_text_copy(entry.name);
-        sim_folder_change(disk, folder, &(struct sim_entry){name, NULL}, 1, false);
+        sim_folder_change(disk, folder, &(struct sim_entry){name, nullptr}, 1, false);
         sim_folder_flush(disk, folder);
         free(name);
         return;
@@ -107,7 +107,7 @@ static uint64_t find_last_durable(const struct sim_inode *folder, const struct s
     struct sim_inode *file = sim_entries_get(&folder->entries, ESKI_EVIDENCE_NAME);
     uint8_t head[56], bytes[ESKI_EVIDENCE_BYTES];
     struct eski_evidence evidence;
-    if (file == NULL || file->size < sizeof(bytes)) {
+    if (file == nullptr || file->size < sizeof(bytes)) {
         return 0;
     }
     sim_inode_read(file, bytes, 0, sizeof(bytes));
@@ -117,7 +117,7 @@ static uint64_t find_last_durable(const struct sim_inode *folder, const struct s
     for (uint64_t at = SIM_PAGE; at + sizeof(head) <= entry->inode->size; at += SIM_PAGE) {
         sim_inode_read(entry->inode, head, at, sizeof(head));
         if (memcmp(head, "ESKF", 4) == 0 && esk_load_u64(head + 48) == evidence.sequence &&
-            esk_load_u64(head + 24) == strtoull(entry->name, NULL, 16)) {
+            esk_load_u64(head + 24) == strtoull(entry->name, nullptr, 16)) {
             return at;
         }
     }

@@ -81,7 +81,7 @@ static void take_assignment(struct esk_member_operation *operation, enum esk_err
         uint64_t key = operation->generation << 8 | operation->partitions[i].partition;
         const char *before =
             esk_u64_map_put(&member->known->holders, key, esk_text_copy(member->id));
-        if (before != NULL && strcmp(before, member->id) != 0) {
+        if (before != nullptr && strcmp(before, member->id) != 0) {
             sim_run_fail(member->actor.cluster->run,
                          "a partition has two members in generation %" PRIu64,
                          operation->generation);

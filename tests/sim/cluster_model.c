@@ -37,7 +37,7 @@ struct esk_slice history_record_bytes(const struct history *model, uint32_t id,
     esk_store_u32(bytes->id, id);
     bytes->key[0] = key_of(id);
     memset(bytes->value, (int)(1 + id % 255), size);
-    return esk_slice(size > 0 ? bytes->value : NULL, size);
+    return esk_slice(size > 0 ? bytes->value : nullptr, size);
 }
 
 void history_record_set_offset(struct history *model, uint32_t id, uint64_t offset) {
@@ -103,7 +103,7 @@ void history_read_batches(struct history *model, struct history_reading *reading
     while (bytes.size > 0) {
         struct esk_batch_header header;
         struct esk_record record;
-        if (esk_batch_parse(bytes, &header, NULL) != ESK_OK ||
+        if (esk_batch_parse(bytes, &header, nullptr) != ESK_OK ||
             !esk_batch_crc_valid(bytes.data, &header)) {
             expect_at(model, reading->log, reading->next, false, "a broken batch");
             return;

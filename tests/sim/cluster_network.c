@@ -117,13 +117,13 @@ static void change_at_isolated_node(struct cluster *cluster, struct cluster_node
 void cluster_break_network(struct cluster *cluster) {
     struct cluster_node *node = cluster_any_node(cluster);
     uint64_t drawn = sim_below(cluster->random, 5);
-    if (node == NULL) {
+    if (node == nullptr) {
         return;
     }
     node->is_avoided = true;
     struct cluster_node *other = cluster_any_node(cluster);
     node->is_avoided = false;
-    if (drawn < 2 && other != NULL) {
+    if (drawn < 2 && other != nullptr) {
         break_link(cluster, node, other);
     } else if (drawn < 4) {
         block_one_way(cluster, node);

@@ -16,7 +16,7 @@
 void cluster_trace(struct cluster *cluster, const char *what, const struct cluster_node *node,
                    uint64_t number) {
     cluster->run->world.now_ns = cluster_now_ns(cluster);
-    sim_trace(&cluster->run->world, what, node != NULL ? node->host->address : "", number, 0);
+    sim_trace(&cluster->run->world, what, node != nullptr ? node->host->address : "", number, 0);
 }
 
 /* --- nodes --- */
@@ -39,16 +39,16 @@ static void read_log_line(void *world, enum esk_log_level level, const char *lin
     const struct sim_host *host = ESK_CONTAINER(world, struct sim_host, world);
     struct cluster *cluster = ESK_CONTAINER(host->all, struct cluster, network);
     sim_log_of(world).write(world, level, line, size);
-    if (memmem(line, size, "journal-lost", strlen("journal-lost")) != NULL) {
+    if (memmem(line, size, "journal-lost", strlen("journal-lost")) != nullptr) {
         cluster->nodes[host - cluster->network.hosts].must_notice_loss = false;
     }
     static const char from_copy[] = "another node has voted while it ran on an older copy";
-    if (memmem(line, size, from_copy, strlen(from_copy)) != NULL) {
+    if (memmem(line, size, from_copy, strlen(from_copy)) != nullptr) {
         cluster->nodes[host - cluster->network.hosts].must_notice_copy = false;
     }
     for (size_t i = 0; i < sizeof(events) / sizeof(*events); i++) {
         if (!cluster->nodes[host - cluster->network.hosts].may_lose_data &&
-            memmem(line, size, events[i], strlen(events[i])) != NULL) {
+            memmem(line, size, events[i], strlen(events[i])) != nullptr) {
             esk_abort("%.*s", (int)size - 1, line);
         }
     }
@@ -139,9 +139,9 @@ static void start_node(struct cluster_node *node) {
     node->log = sim_log_of(&host->world);
     node->log.write = read_log_line;
     options->log = &node->log;
-    options->network = cluster->is_alone ? NULL : &host->network;
+    options->network = cluster->is_alone ? nullptr : &host->network;
     options->cluster_address = host->address;
-    options->join = node->founds ? "A:1,B:1,C:1" : node->joins ? "A:1,B:1,C:1,D:1" : NULL;
+    options->join = node->founds ? "A:1,B:1,C:1" : node->joins ? "A:1,B:1,C:1,D:1" : nullptr;
     options->flush_every_records = cluster->may_relax && sim_one_in(cluster->random, 2) ? 0 : 1;
     options->failed = record_failure;
     options->context = node;
@@ -185,7 +185,7 @@ void cluster_node_end(struct cluster_node *node, bool power_loss) {
 }
 
 struct cluster_node *cluster_any_node(struct cluster *cluster) {
-    struct cluster_node *chosen = NULL;
+    struct cluster_node *chosen = nullptr;
     uint64_t count = 0;
     CLUSTER_EACH_NODE(cluster, node) {
         if (node->serves && !node->is_avoided && sim_one_in(cluster->random, ++count)) {
@@ -201,7 +201,7 @@ struct cluster_node *cluster_node_of(struct cluster *cluster, uint32_t id) {
             return node;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* --- actors --- */
@@ -240,7 +240,7 @@ void cluster_actor_done(struct cluster_actor *actor, enum esk_err err) {
                      esk_err_name(err));
     }
     actor->err = err;
-    actor->node = NULL;
+    actor->node = nullptr;
     actor->next_ns = cluster_now_ns(cluster) + sim_below(cluster->random, actor->pause_ns);
 }
 
@@ -255,7 +255,7 @@ static void step_in_loop(struct esk_mail *mail) {
 }
 
 static void begin_step(struct cluster_actor *actor, struct cluster_node *node, uint64_t group_id) {
-    if (node == NULL || !node->serves) {
+    if (node == nullptr || !node->serves) {
         actor->err = ESK_ERR_UNAVAILABLE;
         return;
     }
@@ -271,7 +271,7 @@ static void begin_step(struct cluster_actor *actor, struct cluster_node *node, u
  * even if it is avoided, because it remains leader until enough writes reach it. */
 static struct cluster_node *choose_node(struct cluster_actor *actor) {
     struct cluster_node *node = actor->preferred_node;
-    bool is_open = node != NULL && node->serves &&
+    bool is_open = node != nullptr && node->serves &&
                    (!node->is_avoided || node->host->world.disk.pages_foreign > 0 ||
                     node->host->bytes_per_s > 0);
     return is_open ? node : cluster_any_node(actor->cluster);
@@ -283,7 +283,7 @@ enum esk_err cluster_actor_call(struct cluster_actor *actor, struct cluster_node
         return ESK_ERR_UNAVAILABLE;
     }
     begin_step(actor, node, group_id);
-    while (actor->node != NULL && !actor->cluster->run->failed) {
+    while (actor->node != nullptr && !actor->cluster->run->failed) {
         cluster_pass_time(actor->cluster, POLL_NS);
     }
     return actor->err;
@@ -335,11 +335,11 @@ static void poll_nodes(struct cluster *cluster) {
     }
     for (size_t i = 0; i < cluster->actor_count; i++) {
         struct cluster_actor *actor = cluster->actors[i];
-        if (actor->node != NULL &&
+        if (actor->node != nullptr &&
             now > actor->begun_ns + (cluster->timeout_ns ? cluster->timeout_ns : ANSWER_NS)) {
             sim_run_fail(cluster->run, "%s has no answer of %s", actor->name,
                          actor->node->host->address);
-        } else if (actor->node == NULL && actor->is_client && !actor->is_paused &&
+        } else if (actor->node == nullptr && actor->is_client && !actor->is_paused &&
                    actor->next_ns <= now) {
             begin_step(actor, choose_node(actor), sim_random_u64(cluster->random));
         }
@@ -353,7 +353,7 @@ void cluster_pass_time(struct cluster *cluster, uint64_t ns) {
         struct sim_host *host;
         poll_nodes(cluster);
         while (!cluster->run->failed &&
-               (host = sim_network_step(&cluster->network, poll_ns)) != NULL) {
+               (host = sim_network_step(&cluster->network, poll_ns)) != nullptr) {
             struct cluster_node *node = &cluster->nodes[host - cluster->network.hosts];
             check_spinning(node);
             crash_at_trigger(cluster, &host->world);

@@ -35,7 +35,8 @@ static void retry_until_done(struct cluster *cluster, void (*step)(struct cluste
     cluster->admin->step = step;
     while (cluster_actor_call(cluster->admin, cluster_any_node(cluster), 0) != ESK_OK &&
            !cluster->run->failed) {
-        if (cluster->random_admin != NULL && cluster_now_ns(cluster) > begun_ns + RANDOM_ADMIN_NS) {
+        if (cluster->random_admin != nullptr &&
+            cluster_now_ns(cluster) > begun_ns + RANDOM_ADMIN_NS) {
             cluster->random_admin->is_paused = true;
         }
         if (cluster_now_ns(cluster) > begun_ns + RETRY_LIMIT_NS) {
@@ -217,7 +218,7 @@ void cluster_move_to_newest(struct cluster *cluster) {
 void cluster_create_topics(struct cluster *cluster) {
     static const char *const names[CLUSTER_LOGS] = {"orders", "orders", "clicks", "latest",
                                                     "single"};
-    cluster->admin = cluster_actor_create(cluster, sizeof(struct admin), "admin", NULL, 0);
+    cluster->admin = cluster_actor_create(cluster, sizeof(struct admin), "admin", nullptr, 0);
     cluster->logs[TRIMMED].partition = 1;
     cluster->logs[RETAINED].start_max = UINT64_MAX;
     cluster->logs[COMPACTED].compacts = true;

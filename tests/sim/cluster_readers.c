@@ -87,7 +87,7 @@ static void read_replica(struct cluster_actor *actor) {
     struct reader *reader = (struct reader *)actor;
     struct esk_partition *partition =
         esk_log_shard_find(actor->shard->owned->log, reader->group_id);
-    if (partition == NULL) {
+    if (partition == nullptr) {
         cluster_actor_done(actor, actor->is_client ? ESK_OK : ESK_ERR_NOT_FOUND);
         return;
     }
@@ -111,7 +111,7 @@ static void peek_into_replica(struct cluster_actor *actor) {
 
 static void look_up_place(struct cluster_actor *actor) {
     struct reader *reader = (struct reader *)actor;
-    if (actor->log == NULL || cluster_actor_find_group(actor, &reader->group_id)) {
+    if (actor->log == nullptr || cluster_actor_find_group(actor, &reader->group_id)) {
         reader->replica_set = esk_broker_replica_set(actor->shard, reader->group_id);
         reader->revision = actor->shard->revision;
         cluster_actor_done(actor, ESK_OK);
@@ -128,11 +128,11 @@ struct cluster_node *cluster_leader_of(struct cluster *cluster, struct history_l
     struct reader *auditor = (struct reader *)cluster->auditor;
     return ask_place(auditor, cluster_any_node(cluster), log)
                ? cluster_node_of(cluster, auditor->replica_set.leader)
-               : NULL;
+               : nullptr;
 }
 
-/* The audit functions return a description of what has not converged, or NULL. If `log` is NULL,
- * auditor->group_id is checked. */
+/* The audit functions return a description of what has not converged, or nullptr. If `log` is
+ * nullptr, auditor->group_id is checked. */
 static const char *audit_place(struct reader *auditor, struct cluster_node *node,
                                struct history_log *log) {
     const struct esk_replica_set *replica_set = &auditor->replica_set;
@@ -149,7 +149,7 @@ static const char *audit_place(struct reader *auditor, struct cluster_node *node
         return "sees too few replicas";
     }
     return replica_set->in_sync.count < replica_set->replicas.count ? "sees a replica that lags"
-                                                                    : NULL;
+                                                                    : nullptr;
 }
 
 static const char *audit_replica(struct reader *auditor, struct cluster_node *node,
@@ -163,7 +163,7 @@ static const char *audit_replica(struct reader *auditor, struct cluster_node *no
         uint64_t before = auditor->reading.next;
         enum esk_err err = cluster_actor_call(&auditor->actor, node, auditor->group_id);
         if (!esk_node_set_has(&auditor->replica_set.replicas, node->id)) {
-            return err == ESK_ERR_NOT_FOUND ? NULL : "keeps a replica that has moved";
+            return err == ESK_ERR_NOT_FOUND ? nullptr : "keeps a replica that has moved";
         }
         if (err != ESK_OK) {
             return "cannot read its replica";
@@ -174,22 +174,23 @@ static const char *audit_replica(struct reader *auditor, struct cluster_node *no
         }
     } while (auditor->reading.next < log->end);
     history_read_end(&node->cluster->model, &auditor->reading);
-    return auditor->read.start_offset < log->start_min ? "has records that were trimmed" : NULL;
+    return auditor->read.start_offset < log->start_min ? "has records that were trimmed" : nullptr;
 }
 
 static const char *audit_node(struct reader *auditor, struct cluster_node *node, bool reads) {
-    const char *lack = NULL;
-    for (uint64_t id = 0; !reads && lack == NULL && id <= node->options.offset_partitions; id++) {
+    const char *lack = nullptr;
+    for (uint64_t id = 0; !reads && lack == nullptr && id <= node->options.offset_partitions;
+         id++) {
         auditor->group_id = id;
-        lack = audit_place(auditor, node, NULL);
+        lack = audit_place(auditor, node, nullptr);
     }
-    for (size_t i = 0; lack == NULL && i < node->cluster->log_count; i++) {
+    for (size_t i = 0; lack == nullptr && i < node->cluster->log_count; i++) {
         lack = (reads ? audit_replica : audit_place)(auditor, node, &node->cluster->logs[i]);
     }
     return lack;
 }
 
-/* Returns the first node that has not converged, or NULL. */
+/* Returns the first node that has not converged, or nullptr. */
 static struct cluster_node *audit_nodes(struct reader *auditor, bool reads) {
     uint64_t revision = 0;
     CLUSTER_EACH_NODE(auditor->actor.cluster, node) {
@@ -197,24 +198,24 @@ static struct cluster_node *audit_nodes(struct reader *auditor, bool reads) {
             continue;
         }
         auditor->lack = audit_node(auditor, node, reads);
-        if (auditor->lack == NULL && revision != 0 && revision != auditor->revision) {
+        if (auditor->lack == nullptr && revision != 0 && revision != auditor->revision) {
             auditor->lack = "has another catalogue";
         }
-        if (auditor->lack != NULL) {
+        if (auditor->lack != nullptr) {
             return node;
         }
         revision = auditor->revision;
     }
-    return NULL;
+    return nullptr;
 }
 
 void cluster_audit(struct cluster *cluster) {
     struct reader *auditor = (struct reader *)cluster->auditor;
     uint64_t end_ns = cluster_now_ns(cluster) + CONVERGE_NS;
     struct cluster_node *node;
-    cluster_trace(cluster, "AUDIT", NULL, 0);
-    while (!cluster->run->failed && ((node = audit_nodes(auditor, false)) != NULL ||
-                                     (node = audit_nodes(auditor, true)) != NULL)) {
+    cluster_trace(cluster, "AUDIT", nullptr, 0);
+    while (!cluster->run->failed && ((node = audit_nodes(auditor, false)) != nullptr ||
+                                     (node = audit_nodes(auditor, true)) != nullptr)) {
         cluster_trace(cluster, auditor->lack, node, auditor->group_id);
         if (cluster_now_ns(cluster) > end_ns) {
             sim_run_fail(cluster->run, "the cluster does not settle: %s %s (group %" PRIu64 ")",

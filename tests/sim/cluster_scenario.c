@@ -33,7 +33,7 @@ static void pause_clients(struct cluster *cluster, bool rest) {
         cluster->actors[i]->is_paused = rest;
     }
     for (size_t i = 0; rest && i < cluster->actor_count; i++) {
-        while (cluster->actors[i]->node != NULL && !cluster->run->failed) {
+        while (cluster->actors[i]->node != nullptr && !cluster->run->failed) {
             cluster_pass_time(cluster, 10 * ESK_NS_PER_MS);
         }
     }
@@ -121,7 +121,7 @@ static void inject_node_fault(struct cluster_node *node, enum node_fault node_fa
 }
 
 static void heal_all(struct cluster *cluster) {
-    cluster_trace(cluster, "MEND", NULL, 0);
+    cluster_trace(cluster, "MEND", nullptr, 0);
     sim_network_heal(&cluster->network);
     for (size_t i = 0; i < SIM_HOSTS; i++) {
         struct sim_host *host = &cluster->network.hosts[i];
@@ -183,7 +183,7 @@ static void inject_random_fault(struct cluster *cluster, struct cluster_node *no
     } else if (drawn == 15 && count_members(cluster) < 5) {
         add_node(cluster);
     } else if (drawn == 16) {
-        while ((node = cluster_any_node(cluster)) != NULL) {
+        while ((node = cluster_any_node(cluster)) != nullptr) {
             inject_node_fault(node, POWER_LOSS);
         }
     } else if (drawn == 17) {
@@ -202,7 +202,7 @@ static void run_fault_phase(struct cluster *cluster) {
         ESK_REACHED_SHARDS_CHANGED,   ESK_REACHED_JOINT_CONFIGURATION,
     };
     struct sim_random *random = cluster->random;
-    cluster_trace(cluster, "STORM", NULL, 0);
+    cluster_trace(cluster, "STORM", nullptr, 0);
     cluster->injects_faults = true;
     cluster->crash_trigger = delicate[sim_below(random, sizeof(delicate) / sizeof(*delicate))];
     cluster->crash_trigger_count = esk_reached_count[cluster->crash_trigger];
@@ -213,7 +213,7 @@ static void run_fault_phase(struct cluster *cluster) {
     pause_clients(cluster, false);
     for (uint64_t left = sim_between(random, 3, 12); left > 0 && !cluster->run->failed; left--) {
         struct cluster_node *node = cluster_any_node(cluster);
-        if (node != NULL) {
+        if (node != nullptr) {
             inject_random_fault(cluster, node);
         }
         cluster_pass_time(cluster, sim_scaled(random, 31) * 70 * ESK_NS_PER_MS);
@@ -311,8 +311,9 @@ static void restart_in_turn(struct cluster *cluster) {
     cluster->forbids_errors = false;
 }
 
-/* Returns a node whose replica is leaving the log's group as `viewer` sees it, or NULL. The group's
- * only replica is not returned, because the balancer may move it as soon as the group has shrunk.
+/* Returns a node whose replica is leaving the log's group as `viewer` sees it, or nullptr. The
+ * group's only replica is not returned, because the balancer may move it as soon as the group has
+ * shrunk.
  */
 static struct cluster_node *find_leaving(struct cluster_node *viewer,
                                          const struct history_log *log) {
@@ -323,7 +324,7 @@ static struct cluster_node *find_leaving(struct cluster_node *viewer,
         esk_broker_replica_set(shard, esk_partition_group(&view.groups, log->partition));
     const struct esk_node_set leaving = set.leaving;
     return leaving.count == 0 || set.replicas.count - set.adding.count == 1
-               ? NULL
+               ? nullptr
                : cluster_node_of(viewer->cluster,
                                  leaving.nodes[sim_below(viewer->cluster->random, leaving.count)]);
 }
@@ -331,15 +332,15 @@ static struct cluster_node *find_leaving(struct cluster_node *viewer,
 /* Reduces three replicas to one, and kills a node with a leaving replica during the change. */
 static void shrink_beside_death(struct cluster *cluster, struct cluster_node *viewer) {
     struct history_log *log = &cluster->logs[CLUSTER_SHRINKING_LOG];
-    struct cluster_node *victim = NULL;
-    cluster_trace(cluster, "SHRINK", NULL, 0);
+    struct cluster_node *victim = nullptr;
+    cluster_trace(cluster, "SHRINK", nullptr, 0);
     cluster_set_replicas(cluster, log, 1);
     for (uint64_t end_ns = cluster_now_ns(cluster) + ESK_NS_PER_S;
-         victim == NULL && cluster_now_ns(cluster) < end_ns && !cluster->run->failed;) {
-        victim = viewer->serves ? find_leaving(viewer, log) : NULL;
+         victim == nullptr && cluster_now_ns(cluster) < end_ns && !cluster->run->failed;) {
+        victim = viewer->serves ? find_leaving(viewer, log) : nullptr;
         cluster_pass_time(cluster, sim_below(cluster->random, 8 * ESK_NS_PER_MS));
     }
-    if (victim != NULL) {
+    if (victim != nullptr) {
         victim->is_avoided = victim->stays_down = true;
         inject_node_fault(victim, KILL);
         wake_replicated_clients(cluster);
@@ -356,11 +357,11 @@ static void run_random_failure(struct cluster *cluster) {
     struct cluster_node *node = drawn < 2 && has_single
                                     ? cluster_leader_of(cluster, &cluster->logs[CLUSTER_SINGLE_LOG])
                                     : cluster_any_node(cluster);
-    if (!has_single && node != NULL && sim_one_in(cluster->random, 3)) {
+    if (!has_single && node != nullptr && sim_one_in(cluster->random, 3)) {
         cluster_lose_data(cluster);
     } else if (sim_one_in(cluster->random, 5)) {
         cluster_break_network(cluster);
-    } else if (drawn >= 8 || node == NULL) {
+    } else if (drawn >= 8 || node == nullptr) {
         run_fault_phase(cluster);
     } else if (drawn < 2 && has_single) {
         lose_majority(cluster, node);
@@ -542,7 +543,7 @@ void sim_full_scenario(struct sim_run *run) {
 /* --- write caching --- */
 
 static void inject_if_serving(struct cluster_node *node, enum node_fault node_fault) {
-    if (node != NULL && node->serves) {
+    if (node != nullptr && node->serves) {
         inject_node_fault(node, node_fault);
     }
 }
@@ -579,7 +580,7 @@ static void lose_one_process(struct cluster *cluster) {
         cluster_pass_time(cluster, sim_one_in(random, 2) ? 0 : sim_below(random, 3 * ESK_NS_PER_S));
     }
     CLUSTER_EACH_NODE(cluster, node) {
-        inject_if_serving(hangs_all ? node : NULL, HANG_DISK);
+        inject_if_serving(hangs_all ? node : nullptr, HANG_DISK);
     }
     pass_time_in_haste(cluster, sim_between(random, 20, 300) * ESK_NS_PER_MS);
     struct cluster_node *victim = cluster_any_node(cluster);
@@ -589,7 +590,7 @@ static void lose_one_process(struct cluster *cluster) {
         }
     }
     heal_all(cluster);
-    inject_if_serving(sim_one_in(random, 4) ? NULL : cluster_any_node(cluster), CUT_OFF);
+    inject_if_serving(sim_one_in(random, 4) ? nullptr : cluster_any_node(cluster), CUT_OFF);
     cluster_pass_time(cluster, sim_between(random, 1, 6) * ESK_NS_PER_S);
 }
 

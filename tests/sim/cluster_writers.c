@@ -90,7 +90,7 @@ static void produce_records(struct cluster_actor *actor) {
     }
     writer->produce = (struct esk_produce){
         .topic = esk_slice_text(actor->log->topic),
-        .producer_id = writer->repeats ? esk_slice_text(actor->name) : esk_slice(NULL, 0),
+        .producer_id = writer->repeats ? esk_slice_text(actor->name) : esk_slice(nullptr, 0),
         .records = writer->records,
         .record_count = writer->count,
         .is_unordered = writer->repeats, /* As over HTTP; plain writers act as over ES01. */

@@ -7,13 +7,13 @@
 #include "world_private.h"
 
 static struct sim_thread *current_thread(void) {
-    ESK_ASSERT(sim_coroutine_current() != NULL);
+    ESK_ASSERT(sim_coroutine_current() != nullptr);
     return ESK_CONTAINER(sim_coroutine_current(), struct sim_thread, coroutine);
 }
 
 void esk_condition_wait(pthread_cond_t *condition, pthread_mutex_t *mutex, uint64_t timeout_ns) {
     struct sim_thread *thread = current_thread();
-    ESK_ASSERT(thread->executor == NULL || !thread->executor->is_loop);
+    ESK_ASSERT(thread->executor == nullptr || !thread->executor->is_loop);
     sim_trace(thread->world, "waits", "", timeout_ns, 0);
     thread->condition = condition;
     thread->due_ns =
@@ -21,7 +21,7 @@ void esk_condition_wait(pthread_cond_t *condition, pthread_mutex_t *mutex, uint6
     pthread_mutex_unlock(mutex);
     sim_coroutine_yield();
     pthread_mutex_lock(mutex);
-    thread->condition = NULL;
+    thread->condition = nullptr;
 }
 
 void esk_condition_wake(pthread_cond_t *condition) {

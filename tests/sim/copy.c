@@ -18,10 +18,10 @@ static void set_page(struct sim_copy *copy, size_t index, struct sim_page *page)
     ESK_ASSERT(index < copy->count);
     struct sim_page *old = copy->pages[index];
     copy->pages[index] = page;
-    if (page != NULL) {
+    if (page != nullptr) {
         page->users++;
     }
-    if (old != NULL && --old->users == 0) {
+    if (old != nullptr && --old->users == 0) {
         free(old);
     }
 }
@@ -29,13 +29,13 @@ static void set_page(struct sim_copy *copy, size_t index, struct sim_page *page)
 void sim_copy_extend(struct sim_copy *copy, size_t page_count) {
     copy->pages = esk_realloc(copy->pages, page_count * sizeof(struct sim_page *));
     while (copy->count < page_count) {
-        copy->pages[copy->count++] = NULL;
+        copy->pages[copy->count++] = nullptr;
     }
 }
 
 const uint8_t *sim_copy_page(const struct sim_copy *copy, size_t page) {
     ESK_ASSERT(page < copy->count);
-    return copy->pages[page] != NULL ? copy->pages[page]->bytes : zeros;
+    return copy->pages[page] != nullptr ? copy->pages[page]->bytes : zeros;
 }
 
 void sim_copy_take_page(struct sim_copy *to, const struct sim_copy *from, size_t page) {
@@ -60,10 +60,10 @@ static void write_within_page(struct sim_copy *copy, const uint8_t *bytes, uint6
     size_t index = position / SIM_PAGE;
     const uint8_t *old = sim_copy_page(copy, index);
     if (size == SIM_PAGE && memcmp(bytes, zeros, size) == 0) {
-        set_page(copy, index, NULL);
+        set_page(copy, index, nullptr);
         return;
     }
-    if (copy->pages[index] == NULL || copy->pages[index]->users > 1) {
+    if (copy->pages[index] == nullptr || copy->pages[index]->users > 1) {
         struct sim_page *own = esk_alloc(sizeof(*own));
         own->users = 0;
         if (size < SIM_PAGE) {
@@ -86,6 +86,6 @@ void sim_copy_clear_from(struct sim_copy *copy, uint64_t position) {
         write_within_page(copy, zeros, position, within_page(position, SIM_PAGE));
     }
     for (size_t page = (position + SIM_PAGE - 1) / SIM_PAGE; page < copy->count; page++) {
-        set_page(copy, page, NULL);
+        set_page(copy, page, nullptr);
     }
 }

@@ -13,7 +13,7 @@ struct sim_page;
 
 /* A zeroed struct is an empty copy. */
 struct sim_copy {
-    struct sim_page **pages; /* A NULL page is all zeros. */
+    struct sim_page **pages; /* A nullptr page is all zeros. */
     size_t count;
 };
 

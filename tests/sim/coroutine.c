@@ -63,7 +63,7 @@ static struct sim_stack *stack_take(void) {
         return stack;
     }
     stack = esk_alloc(sizeof(*stack));
-    stack->memory = mmap(NULL, STACK_BYTES + GUARD_BYTES, PROT_READ | PROT_WRITE,
+    stack->memory = mmap(nullptr, STACK_BYTES + GUARD_BYTES, PROT_READ | PROT_WRITE,
                          MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     ESK_ASSERT(stack->memory != MAP_FAILED);
     ESK_ASSERT(mprotect(stack->memory, GUARD_BYTES, PROT_NONE) == 0);
@@ -109,11 +109,11 @@ static void switch_context(struct sim_context *from, struct sim_context *to) {
 }
 
 static void enter(void) {
-    switch_end(NULL, &scheduler_stack, &scheduler_stack_bytes);
+    switch_end(nullptr, &scheduler_stack, &scheduler_stack_bytes);
     struct sim_coroutine *self = current;
     self->run(self->argument);
     self->done = true;
-    switch_begin(NULL, scheduler_stack, scheduler_stack_bytes, scheduler_fiber);
+    switch_begin(nullptr, scheduler_stack, scheduler_stack_bytes, scheduler_fiber);
     switch_context(&self->context, &scheduler);
 }
 
@@ -122,7 +122,7 @@ void sim_coroutine_start(struct sim_coroutine *coroutine, void (*run)(void *), v
     ESK_ASSERT(getcontext(&coroutine->context.whole) == 0);
     coroutine->context.whole.uc_stack.ss_sp = coroutine->stack->memory + GUARD_BYTES;
     coroutine->context.whole.uc_stack.ss_size = STACK_BYTES;
-    coroutine->context.whole.uc_link = NULL;
+    coroutine->context.whole.uc_link = nullptr;
     makecontext(&coroutine->context.whole, enter, 0);
 #ifdef SIM_TSAN
     coroutine->fiber = __tsan_create_fiber(0);
@@ -131,7 +131,7 @@ void sim_coroutine_start(struct sim_coroutine *coroutine, void (*run)(void *), v
 
 void sim_coroutine_resume(struct sim_coroutine *coroutine) {
     ESK_ASSERT(!current && !coroutine->done);
-    void *fake_stack = NULL;
+    void *fake_stack = nullptr;
 #ifdef SIM_TSAN
     scheduler_fiber = __tsan_get_current_fiber();
 #endif
@@ -139,8 +139,8 @@ void sim_coroutine_resume(struct sim_coroutine *coroutine) {
     switch_begin(&fake_stack, coroutine->stack->memory + GUARD_BYTES, STACK_BYTES,
                  coroutine->fiber);
     switch_context(&scheduler, &coroutine->context);
-    switch_end(fake_stack, NULL, NULL);
-    current = NULL;
+    switch_end(fake_stack, nullptr, nullptr);
+    current = nullptr;
 }
 
 void sim_coroutine_yield(void) {
@@ -165,5 +165,5 @@ void sim_coroutine_abandon(struct sim_coroutine *coroutine) {
 #endif
     coroutine->stack->next = free_stacks;
     free_stacks = coroutine->stack;
-    coroutine->stack = NULL;
+    coroutine->stack = nullptr;
 }

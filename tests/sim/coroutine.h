@@ -31,6 +31,6 @@ void sim_coroutine_start(struct sim_coroutine *coroutine, void (*run)(void *), v
 void sim_coroutine_resume(struct sim_coroutine *coroutine);
 /* Returns control to the scheduler. Only a coroutine may call it. */
 void sim_coroutine_yield(void);
-struct sim_coroutine *sim_coroutine_current(void); /* Returns NULL outside of a coroutine. */
+struct sim_coroutine *sim_coroutine_current(void); /* Returns nullptr outside of a coroutine. */
 /* Releases a coroutine, finished or not. It must not be the running coroutine. */
 void sim_coroutine_abandon(struct sim_coroutine *coroutine);

@@ -235,7 +235,7 @@ void simi_worker_destroy(struct esk_platform *platform, struct esk_executor *wor
             simi_sleep(world, 10 * ESK_NS_PER_US);
             continue;
         }
-        ESK_ASSERT(sim_world_run(world, NULL, NULL) == SIM_IDLE);
+        ESK_ASSERT(sim_world_run(world, nullptr, nullptr) == SIM_IDLE);
     }
     for (size_t i = 0; i < world->executor_count; i++) {
         if (world->executors[i] == executor) {

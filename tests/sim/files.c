@@ -27,7 +27,7 @@ static struct sim_file *of(const struct esk_file *file) {
 }
 
 struct sim_inode *simi_file_inode(const struct esk_file *file) {
-    while (file->inner != NULL) {
+    while (file->inner != nullptr) {
         file = file->inner;
     }
     return of(file)->inode;
@@ -202,7 +202,7 @@ static bool file_write_begin(struct esk_file *base, struct esk_write *write) {
     if (sim_one_in(&file->world->random, 8)) {
         return false;
     }
-    simi_thread_create(file->world, NULL, "begun write", write_alone, write);
+    simi_thread_create(file->world, nullptr, "begun write", write_alone, write);
     return true;
 }
 
@@ -350,7 +350,7 @@ static void file_close(struct esk_file *base) {
     simi_point(file->world);
     struct sim_inode *inode = file->inode;
     if (inode->locked_by == file) {
-        inode->locked_by = NULL;
+        inode->locked_by = nullptr;
     }
     inode->opens--;
     sim_inode_unlinked(&file->world->disk, inode);

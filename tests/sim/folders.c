@@ -43,7 +43,7 @@ static enum esk_err folder_sync(struct esk_platform *platform, const char *path,
                                 struct esk_error *error) {
     struct sim_world *world = simi_world_of(platform);
     simi_begin(world, "sync folder", path, 0, 0);
-    struct sim_inode *folder = sim_disk_find(&world->disk, path, NULL, NULL);
+    struct sim_inode *folder = sim_disk_find(&world->disk, path, nullptr, nullptr);
     if (!folder || !folder->is_folder) {
         return simi_fail(error, folder ? ENOTDIR : ENOENT, "sync folder", path);
     }
@@ -68,7 +68,7 @@ static enum esk_err folder_list(struct esk_platform *platform, const char *path,
                                 void *context, struct esk_error *error) {
     struct sim_world *world = simi_world_of(platform);
     simi_begin(world, "list folder", path, 0, 0);
-    struct sim_inode *folder = sim_disk_find(&world->disk, path, NULL, NULL);
+    struct sim_inode *folder = sim_disk_find(&world->disk, path, nullptr, nullptr);
     if (!folder || !folder->is_folder) {
         return simi_fail(error, folder ? ENOTDIR : ENOENT, "list folder", path);
     }
@@ -106,7 +106,7 @@ static enum esk_err path_rename(struct esk_platform *platform, const char *from,
         return simi_fail(error, EIO, "rename", from);
     }
     char *old = leaf_copy(from_name), *new = leaf_copy(to_name);
-    struct sim_entry set[] = {{new, inode}, {old, NULL}};
+    struct sim_entry set[] = {{new, inode}, {old, nullptr}};
     if (from_folder == to_folder) {
         sim_folder_change(&world->disk, to_folder, set, strcmp(old, new) ? 2 : 1, false);
     } else {
@@ -134,7 +134,7 @@ static enum esk_err path_remove(struct esk_platform *platform, const char *path,
     if (simi_fault(world, SIM_FAULT_FOLDER)) {
         return simi_fail(error, EIO, "remove", path);
     }
-    simi_assign(world, folder, name, NULL);
+    simi_assign(world, folder, name, nullptr);
     return ESK_OK;
 }
 

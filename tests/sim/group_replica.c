@@ -95,7 +95,7 @@ void sim_raft_crash(struct sim_raft_group *all, struct sim_raft_replica *replica
         is_kept = is_kept && sim_one_in(&all->run->random, 2);
     }
     esk_raft_group_destroy(replica->group);
-    replica->group = NULL;
+    replica->group = nullptr;
 }
 
 void sim_raft_start(struct sim_raft_group *all, struct sim_raft_replica *replica) {
@@ -124,14 +124,14 @@ static void take_update(struct sim_raft_group *all, struct sim_raft_replica *rep
     expect(all, replica, update.apply_index >= replica->apply_index, "takes a commit back");
     replica->apply_index = update.apply_index;
     if (update.store_state) {
-        begin_write(replica, STATE, NULL);
+        begin_write(replica, STATE, nullptr);
     }
     if (update.append_term_entry) {
         append_new(replica, update.append_index, ESK_ENTRY_TERM);
         return;
     }
     for (uint64_t i = 0; i < update.append_count; i++) {
-        ESK_ASSERT(envelope != NULL);
+        ESK_ASSERT(envelope != nullptr);
         append_entry(replica,
                      envelope->entries[update.append_index + i - envelope->message.index - 1]);
     }
@@ -140,7 +140,7 @@ static void take_update(struct sim_raft_group *all, struct sim_raft_replica *rep
 }
 
 void sim_raft_update(struct sim_raft_group *all, struct sim_raft_replica *replica) {
-    take_update(all, replica, NULL);
+    take_update(all, replica, nullptr);
 }
 
 void sim_raft_submit(struct sim_raft_replica *replica) {
@@ -154,7 +154,7 @@ void sim_raft_reconfigure(struct sim_raft_group *all, struct sim_raft_replica *r
     struct esk_configuration next = esk_raft_group_configuration(replica->group);
     uint32_t live = 0;
     for (uint32_t i = 0; i < next.count; i++) {
-        live |= (all->replicas[next.replicas[i]].group != NULL ? 1u : 0u) << i;
+        live |= (all->replicas[next.replicas[i]].group != nullptr ? 1u : 0u) << i;
     }
     if (esk_raft_group_step_membership(replica->group, wanted, live, &next)) {
         append_new(replica, next.index, ESK_ENTRY_CONFIGURATION)->configuration = next;
@@ -197,7 +197,7 @@ void sim_raft_apply(struct sim_raft_group *all, struct sim_raft_replica *replica
 }
 
 void sim_raft_checkpoint(struct sim_raft_group *all, struct sim_raft_replica *replica) {
-    begin_write(replica, CHECKPOINT, NULL);
+    begin_write(replica, CHECKPOINT, nullptr);
     replica->log.base_index =
         sim_between(&all->run->random, replica->log.base_index, replica->applied_index);
     esk_raft_group_compact_log(replica->group, replica->log.base_index);
@@ -279,7 +279,7 @@ void sim_raft_send_snapshots(struct sim_raft_group *all, struct sim_raft_replica
 void sim_raft_receive(struct sim_raft_group *all, const struct sim_raft_message *envelope) {
     static struct esk_entry entries[ESK_RAFT_ENTRIES_MAX];
     struct sim_raft_replica *replica = &all->replicas[envelope->message.to];
-    if (replica->group == NULL) {
+    if (replica->group == nullptr) {
         return;
     }
     for (size_t i = 0; i < envelope->message.count; i++) {
@@ -290,7 +290,7 @@ void sim_raft_receive(struct sim_raft_group *all, const struct sim_raft_message 
     } else if (esk_raft_group_install_snapshot(replica->group, &envelope->snapshot)) {
         replica->applied_index = envelope->snapshot.index;
         replica->log.base_index = replica->log.last_index = envelope->snapshot.index;
-        begin_write(replica, INSTALL, NULL);
+        begin_write(replica, INSTALL, nullptr);
     }
     take_update(all, replica, envelope);
 }

@@ -33,7 +33,7 @@ struct sim_raft_message {
 
 struct sim_raft_replica {
     uint64_t id;                  /* 0 if the replica is not created yet, or deleted. */
-    struct esk_raft_group *group; /* NULL while the replica is down. */
+    struct esk_raft_group *group; /* nullptr while the replica is down. */
     struct sim_raft_log log;
     uint64_t applied_index, apply_index;
     /* For each ReadIndex round, the highest index applied anywhere when the round began. */

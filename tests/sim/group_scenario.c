@@ -115,7 +115,7 @@ static void approach_wanted(struct scenario *scenario, struct sim_raft_replica *
     struct sim_raft_replica *other = any_replica(scenario);
     if (esk_raft_group_has_membership(replica->group, &scenario->wanted) &&
         is_newest(scenario, replica) && esk_configuration_find(&scenario->wanted, other->id) < 0) {
-        if (other->group != NULL) {
+        if (other->group != nullptr) {
             sim_raft_crash(&scenario->all, other);
         }
         other->id = 0;
@@ -143,7 +143,7 @@ static void deliver_message(struct scenario *scenario) {
 
 static void drop_leaders(struct scenario *scenario, uint64_t but) {
     for (uint64_t id = 1; id <= scenario->made; id++) {
-        if (scenario->all.replicas[id].group != NULL && id != but) {
+        if (scenario->all.replicas[id].group != nullptr && id != but) {
             esk_raft_group_forget_leader(scenario->all.replicas[id].group);
         }
     }
@@ -152,7 +152,7 @@ static void drop_leaders(struct scenario *scenario, uint64_t but) {
 static void elect_if_leaderless(struct scenario *scenario, struct sim_raft_replica *replica) {
     const struct esk_raft_group *leader =
         scenario->all.replicas[esk_raft_group_leader_replica(replica->group)].group;
-    if (leader == NULL || esk_raft_group_role(leader) != ESK_ROLE_LEADER) {
+    if (leader == nullptr || esk_raft_group_role(leader) != ESK_ROLE_LEADER) {
         esk_raft_group_forget_leader(replica->group);
         esk_raft_group_campaign(replica->group);
         sim_raft_update(&scenario->all, replica);
@@ -192,7 +192,7 @@ static void run_event(struct scenario *scenario, struct sim_raft_replica *replic
         [APPLY] = sim_raft_apply,          [SNAPSHOT] = sim_raft_send_snapshots,
         [CONFIRM] = sim_raft_read_barrier, [CHECKPOINT] = sim_raft_checkpoint,
     };
-    if (plain[event] != NULL) {
+    if (plain[event] != nullptr) {
         plain[event](&scenario->all, replica);
     } else if (event == HEARTBEAT) {
         esk_raft_group_heartbeat(replica->group);
@@ -220,7 +220,7 @@ static void run_with_faults(struct scenario *scenario) {
         }
         struct sim_raft_replica *replica = any_replica(scenario);
         bool lags = event == WRITE && (scenario->slow >> replica->id & 1) && step % 32 != 0;
-        if (replica->group == NULL) {
+        if (replica->group == nullptr) {
             sim_raft_start(&scenario->all, replica);
         } else if (event == DELIVER && scenario->all.envelope_count > 0) {
             deliver_message(scenario);
@@ -248,7 +248,7 @@ static bool has_converged(const struct scenario *scenario, const struct sim_raft
 static bool run_fault_free_round(struct scenario *scenario, struct sim_raft_replica *replica,
                                  uint64_t index) {
     struct sim_raft_group *all = &scenario->all;
-    if (replica->group == NULL) {
+    if (replica->group == nullptr) {
         sim_raft_start(all, replica);
     }
     if (sim_one_in(scenario->random, 8)) {

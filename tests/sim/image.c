@@ -45,7 +45,7 @@ static size_t entry_index(const struct sim_entries *entries, const char *name, s
 
 struct sim_inode *sim_entries_get(const struct sim_entries *entries, const char *name) {
     size_t index = entry_index(entries, name, strlen(name));
-    return index == SIZE_MAX ? NULL : entries->items[index].inode;
+    return index == SIZE_MAX ? nullptr : entries->items[index].inode;
 }
 
 void simi_entries_set(struct sim_entries *entries, const char *name, struct sim_inode *inode) {
@@ -69,7 +69,7 @@ struct sim_inode *sim_disk_find(const struct sim_disk *disk, const char *path,
                                 struct sim_inode **folder, const char **name) {
     struct sim_inode *inode = disk->root;
     if (folder) {
-        *folder = NULL;
+        *folder = nullptr;
     }
     for (;;) {
         path += strspn(path, "/");
@@ -82,7 +82,7 @@ struct sim_inode *sim_disk_find(const struct sim_disk *disk, const char *path,
             continue;
         }
         if (!inode->is_folder) {
-            return NULL;
+            return nullptr;
         }
         size_t index = entry_index(&inode->entries, path, size);
         bool last = path[size + strspn(path + size, "/")] == '\0';
@@ -91,7 +91,7 @@ struct sim_inode *sim_disk_find(const struct sim_disk *disk, const char *path,
             *name = path;
         }
         if (index == SIZE_MAX) {
-            return NULL;
+            return nullptr;
         }
         inode = inode->entries.items[index].inode;
         path += size;

@@ -38,7 +38,7 @@ struct sim_entries {
     size_t count;
     size_t capacity;
 };
-/* An atomic change of one or two names in a folder. A NULL inode removes the name. */
+/* An atomic change of one or two names in a folder. A nullptr inode removes the name. */
 struct sim_change {
     struct sim_entry set[2];
     unsigned count;
@@ -91,7 +91,7 @@ struct sim_disk {
 void sim_disk_init(struct sim_disk *disk, uint64_t seed, uint64_t page_limit);
 uint64_t sim_disk_room(const struct sim_disk *disk); /* Returns the number of free pages. */
 
-/* Returns the path's inode, or NULL. Sets *folder and *name if the parent folder exists; *name
+/* Returns the path's inode, or nullptr. Sets *folder and *name if the parent folder exists; *name
  * points into `path`. */
 struct sim_inode *sim_disk_find(const struct sim_disk *disk, const char *path,
                                 struct sim_inode **folder, const char **name);

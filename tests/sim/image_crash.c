@@ -90,7 +90,7 @@ static void names_power_loss(struct sim_disk *disk) {
     for (size_t i = 0; i < disk->count; i++) {
         struct sim_inode *folder = disk->inodes[i];
         while (folder->entries.count) {
-            simi_entries_set(&folder->entries, folder->entries.items[0].name, NULL);
+            simi_entries_set(&folder->entries, folder->entries.items[0].name, nullptr);
         }
         for (size_t k = 0; k < folder->durable.count; k++) {
             const struct sim_entry *entry = &folder->durable.items[k];
@@ -209,7 +209,7 @@ static void descriptors_close(struct sim_disk *disk) {
     for (size_t i = 0; i < disk->count; i++) {
         struct sim_inode *inode = disk->inodes[i];
         inode->opens = 0;
-        inode->locked_by = NULL;
+        inode->locked_by = nullptr;
         for (size_t page = 0; page < inode->page_count; page++) {
             inode->pages[page] &= (uint8_t)~SIM_SYNCING;
         }

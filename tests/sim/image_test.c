@@ -49,7 +49,7 @@ static void process_death_keeps_unsynced_bytes_in_the_cache(void **state) {
     struct sim_inode *file = file_create(&disk, "a");
     fill(&disk, file, 7, 5000);
     sim_disk_process_death(&disk);
-    assert_ptr_equal(sim_disk_find(&disk, "a", NULL, NULL), file);
+    assert_ptr_equal(sim_disk_find(&disk, "a", nullptr, nullptr), file);
     assert_int_equal(file->size, 5000);
     assert_int_equal(byte_at(file, 4999), 7);
 }
@@ -152,14 +152,14 @@ static void entries_without_a_sync_of_the_folder_are_lost_or_kept(void **state) 
         struct sim_inode *old = file_create(&disk, "old");
         sim_folder_flush(&disk, disk.root);
         struct sim_inode *file = file_create(&disk, "new");
-        sim_folder_change(&disk, disk.root, &(struct sim_entry){(char *)"old", NULL}, 1, false);
-        assert_null(sim_disk_find(&disk, "old", NULL, NULL));
+        sim_folder_change(&disk, disk.root, &(struct sim_entry){(char *)"old", nullptr}, 1, false);
+        assert_null(sim_disk_find(&disk, "old", nullptr, nullptr));
         sim_disk_power_loss(&disk);
-        struct sim_inode *now = sim_disk_find(&disk, "new", NULL, NULL);
+        struct sim_inode *now = sim_disk_find(&disk, "new", nullptr, nullptr);
         assert_true(now == file || !now);
         kept += now == file;
         lost += !now;
-        back += sim_disk_find(&disk, "old", NULL, NULL) == old;
+        back += sim_disk_find(&disk, "old", nullptr, nullptr) == old;
     }
     assert_true(kept > 10 && lost > 10 && back > 10);
 }
@@ -172,11 +172,11 @@ static void a_rename_happens_wholly_or_not_at_all(void **state) {
         sim_disk_init(&disk, seed, 100);
         struct sim_inode *a = file_create(&disk, "a"), *b = file_create(&disk, "b");
         sim_folder_flush(&disk, disk.root);
-        struct sim_entry set[] = {{(char *)"b", a}, {(char *)"a", NULL}};
+        struct sim_entry set[] = {{(char *)"b", a}, {(char *)"a", nullptr}};
         sim_folder_change(&disk, disk.root, set, 2, false);
         sim_disk_power_loss(&disk);
-        struct sim_inode *now_a = sim_disk_find(&disk, "a", NULL, NULL);
-        struct sim_inode *now_b = sim_disk_find(&disk, "b", NULL, NULL);
+        struct sim_inode *now_a = sim_disk_find(&disk, "a", nullptr, nullptr);
+        struct sim_inode *now_b = sim_disk_find(&disk, "b", nullptr, nullptr);
         assert_true((now_a == a && now_b == b) || (!now_a && now_b == a));
         renamed += !now_a;
     }
@@ -193,13 +193,13 @@ static void a_rename_from_folder_to_folder_is_one_change(void **state) {
         sim_folder_change(&disk, disk.root, &(struct sim_entry){(char *)"d", folder}, 1, false);
         sim_folder_flush(&disk, disk.root);
         sim_folder_change(&disk, folder, &(struct sim_entry){(char *)"b", file}, 1, false);
-        sim_folder_change(&disk, disk.root, &(struct sim_entry){(char *)"a", NULL}, 1, true);
+        sim_folder_change(&disk, disk.root, &(struct sim_entry){(char *)"a", nullptr}, 1, true);
         if (seed % 2) {
             sim_folder_flush(&disk, folder);
         }
         sim_disk_power_loss(&disk);
-        bool moved = sim_disk_find(&disk, "d/b", NULL, NULL) != NULL;
-        assert_true(moved == (sim_disk_find(&disk, "a", NULL, NULL) == NULL));
+        bool moved = sim_disk_find(&disk, "d/b", nullptr, nullptr) != nullptr;
+        assert_true(moved == (sim_disk_find(&disk, "a", nullptr, nullptr) == nullptr));
         assert_true(moved || seed % 2 == 0);
         kept += moved;
     }
@@ -290,5 +290,5 @@ int main(void) {
         cmocka_unit_test(a_direct_write_without_dsync_is_lost_with_the_power),
         cmocka_unit_test(a_durable_write_beyond_a_truncation_syncs_the_size),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

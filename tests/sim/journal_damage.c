@@ -46,7 +46,7 @@ static int by_number(const void *a, const void *b) {
 }
 
 static void find_files(struct sim_run *run, const char *folder, struct found *found) {
-    struct sim_inode *inode = sim_disk_find(&run->world.disk, folder, NULL, NULL);
+    struct sim_inode *inode = sim_disk_find(&run->world.disk, folder, nullptr, nullptr);
     for (size_t i = 0; inode && i < inode->entries.count && found->file_count < FILES_MAX; i++) {
         struct sim_entry *entry = &inode->entries.items[i];
         const char *dot = strchr(entry->name, '.');
@@ -58,7 +58,7 @@ static void find_files(struct sim_run *run, const char *folder, struct found *fo
         file->size = entry->inode->size / BLOCK * BLOCK;
         file->bytes = esk_alloc(file->size + 1);
         sim_inode_read_device(entry->inode, file->bytes, 0, file->size);
-        if (file->size < BLOCK || eski_file_header_decode(file->bytes, &file->header, NULL)) {
+        if (file->size < BLOCK || eski_file_header_decode(file->bytes, &file->header, nullptr)) {
             free(file->bytes);
             continue;
         }
@@ -69,7 +69,7 @@ static void find_files(struct sim_run *run, const char *folder, struct found *fo
 
 /* Finds where each generation ends, from the newest down, by the header of the next generation. */
 static void cut_files(struct found *found) {
-    const struct eski_file_header *newest = NULL;
+    const struct eski_file_header *newest = nullptr;
     for (size_t i = found->file_count; i-- > 0;) {
         struct found_file *file = &found->files[i];
         file->live = true;
@@ -263,7 +263,7 @@ static void record_references(const struct found *found, struct found_frame *fra
                               struct esk_u64_map *last) {
     const uint8_t *bytes = found->files[frame->file].bytes + frame->header.position;
     if (frame->header.flags == ESKI_FRAME_COMPRESSED) {
-        ESK_ASSERT(eski_frame_decompress(bytes, &frame->header, &frame->decompressed, NULL) ==
+        ESK_ASSERT(eski_frame_decompress(bytes, &frame->header, &frame->decompressed, nullptr) ==
                    ESK_OK);
         bytes = frame->decompressed.data;
     }
@@ -271,13 +271,13 @@ static void record_references(const struct found *found, struct found_frame *fra
         esk_slice(bytes + ESKI_FRAME_HEADER_BYTES, frame->header.used - ESKI_FRAME_HEADER_BYTES));
     for (uint32_t i = 0; i < frame->header.records; i++) {
         struct eski_record record;
-        ESK_ASSERT(eski_record_decode(&reader, &record, NULL) == ESK_OK);
+        ESK_ASSERT(eski_record_decode(&reader, &record, nullptr) == ESK_OK);
         struct esk_entry *known = esk_u64_map_get(last, record.group_id);
         if (record.entry.kind == ESK_ENTRY_BATCH_REFERENCE) {
-            known = known != NULL ? known : esk_alloc(sizeof(*known));
+            known = known != nullptr ? known : esk_alloc(sizeof(*known));
             *known = record.entry;
             esk_u64_map_put(last, record.group_id, known);
-        } else if (known != NULL && record.kind == ESKI_RECORD_STATE &&
+        } else if (known != nullptr && record.kind == ESKI_RECORD_STATE &&
                    record.state.checkpoint.applied_index >= known->index) {
             esk_u64_map_remove(last, record.group_id);
             free(known);
@@ -291,13 +291,13 @@ static void tear_edge(struct sim_run *run, const char *groups, uint64_t group_id
     struct esk_batch_header header;
     uint8_t garbage[BLOCK];
     char path[160];
-    ESK_ASSERT(eski_batch_reference_decode(entry->payload, &reference, NULL) == ESK_OK);
-    ESK_ASSERT(esk_batch_parse_stored(reference.head.data, UINT32_MAX, &header) == NULL);
+    ESK_ASSERT(eski_batch_reference_decode(entry->payload, &reference, nullptr) == ESK_OK);
+    ESK_ASSERT(esk_batch_parse_stored(reference.head.data, UINT32_MAX, &header) == nullptr);
     snprintf(path, sizeof(path), "%s/%016llx/%020llu.segment", groups, (unsigned long long)group_id,
              (unsigned long long)reference.segment_offset);
-    struct sim_inode *inode = sim_disk_find(&run->world.disk, path, NULL, NULL);
+    struct sim_inode *inode = sim_disk_find(&run->world.disk, path, nullptr, nullptr);
     uint64_t end = BLOCK + reference.position + header.size_bytes;
-    if (inode != NULL && inode->size >= end) { /* Otherwise the topic was deleted. */
+    if (inode != nullptr && inode->size >= end) { /* Otherwise the topic was deleted. */
         memset(garbage, 0xee, sizeof(garbage));
         sim_inode_damage(inode, end - reference.edge.size, garbage, reference.edge.size);
         sim_trace(&run->world, "edge torn", path, end, reference.edge.size);

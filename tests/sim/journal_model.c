@@ -61,7 +61,7 @@ void journal_model_state_apply(struct journal_model_state *image,
                                const struct journal_model_op *op) {
     if (op->kind == JOURNAL_MODEL_OPEN) {
         for (uint64_t id = 1; id <= JOURNAL_MODEL_GROUPS; id++) {
-            const struct esk_raft_group_state *state = NULL;
+            const struct esk_raft_group_state *state = nullptr;
             for (size_t i = 0; i < op->state_count; i++) {
                 state = op->states[i].group_id == id ? &op->states[i] : state;
             }
@@ -138,7 +138,7 @@ static uint64_t differs(const struct journal_model_state *a, const struct journa
 
 static void describe(const struct journal_model_group *group, char *text, size_t size) {
     const struct journal_model_entry *last =
-        group->count ? &group->entries[group->count - 1] : NULL;
+        group->count ? &group->entries[group->count - 1] : nullptr;
     snprintf(text, size, "%s, term %llu, applied %llu, %zu entries to %llu of term %llu",
              group->known ? "known" : "unknown", (unsigned long long)group->state.term,
              (unsigned long long)group->state.checkpoint.applied_index, group->count,

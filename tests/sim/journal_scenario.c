@@ -410,7 +410,7 @@ static bool nothing_to_close(void *context) {
 
 static void process(void *argument) {
     struct journal_sim *journal_sim = argument;
-    struct esk_journal_recovery *recovery = NULL;
+    struct esk_journal_recovery *recovery = nullptr;
     struct esk_platform *platform = journal_sim->options.platform;
     enum esk_err err = esk_folder_make(platform, "data", &journal_sim->error);
     err = err ? err : esk_folder_sync(platform, "", &journal_sim->error);
@@ -476,14 +476,14 @@ static void run_journal(struct journal_sim *journal_sim, bool fault_free) {
     journal_sim->started = journal_sim->closing = journal_sim->stopped = journal_sim->broken =
         journal_sim->recovered = false;
     journal_sim->order_count = journal_sim->persisted = journal_sim->durable = 0;
-    journal_sim->journal = NULL;
+    journal_sim->journal = nullptr;
     journal_sim->actions = sim_between(random, 1, 300);
     journal_sim->delay_ns = 20 * ESK_NS_PER_US << sim_between(random, 0, 7);
     memcpy(journal_sim->counts, run->world.counts + SIM_COUNT_FAULTS, sizeof(journal_sim->counts));
     journal_sim->unreported = sim_disk_has_unreported_error(&run->world.disk);
     journal_sim->loop = sim_loop_create(&run->world, "loop");
     journal_sim->options = (struct esk_journal_options){
-        .platform = esk_descriptors_guard_create(&run->world.platform, nothing_to_close, NULL),
+        .platform = esk_descriptors_guard_create(&run->world.platform, nothing_to_close, nullptr),
         .scheduler = sim_run_create_scheduler(run, &run->world),
         .loop = journal_sim->loop,
         .folder = FOLDER,

@@ -69,16 +69,16 @@ static uint64_t transmission_ns(const struct sim_host *host, size_t size) {
 
 static struct packet *next_packet(const struct end *end) {
     if (end->state != OPEN || esk_list_empty(&end->packets) || is_cut_off(end)) {
-        return NULL;
+        return nullptr;
     }
     struct packet *packet = ESK_CONTAINER(end->packets.next, struct packet, link);
-    return is_too_large(end->host, packet) || is_too_large(end->other->host, packet) ? NULL
+    return is_too_large(end->host, packet) || is_too_large(end->other->host, packet) ? nullptr
                                                                                      : packet;
 }
 
 static void await_packet(struct end *end) {
     const struct packet *packet = next_packet(end);
-    if (packet != NULL) {
+    if (packet != nullptr) {
         wake_at(end, packet->due_ns);
     }
 }
@@ -188,7 +188,7 @@ static void try_to_connect(struct end *end) {
     } else if (!is_silent && host->loop_count == 0) {
         notify_end(end, ESK_CHANNEL_REFUSED);
     } else if (is_silent ||
-               (other->port = host->ports[end->port_index % host->loop_count]) == NULL) {
+               (other->port = host->ports[end->port_index % host->loop_count]) == nullptr) {
         notify_end(end, ESK_CHANNEL_BROKEN);
     } else {
         end->state = other->state = OPEN;
@@ -204,7 +204,7 @@ static void take_packets(struct esk_timer *timer) {
         try_to_connect(end);
     }
     struct packet *packet;
-    while ((packet = next_packet(end)) != NULL &&
+    while ((packet = next_packet(end)) != nullptr &&
            packet->due_ns + world->origin_ns <= world->now_ns) {
         esk_list_remove(&packet->link);
         end->bytes -= packet->size;
@@ -255,7 +255,7 @@ struct closing {
 
 static void open_port(struct esk_network *network, struct esk_port *port) {
     struct sim_host *host = ESK_CONTAINER(network, struct sim_host, network);
-    ESK_ASSERT(host->ports[port->index] == NULL);
+    ESK_ASSERT(host->ports[port->index] == nullptr);
     host->ports[port->index] = port;
 }
 
@@ -274,7 +274,7 @@ static void close_port(struct esk_network *network, struct esk_port *port) {
             close_channel(&end->channel);
         }
     }
-    host->ports[port->index] = NULL;
+    host->ports[port->index] = nullptr;
     struct closing *closing = esk_alloc(sizeof(*closing));
     *closing = (struct closing){{.run = notify_closed}, port};
     esk_post(&host->loops[port->index]->executor, &closing->mail);
@@ -305,7 +305,7 @@ static void catch_up(struct sim_host *host) {
 }
 
 struct sim_host *sim_network_step(struct sim_network *network, uint64_t end_ns) {
-    struct sim_host *first = NULL;
+    struct sim_host *first = nullptr;
     for (struct sim_host *host = network->hosts; host < network->hosts + SIM_HOSTS; host++) {
         if (host->due_ns < end_ns && !host->is_frozen) {
             end_ns = host->due_ns;
@@ -313,7 +313,7 @@ struct sim_host *sim_network_step(struct sim_network *network, uint64_t end_ns) 
         }
     }
     network->now_ns = ESK_MAX(end_ns, network->now_ns);
-    if (first != NULL) {
+    if (first != nullptr) {
         catch_up(first);
         uint64_t due_ns = sim_world_advance(&first->world, first->world.now_ns + DELAY_NS_MIN);
         first->due_ns = due_ns - first->world.origin_ns;

@@ -50,7 +50,7 @@ struct sim_network {
 
 void sim_network_init(struct sim_network *network, uint64_t seed, bool trace);
 /* Runs the host that is due first, and returns it. If none is due before end_ns, advances the clock
- * to end_ns and returns NULL. */
+ * to end_ns and returns nullptr. */
 struct sim_host *sim_network_step(struct sim_network *network, uint64_t end_ns);
 void sim_network_heal(struct sim_network *network); /* Removes all cuts, blocks and limits. */
 /* Delivers at once what slow links have queued, as a link does that has become fast again. */

@@ -85,7 +85,7 @@ static void report_fatal_error(const char *line, size_t size) {
 
 static struct child child_start(sim_scenario scenario, uint64_t seed) {
     int ends[2];
-    fflush(NULL);
+    fflush(nullptr);
     ESK_ASSERT(pipe(ends) == 0);
     pid_t process = fork();
     ESK_ASSERT(process >= 0);
@@ -154,7 +154,8 @@ struct esk_disk_scheduler *sim_run_create_scheduler(struct sim_run *run, struct 
     sizes.flush_ns_min = sizes.unit_bytes <= 512 ? 2000000 : 0;
     sizes.needs_compression = run->compresses && sizes.flush_ns_min > 0;
     sizes.chunk_bytes = SIM_PAGE * (uint32_t)sim_scaled(&run->random, 3);
-    return esk_disk_scheduler_create(&world->platform, sim_one_in(&run->random, 4) ? NULL : &sizes);
+    return esk_disk_scheduler_create(&world->platform,
+                                     sim_one_in(&run->random, 4) ? nullptr : &sizes);
 }
 
 void sim_run_plan_faults(struct sim_run *run, struct sim_world *world) {

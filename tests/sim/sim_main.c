@@ -231,8 +231,8 @@ static bool is_staged(unsigned mutation) {
     return mutation >= staged[0] && mutation < staged[0] + sizeof(staged) / sizeof(*staged);
 }
 
-/* Checks that each mutation is detected. If `named` is not NULL, only that scenario's mutations are
- * tried. */
+/* Checks that each mutation is detected. If `named` is not nullptr, only that scenario's mutations
+ * are tried. */
 static int run_mutations(const struct scenario *named, uint64_t first, uint64_t count,
                          unsigned jobs) {
     int survivors = 0;
@@ -268,7 +268,7 @@ static int run_mutations(const struct scenario *named, uint64_t first, uint64_t 
 
 static int run_seed(const struct scenario *scenario, uint64_t seed, bool trace) {
     static struct sim_result result;
-    setvbuf(stdout, NULL, _IOLBF, 0); /* An assertion may abort the process. */
+    setvbuf(stdout, nullptr, _IOLBF, 0); /* An assertion may abort the process. */
     sim_run_seed(scenario->run, seed, trace, &result);
     printf("seed %llu: %s, %llu calls of the platform, hash %016llx\n", (unsigned long long)seed,
            result.failed ? result.text : "ok", (unsigned long long)result.points,
@@ -282,7 +282,7 @@ static const struct scenario *scenario_of(const char *name) {
             return &scenarios[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool mutation_set(const char *name) {
@@ -297,25 +297,25 @@ static bool mutation_set(const char *name) {
 
 int main(int argc, char **argv) {
     static const struct option options[] = {
-        {"seeds", required_argument, NULL, 'n'},
-        {"seed", required_argument, NULL, 's'},
-        {"first", required_argument, NULL, 'f'},
-        {"jobs", required_argument, NULL, 'j'},
-        {"twice", required_argument, NULL, 't'},
-        {"mutations", required_argument, NULL, 'm'},
-        {"mutation", required_argument, NULL, 'b'},
-        {"scenario", required_argument, NULL, 'c'},
-        {"trace", no_argument, NULL, 'v'},
-        {"help", no_argument, NULL, 'h'},
+        {"seeds", required_argument, nullptr, 'n'},
+        {"seed", required_argument, nullptr, 's'},
+        {"first", required_argument, nullptr, 'f'},
+        {"jobs", required_argument, nullptr, 'j'},
+        {"twice", required_argument, nullptr, 't'},
+        {"mutations", required_argument, nullptr, 'm'},
+        {"mutation", required_argument, nullptr, 'b'},
+        {"scenario", required_argument, nullptr, 'c'},
+        {"trace", no_argument, nullptr, 'v'},
+        {"help", no_argument, nullptr, 'h'},
         {0},
     };
     uint64_t first = 1, count = SEEDS_DEFAULT, seed = 0;
     unsigned jobs = (unsigned)sysconf(_SC_NPROCESSORS_ONLN);
     bool trace = false;
     int mode = 'n', option;
-    const struct scenario *named = NULL;
-    while ((option = getopt_long(argc, argv, "", options, NULL)) != -1) {
-        uint64_t number = optarg ? strtoull(optarg, NULL, 10) : 0;
+    const struct scenario *named = nullptr;
+    while ((option = getopt_long(argc, argv, "", options, nullptr)) != -1) {
+        uint64_t number = optarg ? strtoull(optarg, nullptr, 10) : 0;
         if (option == 'n' || option == 't' || option == 'm') {
             mode = option;
             count = number;

@@ -224,7 +224,7 @@ static void phase_fault_free(struct scenario *scenario) {
 
 static void run_process(void *context) {
     struct scenario *scenario = context;
-    struct esk_broker *broker = NULL;
+    struct esk_broker *broker = nullptr;
     struct esk_error error;
     TIER_REQUIRE(scenario->run, !esk_broker_start(&scenario->options, &broker, &error), "start: %s",
                  error.text);

@@ -21,7 +21,7 @@ struct tier_object *tier_store_find(struct tier_store *store, const char *name) 
             return &store->objects[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 struct tier_object *tier_store_add(struct tier_store *store, const char *name) {
@@ -35,7 +35,7 @@ struct tier_object *tier_store_add(struct tier_store *store, const char *name) {
 size_t tier_store_count(const struct tier_store *store, const char *part_of_name) {
     size_t count = 0;
     for (size_t i = 0; i < store->count; i++) {
-        count += strstr(store->objects[i].path.text, part_of_name) != NULL;
+        count += strstr(store->objects[i].path.text, part_of_name) != nullptr;
     }
     return count;
 }
@@ -43,14 +43,14 @@ size_t tier_store_count(const struct tier_store *store, const char *part_of_name
 static void read_list_copy(struct tier_store *store, struct esk_slice frame) {
     struct esk_uploaded_manifest copy;
     uint64_t serial;
-    ESK_ASSERT(esk_remote_frame_decode(frame, &serial, &frame, NULL) == ESK_OK);
-    ESK_ASSERT(esk_uploaded_manifest_decode(frame, &copy, NULL) == ESK_OK);
+    ESK_ASSERT(esk_remote_frame_decode(frame, &serial, &frame, nullptr) == ESK_OK);
+    ESK_ASSERT(esk_uploaded_manifest_decode(frame, &copy, nullptr) == ESK_OK);
     const struct esk_manifest_items *items = &copy.manifest->items;
     for (size_t i = esk_manifest_items_find(items, copy.start_offset); i < items->count; i++) {
         const struct esk_remote_path path =
             esk_remote_path(&copy.manifest->owner, &items->at[i].name);
         struct tier_object *object = tier_store_find(store, path.text);
-        if (object != NULL) {
+        if (object != nullptr) {
             object->end_offset = items->at[i].end_offset;
         }
     }
@@ -72,8 +72,8 @@ static void land_puts(struct tier_store *store) {
         if (put.lands_ns != 0 && put.lands_ns <= now_ns(store)) {
             store->objects[i] = store->objects[--store->count];
             struct tier_object *old = tier_store_find(store, put.path.text);
-            (old != NULL ? old : tier_store_add(store, put.path.text))->bytes = put.bytes;
-            if (strstr(put.path.text, "/list.") != NULL) {
+            (old != nullptr ? old : tier_store_add(store, put.path.text))->bytes = put.bytes;
+            if (strstr(put.path.text, "/list.") != nullptr) {
                 read_list_copy(store, esk_buffer_slice(&put.bytes));
             }
         }
@@ -104,8 +104,8 @@ static enum esk_err put_object(struct tier_store *store, struct esk_store_call *
 
 static enum esk_err get_object(struct tier_store *store, struct esk_store_call *call) {
     const struct tier_object *object = tier_store_find(store, call->name);
-    if (object == NULL || (call->size > 0 && object->bytes.size != call->object_bytes)) {
-        return object == NULL ? ESK_ERR_NOT_FOUND : ESK_ERR_CORRUPT;
+    if (object == nullptr || (call->size > 0 && object->bytes.size != call->object_bytes)) {
+        return object == nullptr ? ESK_ERR_NOT_FOUND : ESK_ERR_CORRUPT;
     }
     struct esk_block *bytes = esk_block_copy(esk_slice(
         object->bytes.data + call->position, call->size ? call->size : object->bytes.size));
@@ -120,7 +120,7 @@ static enum esk_err get_object(struct tier_store *store, struct esk_store_call *
 
 static void delete_object(struct tier_store *store, const char *name) {
     struct tier_object *object = tier_store_find(store, name);
-    if (object == NULL) {
+    if (object == nullptr) {
         return;
     }
     uint64_t since_ns = object->unnamed_ns ? object->unnamed_ns : store->gone_ns;

@@ -37,7 +37,7 @@ struct tx_producer {
     bool is_sure;
     struct esk_producer_id_and_epoch as;
     int32_t sequences[TX_LOGS];
-    enum tx_outcome *outcome; /* NULL if no transaction is open. */
+    enum tx_outcome *outcome; /* nullptr if no transaction is open. */
     uint64_t serial;
     uint64_t staged, committed; /* Its group's pending and committed offsets; 0 if there is none. */
     struct esk_marker last_marker;

@@ -97,8 +97,8 @@ static struct esk_block *draw_batch(const struct tx_producer *producer, uint32_t
         esk_store_u32(value, tx->record_count);
         tx->records[tx->record_count++] =
             (struct tx_record){producer->outcome, log, key, UINT64_MAX, false};
-        ESK_ASSERT(esk_batch_builder_add(&builder, esk_slice(&key, 1), esk_slice(value, size), NULL,
-                                         0) == ESK_OK);
+        ESK_ASSERT(esk_batch_builder_add(&builder, esk_slice(&key, 1), esk_slice(value, size),
+                                         nullptr, 0) == ESK_OK);
     }
     struct esk_block *block = esk_batch_builder_finish(&builder);
     uint8_t *covered = block->data + ESK_BATCH_AT_ATTRIBUTES;
@@ -150,13 +150,13 @@ static enum esk_err stage_offset(struct tx_producer *producer) {
 }
 
 static void resolve_outcome(struct tx_producer *producer, enum tx_outcome outcome) {
-    if (producer->outcome != NULL) {
+    if (producer->outcome != nullptr) {
         *producer->outcome = outcome;
     }
     if (outcome == TX_COMMITTED && producer->staged != 0) {
         producer->committed = producer->staged;
     }
-    producer->outcome = NULL;
+    producer->outcome = nullptr;
     producer->staged = 0;
 }
 
@@ -212,7 +212,7 @@ void tx_produce(struct tx_producer *producer) {
     if (!producer->is_sure) {
         resolve_outcome(producer, TX_ABORTED);
         producer->is_sure = ask_coordinator(producer, ESK_TRANSACTION_INIT, 0) == ESK_OK;
-    } else if (producer->outcome != NULL &&
+    } else if (producer->outcome != nullptr &&
                (*producer->outcome == TX_COMMIT_ASKED || sim_one_in(random, 4))) {
         commit_transaction(producer);
     } else if (sim_one_in(random, 12)) {
@@ -220,7 +220,7 @@ void tx_produce(struct tx_producer *producer) {
         esk_pause(producer->tx->options.platform,
                   sim_below(random, 2 * ESK_NS_PER_MS * TX_TIMEOUT_MS));
     } else {
-        if (producer->outcome == NULL) {
+        if (producer->outcome == nullptr) {
             producer->outcome = esk_alloc_zeroed(1, sizeof(*producer->outcome));
         }
         producer->is_sure = false; /* Stays false if the process ends before the responses. */
@@ -230,7 +230,7 @@ void tx_produce(struct tx_producer *producer) {
 
 void tx_finish(struct tx_producer *producer) {
     bool leaves = producer->timeout_ms == TX_TIMEOUT_MS;
-    if (producer->is_sure && producer->outcome != NULL &&
+    if (producer->is_sure && producer->outcome != nullptr &&
         (*producer->outcome == TX_COMMIT_ASKED || !leaves)) {
         commit_transaction(producer);
     } else if (!producer->is_sure && !leaves) {

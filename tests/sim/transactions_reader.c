@@ -71,7 +71,7 @@ static enum esk_err consume_page(struct audit *audit) {
     struct esk_consume_walk walk;
     bool is_found;
     esk_consume_walk_begin(&walk, &own.consume);
-    while ((err = esk_consume_walk_next(&walk, &is_found, NULL)) == ESK_OK && is_found) {
+    while ((err = esk_consume_walk_next(&walk, &is_found, nullptr)) == ESK_OK && is_found) {
         see_record(audit, &walk.record, walk.record_offset);
     }
     audit->offset = walk.next_offset;
@@ -128,7 +128,8 @@ static enum esk_err fetch_page(struct audit *audit) {
         const uint8_t *bytes = part->memory.block->data + part->memory.position;
         struct esk_batch_header batch;
         for (uint32_t at = 0; at < part->memory.size; at += batch.size_bytes) {
-            ESK_ASSERT(esk_batch_parse_stored(bytes + at, part->memory.size - at, &batch) == NULL);
+            ESK_ASSERT(esk_batch_parse_stored(bytes + at, part->memory.size - at, &batch) ==
+                       nullptr);
             take_batch(audit, &item, bytes + at, &batch);
         }
     }

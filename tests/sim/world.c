@@ -81,7 +81,7 @@ struct sim_thread *simi_thread_create(struct sim_world *world, struct sim_execut
 
 void sim_thread_start(struct sim_world *world, const char *name, void (*run)(void *),
                       void *argument) {
-    simi_thread_create(world, NULL, name, run, argument);
+    simi_thread_create(world, nullptr, name, run, argument);
 }
 
 static void thread_free(struct sim_thread *thread) {
@@ -156,7 +156,7 @@ static void turn(struct sim_world *world, struct sim_thread *thread) {
     }
     world->current = thread;
     sim_coroutine_resume(&thread->coroutine);
-    world->current = NULL;
+    world->current = nullptr;
     if (thread->coroutine.done) {
         size_t i = 0;
         while (world->threads[i] != thread) {

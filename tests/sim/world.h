@@ -78,7 +78,7 @@ struct sim_world {
     uint64_t points;   /* The number of platform calls so far. */
     uint64_t crash_at; /* The process crashes at this platform call; 0 means never. */
     bool crashed;
-    const char *name;   /* Identifies one of several worlds in traces; otherwise NULL. */
+    const char *name;   /* Identifies one of several worlds in traces; otherwise nullptr. */
     uint64_t origin_ns; /* now_ns minus the time that all worlds share. */
     uint64_t hash;      /* A hash of all events. */
     bool trace;         /* Print every event. */
@@ -92,7 +92,7 @@ enum sim_outcome {
 };
 
 void sim_world_init(struct sim_world *world, uint64_t seed, uint64_t disk_bytes);
-/* Runs threads until `until`, which may be NULL, returns true between two scheduling steps. */
+/* Runs threads until `until`, which may be nullptr, returns true between two scheduling steps. */
 enum sim_outcome sim_world_run(struct sim_world *world, bool (*until)(void *context),
                                void *context);
 /* Runs one of several worlds until end_ns or until it is idle. Returns the time at which it is due

@@ -16,9 +16,9 @@ struct simi_clock {
 struct sim_thread {
     uint64_t due_ns; /* When the thread can run; 0 if it is runnable regardless of its timers. */
     bool is_idle;    /* The thread waits for a mail or a timer of its executor. */
-    const void *condition; /* The condition variable for which the thread waits, or NULL. */
+    const void *condition; /* The condition variable for which the thread waits, or nullptr. */
     struct sim_world *world;
-    struct sim_executor *executor; /* NULL for a thread from sim_thread_start. */
+    struct sim_executor *executor; /* nullptr for a thread from sim_thread_start. */
     const char *name;
     uint64_t id;
     struct simi_clock clock;
@@ -87,7 +87,7 @@ static inline struct sim_world *simi_world_of(struct esk_platform *platform) {
     return (struct sim_world *)platform;
 }
 /* Links the first component of `name` in `folder` to the inode, or removes it if the inode is
- * NULL. */
+ * nullptr. */
 void simi_assign(struct sim_world *world, struct sim_inode *folder, const char *name,
                  struct sim_inode *inode);
 extern const struct esk_platform_ops simi_platform_ops;

@@ -48,7 +48,7 @@ static void start_run(struct esk_mail *mail) {
     struct letter *start = ESK_CONTAINER(mail, struct letter, mail);
     for (unsigned i = 0; i < MAILS; i++) {
         struct letter *letter = &start->bench->letters[start->sender][i];
-        *letter = (struct letter){{NULL, letter_run}, start->bench, start->sender, i};
+        *letter = (struct letter){{nullptr, letter_run}, start->bench, start->sender, i};
         esk_post(&start->bench->to->executor, &letter->mail);
     }
 }
@@ -62,10 +62,10 @@ static void mails_of_one_sender_keep_their_order_and_others_interleave(void **st
         bench->to = sim_loop_create(&bench->world, "to");
         for (unsigned i = 0; i < 2; i++) {
             bench->from[i] = sim_loop_create(&bench->world, "from");
-            bench->starts[i] = (struct letter){{NULL, start_run}, bench, i, 0};
+            bench->starts[i] = (struct letter){{nullptr, start_run}, bench, i, 0};
             esk_post(&bench->from[i]->executor, &bench->starts[i].mail);
         }
-        assert_int_equal(sim_world_run(&bench->world, NULL, NULL), SIM_IDLE);
+        assert_int_equal(sim_world_run(&bench->world, nullptr, nullptr), SIM_IDLE);
         assert_int_equal(bench->got, 2 * MAILS);
         unsigned changes = 0;
         for (unsigned i = 1; i < bench->got; i++) {
@@ -99,7 +99,7 @@ static void time_moves_to_the_next_timer_and_a_stopped_one_stays_silent(void **s
     esk_timer_start(loop, &a.timer, now + 3600 * ESK_NS_PER_S);
     esk_timer_start(loop, &b.timer, now + 1800 * ESK_NS_PER_S);
     esk_timer_stop(loop, &b.timer);
-    assert_int_equal(sim_world_run(&world, NULL, NULL), SIM_IDLE);
+    assert_int_equal(sim_world_run(&world, nullptr, nullptr), SIM_IDLE);
     assert_in_range(a.rang_ns, now + 3600 * ESK_NS_PER_S, now + 3601 * ESK_NS_PER_S);
     assert_int_equal(b.rang_ns, 0);
     sim_world_end(&world, false);
@@ -138,14 +138,14 @@ static uint64_t crashed_run(uint64_t seed, bool power_loss, unsigned *done) {
     world->faults[SIM_FAULT_WRITE_SHORT] = 1 + seed % 7;
     world->crash_at = 1 + sim_below(&world->random, 120);
     sim_thread_start(world, "writer", writer_run, writer);
-    enum sim_outcome outcome = sim_world_run(world, NULL, NULL);
+    enum sim_outcome outcome = sim_world_run(world, nullptr, nullptr);
     assert_true(outcome == SIM_CRASHED || (outcome == SIM_IDLE && writer->done == 50));
     sim_world_end(world, power_loss);
     uint8_t bytes[5000] = {0};
     size_t got = 0;
     struct esk_file *file;
-    if (esk_file_open(&world->platform, "data", ESK_FILE_READ, &file, NULL) == ESK_OK) {
-        assert_int_equal(esk_file_read(file, bytes, sizeof(bytes), 0, 0, &got, NULL), ESK_OK);
+    if (esk_file_open(&world->platform, "data", ESK_FILE_READ, &file, nullptr) == ESK_OK) {
+        assert_int_equal(esk_file_read(file, bytes, sizeof(bytes), 0, 0, &got, nullptr), ESK_OK);
         esk_file_close(file);
     }
     assert_true(got >= writer->done * 100);
@@ -185,17 +185,17 @@ static void a_failed_write_back_is_reported_once_per_descriptor(void **state) {
     struct esk_platform *platform = &world.platform;
     struct esk_file *a, *b, *late;
     unsigned flags = ESK_FILE_WRITE | ESK_FILE_READ | ESK_FILE_CREATE;
-    assert_int_equal(esk_file_open(platform, "f", flags, &a, NULL), ESK_OK);
-    assert_int_equal(esk_file_open(platform, "f", flags, &b, NULL), ESK_OK);
+    assert_int_equal(esk_file_open(platform, "f", flags, &a, nullptr), ESK_OK);
+    assert_int_equal(esk_file_open(platform, "f", flags, &b, nullptr), ESK_OK);
     struct esk_slice slice = esk_slice("new", 3);
-    assert_int_equal(esk_file_write(a, &slice, 1, 0, NULL), ESK_OK);
+    assert_int_equal(esk_file_write(a, &slice, 1, 0, nullptr), ESK_OK);
     world.faults[SIM_FAULT_SYNC] = 1;
     struct esk_error error;
     assert_int_equal(esk_file_sync(a, &error), ESK_ERR_IO);
     assert_int_equal(esk_file_sync(a, &error), ESK_OK);
     assert_int_equal(esk_file_sync(b, &error), ESK_ERR_IO);
     assert_int_equal(esk_file_sync(b, &error), ESK_OK);
-    assert_int_equal(esk_file_open(platform, "f", flags, &late, NULL), ESK_OK);
+    assert_int_equal(esk_file_open(platform, "f", flags, &late, nullptr), ESK_OK);
     assert_int_equal(esk_file_sync(late, &error), ESK_OK);
     uint8_t bytes[3];
     assert_int_equal(esk_file_read_exactly(b, bytes, 3, 0, &error), ESK_OK);
@@ -215,23 +215,23 @@ static void a_full_disk_refuses_new_blocks_and_takes_old_ones(void **state) {
     struct esk_platform *platform = &world.platform;
     struct esk_file *file, *ballast;
     unsigned flags = ESK_FILE_WRITE | ESK_FILE_READ | ESK_FILE_CREATE;
-    assert_int_equal(esk_file_open(platform, "ballast", flags, &ballast, NULL), ESK_OK);
-    assert_int_equal(esk_file_allocate(ballast, 0, 2 * SIM_PAGE, NULL), ESK_OK);
-    assert_int_equal(esk_file_open(platform, "f", flags, &file, NULL), ESK_OK);
+    assert_int_equal(esk_file_open(platform, "ballast", flags, &ballast, nullptr), ESK_OK);
+    assert_int_equal(esk_file_allocate(ballast, 0, 2 * SIM_PAGE, nullptr), ESK_OK);
+    assert_int_equal(esk_file_open(platform, "f", flags, &file, nullptr), ESK_OK);
     uint8_t bytes[3 * SIM_PAGE] = {1};
     struct esk_slice slice = esk_slice(bytes, sizeof(bytes));
-    assert_int_equal(esk_file_write(file, &slice, 1, 0, NULL), ESK_ERR_NO_SPACE);
+    assert_int_equal(esk_file_write(file, &slice, 1, 0, nullptr), ESK_ERR_NO_SPACE);
     slice.size = 2 * SIM_PAGE;
-    assert_int_equal(esk_file_write(file, &slice, 1, 0, NULL), ESK_OK);
+    assert_int_equal(esk_file_write(file, &slice, 1, 0, nullptr), ESK_OK);
     slice.size = sizeof(bytes);
-    assert_int_equal(esk_file_truncate(ballast, SIM_PAGE, NULL), ESK_OK);
-    assert_int_equal(esk_file_write(file, &slice, 1, 0, NULL), ESK_OK);
+    assert_int_equal(esk_file_truncate(ballast, SIM_PAGE, nullptr), ESK_OK);
+    assert_int_equal(esk_file_write(file, &slice, 1, 0, nullptr), ESK_OK);
     uint64_t free_bytes, total;
-    assert_int_equal(esk_path_space(platform, "", &free_bytes, &total, NULL), ESK_OK);
+    assert_int_equal(esk_path_space(platform, "", &free_bytes, &total, nullptr), ESK_OK);
     assert_int_equal(free_bytes, 0);
     esk_file_close(ballast);
-    assert_int_equal(esk_path_remove(platform, "ballast", NULL), ESK_OK);
-    assert_int_equal(esk_path_space(platform, "", &free_bytes, &total, NULL), ESK_OK);
+    assert_int_equal(esk_path_remove(platform, "ballast", nullptr), ESK_OK);
+    assert_int_equal(esk_path_space(platform, "", &free_bytes, &total, nullptr), ESK_OK);
     assert_int_equal(free_bytes, SIM_PAGE);
     esk_file_close(file);
 }
@@ -243,7 +243,7 @@ static void a_worker_runs_its_whole_queue_before_it_ends(void **state) {
     struct esk_executor *worker = esk_worker_create(&bench->world.platform, "worker", 1);
     bench->to = (struct esk_loop *)worker;
     for (unsigned i = 0; i < MAILS; i++) {
-        bench->letters[0][i] = (struct letter){{NULL, letter_run}, bench, 0, i};
+        bench->letters[0][i] = (struct letter){{nullptr, letter_run}, bench, 0, i};
         esk_post(worker, &bench->letters[0][i].mail);
     }
     esk_worker_destroy(&bench->world.platform, worker);
@@ -261,5 +261,5 @@ int main(void) {
         cmocka_unit_test(a_full_disk_refuses_new_blocks_and_takes_old_ones),
         cmocka_unit_test(a_worker_runs_its_whole_queue_before_it_ends),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -20,7 +20,7 @@ def test_a_good_table_is_rendered():
     handlers = files["server/http/calls/handlers_private.h"]
     table_source = files["server/http/calls/route_table.c"]
     assert "void eski_look_run(struct esk_request *request);" in handlers
-    assert 'false, ESK_ACCESS_ADMIN,\n     2, {"a", NULL}' in table_source
+    assert 'false, ESK_ACCESS_ADMIN,\n     2, {"a", nullptr}' in table_source
 
 
 def test_a_reader_is_the_operation_s_or_shared_or_none():
@@ -30,7 +30,7 @@ def test_a_reader_is_the_operation_s_or_shared_or_none():
     header = files["server/http/calls/handlers_private.h"]
     source = files["server/http/calls/route_table.c"]
     assert header.count("eski_look_read(") == 1 and "eski_third_read(" not in header
-    assert source.count("eski_look_read, ") == 2 and "NULL, eski_third_run," in source
+    assert source.count("eski_look_read, ") == 2 and "nullptr, eski_third_run," in source
 
 
 @pytest.mark.parametrize("text, part", [

@@ -45,9 +45,9 @@ static void index_filters(struct job *job) {
         if (given->items[i].err != ESK_OK) {
             continue;
         }
-        if (acl->name.data != NULL && acl->pattern != ESK_PATTERN_MATCH) {
+        if (acl->name.data != nullptr && acl->pattern != ESK_PATTERN_MATCH) {
             filter->next = esk_map_put(&job->by_name, acl->name, filter);
-        } else if (acl->principal.data != NULL) {
+        } else if (acl->principal.data != nullptr) {
             filter->next = esk_map_put(&job->by_principal, acl->principal, filter);
         } else {
             filter->next = job->others;
@@ -63,13 +63,13 @@ static bool matches(struct esk_acl wanted, const struct esk_acl_row *row, struct
     }
     /* A grant's prefix covers fewer names than the same prefix in an ACL. */
     return esk_acl_filter_matches(&wanted, &row->acl) &&
-           (row->key_id == 0 || wanted.pattern != ESK_PATTERN_MATCH || wanted.name.data == NULL ||
-            esk_prefix_covers(row->acl.name, wanted.name));
+           (row->key_id == 0 || wanted.pattern != ESK_PATTERN_MATCH ||
+            wanted.name.data == nullptr || esk_prefix_covers(row->acl.name, wanted.name));
 }
 
 /* Returns whether the filter names one ACL, and a grant that it matches would equal that ACL. */
 static bool spells_out(const struct esk_acl *wanted, const struct esk_acl *stored) {
-    return wanted->name.data != NULL && wanted->principal.data != NULL &&
+    return wanted->name.data != nullptr && wanted->principal.data != nullptr &&
            wanted->operation == stored->operation && wanted->resource == stored->resource &&
            wanted->pattern == stored->pattern && stored->permission == ESK_ACL_ALLOW &&
            esk_slice_equal(stored->host, esk_slice_text("*"));
@@ -81,11 +81,11 @@ static void offer(struct job *job, struct esk_acl_row row, struct esk_slice alia
                                     esk_map_get(&job->by_principal, row.acl.principal),
                                     row.key_id != 0 && !esk_slice_equal(alias, row.acl.principal)
                                         ? esk_map_get(&job->by_principal, alias)
-                                        : NULL,
+                                        : nullptr,
                                     job->others};
     bool is_copied = false;
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) {
-        for (struct filter *filter = lists[i]; filter != NULL; filter = filter->next) {
+        for (struct filter *filter = lists[i]; filter != nullptr; filter = filter->next) {
             const struct esk_acl_row *wanted = &search->filters.items[filter->index];
             const uint64_t key_id = row.key_id != 0 ? row.key_id : ESK_ACL_NO_KEY;
             if (filter->index >= search->served_count ||
@@ -129,7 +129,7 @@ static void offer_all(struct job *job) {
     for (size_t i = 0; i < job->snapshot->count; i++) {
         const struct esk_acl *acl = job->snapshot->acls[i];
         if (acl->resource != ESK_RESOURCE_SUBJECT || !job->search->omits_subjects) {
-            offer(job, (struct esk_acl_row){.acl = *acl}, esk_slice(NULL, 0));
+            offer(job, (struct esk_acl_row){.acl = *acl}, esk_slice(nullptr, 0));
         }
     }
     const struct held_key *keys = (const void *)job->keys.data;
@@ -226,9 +226,9 @@ void esk_broker_acl_search(struct esk_broker_shard *shard, struct esk_acl_search
     job->snapshot = esk_acl_table_snapshot(shard->catalogue.acls.table);
     size_t row_count = job->snapshot->count;
     void *value;
-    for (size_t at = 0; esk_u64_map_next(&keys->by_id, &at, NULL, &value);) {
+    for (size_t at = 0; esk_u64_map_next(&keys->by_id, &at, nullptr, &value);) {
         struct esk_key *key = value, *named;
-        (void)esk_keys_find_user(keys, key->about.name, &named, NULL);
+        (void)esk_keys_find_user(keys, key->about.name, &named, nullptr);
         const struct held_key held = {esk_key_retain(key), key->about.grants,
                                       key->about.grant_count, named == key};
         esk_buffer_append(&job->keys, &held, sizeof held);

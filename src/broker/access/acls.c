@@ -62,7 +62,7 @@ static void skip_remaining_rows(struct esk_acl_change *change, enum esk_err err,
 static void end_rows(struct esk_acl_change *change, size_t end, enum esk_err err,
                      const struct esk_change *submitted) {
     note_missing(change, submitted);
-    const char *message = NULL;
+    const char *message = nullptr;
     if (err != ESK_OK) {
         message = esk_arena_text(change->arena, esk_slice_text(submitted->error.text));
     }

@@ -16,7 +16,7 @@ struct esk_acl_row {
     uint64_t key_id;
     /* The outputs of a change: */
     enum esk_err err;
-    const char *message; /* NULL if `err` is ESK_OK. */
+    const char *message; /* nullptr if `err` is ESK_OK. */
 };
 
 struct esk_acl_rows {

@@ -11,7 +11,7 @@
 #define TOKEN_BYTES 56 /* Esker's secrets have 47 bytes; tokens over this limit are not cached. */
 
 struct slot {
-    struct esk_key *key; /* A retained reference; NULL if the slot is empty. */
+    struct esk_key *key; /* A retained reference; nullptr if the slot is empty. */
     uint32_t size;
     uint8_t token[TOKEN_BYTES];
 };
@@ -29,25 +29,25 @@ static struct slot *slot_of(struct eski_token_cache *cache, struct esk_slice tok
 
 static void slot_clear(struct slot *slot) {
     esk_key_release(slot->key);
-    slot->key = NULL;
+    slot->key = nullptr;
     esk_secret_wipe(slot->token, sizeof(slot->token));
 }
 
 void eski_token_cache_destroy(struct eski_token_cache *cache) {
-    for (unsigned i = 0; cache != NULL && i < TOKENS; i++) {
+    for (unsigned i = 0; cache != nullptr && i < TOKENS; i++) {
         slot_clear(&cache->slots[i]);
     }
     free(cache);
 }
 
 static struct esk_key *find_key(struct esk_broker_shard *shard, struct esk_slice token) {
-    struct slot *slot = NULL;
+    struct slot *slot = nullptr;
     if (token.size >= 8 && token.size <= TOKEN_BYTES) {
-        if (shard->token_cache == NULL) {
+        if (shard->token_cache == nullptr) {
             shard->token_cache = esk_alloc_zeroed(1, sizeof(*shard->token_cache));
         }
         slot = slot_of(shard->token_cache, token);
-        if (slot->key != NULL && slot->size == token.size &&
+        if (slot->key != nullptr && slot->size == token.size &&
             esk_secret_equal(slot->token, token.data, token.size)) {
             if (!slot->key->revoked) {
                 return slot->key;
@@ -58,7 +58,7 @@ static struct esk_key *find_key(struct esk_broker_shard *shard, struct esk_slice
     uint8_t hash[ESK_SECRET_HASH_BYTES];
     esk_secret_hash(token, hash);
     struct esk_key *key = esk_keys_find_hash(&shard->catalogue.keys, hash);
-    if (key != NULL && slot != NULL) {
+    if (key != nullptr && slot != nullptr) {
         slot_clear(slot);
         slot->key = esk_key_retain(key);
         slot->size = (uint32_t)token.size;
@@ -75,16 +75,16 @@ enum esk_err esk_broker_authenticate(struct esk_broker_shard *shard, struct esk_
                                      struct esk_caller *caller, struct esk_error *error) {
     *caller = (struct esk_caller){0};
     struct esk_key *key =
-        token.size > 0 && token.size <= ESK_TOKEN_BYTES_MAX ? find_key(shard, token) : NULL;
+        token.size > 0 && token.size <= ESK_TOKEN_BYTES_MAX ? find_key(shard, token) : nullptr;
     if (!shard->broker->options.auth_required) {
         caller->admin = true;
-        caller->proved_key_id = key != NULL ? key->about.id : 0;
+        caller->proved_key_id = key != nullptr ? key->about.id : 0;
         return ESK_OK;
     }
     if (token.size == 0) {
         return esk_fail(error, ESK_ERR_UNAUTHENTICATED, "a key is required");
     }
-    if (key == NULL) {
+    if (key == nullptr) {
         return esk_caller_revoked_error(error);
     }
     *caller = esk_broker_caller_of(shard, key);

@@ -13,7 +13,7 @@ static struct esk_acl_client client_of(const struct esk_caller *caller,
     uint64_t id;
     /* A name that looks like a key's id must not get what ACLs allow to that key. */
     client.is_name_ambiguous = esk_key_id_parse(client.name, &id) || caller->has_taken_name;
-    if (caller->key != NULL) {
+    if (caller->key != nullptr) {
         esk_key_id_format(caller->key_id, key_id);
         client.key_id = esk_slice_text(key_id);
         client.former_names = caller->key->about.former_names;
@@ -49,15 +49,15 @@ static enum esk_rule decide_by_grants(const struct esk_key *key, enum esk_acl_op
     const struct esk_grant *grant =
         is_reading || operation == ESK_ACL_WRITE
             ? esk_key_find_grant(key, is_reading ? ESK_ACTION_READ : ESK_ACTION_WRITE, topic)
-            : NULL;
-    if (grant != NULL && acl != NULL) {
+            : nullptr;
+    if (grant != nullptr && acl != nullptr) {
         char principal[ESK_ACL_TEXT_BYTES_MAX];
         (void)snprintf(principal, sizeof principal, ESK_USER_PREFIX "%.*s",
                        (int)key->about.name.size, (const char *)key->about.name.data);
         const struct esk_acl shown = esk_acl_of_grant(grant, esk_slice_text(principal));
         esk_acl_encode(&shown, acl);
     }
-    return grant != NULL ? ESK_RULE_GRANT : ESK_RULE_NONE;
+    return grant != nullptr ? ESK_RULE_GRANT : ESK_RULE_NONE;
 }
 
 static enum esk_rule decide(const struct esk_caller *caller, enum esk_acl_operation operation,
@@ -81,7 +81,7 @@ static enum esk_rule decide(const struct esk_caller *caller, enum esk_acl_operat
             return permission == ESK_ACL_ALLOW ? ESK_RULE_ALLOW : ESK_RULE_DENY;
         }
     }
-    if (caller->key == NULL) {
+    if (caller->key == nullptr) {
         return ESK_RULE_NONE;
     }
     if (resource == ESK_RESOURCE_TOPIC) {
@@ -131,19 +131,20 @@ static enum esk_rule decide_subject(const struct esk_caller *caller,
         {ESK_ACL_WRITE, ESK_RESOURCE_TOPIC, subject, reads, false},
         {ESK_ACL_DESCRIBE, ESK_RESOURCE_TOPIC, subject, false, true},
     };
-    const struct question *deciding = NULL;
+    const struct question *deciding = nullptr;
     /* The last three questions are repeats if the subject has no suffix. */
     const size_t count =
         sizeof questions / sizeof *questions - (topic.size == subject.size ? 3 : 0);
     for (size_t i = 0; i < count; i++) {
         const struct question *asked = &questions[i];
-        enum esk_rule rule = decide(caller, asked->operation, asked->resource, asked->name, NULL);
+        enum esk_rule rule =
+            decide(caller, asked->operation, asked->resource, asked->name, nullptr);
         if ((asked->can_deny && rule == ESK_RULE_DENY) ||
-            (deciding == NULL && asked->can_permit && esk_rule_permits(rule))) {
+            (deciding == nullptr && asked->can_permit && esk_rule_permits(rule))) {
             deciding = asked;
         }
     }
-    return deciding != NULL
+    return deciding != nullptr
                ? decide(caller, deciding->operation, deciding->resource, deciding->name, acl)
                : ESK_RULE_NONE;
 }
@@ -175,13 +176,13 @@ enum esk_rule esk_authorize(const struct esk_caller *caller, enum esk_acl_operat
 bool esk_caller_is_denied_subject_itself(const struct esk_caller *caller,
                                          struct esk_slice subject) {
     return decide(caller, ESK_ACL_READ, ESK_RESOURCE_SUBJECT, esk_subject_unretained(subject),
-                  NULL) == ESK_RULE_DENY;
+                  nullptr) == ESK_RULE_DENY;
 }
 
 bool esk_caller_is_allowed_subject_itself(const struct esk_caller *caller,
                                           enum esk_acl_operation operation,
                                           struct esk_slice subject) {
-    return decide(caller, operation, ESK_RESOURCE_SUBJECT, subject, NULL) == ESK_RULE_ALLOW;
+    return decide(caller, operation, ESK_RESOURCE_SUBJECT, subject, nullptr) == ESK_RULE_ALLOW;
 }
 
 enum esk_err esk_rule_refuse(enum esk_rule rule, const struct esk_caller *caller,
@@ -210,7 +211,7 @@ enum esk_err esk_rule_refuse(enum esk_rule rule, const struct esk_caller *caller
     if (rule == ESK_RULE_OTHER_OWNER || rule == ESK_RULE_OWNERSHIP) {
         return esk_fail(error, err, "the %s belongs to another key", noun);
     }
-    if (caller->key == NULL) {
+    if (caller->key == nullptr) {
         return esk_fail(error, err, "no ACL allows the operation %s on this %s%s", verb, noun,
                         caller->has_taken_name
                             ? "; ACLs for the token's name allow only the key or user that has the "
@@ -234,12 +235,12 @@ enum esk_err esk_rule_refuse(enum esk_rule rule, const struct esk_caller *caller
 static enum esk_err check(const struct esk_caller *caller, enum esk_acl_operation operation,
                           enum esk_acl_resource resource, struct esk_slice name,
                           struct esk_error *error) {
-    enum esk_rule rule = esk_authorize(caller, operation, resource, name, NULL);
+    enum esk_rule rule = esk_authorize(caller, operation, resource, name, nullptr);
     if (esk_rule_permits(rule)) {
         return ESK_OK;
     }
-    return error != NULL ? esk_rule_refuse(rule, caller, operation, resource, error)
-                         : ESK_ERR_FORBIDDEN;
+    return error != nullptr ? esk_rule_refuse(rule, caller, operation, resource, error)
+                            : ESK_ERR_FORBIDDEN;
 }
 
 enum esk_err esk_authorize_topic(const struct esk_caller *caller, enum esk_acl_operation operation,
@@ -249,7 +250,7 @@ enum esk_err esk_authorize_topic(const struct esk_caller *caller, enum esk_acl_o
 
 enum esk_err esk_authorize_cluster(const struct esk_caller *caller,
                                    enum esk_acl_operation operation, struct esk_error *error) {
-    return check(caller, operation, ESK_RESOURCE_CLUSTER, esk_slice(NULL, 0), error);
+    return check(caller, operation, ESK_RESOURCE_CLUSTER, esk_slice(nullptr, 0), error);
 }
 
 enum esk_err esk_caller_check(const struct esk_caller *caller, enum esk_action action,
@@ -264,7 +265,7 @@ enum esk_err esk_caller_check(const struct esk_caller *caller, enum esk_action a
 
 static enum esk_rule topic_rule(const struct esk_caller *caller, enum esk_acl_operation operation,
                                 struct esk_slice topic) {
-    return esk_authorize(caller, operation, ESK_RESOURCE_TOPIC, topic, NULL);
+    return esk_authorize(caller, operation, ESK_RESOURCE_TOPIC, topic, nullptr);
 }
 
 static bool may_read_or_write(const struct esk_caller *caller, struct esk_slice topic) {
@@ -279,7 +280,7 @@ bool esk_caller_sees_topic(const struct esk_caller *caller, struct esk_slice top
 
 bool esk_caller_sees_owned(const struct esk_caller *caller, enum esk_acl_resource resource,
                            struct esk_slice name, uint64_t owner) {
-    enum esk_rule rule = esk_authorize(caller, ESK_ACL_DESCRIBE, resource, name, NULL);
+    enum esk_rule rule = esk_authorize(caller, ESK_ACL_DESCRIBE, resource, name, nullptr);
     return rule == ESK_RULE_OWNERSHIP ? owner == caller->owner : esk_rule_permits(rule);
 }
 
@@ -316,9 +317,9 @@ static bool stop_at_literal_allow(void *context, const struct esk_acl *acl) {
     struct esk_slice *name = context;
     if (acl->permission == ESK_ACL_ALLOW && acl->pattern == ESK_PATTERN_LITERAL &&
         esk_slice_equal(acl->name, *name)) {
-        name->data = NULL;
+        name->data = nullptr;
     }
-    return name->data != NULL;
+    return name->data != nullptr;
 }
 
 bool esk_caller_has_literal_allow(const struct esk_caller *caller, enum esk_acl_operation operation,
@@ -327,7 +328,7 @@ bool esk_caller_has_literal_allow(const struct esk_caller *caller, enum esk_acl_
         return false;
     }
     esk_caller_each_acl(caller, operation, ESK_RESOURCE_TOPIC, stop_at_literal_allow, &topic);
-    return topic.data == NULL;
+    return topic.data == nullptr;
 }
 
 bool esk_caller_sees_broker_metrics(const struct esk_caller *caller) {
@@ -335,7 +336,7 @@ bool esk_caller_sees_broker_metrics(const struct esk_caller *caller) {
     if (!caller->admin) {
         esk_caller_each_acl(caller, ESK_ACL_DESCRIBE, ESK_RESOURCE_TOPIC, stop_at_wanted, &deny);
     }
-    return !deny.is_found && esk_authorize_cluster(caller, ESK_ACL_DESCRIBE, NULL) == ESK_OK;
+    return !deny.is_found && esk_authorize_cluster(caller, ESK_ACL_DESCRIBE, nullptr) == ESK_OK;
 }
 
 static bool collect_allow(void *allows, const struct esk_acl *acl) {
@@ -359,7 +360,8 @@ static bool is_denied_entirely(const struct esk_caller *caller, const struct esk
 
 bool esk_caller_may_write_somewhere(const struct esk_caller *caller) {
     bool may = caller->admin || is_open(caller, ESK_RESOURCE_TOPIC, esk_slice("", 0));
-    for (uint32_t i = 0; !may && caller->key != NULL && i < caller->key->about.grant_count; i++) {
+    for (uint32_t i = 0; !may && caller->key != nullptr && i < caller->key->about.grant_count;
+         i++) {
         const struct esk_acl acl =
             esk_acl_of_grant(&caller->key->about.grants[i], esk_slice("", 0));
         may = acl.operation == ESK_ACL_WRITE && !is_denied_entirely(caller, &acl);
@@ -393,7 +395,7 @@ int32_t esk_caller_operations(const struct esk_caller *caller, enum esk_acl_reso
     int32_t permitted = 0;
     for (enum esk_acl_operation operation = 0; candidates >> operation != 0; operation++) {
         if (candidates >> operation & 1) {
-            enum esk_rule rule = esk_authorize(caller, operation, resource, name, NULL);
+            enum esk_rule rule = esk_authorize(caller, operation, resource, name, nullptr);
             bool may = rule == ESK_RULE_OWNERSHIP ? is_owner : esk_rule_permits(rule);
             permitted |= may << operation;
         }

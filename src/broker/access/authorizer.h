@@ -40,8 +40,8 @@ static inline bool esk_rule_permits(enum esk_rule rule) {
 
 /* Returns the rule that decides about the operation on a resource, which need not exist. The
  * cluster's name is ignored. This function does not look up owners, and returns ESK_RULE_OWNERSHIP
- * instead. If an ACL or a grant decides and `acl` is not NULL, that ACL, or the ACL that shows the
- * grant, is appended to `acl` for esk_acl_decode. */
+ * instead. If an ACL or a grant decides and `acl` is not nullptr, that ACL, or the ACL that shows
+ * the grant, is appended to `acl` for esk_acl_decode. */
 enum esk_rule esk_authorize(const struct esk_caller *caller, enum esk_acl_operation operation,
                             enum esk_acl_resource resource, struct esk_slice name,
                             struct esk_buffer *acl);
@@ -62,7 +62,7 @@ enum esk_err esk_rule_refuse(enum esk_rule rule, const struct esk_caller *caller
  * that waits compares it, to learn whether it must be authorized again. */
 static inline uint64_t esk_caller_acl_version(const struct esk_caller *caller) {
     return 2 * esk_acl_table_version(caller->acls) +
-           (caller->key != NULL && caller->key->shares_name);
+           (caller->key != nullptr && caller->key->shares_name);
 }
 
 /* Returns false if grants and ownership alone decide for the caller. */
@@ -74,10 +74,10 @@ static inline bool esk_caller_has_acl_rules(const struct esk_caller *caller) {
 static inline bool esk_caller_is_denied(const struct esk_caller *caller,
                                         enum esk_acl_operation operation,
                                         enum esk_acl_resource resource, struct esk_slice name) {
-    return esk_authorize(caller, operation, resource, name, NULL) == ESK_RULE_DENY;
+    return esk_authorize(caller, operation, resource, name, nullptr) == ESK_RULE_DENY;
 }
 
-/* Return ESK_OK or ESK_ERR_FORBIDDEN. `error` may be NULL. */
+/* Return ESK_OK or ESK_ERR_FORBIDDEN. `error` may be nullptr. */
 enum esk_err esk_authorize_topic(const struct esk_caller *caller, enum esk_acl_operation operation,
                                  struct esk_slice topic, struct esk_error *error);
 enum esk_err esk_authorize_cluster(const struct esk_caller *caller,
@@ -85,7 +85,7 @@ enum esk_err esk_authorize_cluster(const struct esk_caller *caller,
 
 static inline bool esk_caller_may_describe(const struct esk_caller *caller,
                                            struct esk_slice topic) {
-    return caller->admin || esk_authorize_topic(caller, ESK_ACL_DESCRIBE, topic, NULL) == ESK_OK;
+    return caller->admin || esk_authorize_topic(caller, ESK_ACL_DESCRIBE, topic, nullptr) == ESK_OK;
 }
 /* Returns whether HTTP's lists and the metrics show the topic. They need Describe, but omit a topic
  * if DENY has left the key's grant nothing except Describe. */
@@ -93,7 +93,7 @@ bool esk_caller_sees_topic(const struct esk_caller *caller, struct esk_slice top
 /* Decides whether the caller may read a schema subject. */
 static inline enum esk_rule esk_authorize_subject(const struct esk_caller *caller,
                                                   struct esk_slice subject) {
-    return esk_authorize(caller, ESK_ACL_READ, ESK_RESOURCE_SUBJECT, subject, NULL);
+    return esk_authorize(caller, ESK_ACL_READ, ESK_RESOURCE_SUBJECT, subject, nullptr);
 }
 
 static inline bool esk_caller_may_read_subject(const struct esk_caller *caller,
@@ -143,7 +143,7 @@ struct esk_group_access {
     bool is_refused; /* The coordinator will answer ESK_ERR_FORBIDDEN. */
 };
 /* Decides about an operation on a group. If the result is refused, fills in `error`, which may be
- * NULL. Otherwise the coordinator still checks ownership where ownership decides. */
+ * nullptr. Otherwise the coordinator still checks ownership where ownership decides. */
 struct esk_group_access esk_broker_group_access(const struct esk_broker_shard *shard,
                                                 const struct esk_caller *caller,
                                                 enum esk_acl_operation operation,

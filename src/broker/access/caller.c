@@ -3,13 +3,13 @@
 #include "broker/access/caller.h"
 
 struct esk_caller esk_caller_retain(const struct esk_caller *caller) {
-    if (caller->key != NULL) {
+    if (caller->key != nullptr) {
         esk_key_retain(caller->key);
     }
-    if (caller->keyless_name != NULL) {
+    if (caller->keyless_name != nullptr) {
         esk_block_retain(caller->keyless_name);
     }
-    if (caller->groups != NULL) {
+    if (caller->groups != nullptr) {
         esk_block_retain(caller->groups);
     }
     esk_expiry_retain(caller->expiry);
@@ -25,28 +25,28 @@ void esk_caller_release(struct esk_caller *caller) {
 }
 
 struct esk_slice esk_caller_name(const struct esk_caller *caller) {
-    if (caller->key != NULL) {
+    if (caller->key != nullptr) {
         return caller->key->about.name;
     }
-    return caller->keyless_name != NULL
+    return caller->keyless_name != nullptr
                ? esk_slice(caller->keyless_name->data, caller->keyless_name->size)
                : esk_slice_text(ESK_PRINCIPAL_ANONYMOUS_NAME);
 }
 
 void esk_caller_watch(const struct esk_caller *caller, struct esk_key_watch *watch) {
-    if (caller->key != NULL) {
+    if (caller->key != nullptr) {
         esk_key_watch(caller->key, watch);
-    } else if (caller->expiry != NULL) {
+    } else if (caller->expiry != nullptr) {
         esk_expiry_watch(caller->expiry, watch);
     }
 }
 
 enum esk_err esk_caller_ended_error(const struct esk_caller *caller, struct esk_error *error) {
-    if (caller->key != NULL && caller->key->about.expires_ms != 0) {
+    if (caller->key != nullptr && caller->key->about.expires_ms != 0) {
         return esk_fail(error, ESK_ERR_UNAUTHENTICATED,
                         "the key has expired or was revoked; use another key");
     }
-    return caller->expiry != NULL && caller->expiry->has_passed
+    return caller->expiry != nullptr && caller->expiry->has_passed
                ? esk_fail(error, ESK_ERR_UNAUTHENTICATED, "the token has expired")
                : esk_caller_revoked_error(error);
 }

@@ -28,8 +28,8 @@ struct esk_caller {
      * has an owner id of its own (see esk_principal_owner). */
     uint64_t owner;
     bool admin;                 /* The caller has all permissions. */
-    struct esk_key *key;        /* NULL unless `source` is ESK_PRINCIPAL_KEY. */
-    struct esk_acl_table *acls; /* The ACLs in the catalogue of the caller's shard, or NULL. */
+    struct esk_key *key;        /* nullptr unless `source` is ESK_PRINCIPAL_KEY. */
+    struct esk_acl_table *acls; /* The ACLs in the catalogue of the caller's shard, or nullptr. */
     /* For a caller without a key: the keys in that catalogue, which hold the quotas of users. */
     const struct esk_keys *keys;
     bool has_strict_acls; /* Ownership gives the caller's key no right. */
@@ -37,11 +37,11 @@ struct esk_caller {
      * applies. This is decided when the caller is created. */
     bool has_taken_name;
     enum esk_principal_source source;
-    struct esk_block *keyless_name; /* The name from a certificate or a token, or else NULL. */
-    struct esk_expiry *expiry;      /* The end of an OIDC or session token, or else NULL. */
+    struct esk_block *keyless_name; /* The name from a certificate or a token, or else nullptr. */
+    struct esk_expiry *expiry;      /* The end of an OIDC or session token, or else nullptr. */
     /* The client's IPv6 or IPv4-mapped address, which ACLs match as the host; zero if unknown. */
     uint8_t address[ESK_CLIENT_ADDRESS_BYTES];
-    struct esk_block *groups; /* The groups from a token (identity/user_groups.h), or NULL. */
+    struct esk_block *groups; /* The groups from a token (identity/user_groups.h), or nullptr. */
     /* With authentication off, the key that the client has proved all the same; 0 if none. */
     uint64_t proved_key_id;
 };
@@ -69,14 +69,14 @@ struct esk_caller esk_broker_caller_of_cluster_key(const struct esk_broker_shard
 void esk_broker_caller_set_groups(const struct esk_broker_shard *shard, struct esk_caller *caller,
                                   struct esk_slice groups);
 static inline struct esk_slice esk_caller_groups(const struct esk_caller *caller) {
-    return caller->groups != NULL ? esk_slice(caller->groups->data, caller->groups->size)
-                                  : esk_slice("", 0);
+    return caller->groups != nullptr ? esk_slice(caller->groups->data, caller->groups->size)
+                                     : esk_slice("", 0);
 }
 /* Returns User:ANONYMOUS, the caller on a listener that is left open. It gets only what ACLs allow.
  * With authentication off, it may do everything. */
 struct esk_caller esk_broker_caller_anonymous(const struct esk_broker_shard *shard);
 /* Returns the client whose turns on a worker the caller uses: its owner or, if it is anonymous, its
- * IP address. A NULL caller is the broker itself. */
+ * IP address. A nullptr caller is the broker itself. */
 uint64_t esk_caller_client_id(const struct esk_caller *caller);
 /* Sets the client's address, as in struct esk_peer. Call it after each function that creates a
  * caller. Without an address, a caller matches the host of every DENY, and only `*` in an ALLOW. */
@@ -91,8 +91,8 @@ struct esk_caller esk_caller_retain(const struct esk_caller *caller);
 void esk_caller_release(struct esk_caller *caller); /* Leaves the caller with no permissions. */
 
 static inline bool esk_caller_is_revoked(const struct esk_caller *caller) {
-    return (caller->key != NULL && caller->key->revoked) ||
-           (caller->expiry != NULL && caller->expiry->has_passed);
+    return (caller->key != nullptr && caller->key->revoked) ||
+           (caller->expiry != nullptr && caller->expiry->has_passed);
 }
 /* Watches for the revocation of the caller, as esk_key_watch does for a key. Does nothing if the
  * caller cannot be revoked. End the watch with esk_key_watch_end before releasing the caller. */
@@ -103,10 +103,10 @@ enum esk_err esk_caller_ended_error(const struct esk_caller *caller, struct esk_
 enum esk_err esk_caller_revoked_error(struct esk_error *error);
 
 /* Short forms of esk_authorize_topic (authorizer.h), for the operations Read and Write, and for
- * what only an admin key may do. `error` may be NULL. */
+ * what only an admin key may do. `error` may be nullptr. */
 enum esk_err esk_caller_check(const struct esk_caller *caller, enum esk_action action,
                               struct esk_slice topic, struct esk_error *error);
 static inline bool esk_caller_may(const struct esk_caller *caller, enum esk_action action,
                                   struct esk_slice topic) {
-    return caller->admin || esk_caller_check(caller, action, topic, NULL) == ESK_OK;
+    return caller->admin || esk_caller_check(caller, action, topic, nullptr) == ESK_OK;
 }

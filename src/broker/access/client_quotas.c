@@ -21,7 +21,7 @@ const struct esk_client_quota *esk_client_quota_find(const struct esk_broker_sha
                                                      enum esk_quota quota) {
     const struct esk_client_quotas *quotas = &shard->catalogue.client_quotas;
     if (quotas->by_entity.count == 0) {
-        return NULL;
+        return nullptr;
     }
     struct esk_quota_entity entity = {.user = esk_caller_name(caller), .client_id = client_id};
     for (size_t u = 0; u < ESK_QUOTA_MATCH_COUNT; u++) {
@@ -30,15 +30,15 @@ const struct esk_client_quota *esk_client_quota_find(const struct esk_broker_sha
             entity.client_match = precedence[c];
             if (entity.user_match == ESK_QUOTA_MATCH_NAME &&
                 entity.client_match == ESK_QUOTA_MATCH_NONE && esk_quota_applies(caller, quota)) {
-                return NULL;
+                return nullptr;
             }
             const struct esk_client_quota *found = esk_client_quotas_find(quotas, &entity);
-            if (found != NULL && found->rates[quota] != 0) {
+            if (found != nullptr && found->rates[quota] != 0) {
                 return found;
             }
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* --- Changing a quota --- */
@@ -50,8 +50,8 @@ bool esk_broker_quota_is_of_key(const struct esk_broker_shard *shard,
     struct esk_key *key;
     return entity->user_match == ESK_QUOTA_MATCH_NAME &&
            entity->client_match == ESK_QUOTA_MATCH_NONE &&
-           (stored == NULL || !esk_client_quota_has_rates(stored)) &&
-           esk_broker_key_find(shard, entity->user, &key, NULL) != ESK_ERR_NOT_FOUND;
+           (stored == nullptr || !esk_client_quota_has_rates(stored)) &&
+           esk_broker_key_find(shard, entity->user, &key, nullptr) != ESK_ERR_NOT_FOUND;
 }
 
 uint64_t esk_quota_entity_hash(const struct esk_quota_entity *entity) {
@@ -81,14 +81,14 @@ static enum esk_err decide_quota(struct esk_change *change, const struct esk_cat
         esk_client_quotas_find(&catalogue->client_quotas, &quota.entity);
     bool differs = false;
     for (size_t i = 0; i < 2; i++) {
-        uint64_t before = old != NULL ? old->rates[i] : 0;
+        uint64_t before = old != nullptr ? old->rates[i] : 0;
         if (quota.rates[i] == ESK_QUOTA_UNCHANGED) {
             quota.rates[i] = before;
         }
         differs |= quota.rates[i] != before;
     }
     for (size_t i = 0; i < ESK_UNENFORCED_COUNT; i++) {
-        double before = old != NULL ? old->unenforced[i] : 0;
+        double before = old != nullptr ? old->unenforced[i] : 0;
         if (!operation->changes_unenforced[i]) {
             quota.unenforced[i] = before;
         }
@@ -97,12 +97,12 @@ static enum esk_err decide_quota(struct esk_change *change, const struct esk_cat
     if (!differs) {
         return ESK_OK;
     }
-    if (old == NULL &&
+    if (old == nullptr &&
         esk_change_postpone_at_limit(change, catalogue->client_quotas.by_entity.count,
                                      ESK_CLIENT_QUOTAS_MAX)) {
         return ESK_ERR_AGAIN;
     }
-    if (old == NULL && catalogue->client_quotas.by_entity.count >= ESK_CLIENT_QUOTAS_MAX) {
+    if (old == nullptr && catalogue->client_quotas.by_entity.count >= ESK_CLIENT_QUOTAS_MAX) {
         esk_limit_refuse(ESK_LIMIT_CLIENT_QUOTAS);
         return esk_fail(
             error, ESK_ERR_INVALID,

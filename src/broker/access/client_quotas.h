@@ -9,7 +9,8 @@
 #include "broker/access/quotas.h"
 #include "broker/metadata/changes.h"
 
-/* Returns the client quota that applies to a request, or NULL if the caller's API key decides. */
+/* Returns the client quota that applies to a request, or nullptr if the caller's API key decides.
+ */
 const struct esk_client_quota *esk_client_quota_find(const struct esk_broker_shard *shard,
                                                      const struct esk_caller *caller,
                                                      struct esk_slice client_id,

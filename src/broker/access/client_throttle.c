@@ -49,10 +49,10 @@ static struct account find_account(const struct esk_broker_shard *shard,
     const struct esk_client_quota *found = esk_client_quota_find(shard, caller, client_id, quota);
     struct account account = {.caller = caller,
                               .quota = quota,
-                              .is_of_key = found == NULL,
+                              .is_of_key = found == nullptr,
                               .table = shard->broker->quota_budgets,
                               .now_ns = esk_loop_now_ns(shard->loop)};
-    if (found != NULL) {
+    if (found != nullptr) {
         account.hold.id = budget_id(&found->entity, esk_caller_name(caller), client_id, quota);
         account.hold.rate = found->rates[quota];
         return account;
@@ -68,7 +68,7 @@ static uint64_t charge_key(const struct account *account, uint64_t bytes) {
     if (account->is_of_key) {
         return esk_quota_charge_wire(account->caller, account->quota, bytes, account->now_ns);
     }
-    if (account->caller->key != NULL) {
+    if (account->caller->key != nullptr) {
         struct esk_usage *usage = account->caller->key->usage;
         atomic_fetch_add_explicit(account->quota == ESK_QUOTA_PRODUCE ? &usage->produced_bytes
                                                                       : &usage->consumed_bytes,
@@ -84,7 +84,7 @@ static uint32_t impose_delay(const struct account *account, uint64_t wait_ns) {
     }
     if (account->is_of_key) {
         esk_quota_count_delay(account->caller, account->quota);
-    } else if (account->caller->key != NULL) {
+    } else if (account->caller->key != nullptr) {
         atomic_fetch_add_explicit(&account->caller->key->usage->throttled, 1, memory_order_relaxed);
     }
     return (uint32_t)(wait_ns / ESK_NS_PER_MS + 1);
@@ -95,7 +95,7 @@ uint64_t esk_client_quota_rate(const struct esk_broker_shard *shard,
                                enum esk_quota quota) {
     const struct esk_client_quota *found = esk_client_quota_find(shard, caller, client_id, quota);
     uint64_t key_id;
-    return found != NULL ? found->rates[quota] : esk_quota_rate(caller, quota, &key_id);
+    return found != nullptr ? found->rates[quota] : esk_quota_rate(caller, quota, &key_id);
 }
 
 uint32_t esk_client_quota_bound_consume(const struct esk_broker_shard *shard,
@@ -142,7 +142,7 @@ uint32_t esk_client_quota_reserve(const struct esk_broker_shard *shard,
     uint64_t debt_ns = charge_key(&account, 0);
     account.hold.bytes = throttle->expected_bytes;
     if (debt_ns > head_start_ns(throttle) ||
-        !esk_budget_table_exchange(account.table, NULL, &account.hold, head_start_ns(throttle),
+        !esk_budget_table_exchange(account.table, nullptr, &account.hold, head_start_ns(throttle),
                                    account.now_ns, &debt_ns)) {
         return refuse(&account, throttle, debt_ns);
     }

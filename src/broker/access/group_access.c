@@ -26,7 +26,7 @@ enum esk_rule esk_broker_authorize(const struct esk_broker_shard *shard,
 /* Returns the id that stands for the caller when ACLs decide. It is in the range of principals
  * without a key, and differs between principals, so that each has its own members in a group. */
 static uint64_t acl_owner_of(const struct esk_caller *caller) {
-    return (caller->key != NULL ? ~caller->owner : caller->owner) | ESK_KEYLESS_OWNER_BITS;
+    return (caller->key != nullptr ? ~caller->owner : caller->owner) | ESK_KEYLESS_OWNER_BITS;
 }
 
 struct esk_group_access esk_broker_group_access(const struct esk_broker_shard *shard,
@@ -35,21 +35,21 @@ struct esk_group_access esk_broker_group_access(const struct esk_broker_shard *s
                                                 struct esk_slice group, struct esk_error *error) {
     const struct esk_group_access by_key = {.owner = caller->owner, .admin = caller->admin};
     const struct esk_group_access by_acl = {.owner = acl_owner_of(caller), .admin = true};
-    if (caller->key == NULL && caller->admin) {
+    if (caller->key == nullptr && caller->admin) {
         return by_key;
     }
     uint64_t owner = esk_owners_find(&shard->catalogue.owners, group);
     enum esk_rule rule =
-        esk_broker_authorize(shard, caller, operation, ESK_RESOURCE_GROUP, group, NULL);
+        esk_broker_authorize(shard, caller, operation, ESK_RESOURCE_GROUP, group, nullptr);
     switch (rule) {
     case ESK_RULE_ADMIN:
         return (owner == 0 || owner == ESK_OWNER_ACLS) &&
-                       esk_acl_table_is_reserved(caller->acls, ESK_RESOURCE_GROUP, group, NULL)
+                       esk_acl_table_is_reserved(caller->acls, ESK_RESOURCE_GROUP, group, nullptr)
                    ? by_acl
                    : by_key;
     case ESK_RULE_ALLOW:
         /* The ACL gives an owner that has adopted the group the rights that it lacks. */
-        return caller->key != NULL && owner == caller->owner
+        return caller->key != nullptr && owner == caller->owner
                    ? (struct esk_group_access){.owner = owner,
                                                .admin = esk_owners_is_adopted(
                                                    &shard->catalogue.owners, group)}
@@ -68,7 +68,7 @@ bool esk_broker_may_control_group(const struct esk_broker_shard *shard,
                                   const struct esk_caller *caller, enum esk_acl_operation operation,
                                   struct esk_slice group) {
     const enum esk_rule rule =
-        esk_broker_authorize(shard, caller, operation, ESK_RESOURCE_GROUP, group, NULL);
+        esk_broker_authorize(shard, caller, operation, ESK_RESOURCE_GROUP, group, nullptr);
     return rule == ESK_RULE_OWNER ? !esk_owners_is_adopted(&shard->catalogue.owners, group)
                                   : esk_rule_permits(rule);
 }

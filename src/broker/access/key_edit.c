@@ -104,7 +104,8 @@ static enum esk_err decide_new_key(struct esk_key_editing *editing, const struct
 /* An existing key is claimed by its id, because `user` may be either its id or its name. */
 static bool claim_key(struct esk_change *change, struct esk_slice user, const struct esk_key *key) {
     return esk_change_claim(change, ESK_CLAIM_KEY,
-                            key != NULL ? esk_slice(&key->about.id, sizeof key->about.id) : user);
+                            key != nullptr ? esk_slice(&key->about.id, sizeof key->about.id)
+                                           : user);
 }
 
 static enum esk_err decide_edit(struct esk_change *change, const struct esk_catalogue *catalogue,
@@ -121,7 +122,7 @@ static enum esk_err decide_edit(struct esk_change *change, const struct esk_cata
         return decide_new_key(editing, &catalogue->keys, entry, error);
     }
     if (edit->kind == ESK_KEY_CREATE_USER) {
-        if (key == NULL) {
+        if (key == nullptr) {
             key = esk_map_get(&catalogue->keys.by_name, edit->user);
         }
         editing->existing_id = key->about.id;

@@ -19,7 +19,7 @@ struct eski_key_monitor {
     struct esk_broker_shard *shard;
     struct esk_timer timer;
     uint64_t due_ns;
-    struct esk_change change; /* In flight while change.done is not NULL. */
+    struct esk_change change; /* In flight while change.done is not nullptr. */
     struct esk_buffer uses;
 };
 
@@ -33,7 +33,8 @@ static enum esk_err decide_uses(struct esk_change *change, const struct esk_cata
     void *value;
     (void)error;
     uses->size = 0;
-    for (size_t position = 0; esk_u64_map_next(&catalogue->keys.by_id, &position, NULL, &value);) {
+    for (size_t position = 0;
+         esk_u64_map_next(&catalogue->keys.by_id, &position, nullptr, &value);) {
         const struct esk_key *key = value;
         if (has_unrecorded_use(key)) {
             esk_buffer_u64(uses, key->about.id);
@@ -50,12 +51,12 @@ static enum esk_err decide_uses(struct esk_change *change, const struct esk_cata
 static void on_recorded(struct esk_change *change, enum esk_err err) {
     (void)err;
     esk_buffer_fini(&ESK_CONTAINER(change, struct eski_key_monitor, change)->uses);
-    change->done = NULL;
+    change->done = nullptr;
 }
 
 static void record_uses(struct eski_key_monitor *monitor) {
     struct esk_broker_shard *shard = monitor->shard;
-    if (monitor->change.done == NULL && esk_broker_has_room(shard->broker) &&
+    if (monitor->change.done == nullptr && esk_broker_has_room(shard->broker) &&
         esk_broker_leader(shard, ESK_CATALOGUE_GROUP) != 0) {
         esk_buffer_init(&monitor->uses);
         monitor->change = (struct esk_change){
@@ -89,7 +90,7 @@ static void check_keys(struct esk_timer *timer) {
     void *value;
     monitor->due_ns = UINT64_MAX;
     check_within(monitor, CHECK_MS);
-    for (size_t at = 0; esk_u64_map_next(&shard->catalogue.keys.by_id, &at, NULL, &value);) {
+    for (size_t at = 0; esk_u64_map_next(&shard->catalogue.keys.by_id, &at, nullptr, &value);) {
         struct esk_key *key = value;
         if (esk_key_has_expired(key, now_ms)) {
             esk_key_revoke(key);
@@ -112,7 +113,7 @@ enum esk_err esk_broker_key_use(struct esk_broker_shard *shard, struct esk_key *
     if (esk_key_has_expired(key, now_ms)) {
         return esk_fail(error, ESK_ERR_UNAUTHENTICATED, "the key has expired");
     }
-    if (shard->key_monitor == NULL) {
+    if (shard->key_monitor == nullptr) {
         shard->key_monitor = esk_alloc(sizeof *shard->key_monitor);
         *shard->key_monitor = (struct eski_key_monitor){
             .shard = shard, .timer.run = check_keys, .due_ns = UINT64_MAX};
@@ -130,7 +131,7 @@ enum esk_err esk_broker_key_use(struct esk_broker_shard *shard, struct esk_key *
 }
 
 void eski_key_monitor_stop(struct esk_broker_shard *shard) {
-    if (shard->key_monitor != NULL) {
+    if (shard->key_monitor != nullptr) {
         esk_timer_stop(shard->loop, &shard->key_monitor->timer);
     }
 }

@@ -13,9 +13,9 @@
  * else must not bring that user's rights. */
 static bool is_taken(const struct esk_broker_shard *shard, struct esk_slice name) {
     const struct esk_file_user *const *lists = shard->broker->options.file_users;
-    bool is_found = esk_map_get(&shard->catalogue.keys.by_name, name) != NULL;
-    for (; !is_found && lists != NULL && *lists != NULL; lists++) {
-        is_found = esk_file_user_find(*lists, name) != NULL;
+    bool is_found = esk_map_get(&shard->catalogue.keys.by_name, name) != nullptr;
+    for (; !is_found && lists != nullptr && *lists != nullptr; lists++) {
+        is_found = esk_file_user_find(*lists, name) != nullptr;
     }
     return is_found;
 }
@@ -32,9 +32,9 @@ struct esk_caller eski_caller_without_key(const struct esk_broker_shard *shard,
             esk_super_users_have(options->super_users, has_taken_name ? esk_slice("", 0) : name),
         .has_taken_name = has_taken_name,
         .acls = shard->catalogue.acls.table,
-        .keys = options->auth_required ? &shard->catalogue.keys : NULL,
+        .keys = options->auth_required ? &shard->catalogue.keys : nullptr,
         .source = source,
-        .keyless_name = source == ESK_PRINCIPAL_ANONYMOUS ? NULL : esk_block_copy(name),
+        .keyless_name = source == ESK_PRINCIPAL_ANONYMOUS ? nullptr : esk_block_copy(name),
     };
 }
 
@@ -78,15 +78,15 @@ struct esk_caller esk_broker_caller_of_cluster_key(const struct esk_broker_shard
 void esk_broker_caller_set_groups(const struct esk_broker_shard *shard, struct esk_caller *caller,
                                   struct esk_slice groups) {
     const char *admins = shard->broker->options.admin_groups;
-    ESK_ASSERT(caller->groups == NULL);
-    caller->groups = groups.size > 0 ? esk_block_copy(groups) : NULL;
-    for (struct esk_slice name; admins != NULL && esk_user_groups_next(&groups, &name);) {
+    ESK_ASSERT(caller->groups == nullptr);
+    caller->groups = groups.size > 0 ? esk_block_copy(groups) : nullptr;
+    for (struct esk_slice name; admins != nullptr && esk_user_groups_next(&groups, &name);) {
         caller->admin |= esk_comma_list_has(admins, name);
     }
 }
 
 uint64_t esk_caller_client_id(const struct esk_caller *caller) {
-    if (caller == NULL) {
+    if (caller == nullptr) {
         return 0;
     }
     return caller->owner != 0 ? caller->owner : esk_hash64(caller->address, sizeof caller->address);

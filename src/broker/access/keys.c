@@ -24,7 +24,7 @@ enum esk_err eski_keys_check_room(const struct esk_keys *keys,
                         "the limit of %d keys is reached; revoke unused keys", ESK_KEYS_MAX);
     }
     /* Two random ids or hashes could collide, although that is practically impossible. */
-    if (esk_keys_find(keys, description->id) != NULL ||
+    if (esk_keys_find(keys, description->id) != nullptr ||
         esk_keys_hash_taken(keys, description->hash)) {
         return esk_fail(error, ESK_ERR_UNAVAILABLE,
                         "the generated key collides with an existing one; try again");
@@ -56,16 +56,16 @@ static enum esk_err create_decide(struct esk_change *change, const struct esk_ca
     }
     if (creation->replaces != 0) {
         const struct esk_key *replaced = esk_keys_find(keys, creation->replaces);
-        if (replaced == NULL) {
+        if (replaced == nullptr) {
             return unknown_key(creation->replaces, error);
         }
         description.owner = replaced->about.owner;
     }
     const struct esk_key *namesake = esk_map_get(&keys->by_name, creation->name);
-    creation->namesake_id = namesake != NULL ? namesake->about.id : 0;
-    creation->takes_name =
-        namesake != NULL && (namesake->shares_name || namesake->about.owner != description.owner);
-    if (namesake != NULL && creation->needs_new_name) {
+    creation->namesake_id = namesake != nullptr ? namesake->about.id : 0;
+    creation->takes_name = namesake != nullptr &&
+                           (namesake->shares_name || namesake->about.owner != description.owner);
+    if (namesake != nullptr && creation->needs_new_name) {
         return esk_fail(error, ESK_ERR_CONFLICT,
                         "a key with this name exists; choose another name, or replace that key");
     }
@@ -156,7 +156,7 @@ static enum esk_err revoke_decide(struct esk_change *change, const struct esk_ca
         ESK_CONTAINER(change, struct esk_key_revocation, change);
     uint64_t id = revocation->key_id;
     const struct esk_key *key = esk_keys_find(&catalogue->keys, id);
-    if (key == NULL) {
+    if (key == nullptr) {
         return unknown_key(id, error);
     }
     if (eski_keys_check_other_admin(&catalogue->keys, key, revocation->now_ms, error) != ESK_OK) {
@@ -204,7 +204,7 @@ void esk_broker_key_list(struct esk_broker_shard *shard, struct esk_key_list *li
     void *key;
     list->keys = esk_alloc((keys->count + 1) * sizeof(*list->keys));
     list->count = 0;
-    while (esk_u64_map_next(keys, &position, NULL, &key)) {
+    while (esk_u64_map_next(keys, &position, nullptr, &key)) {
         list->keys[list->count++] = esk_key_retain(key);
     }
     qsort(list->keys, list->count, sizeof(*list->keys), compare_names);

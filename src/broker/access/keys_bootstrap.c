@@ -31,7 +31,7 @@ static void created(struct esk_key_creation *creation, enum esk_err err) {
     struct bootstrap *bootstrap = ESK_CONTAINER(creation, struct bootstrap, creation);
     const struct esk_keys *keys = &bootstrap->shard0->catalogue.keys;
     /* Another node with the same --bootstrap-key-file may have been faster. */
-    bool exists = keys->admins > 0 && esk_keys_find_hash(keys, creation->hash) != NULL;
+    bool exists = keys->admins > 0 && esk_keys_find_hash(keys, creation->hash) != nullptr;
     bootstrap->err = exists ? ESK_OK : err;
     atomic_store(&bootstrap->is_done, true);
 }
@@ -50,14 +50,14 @@ static void inspect_run(struct esk_mail *mail) {
             esk_field_u64("acls", acls));
     } else if (options->auth_required && keys->admins == 0) {
         /* A second key with a user's name would end that user's logins. */
-        bool is_taken = esk_map_get(&keys->by_name, esk_slice_text("bootstrap")) != NULL;
+        bool is_taken = esk_map_get(&keys->by_name, esk_slice_text("bootstrap")) != nullptr;
         bootstrap->creation.name = esk_slice_text(is_taken ? "bootstrap-admin" : "bootstrap");
     } else if (options->auth_required &&
-               !esk_keys_have_admin(keys, NULL, esk_wall_ms(options->platform))) {
+               !esk_keys_have_admin(keys, nullptr, esk_wall_ms(options->platform))) {
         esk_log_line(options->log, ESK_LOG_WARN, "no-admin-key",
                      "all admin keys have expired; run esk key rescue in a cluster, or create a "
                      "key under --auth off on a single broker",
-                     NULL, 0);
+                     nullptr, 0);
     }
     atomic_store(&bootstrap->is_done, true);
 }
@@ -96,8 +96,8 @@ static struct esk_slice secret_in(const uint8_t *text, size_t end) {
         end--;
     }
     for (size_t i = start; i < end; i++) {
-        if (!isalnum(text[i]) && (text[i] == 0 || strchr("+/=_-", text[i]) == NULL)) {
-            return esk_slice(NULL, 0);
+        if (!isalnum(text[i]) && (text[i] == 0 || strchr("+/=_-", text[i]) == nullptr)) {
+            return esk_slice(nullptr, 0);
         }
     }
     return esk_slice(text + start, end - start);
@@ -162,7 +162,7 @@ enum esk_err eski_keys_bootstrap(struct esk_broker *broker, bool may_create,
     bootstrap->creation.grant_count = 1;
     bootstrap->creation.done = created;
     eski_key_creation_prepare(shard0, &bootstrap->creation);
-    enum esk_err err = broker->options.bootstrap_key_file != NULL
+    enum esk_err err = broker->options.bootstrap_key_file != nullptr
                            ? load_secret(broker, &bootstrap->creation, error)
                            : store_secret(broker, bootstrap->creation.secret, error);
     esk_secret_wipe(bootstrap->creation.secret, sizeof(bootstrap->creation.secret));

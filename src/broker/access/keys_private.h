@@ -43,5 +43,5 @@ enum esk_err eski_keys_check_other_admin(const struct esk_keys *keys, const stru
 /* Stops the timer of key_monitor.c, after shard->stopping is set. */
 void eski_key_monitor_stop(struct esk_broker_shard *shard);
 
-/* Frees a shard's cache of authenticated tokens (authenticate.c). Accepts NULL. */
+/* Frees a shard's cache of authenticated tokens (authenticate.c). Accepts nullptr. */
 void eski_token_cache_destroy(struct eski_token_cache *cache);

@@ -28,7 +28,7 @@ enum esk_err esk_caller_check_login(const struct esk_broker_shard *shard,
         return ESK_OK;
     }
     const struct esk_key *key = esk_keys_find(&shard->catalogue.keys, caller->proved_key_id);
-    if (key != NULL && key->admin &&
+    if (key != nullptr && key->admin &&
         !esk_key_has_expired(key, esk_wall_ms(broker->options.platform))) {
         return ESK_OK;
     }

@@ -24,7 +24,7 @@ static void add_alias(struct esk_map *aliases, struct esk_slice name, const stru
 static struct esk_map list_aliases(const struct esk_keys *keys, struct esk_arena *arena) {
     struct esk_map aliases = {0};
     void *value;
-    for (size_t at = 0; esk_u64_map_next(&keys->by_id, &at, NULL, &value);) {
+    for (size_t at = 0; esk_u64_map_next(&keys->by_id, &at, nullptr, &value);) {
         const struct esk_key *key = value;
         char id[ESK_KEY_ID_BYTES];
         esk_key_id_format(key->about.id, id);
@@ -64,7 +64,7 @@ struct esk_acl_rows esk_broker_acls_for_mirror(struct esk_broker_shard *shard,
                  alias = alias->next) {
                 repeat_denial(&added, row->acl, alias->key, arena);
             }
-        } else if (named != NULL && atomic_load(&named->shares_name)) {
+        } else if (named != nullptr && atomic_load(&named->shares_name)) {
             row->key_id = named->about.id;
         }
     }

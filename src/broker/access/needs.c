@@ -5,7 +5,7 @@
 #include "base/assert.h"
 
 const struct esk_need *esk_need_find(enum esk_need_protocol protocol, const char *name) {
-    for (const struct esk_named_need *row = esk_named_needs; row->name != NULL; row++) {
+    for (const struct esk_named_need *row = esk_named_needs; row->name != nullptr; row++) {
         if (row->protocol == protocol && strcmp(row->name, name) == 0) {
             return &row->need;
         }
@@ -26,14 +26,15 @@ enum esk_rule esk_need_decide(const struct esk_need *need, const struct esk_call
     }
     enum esk_rule rule = esk_authorize(
         caller, resource == ESK_RESOURCE_TOPIC ? need->topic : need->subject, resource, name, acl);
-    return rule == ESK_RULE_NONE && esk_authorize_cluster(caller, need->or_cluster, NULL) == ESK_OK
+    return rule == ESK_RULE_NONE &&
+                   esk_authorize_cluster(caller, need->or_cluster, nullptr) == ESK_OK
                ? esk_authorize(caller, need->or_cluster, ESK_RESOURCE_CLUSTER, name, acl)
                : rule;
 }
 
 enum esk_err esk_need_check_topic(const struct esk_need *need, const struct esk_caller *caller,
                                   struct esk_slice topic, struct esk_error *error) {
-    enum esk_rule rule = esk_need_decide(need, caller, ESK_RESOURCE_TOPIC, topic, NULL);
+    enum esk_rule rule = esk_need_decide(need, caller, ESK_RESOURCE_TOPIC, topic, nullptr);
     if (esk_rule_permits(rule)) {
         return ESK_OK;
     }
@@ -47,7 +48,7 @@ enum esk_err esk_need_check_topic(const struct esk_need *need, const struct esk_
 
 enum esk_err esk_need_check_subject(const struct esk_need *need, const struct esk_caller *caller,
                                     struct esk_slice subject, struct esk_error *error) {
-    enum esk_rule rule = esk_need_decide(need, caller, ESK_RESOURCE_SUBJECT, subject, NULL);
+    enum esk_rule rule = esk_need_decide(need, caller, ESK_RESOURCE_SUBJECT, subject, nullptr);
     return esk_rule_permits(rule)
                ? ESK_OK
                : esk_rule_refuse(rule, caller, need->subject, ESK_RESOURCE_SUBJECT, error);
@@ -55,7 +56,7 @@ enum esk_err esk_need_check_subject(const struct esk_need *need, const struct es
 
 enum esk_err esk_need_check_cluster(const struct esk_need *need, const struct esk_caller *caller,
                                     struct esk_error *error) {
-    return esk_authorize_cluster(caller, need->or_cluster, NULL) == ESK_OK
+    return esk_authorize_cluster(caller, need->or_cluster, nullptr) == ESK_OK
                ? ESK_OK
                : esk_authorize_cluster(caller, need->cluster, error);
 }

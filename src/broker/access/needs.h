@@ -18,7 +18,7 @@ struct esk_named_need {
     const char *name;
     struct esk_need need;
 };
-extern const struct esk_named_need esk_named_needs[]; /* Ends with a row whose name is NULL. */
+extern const struct esk_named_need esk_named_needs[]; /* Ends with a row whose name is nullptr. */
 
 /* Returns the request's row, which must exist. It scans the table, so a server looks up
  * its frequent requests once, when it starts. */
@@ -29,7 +29,7 @@ const struct esk_need *esk_need_find(enum esk_need_protocol protocol, const char
 enum esk_rule esk_need_decide(const struct esk_need *need, const struct esk_caller *caller,
                               enum esk_acl_resource resource, struct esk_slice name,
                               struct esk_buffer *acl);
-/* These decide in the same way, and return ESK_OK or ESK_ERR_FORBIDDEN. `error` may be NULL. */
+/* These decide in the same way, and return ESK_OK or ESK_ERR_FORBIDDEN. `error` may be nullptr. */
 enum esk_err esk_need_check_topic(const struct esk_need *need, const struct esk_caller *caller,
                                   struct esk_slice topic, struct esk_error *error);
 enum esk_err esk_need_check_subject(const struct esk_need *need, const struct esk_caller *caller,

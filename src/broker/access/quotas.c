@@ -11,16 +11,16 @@
 #include <inttypes.h>
 
 static struct esk_usage *usage_of(const struct esk_caller *caller, enum esk_quota quota) {
-    if (caller != NULL && caller->keys != NULL) {
+    if (caller != nullptr && caller->keys != nullptr) {
         return esk_keys_find_quota(caller->keys, esk_caller_name(caller),
                                    quota == ESK_QUOTA_PRODUCE);
     }
-    return caller != NULL && caller->key != NULL ? caller->key->usage : NULL;
+    return caller != nullptr && caller->key != nullptr ? caller->key->usage : nullptr;
 }
 
 uint64_t esk_quota_rate(const struct esk_caller *caller, enum esk_quota quota, uint64_t *key_id) {
     const struct esk_usage *usage = usage_of(caller, quota);
-    if (usage == NULL) {
+    if (usage == nullptr) {
         return 0;
     }
     *key_id = usage->key_id;
@@ -39,7 +39,7 @@ static void count(atomic_uint_fast64_t *counter, uint64_t more) {
 /* A caller that only shares the key's budget must not make the key look used. */
 static void count_bytes(const struct esk_caller *caller, atomic_uint_fast64_t *counter,
                         uint64_t bytes) {
-    if (caller->key != NULL) {
+    if (caller->key != nullptr) {
         count(counter, bytes);
     }
 }
@@ -59,7 +59,7 @@ enum esk_err esk_quota_take_produce(const struct esk_caller *caller, uint64_t by
                                     uint64_t now_ns, uint32_t *retry_after_s,
                                     struct esk_error *error) {
     struct esk_usage *usage = usage_of(caller, ESK_QUOTA_PRODUCE);
-    if (usage == NULL) {
+    if (usage == nullptr) {
         return ESK_OK;
     }
     uint64_t rate = usage->produce_rate;
@@ -79,7 +79,7 @@ enum esk_err esk_quota_take_produce(const struct esk_caller *caller, uint64_t by
 
 void esk_quota_complete_produce(const struct esk_caller *caller, uint64_t taken, uint64_t written) {
     struct esk_usage *usage = usage_of(caller, ESK_QUOTA_PRODUCE);
-    if (usage == NULL) {
+    if (usage == nullptr) {
         return;
     }
     uint64_t rate = usage->produce_rate;
@@ -93,7 +93,7 @@ enum esk_err esk_quota_check_consume(const struct esk_caller *caller, uint64_t n
                                      uint32_t *retry_after_s, struct esk_error *error) {
     struct esk_usage *usage = usage_of(caller, ESK_QUOTA_CONSUME);
     uint64_t wait_ns;
-    if (usage == NULL || usage->consume_rate == 0 ||
+    if (usage == nullptr || usage->consume_rate == 0 ||
         esk_budget_has(&usage->consume, now_ns, &wait_ns)) {
         return ESK_OK;
     }
@@ -103,7 +103,7 @@ enum esk_err esk_quota_check_consume(const struct esk_caller *caller, uint64_t n
 
 void esk_quota_charge_consume(const struct esk_caller *caller, uint64_t bytes, uint64_t now_ns) {
     struct esk_usage *usage = usage_of(caller, ESK_QUOTA_CONSUME);
-    if (usage == NULL || bytes == 0) {
+    if (usage == nullptr || bytes == 0) {
         return;
     }
     uint64_t rate = usage->consume_rate;
@@ -116,7 +116,7 @@ void esk_quota_charge_consume(const struct esk_caller *caller, uint64_t bytes, u
 uint64_t esk_quota_charge_wire(const struct esk_caller *caller, enum esk_quota quota,
                                uint64_t bytes, uint64_t now_ns) {
     struct esk_usage *usage = usage_of(caller, quota);
-    if (usage == NULL) {
+    if (usage == nullptr) {
         return 0;
     }
     bool produces = quota == ESK_QUOTA_PRODUCE;

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Byte-rate quotas of API keys, shared by all shards and protocols. Bytes are counted as record
  * sizes (decoded key, value and headers). Each quota has a budget, a token bucket that holds one
- * second of traffic. A caller without a key shares the budget of the key that has its name. A NULL
- * caller, and every caller while authentication is off, has no quota and is not counted. These
- * functions run in the caller's loop. */
+ * second of traffic. A caller without a key shares the budget of the key that has its name. A
+ * nullptr caller, and every caller while authentication is off, has no quota and is not counted.
+ * These functions run in the caller's loop. */
 #pragma once
 
 #include "broker/access/caller.h"

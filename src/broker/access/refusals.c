@@ -49,11 +49,11 @@ static void format_address(const uint8_t peer[16], char text[ADDRESS_BYTES]) {
 /* A failed login leaves a zeroed caller, which must not pass for User:ANONYMOUS. */
 static struct esk_slice user_of(const struct esk_refusal *refusal) {
     const struct esk_caller *caller = refusal->caller;
-    if (caller != NULL &&
-        (caller->source != ESK_PRINCIPAL_ANONYMOUS || (caller->acls != NULL && !caller->admin))) {
+    if (caller != nullptr && (caller->source != ESK_PRINCIPAL_ANONYMOUS ||
+                              (caller->acls != nullptr && !caller->admin))) {
         return esk_caller_name(caller);
     }
-    return esk_slice_text(refusal->claimed_user != NULL ? refusal->claimed_user : "");
+    return esk_slice_text(refusal->claimed_user != nullptr ? refusal->claimed_user : "");
 }
 
 static void log_refusal(struct esk_refusals *refusals, const struct esk_refusal *refusal,
@@ -61,7 +61,7 @@ static void log_refusal(struct esk_refusals *refusals, const struct esk_refusal 
     char key[ESK_KEY_ID_BYTES] = "none";
     char address[ADDRESS_BYTES];
     const struct esk_caller *caller = refusal->caller;
-    if (caller != NULL && caller->key_id != 0) {
+    if (caller != nullptr && caller->key_id != 0) {
         esk_key_id_format(caller->key_id, key);
     }
     char user[ESK_PRINCIPAL_NAME_BYTES_MAX + 1];
@@ -89,7 +89,7 @@ void esk_refusal_record(struct esk_refusals *refusals, const struct esk_refusal 
     }
     esk_counter_add(&refusals->counts[kind], 1);
     const struct esk_caller *caller = refusal->caller;
-    if (caller != NULL && caller->key != NULL && caller->key->usage != NULL) {
+    if (caller != nullptr && caller->key != nullptr && caller->key->usage != nullptr) {
         atomic_fetch_add_explicit(&caller->key->usage->refused[kind], 1, memory_order_relaxed);
     }
     if (refusals->logged_ns != 0 && now_ns - refusals->logged_ns < LOG_INTERVAL_NS) {
@@ -110,8 +110,8 @@ static void write_audit_line(const struct esk_audit_line *line, const char *text
     char name[ESK_PRINCIPAL_NAME_BYTES_MAX + 1] = "";
     char target[ESK_ACL_FORMATTED_BYTES] = "";
     char address[ADDRESS_BYTES];
-    if (caller->key != NULL || caller->proved_key_id != 0) {
-        esk_key_id_format(caller->key != NULL ? caller->key_id : caller->proved_key_id, key);
+    if (caller->key != nullptr || caller->proved_key_id != 0) {
+        esk_key_id_format(caller->key != nullptr ? caller->key_id : caller->proved_key_id, key);
     }
     if (caller->source != ESK_PRINCIPAL_ANONYMOUS || !caller->admin) {
         const struct esk_slice user = esk_caller_name(caller);

@@ -31,7 +31,7 @@ struct esk_refusal {
     const char *operation;
     const struct esk_caller *caller;
     const uint8_t *peer;      /* 16 bytes: an IPv6 or IPv4-mapped address. */
-    const char *claimed_user; /* The user of the client's failed login, or NULL. */
+    const char *claimed_user; /* The user of the client's failed login, or nullptr. */
 };
 /* Counts the refusal, and logs it subject to the rate limit. Errors that are not refusals are
  * ignored. */

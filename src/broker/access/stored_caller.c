@@ -16,10 +16,10 @@ void esk_caller_store(const struct esk_caller *caller, struct esk_buffer *out) {
     esk_buffer_format(out, "%u:%016" PRIx64 ":%016" PRIx64 "%016" PRIx64 ":",
                       (unsigned)caller->source, caller->owner, esk_load_u64(caller->address),
                       esk_load_u64(caller->address + sizeof(uint64_t)));
-    if (caller->keyless_name != NULL) {
+    if (caller->keyless_name != nullptr) {
         esk_buffer_append(out, name.data, name.size);
     }
-    if (caller->groups != NULL) {
+    if (caller->groups != nullptr) {
         esk_buffer_append(out, caller->groups->data, caller->groups->size);
     }
 }
@@ -27,7 +27,7 @@ void esk_caller_store(const struct esk_caller *caller, struct esk_buffer *out) {
 static uint64_t read_hexadecimal(const uint8_t *text) {
     char digits[2 * sizeof(uint64_t) + 1] = "";
     memcpy(digits, text, sizeof digits - 1);
-    return strtoull(digits, NULL, 16);
+    return strtoull(digits, nullptr, 16);
 }
 
 /* Checks the caller from its stored address, and releases it. */
@@ -48,7 +48,7 @@ static bool any_key_may(const struct esk_broker_shard *shard, struct esk_slice s
     uint64_t owner = read_hexadecimal(stored.data + AT_OWNER);
     void *value;
     for (size_t position = 0;
-         esk_u64_map_next(&shard->catalogue.keys.by_id, &position, NULL, &value);) {
+         esk_u64_map_next(&shard->catalogue.keys.by_id, &position, nullptr, &value);) {
         struct esk_key *key = value;
         if (key->about.owner == owner &&
             !esk_key_has_expired(key, esk_wall_ms(shard->broker->options.platform)) &&
@@ -65,7 +65,7 @@ bool esk_stored_caller_may(const struct esk_broker_shard *shard, struct esk_slic
     struct esk_error error;
     if (esk_slice_equal(stored, esk_slice_text(ESK_STORED_MIRROR))) {
         const struct esk_topic *copy = esk_catalogue_find(&shard->catalogue, topic);
-        return copy != NULL && (copy->mirror_id != 0 || !esk_broker_auth_required(shard));
+        return copy != nullptr && (copy->mirror_id != 0 || !esk_broker_auth_required(shard));
     }
     if (stored.size < AT_NAME) {
         return false;

@@ -11,7 +11,7 @@ void eski_missing_add(struct esk_buffer *lines, const struct esk_catalogue *cata
                       uint64_t group_id) {
     const struct esk_topic *topic = esk_catalogue_topic_of(catalogue, group_id);
     uint32_t partition = (uint32_t)(group_id - ESK_FIRST_OFFSET_GROUP);
-    if (topic != NULL) {
+    if (topic != nullptr) {
         esk_group_partition(&topic->groups, group_id, &partition);
         esk_buffer_format(lines, "%s/%u\n", topic->name, partition);
     } else if (group_id == ESK_CATALOGUE_GROUP) {

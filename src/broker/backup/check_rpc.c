@@ -11,7 +11,7 @@
 struct shard_check {
     struct esk_file_check check;
     struct eski_visits *visits;
-    struct esk_broker_shard *shard; /* NULL until this shard's check has begun. */
+    struct esk_broker_shard *shard; /* nullptr until this shard's check has begun. */
 };
 
 struct node_check {
@@ -28,7 +28,7 @@ static void on_shard_checked(struct esk_file_check *check) {
 static enum eski_visited check_shard(struct eski_visits *visits, struct esk_broker_shard *shard) {
     struct shard_check *part =
         &ESK_CONTAINER(visits, struct node_check, visits)->shards[shard->index];
-    if (part->shard != NULL) {
+    if (part->shard != nullptr) {
         return ESKI_VISIT_DONE;
     }
     *part = (struct shard_check){.check.done = on_shard_checked, .visits = visits, .shard = shard};

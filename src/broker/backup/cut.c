@@ -46,7 +46,7 @@ static void on_round_done(struct esk_rpc_round *round) {
 
 static void start_round(struct eski_cut_job *cut, struct esk_rpc_round round) {
     cut->round = round;
-    cut->round.done = round.done != NULL ? round.done : on_round_done;
+    cut->round.done = round.done != nullptr ? round.done : on_round_done;
     esk_rpc_round_start(cut->home, &cut->round);
 }
 

@@ -38,7 +38,7 @@ static void serde_cut_answer(struct esk_serde *serde, struct esk_rpc *rpc) {
 /* --- Snapshots of offset partitions --- */
 
 static void destroy_snapshot(struct kept_snapshot *snapshot) {
-    if (snapshot != NULL) {
+    if (snapshot != nullptr) {
         esk_buffer_fini(&snapshot->bytes);
         free(snapshot);
     }
@@ -47,7 +47,7 @@ static void destroy_snapshot(struct kept_snapshot *snapshot) {
 void eski_snapshots_drop(struct esk_broker_shard *shard) {
     struct esk_u64_map *snapshots = &shard->owned->backup->snapshots;
     size_t position = 0;
-    for (void *snapshot; esk_u64_map_next(snapshots, &position, NULL, &snapshot);) {
+    for (void *snapshot; esk_u64_map_next(snapshots, &position, nullptr, &snapshot);) {
         destroy_snapshot(snapshot);
     }
     esk_u64_map_fini(snapshots);
@@ -88,7 +88,7 @@ static enum esk_err fetch_piece(struct eski_cut_rpc *call) {
     struct esk_broker_shard *shard = call->rpc.server;
     const struct kept_snapshot *snapshot =
         esk_u64_map_get(&shard->owned->backup->snapshots, call->rpc.group_id);
-    if (snapshot == NULL || snapshot->token != call->token ||
+    if (snapshot == nullptr || snapshot->token != call->token ||
         call->position >= snapshot->bytes.size) {
         return esk_fail(&call->rpc.error, ESK_ERR_UNAVAILABLE, "%s no longer has the snapshot",
                         esk_broker_node_label(shard, shard->broker->node).text);
@@ -136,10 +136,10 @@ static enum esk_err do_step(struct eski_cut_rpc *call) {
 
 static void serve_cut(struct esk_rpc *rpc, struct esk_partition *partition) {
     struct eski_cut_rpc *call = (struct eski_cut_rpc *)rpc;
-    partition =
-        partition != NULL ? partition : esk_log_shard_find(rpc->server->owned->log, rpc->group_id);
+    partition = partition != nullptr ? partition
+                                     : esk_log_shard_find(rpc->server->owned->log, rpc->group_id);
     call->is_current = false;
-    if (partition == NULL || rpc->server->stopping) {
+    if (partition == nullptr || rpc->server->stopping) {
         esk_rpc_respond(
             rpc,
             esk_fail(&rpc->error, ESK_ERR_UNAVAILABLE, "%s is stopping, or has removed the replica",

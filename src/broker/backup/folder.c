@@ -19,7 +19,7 @@ struct folder_backup {
     struct eski_visits visits;
     bool lacks_records; /* The disk has not taken all acknowledged records. */
     struct eski_part_rpc check;
-    struct esk_backup *copy; /* The underlying backup; NULL until the files are checked. */
+    struct esk_backup *copy; /* The underlying backup; nullptr until the files are checked. */
 };
 
 static void on_copy_read(void *context) {
@@ -44,7 +44,7 @@ static enum esk_err note_damage(struct folder_backup *folder, struct esk_error *
     for (size_t i = 0; i < folder->check.damaged_count; i++) {
         if (damaged[i].group_id == ESK_CATALOGUE_GROUP) {
             err = eski_refuse_damaged_catalogue(error);
-        } else if (esk_u64_map_put(&named, damaged[i].group_id, folder) == NULL) {
+        } else if (esk_u64_map_put(&named, damaged[i].group_id, folder) == nullptr) {
             eski_missing_add(&folder->missing, &folder->home->catalogue, damaged[i].group_id);
         }
     }
@@ -91,7 +91,7 @@ static void check_files(struct eski_visits *visits) {
 
 static enum eski_visited await_early_batches(struct eski_visits *visits,
                                              struct esk_broker_shard *shard) {
-    const enum esk_err err = eski_visit_await_early_batches(visits, shard, NULL);
+    const enum esk_err err = eski_visit_await_early_batches(visits, shard, nullptr);
     if (err == ESK_ERR_AGAIN) {
         return ESKI_VISIT_WAITS;
     }
@@ -101,7 +101,7 @@ static enum eski_visited await_early_batches(struct eski_visits *visits,
 
 static void read_folder(struct esk_backup *backup) {
     struct folder_backup *folder = ESK_CONTAINER(backup, struct folder_backup, backup);
-    if (folder->copy != NULL) {
+    if (folder->copy != nullptr) {
         esk_backup_read(folder->copy);
         return;
     }
@@ -114,7 +114,7 @@ static void read_folder(struct esk_backup *backup) {
 
 static void destroy_folder(struct esk_backup *backup) {
     struct folder_backup *folder = ESK_CONTAINER(backup, struct folder_backup, backup);
-    if (folder->copy != NULL) {
+    if (folder->copy != nullptr) {
         esk_backup_destroy(folder->copy);
     }
     esk_buffer_fini(&backup->bytes);

@@ -42,10 +42,10 @@ static void serde_part_answer(struct esk_serde *serde, struct esk_rpc *rpc) {
 void eski_part_close(struct esk_broker_shard *shard) {
     struct eski_backup_shard *state = shard->owned->backup;
     esk_timer_stop(shard->loop, &state->part_timer);
-    state->is_part_closing = state->part_request != NULL;
-    if (state->part != NULL && !state->is_part_closing) {
+    state->is_part_closing = state->part_request != nullptr;
+    if (state->part != nullptr && !state->is_part_closing) {
         esk_backup_destroy(state->part);
-        state->part = NULL;
+        state->part = nullptr;
     }
 }
 
@@ -70,7 +70,7 @@ static enum esk_err check_replicas_stayed(const struct esk_broker_shard *shard0,
             esk_catalogue_placement(&shard0->catalogue, wanted->group_id);
         const struct esk_placed_replica *own = esk_placement_on(&placement, shard0->broker->node);
         if (wanted->replica != 0 && placement.count > 0 &&
-            (own == NULL || esk_replica_id(own->node, own->serial) != wanted->replica)) {
+            (own == nullptr || esk_replica_id(own->node, own->serial) != wanted->replica)) {
             return esk_fail(&call->rpc.error, ESK_ERR_UNAVAILABLE,
                             "a replica has moved away from %s",
                             esk_broker_node_label(shard0, shard0->broker->node).text);
@@ -85,7 +85,7 @@ static void on_part_read(void *context) {
     struct eski_part_rpc *call = state->part_request;
     const struct esk_backup *part = state->part;
     enum esk_err err = part->err;
-    state->part_request = NULL;
+    state->part_request = nullptr;
     if (err != ESK_OK) {
         call->rpc.error = part->error;
     } else if (call->step == ESKI_PART_OPEN) {
@@ -119,7 +119,7 @@ static void create_part(struct esk_broker_shard *shard0, const struct eski_part_
 static enum esk_err check_step(const struct esk_broker_shard *shard0, struct eski_part_rpc *call) {
     const struct eski_backup_shard *state = shard0->owned->backup;
     uint32_t node = shard0->broker->node;
-    if (shard0->index != 0 || shard0->broker->options.backups == NULL) {
+    if (shard0->index != 0 || shard0->broker->options.backups == nullptr) {
         return ESK_ERR_INVALID;
     }
     if (shard0->stopping) {
@@ -130,13 +130,13 @@ static enum esk_err check_step(const struct esk_broker_shard *shard0, struct esk
         return ESK_OK;
     }
     if (call->step == ESKI_PART_OPEN) {
-        return state->part == NULL
+        return state->part == nullptr
                    ? ESK_OK
                    : esk_fail(&call->rpc.error, ESK_ERR_CONFLICT,
                               "another backup is running; try again when it has ended");
     }
-    if (state->part == NULL || state->part_token != call->token ||
-        (call->step == ESKI_PART_READ && state->part_request != NULL)) {
+    if (state->part == nullptr || state->part_token != call->token ||
+        (call->step == ESKI_PART_READ && state->part_request != nullptr)) {
         return esk_fail(&call->rpc.error, ESK_ERR_UNAVAILABLE,
                         "%s has restarted, or has aborted the backup",
                         esk_broker_node_label(shard0, node).text);

@@ -101,11 +101,11 @@ struct eski_backup_shard {
     struct esk_broker_shard *shard;
     struct esk_u64_map snapshots; /* Snapshots of offset partitions, by Raft group id. */
     struct esk_timer snapshots_timer;
-    /* This node's part of the backup archive, or NULL. Only shard 0 uses this and the members
+    /* This node's part of the backup archive, or nullptr. Only shard 0 uses this and the members
      * below. */
     struct esk_backup *part;
     uint64_t part_token;
-    struct eski_part_rpc *part_request; /* The RPC that waits for a read of `part`, or NULL. */
+    struct eski_part_rpc *part_request; /* The RPC that waits for a read of `part`, or nullptr. */
     bool is_part_closing;
     struct esk_timer part_timer;
 };

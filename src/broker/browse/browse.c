@@ -91,7 +91,7 @@ static void finish_browse(struct job *job, enum esk_err err) {
     free(job->heap);
     free(job->cursors);
     free(job);
-    browse->internal = NULL;
+    browse->internal = nullptr;
     browse->done(browse, err);
 }
 
@@ -219,14 +219,14 @@ static void consumed(struct esk_consume *consume, enum esk_err err) {
         finish_browse(job, err);
         return;
     }
-    if (job->browse->prepare != NULL) {
+    if (job->browse->prepare != nullptr) {
         job->browse->prepare(job->browse, consume);
     }
     job->work_bytes += READ_WORK_BYTES + consume->stored_bytes + consume->inflated_bytes;
     job->browse->scanned_bytes += consume->stored_bytes;
     job->mail.run = filter_and_emit;
     esk_compute_pool_post(job->home->broker->compute,
-                          job->browse->prepare != NULL ? ESK_WORK_SCHEMAS : ESK_WORK_RECORDS,
+                          job->browse->prepare != nullptr ? ESK_WORK_SCHEMAS : ESK_WORK_RECORDS,
                           esk_caller_client_id(job->browse->caller), &job->mail);
 }
 
@@ -466,7 +466,7 @@ void esk_broker_browse(struct esk_broker_shard *shard, struct esk_browse *browse
 
 void esk_broker_browse_cancel(struct esk_browse *browse) {
     struct job *job = browse->internal;
-    if (job != NULL) {
+    if (job != nullptr) {
         job->is_cancelled = true;
         esk_broker_consume_cancel(job->home, &job->consume);
     }

@@ -35,11 +35,11 @@ struct esk_browse {
     uint64_t until_offset;
     /* `next` from an earlier call with the same query; empty to start a new scan. */
     struct esk_slice cursor;
-    /* The partition of this key is scanned first, unless its data is NULL. */
+    /* The partition of this key is scanned first, unless its data is nullptr. */
     struct esk_slice key;
-    /* NULL, or else sees each read, decompressed, in the loop and before `accepts`. */
+    /* nullptr, or else sees each read, decompressed, in the loop and before `accepts`. */
     void (*prepare)(struct esk_browse *browse, const struct esk_consume *consume);
-    /* NULL, or else decides on each record, on a helper thread. It adds the work beyond one pass
+    /* nullptr, or else decides on each record, on a helper thread. It adds the work beyond one pass
      * over the record to *work_bytes. */
     bool (*accepts)(const struct esk_browse *browse, const struct esk_record *record,
                     uint64_t *work_bytes);

@@ -25,7 +25,7 @@ static uint64_t read_number(struct esk_reader *reader) {
     uint64_t number = 0;
     for (unsigned shift = 0; shift < 64; shift += DIGIT_BITS) {
         const char *letter = memchr(alphabet, esk_read_u8(reader), sizeof alphabet - 1);
-        if (letter == NULL) {
+        if (letter == nullptr) {
             break;
         }
         uint64_t digit = (uint64_t)(letter - alphabet);

@@ -36,7 +36,7 @@ struct eski_line {
     uint64_t version; /* As in struct esk_follower. */
     struct esk_log_waiter waiter;
     struct esk_timer timer;
-    /* While the first follower's browse runs, this is the `done` that it had. Otherwise NULL. */
+    /* While the first follower's browse runs, this is the `done` that it had. Otherwise nullptr. */
     void (*done)(struct esk_browse *browse, enum esk_err err);
     struct esk_buffer key;
 };
@@ -52,7 +52,7 @@ static uint64_t longest_pause_ns(const struct esk_browse *browse) {
 static void leave_line(struct esk_follower *follower) {
     struct eski_line *line = follower->line;
     struct esk_map *lines = &esk_watch_clients_of(line->shard)->follower_lines;
-    follower->line = NULL;
+    follower->line = nullptr;
     esk_list_remove(&follower->link);
     if (--line->follower_count > 0) {
         return;
@@ -72,7 +72,7 @@ static void leave_line(struct esk_follower *follower) {
 /* Returns when the line's followers may browse again. All lines use the same few instants, so that
  * those of one query reach the same cursor and merge. */
 static uint64_t next_due_ns(const struct eski_line *line, const struct esk_follower *first) {
-    const uint64_t clients = first->watch != NULL ? esk_log_watch_client_count(first->watch) : 1;
+    const uint64_t clients = first->watch != nullptr ? esk_log_watch_client_count(first->watch) : 1;
     const uint64_t records = ESK_MAX(first->browse->scanned, UINT64_C(1));
     const uint64_t wanted_ns =
         ESK_MIN(records, PAUSE_NS_MAX) * PAUSE_NS_PER_RECORD * (clients / line->follower_count) +
@@ -130,7 +130,7 @@ static void on_browsed(struct esk_browse *browse, enum esk_err err) {
                                 : next_due_ns(line, first);
     const bool is_shared = !first->is_cancelled && err != ESK_ERR_THROTTLED;
     browse->done = line->done;
-    line->done = NULL;
+    line->done = nullptr;
     for (uint64_t bytes = 0; is_shared && line->follower_count > 1 && bytes < COPIED_BYTES_MAX;
          bytes += browse->records.size) {
         struct esk_follower *other = follower_at(first->link.next);
@@ -156,14 +156,14 @@ static void wait_or_browse(struct esk_timer *timer) {
     struct eski_line *line = ESK_CONTAINER(timer, struct eski_line, timer);
     struct esk_follower *first = follower_at(line->followers.next);
     struct esk_log_watch *watch = first->watch;
-    if (watch != NULL && esk_log_watch_wait(watch, &line->waiter, line->version)) {
+    if (watch != nullptr && esk_log_watch_wait(watch, &line->waiter, line->version)) {
         if (esk_log_watch_is_blind_to_logs(watch)) {
             esk_log_watch_poll(watch, longest_pause_ns(first->browse));
         }
         return;
     }
     esk_counter_add(&esk_watch_clients_of(line->shard)->wakeups, 1);
-    line->version = watch != NULL ? esk_log_watch_version(watch) : 0;
+    line->version = watch != nullptr ? esk_log_watch_version(watch) : 0;
     line->done = first->browse->done;
     first->browse->done = on_browsed;
     first->browse->follower = first;
@@ -180,12 +180,12 @@ static void on_woken(struct esk_log_waiter *waiter) {
 static void update_watch(struct esk_broker_shard *shard, struct esk_follower *follower) {
     const struct esk_topic *topic = eski_serving_topic(shard, follower->browse->topic);
     const int32_t only = follower->browse->partition;
-    if (topic != NULL && follower->watch != NULL && topic->topic_id == follower->topic_id &&
+    if (topic != nullptr && follower->watch != nullptr && topic->topic_id == follower->topic_id &&
         topic->partition_count == follower->partition_count) {
         return;
     }
     esk_follower_fini(follower);
-    if (topic == NULL || only >= (int32_t)topic->partition_count) {
+    if (topic == nullptr || only >= (int32_t)topic->partition_count) {
         return;
     }
     const uint32_t count = only < 0 ? topic->partition_count : 1;
@@ -207,14 +207,14 @@ void esk_follower_next(struct esk_broker_shard *shard, struct esk_follower *foll
     esk_buffer_u64(&key, (uintptr_t)follower->watch);
     /* A browse that uses schemas depends on its caller's rights. */
     const bool is_private =
-        follower->watch == NULL || (browse->prepare != NULL && !browse->caller->admin);
+        follower->watch == nullptr || (browse->prepare != nullptr && !browse->caller->admin);
     esk_buffer_u64(&key, is_private ? (uintptr_t)follower : 0);
     esk_buffer_u64(&key, follower->query.size);
     esk_buffer_append(&key, follower->query.data, follower->query.size);
     esk_buffer_append(&key, browse->cursor.data, browse->cursor.size);
     struct eski_line *line =
         esk_map_get(&esk_watch_clients_of(shard)->follower_lines, esk_buffer_slice(&key));
-    if (line != NULL) {
+    if (line != nullptr) {
         esk_buffer_fini(&key);
     } else {
         line = esk_alloc(sizeof *line);
@@ -235,7 +235,7 @@ void esk_follower_next(struct esk_broker_shard *shard, struct esk_follower *foll
 }
 
 bool esk_follower_withdraw(struct esk_follower *follower) {
-    if (follower->line->done != NULL && follower->line->followers.next == &follower->link) {
+    if (follower->line->done != nullptr && follower->line->followers.next == &follower->link) {
         return false;
     }
     leave_line(follower);
@@ -252,8 +252,8 @@ bool esk_follower_cancel(struct esk_follower *follower) {
 }
 
 void esk_follower_fini(struct esk_follower *follower) {
-    ESK_ASSERT(follower->line == NULL);
+    ESK_ASSERT(follower->line == nullptr);
     esk_log_watch_close(follower->watch);
-    follower->watch = NULL;
+    follower->watch = nullptr;
     follower->version = 0;
 }

@@ -46,7 +46,7 @@ static struct eski_match *match_of(struct esk_link *link) {
 
 struct eski_match *eski_partition_cursor_first(const struct eski_partition_cursor *cursor) {
     if (cursor->match_count == 0) {
-        return NULL;
+        return nullptr;
     }
     return match_of(cursor->is_backward ? cursor->matches.previous : cursor->matches.next);
 }
@@ -69,7 +69,7 @@ static void drop_all(struct eski_partition_cursor *cursor) {
 
 void eski_partition_cursor_clear(struct eski_partition_cursor *cursor) {
     const struct eski_match *first = eski_partition_cursor_first(cursor);
-    if (first == NULL) {
+    if (first == nullptr) {
         return;
     }
     if (cursor->is_backward) {
@@ -113,7 +113,7 @@ static bool is_wanted(const struct esk_browse *browse, const struct esk_record *
         (browse->newest_first ? time_ms > browse->timestamp_ms : time_ms < browse->timestamp_ms)) {
         return false;
     }
-    return browse->accepts == NULL || browse->accepts(browse, record, work_bytes);
+    return browse->accepts == nullptr || browse->accepts(browse, record, work_bytes);
 }
 
 /* --- Planning a read of the partition, and filtering its records --- */

@@ -66,7 +66,7 @@ void eski_partition_cursor_seek(struct eski_partition_cursor *cursor, uint64_t p
 /* Makes the postponed offsets the unread ones, if the cursor has nothing else left. */
 void eski_partition_cursor_begin_late(struct eski_partition_cursor *cursor);
 
-/* Returns the cursor's next cached match, or NULL if no matches are cached. */
+/* Returns the cursor's next cached match, or nullptr if no matches are cached. */
 struct eski_match *eski_partition_cursor_first(const struct eski_partition_cursor *cursor);
 void eski_partition_cursor_drop(struct eski_partition_cursor *cursor, struct eski_match *match);
 void eski_partition_cursor_clear(struct eski_partition_cursor *cursor);

@@ -17,20 +17,20 @@ static bool is_within(const struct esk_broker *broker, uint64_t since_ns, uint64
 }
 
 void esk_broker_note_metadata_request(const struct esk_broker_shard *shard) {
-    if (shard->broker->registration != NULL) {
+    if (shard->broker->registration != nullptr) {
         atomic_store(&shard->broker->registration->restart.metadata_ns,
                      esk_loop_now_ns(shard->loop));
     }
 }
 
 void esk_broker_count_kafka_clients(const struct esk_broker_shard *shard, int change) {
-    if (shard->broker->registration != NULL) {
+    if (shard->broker->registration != nullptr) {
         atomic_fetch_add(&shard->broker->registration->restart.kafka_clients, change);
     }
 }
 
 bool esk_broker_is_leaving(const struct esk_broker *broker) {
-    return broker->registration != NULL && atomic_load(&broker->registration->is_leaving);
+    return broker->registration != nullptr && atomic_load(&broker->registration->is_leaving);
 }
 
 void eski_planned_restart_tick(const struct esk_broker_shard *shard0) {
@@ -61,7 +61,7 @@ static uint64_t last_contact_ns(const struct esk_broker_shard *shard,
 
 static bool is_announcement_due(const struct esk_broker_shard *shard, uint64_t group_id) {
     const struct eski_leader_info *last = eski_leader_info_of(shard, group_id);
-    if (last != NULL) {
+    if (last != nullptr) {
         return esk_loop_now_ns(shard->loop) <
                last_contact_ns(shard, last) + ANNOUNCEMENT_MS * ESK_NS_PER_MS;
     }
@@ -82,14 +82,14 @@ bool esk_broker_expects_leader(const struct esk_broker_shard *shard, uint64_t gr
 
 uint32_t esk_broker_outgoing_leader(const struct esk_broker_shard *shard, uint64_t group_id) {
     const struct eski_leader_info *last = eski_leader_info_of(shard, group_id);
-    return last != NULL && last->has_ended && esk_broker_expects_leader(shard, group_id) &&
+    return last != nullptr && last->has_ended && esk_broker_expects_leader(shard, group_id) &&
                    esk_broker_status(shard, last->node).liveness != ESK_NODE_DEAD
                ? last->node
                : 0;
 }
 
 bool eski_is_in_lead_delay(const struct esk_broker *broker) {
-    return broker->registration != NULL && broker->options.lead_delay_ms > 0 &&
+    return broker->registration != nullptr && broker->options.lead_delay_ms > 0 &&
            has_started_within(broker, broker->options.lead_delay_ms);
 }
 

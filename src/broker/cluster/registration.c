@@ -79,9 +79,10 @@ static uint64_t lacking_bytes(const struct esk_broker *broker, const char *name,
 static uint64_t unallocated_bytes(const struct esk_broker *broker) {
     const struct esk_broker_options *options = &broker->options;
     uint64_t journal_bytes = 2 * options->journal_file_bytes * broker->journal_count;
-    return options->probe == NULL ? 0
-                                  : lacking_bytes(broker, "ballast", options->reserve_step_bytes) +
-                                        lacking_bytes(broker, "journal", journal_bytes);
+    return options->probe == nullptr
+               ? 0
+               : lacking_bytes(broker, "ballast", options->reserve_step_bytes) +
+                     lacking_bytes(broker, "journal", journal_bytes);
 }
 
 static void measure_space(struct esk_mail *mail) {
@@ -108,10 +109,10 @@ static struct esk_node current_row(const struct eski_registration *registration)
         esk_nodes_find(&registration->shard0->catalogue.nodes, broker->node);
     return (struct esk_node){
         .id = broker->node,
-        .state = old == NULL || old->state == ESK_NODE_JOINING ? ESK_NODE_ACTIVE : old->state,
+        .state = old == nullptr || old->state == ESK_NODE_JOINING ? ESK_NODE_ACTIVE : old->state,
         .level = esk_feature_level(),
         .address = (char *)broker->options.cluster_address,
-        .rack = (char *)(broker->options.rack != NULL ? broker->options.rack : ""),
+        .rack = (char *)(broker->options.rack != nullptr ? broker->options.rack : ""),
         .http = registration->http,
         .binary = registration->binary,
         .kafka = registration->kafka,
@@ -123,7 +124,7 @@ static bool needs_description(const struct eski_registration *registration) {
     const struct esk_nodes *nodes = &registration->shard0->catalogue.nodes;
     const struct esk_node row = current_row(registration);
     const struct esk_node *old = esk_nodes_find(nodes, row.id);
-    if (old == NULL) {
+    if (old == nullptr) {
         return row.id == ESK_FIRST_NODE && nodes->next_id == ESK_FIRST_NODE;
     }
     return old->state != row.state || old->level != row.level ||
@@ -137,7 +138,7 @@ static bool needs_listeners(const struct eski_registration *registration) {
     const struct esk_broker *broker = registration->shard0->broker;
     const struct esk_node *old =
         esk_nodes_find(&registration->shard0->catalogue.nodes, broker->node);
-    return old != NULL && strcmp(old->listeners, registration->listeners) != 0;
+    return old != nullptr && strcmp(old->listeners, registration->listeners) != 0;
 }
 
 /* Returns whether this node's security settings must be written. */
@@ -146,8 +147,8 @@ static bool needs_security(const struct eski_registration *registration) {
     const struct esk_node *old =
         esk_nodes_find(&registration->shard0->catalogue.nodes, broker->node);
     const char *settings = broker->options.security_settings;
-    return old != NULL && settings != NULL &&
-           (old->security == NULL || strcmp(old->security, settings) != 0);
+    return old != nullptr && settings != nullptr &&
+           (old->security == nullptr || strcmp(old->security, settings) != 0);
 }
 
 static uint64_t recorded_memory_bytes(const struct esk_broker *broker) {
@@ -160,8 +161,8 @@ static bool needs_version(const struct eski_registration *registration) {
     const struct esk_broker *broker = registration->shard0->broker;
     const struct esk_node *old =
         esk_nodes_find(&registration->shard0->catalogue.nodes, broker->node);
-    return old != NULL && broker->options.records_version &&
-           (old->version == NULL || strcmp(old->version, ESK_VERSION) != 0 ||
+    return old != nullptr && broker->options.records_version &&
+           (old->version == nullptr || strcmp(old->version, ESK_VERSION) != 0 ||
             strcmp(old->commit, esk_git_commit) != 0 ||
             old->memory_bytes != recorded_memory_bytes(broker));
 }
@@ -214,7 +215,7 @@ static enum esk_err decide_maintenance(struct esk_change *change,
 static void maintenance_done(struct esk_change *change, enum esk_err err) {
     struct eski_registration *registration =
         ESK_CONTAINER(change, struct eski_registration, change);
-    change->done = NULL;
+    change->done = nullptr;
     if (err != ESK_OK || !needs_entry(registration)) {
         atomic_store(&registration->is_described, true);
     }
@@ -325,7 +326,7 @@ static void registration_tick(struct esk_timer *timer) {
     if (eski_disk_table_tick(shard0, &registration->disks)) {
         registration->plan_ns = 0;
     }
-    if (serves && registration->change.done == NULL) {
+    if (serves && registration->change.done == nullptr) {
         begin_maintenance(registration, leader, now_ns);
     }
     if (serves && leader != 0 && atomic_load(&registration->is_described)) {
@@ -366,7 +367,7 @@ void eski_registration_start(struct esk_broker_shard *shard0) {
     registration->leader_seen_ns = esk_loop_now_ns(shard0->loop);
     registration->timer.run = registration_tick;
     registration->readiness = eski_readiness_create(shard0);
-    if (shard0->broker->options.join != NULL && shard0->broker->node == ESK_FIRST_NODE &&
+    if (shard0->broker->options.join != nullptr && shard0->broker->node == ESK_FIRST_NODE &&
         shard0->catalogue.nodes.count <= 1 && !eski_is_first_listed(&shard0->broker->options)) {
         ESK_LOG(shard0->broker->options.log, ESK_LOG_WARN, "join-ignored",
                 "this data directory was first used without --join, so it is a cluster of its own; "
@@ -382,7 +383,7 @@ void eski_registration_stop(struct esk_broker_shard *shard0) {
 }
 
 void eski_registration_destroy(struct eski_registration *registration) {
-    if (registration != NULL) {
+    if (registration != nullptr) {
         free(registration->stall_detector.waits);
         free(registration->http);
         free(registration->binary);

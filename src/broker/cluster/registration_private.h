@@ -25,7 +25,7 @@ struct eski_registration {
     uint64_t leader_seen_ns, plan_ns, space_ns;
     /* The newest catalogue revision that other nodes had when this node started. */
     uint64_t wanted_revision;
-    struct esk_change change; /* A catalogue change, in flight while change.done is not NULL. */
+    struct esk_change change; /* A catalogue change, in flight while change.done is not nullptr. */
     struct eski_stall_detector stall_detector;
     /* The Raft groups from this id on were created recently. Any thread may read it. At
      * new_groups_ns it advances to next_new_group. */
@@ -49,7 +49,7 @@ struct eski_registration {
 
 void eski_registration_start(struct esk_broker_shard *shard0);
 void eski_registration_stop(struct esk_broker_shard *shard0);
-void eski_registration_destroy(struct eski_registration *registration); /* Accepts NULL. */
+void eski_registration_destroy(struct eski_registration *registration); /* Accepts nullptr. */
 /* Updates the transport's member list and schedules the balancer. Called when nodes, topics or
  * placements have changed. */
 void eski_registration_notify(struct esk_broker_shard *shard0);

@@ -35,7 +35,7 @@
 
 struct job {
     struct esk_rpc rpc;
-    /* The requesting shard; NULL if the request came from another node. */
+    /* The requesting shard; nullptr if the request came from another node. */
     struct esk_broker_shard *home;
     /* This and the next four members are set only on the requesting node. */
     struct esk_consume *consume;
@@ -72,7 +72,7 @@ static void begin_try(struct job *job, struct esk_loop *loop) {
     uint64_t now_ns = esk_loop_now_ns(loop);
     uint64_t left_ns = job->until_ns > now_ns ? job->until_ns - now_ns : 0;
     job->read.offset = job->offset;
-    job->read.done = NULL;
+    job->read.done = nullptr;
     job->read.error.code = ESK_OK;
     job->read.wait_ms = (uint32_t)((left_ns + ESK_NS_PER_MS - 1) / ESK_NS_PER_MS);
     job->is_moved = job->is_forwarded = job->skips_wait = false;
@@ -116,7 +116,7 @@ static void keep_allowance(struct job *job) {
         for (; size < part->size && (has_room || job->first_batch_bytes == 0);
              size += has_room ? header.size_bytes : 0) {
             ESK_ASSERT(esk_batch_parse_stored(part->block->data + part->position + size,
-                                              part->size - size, &header) == NULL);
+                                              part->size - size, &header) == nullptr);
             job->first_batch_bytes += job->first_batch_bytes == 0 ? header.size_bytes : 0;
             has_room &= kept + size + header.size_bytes <= job->allowance;
         }
@@ -130,7 +130,7 @@ static void keep_allowance(struct job *job) {
 
 static void serde_read(struct esk_serde *serde, struct esk_rpc *rpc) {
     struct job *job = job_of(rpc);
-    if (job->home != NULL) {
+    if (job->home != nullptr) {
         begin_try(job, job->home->loop);
         job->is_forwarded = true;
         reserve_allowance(job);
@@ -209,7 +209,7 @@ static void read_ended(struct esk_read *read, enum esk_err err) {
     }
     bool is_gone = err == ESK_ERR_NOT_FOUND || err == ESK_ERR_UNAVAILABLE;
     err = is_gone && !esk_broker_is_standalone(rpc->server) ? ESK_ERR_NOT_LEADER : err;
-    if (job->home != NULL && job->home != rpc->server) {
+    if (job->home != nullptr && job->home != rpc->server) {
         esk_rpc_respond_at_home(rpc, err);
     } else {
         esk_rpc_respond(rpc, err);
@@ -237,7 +237,7 @@ static void on_read_barrier(struct esk_read_barrier *read_barrier, enum esk_err 
     struct job *job = ESK_CONTAINER(read_barrier, struct job, read_barrier);
     struct esk_partition *partition =
         esk_log_shard_find(job->rpc.server->owned->log, job->rpc.group_id);
-    if (err != ESK_OK || partition == NULL) {
+    if (err != ESK_OK || partition == nullptr) {
         esk_rpc_respond(&job->rpc, ESK_ERR_NOT_LEADER);
     } else {
         read_or_move(job, partition);
@@ -263,7 +263,7 @@ static void serve_read(struct esk_rpc *rpc, struct esk_partition *partition) {
     job->read.is_for_consumer = true;
     job->read.memory.memory = rpc->server->broker->read_memory;
     memset(job->read.memory.used, 0, sizeof job->read.memory.used);
-    if (job->home != NULL) {
+    if (job->home != nullptr) {
         begin_try(job, rpc->server->loop);
     }
     bool asks_for_end = job->read.offset >= INT64_MAX;
@@ -312,7 +312,7 @@ static void finish(struct job *job, enum esk_err err) {
     if (consume->part_count == 0) {
         esk_consume_fini(consume);
     }
-    consume->internal = NULL;
+    consume->internal = nullptr;
     eski_operation_end(job->home);
     free(job);
     consume->done(consume, err);
@@ -356,7 +356,7 @@ static void await_memory(struct job *job) {
         return;
     }
     if (consume->never_waits ||
-        (consume->awaited != NULL && job->read.memory.wanted_pool >= ESK_TRANSIENT_POOLS)) {
+        (consume->awaited != nullptr && job->read.memory.wanted_pool >= ESK_TRANSIENT_POOLS)) {
         finish(job, ESK_ERR_AGAIN);
     } else {
         esk_limit_refuse(ESK_LIMIT_FETCH_MEMORY);
@@ -435,7 +435,7 @@ static void read_back(struct esk_rpc *rpc, enum esk_err err) {
     consume->parts = read->parts;
     consume->part_count = read->part_count;
     consume->stored_bytes = esk_consume_bytes(consume);
-    read->parts = NULL;
+    read->parts = nullptr;
     read->part_count = 0;
     job->offset = job->is_forwarded ? job->offset : read->offset;
     job->phase = PREPARING;
@@ -466,12 +466,12 @@ static void send_read(struct job *job, uint64_t group_id) {
     job->read.memory = (struct esk_reservation){.memory = job->home->broker->read_memory,
                                                 .reserves_all = consume->reserves_all,
                                                 .credit_bytes = consume->credit_bytes};
-    if (consume->awaited != NULL) {
+    if (consume->awaited != nullptr) {
         esk_reservation_merge(&job->read.memory, consume->awaited);
     }
     job->polls = consume->bytes_max == 1;
-    job->read.reader = job->home->owned != NULL ? esk_log_shard_read_queue(job->home->owned->log)
-                                                : &job->home->reads;
+    job->read.reader = job->home->owned != nullptr ? esk_log_shard_read_queue(job->home->owned->log)
+                                                   : &job->home->reads;
     if (consume->wait_ms > 0) {
         job->until_ns = esk_loop_now_ns(job->home->loop) + consume->wait_ms * ESK_NS_PER_MS;
         job->rpc.deadline_ns = job->until_ns + ESK_RPC_TIMEOUT_MS * ESK_NS_PER_MS;
@@ -492,14 +492,14 @@ void esk_broker_consume(struct esk_broker_shard *shard, struct esk_consume *cons
     struct job *job = esk_alloc_zeroed(1, sizeof(*job));
     job->home = shard;
     job->consume = consume;
-    consume->internal = NULL;
-    consume->parts = NULL;
+    consume->internal = nullptr;
+    consume->parts = nullptr;
     consume->part_count = 0;
     consume->memory = (struct esk_reservation){0};
     consume->inflated_bytes = 0;
     eski_operation_begin(shard);
     const struct esk_topic *topic = eski_serving_topic(shard, consume->topic);
-    if (topic == NULL) {
+    if (topic == nullptr) {
         eski_unknown_topic(consume->topic, &consume->error);
     } else if (consume->partition >= topic->partition_count) {
         eski_unknown_partition(consume->topic, consume->partition, &consume->error);
@@ -515,7 +515,7 @@ void esk_broker_consume(struct esk_broker_shard *shard, struct esk_consume *cons
 
 void esk_broker_consume_cancel(struct esk_broker_shard *shard, struct esk_consume *consume) {
     struct job *job = consume->internal;
-    if (job != NULL) {
+    if (job != nullptr) {
         ESK_ASSERT(job->home == shard);
         job->is_cancelled = consume->wait_ms > 0;
         job->is_abandoned = !job->is_cancelled;
@@ -532,7 +532,7 @@ void esk_consume_fini(struct esk_consume *consume) {
         esk_block_release(consume->parts[i].block);
     }
     free(consume->parts);
-    consume->parts = NULL;
+    consume->parts = nullptr;
     consume->part_count = 0;
     esk_reservation_release(&consume->memory);
 }

@@ -24,8 +24,8 @@ struct esk_consume {
     /* Includes the records of open and aborted transactions. If false, high_watermark reports the
      * last stable offset. */
     bool shows_uncommitted;
-    /* The caller whose quota is checked; NULL for no check. The protocol server charges the records
-     * that it sends (quotas.h). */
+    /* The caller whose quota is checked; nullptr for no check. The protocol server charges the
+     * records that it sends (quotas.h). */
     const struct esk_caller *caller;
     /* Set this if the parts will be held during a wait, for example for the client. They are then
      * uncompressed, and may be a copy without checksums and producer ids that is fit only for a
@@ -40,7 +40,7 @@ struct esk_consume {
     uint64_t credit_bytes;
     /* Set by a caller that has locked records, and must unlock them to wait for other clients. It
      * gets ESK_ERR_AGAIN instead of a wait for a pool of responses. The consume takes over what
-     * this reservation holds, which is the result of the caller's own wait. May be NULL. */
+     * this reservation holds, which is the result of the caller's own wait. May be nullptr. */
     struct esk_reservation *awaited;
     void (*done)(struct esk_consume *consume, enum esk_err err);
     /* Output on ESK_OK: verified batches in offset order, possibly compressed. A batch that is far

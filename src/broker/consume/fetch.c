@@ -27,7 +27,7 @@
 #define SCARCE_WAIT_MS_MAX 500
 
 void esk_fetch_item_release(struct esk_fetch_item *item) {
-    if (item->parts.data == NULL && item->aborted.data == NULL) {
+    if (item->parts.data == nullptr && item->aborted.data == nullptr) {
         return; /* Most partitions of a fetch have no new batches. */
     }
     size_t count;
@@ -35,7 +35,7 @@ void esk_fetch_item_release(struct esk_fetch_item *item) {
     for (size_t i = 0; i < count; i++) {
         esk_block_release(parts[i].memory.block);
         esk_segment_release(parts[i].origin);
-        if (parts[i].span.segment != NULL) {
+        if (parts[i].span.segment != nullptr) {
             esk_segment_return(parts[i].span.segment);
         }
     }
@@ -49,7 +49,7 @@ void esk_fetch_item_release(struct esk_fetch_item *item) {
 static void apply_limits(struct esk_fetch *fetch) {
     uint64_t bytes = 0;
     bool has_more = false;
-    for (struct esk_fetch_item *item = fetch->examined; item != NULL; item = item->next) {
+    for (struct esk_fetch_item *item = fetch->examined; item != nullptr; item = item->next) {
         fetch->is_caught_up &= item->err == ESK_OK && item->preferred_node == 0;
         if (item->err != ESK_OK || (bytes > 0 && (item->bytes > item->bytes_max ||
                                                   bytes + item->bytes > fetch->bytes_max))) {
@@ -69,15 +69,17 @@ static void apply_limits(struct esk_fetch *fetch) {
  * so only the first item with records can make the fetch wait for memory. */
 static void collect_memory(struct esk_fetch *fetch) {
     const struct esk_fetch_item *first = fetch->examined;
-    while (first != NULL && (first->err != ESK_OK || (first->bytes == 0 && !first->lacks_memory))) {
+    while (first != nullptr &&
+           (first->err != ESK_OK || (first->bytes == 0 && !first->lacks_memory))) {
         first = first->next;
     }
-    const struct eski_shard_fetch *starved = first && first->bytes == 0 ? first->shard_fetch : NULL;
-    fetch->starved_group_id = starved != NULL ? first->group_id : 0;
+    const struct eski_shard_fetch *starved =
+        first && first->bytes == 0 ? first->shard_fetch : nullptr;
+    fetch->starved_group_id = starved != nullptr ? first->group_id : 0;
     for (uint32_t i = 0; i < fetch->home->broker->shard_count; i++) {
         struct eski_shard_fetch *shard_fetch = &fetch->shard_fetches[i];
         struct esk_reservation *memory = &shard_fetch->read.memory;
-        if (shard_fetch->owner != NULL) {
+        if (shard_fetch->owner != nullptr) {
             memory->wanted_pool = shard_fetch->wanted_pool;
             memory->wanted_bytes = shard_fetch == starved ? shard_fetch->wanted_bytes : 0;
             esk_reservation_merge(&fetch->memory, memory);
@@ -97,8 +99,8 @@ static void collect_items(struct esk_fetch *fetch) {
     for (uint32_t i = 0; i < fetch->home->broker->shard_count; i++) {
         fetch->is_caught_up &= !fetch->shard_fetches[i].lacks_watch;
         fetch->is_full |= fetch->shard_fetches[i].is_full;
-        *end = fetch->is_continued ? fetch->shard_fetches[i].items : NULL;
-        while (*end != NULL) {
+        *end = fetch->is_continued ? fetch->shard_fetches[i].items : nullptr;
+        while (*end != nullptr) {
             end = &(*end)->next;
         }
     }
@@ -106,7 +108,7 @@ static void collect_items(struct esk_fetch *fetch) {
         *end = &fetch->items[i];
         end = &fetch->items[i].next;
     }
-    *end = NULL;
+    *end = nullptr;
 }
 
 static void count_mail_back(struct esk_fetch *fetch) {
@@ -161,7 +163,7 @@ static void on_wait_over(struct esk_timer *timer) {
 static struct eski_shard_fetch *open_shard_fetch(struct esk_fetch *fetch,
                                                  struct esk_broker_shard *owner) {
     struct eski_shard_fetch *shard_fetch = &fetch->shard_fetches[owner->index];
-    if (shard_fetch->owner == NULL) {
+    if (shard_fetch->owner == nullptr) {
         shard_fetch->fetch = fetch;
         shard_fetch->owner = owner;
         shard_fetch->back = on_shard_fetch_done;
@@ -184,9 +186,9 @@ static void send_out(struct esk_fetch *fetch, void (*run)(struct esk_mail *mail)
     eski_operation_begin(fetch->home);
     for (uint32_t i = 0; i < fetch->home->broker->shard_count; i++) {
         struct eski_shard_fetch *shard_fetch = &fetch->shard_fetches[i];
-        if (shard_fetch->owner != NULL) {
+        if (shard_fetch->owner != nullptr) {
             shard_fetch->is_out = true;
-            shard_fetch->items = NULL;
+            shard_fetch->items = nullptr;
             shard_fetch->bytes = 0;
             shard_fetch->early_mark = 0;
             shard_fetch->unfit_bytes = shard_fetch->wanted_bytes = 0;

@@ -11,10 +11,10 @@ struct esk_node_set;
 /* Consecutive batches in memory or in a file. Code that takes ownership of a part must zero its
  * reference. */
 struct esk_fetch_part {
-    struct esk_read_part memory; /* If memory.block is NULL, the batches are in `span`. */
+    struct esk_read_part memory; /* If memory.block is nullptr, the batches are in `span`. */
     struct esk_span span;
-    /* A reference to the segment from which the memory was read, or NULL, and the part's position
-     * among that segment's batch bytes. */
+    /* A reference to the segment from which the memory was read, or nullptr, and the part's
+     * position among that segment's batch bytes. */
     struct esk_segment *origin;
     uint64_t origin_position;
 };
@@ -62,7 +62,7 @@ struct esk_fetch {
     bool takes_spans;
     bool sends_blocks; /* The caller sends the batches as they are, and reserves no copy of them. */
     bool ends_at_stable;
-    /* The nodes in the client's rack, whose followers may serve it (KIP-392). Borrowed. If NULL,
+    /* The nodes in the client's rack, whose followers may serve it (KIP-392). Borrowed. If nullptr,
      * only leaders serve. */
     const struct esk_node_set *rack_nodes;
     /* Without rack_nodes, a follower serves the items that have no leader epoch nevertheless. */

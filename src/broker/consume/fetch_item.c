@@ -37,12 +37,12 @@ struct piece {
 static bool find_piece(const struct esk_fetch_part *part, uint32_t at, struct piece *piece) {
     const struct esk_read_part *memory = &part->memory;
     struct esk_batch_header header;
-    if (memory->block == NULL) {
+    if (memory->block == nullptr) {
         *piece = (struct piece){part->span.size, part->span.next_offset};
         return at == 0;
     }
     if (at == memory->size || esk_batch_parse_stored(memory->block->data + memory->position + at,
-                                                     memory->size - at, &header) != NULL) {
+                                                     memory->size - at, &header) != nullptr) {
         return false;
     }
     *piece = (struct piece){header.size_bytes, esk_batch_end_offset(&header)};
@@ -77,7 +77,7 @@ static bool reserve(struct eski_shard_fetch *shard_fetch, const struct esk_fetch
                     uint64_t bytes) {
     struct esk_read *read = &shard_fetch->read;
     const enum esk_read_pool pool = esk_response_pool(read->is_backlog);
-    if (part->memory.block == NULL || part->origin != NULL) {
+    if (part->memory.block == nullptr || part->origin != nullptr) {
         return true;
     }
     if (shard_fetch->bytes == 0 && bytes >= ESK_SHARED_BYTES_MIN &&
@@ -118,7 +118,7 @@ bool eski_fetch_take(struct esk_fetch_item *item, struct esk_fetch_part part,
     }
     if (taken == 0) {
         eski_fetch_note_refusal(item);
-        if (part.span.segment != NULL) {
+        if (part.span.segment != nullptr) {
             esk_segment_return(part.span.segment);
         }
         return offered == 0;
@@ -126,10 +126,10 @@ bool eski_fetch_take(struct esk_fetch_item *item, struct esk_fetch_part part,
     if (shard_fetch->fetch->ends_at_stable) {
         esk_aborted_collect(aborted, from, item->offset, is_first, &item->aborted);
     }
-    if (part.memory.block != NULL) {
+    if (part.memory.block != nullptr) {
         part.memory = keep_memory(shard_fetch, &part, taken);
     }
-    if (part.origin != NULL) {
+    if (part.origin != nullptr) {
         (void)esk_segment_retain(part.origin);
     }
     esk_buffer_append(&item->parts, &part, sizeof part);
@@ -178,7 +178,7 @@ bool eski_fetch_take_records(struct esk_fetch_item *item, const struct esk_read_
     struct esk_batch_header header;
     uint64_t next_offset = item->offset;
     for (uint32_t at = part->position, end = at + part->size;
-         at < end && esk_batch_parse_stored(part->block->data + at, end - at, &header) == NULL &&
+         at < end && esk_batch_parse_stored(part->block->data + at, end - at, &header) == nullptr &&
          (uint64_t)header.base_offset < eski_fetch_end(item);
          at += header.size_bytes) {
         if (header.record_count > 0 && (uint64_t)header.base_offset > next_offset &&

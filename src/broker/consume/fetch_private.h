@@ -80,11 +80,12 @@ bool eski_fetch_cross_gap(struct esk_fetch_item *item, uint64_t offset);
 
 /* --- fetch_replica.c: choosing between the leader and a follower, in the owner's loop --- */
 
-/* Returns whether this node is in the client's rack and does not lead. `partition` may be NULL. */
+/* Returns whether this node is in the client's rack and does not lead. `partition` may be nullptr.
+ */
 bool eski_fetch_is_at_follower(const struct esk_fetch_item *item,
                                const struct esk_partition *partition);
 /* Checks that this follower may serve the item, whose log bounds are filled in. `partition` may be
- * NULL. Never returns ESK_ERR_OUT_OF_RANGE. */
+ * nullptr. Never returns ESK_ERR_OUT_OF_RANGE. */
 enum esk_err eski_fetch_check_follower(struct esk_fetch_item *item,
                                        struct esk_partition *partition);
 /* Makes the leader the item's preferred node, if a leader is known. Returns `err`. */

@@ -12,7 +12,7 @@
 #include "partition/follower_reads.h"
 
 static bool may_use_followers(const struct eski_shard_fetch *shard_fetch) {
-    return shard_fetch->fetch->rack_nodes != NULL && shard_fetch->owner->transport != NULL;
+    return shard_fetch->fetch->rack_nodes != nullptr && shard_fetch->owner->transport != nullptr;
 }
 
 static bool is_in_rack(const struct eski_shard_fetch *shard_fetch, uint32_t node) {
@@ -32,7 +32,7 @@ static bool may_stay_at_follower(const struct esk_fetch_item *item,
     const struct esk_broker *broker = item->shard_fetch->owner->broker;
     bool is_stopping = esk_log_shard_is_leaving(item->shard_fetch->owner->owned->log);
     return item->shard_fetch->fetch->stays_at_follower && item->leader_epoch < 0 &&
-           item->shard_fetch->owner->transport != NULL && partition != NULL &&
+           item->shard_fetch->owner->transport != nullptr && partition != nullptr &&
            esk_partition_leader(partition) != 0 &&
            esk_partition_leader(partition) != broker->node &&
            (atomic_load(&broker->can_lead) || (is_stopping && esk_broker_has_room(broker)));
@@ -40,16 +40,16 @@ static bool may_stay_at_follower(const struct esk_fetch_item *item,
 
 bool eski_fetch_is_at_follower(const struct esk_fetch_item *item,
                                const struct esk_partition *partition) {
-    if (item->shard_fetch->fetch->rack_nodes == NULL) {
+    if (item->shard_fetch->fetch->rack_nodes == nullptr) {
         return may_stay_at_follower(item, partition);
     }
     uint32_t self = esk_broker_node(item->shard_fetch->owner);
     return may_use_followers(item->shard_fetch) && is_in_rack(item->shard_fetch, self) &&
-           (partition == NULL || esk_partition_leader(partition) != self);
+           (partition == nullptr || esk_partition_leader(partition) != self);
 }
 
 enum esk_err eski_fetch_send_to_leader(struct esk_fetch_item *item, enum esk_err err) {
-    if (item->shard_fetch->fetch->rack_nodes == NULL) {
+    if (item->shard_fetch->fetch->rack_nodes == nullptr) {
         return ESK_ERR_NOT_LEADER; /* The client takes this node for the leader. */
     }
     /* Older releases of librdkafka stay with a follower after an error, but follow this hint. */
@@ -64,9 +64,9 @@ enum esk_err eski_fetch_check_follower(struct esk_fetch_item *item,
     const struct esk_broker_shard *shard = item->shard_fetch->owner;
     const struct esk_replica_set set = esk_broker_replica_set(shard, item->group_id);
     /* A client that names its rack knows how to return to the leader before this node exits. */
-    bool must_leave =
-        item->shard_fetch->fetch->rack_nodes != NULL && esk_log_shard_is_leaving(shard->owned->log);
-    if (partition == NULL || must_leave || !is_readable(&set, esk_broker_node(shard)) ||
+    bool must_leave = item->shard_fetch->fetch->rack_nodes != nullptr &&
+                      esk_log_shard_is_leaving(shard->owned->log);
+    if (partition == nullptr || must_leave || !is_readable(&set, esk_broker_node(shard)) ||
         set.epoch > esk_partition_leader_epoch(partition) ||
         !esk_partition_admit_follower_read(partition)) {
         return eski_fetch_send_to_leader(item, ESK_ERR_NOT_LEADER);

@@ -61,12 +61,12 @@ static void close_if_nearly_full(struct eski_shard_fetch *shard_fetch,
 static bool awaits_stall_end(const struct esk_fetch_item *item,
                              const struct esk_partition *partition) {
     const struct esk_broker_shard *owner = item->shard_fetch->owner;
-    return item->err == ESK_ERR_NOT_LEADER && partition != NULL &&
+    return item->err == ESK_ERR_NOT_LEADER && partition != nullptr &&
            esk_broker_stalled_leader(owner, item->group_id) == esk_broker_node(owner);
 }
 
 /* Finishes examining an item: watches its partition if the fetch may still wait, and otherwise ends
- * the wait. `partition` may be NULL if the item has an error. */
+ * the wait. `partition` may be nullptr if the item has an error. */
 static void watch_or_end(struct esk_fetch_item *item, struct esk_partition *partition) {
     struct eski_shard_fetch *shard_fetch = item->shard_fetch;
     shard_fetch->is_full |= item->err == ESK_OK && item->offset < eski_fetch_end(item) &&
@@ -91,7 +91,7 @@ static void on_read(struct esk_read *read, enum esk_err err) {
     item->high_watermark = read->high_watermark;
     /* A read silently skips records that retention deleted meanwhile, but a Kafka client must get
      * OFFSET_OUT_OF_RANGE. */
-    item->err = partition == NULL                   ? eski_missing_partition(shard_fetch->owner)
+    item->err = partition == nullptr                ? eski_missing_partition(shard_fetch->owner)
                 : item->offset < read->start_offset ? ESK_ERR_OUT_OF_RANGE
                                                     : err;
     if ((item->err == ESK_ERR_OUT_OF_RANGE || item->err == ESK_ERR_NOT_LEADER) &&
@@ -112,7 +112,7 @@ static void on_read(struct esk_read *read, enum esk_err err) {
                      read->next_offset > item->offset;
     bool reads_again = is_in_gap && eski_fetch_cross_gap(item, read->next_offset);
     esk_aborted_fini(&shard_fetch->aborted);
-    item->stable_offset = partition == NULL ? 0 : esk_partition_stable_offset(partition);
+    item->stable_offset = partition == nullptr ? 0 : esk_partition_stable_offset(partition);
     shard_fetch->unfit_bytes += shard_fetch->bytes == bytes_before ? read->bytes : 0;
     if (shard_fetch->unfit_bytes > UNFIT_BYTES_MAX) {
         shard_fetch->bytes_max = shard_fetch->bytes;
@@ -177,7 +177,8 @@ static void start_read_barrier(struct esk_fetch_item *item, struct esk_partition
 }
 
 static enum esk_err check_offset(const struct esk_fetch_item *item) {
-    bool needs_no_barrier = item->shard_fetch->owner->transport == NULL && !item->has_early_batches;
+    bool needs_no_barrier =
+        item->shard_fetch->owner->transport == nullptr && !item->has_early_batches;
     return esk_offset_check(item->offset, item->start_offset, item->high_watermark,
                             item->is_confirmed || needs_no_barrier);
 }
@@ -216,13 +217,13 @@ static bool awaits_early_batches(struct eski_shard_fetch *shard_fetch) {
     if (shard_fetch->early_mark == 0 || atomic_load(&shard_fetch->fetch->found_bytes) > 0) {
         return false;
     }
-    for (struct esk_fetch_item *item = shard_fetch->items; item != NULL; item = item->next) {
+    for (struct esk_fetch_item *item = shard_fetch->items; item != nullptr; item = item->next) {
         struct esk_partition *partition =
             item->has_early_batches && item->err == ESK_OK && item->offset >= eski_fetch_end(item)
                 ? esk_log_shard_find(shard_fetch->owner->owned->log, item->group_id)
-                : NULL;
+                : nullptr;
         /* An item without a watch has not noticed if the batches were applied meanwhile. */
-        if (partition != NULL &&
+        if (partition != nullptr &&
             (esk_partition_has_early_batches(partition, shard_fetch->early_mark) ||
              (!item->has_awaited && esk_partition_end_offset(partition) > item->high_watermark))) {
             item->has_awaited = shard_fetch->is_reading = true;
@@ -236,7 +237,7 @@ static bool awaits_early_batches(struct eski_shard_fetch *shard_fetch) {
 }
 
 static enum esk_err check_position(struct esk_fetch_item *item, struct esk_partition *partition) {
-    if (partition != NULL) {
+    if (partition != nullptr) {
         item->start_offset = esk_partition_start_offset(partition);
         item->high_watermark = esk_partition_end_offset(partition);
         item->stable_offset = esk_partition_stable_offset(partition);
@@ -244,7 +245,7 @@ static enum esk_err check_position(struct esk_fetch_item *item, struct esk_parti
     if (eski_fetch_is_at_follower(item, partition)) {
         /* No watch reports that a follower has become stale, so each fetch must check again.
          * A fetch with a rack does so anyway, and its quota must know that it has caught up. */
-        item->shard_fetch->lacks_watch |= item->shard_fetch->fetch->rack_nodes == NULL;
+        item->shard_fetch->lacks_watch |= item->shard_fetch->fetch->rack_nodes == nullptr;
         return eski_fetch_check_follower(item, partition);
     }
     enum esk_err err = eski_check_leader(item->shard_fetch->owner, partition, item->leader_epoch);
@@ -280,7 +281,7 @@ static enum esk_err read_offsets_view(struct esk_fetch_item *item,
         return err;
     }
     const struct esk_commit_log *log = esk_offsets_view_open(owner, item->group_id);
-    if (log == NULL) {
+    if (log == nullptr) {
         return ESK_ERR_NOT_LEADER;
     }
     item->start_offset = log->start_offset;
@@ -343,7 +344,7 @@ static void prefetch_due(const struct eski_shard_fetch *shard_fetch) {
 
 /* Releases the memory of a shard fetch that begins to wait. The items keep their counts. */
 static void drop_batches(struct eski_shard_fetch *shard_fetch) {
-    for (struct esk_fetch_item *item = shard_fetch->items; item != NULL; item = item->next) {
+    for (struct esk_fetch_item *item = shard_fetch->items; item != nullptr; item = item->next) {
         uint32_t bytes = item->bytes;
         esk_fetch_item_release(item);
         item->bytes = bytes;
@@ -356,7 +357,7 @@ static void read_dropped_batches(struct eski_shard_fetch *shard_fetch) {
     shard_fetch->has_dropped_batches = shard_fetch->may_wait = false;
     shard_fetch->read.is_repeated = true;
     shard_fetch->bytes = 0;
-    for (struct esk_fetch_item *item = shard_fetch->items; item != NULL; item = item->next) {
+    for (struct esk_fetch_item *item = shard_fetch->items; item != nullptr; item = item->next) {
         if (item->bytes > 0) {
             esk_fetch_item_release(item);
             item->bytes = 0;
@@ -373,11 +374,11 @@ static void read_dropped_batches(struct eski_shard_fetch *shard_fetch) {
  * and most clients continue after the last partition that had records. */
 static void expect_next_fetches(const struct eski_shard_fetch *shard_fetch) {
     const struct esk_fetch *fetch = shard_fetch->fetch;
-    const struct esk_fetch_item *item = shard_fetch->is_full ? shard_fetch->items : NULL;
-    while (item != NULL && item->bytes == 0) {
+    const struct esk_fetch_item *item = shard_fetch->is_full ? shard_fetch->items : nullptr;
+    while (item != nullptr && item->bytes == 0) {
         item = item->next;
     }
-    int64_t left_bytes = item != NULL ? (int64_t)shard_fetch->bytes * EXPECTED_FETCHES : 0;
+    int64_t left_bytes = item != nullptr ? (int64_t)shard_fetch->bytes * EXPECTED_FETCHES : 0;
     for (size_t i = 0; i < fetch->count && left_bytes > 0; i++) {
         item = item + 1 < fetch->items + fetch->count ? item + 1 : fetch->items;
         if (item->shard_fetch == shard_fetch && item->err == ESK_OK &&
@@ -393,7 +394,7 @@ void eski_shard_fetch_run(struct esk_mail *mail) {
     struct eski_shard_fetch *shard_fetch = ESK_CONTAINER(mail, struct eski_shard_fetch, mail);
     struct esk_fetch *fetch = shard_fetch->fetch;
     struct esk_link *link;
-    for (unsigned seen = 0; (link = esk_list_first(&shard_fetch->due)) != NULL; seen++) {
+    for (unsigned seen = 0; (link = esk_list_first(&shard_fetch->due)) != nullptr; seen++) {
         if (seen == ITEMS_PER_ITERATION) {
             eski_post(shard_fetch->owner, mail, eski_shard_fetch_run);
             return;
@@ -421,7 +422,7 @@ void eski_shard_fetch_run(struct esk_mail *mail) {
         read_dropped_batches(shard_fetch);
     } else if (!awaits_early_batches(shard_fetch)) {
         expect_next_fetches(shard_fetch);
-        for (struct esk_fetch_item *item = shard_fetch->items; item != NULL; item = item->next) {
+        for (struct esk_fetch_item *item = shard_fetch->items; item != nullptr; item = item->next) {
             item->is_examined = false;
             if (!fetch->keeps_watches) {
                 esk_list_remove(&item->watch.link);

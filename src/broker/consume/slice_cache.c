@@ -46,7 +46,8 @@ struct entry {
     struct entry *older;            /* The next entry of the same log version. */
     struct esk_batch_header header; /* As stored. */
     enum { LOADING, ACTIVE, FINISHED } state;
-    /* NULL after loading if the batch is malformed or too large, so that it is not tried again. */
+    /* nullptr after loading if the batch is malformed or too large, so that it is not tried again.
+     */
     struct esk_indexed_batch *batch;
     uint64_t bytes; /* An estimate while the entry is loading. */
     uint64_t used_ns;
@@ -80,7 +81,7 @@ static bool is_worth_slicing(const struct esk_read *read, const struct esk_batch
 static struct esk_slice batch_at(const struct esk_read_part *part, uint32_t position,
                                  struct esk_batch_header *header) {
     const uint8_t *batch = part->block->data + part->position + position;
-    ESK_ASSERT(esk_batch_parse(esk_slice(batch, part->size - position), header, NULL) == ESK_OK);
+    ESK_ASSERT(esk_batch_parse(esk_slice(batch, part->size - position), header, nullptr) == ESK_OK);
     return esk_slice(batch, header->size_bytes);
 }
 
@@ -107,8 +108,8 @@ bool esk_read_needs_slicing(const struct esk_read *read) {
 static struct entry *find_entry(const struct eski_slice_cache *cache, uint64_t log_version,
                                 uint64_t offset) {
     struct entry *entry = esk_u64_map_get(&cache->entries, log_version);
-    while (entry != NULL && (offset < (uint64_t)entry->header.base_offset ||
-                             offset >= esk_batch_end_offset(&entry->header))) {
+    while (entry != nullptr && (offset < (uint64_t)entry->header.base_offset ||
+                                offset >= esk_batch_end_offset(&entry->header))) {
         entry = entry->older;
     }
     return entry;
@@ -129,7 +130,7 @@ static void evict_entry(struct entry *entry) {
         place = &(*place)->older;
     }
     *place = entry->older;
-    if (newest != NULL) {
+    if (newest != nullptr) {
         esk_u64_map_put(&cache->entries, entry->log_version, newest);
     }
     cache->bytes -= entry->bytes;
@@ -179,12 +180,12 @@ static void on_expiry(struct esk_timer *timer) {
     }
 }
 
-/* Returns a loading entry, or NULL if there is no room. */
+/* Returns a loading entry, or nullptr if there is no room. */
 static struct entry *add_entry(struct eski_slice_cache *cache, uint64_t log_version,
                                struct esk_slice stored, const struct esk_batch_header *header) {
     uint64_t bytes = estimate_inflated_bytes(header);
     if (cache->shard->stopping || bytes > cache->bytes_max || !make_room(cache, bytes)) {
-        return NULL;
+        return nullptr;
     }
     if (cache->entries.count == 0) {
         start_expiry(cache);
@@ -221,7 +222,7 @@ bool esk_slice_cache_read(struct esk_broker_shard *shard, struct esk_partition *
                           struct esk_read *read) {
     struct entry *entry =
         find_entry(shard->owned->slice_cache, esk_partition_log_version(partition), read->offset);
-    if (entry == NULL || entry->state == LOADING || entry->batch == NULL ||
+    if (entry == nullptr || entry->state == LOADING || entry->batch == nullptr ||
         !is_worth_slicing(read, &entry->header)) {
         return false;
     }
@@ -247,13 +248,13 @@ static void add_part(struct esk_slicing *slicing, struct esk_read_part part) {
 }
 
 /* Adds the next batch to the new parts: as a slice of the entry if possible, and otherwise whole.
- * `entry` may be NULL. */
+ * `entry` may be nullptr. */
 static void pass_batch(struct esk_slicing *slicing, const struct esk_batch_header *header,
                        struct entry *entry) {
     struct esk_read *read = slicing->read;
     const struct esk_read_part *part = &read->parts[slicing->part];
     const uint64_t offset = ESK_MAX(read->offset, read->start_offset);
-    if (entry != NULL && entry->batch != NULL) {
+    if (entry != nullptr && entry->batch != nullptr) {
         /* The slice takes the place of the stored batch. */
         struct esk_batch_slice slice =
             slice_entry(entry, read, slicing->records_left,
@@ -285,7 +286,7 @@ static void on_loaded(struct esk_mail *mail) {
     entry->state = ACTIVE;
     touch_entry(entry);
     esk_list_init(&served);
-    while ((link = esk_list_first(&entry->waiters)) != NULL) {
+    while ((link = esk_list_first(&entry->waiters)) != nullptr) {
         esk_list_remove(link);
         esk_list_append(&served, link);
         pass_batch(ESK_CONTAINER(link, struct esk_slicing, link), &entry->header, entry);
@@ -293,7 +294,7 @@ static void on_loaded(struct esk_mail *mail) {
     if (!fits) {
         evict_entry(entry);
     }
-    while ((link = esk_list_first(&served)) != NULL) {
+    while ((link = esk_list_first(&served)) != nullptr) {
         esk_list_remove(link);
         continue_slicing(cache, ESK_CONTAINER(link, struct esk_slicing, link));
     }
@@ -307,19 +308,19 @@ static void load_entry(struct esk_mail *mail) {
     eski_post(entry->cache->shard, mail, on_loaded);
 }
 
-/* Returns the batch's entry, which may be loading, or NULL if the batch cannot be cached. */
+/* Returns the batch's entry, which may be loading, or nullptr if the batch cannot be cached. */
 static struct entry *entry_for(struct eski_slice_cache *cache, uint64_t log_version,
                                struct esk_slice stored, const struct esk_batch_header *header) {
     struct entry *entry = find_entry(cache, log_version, (uint64_t)header->base_offset);
-    if (entry != NULL) {
+    if (entry != nullptr) {
         /* The batches differ if compaction replaced the batch while the read was running. */
         bool is_same = entry->header.base_offset == header->base_offset &&
                        entry->header.size_bytes == header->size_bytes &&
                        entry->header.crc == header->crc;
-        return is_same ? entry : NULL;
+        return is_same ? entry : nullptr;
     }
     entry = add_entry(cache, log_version, stored, header);
-    if (entry != NULL) {
+    if (entry != nullptr) {
         struct esk_broker_shard *shard = cache->shard;
         bool is_quick =
             esk_batch_codec(header) == ESK_CODEC_NONE && stored.size <= ORDINARY_BYTES_MAX;
@@ -344,8 +345,8 @@ static void continue_slicing(struct eski_slice_cache *cache, struct esk_slicing 
             struct esk_slice stored = batch_at(part, slicing->position, &header);
             struct entry *entry = is_worth_slicing(read, &header)
                                       ? entry_for(cache, slicing->log_version, stored, &header)
-                                      : NULL;
-            if (entry != NULL && entry->state == LOADING) {
+                                      : nullptr;
+            if (entry != nullptr && entry->state == LOADING) {
                 esk_list_append(&entry->waiters, &slicing->link);
                 return;
             }

@@ -115,7 +115,8 @@ enum esk_err esk_consume_walk_next(struct esk_consume_walk *walk, bool *found,
             walk->bytes_left -= size;
             walk->records_left--;
         }
-        if (walk->record.value.data == NULL && (walk->record.attributes & ESK_RECORD_CAME_EMPTY)) {
+        if (walk->record.value.data == nullptr &&
+            (walk->record.attributes & ESK_RECORD_CAME_EMPTY)) {
             walk->record.value = esk_slice_text("");
         }
         walk->record_start = start;
@@ -143,7 +144,7 @@ bool esk_consume_is_compressed(const struct esk_consume *consume) {
         while (position < part->size) {
             struct esk_slice bytes =
                 esk_slice(part->block->data + part->position + position, part->size - position);
-            if (esk_batch_parse(bytes, &batch, NULL) != ESK_OK) {
+            if (esk_batch_parse(bytes, &batch, nullptr) != ESK_OK) {
                 return false; /* The walk will report the error. */
             }
             if (esk_batch_codec(&batch) != ESK_CODEC_NONE) {

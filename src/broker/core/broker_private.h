@@ -34,14 +34,14 @@ struct eski_owned {
     struct eski_replica_reconciler *replica_reconciler;
     struct eski_leader_reconciler *leader_reconciler;
     struct eski_slice_cache *slice_cache;
-    /* Indexed by offset partition; NULL where another shard owns the partition. */
+    /* Indexed by offset partition; nullptr where another shard owns the partition. */
     struct esk_offsets **offsets;
     /* Coordinates the consumer groups in this shard's offset partitions. */
     struct eski_group_coordinator *coordinator;
     /* Coordinates the transactional ids in this shard's offset partitions. */
     struct eski_transaction_coordinator *transaction_coordinator;
     struct eski_backup_shard *backup; /* This shard's part in a cluster backup. */
-    struct eski_removals *removals;   /* See progress/overtaken.c; NULL while there are none. */
+    struct eski_removals *removals;   /* See progress/overtaken.c; nullptr while there are none. */
     struct eski_orphans *orphans;     /* Open transactions that are unknown to every coordinator. */
     struct esk_timer retention_timer;
     struct esk_retention_pass retention_pass;
@@ -49,7 +49,7 @@ struct eski_owned {
     struct esk_timer compaction_timer;
     struct esk_compaction_pass compaction_pass;
     char *journal_folder;
-    struct eski_mirror_records *mirror_records; /* NULL until the shard sees a mirror. */
+    struct eski_mirror_records *mirror_records; /* nullptr until the shard sees a mirror. */
     struct esk_counter mirror_copied_bytes;
     struct eski_coordinator_terms *coordinator_terms; /* A single allocation. */
 };
@@ -58,9 +58,10 @@ struct esk_broker_shard {
     struct esk_broker *broker;
     uint32_t index;
     struct esk_loop *loop;
-    struct eski_owned *owned; /* NULL if the shard has no journal, and only serves connections. */
-    struct esk_read_queue reads;     /* Used if `owned` is NULL; otherwise the log has a queue. */
-    struct esk_transport *transport; /* NULL in a standalone broker. */
+    struct eski_owned
+        *owned; /* nullptr if the shard has no journal, and only serves connections. */
+    struct esk_read_queue reads; /* Used if `owned` is nullptr; otherwise the log has a queue. */
+    struct esk_transport *transport; /* nullptr in a standalone broker. */
     struct eski_leaders *leaders;
     uint64_t revision; /* The last catalogue revision whose effects are complete on this node. */
 
@@ -78,14 +79,14 @@ struct esk_broker_shard {
      * cleaning passes. A stop waits until it is 0. */
     unsigned operations;
     bool stopping;
-    struct eski_token_cache *token_cache; /* See authenticate.c; NULL until first used. */
-    struct eski_key_monitor *key_monitor; /* See key_monitor.c; NULL until first used. */
+    struct eski_token_cache *token_cache; /* See authenticate.c; nullptr until first used. */
+    struct eski_key_monitor *key_monitor; /* See key_monitor.c; nullptr until first used. */
     struct esk_metrics *metrics;
     /* The most entries that one step of a listing has handled; see steps.h. */
     struct esk_counter step_entries_max;
     struct esk_connection_source *connection_source; /* Borrowed; see report/connections.h. */
     struct esk_u64_map fetch_readers;                /* See progress/fetch_positions.h. */
-    struct esk_fetch_position *ended_positions;      /* An owned array, or NULL. */
+    struct esk_fetch_position *ended_positions;      /* An owned array, or nullptr. */
     uint64_t fetch_position_bytes;
     struct eski_rpc_state *rpcs;
     uint64_t source_bytes, source_record_bytes; /* See source/budget.h. */
@@ -106,13 +107,13 @@ struct esk_broker {
     /* The catalogue replica id that this node got when it joined; 0 if it founded the cluster. */
     uint64_t catalogue_replica;
     bool is_refounding;           /* This start turns the folder into a new cluster of one node. */
-    struct esk_cluster *cluster;  /* NULL in a standalone broker. */
+    struct esk_cluster *cluster;  /* nullptr in a standalone broker. */
     struct eski_changes *changes; /* Owned by shard 0. */
     struct eski_registration *registration;     /* Owned by shard 0. */
     struct eski_mirror_control *mirror_control; /* Owned by shard 0. */
-    struct eski_integrity *integrity;           /* NULL in a standalone broker. */
+    struct eski_integrity *integrity;           /* nullptr in a standalone broker. */
     struct esk_executor *readers;               /* The threads that read the partitions' files. */
-    struct esk_platform *disk_timer;            /* NULL in a standalone broker. */
+    struct esk_platform *disk_timer;            /* nullptr in a standalone broker. */
     atomic_bool can_lead;                       /* This node currently accepts leaderships. */
     atomic_bool has_failed_mirror;              /* Only in the leader of the catalogue. */
 
@@ -127,7 +128,7 @@ struct esk_broker {
     struct esk_storage storage;
     struct esk_executor *helpers;
     struct esk_compute_pool *compute;
-    struct eski_tier_manager *tier_manager; /* NULL without tiered storage. */
+    struct eski_tier_manager *tier_manager; /* nullptr without tiered storage. */
     bool has_missed_tier; /* Shard 0 has logged the warning that tiered storage is off. */
     struct esk_usage_registry *usages; /* The usage of each API key. */
     struct esk_pace pace;
@@ -139,7 +140,7 @@ struct esk_broker {
     uint32_t journal_count;
     int64_t started_ms;  /* Milliseconds since 1970. */
     uint64_t started_ns; /* By the monotonic clock. */
-    /* Records the metrics history. Owned by shard 0; may be NULL. */
+    /* Records the metrics history. Owned by shard 0; may be nullptr. */
     struct eski_history_recorder *recorder;
     uint64_t layout; /* The number of the current journal layout; see layout.h. */
     struct eski_budgets budgets;
@@ -189,11 +190,12 @@ static inline struct esk_broker_shard *eski_owner(struct esk_broker *broker, uin
     return &broker->shards[group_id % broker->journal_count];
 }
 
-/* Returns the state of the owner after `owned`, of the first if it is NULL, and NULL at the end. */
+/* Returns the state of the owner after `owned`, of the first if it is nullptr, and nullptr at the
+ * end. */
 static inline struct eski_owned *eski_next_owned(const struct esk_broker *broker,
                                                  const struct eski_owned *owned) {
-    uint32_t index = owned == NULL ? 0 : owned->shard->index + 1;
-    return index < broker->journal_count ? broker->shards[index].owned : NULL;
+    uint32_t index = owned == nullptr ? 0 : owned->shard->index + 1;
+    return index < broker->journal_count ? broker->shards[index].owned : nullptr;
 }
 
 /* Lets the other shards read the catalogue's clock. Shard 0 calls it at the start, and repeatedly
@@ -205,7 +207,8 @@ int64_t eski_catalogue_time_ms(const struct esk_broker *broker);
 /* Returns this shard's first offset partition at or after `from`, or options.offset_partitions if
  * there is none. */
 static inline uint32_t eski_next_offsets(const struct esk_broker_shard *shard, uint32_t from) {
-    while (from < shard->broker->options.offset_partitions && shard->owned->offsets[from] == NULL) {
+    while (from < shard->broker->options.offset_partitions &&
+           shard->owned->offsets[from] == nullptr) {
         from++;
     }
     return from;
@@ -229,12 +232,12 @@ void eski_broker_fail(struct esk_broker *broker, const char *event, const struct
 /* Initializes the shard's request memory (memory.c). */
 void eski_memory_start(struct esk_broker_shard *shard);
 
-/* Returns the topic if clients may use it, or NULL. */
+/* Returns the topic if clients may use it, or nullptr. */
 static inline struct esk_topic *eski_serving_topic(const struct esk_broker_shard *shard,
                                                    struct esk_slice name) {
     struct esk_topic *topic = esk_catalogue_find(&shard->catalogue, name);
     bool is_hidden = shard->catalogue.tier_state.phase == ESK_TIER_STATE_RESTORING;
-    return topic != NULL && topic->serving && !is_hidden ? topic : NULL;
+    return topic != nullptr && topic->serving && !is_hidden ? topic : nullptr;
 }
 
 enum esk_err eski_unknown_topic(struct esk_slice name, struct esk_error *error);
@@ -243,10 +246,10 @@ enum esk_err eski_unknown_partition(struct esk_slice topic, uint64_t partition,
 /* Returns the error for a partition without a local replica. In a standalone broker the partition
  * was deleted after the lookup; in a cluster it may be on other nodes. */
 static inline enum esk_err eski_missing_partition(const struct esk_broker_shard *shard) {
-    return shard->transport == NULL ? ESK_ERR_NOT_FOUND : ESK_ERR_NOT_LEADER;
+    return shard->transport == nullptr ? ESK_ERR_NOT_FOUND : ESK_ERR_NOT_LEADER;
 }
 /* Checks that this node leads the partition and accepts the client's leader epoch, which is -1 if
- * the client gave none. `partition` may be NULL. */
+ * the client gave none. `partition` may be nullptr. */
 enum esk_err eski_check_leader(const struct esk_broker_shard *shard,
                                const struct esk_partition *partition, int32_t epoch);
 enum esk_err eski_no_leader(struct esk_error *error); /* Sets and returns ESK_ERR_UNAVAILABLE. */

@@ -13,7 +13,7 @@
 enum term_state { TERM_NONE, TERM_ACTIVE, TERM_ENDING };
 
 struct eski_coordinator_terms {
-    struct esk_broker_shard *shard; /* NULL until the shard serves. */
+    struct esk_broker_shard *shard; /* nullptr until the shard serves. */
     const struct esk_coordinator_ops *coordinators[COORDINATORS_MAX];
     size_t coordinator_count;
     struct esk_timer timer;
@@ -27,8 +27,8 @@ void esk_coordinator_register(struct esk_broker *broker,
                               const struct esk_coordinator_ops *coordinator_ops) {
     size_t bytes = sizeof(struct eski_coordinator_terms) +
                    broker->options.offset_partitions * sizeof(struct term);
-    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(broker, owned)) != NULL;) {
-        if (owned->coordinator_terms == NULL) {
+    for (struct eski_owned *owned = nullptr; (owned = eski_next_owned(broker, owned)) != nullptr;) {
+        if (owned->coordinator_terms == nullptr) {
             owned->coordinator_terms = esk_alloc_zeroed(1, bytes);
         }
         struct eski_coordinator_terms *coordinator_terms = owned->coordinator_terms;
@@ -50,7 +50,7 @@ static struct esk_partition *log_of(const struct esk_broker_shard *shard, uint32
 /* Returns the leader epoch, or -1 if this shard does not lead the partition. */
 static int32_t led_epoch(const struct esk_broker_shard *shard, uint32_t partition) {
     const struct esk_partition *log = log_of(shard, partition);
-    return log != NULL && esk_partition_leads(log) ? esk_partition_leader_epoch(log) : -1;
+    return log != nullptr && esk_partition_leads(log) ? esk_partition_leader_epoch(log) : -1;
 }
 
 bool esk_coordinator_term_is_active(const struct esk_broker_shard *shard, uint32_t partition) {
@@ -71,13 +71,13 @@ void esk_coordinator_term_submit(struct esk_broker_shard *shard, uint32_t partit
         return;
     }
     esk_block_release(submit->block);
-    submit->block = NULL;
+    submit->block = nullptr;
     eski_post(shard, &submit->mail, refuse_submit);
 }
 
 int64_t esk_coordinator_term_time_ms(const struct esk_broker_shard *shard, uint32_t partition) {
     const struct esk_partition *log = log_of(shard, partition);
-    return log == NULL ? 0 : esk_partition_time_ms(log);
+    return log == nullptr ? 0 : esk_partition_time_ms(log);
 }
 
 static void update_term(struct eski_coordinator_terms *coordinator_terms, uint32_t partition) {
@@ -120,7 +120,7 @@ void esk_coordinator_terms_start(struct esk_broker_shard *shard) {
 }
 
 void esk_coordinator_terms_update(struct esk_broker_shard *shard) {
-    if (shard->owned->coordinator_terms->shard != NULL && !shard->stopping) {
+    if (shard->owned->coordinator_terms->shard != nullptr && !shard->stopping) {
         esk_timer_start(shard->loop, &shard->owned->coordinator_terms->timer,
                         esk_loop_now_ns(shard->loop));
     }

@@ -31,7 +31,7 @@ static struct esk_loop loop = {.executor = {&executor_ops}};
 
 static void run_mails(void) {
     struct esk_mail *mail = posted;
-    posted = NULL;
+    posted = nullptr;
     if (mail) {
         mail->run(mail);
     }
@@ -43,7 +43,7 @@ static int begin(void **state) {
     memset(&shard, 0, sizeof shard);
     memset(reservations, 0, sizeof reservations);
     memset(order, 0, sizeof order);
-    posted = NULL;
+    posted = nullptr;
     broker.budgets.request_bytes = SHARE;
     shard.broker = &broker;
     shard.loop = &loop;
@@ -176,5 +176,5 @@ int main(void) {
         cmocka_unit_test_setup(a_cancelled_reservation_is_not_granted, begin),
         cmocka_unit_test_setup(small_releases_wake_the_queue, begin),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

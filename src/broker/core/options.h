@@ -18,36 +18,36 @@ struct esk_file_user;
  * esk_broker_options_init sets the defaults. */
 struct esk_broker_options {
     struct esk_platform *platform;
-    /* See platform/probe.h. If NULL, reports contain no measurements. */
+    /* See platform/probe.h. If nullptr, reports contain no measurements. */
     const struct esk_probe *probe;
-    struct esk_node_reporter *reporter; /* See broker/report/diagnostics.h; may be NULL. */
+    struct esk_node_reporter *reporter; /* See broker/report/diagnostics.h; may be nullptr. */
     struct esk_loop **loops;            /* One loop per shard, running or about to run. */
     uint32_t shard_count;
     /* The most shards that have a journal and own partitions. With 0, an existing folder keeps its
      * number, and the broker chooses one for a new or restored folder. */
     uint32_t journals_max;
-    /* If not NULL, says why that choice must not exceed ESK_JOURNALS_USUAL. Borrowed. */
+    /* If not nullptr, says why that choice must not exceed ESK_JOURNALS_USUAL. Borrowed. */
     const char *usual_journals_reason;
-    /* May be NULL. A start that must keep more journals than it has shards, because the disk is
+    /* May be nullptr. A start that must keep more journals than it has shards, because the disk is
      * full, fails and stores their number here. A start with that many shards then succeeds. */
     uint32_t *journals_kept;
     const char *data_folder;
-    /* See platform/disk_scheduler.h. Borrowed; must not be NULL. */
+    /* See platform/disk_scheduler.h. Borrowed; must not be nullptr. */
     struct esk_disk_scheduler *scheduler;
-    const struct esk_tier_options *tier; /* See tier/tier.h; NULL without tiered storage. */
+    const struct esk_tier_options *tier; /* See tier/tier.h; nullptr without tiered storage. */
     unsigned helper_threads;
     const struct esk_log *log;
 
-    /* The network to other nodes. NULL for a standalone broker, which ignores the fields
+    /* The network to other nodes. nullptr for a standalone broker, which ignores the fields
      * up to has_listeners. */
     struct esk_network *network;
     /* The address at which other nodes reach this node. Borrowed, as are `join` and `rack`. */
     const char *cluster_address;
-    /* Comma-separated node addresses through which an empty folder joins, or NULL. */
+    /* Comma-separated node addresses through which an empty folder joins, or nullptr. */
     const char *join;
-    const char *rack;      /* May be NULL. */
-    const char *node_name; /* Borrowed; may be NULL. */
-    /* See catalogue/nodes/node_security.h. Borrowed; if NULL, the node records no settings. */
+    const char *rack;      /* May be nullptr. */
+    const char *node_name; /* Borrowed; may be nullptr. */
+    /* See catalogue/nodes/node_security.h. Borrowed; if nullptr, the node records no settings. */
     const char *security_settings;
     bool records_version; /* The node records its version and commit in the catalogue. */
     /* The time after which a dead node's replicas are rebuilt (0: never), and the disk space that
@@ -61,15 +61,15 @@ struct esk_broker_options {
     /* A broker without peers starts with what is left of a damaged folder. */
     bool accepts_data_loss;
 
-    /* Reaches the sources of mirrors (platform/stream.h). If NULL, all are unreachable. */
+    /* Reaches the sources of mirrors (platform/stream.h). If nullptr, all are unreachable. */
     struct esk_dialer *dialer;
-    const char *mirror_credentials; /* A directory. Borrowed; may be NULL. */
+    const char *mirror_credentials; /* A directory. Borrowed; may be nullptr. */
 
     bool is_restored; /* The folder was just unpacked from a backup. */
     /* --no-gap: after a restore or an accepted data loss, partitions continue at their end offsets
      * instead of skipping the offsets that lost records may have had. */
     bool recovers_without_gap;
-    struct esk_backups *backups; /* See backup/backup.h. If NULL, no backups can be taken. */
+    struct esk_backups *backups; /* See backup/backup.h. If nullptr, no backups can be taken. */
 
     uint32_t flush_every_records;
     uint32_t flush_interval_ms;
@@ -95,12 +95,14 @@ struct esk_broker_options {
     bool has_strict_acls;       /* Ownership of a group or transactional id gives no right. */
     bool auth_required;         /* If true, every request needs an API key; if false, none does. */
     bool has_user_groups;       /* Tokens give their users groups. */
-    const char *bootstrap_key_file; /* Has the secret for the first key. Borrowed; may be NULL. */
+    const char
+        *bootstrap_key_file; /* Has the secret for the first key. Borrowed; may be nullptr. */
 
-    /* The groups of users whose members are admins, separated by commas. Borrowed; may be NULL. */
+    /* The groups of users whose members are admins, separated by commas. Borrowed; may be nullptr.
+     */
     const char *admin_groups;
-    const char *super_users; /* See esk_super_users_have. Borrowed; may be NULL. */
-    /* The listeners' lists of users, ended by NULL. Borrowed; may be NULL. */
+    const char *super_users; /* See esk_super_users_have. Borrowed; may be nullptr. */
+    /* The listeners' lists of users, ended by nullptr. Borrowed; may be nullptr. */
     const struct esk_file_user *const *file_users;
     bool has_user_prefix;    /* The operator has set names apart for the users of tokens. */
     bool allows_without_acl; /* Every user may use a resource to which no ACL applies. */

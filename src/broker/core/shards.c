@@ -115,7 +115,7 @@ static int64_t monotonic_ms(const struct esk_broker *broker) {
 
 void eski_publish_catalogue_clock(struct esk_broker_shard *shard0) {
     const struct esk_partition *log = esk_log_shard_find(shard0->owned->log, ESK_CATALOGUE_GROUP);
-    if (log != NULL) {
+    if (log != nullptr) {
         atomic_store(&shard0->broker->catalogue_clock_ms,
                      esk_partition_time_ms(log) - monotonic_ms(shard0->broker));
     }
@@ -130,14 +130,14 @@ void eski_broker_fail(struct esk_broker *broker, const char *event, const struct
         ESK_LOG(broker->options.log, ESK_LOG_ERROR, event, error->text);
         broker->failure = *error;
         atomic_store(&broker->failed, true);
-        if (broker->options.failed != NULL) {
+        if (broker->options.failed != nullptr) {
             broker->options.failed(broker->options.context, error);
         }
     }
 }
 
 bool esk_broker_has_room(const struct esk_broker *broker) {
-    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(broker, owned)) != NULL;) {
+    for (struct eski_owned *owned = nullptr; (owned = eski_next_owned(broker, owned)) != nullptr;) {
         if (esk_counter_get(&esk_log_shard_metrics(owned->log)->is_full)) {
             return false;
         }
@@ -164,15 +164,15 @@ static bool is_superseded(const struct esk_broker_shard *shard,
                           const struct esk_partition *partition) {
     const struct eski_leader_info *announced =
         eski_leader_info_of(shard, esk_partition_group_id(partition));
-    return announced != NULL && announced->epoch > esk_partition_leader_epoch(partition);
+    return announced != nullptr && announced->epoch > esk_partition_leader_epoch(partition);
 }
 
 enum esk_err eski_check_leader(const struct esk_broker_shard *shard,
                                const struct esk_partition *partition, int32_t epoch) {
-    if (partition == NULL) {
+    if (partition == nullptr) {
         return eski_missing_partition(shard);
     }
-    if (shard->transport != NULL &&
+    if (shard->transport != nullptr &&
         (esk_partition_leader(partition) != esk_broker_node(shard) ||
          is_superseded(shard, partition) || esk_partition_awaits_gap(partition))) {
         return ESK_ERR_NOT_LEADER;

@@ -39,7 +39,7 @@ static void home_run(struct esk_mail *mail) {
     if (--visits->waiting == 0) {
         eski_operation_end(visits->home);
         free(visits->mails);
-        visits->mails = NULL;
+        visits->mails = nullptr;
         visits->done(visits);
     }
 }
@@ -82,10 +82,10 @@ enum esk_err eski_visit_await_early_batches(struct eski_visits *visits,
     const uint64_t mark = visit->early_mark != 0 ? visit->early_mark : ESK_EARLY_MARK_NOW;
     const enum esk_err err = visit->early_err;
     visit->early_err = ESK_OK;
-    if (partition == NULL) {
+    if (partition == nullptr) {
         partition = esk_log_shard_find_early_batches(shard->owned->log, mark);
     }
-    if (partition == NULL || !esk_partition_has_early_batches(partition, mark)) {
+    if (partition == nullptr || !esk_partition_has_early_batches(partition, mark)) {
         return ESK_OK;
     }
     if (err != ESK_OK && esk_partition_group_id(partition) == visit->awaited_group) {

@@ -35,7 +35,7 @@ void eski_visits_start(struct eski_visits *visits);
  * ESKI_VISIT_WAITS; the call may come before `visit` has returned that value. */
 void eski_visit_resume(struct eski_visits *visits, struct esk_broker_shard *shard);
 /* Lets a visit see the records that were acknowledged before it (partition/write_caching.h), in one
- * partition or, with NULL, in all that the shard leads. After ESK_ERR_AGAIN, the visit returns
+ * partition or, with nullptr, in all that the shard leads. After ESK_ERR_AGAIN, the visit returns
  * ESKI_VISIT_WAITS, and repeats this call in its next run. Other errors are those of the wait. */
 enum esk_err eski_visit_await_early_batches(struct eski_visits *visits,
                                             struct esk_broker_shard *shard,

@@ -19,15 +19,15 @@ struct count_entry {
 static uint32_t known_count(const struct esk_consumer_group_state *state,
                             const struct esk_topic *topic) {
     const struct esk_committed *row =
-        state != NULL ? esk_commits_find(&state->started_topics, topic->topic_id, 0) : NULL;
-    return row != NULL ? (uint32_t)row->offset : topic->groups.first_count;
+        state != nullptr ? esk_commits_find(&state->started_topics, topic->topic_id, 0) : nullptr;
+    return row != nullptr ? (uint32_t)row->offset : topic->groups.first_count;
 }
 
 static bool has_all_commits(const struct esk_consumer_group_state *state, uint64_t topic,
                             uint32_t count) {
-    return state != NULL && esk_commits_position(&state->commits, topic, count) -
-                                    esk_commits_position(&state->commits, topic, 0) ==
-                                count;
+    return state != nullptr && esk_commits_position(&state->commits, topic, count) -
+                                       esk_commits_position(&state->commits, topic, 0) ==
+                                   count;
 }
 
 uint32_t eski_first_added_partition(const struct esk_broker_shard *shard,
@@ -52,7 +52,7 @@ static void on_count_stored(struct esk_submit *submit, enum esk_err err) {
 void eski_store_partition_count(const struct eski_consumer_group *group, uint64_t topic_id) {
     struct esk_broker_shard *shard = group->coordinator->shard;
     const struct esk_topic *topic = esk_catalogue_topic(&shard->catalogue, topic_id);
-    if (topic == NULL || topic->groups.count == topic->groups.first_count ||
+    if (topic == nullptr || topic->groups.count == topic->groups.first_count ||
         !esk_broker_has_level(shard->broker, ESK_LEVEL_ADDED_PARTITIONS)) {
         return;
     }

@@ -116,7 +116,7 @@ static void create_machine(struct eski_consumer_group *group) {
     driver->shard = group->coordinator->shard;
     driver->timer.run = timer_run;
     group->classic = &driver->machine;
-    group->generation = state == NULL ? 0 : state->generation;
+    group->generation = state == nullptr ? 0 : state->generation;
     if (group->generation == 0) {
         esk_map_put(&group->coordinator->new_groups, eski_consumer_group_name(group), group);
     }
@@ -134,7 +134,7 @@ void eski_classic_restore(struct eski_consumer_group *group) {
 void eski_classic_stop(struct eski_consumer_group *group) {
     struct driver *driver = driver_of(group);
     esk_timer_stop(driver->shard->loop, &driver->timer);
-    esk_classic_end_waits(&driver->machine, NULL, eski_now_ms(driver->shard));
+    esk_classic_end_waits(&driver->machine, nullptr, eski_now_ms(driver->shard));
 }
 
 void eski_classic_resume(struct eski_consumer_group *group, bool reassigns) {
@@ -148,11 +148,11 @@ void eski_classic_destroy(struct eski_consumer_group *group) {
     esk_map_remove(&group->coordinator->new_groups, eski_consumer_group_name(group));
     esk_classic_fini(group->classic);
     free(driver_of(group));
-    group->classic = NULL;
+    group->classic = nullptr;
 }
 
 void eski_classic_abandon(struct eski_consumer_group *group) {
-    if (group->classic != NULL) {
+    if (group->classic != nullptr) {
         eski_classic_stop(group);
         if (!group->classic->is_storing) {
             eski_classic_destroy(group);
@@ -161,7 +161,7 @@ void eski_classic_abandon(struct eski_consumer_group *group) {
 }
 
 void eski_classic_retire(struct eski_consumer_group *group) {
-    if (group->classic != NULL) {
+    if (group->classic != nullptr) {
         ESK_ASSERT(!esk_classic_is_occupied(group->classic));
         ESK_ASSERT(!group->classic->is_storing);
         eski_classic_stop(group);
@@ -173,7 +173,7 @@ void eski_classic_retire(struct eski_consumer_group *group) {
 
 static bool is_server_assigned(const struct eski_coordinator_op *op) {
     const struct esk_consumer_group_state *state = eski_coordinator_op_group_state(op);
-    return state != NULL && state->membership.member_count > 0;
+    return state != nullptr && state->membership.member_count > 0;
 }
 
 static void call_server_assigned_group(struct eski_coordinator_op *op) {
@@ -209,16 +209,16 @@ static enum esk_err check_join(const struct eski_coordinator_op *op,
     if (eski_is_queue(state, group)) {
         return eski_queue_conflict(ESK_ERR_GROUP_PROTOCOL, error);
     }
-    if (group != NULL && group->busy && !eski_has_classic_members(group) &&
+    if (group != nullptr && group->busy && !eski_has_classic_members(group) &&
         !is_server_assigned(op)) {
         return esk_fail(error, ESK_ERR_UNAVAILABLE, "the group is being changed; try again");
     }
-    if (state == NULL && group == NULL && !eski_groups_have_room(op->coordinator, 0)) {
+    if (state == nullptr && group == nullptr && !eski_groups_have_room(op->coordinator, 0)) {
         return esk_fail(
             error, ESK_ERR_UNAVAILABLE,
             "the memory for groups and commits is full; delete unused groups or raise --memory");
     }
-    return state == NULL ? eski_check_new_name(op->request->group, error) : ESK_OK;
+    return state == nullptr ? eski_check_new_name(op->request->group, error) : ESK_OK;
 }
 
 /* Returns whether the join can add a member. Only such a join makes the caller the group's owner,
@@ -227,7 +227,7 @@ static bool may_add_member(const struct esk_classic_call *call, bool has_machine
     if (call->member.id.size > 0) {
         return has_machine;
     }
-    return !call->join.asks_for_id || call->member.instance_id.data != NULL;
+    return !call->join.asks_for_id || call->member.instance_id.data != nullptr;
 }
 
 static enum esk_err answer_without_members(struct esk_classic_call *call) {
@@ -244,7 +244,7 @@ static void run_call(struct eski_coordinator_op *op) {
     struct esk_broker_shard *shard = op->coordinator;
     struct esk_classic_call *call = call_of(op);
     struct eski_consumer_group *group = eski_consumer_group_find(shard, op->request->group);
-    bool has_machine = group != NULL && group->classic != NULL;
+    bool has_machine = group != nullptr && group->classic != nullptr;
     bool is_join = call->action == ESK_CLASSIC_JOIN;
     enum esk_err err = is_join ? check_join(op, group) : ESK_OK;
     if (shard->stopping || ESK_CONTAINER(op, struct classic_job, op)->is_cancelled) {
@@ -275,7 +275,7 @@ static void cancel_call(struct esk_rpc *rpc) {
     struct eski_consumer_group *group =
         eski_consumer_group_find(op->coordinator, op->request->group);
     job->is_cancelled = true;
-    if (group != NULL && group->classic != NULL) {
+    if (group != nullptr && group->classic != nullptr) {
         esk_classic_end_waits(group->classic, call_of(op), eski_now_ms(op->coordinator));
         after_step(driver_of(group));
     }

@@ -41,8 +41,8 @@ struct change {
 struct plan {
     struct esk_broker_shard *shard;
     struct esk_commit_batch *batch;
-    const struct esk_consumer_group_state *state; /* NULL if the group has no stored state. */
-    struct eski_consumer_group *group;            /* NULL if the group has no in-memory part. */
+    const struct esk_consumer_group_state *state; /* nullptr if the group has no stored state. */
+    struct eski_consumer_group *group;            /* nullptr if the group has no in-memory part. */
     struct esk_u64_map read_topics; /* For a removal: the topics that members subscribe to. */
     bool may_read_all;              /* For a removal: a subscription cannot be parsed. */
     struct esk_buffer changes;      /* An array of struct change. */
@@ -71,17 +71,17 @@ static struct esk_committed commit_of_item(const struct plan *plan,
 
 static enum esk_err check_member(const struct plan *plan) {
     const struct esk_member_identity *member = &plan->batch->member;
-    if (plan->group != NULL && plan->group->classic != NULL &&
+    if (plan->group != nullptr && plan->group->classic != nullptr &&
         plan->group->classic->member_count > 0) {
         return esk_classic_admit_commit(plan->group->classic, member, plan->batch->needs_heartbeat,
                                         eski_now_ms(plan->shard));
     }
-    if (plan->state == NULL) {
+    if (plan->state == nullptr) {
         return member->generation < 0 ? ESK_OK
                                       : eski_unknown_group_error(plan->batch->request.group,
                                                                  &plan->batch->request.error);
     }
-    if (plan->group != NULL && plan->state->membership.member_count > 0) {
+    if (plan->group != nullptr && plan->state->membership.member_count > 0) {
         return eski_server_assigned_check_commit(plan->group, plan->batch);
     }
     return member->generation < 0 ? ESK_OK : ESK_ERR_UNKNOWN_MEMBER;
@@ -92,7 +92,7 @@ static enum esk_err check_member(const struct plan *plan) {
 static enum esk_err check_staging_member(const struct plan *plan) {
     const struct esk_member_identity *member = &plan->batch->member;
     bool is_nameless =
-        member->generation < 0 && member->id.size == 0 && member->instance_id.data == NULL;
+        member->generation < 0 && member->id.size == 0 && member->instance_id.data == nullptr;
     enum esk_err err = is_nameless ? ESK_OK : check_member(plan);
     return err == ESK_ERR_REBALANCING ? ESK_OK : err;
 }
@@ -115,7 +115,7 @@ static enum esk_err check_rule(const struct plan *plan) {
     if (rule == ESK_COMMIT_PLAIN) {
         return has_classic ? eski_classic_conflict(&request->error) : ESK_OK;
     }
-    if (plan->state == NULL && !has_classic &&
+    if (plan->state == nullptr && !has_classic &&
         !(rule == ESK_COMMIT_REMOVAL && eski_can_purge_staged(plan->shard, request->group))) {
         return eski_unknown_group_error(request->group, &request->error);
     }
@@ -126,11 +126,11 @@ static enum esk_err check_rule(const struct plan *plan) {
         return is_opaque ? eski_classic_conflict(&request->error) : ESK_OK;
     }
     if (has_classic || plan->state->membership.member_count > 0 ||
-        (plan->group != NULL && plan->group->queue_members != NULL)) {
+        (plan->group != nullptr && plan->group->queue_members != nullptr)) {
         return esk_fail(&request->error, ESK_ERR_CONFLICT,
                         "the group has members: stop them before you change its offsets");
     }
-    if (plan->group != NULL && (plan->group->commits_out > 0 || plan->group->busy)) {
+    if (plan->group != nullptr && (plan->group->commits_out > 0 || plan->group->busy)) {
         return esk_fail(
             &request->error, ESK_ERR_CONFLICT,
             "a client is committing to the group or joining it; stop that client, and try again");
@@ -149,14 +149,14 @@ static enum esk_err check_former_owner(struct plan *plan, const struct esk_topic
         eski_member_has_partition(plan->state, id, topic->topic_id, item->partition)) {
         return ESK_OK;
     }
-    if (old != NULL && item->offset < old->offset) {
+    if (old != nullptr && item->offset < old->offset) {
         return esk_fail(error, ESK_ERR_NOT_HELD,
                         "the member no longer has %s/%u, where the group has already committed "
                         "offset %" PRIu64
                         "; join again, or leave out member_id to move the group back",
                         topic->name, item->partition, old->offset);
     }
-    plan->awaits_commits = plan->group != NULL && plan->group->commits_out > 0;
+    plan->awaits_commits = plan->group != nullptr && plan->group->commits_out > 0;
     return ESK_OK;
 }
 
@@ -166,7 +166,7 @@ static enum esk_err check_deleted(const struct plan *plan, const struct esk_comm
                                   struct esk_error *error) {
     const struct esk_catalogue *catalogue = &plan->shard->catalogue;
     const struct esk_topic *topic = esk_catalogue_topic(catalogue, item->topic_id);
-    if (topic != NULL ? topic->deleted : item->topic_id < catalogue->next_group) {
+    if (topic != nullptr ? topic->deleted : item->topic_id < catalogue->next_group) {
         return ESK_OK;
     }
     return esk_fail(error, ESK_ERR_UNAVAILABLE,
@@ -182,10 +182,10 @@ static enum esk_err plan_item(struct plan *plan, struct esk_commit_item *item,
     /* A seek that creates its group commits plainly, with ESK_NO_COMMIT in `previous`. */
     bool has_id = plan->batch->rule == ESK_COMMIT_PLAIN && item->topic_id != 0 &&
                   item->previous != ESK_NO_COMMIT;
-    if (has_id && (topic == NULL || topic->topic_id != item->topic_id)) {
+    if (has_id && (topic == nullptr || topic->topic_id != item->topic_id)) {
         return check_deleted(plan, item, error);
     }
-    if (topic == NULL || (is_view && !plan->batch->finds_offsets_view)) {
+    if (topic == nullptr || (is_view && !plan->batch->finds_offsets_view)) {
         return eski_unknown_topic(item->topic, error);
     }
     if (item->partition >=
@@ -195,12 +195,12 @@ static enum esk_err plan_item(struct plan *plan, struct esk_commit_item *item,
     if (item->metadata.size > ESK_COMMIT_METADATA_BYTES_MAX) {
         return ESK_ERR_TOO_LARGE;
     }
-    if (plan->may_read_all || esk_u64_map_get(&plan->read_topics, topic->topic_id) != NULL) {
+    if (plan->may_read_all || esk_u64_map_get(&plan->read_topics, topic->topic_id) != nullptr) {
         return ESK_ERR_GROUP_READS_TOPIC;
     }
     const struct esk_committed *old =
-        plan->state == NULL
-            ? NULL
+        plan->state == nullptr
+            ? nullptr
             : esk_commits_find(&plan->state->commits, topic->topic_id, item->partition);
     if (plan->batch->rule == ESK_COMMIT_SEEK && item->previous != esk_committed_position(old)) {
         return esk_fail(
@@ -212,9 +212,9 @@ static enum esk_err plan_item(struct plan *plan, struct esk_commit_item *item,
         return ESK_ERR_NOT_HELD;
     }
     size_t bytes = sizeof(*old) + item->metadata.size;
-    size_t old_bytes = old == NULL ? 0 : sizeof(*old) + old->metadata.size;
+    size_t old_bytes = old == nullptr ? 0 : sizeof(*old) + old->metadata.size;
     bool always_fits = commit_of_item(plan, item).offset == ESK_NO_COMMIT ||
-                       (old != NULL && item->metadata.size <= SHORT_METADATA_BYTES);
+                       (old != nullptr && item->metadata.size <= SHORT_METADATA_BYTES);
     plan->bytes += bytes;
     const struct change change = {topic->topic_id, item, bytes > old_bytes && !always_fits};
     plan->added_bytes += change.needs_memory ? bytes - old_bytes : 0;
@@ -262,7 +262,7 @@ static enum esk_err plan_items(struct plan *plan) {
     for (size_t i = 0; i < batch->count; i++) {
         struct esk_commit_item *item = &batch->items[i];
         if (item->err == ESK_OK) {
-            item->err = plan_item(plan, item, is_all_or_none ? error : NULL);
+            item->err = plan_item(plan, item, is_all_or_none ? error : nullptr);
         }
         if (item->err != ESK_OK && is_all_or_none) {
             return item->err;
@@ -337,15 +337,15 @@ static void on_committed(struct esk_submit *submit, enum esk_err err) {
         eski_coordinator_ops_resume(&coordinator->suspended_commits);
     }
     const struct esk_consumer_group_state *state =
-        err == ESK_OK ? eski_consumer_group_get_state(job->group) : NULL;
-    if (state != NULL) {
+        err == ESK_OK ? eski_consumer_group_get_state(job->group) : nullptr;
+    if (state != nullptr) {
         esk_consumer_group_note_committer((struct esk_consumer_group_state *)state,
                                           job->batch->committer);
     }
-    if (state != NULL && state->is_queue) {
+    if (state != nullptr && state->is_queue) {
         esk_log_watches_on_queue_change(coordinator->shard, esk_consumer_group_name(state));
     }
-    if (state != NULL && job->batch->rule == ESK_COMMIT_SEEK) {
+    if (state != nullptr && job->batch->rule == ESK_COMMIT_SEEK) {
         for (size_t i = 0; i < state->commits.count; i++) {
             state->commits.items[i].recent_offsets = 0; /* A seek consumes nothing. */
         }
@@ -362,7 +362,7 @@ static void submit_plan(struct eski_commit_op *job, struct plan *plan) {
     job->group =
         eski_consumer_group_obtain(plan->shard, job->batch->request.group, job->op.partition);
     job->group->commits_out++;
-    job->growing_bytes = plan->added_bytes + (plan->state == NULL ? NEW_GROUP_BYTES_MAX : 0);
+    job->growing_bytes = plan->added_bytes + (plan->state == nullptr ? NEW_GROUP_BYTES_MAX : 0);
     job->group->coordinator->growing_bytes += job->growing_bytes;
     job->submit = (struct esk_submit){
         .kind = ESK_ENTRY_OFFSETS,
@@ -389,8 +389,8 @@ void eski_commit_batch_run(struct eski_coordinator_op *op) {
         .state = eski_coordinator_op_group_state(op),
         .group = eski_consumer_group_find(op->coordinator, op->request->group),
     };
-    if (job->batch->rule == ESK_COMMIT_SEEK && plan.group != NULL &&
-        plan.group->scan_waiters != NULL) {
+    if (job->batch->rule == ESK_COMMIT_SEEK && plan.group != nullptr &&
+        plan.group->scan_waiters != nullptr) {
         eski_coordinator_op_suspend(op, plan.group->scan_waiters);
         return;
     }

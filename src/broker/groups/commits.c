@@ -68,6 +68,6 @@ void esk_broker_offset_fetch(struct esk_broker_shard *shard, struct esk_offset_f
 
 void esk_offset_fetch_fini(struct esk_offset_fetch *fetch) {
     esk_arena_fini(&fetch->arena);
-    fetch->offsets = NULL;
+    fetch->offsets = nullptr;
     fetch->count = 0;
 }

@@ -28,7 +28,7 @@ struct esk_offset_fetch {
     struct esk_slice topic; /* Empty selects all topics. */
     uint64_t owner;         /* As in struct esk_offset_commit. */
     bool admin;
-    /* Only topics that this caller may read are returned; NULL returns all. */
+    /* Only topics that this caller may read are returned; nullptr returns all. */
     const struct esk_caller *caller;
     void (*done)(struct esk_offset_fetch *fetch, enum esk_err err);
     /* Output: the commits, sorted by topic and partition. esk_offset_fetch_fini frees them. */

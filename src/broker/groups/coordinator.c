@@ -17,7 +17,7 @@ struct eski_consumer_group *eski_consumer_group_find(const struct esk_broker_sha
 struct eski_consumer_group *eski_consumer_group_obtain(struct esk_broker_shard *shard,
                                                        struct esk_slice name, uint32_t partition) {
     struct eski_consumer_group *group = eski_consumer_group_find(shard, name);
-    if (group == NULL) {
+    if (group == nullptr) {
         group = esk_alloc_zeroed(1, sizeof(*group) + name.size);
         group->coordinator = shard->owned->coordinator;
         group->partition = partition;
@@ -32,9 +32,9 @@ struct eski_consumer_group *eski_consumer_group_obtain(struct esk_broker_shard *
 }
 
 static void group_destroy(struct eski_consumer_group *group) {
-    eski_member_sessions_drop(group, NULL);
+    eski_member_sessions_drop(group, nullptr);
     esk_u64_map_fini(&group->sessions);
-    if (group->classic != NULL) {
+    if (group->classic != nullptr) {
         eski_classic_destroy(group);
     }
     esk_rebalance_history_fini(&group->history);
@@ -59,10 +59,10 @@ void eski_consumer_group_delete_idle(struct eski_consumer_group *group) {
 void eski_consumer_group_check_topic_growth(struct eski_consumer_group *group) {
     const struct esk_consumer_group_state *state = eski_consumer_group_get_state(group);
     const struct esk_catalogue *catalogue = &group->coordinator->shard->catalogue;
-    for (uint32_t t = 0; state != NULL && t < state->membership.topic_count; t++) {
+    for (uint32_t t = 0; state != nullptr && t < state->membership.topic_count; t++) {
         const struct esk_group_topic *read = &state->membership.topics[t];
         const struct esk_topic *topic = esk_catalogue_topic(catalogue, read->id);
-        if (topic != NULL && !topic->deleted && topic->partition_count > read->partition_count) {
+        if (topic != nullptr && !topic->deleted && topic->partition_count > read->partition_count) {
             eski_consumer_group_enqueue_internal(group, ESKI_REBALANCE, 0);
             return;
         }
@@ -88,7 +88,7 @@ void eski_consumer_group_enqueue(struct eski_consumer_group *group, struct eski_
  * their rebalance count is still reported. */
 void eski_consumer_group_release_if_idle(struct eski_consumer_group *group) {
     const struct esk_consumer_group_state *state = eski_consumer_group_get_state(group);
-    if (eski_consumer_group_is_idle(group) && (state == NULL || state->generation == 0)) {
+    if (eski_consumer_group_is_idle(group) && (state == nullptr || state->generation == 0)) {
         ESK_ASSERT(group->sessions.count == 0 || !eski_consumer_group_is_coordinated(group));
         esk_map_remove(&group->coordinator->groups, eski_consumer_group_name(group));
         group_destroy(group);
@@ -98,7 +98,7 @@ void eski_consumer_group_release_if_idle(struct eski_consumer_group *group) {
 void eski_consumer_group_run_next(struct eski_consumer_group *group) {
     ESK_ASSERT(esk_executor_is_current(&group->coordinator->shard->loop->executor));
     struct esk_link *first = esk_list_first(&group->queue);
-    if (first == NULL) {
+    if (first == nullptr) {
         group->busy = false;
         eski_operation_end(group->coordinator->shard);
         eski_consumer_group_release_if_idle(group);
@@ -112,7 +112,7 @@ void eski_consumer_group_run_next(struct eski_consumer_group *group) {
 bool eski_group_coordinator_defer_op(struct esk_broker_shard *shard, struct esk_slice name,
                                      struct esk_mail *mail) {
     struct eski_consumer_group *group = eski_consumer_group_find(shard, name);
-    if (group == NULL || !(group->deleting || group->is_converting)) {
+    if (group == nullptr || !(group->deleting || group->is_converting)) {
         return false;
     }
     mail->next = group->waiting;
@@ -122,15 +122,15 @@ bool eski_group_coordinator_defer_op(struct esk_broker_shard *shard, struct esk_
 
 void eski_consumer_group_resume_ops(struct eski_consumer_group *group) {
     struct esk_mail *waiting = group->waiting;
-    struct esk_mail *in_order = NULL;
-    group->waiting = NULL;
-    while (waiting != NULL) {
+    struct esk_mail *in_order = nullptr;
+    group->waiting = nullptr;
+    while (waiting != nullptr) {
         struct esk_mail *next = waiting->next;
         waiting->next = in_order;
         in_order = waiting;
         waiting = next;
     }
-    while (in_order != NULL) {
+    while (in_order != nullptr) {
         struct esk_mail *next = in_order->next;
         esk_post(&group->coordinator->shard->loop->executor, in_order);
         in_order = next;
@@ -166,12 +166,12 @@ static bool end_term(struct esk_broker_shard *shard, uint32_t partition) {
     size_t position = 0;
     void *value;
     bool is_over = true;
-    while (esk_map_next(groups, &position, NULL, &value)) {
+    while (esk_map_next(groups, &position, nullptr, &value)) {
         struct eski_consumer_group *group = value;
         if (group->partition != partition) {
             continue;
         }
-        eski_member_sessions_drop(group, NULL);
+        eski_member_sessions_drop(group, nullptr);
         eski_classic_abandon(group);
         if (eski_consumer_group_is_idle(group)) {
             idle[count++] = group;
@@ -194,10 +194,10 @@ void eski_group_coordinator_start(struct esk_broker_shard *shard) {
 void eski_group_coordinator_on_topic_deleted(struct esk_broker_shard *shard, uint32_t partition) {
     size_t position = 0;
     void *value;
-    while (esk_map_next(&shard->owned->coordinator->groups, &position, NULL, &value)) {
+    while (esk_map_next(&shard->owned->coordinator->groups, &position, nullptr, &value)) {
         struct eski_consumer_group *group = value;
         const struct esk_consumer_group_state *state = eski_consumer_group_get_state(group);
-        if (group->partition == partition && state != NULL && !group->deleting &&
+        if (group->partition == partition && state != nullptr && !group->deleting &&
             state->membership.member_count > 0 && state->generation != group->generation) {
             group->generation = state->generation;
             /* The rebalance round may write nothing, but the members must still be notified. */
@@ -216,7 +216,7 @@ void eski_group_coordinator_on_topic_deleted(struct esk_broker_shard *shard, uin
 void eski_group_coordinator_on_topic_grown(struct esk_broker_shard *shard) {
     size_t position = 0;
     void *group;
-    while (esk_map_next(&shard->owned->coordinator->groups, &position, NULL, &group)) {
+    while (esk_map_next(&shard->owned->coordinator->groups, &position, nullptr, &group)) {
         eski_consumer_group_check_topic_growth(group);
     }
 }
@@ -248,9 +248,9 @@ void eski_group_coordinator_stop(struct esk_broker_shard *shard) {
     esk_timer_stop(shard->loop, &shard->owned->coordinator->expiry_timer);
     size_t position = 0;
     void *value;
-    while (esk_map_next(&shard->owned->coordinator->groups, &position, NULL, &value)) {
+    while (esk_map_next(&shard->owned->coordinator->groups, &position, nullptr, &value)) {
         struct eski_consumer_group *group = value;
-        if (group->classic != NULL) {
+        if (group->classic != nullptr) {
             eski_classic_stop(group);
         }
     }
@@ -258,12 +258,12 @@ void eski_group_coordinator_stop(struct esk_broker_shard *shard) {
 
 void eski_group_coordinator_fini(struct esk_broker_shard *shard) {
     struct eski_group_coordinator *coordinator = shard->owned->coordinator;
-    if (coordinator == NULL) {
+    if (coordinator == nullptr) {
         return;
     }
     size_t position = 0;
     void *group;
-    while (esk_map_next(&coordinator->groups, &position, NULL, &group)) {
+    while (esk_map_next(&coordinator->groups, &position, nullptr, &group)) {
         group_destroy(group);
     }
     esk_map_fini(&coordinator->groups);
@@ -272,5 +272,5 @@ void eski_group_coordinator_fini(struct esk_broker_shard *shard) {
     esk_deadlines_fini(&coordinator->deadlines);
     esk_topic_directory_release(coordinator->directory);
     free(coordinator);
-    shard->owned->coordinator = NULL;
+    shard->owned->coordinator = nullptr;
 }

@@ -36,7 +36,7 @@ static void block_later_ops(struct eski_coordinator_op *op) {
 
 static void admit_in_order(struct eski_coordinator_op *op) {
     struct eski_coordinator_op *earlier = esk_map_get(blocking_ops(op), op->request->group);
-    if (earlier != NULL && op->rpc.kind->is_ordered) {
+    if (earlier != nullptr && op->rpc.kind->is_ordered) {
         esk_list_append(&earlier->blocked, &op->link);
     } else {
         on_arrived(&op->mail);
@@ -142,11 +142,11 @@ static void complete_request(struct esk_rpc *rpc, enum esk_err err) {
 void eski_coordinator_op_send(struct esk_broker_shard *home, struct eski_coordinator_op *op) {
     static const struct esk_rpc_kind local_kind = {.serve = eski_coordinator_op_serve};
     struct esk_rpc *rpc = &op->rpc;
-    rpc->kind = rpc->kind != NULL ? rpc->kind : &local_kind;
-    rpc->done = rpc->done != NULL ? rpc->done : complete_request;
+    rpc->kind = rpc->kind != nullptr ? rpc->kind : &local_kind;
+    rpc->done = rpc->done != nullptr ? rpc->done : complete_request;
     rpc->is_bundled = op->request->is_bundled;
     rpc->group_id = eski_coordinator_raft_group(home, op->request->group);
-    if (op->request->no_forwarding || rpc->kind->request == NULL || home->transport == NULL) {
+    if (op->request->no_forwarding || rpc->kind->request == nullptr || home->transport == nullptr) {
         eski_rpc_send_local(home, rpc, &op->dispatch);
     } else {
         esk_rpc_send(home, rpc);
@@ -176,7 +176,7 @@ void eski_coordinator_op_assign_owner(struct eski_coordinator_op *op) {
     op->owner_assignment.owner =
         eski_consumer_group_next_owner(op->coordinator, request->group, request->owner);
     op->owner_assignment.admin = request->admin;
-    op->owner_assignment.is_new_group = eski_coordinator_op_group_state(op) == NULL;
+    op->owner_assignment.is_new_group = eski_coordinator_op_group_state(op) == nullptr;
     op->owner_assignment.is_adopted =
         !request->admin && op->owner_assignment.owner == request->owner &&
         eski_consumer_group_has_state(op->coordinator, request->group) &&
@@ -189,13 +189,13 @@ void eski_coordinator_op_assign_owner(struct eski_coordinator_op *op) {
 static bool creates_without_claim(const struct eski_coordinator_op *op) {
     const struct esk_broker *broker = op->coordinator->broker;
     return op->request->owner == 0 && broker->options.auth_required &&
-           eski_coordinator_op_group_state(op) == NULL &&
+           eski_coordinator_op_group_state(op) == nullptr &&
            !esk_owners_has_row(&op->coordinator->catalogue.owners, op->request->group);
 }
 
 bool eski_coordinator_op_ensure_owner(struct eski_coordinator_op *op) {
     struct esk_group_request *request = op->request;
-    if (eski_coordinator_op_group_state(op) == NULL &&
+    if (eski_coordinator_op_group_state(op) == nullptr &&
         eski_check_new_name(request->group, &request->error) != ESK_OK) {
         eski_coordinator_op_complete(op, ESK_ERR_GROUP_NAME);
         return false;

@@ -67,7 +67,7 @@ void eski_coordinator_ops_resume(struct esk_link *list);
 /* Runs the ops that queue behind an ordered op. Call this when the op has submitted its entry. */
 void eski_coordinator_op_unblock(struct eski_coordinator_op *op);
 
-/* Returns the group's replicated state, or NULL if it has none. */
+/* Returns the group's replicated state, or nullptr if it has none. */
 static inline const struct esk_consumer_group_state *
 eski_coordinator_op_group_state(const struct eski_coordinator_op *op) {
     return esk_offsets_group(op->coordinator->owned->offsets[op->partition], op->request->group);

@@ -18,7 +18,7 @@ struct esk_limit_usage eski_assignment_memory(const struct esk_broker_shard *sha
 struct esk_limit_usage eski_member_state_memory(const struct esk_broker_shard *shard);
 /* Returns whether the memory for this shard's groups has room for a new group with `bytes`. */
 bool eski_groups_have_room(const struct esk_broker_shard *shard, size_t bytes);
-/* Returns whether a group may grow by `bytes`. `state` is NULL for a new group. */
+/* Returns whether a group may grow by `bytes`. `state` is nullptr for a new group. */
 bool eski_group_has_room(const struct esk_broker_shard *shard,
                          const struct esk_consumer_group_state *state, size_t bytes);
 /* The same, but a lack of room is not counted as a refusal. */
@@ -80,7 +80,7 @@ enum esk_err eski_consumer_group_authorize_control(const struct esk_broker_shard
 void eski_expiry_arm(struct eski_group_coordinator *coordinator);
 
 /* Adds the topics that the group's members subscribe to, keyed by id, to `topics` (views.c).
- * `state` and `group` may be NULL. */
+ * `state` and `group` may be nullptr. */
 void eski_consumer_group_subscribed_topics(const struct esk_broker_shard *shard,
                                            const struct esk_consumer_group_state *state,
                                            const struct eski_consumer_group *group,

@@ -72,7 +72,7 @@ struct eski_member_session {
     uint64_t topics_fingerprint; /* That of the last topic directory without a recreated topic. */
     /* The group's revision when a rebalance round last found no update for this member. */
     uint64_t idle_revision;
-    struct esk_block *task_offsets; /* A streams member's last report, or NULL. */
+    struct esk_block *task_offsets; /* A streams member's last report, or nullptr. */
 };
 
 #define ESKI_FORMER_TOPICS_MAX 4
@@ -87,18 +87,19 @@ struct eski_consumer_group {
      * batched. */
     struct esk_mail mail;
     bool busy;                   /* A change is in progress. */
-    struct esk_classic *classic; /* NULL without joined or pending classic members. */
+    struct esk_classic *classic; /* nullptr without joined or pending classic members. */
     /* The number of offset commit entries that are submitted but not finished. */
     unsigned commits_out;
-    /* A share group's members (queues/members.h); NULL unless broker/queues is using the group. */
+    /* A share group's members (queues/members.h); nullptr unless broker/queues is using the group.
+     */
     struct esk_map *queue_members;
-    /* Not NULL while the share group stores only its scheduler's findings. A seek or a deletion
+    /* Not nullptr while the share group stores only its scheduler's findings. A seek or a deletion
      * then waits in this list, because it would take that write for a worker's. */
     struct esk_link *scan_waiters;
     bool deleting;
     /* A rebalance round is converting the classic group to a server-assigned group. */
     bool is_converting;
-    /* A rebalance round's result that is submitted but not applied yet, or NULL. */
+    /* A rebalance round's result that is submitted but not applied yet, or nullptr. */
     const struct esk_membership *submitted;
     uint64_t revision; /* Incremented whenever the coordinator observes a change of state. */
     /* Identifies the topic directory (the topics and their partition counts) that the target
@@ -135,7 +136,7 @@ struct eski_group_coordinator {
     struct esk_timer expiry_timer;
     uint32_t expiry_turns;
     size_t task_offset_bytes;              /* Of all sessions. */
-    struct esk_topic_directory *directory; /* NULL until it is first needed. */
+    struct esk_topic_directory *directory; /* nullptr until it is first needed. */
     /* The dead-letter writers of share groups, by group name. broker/queues frees the map. */
     struct esk_map dead_letter_writers;
     struct esk_map schedulers;    /* Likewise; see broker/queues/scheduler.c. */
@@ -168,7 +169,7 @@ bool eski_group_coordinator_defer_op(struct esk_broker_shard *shard, struct esk_
 static inline struct esk_slice eski_consumer_group_name(const struct eski_consumer_group *group) {
     return esk_slice(group->name, group->name_size);
 }
-/* Returns the group's replicated state, or NULL if it has none. */
+/* Returns the group's replicated state, or nullptr if it has none. */
 static inline const struct esk_consumer_group_state *
 eski_consumer_group_get_state(const struct eski_consumer_group *group) {
     return esk_offsets_group(group->coordinator->shard->owned->offsets[group->partition],
@@ -176,7 +177,7 @@ eski_consumer_group_get_state(const struct eski_consumer_group *group) {
 }
 
 /* Returns the first of the partitions that the group begins at their log start, or the topic's
- * partition count if there are none (added_partitions.c). `state` may be NULL. */
+ * partition count if there are none (added_partitions.c). `state` may be nullptr. */
 uint32_t eski_first_added_partition(const struct esk_broker_shard *shard,
                                     const struct esk_consumer_group_state *state,
                                     const struct esk_topic *topic);
@@ -193,18 +194,19 @@ static inline bool eski_consumer_group_is_coordinated(const struct eski_consumer
     return esk_coordinator_term_is_active(group->coordinator->shard, group->partition);
 }
 
-/* Returns whether the group has classic members. `group` may be NULL. */
+/* Returns whether the group has classic members. `group` may be nullptr. */
 static inline bool eski_has_classic_members(const struct eski_consumer_group *group) {
-    return group != NULL && group->classic != NULL && esk_classic_is_occupied(group->classic);
+    return group != nullptr && group->classic != nullptr && esk_classic_is_occupied(group->classic);
 }
 static inline bool eski_consumer_group_is_idle(const struct eski_consumer_group *group) {
-    return !group->busy && group->commits_out == 0 && group->classic == NULL &&
-           group->queue_members == NULL;
+    return !group->busy && group->commits_out == 0 && group->classic == nullptr &&
+           group->queue_members == nullptr;
 }
-/* Returns whether the group is a share group. Either argument may be NULL. */
+/* Returns whether the group is a share group. Either argument may be nullptr. */
 static inline bool eski_is_queue(const struct esk_consumer_group_state *state,
                                  const struct eski_consumer_group *group) {
-    return (state != NULL && state->is_queue) || (group != NULL && group->queue_members != NULL);
+    return (state != nullptr && state->is_queue) ||
+           (group != nullptr && group->queue_members != nullptr);
 }
 static inline struct esk_partition *eski_offsets_log(const struct esk_broker_shard *shard,
                                                      uint32_t partition) {
@@ -214,7 +216,7 @@ static inline uint64_t eski_now_ms(const struct esk_broker_shard *shard) {
     return esk_loop_now_ns(shard->loop) / ESK_NS_PER_MS;
 }
 
-/* Returns the group's in-memory part, or NULL if it has none. */
+/* Returns the group's in-memory part, or nullptr if it has none. */
 struct eski_consumer_group *eski_consumer_group_find(const struct esk_broker_shard *shard,
                                                      struct esk_slice name);
 struct eski_consumer_group *eski_consumer_group_obtain(struct esk_broker_shard *shard,

@@ -90,11 +90,11 @@ static enum esk_err check_deletion(const struct eski_consumer_group *group,
                                               &job->error) != ESK_OK) {
         return ESK_ERR_FORBIDDEN;
     }
-    if (state != NULL && state->membership.member_count > 0) {
+    if (state != nullptr && state->membership.member_count > 0) {
         return esk_fail(&job->error, ESK_ERR_CONFLICT, "the group has %u members; stop them first",
                         state->membership.member_count);
     }
-    if (group->queue_members != NULL) {
+    if (group->queue_members != nullptr) {
         return esk_fail(
             &job->error, ESK_ERR_CONFLICT,
             "the share group has members or requests in progress; stop its workers first");
@@ -102,7 +102,8 @@ static enum esk_err check_deletion(const struct eski_consumer_group *group,
     if (eski_has_classic_members(group)) {
         return eski_classic_conflict(&job->error);
     }
-    if (state == NULL && group->classic == NULL && !eski_can_purge_staged(shard, job->group) &&
+    if (state == nullptr && group->classic == nullptr &&
+        !eski_can_purge_staged(shard, job->group) &&
         !esk_owners_has_row(&shard->catalogue.owners, job->group)) {
         return eski_unknown_group_error(job->group, &job->error);
     }
@@ -114,7 +115,7 @@ void eski_consumer_group_delete_start(struct eski_consumer_group *group) {
     struct eski_member_job *job = ESK_CONTAINER(link, struct eski_member_job, link);
     esk_list_remove(link);
     enum esk_err err = ESK_OK;
-    if (job->operation != NULL) {
+    if (job->operation != nullptr) {
         err = check_deletion(group, job);
     }
     if (err != ESK_OK) {
@@ -130,8 +131,8 @@ void eski_consumer_group_delete_start(struct eski_consumer_group *group) {
     const struct esk_broker_shard *shard = group->coordinator->shard;
     struct esk_slice name = eski_consumer_group_name(group);
     /* Staged offsets survive the expiry of a group, but not its deletion by a client. */
-    bool purges = job->operation != NULL;
-    if (eski_consumer_group_get_state(group) == NULL &&
+    bool purges = job->operation != nullptr;
+    if (eski_consumer_group_get_state(group) == nullptr &&
         !(purges && eski_can_purge_staged(shard, name))) {
         release_owner(deletion);
         return;

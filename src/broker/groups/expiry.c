@@ -72,8 +72,8 @@ static bool is_expired(const struct sweep *sweep, const struct esk_committed *co
 
 /* The commits of queues, and of groups whose last members used HTTP or ES01, never expire. */
 static bool keeps_commits(const struct esk_consumer_group_state *state) {
-    bool was_http_last = state->generation > 0 && state->classic_metadata == NULL &&
-                         state->membership.group_metadata == NULL;
+    bool was_http_last = state->generation > 0 && state->classic_metadata == nullptr &&
+                         state->membership.group_metadata == nullptr;
     return was_http_last || state->is_queue;
 }
 
@@ -99,7 +99,7 @@ bool esk_commit_is_dormant(const struct esk_broker_shard *shard,
 static bool outlasts_retention(struct sweep *sweep, const struct esk_consumer_group_state *state,
                                const struct esk_committed *commit) {
     const struct esk_topic *topic = esk_catalogue_topic(&sweep->shard->catalogue, commit->topic);
-    if (!esk_commit_is_dormant(sweep->shard, state, commit) || topic == NULL || topic->deleted ||
+    if (!esk_commit_is_dormant(sweep->shard, state, commit) || topic == nullptr || topic->deleted ||
         commit->partition >= topic->groups.count ||
         esk_committed_position(commit) == ESK_NO_COMMIT) {
         return false;
@@ -113,8 +113,8 @@ static bool outlasts_retention(struct sweep *sweep, const struct esk_consumer_gr
     size_t position = (uintptr_t)esk_u64_map_get(&sweep->positions, group_id);
     if (sweep->has_log_starts) {
         const struct esk_offset_query *query =
-            position > 0 ? &sweep->log_starts.items[position - 1] : NULL;
-        return query == NULL || query->err != ESK_OK || commit->offset >= query->start_offset;
+            position > 0 ? &sweep->log_starts.items[position - 1] : nullptr;
+        return query == nullptr || query->err != ESK_OK || commit->offset >= query->start_offset;
     }
     if (position == 0) {
         const struct esk_offset_query query = {.topic = esk_slice(topic->name, topic->name_size),
@@ -132,7 +132,7 @@ static bool begins_retention(const struct sweep *sweep, const struct esk_committ
         return false;
     }
     const struct esk_topic *topic = esk_catalogue_topic(&sweep->shard->catalogue, commit->topic);
-    return topic != NULL && !esk_topic_is_following(topic);
+    return topic != nullptr && !esk_topic_is_following(topic);
 }
 
 static void removed(struct esk_submit *submit, enum esk_err err) {
@@ -167,7 +167,7 @@ static void submit_entry(struct sweep *sweep, struct esk_slice name, struct esk_
 /* Returns whether the group has members, and their subscriptions are known and not changing. */
 static bool has_settled_members(const struct esk_consumer_group_state *state,
                                 const struct eski_consumer_group *group) {
-    if (group == NULL || group->busy || group->deleting || group->is_converting) {
+    if (group == nullptr || group->busy || group->deleting || group->is_converting) {
         return false;
     }
     if (!eski_has_classic_members(group)) {
@@ -188,7 +188,7 @@ static void add_named_topics(const struct esk_broker_shard *shard,
             esk_member_state_of(&membership->members[m]).attributes[ESK_ATTRIBUTE_TOPICS];
         for (struct esk_slice name; esk_texts_next(&names, &name);) {
             struct esk_topic *topic = esk_topic_or_view_named(shard, name);
-            if (topic != NULL) {
+            if (topic != nullptr) {
                 esk_u64_map_put(topics, topic->topic_id, topic);
             }
         }
@@ -206,7 +206,7 @@ static void sweep_running_group(struct sweep *sweep, const struct esk_consumer_g
     add_named_topics(sweep->shard, &state->membership, &subscribed);
     for (size_t i = 0; i < state->commits.count && count < COMMITS_PER_ENTRY; i++) {
         struct esk_committed commit = state->commits.items[i];
-        if (esk_u64_map_get(&subscribed, commit.topic) == NULL &&
+        if (esk_u64_map_get(&subscribed, commit.topic) == nullptr &&
             (started_ms == 0 ? can_expire(&commit) : is_expired(sweep, &commit, started_ms))) {
             commit.metadata = esk_slice("", 0);
             esk_buffer_append(&expired, &commit, sizeof(commit));
@@ -267,7 +267,7 @@ static void sweep_group(void *context, const struct esk_consumer_group_state *st
         return;
     }
     if (state->membership.member_count == 0 &&
-        (group == NULL || eski_consumer_group_is_idle(group))) {
+        (group == nullptr || eski_consumer_group_is_idle(group))) {
         sweep_empty_group(sweep, state);
     } else if (has_settled_members(state, group)) {
         sweep_running_group(sweep, state, group);
@@ -323,7 +323,7 @@ void eski_expiry_arm(struct eski_group_coordinator *coordinator) {
     struct esk_broker_shard *shard = coordinator->shard;
     uint64_t pause_ns = round_ms(shard) * ESK_NS_PER_MS / shard->broker->options.offset_partitions;
 #ifdef ESK_TEST_HOOKS
-    pause_ns = getenv("ESKER_QUICK_EXPIRY") != NULL ? 10 * ESK_NS_PER_MS : pause_ns;
+    pause_ns = getenv("ESKER_QUICK_EXPIRY") != nullptr ? 10 * ESK_NS_PER_MS : pause_ns;
 #endif
     coordinator->expiry_timer.run = sweep_next;
     esk_timer_start(shard->loop, &coordinator->expiry_timer,

@@ -6,15 +6,16 @@
 
 const struct esk_group_member *eski_member_named(const struct esk_consumer_group_state *state,
                                                  struct esk_slice name) {
-    uint32_t at = state == NULL ? 0 : esk_member_state_find(&state->membership, name);
-    return state == NULL || at == state->membership.member_count ? NULL
-                                                                 : &state->membership.members[at];
+    uint32_t at = state == nullptr ? 0 : esk_member_state_find(&state->membership, name);
+    return state == nullptr || at == state->membership.member_count
+               ? nullptr
+               : &state->membership.members[at];
 }
 
 enum esk_err eski_server_assigned_check_epoch(const struct esk_consumer_group_state *state,
                                               const struct esk_member_identity *identity) {
     const struct esk_group_member *member = eski_member_named(state, identity->id);
-    if (member == NULL) {
+    if (member == nullptr) {
         return ESK_ERR_UNKNOWN_MEMBER;
     }
     const struct esk_member_state member_state = esk_member_state_of(member);
@@ -36,7 +37,7 @@ static bool holds_all_items(struct eski_consumer_group *group,
     for (size_t i = 0; i < batch->count; i++) {
         const struct esk_listed_topic *topic =
             esk_map_get(&directory->by_name, batch->items[i].topic);
-        if (topic != NULL) {
+        if (topic != nullptr) {
             esk_partition_set_add(&heap, topic->id, batch->items[i].partition);
         }
     }
@@ -57,7 +58,7 @@ enum esk_err eski_server_assigned_check_commit(struct eski_consumer_group *group
     const struct esk_member_identity *identity = &batch->member;
     /* A submitted entry removes this member, and the commit would be applied after that entry has
      * given the member's partitions to others. */
-    if (group->submitted != NULL &&
+    if (group->submitted != nullptr &&
         esk_member_state_find(group->submitted, identity->id) == group->submitted->member_count) {
         return ESK_ERR_UNKNOWN_MEMBER;
     }

@@ -112,7 +112,7 @@ static void keep_readable(struct esk_group_view *view, const struct esk_caller *
     size_t next = 0;
     for (uint32_t t = 0; t < view->topic_count; t++) {
         const char *topic = view->topics[t];
-        bool stays = caller == NULL || esk_caller_sees_topic(caller, esk_slice_text(topic));
+        bool stays = caller == nullptr || esk_caller_sees_topic(caller, esk_slice_text(topic));
         for (; next < view->offset_count && view->offsets[next].topic == topic; next++) {
             view->offsets[offsets] = view->offsets[next];
             offsets += stays;
@@ -144,7 +144,7 @@ static void serde_which_group(struct esk_serde *serde, struct esk_rpc *rpc) {
 
 static void serde_description(struct esk_serde *serde, struct esk_rpc *rpc) {
     struct esk_group_description *description = description_of(rpc);
-    if (esk_serde_number(serde, description->view.name != NULL) != 0) {
+    if (esk_serde_number(serde, description->view.name != nullptr) != 0) {
         serde_view(serde, &description->scope, &description->view);
         serde_additions(serde, &description->scope, &description->view, 1);
     }
@@ -195,7 +195,7 @@ static void on_description_response(struct esk_rpc *rpc, enum esk_err err) {
             drop_negative_offsets(&asked->view);
         }
     }
-    if (asked->passed_barriers != NULL && asked->scope.offsets &&
+    if (asked->passed_barriers != nullptr && asked->scope.offsets &&
         (err == ESK_OK || err == ESK_ERR_NOT_FOUND)) {
         asked->passed_barriers[rpc->group_id - ESK_FIRST_OFFSET_GROUP] = true;
     }
@@ -213,7 +213,7 @@ void esk_broker_group_describe(struct esk_broker_shard *home,
     forwarded->asked = description;
     forwarded->description = *description;
     forwarded->has_passed_barrier =
-        description->passed_barriers != NULL &&
+        description->passed_barriers != nullptr &&
         description->passed_barriers[eski_coordinator_raft_group(home, description->request.group) -
                                      ESK_FIRST_OFFSET_GROUP];
     forwarded->op.rpc.kind = &eski_group_rpc;

@@ -24,20 +24,21 @@
 static const struct esk_group_member *http_member(const struct eski_consumer_group *group,
                                                   uint64_t id) {
     const struct esk_group_member *member =
-        group == NULL ? NULL : eski_member_with_id(eski_consumer_group_get_state(group), id);
-    return member != NULL && esk_member_state_of(member).group_protocol == ESK_GROUP_PROTOCOL_HTTP
+        group == nullptr ? nullptr : eski_member_with_id(eski_consumer_group_get_state(group), id);
+    return member != nullptr &&
+                   esk_member_state_of(member).group_protocol == ESK_GROUP_PROTOCOL_HTTP
                ? member
-               : NULL;
+               : nullptr;
 }
 
 void eski_member_session_renew_for_job(struct eski_consumer_group *group,
                                        const struct eski_member_job *job) {
     const struct esk_group_member *member = http_member(group, job->member_id);
-    if (member == NULL || !esk_group_member_fits(member->owner, job->owner)) {
+    if (member == nullptr || !esk_group_member_fits(member->owner, job->owner)) {
         return;
     }
     struct eski_member_session *session = esk_u64_map_get(&group->sessions, member->id);
-    if (session != NULL && job->action == ESKI_HEARTBEAT) {
+    if (session != nullptr && job->action == ESKI_HEARTBEAT) {
         session->manner = job->operation->hands_over ? ESKI_HANDS_OVER : ESKI_TAKES_AT_ONCE;
         session->released_generation =
             ESK_MAX(session->released_generation, job->operation->released_generation);
@@ -49,19 +50,19 @@ void eski_member_remember_topics(struct eski_consumer_group *group, uint64_t mem
                                  const struct eski_member_job *join) {
     const struct esk_group_member *member = http_member(group, member_id);
     struct eski_member_session *session = esk_u64_map_get(&group->sessions, member_id);
-    if (member == NULL || session == NULL) {
+    if (member == nullptr || session == nullptr) {
         return;
     }
     const struct esk_group_topic *topics = eski_consumer_group_get_state(group)->membership.topics;
     free(session->name_hashes);
-    session->name_count = join != NULL ? join->topic_count : member->topic_count;
+    session->name_count = join != nullptr ? join->topic_count : member->topic_count;
     session->name_hashes = esk_alloc_zeroed(session->name_count + 1, sizeof(uint32_t));
     session->topics_fingerprint = 0;
     for (uint32_t i = 0; i < session->name_count; i++) {
-        const struct esk_topic *topic =
-            esk_catalogue_topic(&group->coordinator->shard->catalogue,
-                                join != NULL ? join->topics[i].id : topics[member->topics[i]].id);
-        if (topic != NULL) {
+        const struct esk_topic *topic = esk_catalogue_topic(
+            &group->coordinator->shard->catalogue,
+            join != nullptr ? join->topics[i].id : topics[member->topics[i]].id);
+        if (topic != nullptr) {
             session->name_hashes[i] = esk_crc32c(0, topic->name, strlen(topic->name));
         }
     }
@@ -87,7 +88,7 @@ static bool lacks_topic(const struct eski_member_session *session,
 static bool must_rejoin(struct eski_consumer_group *group, const struct eski_member_job *job) {
     const struct esk_group_member *member = http_member(group, job->member_id);
     struct eski_member_session *session = esk_u64_map_get(&group->sessions, job->member_id);
-    if (member == NULL || session == NULL || job->operation->hands_over ||
+    if (member == nullptr || session == nullptr || job->operation->hands_over ||
         !esk_group_member_fits(member->owner, job->owner)) {
         return false;
     }
@@ -97,7 +98,7 @@ static bool must_rejoin(struct eski_consumer_group *group, const struct eski_mem
     const struct esk_topic_directory *directory = eski_topic_directory_current(group->coordinator);
     size_t position = 0;
     for (void *topic; directory->fingerprint != session->topics_fingerprint &&
-                      esk_u64_map_next(&directory->by_id, &position, NULL, &topic);) {
+                      esk_u64_map_next(&directory->by_id, &position, nullptr, &topic);) {
         if (lacks_topic(session, member, topic)) {
             return true;
         }
@@ -112,9 +113,10 @@ static bool is_handed_over(const struct eski_consumer_group *group) {
     for (uint32_t m = 0; m < state->membership.member_count; m++) {
         uint64_t id = state->membership.members[m].id;
         const struct eski_member_session *session = esk_u64_map_get(&group->sessions, id);
-        bool has_released = session != NULL && (session->manner == ESKI_TAKES_AT_ONCE ||
-                                                session->released_generation >= state->generation);
-        if (!has_released && http_member(group, id) != NULL) {
+        bool has_released =
+            session != nullptr && (session->manner == ESKI_TAKES_AT_ONCE ||
+                                   session->released_generation >= state->generation);
+        if (!has_released && http_member(group, id) != nullptr) {
             return false;
         }
     }
@@ -133,24 +135,24 @@ bool eski_member_has_partition(const struct esk_consumer_group_state *state,
                                struct esk_slice member_id, uint64_t topic, uint32_t partition) {
     const struct esk_group_member *member =
         eski_member_with_id(state, eski_member_id_parse(member_id));
-    if (member == NULL) {
+    if (member == nullptr) {
         return false;
     }
     const uint64_t place = esk_topic_partition_pack(topic, partition);
-    if (member->member_state != NULL) {
+    if (member->member_state != nullptr) {
         struct esk_partition_set_cursor cursor =
             esk_partition_set_first(esk_member_state_of(member).assigned);
         return esk_partition_set_seek(&cursor, place);
     }
     const uint16_t *owner = esk_membership_owner(&state->membership, place);
-    return owner != NULL && *owner == member - state->membership.members;
+    return owner != nullptr && *owner == member - state->membership.members;
 }
 
 static void list_held(const struct esk_membership *membership,
                       const struct esk_group_member *member, struct eski_member_job *job) {
     struct esk_arena arena = {0};
     struct esk_slice partition_set =
-        member->member_state != NULL
+        member->member_state != nullptr
             ? esk_member_state_of(member).assigned
             : esk_membership_target_of(membership, (uint32_t)(member - membership->members),
                                        &arena);
@@ -168,11 +170,11 @@ static void list_held(const struct esk_membership *membership,
 
 enum esk_err eski_member_report(struct eski_consumer_group *group, struct eski_member_job *job) {
     const struct esk_group_member *member = http_member(group, job->member_id);
-    if (member == NULL && job->action == ESKI_HEARTBEAT) {
+    if (member == nullptr && job->action == ESKI_HEARTBEAT) {
         job->status = ESK_MEMBER_UNKNOWN;
         return ESK_OK;
     }
-    if (member == NULL) {
+    if (member == nullptr) {
         return job->action == ESKI_JOIN
                    ? esk_fail(&job->error, ESK_ERR_CONFLICT,
                               "member_id: the member left meanwhile; join the group again")
@@ -187,7 +189,7 @@ enum esk_err eski_member_report(struct eski_consumer_group *group, struct eski_m
     const struct esk_consumer_group_state *state = eski_consumer_group_get_state(group);
     job->generation = state->generation;
     if (job->action == ESKI_HEARTBEAT) {
-        bool has_fetched = member->member_state == NULL ||
+        bool has_fetched = member->member_state == nullptr ||
                            esk_member_state_of(member).epoch == esk_epoch_of(state->generation);
         job->status = has_fetched && job->operation->known_generation == state->generation
                           ? ESK_MEMBER_OK
@@ -205,7 +207,7 @@ enum esk_err eski_member_report(struct eski_consumer_group *group, struct eski_m
  * free, and an assignment request may release partitions. */
 static bool needs_round(struct eski_consumer_group *group, const struct eski_member_job *job) {
     const struct esk_group_member *member = http_member(group, job->member_id);
-    if (member == NULL || member->member_state == NULL ||
+    if (member == nullptr || member->member_state == nullptr ||
         !esk_group_member_fits(member->owner, job->owner)) {
         return false;
     }
@@ -222,7 +224,7 @@ void eski_member_job_start(struct eski_member_job *job) {
             eski_consumer_group_obtain(shard, job->group, job->op->partition), job);
         return;
     }
-    if (job->action == ESKI_HEARTBEAT && group != NULL) {
+    if (job->action == ESKI_HEARTBEAT && group != nullptr) {
         eski_member_session_renew_for_job(group, job);
         if (!group->busy && must_rejoin(group, job)) {
             job->action = ESKI_LEAVE;

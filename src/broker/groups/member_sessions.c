@@ -21,7 +21,7 @@
 static void arm(struct eski_group_coordinator *coordinator) {
     const struct esk_deadline *first = esk_deadlines_min(&coordinator->deadlines);
     struct esk_broker_shard *shard = coordinator->shard;
-    if (first == NULL || shard->stopping ||
+    if (first == nullptr || shard->stopping ||
         (coordinator->timer_due_ns != 0 && coordinator->timer_due_ns <= first->due_ns)) {
         return;
     }
@@ -40,7 +40,7 @@ static void refresh(struct eski_member_session *session, uint64_t in_ms) {
 void eski_member_session_set_timeout(struct eski_consumer_group *group, uint64_t member_id,
                                      uint64_t in_ms) {
     struct eski_member_session *session = esk_u64_map_get(&group->sessions, member_id);
-    if (session != NULL) {
+    if (session != nullptr) {
         refresh(session, in_ms);
     }
 }
@@ -77,14 +77,14 @@ static uint64_t pending_revocation_id(const struct eski_consumer_group *group,
 void eski_member_session_renew(struct eski_consumer_group *group,
                                const struct esk_group_member *member) {
     struct eski_member_session *session = esk_u64_map_get(&group->sessions, member->id);
-    if (session == NULL) {
+    if (session == nullptr) {
         return;
     }
     const struct esk_member_state member_state = esk_member_state_of(member);
     uint64_t now_ms = eski_now_ms(group->coordinator->shard);
     uint64_t in_ms = eski_member_session_timeout_ms(group, &member_state);
     uint64_t revocation_id =
-        member->member_state != NULL ? pending_revocation_id(group, &member_state) : 0;
+        member->member_state != nullptr ? pending_revocation_id(group, &member_state) : 0;
     uint32_t revocation_ms = member_state.rebalance_timeout_ms;
     if (session->manner == ESKI_HANDS_OVER && session->released_generation < group->generation) {
         revocation_id = session->released_generation + 1;
@@ -104,9 +104,9 @@ void eski_member_session_renew(struct eski_consumer_group *group,
 static void set_task_offsets(struct eski_member_session *session, struct esk_slice report) {
     struct eski_group_coordinator *coordinator = session->group->coordinator;
     coordinator->task_offset_bytes -=
-        session->task_offsets != NULL ? session->task_offsets->size : 0;
+        session->task_offsets != nullptr ? session->task_offsets->size : 0;
     esk_block_release(session->task_offsets);
-    session->task_offsets = NULL;
+    session->task_offsets = nullptr;
     if (report.size > 0 && coordinator->task_offset_bytes + report.size <=
                                coordinator->shard->broker->budgets.group_bytes / 4) {
         session->task_offsets = esk_block_copy(report);
@@ -118,13 +118,13 @@ void eski_member_session_keep_task_offsets(struct eski_consumer_group *group,
                                            const struct esk_group_member *member,
                                            const struct esk_server_assigned_call *call) {
     struct eski_member_session *session = esk_u64_map_get(&group->sessions, member->id);
-    if (session == NULL || call->task_offsets.data == NULL) {
+    if (session == nullptr || call->task_offsets.data == nullptr) {
         return;
     }
     const struct esk_block *before = session->task_offsets;
     struct esk_slice report = call->task_offsets;
     struct esk_arena arena = {0};
-    if (before != NULL && call->epoch != ESK_EPOCH_JOIN) {
+    if (before != nullptr && call->epoch != ESK_EPOCH_JOIN) {
         report = esk_task_offsets_update(esk_slice(before->data, before->size), report,
                                          esk_member_state_of(member).assigned, &arena);
     }
@@ -139,7 +139,7 @@ void eski_member_sessions_expire(struct esk_timer *timer) {
     coordinator->timer_due_ns = 0;
     for (unsigned i = 0; i < EXPIRE_PER_ITERATION; i++) {
         struct esk_deadline *deadline = esk_deadlines_pop(&coordinator->deadlines, now);
-        if (deadline == NULL) {
+        if (deadline == nullptr) {
             break;
         }
         struct eski_member_session *session =
@@ -158,14 +158,15 @@ void eski_member_sessions_drop(struct eski_consumer_group *group,
     uint64_t id;
     void *value;
     while (esk_u64_map_next(&group->sessions, &position, &id, &value)) {
-        if (membership == NULL || esk_membership_find(membership, id) == membership->member_count) {
+        if (membership == nullptr ||
+            esk_membership_find(membership, id) == membership->member_count) {
             gone[count++] = id;
         }
     }
     for (size_t i = 0; i < count; i++) {
         struct eski_member_session *session = esk_u64_map_remove(&group->sessions, gone[i]);
         esk_deadlines_remove(&group->coordinator->deadlines, &session->deadline);
-        set_task_offsets(session, esk_slice(NULL, 0));
+        set_task_offsets(session, esk_slice(nullptr, 0));
         free(session->name_hashes);
         free(session);
     }
@@ -176,19 +177,19 @@ void eski_member_sessions_sync(struct eski_consumer_group *group) {
     const struct esk_consumer_group_state *state = eski_consumer_group_get_state(group);
     group->revision++;
     group->is_handed_over = false;
-    group->generation = state == NULL ? 0 : state->generation;
-    for (uint32_t i = 0; state != NULL && i < state->membership.member_count; i++) {
+    group->generation = state == nullptr ? 0 : state->generation;
+    for (uint32_t i = 0; state != nullptr && i < state->membership.member_count; i++) {
         uint64_t id = state->membership.members[i].id;
-        if (esk_u64_map_get(&group->sessions, id) == NULL) {
+        if (esk_u64_map_get(&group->sessions, id) == nullptr) {
             struct eski_member_session *session = esk_alloc_zeroed(1, sizeof(*session));
             session->group = group;
             session->member_id = id;
             esk_u64_map_put(&group->sessions, id, session);
             eski_member_session_renew(group, &state->membership.members[i]);
-            eski_member_remember_topics(group, id, NULL);
+            eski_member_remember_topics(group, id, nullptr);
         }
     }
-    if (state == NULL || group->sessions.count > state->membership.member_count) {
-        eski_member_sessions_drop(group, state == NULL ? NULL : &state->membership);
+    if (state == nullptr || group->sessions.count > state->membership.member_count) {
+        eski_member_sessions_drop(group, state == nullptr ? nullptr : &state->membership);
     }
 }

@@ -47,20 +47,20 @@ static int compare_partitions(const void *a, const void *b) {
 static void name_partitions(const struct eski_member_job *job,
                             struct esk_member_operation *operation) {
     operation->partitions = esk_alloc((job->held_count + 1) * sizeof(*operation->partitions));
-    operation->names = NULL;
-    const struct esk_topic *topic = NULL;
+    operation->names = nullptr;
+    const struct esk_topic *topic = nullptr;
     for (size_t i = 0; i < job->held_count; i++) {
         const struct eski_assigned_partition *held = &job->held[i];
         if (i == 0 || held->topic != job->held[i - 1].topic) {
             topic = esk_catalogue_topic(&job->op->coordinator->catalogue, held->topic);
-            topic = topic == NULL || topic->deleted || !topic->serving ? NULL : topic;
-            if (topic != NULL) {
+            topic = topic == nullptr || topic->deleted || !topic->serving ? nullptr : topic;
+            if (topic != nullptr) {
                 operation->names =
                     esk_realloc(operation->names, (operation->name_count + 1) * sizeof(char *));
                 operation->names[operation->name_count++] = esk_text_copy(topic->name);
             }
         }
-        if (topic != NULL) {
+        if (topic != nullptr) {
             operation->partitions[operation->partition_count++] = (struct esk_member_partition){
                 operation->names[operation->name_count - 1], held->partition};
         }
@@ -94,10 +94,10 @@ static void answer_operation(struct eski_member_job *job, enum esk_err err) {
 }
 
 void eski_member_answer(struct eski_member_job *job, enum esk_err err) {
-    if (job->op != NULL) {
+    if (job->op != nullptr) {
         job->op->request->error = job->error;
     }
-    if (job->operation != NULL) {
+    if (job->operation != nullptr) {
         answer_operation(job, err); /* The job is embedded in its op, so it is not freed here. */
         return;
     }
@@ -123,7 +123,7 @@ static enum esk_err check_topics(struct esk_broker_shard *shard,
                         ESK_MEMBER_TOPICS_MAX);
     }
     for (uint32_t i = 0; i < operation->topic_count; i++) {
-        if (eski_serving_topic(shard, operation->topics[i]) == NULL) {
+        if (eski_serving_topic(shard, operation->topics[i]) == nullptr) {
             return eski_unknown_topic(operation->topics[i], error);
         }
     }
@@ -159,8 +159,8 @@ static void run_operation(struct eski_coordinator_op *op) {
     const struct eski_consumer_group *group =
         member->action == ESKI_GROUP_DELETE
             ? eski_consumer_group_find(op->coordinator, op->request->group)
-            : NULL;
-    if (group != NULL && group->scan_waiters != NULL) {
+            : nullptr;
+    if (group != nullptr && group->scan_waiters != nullptr) {
         eski_coordinator_op_suspend(op, group->scan_waiters);
         return;
     }
@@ -194,9 +194,9 @@ void eski_member_op_init(struct eski_member_op *member, struct esk_member_operat
     operation->status = ESK_MEMBER_OK;
     operation->generation = 0;
     name_member(operation, eski_member_id_parse(operation->member_id));
-    operation->partitions = NULL;
+    operation->partitions = nullptr;
     operation->partition_count = 0;
-    operation->names = NULL;
+    operation->names = nullptr;
     operation->name_count = 0;
 }
 
@@ -217,7 +217,7 @@ static void on_response(struct esk_rpc *rpc, enum esk_err err) {
     struct eski_member_op *member = ESK_CONTAINER(rpc, struct eski_member_op, op.rpc);
     struct esk_member_operation *operation = member->operation;
     bool is_idempotent = member->action == ESKI_HEARTBEAT || member->action == ESKI_ASSIGNMENT;
-    if (err == ESK_ERR_OUTCOME_UNKNOWN && is_idempotent && member->home->transport != NULL &&
+    if (err == ESK_ERR_OUTCOME_UNKNOWN && is_idempotent && member->home->transport != nullptr &&
         esk_loop_now_ns(member->home->loop) < rpc->deadline_ns) {
         eski_coordinator_op_send(member->home, &member->op);
         return;
@@ -281,8 +281,8 @@ void esk_member_operation_fini(struct esk_member_operation *operation) {
     }
     free(operation->names);
     free(operation->partitions);
-    operation->names = NULL;
-    operation->partitions = NULL;
+    operation->names = nullptr;
+    operation->partitions = nullptr;
     operation->name_count = 0;
     operation->partition_count = 0;
 }

@@ -27,7 +27,7 @@ enum esk_member_status {
 
 struct esk_member_operation {
     struct esk_slice group;
-    struct esk_slice member_id; /* NULL data in the join of a new member. */
+    struct esk_slice member_id; /* nullptr data in the join of a new member. */
     /* For a join: 1 to ESK_MEMBER_TOPICS_MAX topics. Duplicates are ignored. */
     const struct esk_slice *topics;
     uint32_t topic_count;

@@ -70,15 +70,15 @@ struct eski_assigned_partition {
 struct eski_member_job {
     struct esk_link link; /* Links the job into the group's queue or into a rebalance. */
     enum eski_member_action action;
-    struct eski_coordinator_op *op;         /* NULL if the coordinator initiated the change. */
-    struct esk_member_operation *operation; /* NULL for an internal action. */
+    struct eski_coordinator_op *op;         /* nullptr if the coordinator initiated the change. */
+    struct esk_member_operation *operation; /* nullptr for an internal action. */
     struct esk_slice group;                 /* Borrowed from the op or the group. */
     uint64_t member_id;
     uint64_t owner;
     bool admin;
     struct esk_group_topic *topics; /* For a join: the topics, sorted by id. */
     uint32_t topic_count;
-    /* The job's call in a rebalance round, or NULL if the job is a membership edit. */
+    /* The job's call in a rebalance round, or nullptr if the job is a membership edit. */
     struct esk_server_assigned_call *call;
     struct esk_server_assigned_call http_call;
     /* Outputs: */

@@ -11,7 +11,7 @@ static struct group_bytes count_bytes(const struct esk_broker_shard *shard) {
     struct group_bytes bytes = {0};
     for (uint32_t i = 0; i < shard->broker->options.offset_partitions; i++) {
         const struct esk_offsets *offsets = shard->owned->offsets[i];
-        if (offsets != NULL) {
+        if (offsets != nullptr) {
             bytes.stored += offsets->bytes;
             bytes.staged += offsets->staged.bytes;
             bytes.member_states += offsets->member_state_bytes;
@@ -41,7 +41,7 @@ static void add_schedules(void *bytes, const struct esk_consumer_group_state *gr
 struct esk_limit_usage eski_delayed_job_memory(const struct esk_broker_shard *shard) {
     struct esk_limit_usage usage = {0, shard->broker->budgets.group_bytes / 2};
     for (uint32_t i = 0; i < shard->broker->options.offset_partitions; i++) {
-        if (shard->owned->offsets[i] != NULL) {
+        if (shard->owned->offsets[i] != nullptr) {
             esk_offsets_each(shard->owned->offsets[i], add_schedules, &usage.used);
         }
     }
@@ -67,7 +67,7 @@ static size_t rows_bytes(const struct esk_commits *rows) {
 bool eski_group_growth_fits(const struct esk_broker_shard *shard,
                             const struct esk_consumer_group_state *state, size_t bytes) {
     const struct esk_limit_usage usage = eski_consumer_group_memory(shard);
-    if (state == NULL) {
+    if (state == nullptr) {
         return usage.used + bytes <= usage.max;
     }
     size_t own = rows_bytes(&state->commits) + rows_bytes(&state->windows) +

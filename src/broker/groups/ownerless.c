@@ -24,7 +24,7 @@ static void add_committed_topics(const struct esk_broker_shard *shard,
          i = esk_commits_position(commits, commits->items[i].topic + 1, 0)) {
         const struct esk_topic *topic =
             esk_catalogue_topic(&shard->catalogue, commits->items[i].topic);
-        if (topic != NULL && !topic->deleted) {
+        if (topic != nullptr && !topic->deleted) {
             add_name(names, esk_slice(topic->name, topic->name_size));
         }
     }
@@ -36,15 +36,15 @@ static void add_subscribed_topics(const struct esk_broker_shard *shard,
     struct esk_u64_map topics = {0};
     void *value;
     eski_consumer_group_subscribed_topics(shard, state, group, &topics);
-    for (size_t position = 0; esk_u64_map_next(&topics, &position, NULL, &value);) {
+    for (size_t position = 0; esk_u64_map_next(&topics, &position, nullptr, &value);) {
         const struct esk_topic *topic = value;
         add_name(names, esk_slice(topic->name, topic->name_size));
     }
     esk_u64_map_fini(&topics);
-    if (group == NULL || group->queue_members == NULL) {
+    if (group == nullptr || group->queue_members == nullptr) {
         return;
     }
-    for (size_t position = 0; esk_map_next(group->queue_members, &position, NULL, &value);) {
+    for (size_t position = 0; esk_map_next(group->queue_members, &position, nullptr, &value);) {
         const struct esk_queue_member *member = value;
         for (int32_t t = 0; t < member->topic_count; t++) {
             add_name(names, member->topics[t]);
@@ -59,7 +59,7 @@ static bool key_reads_all(const struct esk_catalogue *catalogue, struct esk_key 
     struct esk_slice name;
     void *value;
     for (size_t position = 0; !key->admin && esk_map_next(names, &position, &name, &value);) {
-        if (esk_authorize_topic(&caller, ESK_ACL_READ, name, NULL) != ESK_OK) {
+        if (esk_authorize_topic(&caller, ESK_ACL_READ, name, nullptr) != ESK_OK) {
             return false;
         }
     }
@@ -70,7 +70,8 @@ static bool owner_reads_all(const struct esk_catalogue *catalogue, uint64_t owne
                             const struct esk_map *names) {
     bool has_key = false;
     void *value;
-    for (size_t position = 0; esk_u64_map_next(&catalogue->keys.by_id, &position, NULL, &value);) {
+    for (size_t position = 0;
+         esk_u64_map_next(&catalogue->keys.by_id, &position, nullptr, &value);) {
         struct esk_key *key = value;
         if (key->about.owner == owner && !key_reads_all(catalogue, key, names)) {
             return false;
@@ -91,7 +92,7 @@ static bool may_be_used_through_acl(const struct esk_broker_shard *coordinator,
                                     struct esk_slice name) {
     const struct esk_offsets *offsets = offsets_of(coordinator, name);
     return !esk_owners_has_row(&coordinator->catalogue.owners, name) &&
-           (esk_offsets_group(offsets, name) != NULL ||
+           (esk_offsets_group(offsets, name) != nullptr ||
             esk_staged_has_group(&offsets->staged, name)) &&
            esk_acl_table_allows_somebody(coordinator->catalogue.acls.table, ESK_RESOURCE_GROUP,
                                          name);
@@ -131,7 +132,7 @@ enum esk_err eski_consumer_group_authorize(const struct esk_broker_shard *coordi
     const struct esk_consumer_group_state *state = esk_offsets_group(offsets, group);
     struct esk_commits staged = esk_staged_overlay(&offsets->staged, group, &none);
     struct esk_map names = {0};
-    add_committed_topics(coordinator, state != NULL ? &state->commits : &none, &names);
+    add_committed_topics(coordinator, state != nullptr ? &state->commits : &none, &names);
     add_committed_topics(coordinator, &staged, &names);
     add_subscribed_topics(coordinator, state, eski_consumer_group_find(coordinator, group), &names);
     bool is_allowed = names.count == 0 || owner_reads_all(&coordinator->catalogue, owner, &names);
@@ -148,7 +149,7 @@ enum esk_err eski_consumer_group_authorize(const struct esk_broker_shard *coordi
 bool eski_consumer_group_has_state(const struct esk_broker_shard *coordinator,
                                    struct esk_slice group) {
     const struct esk_offsets *offsets = offsets_of(coordinator, group);
-    return esk_offsets_group(offsets, group) != NULL ||
+    return esk_offsets_group(offsets, group) != nullptr ||
            esk_staged_has_group(&offsets->staged, group) ||
            esk_owners_has_row(&coordinator->catalogue.owners, group);
 }

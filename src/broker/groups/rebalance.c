@@ -44,13 +44,14 @@ static struct eski_member_job *job_at(struct esk_link *link) {
 static bool is_alive(const struct esk_broker_shard *shard, uint64_t topic_id) {
     const struct esk_topic *topic = esk_catalogue_topic(&shard->catalogue, topic_id);
     return (topic_id & ESK_TOPIC_OF_TASKS) || esk_offsets_view_has_group(shard, topic_id) ||
-           (topic != NULL && !topic->deleted);
+           (topic != nullptr && !topic->deleted);
 }
 
 /* --- Before a rebalance round: validating the jobs and copying the membership --- */
 
 static bool is_join(const struct eski_member_job *job) {
-    return job->call != NULL ? esk_server_assigned_call_joins(job->call) : job->action == ESKI_JOIN;
+    return job->call != nullptr ? esk_server_assigned_call_joins(job->call)
+                                : job->action == ESKI_JOIN;
 }
 
 static enum esk_err check_conversion(const struct esk_classic *classic,
@@ -58,9 +59,10 @@ static enum esk_err check_conversion(const struct esk_classic *classic,
     if (classic->is_storing || classic->member_count == 0) {
         return esk_fail(&job->error, ESK_ERR_UNAVAILABLE, "the group is being changed; try again");
     }
-    if ((job->call != NULL && job->call->group_protocol == ESK_GROUP_PROTOCOL_STREAMS) ||
+    if ((job->call != nullptr && job->call->group_protocol == ESK_GROUP_PROTOCOL_STREAMS) ||
         !esk_server_assigned_can_convert(classic)) {
-        return esk_fail(&job->error, job->call != NULL ? ESK_ERR_GROUP_PROTOCOL : ESK_ERR_CONFLICT,
+        return esk_fail(&job->error,
+                        job->call != nullptr ? ESK_ERR_GROUP_PROTOCOL : ESK_ERR_CONFLICT,
                         "the group has classic members of Kafka's protocol; the two protocols can "
                         "share a group only if the assignor uses no user data");
     }
@@ -73,10 +75,10 @@ static enum esk_err check_room(const struct eski_consumer_group *group,
                                struct eski_member_job *job) {
     const struct esk_broker_shard *shard = group->coordinator->shard;
     const struct esk_consumer_group_state *state = eski_consumer_group_get_state(group);
-    if (state == NULL && !eski_groups_have_room(shard, 0)) {
+    if (state == nullptr && !eski_groups_have_room(shard, 0)) {
         return esk_fail(&job->error, ESK_ERR_LIMIT, ESKI_GROUP_MEMORY_FULL);
     }
-    bool is_new_member = state == NULL || state->membership.member_count == 0 ||
+    bool is_new_member = state == nullptr || state->membership.member_count == 0 ||
                          (job->action != ESKI_CALL && job->member_id == 0);
     if (is_new_member && !eski_assignments_have_room(shard)) {
         return esk_fail(
@@ -100,7 +102,7 @@ static enum esk_err check_join(const struct eski_consumer_group *group,
     if (eski_has_classic_members(group) && check_conversion(group->classic, job) != ESK_OK) {
         return job->error.code;
     }
-    if (eski_consumer_group_get_state(group) == NULL &&
+    if (eski_consumer_group_get_state(group) == nullptr &&
         eski_check_new_name(job->group, &job->error) != ESK_OK) {
         return ESK_ERR_GROUP_NAME;
     }
@@ -135,7 +137,7 @@ static bool is_catalogue_behind(const struct eski_consumer_group *group,
 static void check_jobs(struct rebalance *rebalance) {
     struct eski_consumer_group *group = rebalance->group;
     const struct esk_consumer_group_state *state = eski_consumer_group_get_state(group);
-    bool is_server_assigned = state != NULL && state->membership.member_count > 0;
+    bool is_server_assigned = state != nullptr && state->membership.member_count > 0;
     struct esk_link *next;
     for (struct esk_link *link = rebalance->jobs.next; link != &rebalance->jobs; link = next) {
         struct eski_member_job *job = job_at(link);
@@ -148,7 +150,7 @@ static void check_jobs(struct rebalance *rebalance) {
             err = ESK_ERR_UNAVAILABLE;
             eski_member_session_set_timeout(group, job->action == ESKI_EXPIRE ? job->member_id : 0,
                                             RETRY_MS);
-        } else if (!is_server_assigned && job->call != NULL &&
+        } else if (!is_server_assigned && job->call != nullptr &&
                    job->call->group_protocol == ESK_GROUP_PROTOCOL_CLASSIC) {
             /* The group is no longer server-assigned; the client's retry reaches the classic
              * group. */
@@ -160,7 +162,7 @@ static void check_jobs(struct rebalance *rebalance) {
         } else if (job->action == ESKI_EXPIRE) {
             const struct eski_member_session *session =
                 esk_u64_map_get(&group->sessions, job->member_id);
-            pass = session == NULL || !session->expired;
+            pass = session == nullptr || !session->expired;
         }
         if (pass || err != ESK_OK) {
             esk_list_remove(link);
@@ -184,7 +186,7 @@ static void list_edits(struct rebalance *rebalance) {
         const struct eski_member_job *job = job_at(link);
         rebalance->group->is_converting |=
             is_join(job) && eski_has_classic_members(rebalance->group);
-        if (job->call != NULL) {
+        if (job->call != nullptr) {
             round->calls[round->call_count++] = job->call;
             continue;
         }
@@ -221,14 +223,14 @@ static void copy_state(struct rebalance *rebalance) {
     const struct esk_consumer_group_state *state = eski_consumer_group_get_state(rebalance->group);
     const struct esk_broker_shard *shard = rebalance->group->coordinator->shard;
     rebalance->round.old = &rebalance->old;
-    if (state == NULL) {
+    if (state == nullptr) {
         return;
     }
     rebalance->old = esk_membership_copy(&state->membership);
     for (uint32_t i = rebalance->old.topic_count; i-- > 0;) {
         if (!is_alive(shard, rebalance->old.topics[i].id)) {
             esk_membership_drop_topic(&rebalance->old, rebalance->old.topics[i].id);
-        } else if (esk_catalogue_topic(&shard->catalogue, rebalance->old.topics[i].id) != NULL) {
+        } else if (esk_catalogue_topic(&shard->catalogue, rebalance->old.topics[i].id) != nullptr) {
             widen_topic(shard, &rebalance->old.topics[i]);
         }
     }
@@ -256,7 +258,7 @@ static void retain_task_offsets(struct rebalance *rebalance) {
     for (uint32_t m = 0; m < old->member_count; m++) {
         const struct eski_member_session *session =
             esk_u64_map_get(&rebalance->group->sessions, old->members[m].id);
-        if (session != NULL && session->task_offsets != NULL) {
+        if (session != nullptr && session->task_offsets != nullptr) {
             rebalance->round.task_offsets[m] = esk_block_retain(session->task_offsets);
         }
     }
@@ -267,7 +269,7 @@ static void prepare_round(struct rebalance *rebalance) {
     struct eski_consumer_group *group = rebalance->group;
     const struct esk_consumer_group_state *state = eski_consumer_group_get_state(group);
     struct esk_rebalance_round *round = &rebalance->round;
-    round->generation = state != NULL ? state->generation : 0;
+    round->generation = state != nullptr ? state->generation : 0;
     /* Stop the classic machine. Further calls are deferred until the conversion ends. */
     if (group->is_converting) {
         eski_classic_stop(group);
@@ -276,7 +278,7 @@ static void prepare_round(struct rebalance *rebalance) {
         round->generation = (uint64_t)group->classic->generation;
     }
     round->group = eski_consumer_group_name(group);
-    round->old = state != NULL ? &state->membership : &rebalance->old;
+    round->old = state != nullptr ? &state->membership : &rebalance->old;
     round->directory = rebalance->directory =
         esk_topic_directory_retain(eski_topic_directory_current(group->coordinator));
     round->have_topics_changed = round->directory->fingerprint != group->topics_fingerprint;
@@ -289,8 +291,8 @@ static void prepare_round(struct rebalance *rebalance) {
 }
 
 static void clear(struct rebalance *rebalance) {
-    for (uint32_t m = 0; rebalance->round.task_offsets != NULL && m < rebalance->old.member_count;
-         m++) {
+    for (uint32_t m = 0;
+         rebalance->round.task_offsets != nullptr && m < rebalance->old.member_count; m++) {
         esk_block_release(rebalance->round.task_offsets[m]);
     }
     free(rebalance->round.task_offsets);
@@ -309,7 +311,7 @@ static void clear(struct rebalance *rebalance) {
 static void end_conversion(struct eski_consumer_group *group) {
     if (group->is_converting) {
         group->is_converting = false;
-        if (group->classic != NULL) {
+        if (group->classic != nullptr) {
             eski_classic_resume(group, false);
         }
         eski_consumer_group_resume_ops(group);
@@ -345,7 +347,7 @@ static enum esk_err complete_call(struct eski_consumer_group *group, struct eski
     const struct esk_group_member *member =
         eski_member_with_id(eski_consumer_group_get_state(group), call->member_id);
     struct eski_member_session *session = esk_u64_map_get(&group->sessions, call->member_id);
-    if (member != NULL && session != NULL && call->err == ESK_OK) {
+    if (member != nullptr && session != nullptr && call->err == ESK_OK) {
         bool is_up_to_date = call->group_protocol != ESK_GROUP_PROTOCOL_CLASSIC ||
                              call->classic->action == ESK_CLASSIC_HEARTBEAT;
         eski_member_session_keep_task_offsets(group, member, call);
@@ -355,7 +357,8 @@ static enum esk_err complete_call(struct eski_consumer_group *group, struct eski
     if (call->group_protocol == ESK_GROUP_PROTOCOL_HTTP) {
         return eski_member_report(group, job);
     }
-    return call->reason != NULL ? esk_fail(&job->error, call->err, "%s", call->reason) : call->err;
+    return call->reason != nullptr ? esk_fail(&job->error, call->err, "%s", call->reason)
+                                   : call->err;
 }
 
 static void answer_job(struct eski_consumer_group *group, struct eski_member_job *job,
@@ -382,10 +385,10 @@ static void answer_job(struct eski_consumer_group *group, struct eski_member_job
 static void finish_run(struct esk_mail *mail) {
     struct rebalance *rebalance = ESK_CONTAINER(mail, struct rebalance, mail);
     struct eski_consumer_group *group = rebalance->group;
-    struct esk_link *link = NULL;
+    struct esk_link *link = nullptr;
     for (unsigned i = 0; i < ANSWERS_PER_ITERATION; i++) {
         link = esk_list_first(&rebalance->jobs);
-        if (link == NULL) {
+        if (link == nullptr) {
             break;
         }
         esk_list_remove(link);
@@ -393,13 +396,13 @@ static void finish_run(struct esk_mail *mail) {
         enum esk_err err = rebalance->err == ESK_OK && !eski_consumer_group_is_coordinated(group)
                                ? ESK_ERR_OUTCOME_UNKNOWN
                                : rebalance->err;
-        if (job->call != NULL) {
+        if (job->call != nullptr) {
             eski_member_answer(job, err == ESK_OK ? complete_call(group, job) : err);
         } else {
             answer_job(group, job, rebalance->next_edit++, err);
         }
     }
-    if (link != NULL) {
+    if (link != nullptr) {
         eski_post(group->coordinator->shard, mail, finish_run);
         return;
     }
@@ -421,7 +424,7 @@ static void finish_rebalance(struct rebalance *rebalance, enum esk_err err) {
 static void applied(struct esk_submit *submit, enum esk_err err) {
     struct rebalance *rebalance = ESK_CONTAINER(submit, struct rebalance, submit);
     struct eski_consumer_group *group = rebalance->group;
-    group->submitted = NULL;
+    group->submitted = nullptr;
     if (rebalance->is_short) {
         group->revision++;
         group->is_handed_over = false;
@@ -431,13 +434,14 @@ static void applied(struct esk_submit *submit, enum esk_err err) {
             group->rebalances++;
             eski_round_events_add(group, &rebalance->round);
         }
-        if (group->classic != NULL) {
+        if (group->classic != nullptr) {
             eski_classic_destroy(group); /* The classic members are now server-assigned. */
         }
         eski_member_sessions_sync(group);
         /* A topic may have grown since a join resolved it. */
         eski_consumer_group_check_topic_growth(group);
-        if (state->classic_metadata != NULL) { /* The group has reverted to the classic protocol. */
+        if (state->classic_metadata !=
+            nullptr) { /* The group has reverted to the classic protocol. */
             eski_classic_restore(group);
             eski_classic_resume(group, true);
         }
@@ -450,7 +454,7 @@ static void applied(struct esk_submit *submit, enum esk_err err) {
 static void late(struct esk_submit *submit) {
     struct rebalance *rebalance = ESK_CONTAINER(submit, struct rebalance, submit);
     struct esk_link *link;
-    while ((link = esk_list_first(&rebalance->jobs)) != NULL) {
+    while ((link = esk_list_first(&rebalance->jobs)) != nullptr) {
         struct eski_member_job *job = job_at(link);
         esk_list_remove(link);
         eski_member_answer(job, ESK_ERR_AGAIN);
@@ -472,7 +476,8 @@ static void computed(struct esk_mail *mail) {
             return;
         }
     }
-    if (rebalance->round.payload == NULL || !eski_consumer_group_is_coordinated(rebalance->group)) {
+    if (rebalance->round.payload == nullptr ||
+        !eski_consumer_group_is_coordinated(rebalance->group)) {
         bool has_moved = !eski_consumer_group_is_coordinated(rebalance->group) &&
                          !ESK_MUTATED(UNSTORED_JOIN_IN_DOUBT);
         finish_rebalance(rebalance, has_moved ? ESK_ERR_NOT_LEADER : ESK_OK);
@@ -482,7 +487,7 @@ static void computed(struct esk_mail *mail) {
         /* Pending classic members will join the server-assigned group instead. */
         eski_classic_retire(rebalance->group);
     }
-    rebalance->group->submitted = rebalance->is_short ? NULL : &rebalance->round.made;
+    rebalance->group->submitted = rebalance->is_short ? nullptr : &rebalance->round.made;
     rebalance->submit = (struct esk_submit){
         .kind = ESK_ENTRY_OFFSETS,
         .strict = !ESK_MUTATED(ASSIGNMENT_BEFORE_DURABLE),
@@ -490,7 +495,7 @@ static void computed(struct esk_mail *mail) {
         .done = applied,
         .late = late,
     };
-    rebalance->round.payload = NULL;
+    rebalance->round.payload = nullptr;
     esk_coordinator_term_submit(shard, rebalance->group->partition, &rebalance->submit);
 }
 
@@ -511,7 +516,7 @@ static void start_computing(struct rebalance *rebalance) {
     list_edits(rebalance);
     prepare_round(rebalance);
     rebalance->is_short =
-        group->classic == NULL && esk_rebalance_round_try_short(&rebalance->round);
+        group->classic == nullptr && esk_rebalance_round_try_short(&rebalance->round);
     if (rebalance->is_short) {
         rebalance->round.old = &rebalance->old; /* The stored membership may change from now on. */
         eski_post(group->coordinator->shard, &rebalance->mail, computed);
@@ -528,7 +533,7 @@ void eski_rebalance_start(struct eski_consumer_group *group) {
     rebalance->group = group;
     esk_list_init(&rebalance->jobs);
     struct esk_link *link;
-    while ((link = esk_list_first(&group->queue)) != NULL &&
+    while ((link = esk_list_first(&group->queue)) != nullptr &&
            job_at(link)->action != ESKI_GROUP_DELETE) {
         esk_list_remove(link);
         esk_list_append(&rebalance->jobs, link);

@@ -12,7 +12,7 @@ struct round_events {
     size_t count;
 };
 
-/* `member` is NULL for a cause without one. */
+/* `member` is nullptr for a cause without one. */
 static void add_event(struct round_events *events, enum esk_rebalance_cause cause,
                       const struct esk_group_member *member) {
     const struct esk_rebalance_round *round = events->round;
@@ -21,7 +21,7 @@ static void add_event(struct round_events *events, enum esk_rebalance_cause caus
                                         .generation = round->generation,
                                         .member_count = round->made.member_count};
     char id[ESK_MEMBER_ID_BYTES + 1];
-    if (member != NULL) {
+    if (member != nullptr) {
         const struct esk_member_state state = esk_member_state_of(member);
         snprintf(id, sizeof(id), "m_%016" PRIx64, member->id);
         event.member_id = state.name.size > 0 ? state.name : esk_slice_text(id);
@@ -38,7 +38,7 @@ static void add_event(struct round_events *events, enum esk_rebalance_cause caus
 static enum esk_rebalance_cause departure_of(const struct eski_consumer_group *group,
                                              uint64_t member_id) {
     const struct eski_member_session *session = esk_u64_map_get(&group->sessions, member_id);
-    if (session == NULL || !session->expired) {
+    if (session == nullptr || !session->expired) {
         return ESK_REBALANCE_LEFT;
     }
     return session->revocation_id != 0 &&
@@ -50,16 +50,16 @@ static enum esk_rebalance_cause departure_of(const struct eski_consumer_group *g
 static const struct esk_group_member *member_with(const struct esk_membership *membership,
                                                   uint64_t id) {
     uint32_t index = esk_membership_find(membership, id);
-    return index < membership->member_count ? &membership->members[index] : NULL;
+    return index < membership->member_count ? &membership->members[index] : nullptr;
 }
 
-/* Returns a member that sent a subscription in this round, or NULL. */
+/* Returns a member that sent a subscription in this round, or nullptr. */
 static const struct esk_group_member *subscriber_of(const struct esk_rebalance_round *round) {
     for (size_t i = 0; i < round->call_count; i++) {
         const struct esk_server_assigned_call *call = round->calls[i];
         if (call->err == ESK_OK && (esk_server_assigned_call_joins(call) ||
-                                    call->attributes[ESK_ATTRIBUTE_TOPICS].data != NULL ||
-                                    call->attributes[ESK_ATTRIBUTE_PATTERN].data != NULL)) {
+                                    call->attributes[ESK_ATTRIBUTE_TOPICS].data != nullptr ||
+                                    call->attributes[ESK_ATTRIBUTE_PATTERN].data != nullptr)) {
             return member_with(&round->made, call->member_id);
         }
     }
@@ -68,7 +68,7 @@ static const struct esk_group_member *subscriber_of(const struct esk_rebalance_r
             return member_with(&round->made, round->edits[i].member_id);
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 void eski_round_events_add(struct eski_consumer_group *group,
@@ -76,7 +76,7 @@ void eski_round_events_add(struct eski_consumer_group *group,
     struct round_events events = {.group = group, .round = round};
     for (uint32_t m = 0, at = 0; m < round->old->member_count; m++) {
         const struct esk_group_member *member = &round->old->members[m];
-        if (esk_membership_seek(&round->made, &at, member->id) == NULL) {
+        if (esk_membership_seek(&round->made, &at, member->id) == nullptr) {
             add_event(&events, departure_of(group, member->id), member);
         }
     }
@@ -85,13 +85,14 @@ void eski_round_events_add(struct eski_consumer_group *group,
         bool is_converted =
             round->classic_metadata.size > 0 &&
             esk_member_state_of(member).group_protocol == ESK_GROUP_PROTOCOL_CLASSIC;
-        if (!is_converted && esk_membership_seek(round->old, &at, member->id) == NULL) {
+        if (!is_converted && esk_membership_seek(round->old, &at, member->id) == nullptr) {
             add_event(&events, ESK_REBALANCE_JOINED, member);
         }
     }
     if (events.count == 0) {
         const struct esk_group_member *member = subscriber_of(round);
-        add_event(&events, member != NULL ? ESK_REBALANCE_REQUESTED : ESK_REBALANCE_TOPICS_CHANGED,
+        add_event(&events,
+                  member != nullptr ? ESK_REBALANCE_REQUESTED : ESK_REBALANCE_TOPICS_CHANGED,
                   member);
     }
 }

@@ -18,7 +18,7 @@ eski_topic_directory_current(struct eski_group_coordinator *coordinator) {
         .id = groups.first, .partition_count = groups.count, .name = name, .is_internal = true};
     memcpy(view.uuid.bytes, ESK_OFFSETS_VIEW_UUID, ESK_UUID_BYTES);
     esk_topic_directory_refresh(&coordinator->directory, &shard->catalogue,
-                                groups.count > 0 ? &view : NULL);
+                                groups.count > 0 ? &view : nullptr);
     return coordinator->directory;
 }
 
@@ -36,7 +36,7 @@ bool eski_member_needs_round(struct eski_consumer_group *group,
              eski_consumer_group_setting(group, ESK_GROUP_STREAMS_NUM_STANDBY_REPLICAS))) {
         return true;
     }
-    bool waits_in_vain = session != NULL && session->idle_revision == group->revision &&
+    bool waits_in_vain = session != nullptr && session->idle_revision == group->revision &&
                          group->generation == state->generation;
     return !esk_member_state_is_reconciled(&member_state, state->generation) && !waits_in_vain;
 }
@@ -81,7 +81,7 @@ void eski_server_assigned_submit(struct eski_coordinator_op *op,
         eski_consumer_group_obtain(op->coordinator, request->group, op->partition);
     const struct esk_group_member *member =
         eski_member_named(eski_coordinator_op_group_state(op), call->name);
-    if (member != NULL) {
+    if (member != nullptr) {
         const struct esk_member_state member_state = esk_member_state_of(member);
         eski_member_session_renew(group, member);
         if (esk_server_assigned_is_routine(&member_state, call) &&
@@ -108,7 +108,7 @@ static void run_heartbeat(struct eski_coordinator_op *op) {
     struct esk_group_request *request = op->request;
     struct esk_server_assigned_call *call =
         &ESK_CONTAINER(request, struct esk_server_assigned_operation, request)->call;
-    bool is_new = eski_coordinator_op_group_state(op) == NULL;
+    bool is_new = eski_coordinator_op_group_state(op) == nullptr;
     if (is_new && !esk_server_assigned_call_joins(call)) {
         eski_coordinator_op_complete(op, eski_unknown_group_error(request->group, &request->error));
     } else if (is_new && !eski_groups_have_room(op->coordinator, 0)) {
@@ -150,7 +150,8 @@ enum esk_group_phase eski_server_assigned_phase(const struct esk_consumer_group_
     if (esk_group_metadata_of(membership).streams_status != ESK_STREAMS_STATUS_NONE) {
         return ESK_GROUP_NOT_READY;
     }
-    for (uint32_t m = 0; membership->group_metadata != NULL && m < membership->member_count; m++) {
+    for (uint32_t m = 0; membership->group_metadata != nullptr && m < membership->member_count;
+         m++) {
         const struct esk_member_state member_state = esk_member_state_of(&membership->members[m]);
         if (member_state.has_left_temporarily ||
             !esk_member_state_is_reconciled(&member_state, state->generation)) {
@@ -168,9 +169,9 @@ static void run_description(struct eski_coordinator_op *op) {
     bool is_classic =
         eski_has_classic_members(eski_consumer_group_find(op->coordinator, request->group));
     enum esk_err err = ESK_OK;
-    if (state == NULL && !is_classic) {
+    if (state == nullptr && !is_classic) {
         err = eski_unknown_group_error(request->group, &request->error);
-    } else if (is_classic || state->generation == 0 || state->classic_metadata != NULL) {
+    } else if (is_classic || state->generation == 0 || state->classic_metadata != nullptr) {
         err = esk_fail(&request->error, ESK_ERR_NOT_FOUND,
                        "the group is of another type; ListGroups shows its type");
     } else {

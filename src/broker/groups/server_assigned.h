@@ -16,8 +16,9 @@ struct esk_server_assigned_operation {
     int32_t endpoints_epoch; /* The endpoints epoch that a streams member last saw. */
     /* Outputs: */
     uint64_t generation;
-    enum esk_group_phase phase;     /* Set by a description. */
-    struct esk_group_member member; /* Only its member_state is set, which is NULL after a leave. */
+    enum esk_group_phase phase; /* Set by a description. */
+    struct esk_group_member
+        member; /* Only its member_state is set, which is nullptr after a leave. */
     /* After a heartbeat, this has only the group metadata, unless the member needs the
      * endpoints. */
     struct esk_membership membership;

@@ -12,12 +12,13 @@ static inline int64_t eski_consumer_group_setting(const struct eski_consumer_gro
                              eski_consumer_group_name(group), id);
 }
 
-/* Returns the member, or NULL if there is none. `state` may be NULL. */
+/* Returns the member, or nullptr if there is none. `state` may be nullptr. */
 static inline const struct esk_group_member *
 eski_member_with_id(const struct esk_consumer_group_state *state, uint64_t member_id) {
-    uint32_t at = state == NULL ? 0 : esk_membership_find(&state->membership, member_id);
-    return state == NULL || at == state->membership.member_count ? NULL
-                                                                 : &state->membership.members[at];
+    uint32_t at = state == nullptr ? 0 : esk_membership_find(&state->membership, member_id);
+    return state == nullptr || at == state->membership.member_count
+               ? nullptr
+               : &state->membership.members[at];
 }
 
 /* --- Member sessions and their timeouts (member_sessions.c) --- */
@@ -25,7 +26,7 @@ eski_member_with_id(const struct esk_consumer_group_state *state, uint64_t membe
 void eski_member_sessions_expire(struct esk_timer *timer);
 /* Creates and drops sessions so that they match the group's stored members. */
 void eski_member_sessions_sync(struct eski_consumer_group *group);
-/* Drops the sessions of members that are not in `membership`, or all sessions if it is NULL. */
+/* Drops the sessions of members that are not in `membership`, or all sessions if it is nullptr. */
 void eski_member_sessions_drop(struct eski_consumer_group *group,
                                const struct esk_membership *membership);
 void eski_member_session_set_timeout(struct eski_consumer_group *group, uint64_t member_id,
@@ -38,7 +39,7 @@ void eski_member_session_renew(struct eski_consumer_group *group,
 
 /* Parses a member id. Returns 0, which matches no member, if the text is malformed. */
 uint64_t eski_member_id_parse(struct esk_slice text);
-/* Returns whether the member with this id has the partition. `state` may be NULL. */
+/* Returns whether the member with this id has the partition. `state` may be nullptr. */
 bool eski_member_has_partition(const struct esk_consumer_group_state *state,
                                struct esk_slice member_id, uint64_t topic, uint32_t partition);
 /* Answers the job of an HTTP or ES01 member at once, or adds it to the group's queue. */
@@ -47,10 +48,11 @@ void eski_member_job_start(struct eski_member_job *job);
 void eski_member_session_renew_for_job(struct eski_consumer_group *group,
                                        const struct eski_member_job *job);
 /* Makes the session of an HTTP or ES01 member remember the names of its topics: those of its
- * `join`, or the stored ones if that is NULL. The stored ones can still include a deleted topic. */
+ * `join`, or the stored ones if that is nullptr. The stored ones can still include a deleted topic.
+ */
 void eski_member_remember_topics(struct eski_consumer_group *group, uint64_t member_id,
                                  const struct eski_member_job *join);
-/* Fills in the response to a join, a heartbeat or an assignment request. `group` may be NULL. */
+/* Fills in the response to a join, a heartbeat or an assignment request. `group` may be nullptr. */
 enum esk_err eski_member_report(struct eski_consumer_group *group, struct eski_member_job *job);
 
 /* --- Kafka members, and the topic directory (server_assigned.c) --- */

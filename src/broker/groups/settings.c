@@ -39,9 +39,9 @@ uint64_t esk_broker_group_owner(const struct esk_broker_shard *shard, struct esk
 struct esk_slice esk_broker_dead_letter_topic(const struct esk_broker_shard *shard,
                                               struct esk_slice group) {
     const struct esk_group_settings *settings = &shard->catalogue.group_settings;
-    return esk_group_settings_line(settings, group, ESK_GROUP_DEAD_LETTER_CALLER).data != NULL
+    return esk_group_settings_line(settings, group, ESK_GROUP_DEAD_LETTER_CALLER).data != nullptr
                ? esk_group_setting_text(settings, group, TOPIC_NAME)
-               : esk_slice(NULL, 0);
+               : esk_slice(nullptr, 0);
 }
 
 bool esk_dead_letter_topic_is_hidden(const struct esk_caller *caller, struct esk_slice group,
@@ -60,11 +60,11 @@ enum esk_err esk_broker_dead_letter_topic_check(const struct esk_broker_shard *s
             error, ESK_ERR_INVALID,
             "the name of a dead-letter topic must begin with '%s' (--dead-letter-prefix)", prefix);
     }
-    if (topic == NULL || !topic->config.errors_deadletterqueue_group_enable) {
+    if (topic == nullptr || !topic->config.errors_deadletterqueue_group_enable) {
         return esk_fail(error, ESK_ERR_INVALID, "the dead-letter topic '%.*s' %s", (int)name.size,
                         (const char *)name.data,
-                        topic == NULL ? "does not exist"
-                                      : "needs errors.deadletterqueue.group.enable=true");
+                        topic == nullptr ? "does not exist"
+                                         : "needs errors.deadletterqueue.group.enable=true");
     }
     return ESK_OK;
 }
@@ -79,13 +79,13 @@ static enum esk_err check_dead_letters(const struct esk_broker_shard *shard,
     if (name.size == 0 || !(asked->is_named[TOPIC_NAME] || asked->is_named[COPY_RECORD])) {
         return ESK_OK;
     }
-    if (esk_topic_name_check(name, NULL) != ESK_OK ||
+    if (esk_topic_name_check(name, nullptr) != ESK_OK ||
         (name.size >= 2 && memcmp(name.data, "__", 2) == 0)) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "%s must be a valid topic name that does not begin with '__'",
                         esk_group_setting_rows[TOPIC_NAME].name);
     }
-    if (asked->caller == NULL) {
+    if (asked->caller == nullptr) {
         esk_buffer_append_text(&job->caller, ESK_STORED_MIRROR);
         return ESK_OK;
     }
@@ -121,8 +121,8 @@ static bool begins_copying(const struct settings_job *job,
                            const struct esk_group_settings *settings) {
     const struct esk_slice group = job->configuration->request.group;
     const bool has_old_default =
-        esk_group_settings_line(settings, group, ESK_GROUP_DEAD_LETTER_CALLER).data != NULL &&
-        esk_group_setting_text(settings, group, COPY_RECORD).data == NULL;
+        esk_group_settings_line(settings, group, ESK_GROUP_DEAD_LETTER_CALLER).data != nullptr &&
+        esk_group_setting_text(settings, group, COPY_RECORD).data == nullptr;
     return job->copies_by_default && job->caller.size > 0 && !has_old_default;
 }
 
@@ -136,10 +136,10 @@ static enum esk_err merge_settings(struct settings_job *job,
                                     ? asked->values[id]
                                     : esk_group_setting_text(settings, asked->request.group, id);
         int64_t number;
-        if (text.data == NULL && id == COPY_RECORD && begins_copying(job, settings)) {
+        if (text.data == nullptr && id == COPY_RECORD && begins_copying(job, settings)) {
             text = esk_slice_text("true");
         }
-        if (text.data == NULL) {
+        if (text.data == nullptr) {
             continue;
         }
         if (esk_group_setting_parse(id, text, &number, error) != ESK_OK) {
@@ -150,7 +150,7 @@ static enum esk_err merge_settings(struct settings_job *job,
     }
     merge_caller(job, settings);
     bool is_new =
-        job->lines.size > 0 && esk_map_get(&settings->groups, asked->request.group) == NULL;
+        job->lines.size > 0 && esk_map_get(&settings->groups, asked->request.group) == nullptr;
     if (is_new && esk_change_postpone_at_limit(&job->change, settings->groups.count,
                                                ESK_CONFIGURED_GROUPS_MAX)) {
         return ESK_ERR_AGAIN;
@@ -207,8 +207,8 @@ void esk_broker_group_configure(struct esk_broker_shard *shard,
     struct settings_job *job = esk_alloc_zeroed(1, sizeof(*job));
     job->configuration = configuration;
     /* A mirror makes the settings equal to the source's. */
-    job->copies_by_default =
-        configuration->caller != NULL && esk_broker_has_level(shard->broker, ESK_LEVEL_SAFE_QUEUES);
+    job->copies_by_default = configuration->caller != nullptr &&
+                             esk_broker_has_level(shard->broker, ESK_LEVEL_SAFE_QUEUES);
     job->refusal.code = check_dead_letters(shard, job, &job->refusal);
     job->change =
         (struct esk_change){.decide = decide_settings, .done = settings_changed, .may_batch = true};

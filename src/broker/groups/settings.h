@@ -16,9 +16,9 @@ uint64_t esk_broker_group_owner(const struct esk_broker_shard *shard, struct esk
 struct esk_consumer_group_configuration {
     struct esk_group_request request;
     bool is_named[ESK_GROUP_SETTING_COUNT];           /* Selects the settings to change. */
-    struct esk_slice values[ESK_GROUP_SETTING_COUNT]; /* NULL data restores the default. */
+    struct esk_slice values[ESK_GROUP_SETTING_COUNT]; /* nullptr data restores the default. */
     bool is_dry_run;
-    /* Needs Write on a dead-letter topic that it sets. It is NULL for a mirror. */
+    /* Needs Write on a dead-letter topic that it sets. It is nullptr for a mirror. */
     const struct esk_caller *caller;
     /* Refuses a dead-letter topic that cannot be used at present. Kafka accepts such a topic. */
     bool checks_dead_letter_topic;

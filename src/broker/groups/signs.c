@@ -17,7 +17,7 @@
 void eski_consumer_group_add_event(struct eski_consumer_group *group,
                                    struct esk_rebalance_event *event) {
     const struct esk_consumer_group_state *state = eski_consumer_group_get_state(group);
-    event->lacks_commits = state == NULL || state->commits.count == 0;
+    event->lacks_commits = state == nullptr || state->commits.count == 0;
     esk_rebalance_history_add(&group->history, event);
     if (!event->lacks_commits || event->member_count > 1 || event->host.size == 0) {
         return;
@@ -38,12 +38,12 @@ void eski_consumer_group_add_event(struct eski_consumer_group *group,
 static void add_rebalances(const struct esk_rebalance_history *history, bool lists_all,
                            struct esk_arena *arena, struct esk_group_signs *signs) {
     size_t most = lists_all ? REBALANCES_LISTED : 1;
-    for (const struct esk_rebalance_event *event = NULL;
+    for (const struct esk_rebalance_event *event = nullptr;
          signs->rebalance_count < most && (event = esk_rebalance_history_before(history, event));) {
         if (!lists_all && event->repeat_count == 0) {
             continue;
         }
-        if (signs->rebalances == NULL) {
+        if (signs->rebalances == nullptr) {
             signs->rebalances = esk_arena_alloc_array(arena, most, sizeof(*event));
         }
         struct esk_rebalance_event *copy = &signs->rebalances[signs->rebalance_count++];
@@ -63,8 +63,8 @@ static void add_removals(const struct esk_broker_shard *shard,
         const struct esk_partition_note *note = esk_partition_note_find(
             state, esk_topic_or_view_named(shard, esk_slice_text(offset->topic))->topic_id,
             offset->partition);
-        if (note != NULL && note->removed_count > 0) {
-            if (offset->signs == NULL) {
+        if (note != nullptr && note->removed_count > 0) {
+            if (offset->signs == nullptr) {
                 offset->signs = esk_arena_alloc_array(arena, 1, sizeof(*offset->signs));
                 *offset->signs = (struct esk_partition_signs){0};
             }
@@ -73,8 +73,8 @@ static void add_removals(const struct esk_broker_shard *shard,
                 (uint64_t)ESK_MAX(view->signs.now_ms - note->removed_ms, 0);
         }
         /* A share group counts its deleted jobs only when a worker asks for more. */
-        if (state->is_queue && note != NULL && note->removed_end_offset > offset->offset &&
-            offset->signs != NULL && offset->signs->held == 0) {
+        if (state->is_queue && note != nullptr && note->removed_end_offset > offset->offset &&
+            offset->signs != nullptr && offset->signs->held == 0) {
             offset->signs->removed_count = ESK_MAX(offset->signs->removed_count, UINT64_C(1));
             offset->signs->removed_age_ms = 0;
         }
@@ -106,7 +106,7 @@ static void add_readers_without_members(const struct esk_consumer_group_state *s
                                         const struct eski_consumer_group *group,
                                         struct esk_arena *arena, struct esk_group_signs *signs) {
     const uint64_t *keys = state->committers;
-    if (state->commits.count == 0 && group != NULL) {
+    if (state->commits.count == 0 && group != nullptr) {
         keys = &group->former_reader;
         signs->reader_count = 1;
     } else {
@@ -150,7 +150,7 @@ static void mark_unsubscribed(const struct esk_broker_shard *shard,
     for (size_t i = 0; i < view->offset_count; i++) {
         struct esk_offset_view *offset = &view->offsets[i];
         uint64_t id = esk_topic_or_view_named(shard, esk_slice_text(offset->topic))->topic_id;
-        offset->is_unsubscribed = esk_u64_map_get(&topics, id) == NULL;
+        offset->is_unsubscribed = esk_u64_map_get(&topics, id) == nullptr;
     }
     esk_u64_map_fini(&topics);
 }
@@ -163,7 +163,7 @@ static void mark_dormant(const struct esk_broker_shard *shard,
         uint64_t id = esk_topic_or_view_named(shard, esk_slice_text(offset->topic))->topic_id;
         const struct esk_committed *commit =
             esk_commits_find(&state->commits, id, offset->partition);
-        offset->is_unsubscribed = commit != NULL && esk_commit_is_dormant(shard, state, commit);
+        offset->is_unsubscribed = commit != nullptr && esk_commit_is_dormant(shard, state, commit);
     }
 }
 
@@ -174,15 +174,15 @@ void esk_group_signs_add(const struct esk_broker_shard *shard,
     view->signs.now_ms = esk_coordinator_term_time_ms(
         shard, esk_offsets_partition(esk_slice_text(view->name),
                                      shard->broker->options.offset_partitions));
-    if (group != NULL) {
+    if (group != nullptr) {
         const struct esk_rebalance_event *last =
-            esk_rebalance_history_before(&group->history, NULL);
-        view->signs.rebalanced_ms = last != NULL ? last->time_ms : 0;
-        view->signs.is_new = last != NULL && last->lacks_commits;
+            esk_rebalance_history_before(&group->history, nullptr);
+        view->signs.rebalanced_ms = last != nullptr ? last->time_ms : 0;
+        view->signs.is_new = last != nullptr && last->lacks_commits;
         view->signs.restarts = esk_rebalance_history_restarts(&group->history);
         add_rebalances(&group->history, lists_rebalances, arena, &view->signs);
     }
-    if (state == NULL) {
+    if (state == nullptr) {
         return;
     }
     if (state->is_queue) {
@@ -234,8 +234,8 @@ void esk_group_signs_serde(struct esk_serde *serde, struct esk_group_view *view)
     }
     for (size_t i = 0; i < view->offset_count; i++) {
         struct esk_partition_signs **signs = &view->offsets[i].signs;
-        if (esk_serde_number(serde, *signs != NULL) != 0) {
-            *signs = *signs != NULL ? *signs : esk_serde_allocate(serde, 1, sizeof(**signs));
+        if (esk_serde_number(serde, *signs != nullptr) != 0) {
+            *signs = *signs != nullptr ? *signs : esk_serde_allocate(serde, 1, sizeof(**signs));
             serde_partition(serde, *signs);
         }
     }
@@ -262,7 +262,7 @@ void esk_group_activity_serde(struct esk_serde *serde, struct esk_group_view *vi
 void esk_group_delays_serde(struct esk_serde *serde, struct esk_group_view *view) {
     for (size_t i = 0; i < view->offset_count; i++) {
         struct esk_partition_signs *signs = view->offsets[i].signs;
-        if (signs != NULL) {
+        if (signs != nullptr) {
             ESK_SERDE(serde, signs->has_delays);
             ESK_SERDE(serde, signs->starts_with_retry);
             ESK_SERDE(serde, signs->due_age_ms);
@@ -273,7 +273,7 @@ void esk_group_delays_serde(struct esk_serde *serde, struct esk_group_view *view
 void esk_group_given_up_serde(struct esk_serde *serde, struct esk_group_view *view) {
     for (size_t i = 0; i < view->offset_count; i++) {
         struct esk_partition_signs *signs = view->offsets[i].signs;
-        if (signs != NULL) {
+        if (signs != nullptr) {
             ESK_SERDE(serde, signs->given_up_count);
             ESK_SERDE(serde, signs->given_up_offset);
             ESK_SERDE(serde, signs->given_up_age_ms);
@@ -284,7 +284,8 @@ void esk_group_given_up_serde(struct esk_serde *serde, struct esk_group_view *vi
 void esk_group_failing_serde(struct esk_serde *serde, struct esk_group_view *view) {
     for (size_t i = 0; i < view->offset_count; i++) {
         struct esk_partition_signs *signs = view->offsets[i].signs;
-        if (signs != NULL && (!esk_serde_is_decoding(serde) || esk_reader_left(&serde->in) > 0)) {
+        if (signs != nullptr &&
+            (!esk_serde_is_decoding(serde) || esk_reader_left(&serde->in) > 0)) {
             ESK_SERDE(serde, signs->failing_count);
             ESK_SERDE(serde, signs->failing_offset);
         }

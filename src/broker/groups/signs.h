@@ -46,8 +46,8 @@ struct esk_consumer_group_state;
 struct esk_group_view;
 struct eski_consumer_group;
 
-/* Adds the signs to a view whose offsets are filled in. `state` and `group` may be NULL. It runs in
- * the coordinator's loop. */
+/* Adds the signs to a view whose offsets are filled in. `state` and `group` may be nullptr. It runs
+ * in the coordinator's loop. */
 void esk_group_signs_add(const struct esk_broker_shard *shard,
                          const struct esk_consumer_group_state *state,
                          const struct eski_consumer_group *group, bool lists_rebalances,

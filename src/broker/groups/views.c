@@ -25,22 +25,22 @@ struct viewing {
     const struct esk_broker_shard *shard;
     const struct esk_view_scope *scope;
     struct esk_arena *arena;
-    const struct esk_consumer_group_state *state; /* NULL if the group has no stored state. */
-    const struct eski_consumer_group *group;      /* NULL if the group has no in-memory part. */
+    const struct esk_consumer_group_state *state; /* nullptr if the group has no stored state. */
+    const struct eski_consumer_group *group;      /* nullptr if the group has no in-memory part. */
     struct esk_group_view *view;
 };
 
 static struct esk_topic *existing_topic(const struct esk_broker_shard *shard, uint64_t id) {
     struct esk_topic *topic = esk_topic_or_view(shard, id);
-    return topic != NULL && !topic->deleted && topic->serving ? topic : NULL;
+    return topic != nullptr && !topic->deleted && topic->serving ? topic : nullptr;
 }
 
 static struct esk_slice name_of(const struct esk_topic *topic) {
-    return topic == NULL ? esk_slice(NULL, 0) : esk_slice(topic->name, topic->name_size);
+    return topic == nullptr ? esk_slice(nullptr, 0) : esk_slice(topic->name, topic->name_size);
 }
 
 static struct esk_slice keep_bytes(const struct viewing *viewing, struct esk_slice bytes) {
-    return bytes.data == NULL ? bytes : esk_arena_copy(viewing->arena, bytes);
+    return bytes.data == nullptr ? bytes : esk_arena_copy(viewing->arena, bytes);
 }
 
 /* --- Filling in the members of a group's view --- */
@@ -87,7 +87,7 @@ static struct esk_slice subscription_of(const struct viewing *viewing,
     for (uint32_t i = 0; i < member->topic_count; i++) {
         const struct esk_topic *topic =
             existing_topic(viewing->shard, viewing->state->membership.topics[member->topics[i]].id);
-        if (topic != NULL && topic != &esk_offsets_view_topic) {
+        if (topic != nullptr && topic != &esk_offsets_view_topic) {
             esk_consumer_subscription_add(&bytes, name_of(topic));
         }
     }
@@ -101,13 +101,14 @@ static void view_server_assigned_members(const struct viewing *viewing,
         eski_topic_directory_current(viewing->shard->owned->coordinator);
     struct esk_group_view *view = viewing->view;
     struct esk_arena scratch = {0};
-    const struct esk_slice *shares =
-        membership->group_metadata == NULL ? esk_membership_targets(membership, &scratch) : NULL;
+    const struct esk_slice *shares = membership->group_metadata == nullptr
+                                         ? esk_membership_targets(membership, &scratch)
+                                         : nullptr;
     view->members =
         esk_arena_alloc_array(viewing->arena, view->member_count, sizeof(*view->members));
     for (uint32_t m = 0; m < view->member_count; m++) {
         const struct esk_member_state member_state = esk_member_state_of(&membership->members[m]);
-        struct esk_slice held = shares != NULL ? shares[m] : member_state.assigned;
+        struct esk_slice held = shares != nullptr ? shares[m] : member_state.assigned;
         if (group_metadata->is_streams) {
             held = esk_topology_inputs(group_metadata->layout, held, 0, directory, &scratch);
         }
@@ -135,7 +136,7 @@ static void view_stored(const struct viewing *viewing) {
     const struct esk_group_metadata group_metadata = esk_group_metadata_of(&state->membership);
     view->generation = state->generation;
     view->member_count = state->membership.member_count;
-    if (state->classic_metadata != NULL) {
+    if (state->classic_metadata != nullptr) {
         struct esk_reader reader = esk_reader(esk_consumer_group_classic_metadata(state));
         view->protocol_type =
             keep_bytes(viewing, esk_classic_metadata_read_head(&reader).protocol_type);
@@ -155,12 +156,13 @@ static void view_stored(const struct viewing *viewing) {
 }
 
 static void view_queue(const struct viewing *viewing) {
-    const struct esk_map *members = viewing->group == NULL ? NULL : viewing->group->queue_members;
+    const struct esk_map *members =
+        viewing->group == nullptr ? nullptr : viewing->group->queue_members;
     struct esk_group_view *view = viewing->view;
     view->kind = ESK_GROUP_SHARE;
     view->type = ESK_GROUP_TYPE_SHARE;
     view->protocol_type = esk_slice_text("share");
-    view->member_count = members == NULL ? 0 : (uint32_t)members->count;
+    view->member_count = members == nullptr ? 0 : (uint32_t)members->count;
     view->phase = view->member_count > 0 ? ESK_GROUP_STABLE : ESK_GROUP_EMPTY;
     if (view->member_count == 0 || !viewing->scope->members) {
         return;
@@ -168,7 +170,7 @@ static void view_queue(const struct viewing *viewing) {
     struct esk_member_view *shown = view->members =
         esk_arena_alloc_array(viewing->arena, view->member_count, sizeof(*view->members));
     void *value;
-    for (size_t position = 0; esk_map_next(members, &position, NULL, &value);) {
+    for (size_t position = 0; esk_map_next(members, &position, nullptr, &value);) {
         const struct esk_queue_member *member = value;
         *shown++ = (struct esk_member_view){
             .id = keep_bytes(viewing, member->id),
@@ -181,7 +183,7 @@ static void view_queue(const struct viewing *viewing) {
 /* --- Filling in the topics and committed offsets of a group's view --- */
 
 static void add_topic(struct esk_u64_map *topics, struct esk_topic *topic) {
-    if (topic != NULL) {
+    if (topic != nullptr) {
         esk_u64_map_put(topics, topic->topic_id, topic);
     }
 }
@@ -190,16 +192,16 @@ void eski_consumer_group_subscribed_topics(const struct esk_broker_shard *shard,
                                            const struct esk_consumer_group_state *state,
                                            const struct eski_consumer_group *group,
                                            struct esk_u64_map *topics) {
-    for (uint32_t t = 0; state != NULL && t < state->membership.topic_count; t++) {
+    for (uint32_t t = 0; state != nullptr && t < state->membership.topic_count; t++) {
         add_topic(topics, existing_topic(shard, state->membership.topics[t].id));
     }
-    if (state != NULL && state->membership.member_count > 0) {
+    if (state != nullptr && state->membership.member_count > 0) {
         struct esk_topology_row row;
         for (struct esk_slice rows = esk_group_metadata_of(&state->membership).layout;
              esk_topology_next(&rows, &row);) {
             add_topic(topics, esk_role_is_input(row.role)
                                   ? esk_topic_or_view_named(shard, row.topic)
-                                  : NULL);
+                                  : nullptr);
         }
     }
     if (!eski_has_classic_members(group)) {
@@ -225,7 +227,7 @@ bool eski_classic_subscriptions_are_valid(const struct esk_classic *classic) {
 
 static bool is_in_scope(const struct esk_view_scope *scope, struct esk_slice topic) {
     return (scope->topic.size == 0 || esk_slice_equal(scope->topic, topic)) &&
-           (scope->caller == NULL || esk_caller_sees_topic(scope->caller, topic));
+           (scope->caller == nullptr || esk_caller_sees_topic(scope->caller, topic));
 }
 
 static int compare_topics(const void *a, const void *b) {
@@ -248,9 +250,9 @@ static const struct esk_topic **view_topics(const struct viewing *viewing,
         add_topic(&topics, existing_topic(viewing->shard, commits->items[i].topic));
     }
     const struct eski_consumer_group *group = viewing->group;
-    if (topics.count == 0 && viewing->scope->signs && view->member_count == 0 && group != NULL &&
+    if (topics.count == 0 && viewing->scope->signs && view->member_count == 0 && group != nullptr &&
         esk_rebalance_history_restarts(&group->history).count > 0 &&
-        esk_rebalance_history_before(&group->history, NULL)->lacks_commits) {
+        esk_rebalance_history_before(&group->history, nullptr)->lacks_commits) {
         for (size_t i = 0; i < group->former_topic_count; i++) {
             add_topic(&topics, existing_topic(viewing->shard, group->former_topics[i]));
         }
@@ -258,7 +260,7 @@ static const struct esk_topic **view_topics(const struct viewing *viewing,
     const struct esk_topic **shown = esk_alloc(topics.count * sizeof(struct esk_topic *));
     size_t position = 0;
     void *topic;
-    while (esk_u64_map_next(&topics, &position, NULL, &topic)) {
+    while (esk_u64_map_next(&topics, &position, nullptr, &topic)) {
         bool is_shown = topic != &esk_offsets_view_topic ||
                         (viewing->scope->offsets_view &&
                          esk_topic_or_view_named(viewing->shard, name_of(topic)) == topic);
@@ -284,13 +286,13 @@ static struct esk_buffer find_added(const struct viewing *viewing) {
         const struct esk_topic *topic = eski_serving_topic(viewing->shard, name);
         for (uint32_t p = topic ? eski_first_added_partition(viewing->shard, viewing->state, topic)
                                 : 0;
-             topic != NULL && p < topic->groups.count; p++) {
+             topic != nullptr && p < topic->groups.count; p++) {
             const struct esk_offset_view offset = {.topic = view->topics[t],
                                                    .partition = p,
                                                    .leader_epoch = -1,
                                                    .metadata = esk_slice("", 0),
                                                    .is_added = true};
-            if (esk_group_view_offset(view, name, p) == NULL) {
+            if (esk_group_view_offset(view, name, p) == nullptr) {
                 esk_buffer_append(&added, &offset, sizeof(offset));
             }
         }
@@ -334,8 +336,8 @@ static void view_offsets(const struct viewing *viewing, const struct esk_commits
                 continue;
             }
             const struct esk_committed *removed =
-                viewing->state == NULL
-                    ? NULL
+                viewing->state == nullptr
+                    ? nullptr
                     : esk_commits_find(&viewing->state->removed, id, commit->partition);
             view->offsets[view->offset_count++] = (struct esk_offset_view){
                 .topic = view->topics[t],
@@ -347,27 +349,28 @@ static void view_offsets(const struct viewing *viewing, const struct esk_commits
                 .offsets_per_s = esk_committed_rate(commit, now_ms),
                 .unchanged_ms = esk_committed_unchanged_ms(commit, now_ms),
                 .interval_ms = esk_committed_interval_ms(commit),
-                .removed_records = removed != NULL ? removed->offset : 0,
+                .removed_records = removed != nullptr ? removed->offset : 0,
                 .metadata = keep_bytes(viewing, commit->metadata),
             };
         }
     }
 }
 
-/* Returns the partition's staged commits, or NULL if the group has none or the scope does not
+/* Returns the partition's staged commits, or nullptr if the group has none or the scope does not
  * request them. */
 static const struct esk_staged *staged_in_scope(const struct viewing *viewing,
                                                 struct esk_slice name) {
     uint32_t partition =
         esk_offsets_partition(name, viewing->shard->broker->options.offset_partitions);
     const struct esk_staged *staged = &viewing->shard->owned->offsets[partition]->staged;
-    return viewing->scope->marks_unstable && esk_staged_has_group(staged, name) ? staged : NULL;
+    return viewing->scope->marks_unstable && esk_staged_has_group(staged, name) ? staged : nullptr;
 }
 
 /* Fills in viewing->view. The caller has set viewing->state. */
 static void view_group(struct viewing *viewing, struct esk_slice name) {
     static const struct esk_commits none;
-    const struct esk_commits *commits = viewing->state == NULL ? &none : &viewing->state->commits;
+    const struct esk_commits *commits =
+        viewing->state == nullptr ? &none : &viewing->state->commits;
     *viewing->view = (struct esk_group_view){
         .name = esk_arena_text(viewing->arena, name),
         .has_rates = true,
@@ -377,11 +380,11 @@ static void view_group(struct viewing *viewing, struct esk_slice name) {
         view_classic(viewing);
     } else if (eski_is_queue(viewing->state, viewing->group)) {
         view_queue(viewing);
-    } else if (viewing->state != NULL) {
+    } else if (viewing->state != nullptr) {
         view_stored(viewing);
     }
     struct esk_commits overlay = {0};
-    if (staged_in_scope(viewing, name) != NULL) {
+    if (staged_in_scope(viewing, name) != nullptr) {
         overlay = esk_staged_overlay(staged_in_scope(viewing, name), name, commits);
         commits = &overlay;
     }
@@ -417,12 +420,12 @@ static enum esk_err describe_group(struct eski_coordinator_op *op) {
     };
     const struct eski_consumer_group *group =
         eski_consumer_group_find(op->coordinator, request->group);
-    if (viewing.state == NULL && (group == NULL || group->classic == NULL) &&
-        staged_in_scope(&viewing, request->group) == NULL) {
+    if (viewing.state == nullptr && (group == nullptr || group->classic == nullptr) &&
+        staged_in_scope(&viewing, request->group) == nullptr) {
         return eski_unknown_group_error(request->group, &request->error);
     }
-    bool is_fenced = description->member.generation > 0 && viewing.state != NULL &&
-                     viewing.state->membership.group_metadata != NULL &&
+    bool is_fenced = description->member.generation > 0 && viewing.state != nullptr &&
+                     viewing.state->membership.group_metadata != nullptr &&
                      !eski_has_classic_members(group);
     enum esk_err err =
         is_fenced ? eski_server_assigned_check_epoch(viewing.state, &description->member) : ESK_OK;
@@ -443,7 +446,7 @@ static void list_group(struct eski_consumer_group_scan *scan, struct esk_slice n
     struct esk_group_listing *listing = scan->listing;
     if (listing->admin || esk_owners_find(&scan->shard->catalogue.owners, name) == listing->owner) {
         struct esk_group_view *view = (void *)esk_buffer_grow(&scan->views, sizeof(*view));
-        struct viewing viewing = {scan->shard, &listing->scope, scan->arena, state, NULL, view};
+        struct viewing viewing = {scan->shard, &listing->scope, scan->arena, state, nullptr, view};
         view_group(&viewing, name);
         scan->views.size += sizeof(*view);
         scan->step_count += view->offset_count;
@@ -462,7 +465,7 @@ static bool goes_with_its_topics(const struct esk_broker_shard *shard,
          i = esk_commits_position(commits, commits->items[i].topic + 1, 0)) {
         const struct esk_topic *topic =
             esk_catalogue_topic(&shard->catalogue, commits->items[i].topic);
-        if (topic == NULL || !topic->deleted) {
+        if (topic == nullptr || !topic->deleted) {
             return false;
         }
     }
@@ -493,7 +496,7 @@ static void prefetch_groups(const struct eski_consumer_group_scan *scan,
     for (size_t i = 0; i < commits->count && i < PREFETCH_COMMITS; i++) {
         const struct esk_topic *topic =
             esk_catalogue_topic(&scan->shard->catalogue, commits->items[i].topic);
-        if (topic != NULL) {
+        if (topic != nullptr) {
             __builtin_prefetch(&topic->serving);
             esk_prefetch(&topic->name_size, ESK_CACHE_LINE_BYTES);
         }
@@ -523,8 +526,8 @@ static void list_if_in_first_rebalance(void *context, void *value) {
     struct eski_consumer_group_scan *scan = context;
     const struct eski_consumer_group *group = value;
     scan->step_count++;
-    if (group->partition == scan->partition && eski_consumer_group_get_state(group) == NULL) {
-        list_group(scan, eski_consumer_group_name(group), NULL);
+    if (group->partition == scan->partition && eski_consumer_group_get_state(group) == nullptr) {
+        list_group(scan, eski_consumer_group_name(group), nullptr);
     }
 }
 
@@ -619,7 +622,7 @@ void eski_listing_end(struct esk_broker_shard *home, struct esk_group_listing *l
 void esk_group_listing_fini(struct esk_group_listing *listing) {
     esk_arena_fini(&listing->arena);
     free(listing->groups);
-    listing->groups = NULL;
+    listing->groups = nullptr;
     listing->count = 0;
 }
 
@@ -640,5 +643,5 @@ const struct esk_offset_view *esk_group_view_offset(const struct esk_group_view 
             high = middle;
         }
     }
-    return NULL;
+    return nullptr;
 }

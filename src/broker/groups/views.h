@@ -37,7 +37,7 @@ struct esk_offset_view {
     struct esk_slice metadata;
     double offsets_per_s;     /* The rate at which the commit has recently advanced. */
     uint64_t removed_records; /* The offsets that were deleted before the group had read them. */
-    struct esk_partition_signs *signs; /* NULL if there are none. */
+    struct esk_partition_signs *signs; /* nullptr if there are none. */
     /* The next three fields are part of the group's activity; see signs.h. */
     uint64_t unchanged_ms; /* See esk_committed_unchanged_ms. */
     uint64_t interval_ms;  /* See esk_committed_interval_ms. */
@@ -47,7 +47,7 @@ struct esk_offset_view {
     bool is_added; /* See added_partitions in struct esk_view_scope. */
 };
 
-/* One member of a group. A field that the member lacks has NULL data. */
+/* One member of a group. A field that the member lacks has nullptr data. */
 struct esk_member_view {
     struct esk_slice id;
     struct esk_slice instance_id;
@@ -79,7 +79,7 @@ struct esk_group_view {
     struct esk_group_signs signs;
 };
 
-/* Returns the view's commit for the partition, or NULL if there is none. */
+/* Returns the view's commit for the partition, or nullptr if there is none. */
 const struct esk_offset_view *esk_group_view_offset(const struct esk_group_view *view,
                                                     struct esk_slice topic, uint32_t partition);
 
@@ -95,7 +95,7 @@ struct esk_view_scope {
      * (added_partitions.c). They have is_added, and the offset 0. Needs no_forwarding. */
     bool added_partitions;
     struct esk_slice topic; /* Restricts topics and offsets to this topic; empty selects all. */
-    /* Restricts topics and offsets to those that this caller may see; NULL selects all. */
+    /* Restricts topics and offsets to those that this caller may see; nullptr selects all. */
     const struct esk_caller *caller;
 };
 
@@ -104,7 +104,7 @@ struct esk_group_description {
     struct esk_view_scope scope;
     /* If member.epoch is above 0, a server-assigned group validates this identity. */
     struct esk_member_identity member;
-    /* NULL, or a flag for each offset partition, which the descriptions of one client request
+    /* nullptr, or a flag for each offset partition, which the descriptions of one client request
      * share. It is set once the partition has passed a read barrier. That barrier began after the
      * request had arrived, so its further groups there need none. Needs no_forwarding. */
     bool *passed_barriers;

@@ -22,7 +22,7 @@ void esk_group_listing_filter(const struct esk_broker_shard *shard,
         const struct esk_slice name = esk_slice_text(listing->groups[i].name);
         listing->groups[kept] = listing->groups[i];
         kept += sees_all ? esk_authorize(caller, ESK_ACL_DESCRIBE, ESK_RESOURCE_GROUP, name,
-                                         NULL) != ESK_RULE_DENY
+                                         nullptr) != ESK_RULE_DENY
                          : esk_caller_sees_owned(caller, ESK_RESOURCE_GROUP, name,
                                                  esk_broker_group_owner(shard, name));
     }

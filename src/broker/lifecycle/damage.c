@@ -39,7 +39,7 @@ static bool has_journals(const struct esk_broker *broker, const struct eski_node
     enum esk_err err = ESK_ERR_NOT_FOUND;
     for (uint32_t shard = 0; shard < state->journal_count && err != ESK_OK; shard++) {
         char *folder = eski_layout_journal(broker->data_folder, state->layout, shard);
-        err = esk_folder_list(broker->options.platform, folder, ignore_name, NULL, NULL);
+        err = esk_folder_list(broker->options.platform, folder, ignore_name, nullptr, nullptr);
         free(folder);
     }
     return err == ESK_OK;
@@ -55,7 +55,7 @@ static bool has_lost_all_journals(const struct esk_broker *broker) {
     bool has_folder = false;
     char *folder = esk_text_format("%s/journal", broker->data_folder);
     enum esk_err err =
-        esk_folder_list(broker->options.platform, folder, note_folder, &has_folder, NULL);
+        esk_folder_list(broker->options.platform, folder, note_folder, &has_folder, nullptr);
     free(folder);
     return err == ESK_ERR_NOT_FOUND || (err == ESK_OK && !has_folder);
 }
@@ -67,10 +67,10 @@ static bool is_meta_damaged(const struct esk_broker *broker, enum esk_err err) {
         return err == ESK_ERR_CORRUPT || err == ESK_ERR_NOT_FOUND || err == ESK_ERR_TOO_LARGE;
     }
     char *path = esk_text_format("%s/esker.meta", broker->data_folder);
-    uint8_t *bytes = NULL;
+    uint8_t *bytes = nullptr;
     size_t size = 0;
     bool is_damaged = esk_file_load(broker->options.platform, path, META_BYTES_MAX, &bytes, &size,
-                                    NULL) == ESK_OK &&
+                                    nullptr) == ESK_OK &&
                       size > 4 && esk_load_u32(bytes + size - 4) != esk_crc32c(0, bytes, size - 4);
     free(bytes);
     free(path);
@@ -98,7 +98,7 @@ enum esk_err eski_layout_load_or_restore(struct esk_broker *broker, struct eski_
          (err != ESK_ERR_NOT_FOUND && has_lost_all_journals(broker)))) {
         err = restore_layout(broker, &state, layout, error);
     }
-    if (broker->options.network == NULL) {
+    if (broker->options.network == nullptr) {
         return err;
     }
     struct eski_integrity *integrity = broker->integrity = esk_alloc_zeroed(1, sizeof(*integrity));
@@ -123,12 +123,12 @@ enum esk_err eski_node_state_renew(struct esk_broker *broker, struct esk_error *
     if (broker->is_refounding) {
         return eski_node_state_remove(broker->options.platform, broker->data_folder, error);
     }
-    if (integrity == NULL || !integrity->has_file) {
+    if (integrity == nullptr || !integrity->has_file) {
         return ESK_OK;
     }
     eski_node_state_identify(integrity);
     enum esk_err err = eski_node_state_store(broker->options.platform, broker->data_folder,
-                                             &integrity->state, NULL, error);
+                                             &integrity->state, nullptr, error);
     if (err == ESK_OK) {
         integrity->stored = integrity->state;
         integrity->has_stored = true;
@@ -141,11 +141,11 @@ enum esk_err eski_node_state_renew(struct esk_broker *broker, struct esk_error *
 
 bool eski_damage_is_tolerated(const struct esk_broker *broker, struct esk_salvage *salvage) {
     const struct eski_integrity *integrity = broker->integrity;
-    bool has_peers = integrity != NULL && eski_node_state_peer_count(&integrity->state) > 0;
+    bool has_peers = integrity != nullptr && eski_node_state_peer_count(&integrity->state) > 0;
     salvage->accepts_loss = !has_peers;
     /* A member that cannot be rebuilt must not continue either, because it would vote with
      * incomplete data. */
-    return has_peers || (broker->options.accepts_data_loss && broker->options.network == NULL);
+    return has_peers || (broker->options.accepts_data_loss && broker->options.network == nullptr);
 }
 
 enum esk_err eski_damage_explain(const struct esk_broker *broker, struct esk_error *error) {
@@ -157,13 +157,13 @@ enum esk_err eski_damage_explain(const struct esk_broker *broker, struct esk_err
 }
 
 bool eski_is_marked_lost(const struct esk_broker *broker, uint64_t group_id) {
-    uint32_t flags = broker->integrity != NULL ? broker->integrity->state.flags : 0;
+    uint32_t flags = broker->integrity != nullptr ? broker->integrity->state.flags : 0;
     return (flags & (group_id == ESK_CATALOGUE_GROUP ? ESKI_CATALOGUE_LOST : ESKI_ALL_LOST)) != 0;
 }
 
 bool eski_catalogue_check_trust(struct esk_broker *broker) {
-    if (broker->integrity == NULL || !esk_partition_is_lost(esk_log_shard_find(
-                                         broker->shards[0].owned->log, ESK_CATALOGUE_GROUP))) {
+    if (broker->integrity == nullptr || !esk_partition_is_lost(esk_log_shard_find(
+                                            broker->shards[0].owned->log, ESK_CATALOGUE_GROUP))) {
         return true;
     }
     broker->integrity->state.flags |= ESKI_CATALOGUE_LOST;
@@ -178,7 +178,7 @@ static enum esk_err recover_unplaced(struct esk_broker *broker, uint64_t group_i
                                      struct esk_error *error) {
     struct esk_broker_shard *owner = eski_owner(broker, group_id);
     uint64_t offset_partition = group_id - ESK_FIRST_OFFSET_GROUP;
-    if (esk_log_shard_find(owner->owned->log, group_id) != NULL) {
+    if (esk_log_shard_find(owner->owned->log, group_id) != nullptr) {
         return ESK_OK;
     }
     struct esk_partition_spec spec = {
@@ -188,7 +188,7 @@ static enum esk_err recover_unplaced(struct esk_broker *broker, uint64_t group_i
     if (offset_partition < broker->options.offset_partitions) {
         spec.machine = &owner->owned->offsets[offset_partition]->machine;
     }
-    return esk_log_shard_recover_partition(owner->owned->log, &spec, carried, NULL, error);
+    return esk_log_shard_recover_partition(owner->owned->log, &spec, carried, nullptr, error);
 }
 
 enum esk_err eski_recover_without_catalogue(struct esk_broker *broker,
@@ -202,18 +202,19 @@ enum esk_err eski_recover_without_catalogue(struct esk_broker *broker,
         const struct esk_log_shard *log = broker->shards[s].owned->log;
         uint64_t id;
         for (size_t i = 0; err == ESK_OK && esk_log_shard_stored_group(log, i, &id); i++) {
-            err = recover_unplaced(broker, id, esk_log_shard_stored_replica(log, id), NULL, error);
+            err =
+                recover_unplaced(broker, id, esk_log_shard_stored_replica(log, id), nullptr, error);
         }
     }
-    uint64_t *ids = NULL;
+    uint64_t *ids = nullptr;
     size_t count = 0;
     if (err == ESK_OK) {
-        err = esk_raft_group_files_list(&broker->storage, &ids, &count, NULL, NULL, error);
+        err = esk_raft_group_files_list(&broker->storage, &ids, &count, nullptr, nullptr, error);
     }
     for (size_t i = 0; i < count && err == ESK_OK; i++) {
         if (esk_log_shard_is_salvaged(eski_owner(broker, ids[i])->owned->log)) {
             err = recover_unplaced(broker, ids[i], esk_replica_id(broker->node, UNKNOWN_SERIAL),
-                                   NULL, error);
+                                   nullptr, error);
         }
     }
     free(ids);
@@ -221,13 +222,13 @@ enum esk_err eski_recover_without_catalogue(struct esk_broker *broker,
 }
 
 static enum esk_err note_journal_file(void *has_any, const char *name, bool is_folder) {
-    *(bool *)has_any |= !is_folder && strstr(name, ".journal") != NULL;
+    *(bool *)has_any |= !is_folder && strstr(name, ".journal") != nullptr;
     return ESK_OK;
 }
 
 static void report_preserved(const struct esk_broker *broker, const char *folder) {
     bool has_any = false;
-    if (esk_folder_list(broker->options.platform, folder, note_journal_file, &has_any, NULL) ==
+    if (esk_folder_list(broker->options.platform, folder, note_journal_file, &has_any, nullptr) ==
             ESK_OK &&
         has_any) {
         ESK_LOG(broker->options.log, ESK_LOG_WARN, "journal-preserved",

@@ -20,7 +20,7 @@ static void begin_effect(struct eski_effect *effect) {
     bool is_about_nodes = effect->entry.kind == ESK_CATALOGUE_NODE_DESCRIBED ||
                           effect->entry.kind == ESK_CATALOGUE_NODE_REMOVED ||
                           effect->entry.kind == ESK_CATALOGUE_LEVEL_RAISED;
-    if (shard->owned != NULL &&
+    if (shard->owned != nullptr &&
         (is_about_groups || esk_change_sets_topic_defaults(&effect->entry) ||
          effect->entry.kind == ESK_CATALOGUE_MIRROR_SWITCHED)) {
         eski_replica_reconciler_apply(effect);
@@ -54,7 +54,7 @@ static void begin_effect(struct eski_effect *effect) {
 /* Makes new partitions visible to clients, after all shards have created their replicas. */
 static void serve_partitions(const struct eski_effect *effect) {
     struct esk_topic *topic = esk_catalogue_topic(&effect->shard->catalogue, effect->groups.first);
-    if (topic != NULL && topic->partition_count <= effect->groups.count) {
+    if (topic != nullptr && topic->partition_count <= effect->groups.count) {
         esk_topic_serve(&effect->shard->catalogue, topic, effect->groups.count);
     }
 }
@@ -97,7 +97,7 @@ static void finish_effect(const struct eski_effect *effect) {
     if (effect->is_snapshot_install || effect->entry.kind != ESK_CATALOGUE_TOPIC_DEFINED) {
         esk_log_watches_on_catalogue_change(shard);
     }
-    if (shard->owned != NULL) {
+    if (shard->owned != nullptr) {
         finish_in_owner(effect);
     }
 }

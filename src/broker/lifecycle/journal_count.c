@@ -29,13 +29,13 @@
 
 /* --- Weighing the resources --- */
 
-/* Returns why the data directory cannot have `count` journals, or NULL if it can. */
+/* Returns why the data directory cannot have `count` journals, or nullptr if it can. */
 static const char *find_shortage(const struct esk_broker_options *options, uint64_t count,
                                  uint64_t free_bytes, uint64_t writes_per_second) {
     if (count * SHARDS_PER_JOURNAL > options->shard_count) {
         return "the automatic number needs two shards for each journal";
     }
-    if (options->usual_journals_reason != NULL) {
+    if (options->usual_journals_reason != nullptr) {
         return options->usual_journals_reason;
     }
     if (count > options->offset_partitions) {
@@ -53,7 +53,7 @@ static const char *find_shortage(const struct esk_broker_options *options, uint6
     if (writes_per_second < ESK_MAX(count * WRITES_PER_JOURNAL, LOCAL_WRITES_PER_SECOND_MIN)) {
         return "more journals need a faster disk";
     }
-    return NULL;
+    return nullptr;
 }
 
 struct eski_journal_choice eski_journal_count_fit(const struct esk_broker_options *options,
@@ -61,7 +61,7 @@ struct eski_journal_choice eski_journal_count_fit(const struct esk_broker_option
     for (uint32_t count = ESK_MIN(options->shard_count, ESK_JOURNALS_USUAL);; count *= 2) {
         const char *reason =
             find_shortage(options, UINT64_C(2) * count, free_bytes, writes_per_second);
-        if (reason != NULL) {
+        if (reason != nullptr) {
             return (struct eski_journal_choice){count, reason};
         }
     }
@@ -123,14 +123,14 @@ static uint64_t measure_disk(const struct esk_broker_options *options, const cha
     struct esk_file *file;
     struct esk_error ignored;
     uint64_t best = 0;
-    if (bytes != NULL && esk_file_open(platform, path, flags, &file, &ignored) == ESK_OK) {
+    if (bytes != nullptr && esk_file_open(platform, path, flags, &file, &ignored) == ESK_OK) {
         esk_random_bytes(platform, bytes, FILE_BYTES); /* Some devices do not store zeros. */
         const struct esk_slice whole = esk_slice(bytes, FILE_BYTES);
         bool goes_on = esk_file_write(file, &whole, 1, 0, &ignored) == ESK_OK;
         for (unsigned round = 0; round < ROUNDS_MAX && goes_on; round++) {
             uint64_t rate = run_round(platform, file, bytes);
             best = ESK_MAX(best, rate);
-            goes_on = rate > 0 && find_shortage(options, count, UINT64_MAX, best) != NULL;
+            goes_on = rate > 0 && find_shortage(options, count, UINT64_MAX, best) != nullptr;
         }
         esk_file_close(file);
     }

@@ -67,5 +67,5 @@ int main(void) {
         cmocka_unit_test(the_scarcest_resource_decides),
         cmocka_unit_test(more_journals_lower_no_limit_on_sizes),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

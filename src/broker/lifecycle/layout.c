@@ -31,7 +31,7 @@ enum esk_err eski_layout_lock(struct esk_platform *platform, const char *folder,
         err = esk_file_lock(*lock, error);
         if (err != ESK_OK) {
             esk_file_close(*lock);
-            *lock = NULL;
+            *lock = nullptr;
         }
         if (err == ESK_ERR_CONFLICT) {
             esk_fail(error, err,
@@ -144,7 +144,7 @@ enum esk_err eski_layout_hold_space(struct esk_platform *platform, const char *f
                                     uint64_t bytes, struct esk_error *error) {
     char *holder = eski_layout_journal(folder, 0, 0); /* No layout has the number 0. */
     char *path = esk_text_format("%s/space", holder);
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     enum esk_err err = esk_folder_make(platform, holder, error);
     if (err == ESK_OK) {
         err = esk_file_open(platform, path, ESK_FILE_WRITE | ESK_FILE_CREATE, &file, error);
@@ -257,7 +257,7 @@ static enum esk_err clean_one(void *context, const char *name, bool is_folder) {
 enum esk_err eski_layout_clean(struct esk_platform *platform, const char *folder, uint64_t layout,
                                struct esk_error *error) {
     char *journals = esk_text_format("%s/journal", folder);
-    struct cleaning cleaning = {platform, journals, layout, NULL, error};
+    struct cleaning cleaning = {platform, journals, layout, nullptr, error};
     enum esk_err err = esk_folder_make(platform, journals, error);
     if (err == ESK_OK) {
         err = esk_folder_sync(platform, folder, error);

@@ -116,7 +116,7 @@ static void a_folder_without_identity_is_new_only_when_it_is_empty(void **state)
     struct fake_disk *disk = *state;
     struct eski_layout found;
     assert_int_equal(load(disk, &found), ESK_ERR_NOT_FOUND);
-    assert_int_equal(esk_folder_make(&disk->platform, "/data/groups/0000000000000011", NULL),
+    assert_int_equal(esk_folder_make(&disk->platform, "/data/groups/0000000000000011", nullptr),
                      ESK_OK);
     assert_int_equal(load(disk, &found), ESK_ERR_CORRUPT);
 }
@@ -124,10 +124,10 @@ static void a_folder_without_identity_is_new_only_when_it_is_empty(void **state)
 static void make_journal(struct fake_disk *disk, const char *folder) {
     struct esk_file *file;
     char path[100];
-    assert_int_equal(esk_folder_make(&disk->platform, folder, NULL), ESK_OK);
+    assert_int_equal(esk_folder_make(&disk->platform, folder, nullptr), ESK_OK);
     snprintf(path, sizeof(path), "%s/0000000000000001.journal", folder);
     assert_int_equal(
-        esk_file_open(&disk->platform, path, ESK_FILE_WRITE | ESK_FILE_CREATE, &file, NULL),
+        esk_file_open(&disk->platform, path, ESK_FILE_WRITE | ESK_FILE_CREATE, &file, nullptr),
         ESK_OK);
     esk_file_close(file);
 }
@@ -135,7 +135,7 @@ static void make_journal(struct fake_disk *disk, const char *folder) {
 static void journals_of_other_layouts_go_and_nothing_else(void **state) {
     struct fake_disk *disk = *state;
     struct esk_error error;
-    assert_int_equal(esk_folder_make(&disk->platform, "/data/journal", NULL), ESK_OK);
+    assert_int_equal(esk_folder_make(&disk->platform, "/data/journal", nullptr), ESK_OK);
     make_journal(disk, "/data/journal/2-0");
     make_journal(disk, "/data/journal/2-1");
     make_journal(disk, "/data/journal/1-0");
@@ -163,5 +163,5 @@ int main(void) {
         TEST(a_folder_without_identity_is_new_only_when_it_is_empty),
         TEST(journals_of_other_layouts_go_and_nothing_else),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -62,7 +62,8 @@ bool eski_merge_is_due(const struct esk_broker *broker, struct eski_layout *own)
         *own = (struct eski_layout){0};
     }
     char *folder = parts_folder(broker, own);
-    bool is_due = esk_folder_list(platform, folder, ignore_name, NULL, NULL) != ESK_ERR_NOT_FOUND;
+    bool is_due =
+        esk_folder_list(platform, folder, ignore_name, nullptr, nullptr) != ESK_ERR_NOT_FOUND;
     free(folder);
     return is_due;
 }
@@ -79,8 +80,8 @@ static enum esk_err add_part(void *context, const char *name, bool is_folder) {
     storage.folder = part.groups_folder = esk_text_format("%s/groups", part.folder);
     enum esk_err err = eski_layout_load(storage.platform, part.folder, &part.layout, merge->error);
     if (err == ESK_OK) {
-        err = esk_raft_group_files_list(&storage, &part.group_ids, &part.group_count, NULL, NULL,
-                                        merge->error);
+        err = esk_raft_group_files_list(&storage, &part.group_ids, &part.group_count, nullptr,
+                                        nullptr, merge->error);
     }
     if (is_collected(merge) && part.layout.node == merge->own->node) {
         free(part.folder);
@@ -109,21 +110,21 @@ static enum esk_err recover_replica(struct merge *merge, struct esk_log_shard *l
         spec.machine = &merge->catalogue.machine;
     } else if (is_collected(merge) && group_id < merge->catalogue.first_topic_group) {
         spec.machine = &merge->offsets[group_id - ESK_FIRST_OFFSET_GROUP].machine;
-    } else if (topic != NULL && esk_log_shard_knows(log, group_id)) {
+    } else if (topic != nullptr && esk_log_shard_knows(log, group_id)) {
         spec.settings = topic->config;
     } else if (is_unknown(merge, group_id)) {
         esk_topic_config_init(&spec.settings);
     } else {
         return ESK_OK;
     }
-    return esk_log_shard_recover_partition(log, &spec, NULL, NULL, merge->error);
+    return esk_log_shard_recover_partition(log, &spec, nullptr, nullptr, merge->error);
 }
 
 static enum esk_err complete_replica(struct merge *merge, struct esk_partition *partition) {
     uint64_t group_id = esk_partition_group_id(partition);
     char *path =
         esk_text_format("%s/" ESKI_COMPLETIONS_FOLDER "/%016" PRIx64, merge->folder, group_id);
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     enum esk_err err =
         esk_file_open(merge->broker->options.platform, path, ESK_FILE_READ, &file, merge->error);
     if (err == ESK_OK) {
@@ -145,7 +146,7 @@ static bool is_uncertain(const struct merge *merge, uint64_t group_id) {
     char *path = esk_text_format("%s/" ESKI_COMPLETIONS_FOLDER "/%016" PRIx64 ESKI_UNCERTAIN_SUFFIX,
                                  merge->folder, group_id);
     enum esk_err err =
-        esk_folder_list(merge->broker->options.platform, path, ignore_name, NULL, NULL);
+        esk_folder_list(merge->broker->options.platform, path, ignore_name, nullptr, nullptr);
     free(path);
     return err != ESK_ERR_NOT_FOUND;
 }
@@ -165,7 +166,7 @@ static void report_uncertain(const struct merge *merge, const struct esk_raft_gr
                 "groups may be lost if they were only in lost journals",
                 esk_field_text("topic", "$offsets"),
                 esk_field_u64("partition", state->group_id - ESK_FIRST_OFFSET_GROUP));
-    } else if (topic != NULL) {
+    } else if (topic != nullptr) {
         esk_group_partition(&topic->groups, state->group_id, &partition);
         ESK_LOG(log, ESK_LOG_WARN, "copy-incomplete",
                 "this partition had replicas that lost data, and continues from this offset; "
@@ -202,8 +203,8 @@ static enum esk_err checkpoint_journal(struct merge *merge, const struct part *p
     struct esk_broker *broker = merge->broker;
     struct esk_storage storage = broker->storage;
     struct esk_log_shard_options options;
-    struct esk_log_shard *log = NULL;
-    struct esk_raft_group_state *states = NULL;
+    struct esk_log_shard *log = nullptr;
+    struct esk_raft_group_state *states = nullptr;
     size_t count = 0;
     char *journal = eski_layout_journal(part->folder, part->layout.layout, index);
     storage.folder = is_collected(merge) ? broker->groups_folder : part->groups_folder;
@@ -226,13 +227,13 @@ static enum esk_err checkpoint_journal(struct merge *merge, const struct part *p
     size_t position = 0;
     for (struct esk_partition *partition;
          err == ESK_OK && is_collected(merge) &&
-         (partition = esk_log_shard_next_partition(log, &position)) != NULL;) {
+         (partition = esk_log_shard_next_partition(log, &position)) != nullptr;) {
         err = complete_replica(merge, partition);
     }
     if (err == ESK_OK) {
         err = esk_log_shard_checkpoint_all(log, &states, &count, merge->error);
     }
-    if (log != NULL) {
+    if (log != nullptr) {
         esk_log_shard_destroy(log);
     }
     for (size_t i = 0; i < count && err == ESK_OK; i++) {
@@ -283,7 +284,7 @@ static enum esk_err add_offset_partition(struct merge *merge, uint64_t group_id)
                                                               .snapshot_index = 1}};
     char *path =
         esk_text_format("%s/" ESK_BACKUP_OFFSETS_PREFIX "%" PRIu64, merge->folder, group_id);
-    uint8_t *bytes = NULL;
+    uint8_t *bytes = nullptr;
     size_t size = 0;
     enum esk_err err =
         esk_file_load(storage->platform, path, SNAPSHOT_BYTES_MAX, &bytes, &size, merge->error);
@@ -313,7 +314,7 @@ static enum esk_err report_absent_partitions(struct merge *merge) {
     for (uint64_t id = ESK_FIRST_OFFSET_GROUP; id != ESK_NO_GROUP && err == ESK_OK;
          id = esk_catalogue_next_group(&merge->catalogue, id)) {
         const struct esk_raft_group_state key = {.group_id = id};
-        if (bsearch(&key, states, count, sizeof(key), compare_group_states) == NULL) {
+        if (bsearch(&key, states, count, sizeof(key), compare_group_states) == nullptr) {
             err = eski_report_lost(merge->broker, &merge->catalogue, id,
                                    "a partition is missing from the backup, so it starts empty",
                                    merge->error);

@@ -24,7 +24,7 @@ static void message_received(void *context, const struct esk_delivery *delivery)
     struct esk_broker_shard *shard = context;
     switch (delivery->kind) {
     case ESK_DELIVERY_REPLICA:
-        if (shard->owned != NULL) { /* Only a faulty node addresses another shard. */
+        if (shard->owned != nullptr) { /* Only a faulty node addresses another shard. */
             esk_log_shard_receive(shard->owned->log, delivery->node, delivery->group_id,
                                   delivery->body);
         }
@@ -60,7 +60,7 @@ static void node_connected(void *shard, uint32_t node) {
 
 static void node_disconnected(void *context, uint32_t node) {
     struct esk_broker_shard *shard = context;
-    if (shard->owned != NULL) {
+    if (shard->owned != nullptr) {
         esk_log_shard_void_receipts(shard->owned->log, node);
     }
     esk_rpc_channel_ended(shard, node);
@@ -69,7 +69,7 @@ static void node_disconnected(void *context, uint32_t node) {
 static void node_changed(void *context, uint32_t node) {
     struct esk_broker_shard *shard = context;
     const struct esk_node_status status = esk_transport_status(shard->transport, node);
-    if (shard->owned != NULL) {
+    if (shard->owned != nullptr) {
         bool has_just_started = (status.conditions & ESK_CONDITION_LEAD_DELAY) != 0;
         esk_log_shard_set_node_health(
             shard->owned->log, node,
@@ -170,7 +170,7 @@ void eski_node_create(struct esk_broker *broker) {
     for (uint32_t i = 0; i < broker->shard_count; i++) {
         broker->shards[i].transport = esk_cluster_transport(broker->cluster, i);
     }
-    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(broker, owned)) != NULL;) {
+    for (struct eski_owned *owned = nullptr; (owned = eski_next_owned(broker, owned)) != nullptr;) {
         esk_log_shard_set_muted(owned->log, broker->integrity->is_muted &&
                                                 !ESK_MUTATED(VOTES_BEFORE_COUNTER_CHECK));
     }
@@ -226,7 +226,7 @@ bool eski_node_start(struct esk_broker *broker) {
 void esk_broker_advertise(struct esk_broker *broker, const char *http, const char *binary,
                           const char *kafka, const char *listeners) {
     struct eski_registration *registration = broker->registration;
-    if (broker->cluster == NULL) {
+    if (broker->cluster == nullptr) {
         broker->advertised_kafka = esk_text_copy(kafka);
         broker->advertised_listeners = esk_text_copy(listeners);
         atomic_store(&broker->is_advertised, true);
@@ -249,7 +249,7 @@ static void transfer_leaderships_run(struct esk_mail *mail) {
 }
 
 void esk_broker_transfer_leaderships(struct esk_broker *broker) {
-    if (broker->cluster != NULL && !atomic_exchange(&broker->registration->is_leaving, true)) {
+    if (broker->cluster != nullptr && !atomic_exchange(&broker->registration->is_leaving, true)) {
         eski_run_in_owners(broker, transfer_leaderships_run);
         eski_await_stop_delay(broker);
     }
@@ -269,7 +269,7 @@ static void resign_run(struct esk_mail *mail) {
 static void disconnect_run(struct esk_mail *mail) {
     struct esk_broker_shard *shard = ESK_CONTAINER(mail, struct esk_broker_shard, mail);
     if (shard->index == 0) {
-        shard->catalogue.revised = NULL;
+        shard->catalogue.revised = nullptr;
         eski_proposals_stop(shard->broker->changes);
         eski_registration_stop(shard);
         eski_counters_stop(shard);

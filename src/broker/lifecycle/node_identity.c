@@ -20,7 +20,7 @@ enum esk_err eski_node_identity_store(const struct esk_broker *broker, struct es
 
 static enum esk_err begin_refounding(struct esk_broker *broker, struct eski_layout layout,
                                      struct esk_error *error) {
-    ESK_ASSERT(broker->options.network == NULL);
+    ESK_ASSERT(broker->options.network == nullptr);
     broker->is_refounding = layout.is_refounding = true;
     return eski_layout_store(broker->options.platform, broker->data_folder, &layout, error);
 }
@@ -28,9 +28,9 @@ static enum esk_err begin_refounding(struct esk_broker *broker, struct eski_layo
 enum esk_err eski_node_identity_load(struct esk_broker *broker, const struct eski_layout *layout,
                                      struct esk_error *error) {
     const struct esk_broker_options *options = &broker->options;
-    bool joins = options->network != NULL && options->join != NULL;
+    bool joins = options->network != nullptr && options->join != nullptr;
     broker->node = ESK_FIRST_NODE;
-    if (layout == NULL) {
+    if (layout == nullptr) {
         return joins ? eski_join_cluster(broker, error) : ESK_OK;
     }
     bool is_of_cluster = !esk_uuid_is_none(layout->cluster.bytes);
@@ -52,12 +52,12 @@ enum esk_err eski_node_identity_load(struct esk_broker *broker, const struct esk
     }
     broker->node = layout->node;
     broker->catalogue_replica = layout->catalogue_replica;
-    return options->network != NULL ? eski_other_cluster_check(broker, error) : ESK_OK;
+    return options->network != nullptr ? eski_other_cluster_check(broker, error) : ESK_OK;
 }
 
 enum esk_err eski_node_identity_found_cluster(struct esk_broker *broker, struct esk_error *error) {
     const struct esk_broker_shard *shard0 = &broker->shards[0];
-    if (broker->options.network == NULL || !esk_uuid_is_none(broker->uuid.bytes)) {
+    if (broker->options.network == nullptr || !esk_uuid_is_none(broker->uuid.bytes)) {
         return ESK_OK;
     }
     broker->uuid = esk_uuid_is_none(shard0->catalogue.uuid.bytes) ? eski_uuid_generate(shard0)

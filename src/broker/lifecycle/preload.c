@@ -52,7 +52,7 @@ void eski_preload_add_journal(struct eski_preload *preload,
     if (partition_count < PARTITIONS_MIN) {
         return;
     }
-    if (preload->workers == NULL) {
+    if (preload->workers == nullptr) {
         preload->workers = esk_worker_create(preload->storage->platform, "preloader",
                                              ESK_MIN(preload->open_files_max, THREADS));
     }
@@ -64,7 +64,7 @@ void eski_preload_add_journal(struct eski_preload *preload,
 }
 
 void eski_preload_finish(struct eski_preload *preload) {
-    if (preload->workers != NULL) {
+    if (preload->workers != nullptr) {
         esk_worker_destroy(preload->storage->platform, preload->workers);
     }
 }

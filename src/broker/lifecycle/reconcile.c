@@ -42,13 +42,13 @@ static void list_logs(struct eski_reconciliation *work) {
     const struct esk_catalogue *catalogue = &work->broker->shards[0].catalogue;
     struct esk_buffer rows = {0};
     size_t position = 0;
-    for (void *value; esk_map_next(&catalogue->by_name, &position, NULL, &value);) {
+    for (void *value; esk_map_next(&catalogue->by_name, &position, nullptr, &value);) {
         struct eski_reconciled_log row = {.topic = value};
         for (; row.number < row.topic->groups.count; row.number++) {
             uint64_t id = esk_partition_group(&row.topic->groups, row.number);
             row.partition = esk_log_shard_find(eski_owner(work->broker, id)->owned->log, id);
-            ESK_ASSERT(row.partition != NULL);
-            row.rebuilt = esk_u64_map_get(&work->completed, id) != NULL
+            ESK_ASSERT(row.partition != nullptr);
+            row.rebuilt = esk_u64_map_get(&work->completed, id) != nullptr
                               ? ESK_TRANSACTIONS_FROM_PART_OF_LOG
                               : esk_partition_rebuilt_transactions(row.partition);
             row.log.start_offset = esk_partition_start_offset(row.partition);
@@ -65,13 +65,13 @@ static void list_logs(struct eski_reconciliation *work) {
     }
 }
 
-/* Returns the log that the commit refers to, or NULL if the catalogue lacks that partition. */
+/* Returns the log that the commit refers to, or nullptr if the catalogue lacks that partition. */
 static struct eski_reconciled_log *log_of(const struct eski_reconciliation *work,
                                           const struct esk_committed *commit) {
     const struct esk_topic *topic =
         esk_catalogue_topic(&work->broker->shards[0].catalogue, commit->topic);
-    return topic == NULL || topic->deleted || commit->partition >= topic->groups.count
-               ? NULL
+    return topic == nullptr || topic->deleted || commit->partition >= topic->groups.count
+               ? nullptr
                : esk_u64_map_get(&work->by_group,
                                  esk_partition_group(&topic->groups, commit->partition));
 }
@@ -80,7 +80,7 @@ static void record_commits(const struct eski_reconciliation *work,
                            const struct esk_commits *commits) {
     for (size_t i = 0; i < commits->count; i++) {
         struct eski_reconciled_log *row = log_of(work, &commits->items[i]);
-        if (row != NULL) {
+        if (row != nullptr) {
             esk_recovered_log_record_commit(&row->log, &commits->items[i]);
         }
     }
@@ -169,15 +169,15 @@ static bool window_covers_new_records(const struct esk_consumer_group_state *gro
     const struct esk_committed *row =
         esk_commits_find(&group->windows, commit->topic, commit->partition);
     struct esk_queue_window window = {0};
-    bool covers = row != NULL &&
+    bool covers = row != nullptr &&
                   esk_queue_window_decode(row->offset, row->metadata, 0, &window) == ESK_OK &&
                   window.next_offset > log->resume_offset;
     esk_queue_window_fini(&window);
     const struct esk_stored_schedule *delayed =
         esk_stored_schedules_find(&group->schedules, commit->topic, commit->partition);
-    return covers ||
-           (delayed != NULL && (delayed->window_start > log->resume_offset ||
-                                esk_queue_schedule_end(&delayed->schedule) > log->resume_offset));
+    return covers || (delayed != nullptr &&
+                      (delayed->window_start > log->resume_offset ||
+                       esk_queue_schedule_end(&delayed->schedule) > log->resume_offset));
 }
 
 /* Corrects one consumer group's commits. Storing a commit again also resets a share group's window.
@@ -190,7 +190,7 @@ static void fit_group(void *context, const struct esk_consumer_group_state *grou
     for (size_t i = 0; i < group->commits.count; i++) {
         struct esk_committed commit = group->commits.items[i];
         const struct eski_reconciled_log *row = log_of(fitting->work, &commit);
-        if (row == NULL) {
+        if (row == nullptr) {
             changes[count++] = (struct esk_committed){.topic = commit.topic,
                                                       .partition = commit.partition,
                                                       .leader_epoch = -1,
@@ -217,7 +217,7 @@ static void fit_group(void *context, const struct esk_consumer_group_state *grou
 
 enum esk_err eski_reconcile_state(struct esk_broker *broker, struct esk_error *error) {
     struct commit_fitting fitting = {.work = broker->reconciliation};
-    if (fitting.work == NULL) {
+    if (fitting.work == nullptr) {
         return ESK_OK;
     }
     esk_progress_begin("ending transactions and correcting offsets after a recovery", 0);
@@ -297,7 +297,7 @@ static void skip_ids_run(struct esk_mail *mail) {
 }
 
 enum esk_err eski_reconcile_finish(struct esk_broker *broker, struct esk_error *error) {
-    if (broker->reconciliation == NULL) {
+    if (broker->reconciliation == nullptr) {
         return ESK_OK;
     }
     if (!eski_run_in_shards(broker, skip_ids_run)) {
@@ -310,7 +310,7 @@ enum esk_err eski_reconcile_finish(struct esk_broker *broker, struct esk_error *
 
 void eski_reconciliation_destroy(struct esk_broker *broker) {
     struct eski_reconciliation *work = broker->reconciliation;
-    if (work == NULL) {
+    if (work == nullptr) {
         return;
     }
     for (size_t i = 0; i < work->log_count; i++) {
@@ -322,5 +322,5 @@ void eski_reconciliation_destroy(struct esk_broker *broker) {
     esk_buffer_fini(&work->steps);
     free(work->logs);
     free(work);
-    broker->reconciliation = NULL;
+    broker->reconciliation = nullptr;
 }

@@ -18,7 +18,7 @@ static enum esk_err add_name(struct esk_broker *broker, const char *name, struct
     struct esk_platform *platform = broker->options.platform;
     char *folder = esk_text_format(FOLDER, broker->data_folder);
     char *path = esk_text_format("%s/%s", folder, name);
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     enum esk_err err = esk_folder_make(platform, folder, error);
     err = err ? err : esk_file_open(platform, path, ESK_FILE_WRITE | ESK_FILE_CREATE, &file, error);
     esk_file_close(file);
@@ -61,7 +61,8 @@ static enum esk_err ignore_name(void *context, const char *name, bool is_folder)
 
 bool eski_reconcile_is_requested(const struct esk_broker *broker) {
     char *folder = esk_text_format(FOLDER, broker->data_folder);
-    enum esk_err err = esk_folder_list(broker->options.platform, folder, ignore_name, NULL, NULL);
+    enum esk_err err =
+        esk_folder_list(broker->options.platform, folder, ignore_name, nullptr, nullptr);
     free(folder);
     return err != ESK_ERR_NOT_FOUND;
 }
@@ -72,9 +73,9 @@ static enum esk_err read_name(void *context, const char *name, bool is_folder) {
     if (strcmp(name, NO_GAP) == 0) {
         work->has_gap = false;
     } else if (strncmp(name, LOST, strlen(LOST)) == 0) {
-        esk_u64_map_put(&work->lost, strtoull(name + strlen(LOST), NULL, 16), work);
+        esk_u64_map_put(&work->lost, strtoull(name + strlen(LOST), nullptr, 16), work);
     } else if (strncmp(name, COMPLETED, strlen(COMPLETED)) == 0) {
-        esk_u64_map_put(&work->completed, strtoull(name + strlen(COMPLETED), NULL, 16), work);
+        esk_u64_map_put(&work->completed, strtoull(name + strlen(COMPLETED), nullptr, 16), work);
     }
     return ESK_OK;
 }

@@ -37,7 +37,7 @@ static struct step *add_step(struct eski_reconciliation *work, uint64_t group_id
     step->mail.run = run;
     step->shard = eski_owner(work->broker, group_id);
     step->partition = esk_log_shard_find(step->shard->owned->log, group_id);
-    ESK_ASSERT(step->partition != NULL);
+    ESK_ASSERT(step->partition != nullptr);
     esk_buffer_append(&work->steps, &step, sizeof(struct step *));
     return step;
 }
@@ -74,7 +74,7 @@ static void change_manifest(struct esk_mail *mail) {
     struct step *step = ESK_CONTAINER(mail, struct step, mail);
     struct esk_manifest_entry entry;
     ESK_ASSERT(esk_manifest_entry_decode(esk_slice(step->payload->data, step->payload->size),
-                                         &entry, NULL) == ESK_OK);
+                                         &entry, nullptr) == ESK_OK);
     step->submit.done = on_submitted;
     esk_partition_submit_manifest_entry(step->partition, &entry, &step->submit);
     esk_block_release(step->payload);
@@ -114,7 +114,7 @@ static void on_marker_read(struct esk_read *read, enum esk_err err) {
         const struct esk_read_part *part = &read->parts[0];
         const uint8_t *batch = part->block->data + part->position;
         step->found_commit =
-            esk_batch_parse(esk_slice(batch, part->size), &header, NULL) == ESK_OK &&
+            esk_batch_parse(esk_slice(batch, part->size), &header, nullptr) == ESK_OK &&
             ((uint64_t)header.base_offset > read->offset || header.record_count == 0 ||
              esk_marker_batch_commits(esk_slice(batch, header.size_bytes)));
     }
@@ -191,7 +191,7 @@ static void on_range_read(struct esk_read *read, enum esk_err err) {
         struct esk_batch_header header;
         for (uint32_t at = 0;
              at < part->size &&
-             esk_batch_parse(esk_slice(bytes + at, part->size - at), &header, NULL) == ESK_OK;
+             esk_batch_parse(esk_slice(bytes + at, part->size - at), &header, nullptr) == ESK_OK;
              at += header.size_bytes) {
             next = inspect_batch(step, &header, esk_slice(bytes + at, header.size_bytes));
         }

@@ -10,7 +10,7 @@
 
 static bool is_lost(const struct eski_reconciliation *work, const struct eski_reconciled_log *row) {
     return row->log.end_offset == 0 &&
-           esk_u64_map_get(&work->lost, esk_partition_group_id(row->partition)) != NULL;
+           esk_u64_map_get(&work->lost, esk_partition_group_id(row->partition)) != nullptr;
 }
 
 static void extend_by_uploads(struct esk_recovered_log *log, const struct esk_recovered_log *stored,
@@ -61,16 +61,16 @@ enum esk_err eski_reconcile_read_manifests(struct eski_reconciliation *work,
                                            struct esk_error *error) {
     const struct esk_broker_options *options = &work->broker->options;
     const struct esk_tier_state *tier_state = &work->broker->shards[0].catalogue.tier_state;
-    struct esk_tier *tier = options->tier != NULL
+    struct esk_tier *tier = options->tier != nullptr
                                 ? esk_tier_create(options->tier, options->platform, options->log)
-                                : NULL;
+                                : nullptr;
     enum esk_err err = ESK_OK;
     for (size_t i = 0; i < work->log_count && err == ESK_OK; i++) {
         struct eski_reconciled_log *row = &work->logs[i];
-        if (esk_tier_state_find(tier_state, row->topic->uuid) == NULL) {
+        if (esk_tier_state_find(tier_state, row->topic->uuid) == nullptr) {
             continue;
         }
-        if (tier != NULL) {
+        if (tier != nullptr) {
             err = read_manifest(work, tier, row, error);
         } else if (is_lost(work, row)) {
             err = esk_fail(

@@ -44,7 +44,7 @@ static struct open_transaction *find_open(const struct resolution *resolution, u
 static struct open_transaction *obtain_open(struct resolution *resolution, uint64_t producer_id,
                                             uint64_t serial) {
     struct open_transaction *open = find_open(resolution, producer_id, serial);
-    if (open == NULL) {
+    if (open == nullptr) {
         open = esk_alloc_zeroed(1, sizeof(*open));
         open->key = (struct transaction_key){producer_id, serial};
         esk_map_put(&resolution->open, esk_slice(&open->key, sizeof(open->key)), open);
@@ -160,7 +160,7 @@ static void record_decision(struct resolution *resolution, uint32_t offset_parti
     (void)offset_partition, (void)id;
     if (state->phase == ESK_TRANSACTION_ONGOING) {
         obtain_open(resolution, (uint64_t)state->producer.id, state->serial);
-    } else if (state->phase != ESK_TRANSACTION_EMPTY && open != NULL) {
+    } else if (state->phase != ESK_TRANSACTION_EMPTY && open != nullptr) {
         open->is_decided = true;
         open->epoch = state->marked.epoch;
         open->commits =
@@ -169,12 +169,12 @@ static void record_decision(struct resolution *resolution, uint32_t offset_parti
 }
 
 /* Records the serial of a transaction that has ended in one partition. Returns that transaction if
- * it is still open elsewhere and undecided, and otherwise NULL. */
+ * it is still open elsewhere and undecided, and otherwise nullptr. */
 static struct open_transaction *record_ended(struct resolution *resolution,
                                              const struct esk_participant *row) {
     struct open_transaction *open = find_open(resolution, row->producer_id, row->serial);
     record_serial(resolution, row->producer_id, row->serial);
-    return open != NULL && !open->is_decided ? open : NULL;
+    return open != nullptr && !open->is_decided ? open : nullptr;
 }
 
 /* Returns whether the partition may have expired the transaction's producer since the transaction
@@ -203,10 +203,10 @@ static void search_earlier_markers(struct eski_reconciliation *work,
         const struct esk_participants *participants = esk_partition_participants(partition);
         const struct esk_participant *row =
             esk_u64_map_get(&participants->by_id, wanted.producer_id);
-        if (row != NULL ? row->serial > wanted.serial : may_have_forgotten(participants, open)) {
-            eski_step_search_marker(work, esk_partition_group_id(partition), &wanted,
-                                    row != NULL ? row->first_offset : work->logs[i].log.end_offset,
-                                    &open->commits);
+        if (row != nullptr ? row->serial > wanted.serial : may_have_forgotten(participants, open)) {
+            eski_step_search_marker(
+                work, esk_partition_group_id(partition), &wanted,
+                row != nullptr ? row->first_offset : work->logs[i].log.end_offset, &open->commits);
         }
     }
 }
@@ -217,7 +217,7 @@ static enum esk_err find_commit_markers(struct resolution *resolution, struct es
     for (size_t i = 0; i < work->log_count; i++) {
         const struct esk_partition *partition = work->logs[i].partition;
         ESK_PARTICIPANTS_EACH(row, &esk_partition_participants(partition)->ended) {
-            if ((open = record_ended(resolution, row)) != NULL) {
+            if ((open = record_ended(resolution, row)) != nullptr) {
                 eski_step_read_marker(work, esk_partition_group_id(partition), row->first_offset,
                                       &open->commits);
             }
@@ -225,14 +225,15 @@ static enum esk_err find_commit_markers(struct resolution *resolution, struct es
     }
     for (uint32_t i = 0; i < work->broker->options.offset_partitions; i++) {
         ESK_PARTICIPANTS_EACH(row, &eski_reconciled_offsets(work, i)->staged.ended.ended) {
-            if ((open = record_ended(resolution, row)) != NULL) {
+            if ((open = record_ended(resolution, row)) != nullptr) {
                 open->commits |= row->has_committed;
             }
         }
     }
     enum esk_err err = eski_steps_run(work, error);
     size_t position = 0;
-    for (void *value; err == ESK_OK && esk_map_next(&resolution->open, &position, NULL, &value);) {
+    for (void *value;
+         err == ESK_OK && esk_map_next(&resolution->open, &position, nullptr, &value);) {
         open = value;
         if (!open->is_decided && !open->commits) {
             search_earlier_markers(work, open);
@@ -266,8 +267,9 @@ static void store_decision(struct resolution *resolution, uint32_t offset_partit
     }
     /* is_kept is false if the producer's epochs are exhausted, and the id is then deleted. */
     bool is_kept = transition.step == ESK_TRANSITION_STORE;
-    eski_step_change_offsets(resolution->work, offset_partition,
-                             esk_transaction_table_payload(id, is_kept ? &transition.next : NULL));
+    eski_step_change_offsets(
+        resolution->work, offset_partition,
+        esk_transaction_table_payload(id, is_kept ? &transition.next : nullptr));
     free(transition.next.groups);
 }
 
@@ -299,7 +301,7 @@ enum esk_err eski_reconcile_transactions(struct eski_reconciliation *work,
         err = eski_steps_run(work, error);
     }
     size_t position = 0;
-    for (void *value; esk_map_next(&resolution.open, &position, NULL, &value);) {
+    for (void *value; esk_map_next(&resolution.open, &position, nullptr, &value);) {
         struct open_transaction *open = value;
         if (err == ESK_OK) {
             write_markers(work, open);

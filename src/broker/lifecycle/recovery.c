@@ -83,7 +83,7 @@ static void release_room(void *context, uint64_t bytes) {
 static const char *topic_of(void *context, uint64_t group_id, uint32_t *partition) {
     const struct esk_broker_shard *shard = context;
     const struct esk_topic *topic = esk_catalogue_topic_of(&shard->catalogue, group_id);
-    if (topic != NULL) {
+    if (topic != nullptr) {
         esk_group_partition(&topic->groups, group_id, partition);
         return topic->name;
     }
@@ -93,7 +93,7 @@ static const char *topic_of(void *context, uint64_t group_id, uint32_t *partitio
     }
     *partition = (uint32_t)(group_id - ESK_FIRST_OFFSET_GROUP);
     return group_id - ESK_FIRST_OFFSET_GROUP < shard->broker->options.offset_partitions ? "$offsets"
-                                                                                        : NULL;
+                                                                                        : nullptr;
 }
 
 static const char *node_name_of(void *shard, uint32_t node) {
@@ -151,7 +151,7 @@ void eski_shard_options(struct esk_broker *broker, uint32_t index, const char *j
         .log = given->log,
         .failed = shard_failed,
         .context = broker,
-        .peers = given->network != NULL ? &eski_peer_ops : NULL,
+        .peers = given->network != nullptr ? &eski_peer_ops : nullptr,
         .peers_context = &broker->shards[index],
         .links = broker->links,
         .topic_of = topic_of,
@@ -172,8 +172,8 @@ static int compare_states(const void *a, const void *b) {
 static const struct esk_raft_group_state *find_carried(const struct carried *carried,
                                                        uint64_t group_id) {
     const struct esk_raft_group_state key = {.group_id = group_id};
-    return carried == NULL
-               ? NULL
+    return carried == nullptr
+               ? nullptr
                : bsearch(&key, carried->states, carried->count, sizeof(key), compare_states);
 }
 
@@ -185,14 +185,14 @@ static enum esk_err recover_replica(struct esk_broker *broker, struct esk_partit
     }
     spec->is_lost = eski_is_marked_lost(broker, spec->group_id);
     return esk_log_shard_recover_partition(eski_owner(broker, spec->group_id)->owned->log, spec,
-                                           find_carried(carried, spec->group_id), NULL, error);
+                                           find_carried(carried, spec->group_id), nullptr, error);
 }
 
 static bool is_being_added(const struct esk_catalogue *catalogue, uint64_t group_id,
                            uint64_t replica) {
     const struct esk_placement placement = esk_catalogue_placement(catalogue, group_id);
     const struct esk_placed_replica *own = esk_placement_on(&placement, esk_replica_node(replica));
-    return own != NULL && own->is_adding;
+    return own != nullptr && own->is_adding;
 }
 
 /* Returns whether a replica is loaded even if the catalogue names another replica id. That applies
@@ -200,8 +200,8 @@ static bool is_being_added(const struct esk_catalogue *catalogue, uint64_t group
 static bool is_kept(const struct esk_broker_shard *owner, const struct esk_catalogue *catalogue,
                     uint64_t group_id, const struct esk_raft_group_state *carried) {
     const struct esk_placement placement = esk_catalogue_placement(catalogue, group_id);
-    bool is_kept = carried != NULL ? carried->voted_for == ESK_VOTE_LOST
-                                   : esk_log_shard_stores_lost(owner->owned->log, group_id);
+    bool is_kept = carried != nullptr ? carried->voted_for == ESK_VOTE_LOST
+                                      : esk_log_shard_stores_lost(owner->owned->log, group_id);
     for (uint32_t i = 0; i < placement.count; i++) {
         is_kept |= placement.replicas[i].keeps_log;
     }
@@ -214,8 +214,8 @@ static enum esk_err recover_group(struct esk_broker *broker, uint64_t group_id,
                                   const struct carried *carried, struct esk_error *error) {
     struct esk_broker_shard *owner = eski_owner(broker, group_id);
     const struct esk_raft_group_state *state = find_carried(carried, group_id);
-    uint64_t stored =
-        state != NULL ? state->replica : esk_log_shard_stored_replica(owner->owned->log, group_id);
+    uint64_t stored = state != nullptr ? state->replica
+                                       : esk_log_shard_stored_replica(owner->owned->log, group_id);
     struct esk_partition_spec spec;
     const struct esk_catalogue *catalogue = &broker->shards[0].catalogue;
     bool is_placed = eski_local_replica_spec(owner, catalogue, group_id, &spec);
@@ -306,7 +306,7 @@ static enum esk_err check_founded(struct esk_broker *broker, struct esk_error *e
     for (uint64_t id = ESK_FIRST_OFFSET_GROUP; id < catalogue->first_topic_group && !err; id++) {
         const struct esk_placement placement = esk_catalogue_placement(catalogue, id);
         const struct esk_placed_replica *own = esk_placement_on(&placement, broker->node);
-        if (own != NULL && own->votes && !placement.is_moving) {
+        if (own != nullptr && own->votes && !placement.is_moving) {
             err = check_known(broker, id, error);
         }
     }
@@ -317,11 +317,11 @@ enum esk_err eski_report_lost(struct esk_broker *broker, const struct esk_catalo
                               uint64_t group_id, const char *text, struct esk_error *error) {
     const struct esk_topic *topic = esk_catalogue_topic_of(catalogue, group_id);
     uint32_t partition = (uint32_t)(group_id - ESK_FIRST_OFFSET_GROUP);
-    if (topic != NULL) {
+    if (topic != nullptr) {
         esk_group_partition(&topic->groups, group_id, &partition);
     }
     ESK_LOG(broker->options.log, ESK_LOG_WARN, "partition-lost", text,
-            esk_field_text("topic", topic != NULL ? topic->name : "$offsets"),
+            esk_field_text("topic", topic != nullptr ? topic->name : "$offsets"),
             esk_field_u64("partition", partition));
     return eski_reconcile_record_lost(broker, group_id, error);
 }
@@ -355,7 +355,7 @@ static enum esk_err recover_catalogue(struct esk_broker *broker, const struct ca
     }
     eski_broker_update_level(broker);
     bool has_others = catalogue->nodes.count > 1 || err == ESK_ERR_VERSION;
-    if (has_others && !esk_uuid_is_none(broker->uuid.bytes) && broker->options.network == NULL &&
+    if (has_others && !esk_uuid_is_none(broker->uuid.bytes) && broker->options.network == nullptr &&
         !broker->is_refounding) {
         return esk_fail(error, ESK_ERR_CONFLICT,
                         "%s belongs to node %u of a cluster: start it with --cluster-bind, or, if "
@@ -398,7 +398,7 @@ static enum esk_err read_journals(struct esk_broker *broker, bool founded,
 static enum esk_err recover_once(struct esk_broker *broker, bool founded,
                                  const struct carried *carried, struct esk_salvage *salvage,
                                  struct esk_error *error) {
-    if (salvage != NULL) {
+    if (salvage != nullptr) {
         salvage->naming_context = &broker->shards[0];
     }
     enum esk_err err = read_journals(broker, founded, salvage, error);
@@ -408,7 +408,7 @@ static enum esk_err recover_once(struct esk_broker *broker, bool founded,
     if (err == ESK_OK) {
         err = recover_catalogue(broker, carried, error);
     }
-    if (err != ESK_OK || (salvage != NULL && salvage->needs_another_pass)) {
+    if (err != ESK_OK || (salvage != nullptr && salvage->needs_another_pass)) {
         return err;
     }
     bool trusts_catalogue = eski_catalogue_check_trust(broker);
@@ -424,8 +424,8 @@ static enum esk_err recover_once(struct esk_broker *broker, bool founded,
         err = recover_topics(broker, carried, error);
     }
     if (err == ESK_OK && !trusts_catalogue) {
-        err = eski_recover_without_catalogue(broker, carried != NULL ? carried->states : NULL,
-                                             carried != NULL ? carried->count : 0, error);
+        err = eski_recover_without_catalogue(broker, carried != nullptr ? carried->states : nullptr,
+                                             carried != nullptr ? carried->count : 0, error);
     }
     if (err == ESK_OK) {
         eski_reconcile_clocks(broker);
@@ -456,7 +456,7 @@ static enum esk_err recover(struct esk_broker *broker, bool founded, const struc
     broker->storage.keeps_io_errors = !salvages;
     enum esk_err err = salvages ? eski_unopenable_journal_files_set_aside(broker, error) : ESK_OK;
     if (err == ESK_OK) {
-        err = recover_once(broker, founded, carried, salvages ? &salvage : NULL, error);
+        err = recover_once(broker, founded, carried, salvages ? &salvage : nullptr, error);
     }
     while (err == ESK_OK && salvage.needs_another_pass) {
         uint32_t journal_count = broker->journal_count;
@@ -478,7 +478,7 @@ static enum esk_err checkpoint_all(struct esk_broker *broker, struct carried *ca
                                    struct esk_error *error) {
     enum esk_err err = ESK_OK;
     for (uint32_t i = 0; i < broker->journal_count && err == ESK_OK; i++) {
-        struct esk_raft_group_state *states = NULL;
+        struct esk_raft_group_state *states = nullptr;
         size_t count = 0;
         err = esk_log_shard_checkpoint_all(broker->shards[i].owned->log, &states, &count, error);
         if (err == ESK_OK) {
@@ -507,7 +507,7 @@ static enum esk_err checkpoint_layout(struct esk_broker *broker, const struct es
     ESK_REACHED(SHARDS_CHANGED);
     broker->layout = old->layout;
     eski_shards_create(broker, old->journal_count);
-    enum esk_err err = recover(broker, true, NULL, error);
+    enum esk_err err = recover(broker, true, nullptr, error);
     if (err == ESK_OK) {
         err = checkpoint_all(broker, carried, error);
     }
@@ -528,7 +528,7 @@ static void report_foreign(void *context, const char *name) {
 /* Handles group folders that have no local replica. A deleted topic's folders are removed later,
  * the folders of replicas that this node gave up are removed now, and all others are set aside. */
 static enum esk_err set_leftovers_aside(struct esk_broker *broker, struct esk_error *error) {
-    uint64_t *ids = NULL;
+    uint64_t *ids = nullptr;
     size_t count = 0;
     const struct esk_catalogue *catalogue = &broker->shards[0].catalogue;
     enum esk_err err =
@@ -538,7 +538,7 @@ static enum esk_err set_leftovers_aside(struct esk_broker *broker, struct esk_er
         size_t position = 0;
         uint64_t id;
         void *value;
-        if (esk_log_shard_find(eski_owner(broker, ids[i])->owned->log, ids[i]) != NULL) {
+        if (esk_log_shard_find(eski_owner(broker, ids[i])->owned->log, ids[i]) != nullptr) {
             continue;
         }
         while (!deleted && esk_u64_map_next(&catalogue->by_id, &position, &id, &value)) {
@@ -584,7 +584,7 @@ static enum esk_err open_storage(struct esk_broker *broker, struct esk_error *er
     broker->storage.readahead =
         esk_readahead_create(&broker->storage, eski_budgets_divide(options, 1).readahead_bytes);
     broker->storage.account = esk_account_create(options->probe);
-    broker->storage.reclaim = options->backups != NULL ? end_backup : NULL;
+    broker->storage.reclaim = options->backups != nullptr ? end_backup : nullptr;
     broker->storage.reclaim_context = options->backups;
     create_ballast(broker);
     enum esk_err err = esk_folder_make(options->platform, broker->groups_folder, error);
@@ -621,7 +621,7 @@ static enum esk_err open_journals(struct esk_broker *broker, uint64_t layout, ui
         err = eski_reconcile_logs(broker, error);
     }
     for (uint32_t i = 0; i < broker->journal_count && err == ESK_OK; i++) {
-        if (carried != NULL) {
+        if (carried != nullptr) {
             err = esk_log_shard_unpack_open_entries(broker->shards[i].owned->log,
                                                     esk_buffer_slice(&carried->entries), error);
         }
@@ -637,9 +637,10 @@ static enum esk_err open_layout(struct esk_broker *broker, uint64_t layout, bool
 }
 
 static enum esk_err found_layout(struct esk_broker *broker, struct esk_error *error) {
-    enum esk_err err = open_layout(broker, 1, false, NULL, error);
+    enum esk_err err = open_layout(broker, 1, false, nullptr, error);
     err = err == ESK_OK ? eski_node_identity_store(broker, error) : err;
-    if (err == ESK_OK && broker->options.network != NULL) { /* esker.meta supersedes a promise. */
+    if (err == ESK_OK &&
+        broker->options.network != nullptr) { /* esker.meta supersedes a promise. */
         err = eski_cluster_file_remove(broker->options.platform, broker->data_folder,
                                        ESKI_PROMISED_CLUSTER_FILE, error);
     }
@@ -655,7 +656,7 @@ static enum esk_err keep_layout(struct esk_broker *broker, const struct eski_lay
     esk_ballast_destroy(broker->storage.ballast); /* It still counts the tails of those shards. */
     create_ballast(broker);
     free(broker->integrity); /* The load creates it again. */
-    broker->integrity = NULL;
+    broker->integrity = nullptr;
     if (eski_layout_load_or_restore(broker, &stored, &(struct esk_error){0}) != ESK_OK ||
         stored.layout != old->layout) {
         return ESK_ERR_NO_SPACE;
@@ -670,9 +671,9 @@ static enum esk_err keep_layout(struct esk_broker *broker, const struct eski_lay
             "ones, each with a shard; free some space, and the next start tries again",
             esk_field_u64("journals", old->journal_count), esk_field_text("detail", error->text));
     if (old->journal_count <= broker->options.shard_count) {
-        return open_journals(broker, old->layout, old->journal_count, true, NULL, error);
+        return open_journals(broker, old->layout, old->journal_count, true, nullptr, error);
     }
-    if (broker->options.journals_kept != NULL) {
+    if (broker->options.journals_kept != nullptr) {
         *broker->options.journals_kept = old->journal_count;
     }
     return esk_fail(error, ESK_ERR_NO_SPACE,
@@ -747,7 +748,7 @@ enum esk_err eski_layout_recover(struct esk_broker *broker, struct esk_error *er
         err = eski_layout_check_fresh(platform, broker->data_folder, error);
     }
     if (err == ESK_OK) {
-        err = eski_node_identity_load(broker, is_new ? NULL : &layout, error);
+        err = eski_node_identity_load(broker, is_new ? nullptr : &layout, error);
     }
     if (err == ESK_OK) {
         err = eski_layout_clean(platform, broker->data_folder, layout.layout, error);
@@ -768,7 +769,7 @@ enum esk_err eski_layout_recover(struct esk_broker *broker, struct esk_error *er
     } else {
         const bool founded = true;
         esk_progress_begin("recovering its partitions", 0);
-        err = open_layout(broker, layout.layout, founded, NULL, error);
+        err = open_layout(broker, layout.layout, founded, nullptr, error);
     }
     if (err == ESK_ERR_CORRUPT || err == ESK_ERR_NOT_FOUND) {
         return eski_damage_explain(broker, error);

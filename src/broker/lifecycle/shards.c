@@ -41,11 +41,11 @@ static void destroy_owned(struct esk_broker_shard *shard) {
     struct eski_owned *owned = shard->owned;
     eski_replica_reconciler_fini(shard);
     eski_leader_reconciler_fini(shard);
-    if (owned->log != NULL) { /* A start may fail before it has recovered the log. */
+    if (owned->log != nullptr) { /* A start may fail before it has recovered the log. */
         esk_log_shard_destroy(owned->log);
     }
     for (uint32_t p = 0; p < shard->broker->options.offset_partitions; p++) {
-        if (owned->offsets[p] != NULL) {
+        if (owned->offsets[p] != nullptr) {
             esk_offsets_fini(owned->offsets[p]);
             free(owned->offsets[p]);
         }
@@ -103,7 +103,7 @@ void eski_shards_create(struct esk_broker *broker, uint32_t journal_count) {
         }
     }
     /* A coordinator registers with all owners, so they must exist by now. */
-    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(broker, owned)) != NULL;) {
+    for (struct eski_owned *owned = nullptr; (owned = eski_next_owned(broker, owned)) != nullptr;) {
         eski_replica_reconciler_init(owned->shard);
         eski_group_coordinator_init(owned->shard);
         eski_transaction_coordinator_init(owned->shard);
@@ -117,7 +117,7 @@ void eski_shards_destroy(struct esk_broker *broker) {
     for (uint32_t i = 0; i < broker->shard_count; i++) {
         struct esk_broker_shard *shard = &broker->shards[i];
         eski_leaders_fini(shard);
-        if (shard->owned != NULL) {
+        if (shard->owned != nullptr) {
             destroy_owned(shard);
         }
         esk_log_watches_fini(shard);
@@ -129,27 +129,27 @@ void eski_shards_destroy(struct esk_broker *broker) {
         esk_catalogue_fini(&shard->catalogue);
     }
     esk_node_links_destroy(broker->links);
-    broker->links = NULL;
+    broker->links = nullptr;
     esk_referrals_destroy(broker->referrals);
-    broker->referrals = NULL;
+    broker->referrals = nullptr;
     free(broker->advertised_kafka);
     free(broker->advertised_listeners);
-    broker->advertised_kafka = broker->advertised_listeners = NULL;
+    broker->advertised_kafka = broker->advertised_listeners = nullptr;
     esk_read_memory_destroy(broker->read_memory);
-    broker->read_memory = NULL;
+    broker->read_memory = nullptr;
     free(broker->shards);
-    broker->shards = NULL;
+    broker->shards = nullptr;
     broker->shard_count = broker->journal_count = 0;
 }
 
 static void copy_payload(void *context, struct esk_slice payload) {
     struct esk_broker *broker = context;
     struct esk_catalogue_change change;
-    ESK_ASSERT(esk_catalogue_decode(payload, &change, NULL) == ESK_OK);
+    ESK_ASSERT(esk_catalogue_decode(payload, &change, nullptr) == ESK_OK);
     struct esk_topic_cursor *shared = esk_catalogue_shared(&broker->shards[0].catalogue, &change);
     for (uint32_t i = 1; i < broker->shard_count; i++) {
         struct esk_catalogue *copy = &broker->shards[i].catalogue;
-        ESK_ASSERT(esk_catalogue_apply(copy, payload, shared, NULL) == ESK_OK);
+        ESK_ASSERT(esk_catalogue_apply(copy, payload, shared, nullptr) == ESK_OK);
     }
 }
 
@@ -160,7 +160,7 @@ void eski_catalogue_copy(struct esk_broker *broker) {
         broker->shards[i].revision = broker->shards[i].catalogue.revision;
         size_t position = 0;
         void *topic;
-        while (esk_map_next(&broker->shards[i].catalogue.by_name, &position, NULL, &topic)) {
+        while (esk_map_next(&broker->shards[i].catalogue.by_name, &position, nullptr, &topic)) {
             esk_topic_serve(&broker->shards[i].catalogue, topic,
                             ((struct esk_topic *)topic)->groups.count);
         }

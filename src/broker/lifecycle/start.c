@@ -133,14 +133,14 @@ static void follow_catalogue_run(struct esk_mail *mail) {
 
 static enum esk_err start_loops(struct esk_broker *broker, struct esk_error *error) {
     eski_changes_init(&broker->shards[0]);
-    if (broker->options.network != NULL) {
+    if (broker->options.network != nullptr) {
         eski_node_create(broker);
     }
     for (uint32_t i = 0; i < broker->shard_count; i++) {
         eski_metrics_start(&broker->shards[i]);
     }
     atomic_store(&broker->waiting, broker->journal_count);
-    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(broker, owned)) != NULL;) {
+    for (struct eski_owned *owned = nullptr; (owned = eski_next_owned(broker, owned)) != nullptr;) {
         esk_broker_tier_prepare(owned->shard);
         esk_log_shard_start(owned->log, eski_shard_step_done, owned->shard);
     }
@@ -150,7 +150,7 @@ static enum esk_err start_loops(struct esk_broker *broker, struct esk_error *err
     }
     if (!eski_run_in_owners(broker, serve_run) ||
         !eski_run_in_shards(broker, follow_catalogue_run) ||
-        (broker->cluster != NULL && !eski_node_start(broker))) {
+        (broker->cluster != nullptr && !eski_node_start(broker))) {
         return esk_fail(error, ESK_ERR_IO, "%s", broker->failure.text);
     }
     atomic_store(&broker->serving, true);
@@ -168,7 +168,7 @@ static bool relieve(void *context) {
                 "which is slow; raise the limit (ulimit -n, LimitNOFILE=)",
                 esk_field_u64("limit", esk_descriptors_limit()));
     }
-    return broker->storage.pool != NULL && esk_pool_close_files(broker->storage.pool);
+    return broker->storage.pool != nullptr && esk_pool_close_files(broker->storage.pool);
 }
 
 static void destroy(struct esk_broker *broker) {
@@ -183,16 +183,16 @@ static void destroy(struct esk_broker *broker) {
     eski_history_destroy(broker);
     esk_usage_registry_destroy(broker->usages);
     esk_budget_table_destroy(broker->quota_budgets);
-    if (broker->helpers != NULL) {
+    if (broker->helpers != nullptr) {
         esk_worker_destroy(platform, broker->helpers);
         esk_compute_pool_destroy(broker->compute);
     }
     esk_worker_destroy(platform, broker->readers);
     esk_readahead_destroy(broker->storage.readahead);
-    if (broker->storage.pool != NULL) {
+    if (broker->storage.pool != nullptr) {
         esk_pool_destroy(broker->storage.pool);
     }
-    if (broker->storage.ballast != NULL) {
+    if (broker->storage.ballast != nullptr) {
         esk_ballast_destroy(broker->storage.ballast);
     }
     esk_account_destroy(broker->storage.account);
@@ -220,7 +220,7 @@ static enum esk_err close_journals(struct esk_broker *broker, struct esk_error *
     atomic_store(&broker->waiting, broker->journal_count);
     for (uint32_t i = 0; i < broker->journal_count; i++) {
         struct esk_broker_shard *shard = &broker->shards[i];
-        if (shard->owned->log != NULL && esk_log_shard_is_open(shard->owned->log)) {
+        if (shard->owned->log != nullptr && esk_log_shard_is_open(shard->owned->log)) {
             eski_post(shard, &shard->mail, stop_run);
         } else {
             eski_shard_step_done(shard);
@@ -239,7 +239,7 @@ static enum esk_err complete_start(struct esk_broker *broker, struct esk_error *
     if (err == ESK_OK) {
         err = eski_keys_bootstrap(broker, eski_trusts_catalogue(broker), error);
     }
-    if (err == ESK_OK && broker->cluster != NULL && !broker->options.has_listeners) {
+    if (err == ESK_OK && broker->cluster != nullptr && !broker->options.has_listeners) {
         esk_broker_advertise(broker, "", "", "", "");
     }
     return err;
@@ -254,7 +254,7 @@ enum esk_err esk_broker_start(const struct esk_broker_options *options, struct e
     broker->options = *options;
     esk_random_bytes(options->platform, &broker->start, sizeof(broker->start));
     broker->start |= 1;
-    if (options->network != NULL) {
+    if (options->network != nullptr) {
         broker->options.platform = broker->disk_timer = esk_disk_timer_create(options->platform);
     }
     broker->guard = esk_descriptors_guard_create(broker->options.platform, relieve, broker);
@@ -278,7 +278,7 @@ enum esk_err esk_broker_start(const struct esk_broker_options *options, struct e
     if (err == ESK_OK) {
         err = eski_node_identity_found_cluster(broker, error);
     }
-    if (err == ESK_OK && options->network != NULL) {
+    if (err == ESK_OK && options->network != nullptr) {
         err = eski_addresses_confirm(broker, error);
     }
     if (err == ESK_OK) {
@@ -330,16 +330,16 @@ static void drain_run(struct esk_mail *mail) {
     struct esk_broker_shard *shard = ESK_CONTAINER(mail, struct esk_broker_shard, mail);
     shard->stopping = true;
     eski_key_monitor_stop(shard);
-    if (shard->owned != NULL) {
+    if (shard->owned != nullptr) {
         drain_owned(shard);
     }
     esk_log_watches_stop(shard);
     esk_rpc_shard_stop(shard);
-    if (shard->owned != NULL) {
+    if (shard->owned != nullptr) {
         esk_log_shard_end_waits(shard->owned->log);
         atomic_fetch_add(&shard->broker->full, !esk_log_shard_has_space(shard->owned->log));
         /* An early batch counts like the produce that would still be waiting for it. */
-        if (esk_log_shard_find_early_batches(shard->owned->log, ESK_EARLY_MARK_NOW) != NULL &&
+        if (esk_log_shard_find_early_batches(shard->owned->log, ESK_EARLY_MARK_NOW) != nullptr &&
             !ESK_MUTATED(STOP_SKIPS_EARLY)) {
             atomic_fetch_add(&shard->broker->operations, 1);
         }
@@ -383,7 +383,7 @@ static enum esk_err drain(struct esk_broker *broker, struct esk_error *error) {
 static enum esk_err end_service(struct esk_broker *broker, struct esk_error *error) {
     esk_broker_transfer_leaderships(broker);
     enum esk_err err = drain(broker, error);
-    if (err == ESK_OK && broker->cluster != NULL) {
+    if (err == ESK_OK && broker->cluster != nullptr) {
         err = eski_node_disconnect(broker) ? drain(broker, error) : failed_stop(error);
     }
     return err;

@@ -22,7 +22,7 @@ bool eski_node_start(struct esk_broker *broker); /* Blocks until the catalogue h
 bool eski_node_disconnect(struct esk_broker *broker);
 
 /* Determines the broker's cluster and node id, joining a cluster if necessary (node_identity.c).
- * `layout` is NULL for an empty folder. */
+ * `layout` is nullptr for an empty folder. */
 enum esk_err eski_node_identity_load(struct esk_broker *broker, const struct eski_layout *layout,
                                      struct esk_error *error);
 /* Turns a standalone broker's folder into the first node of a cluster, if the options have a

@@ -35,7 +35,7 @@ enum esk_err eski_unopenable_node_files_set_aside(const struct esk_broker *broke
  * damaged, whereas it can notice a missing file only if other files refer to it. */
 static enum esk_err leave_empty_file(struct esk_platform *platform, const char *folder,
                                      const char *path, struct esk_error *error) {
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     enum esk_err err =
         esk_file_open(platform, path, ESK_FILE_WRITE | ESK_FILE_CREATE, &file, error);
     esk_file_close(file);

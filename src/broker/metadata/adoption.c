@@ -33,7 +33,7 @@ static enum esk_err decide_settlement(struct esk_change *change,
     struct settlement *settlement = ESK_CONTAINER(change, struct settlement, change);
     const struct esk_topic *topic = esk_catalogue_topic(catalogue, settlement->topic_id);
     struct esk_setting_values values;
-    if (topic == NULL || topic->deleted || !topic->config.adopts_partitioner) {
+    if (topic == nullptr || topic->deleted || !topic->config.adopts_partitioner) {
         return ESK_OK;
     }
     if (!esk_change_claim(change, ESK_CLAIM_TOPIC, esk_slice(topic->name, topic->name_size))) {
@@ -105,7 +105,7 @@ static void on_adopted(void *context, enum esk_err err) {
     struct report *report = context;
     struct esk_broker_shard *shard = report->rpc.server;
     const struct esk_topic *topic = esk_catalogue_topic(&shard->catalogue, report->topic_id);
-    if (err == ESK_OK && topic != NULL && topic->config.partitioner == report->inferred) {
+    if (err == ESK_OK && topic != nullptr && topic->config.partitioner == report->inferred) {
         ESK_LOG(
             shard->broker->options.log, ESK_LOG_INFO, "partitioner-adopted",
             "a topic maps keys to partitions as its Kafka producers do",
@@ -120,7 +120,7 @@ static void serve_report(struct esk_rpc *rpc, struct esk_partition *catalogue) {
     struct report *report = ESK_CONTAINER(rpc, struct report, rpc);
     const struct esk_topic *topic = esk_catalogue_topic(&rpc->server->catalogue, report->topic_id);
     (void)catalogue;
-    if (topic == NULL || !topic->config.adopts_partitioner ||
+    if (topic == nullptr || !topic->config.adopts_partitioner ||
         !esk_key_evidence_add(&topic->cursor->key_samples.evidence, &report->evidence,
                               &report->inferred)) {
         esk_rpc_respond(rpc, ESK_OK);
@@ -146,7 +146,7 @@ static unsigned minute_of(const struct esk_broker_shard *shard) {
 
 bool esk_adoption_wants_evidence(const struct esk_broker_shard *shard, uint64_t group_id) {
     const struct esk_topic *topic = esk_catalogue_topic_of(&shard->catalogue, group_id);
-    if (topic == NULL || !topic->config.adopts_partitioner) {
+    if (topic == nullptr || !topic->config.adopts_partitioner) {
         return false;
     }
     const struct esk_key_samples *samples = &topic->cursor->key_samples;

@@ -59,7 +59,7 @@ void esk_change_batch_copy_loads(const struct esk_change_batch *batch, struct es
 
 uint32_t esk_change_batch_voter_count(const struct esk_change_batch *batch, uint64_t group_id) {
     const uint8_t *factor = esk_u64_map_get(&batch->factors, group_id);
-    return factor != NULL ? *factor : esk_plan_voter_count(batch->loads.catalogue, group_id);
+    return factor != nullptr ? *factor : esk_plan_voter_count(batch->loads.catalogue, group_id);
 }
 
 void esk_change_batch_init(struct esk_change_batch *batch, const struct esk_catalogue *catalogue,
@@ -121,7 +121,7 @@ bool esk_change_batch_is_full(const struct esk_change_batch *batch) {
 
 struct esk_block *esk_change_batch_finish(struct esk_change_batch *batch) {
     const struct esk_slice payloads = esk_buffer_slice(&batch->payloads);
-    struct esk_block *payload = NULL;
+    struct esk_block *payload = nullptr;
     if (batch->count == 1) {
         payload = esk_block_copy(
             esk_slice(payloads.data + sizeof(uint32_t), payloads.size - sizeof(uint32_t)));

@@ -70,5 +70,5 @@ void esk_change_batch_add(struct esk_change_batch *batch, const struct esk_catal
 /* Drops the claims of a change that was decided but is not added. */
 void esk_change_batch_omit(struct esk_change_batch *batch);
 bool esk_change_batch_is_full(const struct esk_change_batch *batch);
-/* Frees the batch. Returns its payload, which the caller owns, or NULL if it has no changes. */
+/* Frees the batch. Returns its payload, which the caller owns, or nullptr if it has no changes. */
 struct esk_block *esk_change_batch_finish(struct esk_change_batch *batch);

@@ -41,7 +41,7 @@ struct eski_pending_change {
     struct esk_change *change;
     uint64_t arrived_ns;
     bool is_written;
-    struct esk_catalogue_barrier barrier; /* Has been started if barrier.done is not NULL. */
+    struct esk_catalogue_barrier barrier; /* Has been started if barrier.done is not nullptr. */
     uint64_t decided_revision;            /* The catalogue's revision before the barrier. */
     enum esk_err err;
     struct esk_error error;
@@ -117,7 +117,7 @@ static void barrier_passed(struct esk_catalogue_barrier *barrier, enum esk_err e
 static void end_without_entry(struct esk_broker_shard *shard0,
                               struct eski_pending_change *pending) {
     const struct esk_change *change = pending->change;
-    if (pending->barrier.done != NULL || change->is_decided_locally ||
+    if (pending->barrier.done != nullptr || change->is_decided_locally ||
         change->reach == ESK_REACH_THIS_NODE || !esk_catalogue_barrier_is_needed(shard0) ||
         ESK_MUTATED(CHANGE_REFUSED_UNCONFIRMED)) {
         eski_change_complete(pending);
@@ -148,8 +148,8 @@ static void decide_change(struct esk_broker_shard *shard0, struct eski_pending_c
     change->placements = &placements;
     change->batch = batch;
     pending->err = change->decide(change, &shard0->catalogue, &entry, &pending->error);
-    change->placements = NULL;
-    change->batch = NULL;
+    change->placements = nullptr;
+    change->batch = nullptr;
     if (pending->err == ESK_OK) {
         pending->err = check_level(shard0, &entry, &pending->error);
     }
@@ -189,7 +189,7 @@ static void propose_batch(struct eski_changes *changes) {
              may_join(changes, &batch, ESK_CONTAINER(next, struct eski_pending_change, link)));
     changes->proposed_count = batch.count;
     proposal->payload = esk_change_batch_finish(&batch);
-    if (proposal->payload != NULL) {
+    if (proposal->payload != nullptr) {
         proposal->revision = changes->shard0->catalogue.revision + 1;
         proposal->frees_room = first_in_queue(changes)->change->frees_room;
         changes->sent_to = 0;
@@ -199,20 +199,20 @@ static void propose_batch(struct eski_changes *changes) {
 }
 
 static void decide_until_proposal(struct eski_changes *changes) {
-    while (changes->proposal.payload == NULL && !esk_list_empty(&changes->queue)) {
+    while (changes->proposal.payload == nullptr && !esk_list_empty(&changes->queue)) {
         propose_batch(changes);
     }
 }
 
 static void resume_queue(struct esk_mail *mail) {
     struct eski_changes *changes = ESK_CONTAINER(mail, struct eski_changes, mail);
-    mail->run = NULL;
+    mail->run = nullptr;
     eski_operation_end(changes->shard0);
     decide_until_proposal(changes);
 }
 
 static void resume_queue_later(struct eski_changes *changes) {
-    if (changes->mail.run == NULL) {
+    if (changes->mail.run == nullptr) {
         eski_operation_begin(changes->shard0);
         eski_post(changes->shard0, &changes->mail, resume_queue);
     }
@@ -222,7 +222,7 @@ static void resume_queue_later(struct eski_changes *changes) {
  * while the log applies an entry. */
 static void end_proposal(struct eski_changes *changes) {
     esk_block_release(changes->proposal.payload);
-    changes->proposal.payload = NULL;
+    changes->proposal.payload = nullptr;
     esk_timer_stop(changes->shard0->loop, &changes->timer);
     resume_queue_later(changes);
 }
@@ -239,16 +239,16 @@ static void fail_proposal(struct eski_changes *changes, enum esk_err err) {
 
 struct eski_pending_change *eski_changes_revised(struct eski_changes *changes, uint64_t number) {
     struct esk_catalogue *catalogue = &changes->shard0->catalogue;
-    if (changes->proposal.payload == NULL || catalogue->revision < changes->proposal.revision) {
-        return NULL;
+    if (changes->proposal.payload == nullptr || catalogue->revision < changes->proposal.revision) {
+        return nullptr;
     }
     if (number == 0 && changes->sent_count > 0) {
         fail_proposal(changes, ESK_ERR_OUTCOME_UNKNOWN);
-        return NULL;
+        return nullptr;
     }
     if (number != changes->proposal.number) {
         end_proposal(changes);
-        return NULL;
+        return nullptr;
     }
     if (--changes->proposed_count == 0) {
         end_proposal(changes);
@@ -257,14 +257,14 @@ struct eski_pending_change *eski_changes_revised(struct eski_changes *changes, u
     changes->progress_ns = esk_loop_now_ns(changes->shard0->loop);
     esk_list_remove(&pending->link);
     pending->is_written = true;
-    if (pending->change->applied != NULL) {
+    if (pending->change->applied != nullptr) {
         pending->change->applied(pending->change, catalogue);
     }
     return pending;
 }
 
 void eski_changes_refused(struct eski_changes *changes, uint64_t number, enum esk_err err) {
-    if (changes->proposal.payload == NULL || number != changes->proposal.number) {
+    if (changes->proposal.payload == nullptr || number != changes->proposal.number) {
         return;
     }
     if (esk_broker_is_standalone(changes->shard0) || err == ESK_ERR_AGAIN) {

@@ -32,7 +32,7 @@ struct esk_change {
      */
     bool may_batch;
     struct esk_change_batch *batch; /* Valid during `decide`. */
-    /* Runs in shard 0's loop right after the entry is applied there. May be NULL. */
+    /* Runs in shard 0's loop right after the entry is applied there. May be nullptr. */
     void (*applied)(struct esk_change *change, struct esk_catalogue *catalogue);
     /* Called once in the caller's loop, never inside the starting call, when the change is durable
      * and has propagated as `reach` requires, or has failed. ESK_ERR_AGAIN means that the disk

@@ -48,13 +48,13 @@ struct eski_changes {
     struct esk_broker_shard *shard0;
     /* The queue of this node's changes (changes.c): */
     struct esk_link queue;
-    /* The proposal of the first changes in the queue; its payload is NULL if there is none. */
+    /* The proposal of the first changes in the queue; its payload is nullptr if there is none. */
     struct eski_proposal proposal;
     uint32_t proposed_count; /* The changes of that proposal that are not applied yet. */
     uint32_t sent_to, sent_count;
     uint64_t sent_ns, progress_ns;
     struct esk_timer timer;
-    struct esk_mail mail; /* Is posted while mail.run is not NULL. */
+    struct esk_mail mail; /* Is posted while mail.run is not nullptr. */
     /* The proposals that this node has received as the catalogue's leader (proposals.c): */
     /* At most one proposal for each node, in the order in which the nodes get their turns
      * (slots). */
@@ -62,9 +62,9 @@ struct eski_changes {
     uint32_t waiting_count;
     struct eski_proposal submitted; /* The proposal in flight; its node is 0 if there is none. */
     struct esk_submit submit;
-    struct esk_timer slot_timer; /* Is running while slot_timer.run is not NULL. */
+    struct esk_timer slot_timer; /* Is running while slot_timer.run is not nullptr. */
     /* The distribution of revisions to the shards (revisions.c): */
-    const struct eski_effects *effects; /* NULL until all shards run. */
+    const struct eski_effects *effects; /* nullptr until all shards run. */
     /* The revisions that are being distributed to the shards, in order. */
     struct esk_link revisions;
 };
@@ -73,7 +73,7 @@ struct eski_changes {
 /* Creates broker->changes, after recovery. A plain free() releases it. */
 void eski_changes_init(struct esk_broker_shard *shard0);
 /* Handles a new revision of the catalogue. `number` identifies the revision's proposal, and is 0
- * for a snapshot installation. Returns the local change that became this revision, or NULL. The
+ * for a snapshot installation. Returns the local change that became this revision, or nullptr. The
  * caller must pass that change to eski_change_complete. */
 struct eski_pending_change *eski_changes_revised(struct eski_changes *changes, uint64_t number);
 void eski_change_complete(struct eski_pending_change *pending);

@@ -30,7 +30,7 @@ void eski_leaders_init(struct esk_broker_shard *shard) {
 void eski_leaders_fini(struct esk_broker_shard *shard) {
     size_t position = 0;
     void *leadership;
-    while (esk_u64_map_next(&shard->leaders->by_group, &position, NULL, &leadership)) {
+    while (esk_u64_map_next(&shard->leaders->by_group, &position, nullptr, &leadership)) {
         free(leadership);
     }
     esk_u64_map_fini(&shard->leaders->by_group);
@@ -50,11 +50,11 @@ void eski_leader_info_forget(struct esk_broker_shard *shard, uint64_t group_id) 
 static void record_leadership(struct esk_broker_shard *shard, uint64_t group_id,
                               const struct eski_leader_info *heard) {
     struct eski_leader_info *known = esk_u64_map_get(&shard->leaders->by_group, group_id);
-    if (known == NULL && (!heard->has_ended || heard->is_stalled)) {
+    if (known == nullptr && (!heard->has_ended || heard->is_stalled)) {
         known = esk_alloc_zeroed(1, sizeof(*known));
         esk_u64_map_put(&shard->leaders->by_group, group_id, known);
     }
-    if (known != NULL && heard->epoch >= known->epoch) {
+    if (known != nullptr && heard->epoch >= known->epoch) {
         const struct eski_leader_info before = *known;
         bool continues = heard->epoch == before.epoch && heard->behind_bytes <= before.behind_bytes;
         *known = *heard;

@@ -27,7 +27,7 @@ struct eski_leader_info {
 void eski_leaders_init(struct esk_broker_shard *shard);
 void eski_leaders_fini(struct esk_broker_shard *shard);
 
-/* Returns the group's latest announcement, or NULL if there was none. */
+/* Returns the group's latest announcement, or nullptr if there was none. */
 const struct eski_leader_info *eski_leader_info_of(const struct esk_broker_shard *shard,
                                                    uint64_t group_id);
 /* Announces the leadership of one of this shard's groups. Fills in `node` and `start` itself. */

@@ -30,7 +30,7 @@ static struct eski_proposal end_slot(struct eski_changes *changes) {
     changes->waiting_count--;
     memmove(changes->waiting, changes->waiting + 1, changes->waiting_count * sizeof(first));
     esk_timer_stop(changes->shard0->loop, &changes->slot_timer);
-    changes->slot_timer.run = NULL;
+    changes->slot_timer.run = nullptr;
     return first;
 }
 
@@ -75,7 +75,7 @@ static void give_slot(struct eski_changes *changes) {
         eski_operation_begin(shard0);
         esk_partition_submit(esk_log_shard_find(shard0->owned->log, ESK_CATALOGUE_GROUP),
                              &changes->submit);
-    } else if (changes->slot_timer.run == NULL) {
+    } else if (changes->slot_timer.run == nullptr) {
         changes->slot_timer.run = slot_missed;
         esk_timer_start(shard0->loop, &changes->slot_timer,
                         esk_loop_now_ns(shard0->loop) + SLOT_MS * ESK_NS_PER_MS);
@@ -126,7 +126,7 @@ void eski_proposal_receive(struct esk_broker_shard *shard0, const struct esk_del
     if (type == REFUSED && rest.size == 8) {
         eski_changes_refused(changes, esk_load_u64(rest.data), (enum esk_err)detail);
     } else if (type == PROPOSED && !shard0->stopping &&
-               esk_catalogue_decode(rest, &entry, NULL) == ESK_OK &&
+               esk_catalogue_decode(rest, &entry, nullptr) == ESK_OK &&
                entry.kind == ESK_CATALOGUE_REVISED) {
         const struct eski_proposal proposal = {delivery->node, detail != 0, entry.revised.revision,
                                                entry.revised.proposal, esk_block_copy(rest)};

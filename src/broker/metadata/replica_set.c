@@ -25,7 +25,7 @@ uint32_t esk_broker_node(const struct esk_broker_shard *shard) {
 }
 
 bool esk_broker_is_standalone(const struct esk_broker_shard *shard) {
-    return shard->broker->options.network == NULL;
+    return shard->broker->options.network == nullptr;
 }
 
 bool esk_broker_has_raft_group(const struct esk_broker_shard *shard, uint64_t group_id) {
@@ -39,8 +39,8 @@ struct esk_node_status esk_broker_status(const struct esk_broker_shard *shard, u
                                         .start = broker->start,
                                         .can_lead = atomic_load(&broker->can_lead)};
     }
-    return shard->transport != NULL ? esk_transport_status(shard->transport, node)
-                                    : (struct esk_node_status){.liveness = ESK_NODE_DEAD};
+    return shard->transport != nullptr ? esk_transport_status(shard->transport, node)
+                                       : (struct esk_node_status){.liveness = ESK_NODE_DEAD};
 }
 
 /* Returns the announcing node, or 0 if it has died or restarted since. */
@@ -56,12 +56,12 @@ uint32_t esk_broker_leader(const struct esk_broker_shard *shard, uint64_t group_
         return shard->broker->node;
     }
     const struct eski_leader_info *leadership = eski_leader_info_of(shard, group_id);
-    return leadership != NULL && !leadership->has_ended ? live_announcer(shard, leadership) : 0;
+    return leadership != nullptr && !leadership->has_ended ? live_announcer(shard, leadership) : 0;
 }
 
 uint32_t esk_broker_stalled_leader(const struct esk_broker_shard *shard, uint64_t group_id) {
     const struct eski_leader_info *leadership = eski_leader_info_of(shard, group_id);
-    return leadership != NULL && leadership->is_stalled ? live_announcer(shard, leadership) : 0;
+    return leadership != nullptr && leadership->is_stalled ? live_announcer(shard, leadership) : 0;
 }
 
 struct esk_replica_set esk_broker_replica_set(const struct esk_broker_shard *shard,
@@ -69,14 +69,14 @@ struct esk_replica_set esk_broker_replica_set(const struct esk_broker_shard *sha
     const struct esk_placement placement = esk_catalogue_placement(&shard->catalogue, group_id);
     const struct eski_leader_info *leadership = eski_leader_info_of(shard, group_id);
     struct esk_replica_set replica_set = {.leader = esk_broker_leader(shard, group_id),
-                                          .epoch = leadership != NULL ? leadership->epoch : -1,
+                                          .epoch = leadership != nullptr ? leadership->epoch : -1,
                                           .is_pinned = placement.is_pinned,
                                           .shard = eski_owner(shard->broker, group_id)->index};
     for (uint32_t i = 0; i < placement.count; i++) {
         const struct esk_placed_replica *replica = &placement.replicas[i];
         esk_node_set_add(&replica_set.replicas, replica->node);
         if (replica->node == replica_set.leader ||
-            (leadership != NULL && esk_node_set_has(&leadership->in_sync, replica->node) &&
+            (leadership != nullptr && esk_node_set_has(&leadership->in_sync, replica->node) &&
              esk_broker_status(shard, replica->node).liveness == ESK_NODE_ALIVE)) {
             esk_node_set_add(&replica_set.in_sync, replica->node);
         }
@@ -92,7 +92,7 @@ struct esk_replica_set esk_broker_replica_set(const struct esk_broker_shard *sha
 static struct esk_node_set voters_of(const struct esk_broker_shard *shard, uint64_t group_id) {
     const struct esk_placement placement = esk_catalogue_placement(&shard->catalogue, group_id);
     const struct eski_leader_info *leadership = eski_leader_info_of(shard, group_id);
-    if (placement.is_moving && leadership != NULL) {
+    if (placement.is_moving && leadership != nullptr) {
         return leadership->voters;
     }
     struct esk_node_set voters = {0};
@@ -143,9 +143,10 @@ bool esk_broker_is_unconfirmed(const struct esk_broker_shard *shard, uint64_t gr
 
 bool esk_broker_topic_is_unconfirmed(const struct esk_broker_shard *shard, struct esk_slice topic,
                                      int64_t partition) {
-    const struct esk_topic *known = has_dead_node(shard) ? eski_serving_topic(shard, topic) : NULL;
+    const struct esk_topic *known =
+        has_dead_node(shard) ? eski_serving_topic(shard, topic) : nullptr;
     for (uint32_t p = partition < 0 ? 0 : (uint32_t)partition;
-         known != NULL && p < known->partition_count && (partition < 0 || p == partition); p++) {
+         known != nullptr && p < known->partition_count && (partition < 0 || p == partition); p++) {
         if (esk_broker_is_unconfirmed(shard, esk_partition_group(&known->groups, p))) {
             return true;
         }
@@ -155,7 +156,7 @@ bool esk_broker_topic_is_unconfirmed(const struct esk_broker_shard *shard, struc
 
 const char *esk_broker_node_name(const struct esk_broker_shard *shard, uint32_t node) {
     const struct esk_node *member = esk_nodes_find(&shard->catalogue.nodes, node);
-    return member == NULL ? "" : member->name != NULL ? member->name : member->address;
+    return member == nullptr ? "" : member->name != nullptr ? member->name : member->address;
 }
 
 bool esk_broker_is_isolated(const struct esk_broker_shard *shard) {
@@ -164,7 +165,7 @@ bool esk_broker_is_isolated(const struct esk_broker_shard *shard) {
 
 uint32_t esk_broker_last_leader(const struct esk_broker_shard *shard, uint64_t group_id) {
     const struct eski_leader_info *leadership = eski_leader_info_of(shard, group_id);
-    return leadership != NULL && !leadership->has_ended ? leadership->node : 0;
+    return leadership != nullptr && !leadership->has_ended ? leadership->node : 0;
 }
 
 uint32_t esk_broker_nodes(const struct esk_broker_shard *shard,
@@ -172,7 +173,8 @@ uint32_t esk_broker_nodes(const struct esk_broker_shard *shard,
     const struct esk_nodes *nodes = &shard->catalogue.nodes;
     uint32_t count = 0;
     if (esk_broker_is_standalone(shard) || nodes->count == 0) {
-        const char *rack = shard->broker->options.rack != NULL ? shard->broker->options.rack : "";
+        const char *rack =
+            shard->broker->options.rack != nullptr ? shard->broker->options.rack : "";
         views[0] = (struct esk_node_view){shard->broker->node, true, false, rack, "", "", "", ""};
         return 1;
     }

@@ -32,10 +32,10 @@ static enum eski_visited finish_in_shard(struct eski_visits *visits,
 
 static void finished_everywhere(struct eski_visits *visits) {
     struct revision *revision = ESK_CONTAINER(visits, struct revision, visits);
-    if (revision->pending != NULL) {
+    if (revision->pending != nullptr) {
         eski_change_complete(revision->pending);
     }
-    if (revision->shared != NULL) {
+    if (revision->shared != nullptr) {
         esk_topic_cursor_release(revision->shared);
     }
     esk_buffer_fini(&revision->payloads);
@@ -47,7 +47,7 @@ static void finished_everywhere(struct eski_visits *visits) {
 static void begun_everywhere(struct eski_visits *visits) {
     struct eski_changes *changes = visits->home->broker->changes;
     ESK_CONTAINER(visits, struct revision, visits)->has_begun = true;
-    for (struct esk_link *link; (link = esk_list_first(&changes->revisions)) != NULL;) {
+    for (struct esk_link *link; (link = esk_list_first(&changes->revisions)) != nullptr;) {
         struct revision *revision = ESK_CONTAINER(link, struct revision, link);
         if (!revision->has_begun) {
             break;
@@ -67,7 +67,7 @@ static void feed_copy(const struct revision *revision, bool is_snapshot_install,
     }
     while (esk_reader_left(&reader) > 0) {
         struct esk_slice payload = esk_read_bytes(&reader, esk_read_u32(&reader));
-        ESK_ASSERT(esk_catalogue_apply(copy, payload, revision->shared, NULL) == ESK_OK);
+        ESK_ASSERT(esk_catalogue_apply(copy, payload, revision->shared, nullptr) == ESK_OK);
     }
     if (is_snapshot_install) {
         esk_catalogue_install_snapshot_end(copy);
@@ -79,7 +79,7 @@ static enum eski_visited begin_in_shard(struct eski_visits *visits,
                                         struct esk_broker_shard *shard) {
     struct revision *revision = ESK_CONTAINER(visits, struct revision, visits);
     struct eski_effect *effect = &revision->effects[shard->index];
-    if (effect->shard != NULL) {
+    if (effect->shard != nullptr) {
         return ESKI_VISIT_DONE; /* This is the second visit, after the holds were released. */
     }
     effect->shard = shard;
@@ -127,18 +127,18 @@ static uint64_t read_entry(struct revision *revision, const struct esk_catalogue
                            struct eski_effect *effect) {
     struct esk_catalogue_change outer;
     struct esk_slice payload = esk_slice(revision->payloads.data + 4, revision->payloads.size - 4);
-    ESK_ASSERT(esk_catalogue_decode(payload, &outer, NULL) == ESK_OK);
+    ESK_ASSERT(esk_catalogue_decode(payload, &outer, nullptr) == ESK_OK);
     effect->placements = outer.revised.placements;
     if (outer.revised.change.size > 0) {
-        ESK_ASSERT(esk_catalogue_decode(outer.revised.change, &effect->entry, NULL) == ESK_OK);
+        ESK_ASSERT(esk_catalogue_decode(outer.revised.change, &effect->entry, nullptr) == ESK_OK);
     }
     if (effect->entry.kind == ESK_CATALOGUE_MIRROR_TOPIC) {
         /* A mirrored topic's creation has the effects of any other. */
         const struct esk_slice creation = effect->entry.mirror_topic.creation;
-        ESK_ASSERT(esk_catalogue_decode(creation, &effect->entry, NULL) == ESK_OK);
+        ESK_ASSERT(esk_catalogue_decode(creation, &effect->entry, nullptr) == ESK_OK);
     }
     const struct esk_topic *topic = esk_catalogue_topic(catalogue, topic_of_entry(&effect->entry));
-    if (topic != NULL) {
+    if (topic != nullptr) {
         effect->groups = topic->groups;
         revision->shared = topic->cursor;
         esk_topic_cursor_retain(topic->cursor);
@@ -163,14 +163,14 @@ void eski_revision_arrived(struct esk_catalogue *catalogue, struct esk_slice pay
     }
     revision->number = catalogue->revision;
     revision->pending = eski_changes_revised(broker->changes, proposal);
-    effect.is_awaited = revision->pending != NULL;
+    effect.is_awaited = revision->pending != nullptr;
     for (uint32_t i = 0; i < broker->shard_count; i++) {
         revision->effects[i] = effect;
     }
     revision->visits = (struct eski_visits){
         .home = shard0, .visit = begin_in_shard, .done = begun_everywhere, .reaches_all = true};
     esk_list_append(&broker->changes->revisions, &revision->link);
-    if (broker->changes->effects != NULL) {
+    if (broker->changes->effects != nullptr) {
         eski_visits_start(&revision->visits);
     }
 }

@@ -38,13 +38,13 @@ bool esk_raft_group_splits_keys(const struct esk_broker_shard *shard, uint64_t g
         return false;
     }
     const struct esk_topic *topic = esk_catalogue_topic_of(&shard->catalogue, group_id);
-    return topic != NULL && deserves_warning(shard, topic);
+    return topic != nullptr && deserves_warning(shard, topic);
 }
 
 const struct esk_topic *esk_split_keys_topic(const struct esk_broker_shard *shard) {
     const struct esk_topic *topic =
         esk_catalogue_topic_of(&shard->catalogue, atomic_load(&shard->broker->split_keys_group));
-    return topic != NULL && topic->serving && deserves_warning(shard, topic) ? topic : NULL;
+    return topic != nullptr && topic->serving && deserves_warning(shard, topic) ? topic : nullptr;
 }
 
 const char *esk_split_keys_remedy(enum esk_partitioner partitioner) {
@@ -116,8 +116,9 @@ void esk_split_keys_sample(struct esk_broker_shard *shard, uint64_t group_id, ui
                            struct esk_slice producer, struct esk_slice batch) {
     const struct esk_topic *topic = esk_catalogue_topic_of(&shard->catalogue, group_id);
     const size_t prefix_size = strlen(ESK_ERASURE_PRODUCER_PREFIX);
-    if (topic == NULL || (producer.size >= prefix_size &&
-                          memcmp(producer.data, ESK_ERASURE_PRODUCER_PREFIX, prefix_size) == 0)) {
+    if (topic == nullptr ||
+        (producer.size >= prefix_size &&
+         memcmp(producer.data, ESK_ERASURE_PRODUCER_PREFIX, prefix_size) == 0)) {
         return;
     }
     struct esk_key_samples *samples = &topic->cursor->key_samples;
@@ -132,7 +133,7 @@ void esk_split_keys_sample(struct esk_broker_shard *shard, uint64_t group_id, ui
 void esk_split_keys_note_kafka(struct esk_broker_shard *shard, uint64_t group_id,
                                enum esk_partitioner partitioner) {
     const struct esk_topic *topic = esk_catalogue_topic_of(&shard->catalogue, group_id);
-    if (topic != NULL && topic->config.partitioner == partitioner) {
+    if (topic != nullptr && topic->config.partitioner == partitioner) {
         if (atomic_load(&topic->cursor->key_samples.kafka_partitioner) != partitioner) {
             atomic_store(&topic->cursor->key_samples.kafka_partitioner, partitioner);
         }

@@ -22,7 +22,8 @@ bool esk_topic_splits_keys(const struct esk_broker_shard *shard, const struct es
 /* Returns the same for the topic of a Raft group, unless the warning is silenced. It is cheap if no
  * topic has ever had the warning. */
 bool esk_raft_group_splits_keys(const struct esk_broker_shard *shard, uint64_t group_id);
-/* Returns the topic in which this node has most recently noticed that, or NULL if it has ended. */
+/* Returns the topic in which this node has most recently noticed that, or nullptr if it has ended.
+ */
 const struct esk_topic *esk_split_keys_topic(const struct esk_broker_shard *shard);
 /* Returns the sentence that says how to make the clients agree. */
 const char *esk_split_keys_remedy(enum esk_partitioner partitioner);

@@ -39,6 +39,6 @@ struct esk_mirror_step {
     /* A step sets this while it waits for the source. The round calls it at most once, when the
      * broker stops or the mirror changes. The step must then call `done` at once or soon. */
     void (*cancel)(struct esk_mirror_step *step);
-    void *state; /* For the step's own use. Both members are NULL when a step begins. */
+    void *state; /* For the step's own use. Both members are nullptr when a step begins. */
     struct esk_error error;
 };

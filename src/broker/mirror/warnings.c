@@ -12,7 +12,7 @@ const struct esk_mirror_warning_kind esk_mirror_warning_kinds[ESK_WARNING_KINDS]
 void esk_mirror_warnings_add(struct esk_mirror_warnings *warnings, enum esk_mirror_warning kind,
                              const char *text) {
     struct esk_mirror_warning_group *group = &warnings->groups[kind];
-    if (esk_map_put(&warnings->seen, esk_slice_text(text), warnings) != NULL) {
+    if (esk_map_put(&warnings->seen, esk_slice_text(text), warnings) != nullptr) {
         return;
     }
     group->count++;

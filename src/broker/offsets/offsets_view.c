@@ -35,7 +35,7 @@ bool esk_offsets_view_has_group(const struct esk_broker_shard *shard, uint64_t g
 struct esk_topic_groups esk_offsets_view_groups(const struct esk_broker_shard *shard,
                                                 struct esk_slice name) {
     bool is_view = esk_slice_equal(name, esk_slice_text(ESK_OFFSETS_VIEW_NAME)) &&
-                   esk_catalogue_find(&shard->catalogue, name) == NULL;
+                   esk_catalogue_find(&shard->catalogue, name) == nullptr;
     uint32_t count = is_view ? shard->broker->options.offset_partitions : 0;
     return (struct esk_topic_groups){
         .first = ESK_FIRST_OFFSET_GROUP, .first_count = count, .count = count};
@@ -66,7 +66,7 @@ static uint64_t first_offset_of(int64_t epoch) {
 static int32_t current_epoch(const struct esk_broker_shard *shard, uint32_t partition) {
     const struct esk_partition *log =
         esk_log_shard_find(shard->owned->log, ESK_FIRST_OFFSET_GROUP + (uint64_t)partition);
-    return log != NULL ? esk_partition_leader_epoch(log) : -1;
+    return log != nullptr ? esk_partition_leader_epoch(log) : -1;
 }
 
 static int64_t now_ms(const struct view_partition *view) {
@@ -79,21 +79,21 @@ static void destroy(struct esk_offsets_observer *observer) {
     free(view);
 }
 
-/* Returns the observer's view, or frees the view and returns NULL if its epoch has ended. */
+/* Returns the observer's view, or frees the view and returns nullptr if its epoch has ended. */
 static struct view_partition *keep_if_current(struct esk_offsets_observer *observer) {
     struct view_partition *view = ESK_CONTAINER(observer, struct view_partition, observer);
     if (view->log.leader_epoch == current_epoch(view->shard, view->partition)) {
         return view;
     }
-    view->shard->owned->offsets[view->partition]->observer = NULL;
+    view->shard->owned->offsets[view->partition]->observer = nullptr;
     destroy(observer);
-    return NULL;
+    return nullptr;
 }
 
 static void copy_commit(struct view_partition *view, const struct esk_consumer_group_state *group,
                         const struct esk_committed *commit, bool is_removed) {
     const struct esk_topic *topic = esk_topic_or_view(view->shard, commit->topic);
-    if (topic == NULL) {
+    if (topic == nullptr) {
         view->is_incomplete = true;
         return;
     }
@@ -110,7 +110,7 @@ static void on_committed(struct esk_offsets_observer *observer,
                          const struct esk_consumer_group_state *group,
                          const struct esk_committed *changes, size_t count) {
     struct view_partition *view = keep_if_current(observer);
-    for (size_t i = 0; view != NULL && i < count; i++) {
+    for (size_t i = 0; view != nullptr && i < count; i++) {
         copy_commit(view, group, &changes[i], changes[i].offset == ESK_NO_COMMIT);
     }
 }
@@ -118,17 +118,17 @@ static void on_committed(struct esk_offsets_observer *observer,
 static void on_group_deleted(struct esk_offsets_observer *observer,
                              const struct esk_consumer_group_state *group) {
     struct view_partition *view = keep_if_current(observer);
-    for (size_t i = 0; view != NULL && i < group->commits.count; i++) {
+    for (size_t i = 0; view != nullptr && i < group->commits.count; i++) {
         copy_commit(view, group, &group->commits.items[i], true);
     }
-    if (view != NULL && !group->is_queue) {
+    if (view != nullptr && !group->is_queue) {
         esk_commit_log_remove_group(&view->log, esk_consumer_group_name(group), now_ms(view));
     }
 }
 
 static void on_topic_dropped(struct esk_offsets_observer *observer, uint64_t topic) {
     struct view_partition *view = keep_if_current(observer);
-    if (view != NULL) {
+    if (view != nullptr) {
         esk_commit_log_remove_topic(&view->log, topic, now_ms(view));
     }
 }
@@ -145,12 +145,12 @@ static void copy_tombstone(void *context, const struct esk_offsets_tombstone_kep
     if (kept->topic == 0) {
         const struct esk_consumer_group_state *group =
             esk_offsets_group(view->shard->owned->offsets[view->partition], kept->group);
-        if (group != NULL && !group->is_queue) {
+        if (group != nullptr && !group->is_queue) {
             return; /* The group was created again. */
         }
     } else if (kept->topic_name.size == 0) {
         const struct esk_topic *topic = esk_topic_or_view(view->shard, kept->topic);
-        if (topic == NULL) {
+        if (topic == nullptr) {
             view->is_incomplete = true;
             return;
         }
@@ -171,12 +171,12 @@ const struct esk_commit_log *esk_offsets_view_open(struct esk_broker_shard *shar
                                                    uint64_t group_id) {
     uint32_t partition = (uint32_t)(group_id - ESK_FIRST_OFFSET_GROUP);
     if (!esk_coordinator_term_is_active(shard, partition)) {
-        return NULL;
+        return nullptr;
     }
     struct esk_offsets *offsets = shard->owned->offsets[partition];
     struct view_partition *view =
-        offsets->observer != NULL ? keep_if_current(offsets->observer) : NULL;
-    if (view == NULL) {
+        offsets->observer != nullptr ? keep_if_current(offsets->observer) : nullptr;
+    if (view == nullptr) {
         int32_t epoch = current_epoch(shard, partition);
         view = esk_alloc(sizeof(*view));
         *view = (struct view_partition){
@@ -201,7 +201,7 @@ enum esk_err esk_offsets_view_query(struct esk_broker_shard *shard,
         return ESK_OK; /* The view has no producers. */
     }
     const struct esk_commit_log *log = esk_offsets_view_open(shard, query->group_id);
-    if (log == NULL) {
+    if (log == nullptr) {
         return ESK_ERR_NOT_LEADER;
     }
     query->start_offset = log->start_offset;

@@ -30,14 +30,15 @@ struct esk_topic;
 /* Stands for the view in a group's commits and subscriptions. It has only its id and its name, and
  * never changes. */
 extern struct esk_topic esk_offsets_view_topic;
-/* Returns the catalogue's topic with this id, esk_offsets_view_topic, or NULL. */
+/* Returns the catalogue's topic with this id, esk_offsets_view_topic, or nullptr. */
 struct esk_topic *esk_topic_or_view(const struct esk_broker_shard *shard, uint64_t topic_id);
-/* Returns the serving topic with this name, esk_offsets_view_topic for the view's name, or NULL. */
+/* Returns the serving topic with this name, esk_offsets_view_topic for the view's name, or nullptr.
+ */
 struct esk_topic *esk_topic_or_view_named(const struct esk_broker_shard *shard,
                                           struct esk_slice name);
 
-/* Returns the log of a partition that this shard owns, or NULL unless the shard is its coordinator.
- * The log is borrowed for this loop iteration. */
+/* Returns the log of a partition that this shard owns, or nullptr unless the shard is its
+ * coordinator. The log is borrowed for this loop iteration. */
 const struct esk_commit_log *esk_offsets_view_open(struct esk_broker_shard *shard,
                                                    uint64_t group_id);
 /* Fills in the outputs of a query in the shard that owns its partition. Returns ESK_OK,

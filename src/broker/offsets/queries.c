@@ -75,7 +75,7 @@ static void keep_cause(struct round *round, struct esk_offset_query *query,
 }
 
 static void end_slow_query(struct slow_query *slow, enum esk_err err) {
-    if (slow->rpc != NULL) {
+    if (slow->rpc != nullptr) {
         esk_rpc_respond(slow->rpc, err == ESK_ERR_NOT_FOUND ? ESK_ERR_NOT_LEADER : err);
         free(slow);
         return;
@@ -95,7 +95,7 @@ static void report_search_error(struct slow_query *slow, enum esk_err err,
     if (err == ESK_ERR_CORRUPT || err == ESK_ERR_IO) {
         ESK_LOG(slow->shard->broker->options.log, ESK_LOG_ERROR, "search-failed",
                 "a partition could not be searched", esk_field_text("detail", error->text));
-    } else if (err == ESK_ERR_COLD_STORAGE && slow->rpc != NULL) {
+    } else if (err == ESK_ERR_COLD_STORAGE && slow->rpc != nullptr) {
         slow->rpc->error = *error;
     } else if (err == ESK_ERR_COLD_STORAGE) {
         keep_cause(slow->round, slow->query, error);
@@ -185,7 +185,7 @@ static bool needs_read_barrier(const struct esk_broker_shard *shard,
 static void on_read_barrier(struct esk_read_barrier *read_barrier, enum esk_err err) {
     struct slow_query *slow = ESK_CONTAINER(read_barrier, struct slow_query, read_barrier);
     struct esk_partition *partition = esk_log_shard_find(slow->shard->owned->log, slow->group_id);
-    if (err != ESK_OK || partition == NULL) {
+    if (err != ESK_OK || partition == nullptr) {
         end_slow_query(slow, ESK_ERR_NOT_LEADER);
         return;
     }
@@ -227,10 +227,10 @@ static enum esk_err check_replica(const struct esk_broker_shard *shard,
                                   const struct esk_partition *partition,
                                   const struct esk_offset_query *query) {
     /* Any replica describes the producers that it has applied, as in Kafka. */
-    if (partition != NULL && query->kind == ESK_OFFSET_PRODUCERS) {
+    if (partition != nullptr && query->kind == ESK_OFFSET_PRODUCERS) {
         return ESK_OK;
     }
-    if (partition != NULL && is_for_trim(query) && esk_partition_is_blocked_leader(partition) &&
+    if (partition != nullptr && is_for_trim(query) && esk_partition_is_blocked_leader(partition) &&
         !esk_partition_awaits_gap(partition) &&
         esk_broker_stalled_leader(shard, query->group_id) == esk_broker_node(shard)) {
         return ESK_OK;
@@ -388,7 +388,7 @@ static void answer_query(struct esk_rpc *rpc, struct esk_partition *partition) {
 static void on_early_batches(struct esk_read_barrier *wait, enum esk_err err) {
     struct esk_rpc *rpc = &ESK_CONTAINER(wait, struct forwarded_query, early_wait)->rpc;
     struct esk_partition *partition = esk_log_shard_find(rpc->server->owned->log, rpc->group_id);
-    if (err != ESK_OK || partition == NULL) {
+    if (err != ESK_OK || partition == nullptr) {
         esk_rpc_respond(rpc, ESK_ERR_NOT_LEADER);
     } else {
         answer_query(rpc, partition);
@@ -401,7 +401,7 @@ static void serve_query(struct esk_rpc *rpc, struct esk_partition *partition) {
     if (query->is_local) {
         partition = esk_log_shard_find(rpc->server->owned->log, rpc->group_id);
     }
-    if (partition == NULL) {
+    if (partition == nullptr) {
         esk_rpc_respond(rpc, ESK_ERR_NOT_FOUND);
     } else if (needs_early_batches(query, partition)) {
         struct esk_read_barrier *wait =
@@ -473,7 +473,7 @@ static enum esk_err find_group(const struct esk_broker_shard *shard, bool finds_
         return ESK_OK;
     }
     const struct esk_topic *topic = eski_serving_topic(shard, query->topic);
-    if (topic == NULL || query->partition >= topic->partition_count) {
+    if (topic == nullptr || query->partition >= topic->partition_count) {
         return ESK_ERR_NOT_FOUND;
     }
     if (query->trim.is_used) {
@@ -500,7 +500,7 @@ void esk_broker_query_offsets(struct esk_broker_shard *shard, struct esk_offset_
         query->group_id = NO_GROUP;
         query->is_found = false;
         query->gaps.count = 0;
-        query->backlog = NULL;
+        query->backlog = nullptr;
         query->timestamp_ms = -1;
         esk_buffer_init(&query->producers);
         if (query->err == ESK_OK && !query->trim.is_done) {
@@ -508,7 +508,7 @@ void esk_broker_query_offsets(struct esk_broker_shard *shard, struct esk_offset_
         }
     }
     round->queries = queries;
-    if (shard->transport != NULL && !queries->no_forwarding) {
+    if (shard->transport != nullptr && !queries->no_forwarding) {
         round->rpcs = (struct esk_rpc_round){.kind = &esk_offsets_rpc,
                                              .count = queries->count,
                                              .prepare = prepare_query,
@@ -528,7 +528,7 @@ enum esk_err esk_offset_query_explain(const struct esk_broker_shard *shard,
     const struct esk_topic *topic = eski_serving_topic(shard, query->topic);
     switch (query->err) {
     case ESK_ERR_NOT_FOUND:
-        if (topic == NULL) {
+        if (topic == nullptr) {
             return eski_unknown_topic(query->topic, error);
         }
         return eski_unknown_partition(query->topic, query->partition, error);
@@ -540,7 +540,7 @@ enum esk_err esk_offset_query_explain(const struct esk_broker_shard *shard,
     case ESK_ERR_COLD_STORAGE:
         return esk_fail(error, query->err, "%s", query->cause->text);
     case ESK_ERR_POLICY:
-        if (topic != NULL && esk_topic_is_following(topic)) {
+        if (topic != nullptr && esk_topic_is_following(topic)) {
             return esk_topic_config_check_writable(&topic->config, query->topic, error);
         }
         return esk_fail(error, query->err,

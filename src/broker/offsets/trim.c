@@ -108,7 +108,7 @@ static enum esk_err explain_full_replica(const struct esk_broker_shard *shard,
                         item->partition, item->offset, item->value, node.text);
     }
     const char *remedy = "free other space on that node";
-    if (topic != NULL && topic->config.tiered) {
+    if (topic != nullptr && topic->config.tiered) {
         remedy = "a tiered partition frees nothing before that, so enlarge that disk, free other "
                  "space on it";
     } else if ((uint64_t)item->value < item->high_watermark) {
@@ -125,7 +125,7 @@ enum esk_err esk_trim_explain(const struct esk_broker_shard *shard,
                               const struct esk_offset_query *item, struct esk_error *error) {
     const struct esk_topic *topic = eski_serving_topic(shard, item->topic);
     bool lacks_leader = item->err == ESK_ERR_NOT_LEADER;
-    if (topic != NULL && item->trim.topic_id != 0 && item->trim.topic_id != topic->topic_id) {
+    if (topic != nullptr && item->trim.topic_id != 0 && item->trim.topic_id != topic->topic_id) {
         return esk_fail(error, ESK_ERR_CONFLICT,
                         "the extent belongs to another topic, or '%s' was deleted and created "
                         "again; its records stay",

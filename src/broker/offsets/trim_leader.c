@@ -17,20 +17,21 @@ static struct esk_partition *find_partition(const struct eski_served_trim *serve
     return esk_log_shard_find(served->shard->owned->log, served->group_id);
 }
 
-/* Returns the partition after a wait that ended with `err`, or fails the query and returns NULL. */
+/* Returns the partition after a wait that ended with `err`, or fails the query and returns nullptr.
+ */
 static struct esk_partition *resume_or_fail(struct eski_served_trim *served, enum esk_err err) {
     struct esk_partition *partition = find_partition(served);
-    if (err == ESK_OK && partition != NULL) {
+    if (err == ESK_OK && partition != nullptr) {
         return partition;
     }
-    if (partition == NULL) {
+    if (partition == nullptr) {
         err = eski_missing_partition(served->shard);
     } else {
         served->query->trim.blocking_node = esk_partition_blocking_node(partition);
     }
     /* A leader whose commits have just resumed takes the trim a moment later. */
     served->done(served, err == ESK_ERR_NO_QUORUM ? ESK_ERR_NOT_LEADER : err);
-    return NULL;
+    return nullptr;
 }
 
 /* --- Finding the end of the extent --- */
@@ -63,7 +64,7 @@ static void on_trimmed(struct esk_submit *submit, enum esk_err err) {
     if (err == ESK_OK && !served->was_leading && query->trim.epoch != 0) {
         err = ESK_ERR_NOT_LEADER;
     }
-    if (resume_or_fail(served, err) != NULL) {
+    if (resume_or_fail(served, err) != nullptr) {
         query->offset = query->start_offset = ESK_MAX(served->end_offset, query->start_offset);
         query->high_watermark = ESK_MAX(query->start_offset, query->high_watermark);
         served->done(served, ESK_OK);
@@ -78,7 +79,7 @@ static void submit_trim(struct eski_served_trim *served, struct esk_partition *p
 static void on_epoch_end_found(struct esk_search *search, enum esk_err err) {
     struct eski_served_trim *served = ESK_CONTAINER(search, struct eski_served_trim, search);
     struct esk_partition *partition = resume_or_fail(served, err);
-    if (partition != NULL) {
+    if (partition != nullptr) {
         served->end_offset = ESK_MIN(search->offset, served->end_offset);
         submit_trim(served, partition);
     }
@@ -124,7 +125,7 @@ static void on_read_barrier(struct esk_read_barrier *read_barrier, enum esk_err 
     struct eski_served_trim *served =
         ESK_CONTAINER(read_barrier, struct eski_served_trim, read_barrier);
     struct esk_partition *partition = resume_or_fail(served, err);
-    if (partition == NULL) {
+    if (partition == nullptr) {
         return;
     }
     served->query->trim.blocking_node = 0;
@@ -138,7 +139,7 @@ static void on_read_barrier(struct esk_read_barrier *read_barrier, enum esk_err 
 static void run_without_barrier(struct esk_mail *mail) {
     struct eski_served_trim *served = ESK_CONTAINER(mail, struct eski_served_trim, mail);
     struct esk_partition *partition = resume_or_fail(served, ESK_OK);
-    if (partition != NULL) {
+    if (partition != nullptr) {
         run_step(served, partition);
     }
 }

@@ -55,7 +55,7 @@ static void on_written(struct esk_submit *submit, enum esk_err err) {
         return;
     }
     struct esk_partition *partition = esk_log_shard_find(owner->owned->log, append->group_id);
-    if (partition == NULL) {
+    if (partition == nullptr) {
         return_result(append, ESK_ERR_OUTCOME_UNKNOWN);
         return;
     }
@@ -67,7 +67,7 @@ static void append_run(struct esk_mail *mail) {
     struct esk_append *append = ESK_CONTAINER(mail, struct esk_append, mail);
     struct esk_broker_shard *owner = eski_owner(append->home->broker, append->group_id);
     struct esk_partition *partition = esk_log_shard_find(owner->owned->log, append->group_id);
-    if (partition == NULL) {
+    if (partition == nullptr) {
         append->err = eski_missing_partition(append->home);
         eski_post(append->home, mail, append_back);
         return;
@@ -96,7 +96,7 @@ static void append_run(struct esk_mail *mail) {
         .verification_guard = append->verification_guard,
         .done = on_written,
     };
-    append->batch = NULL;
+    append->batch = nullptr;
     append->submitted_ns = esk_loop_now_ns(owner->loop);
     esk_partition_submit(partition, &append->submit);
 }

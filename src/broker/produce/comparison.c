@@ -44,7 +44,7 @@ struct comparison {
 /* --- Comparing records, on a helper thread --- */
 
 static bool is_identical(struct esk_slice one, struct esk_slice other) {
-    return (one.data == NULL) == (other.data == NULL) && esk_slice_equal(one, other);
+    return (one.data == nullptr) == (other.data == nullptr) && esk_slice_equal(one, other);
 }
 
 /* The time of a delayed job is ignored, because delay_ms gives each attempt its own. */
@@ -87,7 +87,7 @@ static void compare(struct comparison *comparison, uint32_t index, struct esk_re
     struct eski_sequenced_write *write = comparison->write;
     const struct esk_record sent = parse_sent(comparison, index);
     const struct esk_sequence *item = comparison->sorted[index].item;
-    if ((write->different == NULL || item < write->different) &&
+    if ((write->different == nullptr || item < write->different) &&
         !(is_same(write, sent.key, original.key) && is_same(write, sent.value, original.value) &&
           (!write->submit->is_conditional || have_same_headers(sent, original)))) {
         write->different = item;
@@ -100,7 +100,7 @@ static struct esk_record_iterator records_of(const uint8_t *batch, uint32_t size
     struct esk_batch_header header;
     struct esk_slice records;
     struct esk_error ignored;
-    return esk_batch_parse(esk_slice(batch, size), &header, NULL) == ESK_OK &&
+    return esk_batch_parse(esk_slice(batch, size), &header, nullptr) == ESK_OK &&
                    esk_batch_records(esk_slice(batch, size), &header, ESK_INFLATED_BYTES_MAX,
                                      scratch, &records, &ignored) == ESK_OK
                ? esk_record_iterator(records, header.record_count)
@@ -173,7 +173,7 @@ static void compare_on_helper(struct esk_mail *mail) {
         const struct esk_read_part *part = &read->parts[i];
         for (uint32_t at = 0; at < part->size; at += header.size_bytes) {
             const uint8_t *batch = part->block->data + part->position + at;
-            ESK_ASSERT(esk_batch_parse_stored(batch, part->size - at, &header) == NULL);
+            ESK_ASSERT(esk_batch_parse_stored(batch, part->size - at, &header) == nullptr);
             if (wanted_offset(comparison) < esk_batch_end_offset(&header)) {
                 compare_batch(comparison, batch, &header, &scratch);
             }
@@ -218,7 +218,7 @@ static void on_read(struct esk_read *read, enum esk_err err) {
 static void read_originals(struct esk_mail *mail) {
     struct comparison *comparison = ESK_CONTAINER(mail, struct comparison, mail);
     const struct eski_sequenced_write *write = comparison->write;
-    if (write->different != NULL || comparison->next == comparison->stored_count ||
+    if (write->different != nullptr || comparison->next == comparison->stored_count ||
         esk_sequences_are_void(write->sequences)) {
         finish(comparison, ESK_OK);
         return;

@@ -30,9 +30,9 @@ struct esk_block *eski_batch_filter(const struct esk_block *block,
     struct esk_buffer scratch;
     struct esk_slice records;
     esk_buffer_init(&scratch);
-    ESK_ASSERT(esk_batch_parse(batch, &header, NULL) == ESK_OK);
+    ESK_ASSERT(esk_batch_parse(batch, &header, nullptr) == ESK_OK);
     ESK_ASSERT(esk_batch_records(batch, &header, ESK_INFLATED_BYTES_MAX, &scratch, &records,
-                                 NULL) == ESK_OK);
+                                 nullptr) == ESK_OK);
     struct esk_record_iterator iterator = esk_record_iterator(records, header.record_count);
     struct esk_batch_builder builder;
     struct esk_record record;
@@ -91,7 +91,7 @@ static void filter_on_helper(struct esk_mail *mail) {
 
 static bool repeats_append(const struct eski_sequenced_write *write) {
     const struct esk_sequences *sequences = write->sequences;
-    bool repeats = sequences->new_count == 0 && write->different == NULL;
+    bool repeats = sequences->new_count == 0 && write->different == nullptr;
     for (uint32_t i = 0; i < sequences->count; i++) {
         repeats &= sequences->items[i].offset == write->submit->expected_offset + i;
     }
@@ -111,7 +111,7 @@ void eski_sequenced_write_start(struct eski_sequenced_write *write) {
     }
     if (sequences->new_count == 0) {
         esk_block_release(submit->block);
-        submit->block = NULL;
+        submit->block = nullptr;
         esk_sequences_await(sequences, submit);
         esk_sequences_unlock(sequences);
         return;

@@ -24,7 +24,7 @@ struct eski_key_wait {
 
 static struct eski_key_wait **find_wait(struct esk_broker_shard *shard, uint64_t topic_id) {
     struct eski_key_wait **place = &shard->key_waits;
-    while (*place != NULL && (*place)->topic_id != topic_id) {
+    while (*place != nullptr && (*place)->topic_id != topic_id) {
         place = &(*place)->next;
     }
     return place;
@@ -32,7 +32,7 @@ static struct eski_key_wait **find_wait(struct esk_broker_shard *shard, uint64_t
 
 static const struct esk_topic *topic_of(const struct eski_produce_job *job) {
     const struct esk_topic *topic = esk_catalogue_topic(&job->home->catalogue, job->groups.first);
-    return topic != NULL && !topic->deleted ? topic : NULL;
+    return topic != nullptr && !topic->deleted ? topic : nullptr;
 }
 
 static bool needs_settlement(const struct eski_produce_job *job) {
@@ -40,23 +40,23 @@ static bool needs_settlement(const struct eski_produce_job *job) {
         return false;
     }
     const struct esk_topic *topic = topic_of(job);
-    return topic != NULL && topic->config.adopts_partitioner;
+    return topic != nullptr && topic->config.adopts_partitioner;
 }
 
 bool eski_first_key_must_wait(const struct eski_produce_job *job) {
-    return *find_wait(job->home, job->groups.first) != NULL || needs_settlement(job);
+    return *find_wait(job->home, job->groups.first) != nullptr || needs_settlement(job);
 }
 
 bool esk_produce_may_be_misrouted(const struct esk_produce *produce) {
     const struct eski_produce_job *job = produce->job;
-    return job != NULL && job->adopts_partitioner && job->has_hashed_keys &&
+    return job != nullptr && job->adopts_partitioner && job->has_hashed_keys &&
            job->partition_count > 1;
 }
 
 bool eski_first_key_is_misrouted(const struct eski_produce_job *job) {
     const struct esk_topic *topic =
-        esk_produce_may_be_misrouted(job->produce) ? topic_of(job) : NULL;
-    return topic != NULL && topic->config.partitioner != job->partitioner;
+        esk_produce_may_be_misrouted(job->produce) ? topic_of(job) : nullptr;
+    return topic != nullptr && topic->config.partitioner != job->partitioner;
 }
 
 static void resume_all(void *context, enum esk_err err) {
@@ -82,7 +82,7 @@ static void resume_all(void *context, enum esk_err err) {
 void eski_first_key_wait(const struct eski_produce_job *job, struct esk_mail *resume,
                          enum esk_err *err) {
     struct eski_key_wait **place = find_wait(job->home, job->groups.first);
-    if (*place == NULL) {
+    if (*place == nullptr) {
         *place = esk_alloc(sizeof **place);
         **place = (struct eski_key_wait){.shard = job->home, .topic_id = job->groups.first};
         esk_adoption_settle(job->home, job->groups.first, job->partitioner, resume_all, *place);

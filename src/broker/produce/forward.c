@@ -25,7 +25,7 @@ struct forwarded_batch {
     bool splits_keys;                    /* It ends the response, and is left out if it is false. */
     struct esk_submit submit;
     struct eski_sequenced_write write;
-    struct eski_keyed_write *keyed; /* NULL without idempotency keys. */
+    struct eski_keyed_write *keyed; /* nullptr without idempotency keys. */
 };
 
 static struct forwarded_batch *batch_of(struct esk_rpc *rpc) {
@@ -62,7 +62,7 @@ static void serde_sequence_check(struct esk_serde *serde, struct esk_rpc *rpc) {
 static void serde_batch(struct esk_serde *serde, struct esk_rpc *rpc) {
     struct forwarded_batch *batch = batch_of(rpc);
     struct esk_sequences *sequences = &batch->sequences;
-    struct esk_slice bytes = esk_slice(batch->block ? batch->block->data : NULL, batch->size);
+    struct esk_slice bytes = esk_slice(batch->block ? batch->block->data : nullptr, batch->size);
     struct esk_batch_header header;
     esk_serde_view(serde, &bytes);
     serde_sequences(serde, batch);
@@ -79,7 +79,7 @@ static void serde_batch(struct esk_serde *serde, struct esk_rpc *rpc) {
     }
     batch->trailer_bytes = ESK_MAX(batch->trailer_bytes, (uint32_t)ESK_SEQUENCE_TRAILER_BYTES);
     bool is_sound = bytes.size <= ESK_BATCH_ENTRY_BYTES_MAX - batch->trailer_bytes &&
-                    esk_batch_parse(bytes, &header, NULL) == ESK_OK &&
+                    esk_batch_parse(bytes, &header, nullptr) == ESK_OK &&
                     header.size_bytes == bytes.size && header.record_count > 0 &&
                     (sequences->count == 0 || sequences->count == (uint32_t)header.record_count);
     if (esk_serde_require(serde, is_sound)) {
@@ -120,7 +120,7 @@ static void serde_keyed_batch(struct esk_serde *serde, struct esk_rpc *rpc) {
     eski_keyed_serde_request(serde, keyed);
     batch->trailer_bytes = esk_key_trailer_bytes(keyed->new_count);
     serde_conditional_batch(serde, rpc);
-    esk_serde_require(serde, batch->block != NULL && batch->sequences.count == 0 &&
+    esk_serde_require(serde, batch->block != nullptr && batch->sequences.count == 0 &&
                                  esk_load_u32(batch->block->data + ESK_BATCH_AT_RECORD_COUNT) ==
                                      keyed->count);
 }
@@ -160,7 +160,7 @@ static void on_compared(struct eski_sequenced_write *write, enum esk_err err) {
         esk_sequences_unlock(write->sequences);
         esk_block_release(batch->submit.block);
         esk_rpc_respond(&batch->rpc, err == ESK_ERR_NOT_FOUND ? ESK_ERR_NOT_LEADER : err);
-    } else if (write->different != NULL && !batch->submit.is_conditional) {
+    } else if (write->different != nullptr && !batch->submit.is_conditional) {
         esk_partition_refuse(write->sequences->partition, &batch->submit,
                              eski_duplicates_explain(write, batch->partition, &batch->rpc.error));
         esk_sequences_unlock(write->sequences);
@@ -208,7 +208,7 @@ static void sample_keys(struct forwarded_batch *batch) {
     const struct esk_producer *producer =
         esk_producer_by_id(&shard->catalogue.producers, batch->sequences.producer_id);
     esk_split_keys_sample(shard, batch->rpc.group_id, batch->partition,
-                          esk_slice_text(producer != NULL ? producer->name : ""),
+                          esk_slice_text(producer != nullptr ? producer->name : ""),
                           esk_slice(batch->block->data, batch->size));
     batch->splits_keys = esk_raft_group_splits_keys(shard, batch->rpc.group_id);
 }
@@ -216,17 +216,17 @@ static void sample_keys(struct forwarded_batch *batch) {
 static void serve_batch(struct esk_rpc *rpc, struct esk_partition *partition) {
     struct forwarded_batch *batch = batch_of(rpc);
     struct esk_sequences *sequences = &batch->sequences;
-    batch->submit =
-        (struct esk_submit){.kind = ESK_ENTRY_BATCH,
-                            .is_conditional = rpc->kind == &esk_conditional_append_rpc,
-                            .expected_offset = batch->expected_offset,
-                            .strict = rpc->kind == &esk_strict_produce_rpc,
-                            .may_be_early = true,
-                            .keeps_empty_values = batch->keeps_empty_values,
-                            .lacks_delays = batch->part != NULL && batch->part->submit.lacks_delays,
-                            .done = batch_written};
-    if (batch->part == NULL &&
-        batch->block != NULL) { /* The requesting node has taken its own sample. */
+    batch->submit = (struct esk_submit){.kind = ESK_ENTRY_BATCH,
+                                        .is_conditional = rpc->kind == &esk_conditional_append_rpc,
+                                        .expected_offset = batch->expected_offset,
+                                        .strict = rpc->kind == &esk_strict_produce_rpc,
+                                        .may_be_early = true,
+                                        .keeps_empty_values = batch->keeps_empty_values,
+                                        .lacks_delays = batch->part != nullptr &&
+                                                        batch->part->submit.lacks_delays,
+                                        .done = batch_written};
+    if (batch->part == nullptr &&
+        batch->block != nullptr) { /* The requesting node has taken its own sample. */
         sample_keys(batch);
     }
     if (sequences->count == 0) {
@@ -235,7 +235,7 @@ static void serve_batch(struct esk_rpc *rpc, struct esk_partition *partition) {
         esk_partition_submit(partition, &batch->submit);
         return;
     }
-    if (esk_producer_by_id(&rpc->server->catalogue.producers, sequences->producer_id) == NULL) {
+    if (esk_producer_by_id(&rpc->server->catalogue.producers, sequences->producer_id) == nullptr) {
         /* The producer is not known here yet, or is expiring. */
         esk_rpc_respond(rpc, ESK_ERR_NOT_LEADER);
         return;
@@ -258,7 +258,7 @@ static void keyed_batch_written(struct eski_keyed_write *write, enum esk_err err
 static void serve_keyed_batch(struct esk_rpc *rpc, struct esk_partition *partition) {
     struct forwarded_batch *batch = batch_of(rpc);
     struct eski_keyed_write *write = batch->keyed;
-    if (batch->part == NULL) {
+    if (batch->part == nullptr) {
         sample_keys(batch);
     }
     write->shard = rpc->server;
@@ -338,7 +338,7 @@ static void on_batch_response(struct esk_rpc *rpc, enum esk_err err) {
         part->job->sequenced->err = err;
         part->job->produce->error = rpc->error;
     }
-    if (batch->keyed != NULL && part->job->keyed_err != ESK_ERR_IDEMPOTENCY_KEY_REUSED &&
+    if (batch->keyed != nullptr && part->job->keyed_err != ESK_ERR_IDEMPOTENCY_KEY_REUSED &&
         (err == ESK_ERR_IDEMPOTENCY_KEY_REUSED || err == ESK_ERR_LIMIT)) {
         part->job->keyed_err = err == ESK_ERR_LIMIT ? ESK_ERR_UNAVAILABLE : err;
         part->job->produce->error = rpc->error;
@@ -379,13 +379,13 @@ void eski_produce_forward(struct eski_produce_job *job) {
         batch->partition = part->partition;
         batch->block = part->submit.block;
         batch->size = batch->block->size;
-        if (part->sequenced != NULL) {
+        if (part->sequenced != nullptr) {
             batch->sequences = part->sequenced->sequences;
             batch->sequences.producer_id = job->sequenced->producer_id;
             batch->is_encoded = job->produce->is_encoded &&
                                 esk_broker_has_level(job->home->broker, ESK_LEVEL_ENCODED_RETRIES);
         }
-        part->submit.block = NULL;
+        part->submit.block = nullptr;
         part->owner = job->home;
         esk_rpc_send(job->home, &batch->rpc);
     }

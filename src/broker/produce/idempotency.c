@@ -21,7 +21,7 @@ static void list_records(struct eski_produce_job *job) {
         struct esk_keyed_records *keyed = &job->parts[eski_produce_part_index(job, i)].keyed;
         struct esk_keyed_record *item = &keyed->items[keyed->count++];
         *item = (struct esk_keyed_record){.record = i};
-        if (hash != NULL) {
+        if (hash != nullptr) {
             item->hash = *hash;
             item->state = ESK_KEYED_NEW;
             keyed->new_count++;
@@ -30,7 +30,7 @@ static void list_records(struct eski_produce_job *job) {
 }
 
 /* Marks the records whose keys occur earlier in the batch. Returns the first of them with another
- * key or value, or NULL. */
+ * key or value, or nullptr. */
 static const struct esk_keyed_record *mark_repeats(struct esk_keyed_records *keyed,
                                                    struct esk_platform *platform) {
     const uint64_t salt = esk_idempotency_salt(esk_monotonic_ns(platform));
@@ -40,8 +40,8 @@ static const struct esk_keyed_record *mark_repeats(struct esk_keyed_records *key
     }
     /* A slot has an item's index plus one, or 0. */
     uint32_t *slots = esk_alloc_zeroed((size_t)1 << bits, sizeof(*slots));
-    const struct esk_keyed_record *conflict = NULL;
-    for (uint32_t i = 0; i < keyed->count && conflict == NULL; i++) {
+    const struct esk_keyed_record *conflict = nullptr;
+    for (uint32_t i = 0; i < keyed->count && conflict == nullptr; i++) {
         struct esk_keyed_record *item = &keyed->items[i];
         if (item->state != ESK_KEYED_NEW) {
             continue;
@@ -57,7 +57,7 @@ static const struct esk_keyed_record *mark_repeats(struct esk_keyed_records *key
             item->state = ESK_KEYED_REPEATED;
             item->original = slots[at] - 1;
             conflict =
-                keyed->items[item->original].hash.contents != item->hash.contents ? item : NULL;
+                keyed->items[item->original].hash.contents != item->hash.contents ? item : nullptr;
         }
     }
     free(slots);
@@ -74,8 +74,8 @@ static enum esk_err check_part(struct eski_produce_job *job, struct eski_produce
                         keyed->new_count, part->partition, ESK_BATCH_KEYS_MAX);
     }
     const struct esk_keyed_record *conflict =
-        keyed->new_count > 1 ? mark_repeats(keyed, job->home->broker->options.platform) : NULL;
-    if (conflict != NULL) {
+        keyed->new_count > 1 ? mark_repeats(keyed, job->home->broker->options.platform) : nullptr;
+    if (conflict != nullptr) {
         return esk_fail(error, ESK_ERR_IDEMPOTENCY_KEY_REUSED,
                         "records[%" PRIu32 "].idempotency_key is also that of records[%" PRIu32
                         "], which has another key or value; give each record its own",
@@ -89,7 +89,7 @@ static enum esk_err check_part(struct eski_produce_job *job, struct eski_produce
 enum esk_err eski_keyed_init(struct eski_produce_job *job) {
     struct esk_produce *produce = job->produce;
     ESK_ASSERT(job->is_array);
-    if (produce->producer_id.data != NULL) {
+    if (produce->producer_id.data != nullptr) {
         return esk_fail(&produce->error, ESK_ERR_INVALID,
                         "idempotency_key cannot be used with a producer_id; leave one of them out");
     }

@@ -14,7 +14,7 @@
 
 static void finish(struct eski_keyed_write *write, enum esk_err err) {
     esk_block_release(write->whole);
-    write->whole = NULL;
+    write->whole = nullptr;
     write->done(write, err);
 }
 
@@ -45,7 +45,7 @@ static void begin_round(struct eski_keyed_write *write);
 static void on_duplicates(struct eski_keyed_write *write) {
     const struct esk_keyed_record *conflict = write->keyed.conflict;
     count_records(write);
-    if (conflict != NULL) {
+    if (conflict != nullptr) {
         finish(write, esk_fail(write->error, ESK_ERR_IDEMPOTENCY_KEY_REUSED,
                                "records[%" PRIu32 "].idempotency_key was used for offset %" PRIu64
                                " of partition %" PRIu32
@@ -85,14 +85,14 @@ static void submit_batch(struct esk_mail *mail) {
     struct eski_keyed_write *write = ESK_CONTAINER(mail, struct eski_keyed_write, mail);
     struct esk_submit *submit = &write->submit;
     struct esk_partition *partition = esk_log_shard_find(write->shard->owned->log, write->group_id);
-    if (partition == NULL) {
+    if (partition == nullptr) {
         esk_block_release(submit->block);
         finish(write, ESK_ERR_NOT_LEADER);
         return;
     }
     write->keyed.has_duplicates = false;
     submit->kind = write->keyed.new_count > 0 ? ESK_ENTRY_KEYED_BATCH : ESK_ENTRY_BATCH;
-    submit->keyed = write->keyed.new_count > 0 ? &write->keyed : NULL;
+    submit->keyed = write->keyed.new_count > 0 ? &write->keyed : nullptr;
     submit->strict = true;
     submit->done = on_submitted;
     esk_partition_submit(partition, submit);

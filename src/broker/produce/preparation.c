@@ -42,7 +42,7 @@ static struct eski_produce_part *part_add(struct eski_produce_job *job, uint32_t
 enum esk_err esk_produce_open(struct esk_broker_shard *shard, struct esk_produce *produce,
                               size_t first_bytes, size_t other_bytes) {
     const struct esk_topic *topic = eski_serving_topic(shard, produce->topic);
-    if (topic == NULL) {
+    if (topic == nullptr) {
         return eski_unknown_topic(produce->topic, &produce->error);
     }
     if (esk_topic_is_following(topic)) {
@@ -76,10 +76,10 @@ enum esk_err esk_produce_open(struct esk_broker_shard *shard, struct esk_produce
 
 void esk_produce_end(struct esk_produce *produce) {
     struct eski_produce_job *job = produce->job;
-    if (job == NULL) {
+    if (job == nullptr) {
         return;
     }
-    produce->job = NULL;
+    produce->job = nullptr;
     /* Undo the round-robin steps of an unsent produce. */
     if (!job->is_sent && job->routed_count > 0) {
         atomic_fetch_sub_explicit(&job->cursor->next, job->routed_count, memory_order_relaxed);
@@ -115,7 +115,7 @@ static uint64_t record_bytes(const struct esk_produce_record *record) {
  * with a sequence has a key or a partition. */
 static enum esk_err check_sequence(struct esk_produce *produce, uint32_t number,
                                    const struct esk_produce_record *record) {
-    if (produce->producer_id.data == NULL) {
+    if (produce->producer_id.data == nullptr) {
         return record->sequence < 0 ? ESK_OK
                                     : esk_fail(&produce->error, ESK_ERR_INVALID,
                                                "records[%u].sequence needs a producer_id", number);
@@ -124,7 +124,7 @@ static enum esk_err check_sequence(struct esk_produce *produce, uint32_t number,
         return esk_fail(&produce->error, ESK_ERR_INVALID,
                         "records[%u].sequence is required with a producer_id", number);
     }
-    return record->key.data != NULL || record->partition != ESK_PARTITION_ANY ||
+    return record->key.data != nullptr || record->partition != ESK_PARTITION_ANY ||
                    produce->condition.is_set
                ? ESK_OK
                : esk_fail(&produce->error, ESK_ERR_INVALID,
@@ -153,11 +153,11 @@ static enum esk_err route(struct eski_produce_job *job, const struct esk_produce
         return route_conditional(job, record, partition);
     }
     if (record->partition == ESK_PARTITION_ANY) {
-        if (record->key.data != NULL) {
+        if (record->key.data != nullptr) {
             job->has_hashed_keys = true;
             *partition = (uint32_t)esk_partition_for_key(job->partitioner, record->key,
                                                          (int32_t)job->partition_count);
-        } else if (record->idempotency != NULL) {
+        } else if (record->idempotency != nullptr) {
             *partition = (uint32_t)(record->idempotency->low % job->partition_count);
         } else {
             job->routed_count++;
@@ -185,7 +185,7 @@ static struct eski_produce_part *part_of(struct eski_produce_job *job, uint32_t 
     if (job->part_count == 0) {
         return part_add(job, partition);
     }
-    if (job->slots == NULL) {
+    if (job->slots == nullptr) {
         job->slots = esk_alloc_zeroed(job->partition_count, sizeof(*job->slots));
         job->slots[job->parts[0].partition] = 1;
         job->part_index_capacity = PART_INDEXES_FIRST + job->record_count * 2;
@@ -256,7 +256,7 @@ static enum esk_err add_empty_as_null(struct esk_batch_builder *builder,
                                       const struct esk_produce_record *record) {
     struct esk_produce_record tombstone = *record;
     uint32_t position = builder->block->size;
-    tombstone.value.data = NULL;
+    tombstone.value.data = nullptr;
     enum esk_err err = add_with_headers(builder, &tombstone);
     if (err == ESK_OK) {
         esk_batch_builder_mark(builder, position, ESK_RECORD_CAME_EMPTY);
@@ -269,7 +269,7 @@ static enum esk_err add_empty_as_null(struct esk_batch_builder *builder,
 static bool stores_empty_as_null(const struct eski_produce_job *job,
                                  const struct esk_produce_record *record) {
     if (record->empty_value == ESK_EMPTY_BY_POLICY) {
-        return job->is_compacted && record->key.data != NULL;
+        return job->is_compacted && record->key.data != nullptr;
     }
     return record->empty_value == ESK_EMPTY_AS_NULL;
 }
@@ -305,7 +305,7 @@ enum esk_err esk_produce_put(struct esk_produce *produce, const struct esk_produ
     }
     uint32_t partition = 0;
     enum esk_err err = check_sequence(produce, job->record_count, record);
-    if (err == ESK_OK && job->validator != NULL) {
+    if (err == ESK_OK && job->validator != nullptr) {
         err = eski_produce_check_id(job, record, &produce->error);
     }
     if (err == ESK_OK) {
@@ -321,10 +321,10 @@ enum esk_err esk_produce_put(struct esk_produce *produce, const struct esk_produ
     if (record->empty_value == ESK_EMPTY_AS_VALUE && (err = keep_empty_value(job, part))) {
         return err;
     }
-    if (job->part_indexes != NULL) {
+    if (job->part_indexes != nullptr) {
         keep_part_index(job);
     }
-    if (produce->producer_id.data != NULL) {
+    if (produce->producer_id.data != nullptr) {
         keep_sequence(job, record->sequence);
     }
     if (record->has_timestamp || part->has_own_times) {
@@ -334,15 +334,15 @@ enum esk_err esk_produce_put(struct esk_produce *produce, const struct esk_produ
         note_delay(job, record);
     }
     job->record_count++;
-    job->has_keys |= record->key.data != NULL;
-    job->has_idempotency_keys |= record->idempotency != NULL;
+    job->has_keys |= record->key.data != nullptr;
+    job->has_idempotency_keys |= record->idempotency != nullptr;
     job->bytes += bytes;
     part->bytes += bytes;
-    if (record->value.size == 0 && record->value.data != NULL &&
+    if (record->value.size == 0 && record->value.data != nullptr &&
         stores_empty_as_null(job, record)) {
         err = add_empty_as_null(&part->builder, record);
     } else if (record->header_count == 0) {
-        err = esk_batch_builder_add(&part->builder, record->key, record->value, NULL, 0);
+        err = esk_batch_builder_add(&part->builder, record->key, record->value, nullptr, 0);
     } else {
         err = add_with_headers(&part->builder, record);
     }
@@ -363,10 +363,10 @@ static struct esk_block *finish_batch(struct esk_batch_builder *builder, uint32_
 enum esk_err esk_produce_seal(struct esk_produce *produce) {
     struct eski_produce_job *job = produce->job;
     int64_t now_ms = esk_wall_ms(job->home->broker->options.platform);
-    uint32_t trailer = produce->producer_id.data == NULL ? 0 : ESK_SEQUENCE_TRAILER_BYTES;
+    uint32_t trailer = produce->producer_id.data == nullptr ? 0 : ESK_SEQUENCE_TRAILER_BYTES;
     produce->record_count = job->record_count;
     enum esk_err err = job->has_idempotency_keys ? eski_keyed_init(job) : ESK_OK;
-    if (err == ESK_OK && produce->producer_id.data != NULL) {
+    if (err == ESK_OK && produce->producer_id.data != nullptr) {
         err = esk_id_check(produce->producer_id, "producer_id", &produce->error);
     }
     if (err != ESK_OK) {
@@ -394,7 +394,7 @@ enum esk_err esk_produce_seal(struct esk_produce *produce) {
     if (!job->checks_payloads) {
         eski_produce_compress(job);
     }
-    if (produce->producer_id.data != NULL && job->part_count > 0) {
+    if (produce->producer_id.data != nullptr && job->part_count > 0) {
         eski_sequenced_init(job);
     }
     return ESK_OK;

@@ -40,7 +40,7 @@ static void finish_produce(struct eski_produce_job *job, enum esk_err err,
     struct esk_produce *produce = job->produce;
     esk_quota_complete_produce(produce->caller, job->bytes, accepted_bytes);
     eski_operation_end(job->home);
-    produce->internal = NULL;
+    produce->internal = nullptr;
     if (job->is_array) {
         esk_produce_end(produce);
     }
@@ -87,13 +87,13 @@ void eski_produce_refuse(struct eski_produce_job *job, enum esk_err err) {
 
 bool esk_produce_next_run(struct esk_produce *produce, struct esk_produce_run *run) {
     struct eski_produce_job *job = produce->job;
-    if (job == NULL || job->reported_count == job->record_count) {
+    if (job == nullptr || job->reported_count == job->record_count) {
         return false;
     }
     uint32_t first = job->reported_count;
     uint32_t place = eski_produce_part_index(job, first);
     struct eski_produce_part *part = &job->parts[place];
-    if (part->sequenced != NULL) {
+    if (part->sequenced != nullptr) {
         eski_sequenced_next_run(part, run);
         job->reported_count++;
         return true;
@@ -103,7 +103,7 @@ bool esk_produce_next_run(struct esk_produce *produce, struct esk_produce_run *r
         job->reported_count++;
         return true;
     }
-    uint32_t end = job->part_indexes == NULL ? job->record_count : first + 1;
+    uint32_t end = job->part_indexes == nullptr ? job->record_count : first + 1;
     while (end < job->record_count && job->part_indexes[end] == place) {
         end++;
     }
@@ -138,7 +138,7 @@ static void restart_results(struct eski_produce_job *job) {
     job->reported_count = 0;
     for (uint32_t i = 0; i < job->part_count; i++) {
         struct eski_produce_part *part = &job->parts[i];
-        bool has_items = job->sequenced != NULL || job->has_idempotency_keys;
+        bool has_items = job->sequenced != nullptr || job->has_idempotency_keys;
         part->next = part->is_back && !has_items ? part->submit.base_offset : 0;
     }
 }
@@ -172,7 +172,7 @@ static void answer(struct eski_produce_job *job) {
         err = esk_produce_worse_error(err, part->err);
     }
     produce->is_written_in_part = err != ESK_OK && in_part;
-    if (err != ESK_OK && job->sequenced != NULL && job->sequenced->err == err) {
+    if (err != ESK_OK && job->sequenced != nullptr && job->sequenced->err == err) {
         record_part(in_part, "some not", &produce->error);
     } else if (job->keyed_err != ESK_OK && err != ESK_ERR_OUTCOME_UNKNOWN && err != ESK_ERR_AGAIN) {
         produce->error.code = job->keyed_err;
@@ -219,7 +219,7 @@ static void part_back(struct esk_mail *mail) {
     }
     if (job->waiting == 0) {
         answer(job);
-    } else if (job->produce->advanced != NULL && job->sequenced == NULL &&
+    } else if (job->produce->advanced != nullptr && job->sequenced == nullptr &&
                job->waiting <= job->reported_waiting - job->reported_waiting / 4) {
         job->is_progress_posted = true;
         eski_post(job->home, &job->progress_mail, report_progress);
@@ -248,7 +248,7 @@ static void part_run(struct esk_mail *mail) {
     part->submit.done = eski_produce_part_written;
     part->submit.strict = part->job->produce->is_strict;
     part->submit.may_be_early = true;
-    if (partition == NULL) { /* The topic was deleted after routing. */
+    if (partition == nullptr) { /* The topic was deleted after routing. */
         eski_post(part->owner, mail, eski_produce_part_fail);
         return;
     }
@@ -264,13 +264,13 @@ static void submit_parts(struct eski_produce_job *job) {
                               esk_slice(first->submit.block->data, first->submit.block->size));
         job->produce->splits_keys = esk_raft_group_splits_keys(job->home, job->groups.first);
     }
-    if (job->sequenced != NULL) {
+    if (job->sequenced != nullptr) {
         eski_sequenced_start(job);
         return;
     }
     job->waiting = job->part_count;
     job->reported_waiting = job->part_count;
-    if (job->home->transport != NULL || job->has_idempotency_keys) {
+    if (job->home->transport != nullptr || job->has_idempotency_keys) {
         eski_produce_forward(job);
         return;
     }
@@ -345,7 +345,7 @@ static enum esk_err check_delays(const struct esk_broker_shard *shard,
                                  struct esk_produce *produce) {
     const struct eski_produce_job *job = produce->job;
     const struct esk_topic *topic = esk_catalogue_topic(&shard->catalogue, job->groups.first);
-    if (topic == NULL || produce->has_topic_limit) {
+    if (topic == nullptr || produce->has_topic_limit) {
         return ESK_OK;
     }
     enum esk_err err = esk_delays_check(shard, topic->topic_id, &topic->config, job->latest_due_ms,
@@ -390,8 +390,8 @@ static void prepared(struct esk_mail *mail) {
     struct esk_produce *produce = preparation->produce;
     enum esk_err err = preparation->err;
     free(preparation);
-    produce->internal = NULL;
-    if (produce->job == NULL || !send_or_end(home, produce, &err)) {
+    produce->internal = nullptr;
+    if (produce->job == nullptr || !send_or_end(home, produce, &err)) {
         eski_operation_end(home);
         produce->done(produce, err);
     }
@@ -413,7 +413,7 @@ static void continue_validation(struct esk_mail *mail) {
     struct preparation *preparation = ESK_CONTAINER(mail, struct preparation, mail);
     struct esk_produce *produce = preparation->produce;
     if (preparation->home->stopping ||
-        (produce->is_abandoned != NULL && produce->is_abandoned(produce))) {
+        (produce->is_abandoned != nullptr && produce->is_abandoned(produce))) {
         preparation->err =
             esk_fail(&produce->error, ESK_ERR_UNAVAILABLE,
                      "the connection ended during schema validation: nothing was written");
@@ -480,17 +480,17 @@ static enum esk_err prepare(struct esk_broker_shard *shard, struct esk_produce *
 
 void esk_broker_produce(struct esk_broker_shard *shard, struct esk_produce *produce) {
     enum esk_err err = ESK_OK;
-    produce->internal = NULL;
+    produce->internal = nullptr;
     eski_operation_begin(shard);
-    if (produce->job == NULL) {
+    if (produce->job == nullptr) {
         err = prepare(shard, produce);
     }
     if (err == ESK_ERR_AGAIN) {
         return;
     }
-    if (err == ESK_OK && produce->job != NULL && produce->job->checks_payloads) {
+    if (err == ESK_OK && produce->job != nullptr && produce->job->checks_payloads) {
         run_on_helper(preparation_create(shard, produce), validate_run);
-    } else if (produce->job == NULL || !send_or_end(shard, produce, &err)) {
+    } else if (produce->job == nullptr || !send_or_end(shard, produce, &err)) {
         answer_later(shard, produce, err);
     }
 }

@@ -32,7 +32,7 @@ struct esk_idempotency_hash;
 
 struct esk_produce_header {
     struct esk_slice name;
-    struct esk_slice value; /* NULL data means a null value. */
+    struct esk_slice value; /* nullptr data means a null value. */
 };
 /* How an empty value is stored. */
 enum esk_empty_value {
@@ -42,10 +42,10 @@ enum esk_empty_value {
     ESK_EMPTY_AS_NULL,  /* With ESK_RECORD_CAME_EMPTY. */
 };
 struct esk_produce_record {
-    struct esk_slice key;   /* NULL data means no key. */
-    struct esk_slice value; /* NULL data means Kafka's null value. */
+    struct esk_slice key;   /* nullptr data means no key. */
+    struct esk_slice value; /* nullptr data means Kafka's null value. */
     const struct esk_produce_header *headers;
-    /* NULL without an idempotency key. Only the records of an array may have one. */
+    /* nullptr without an idempotency key. Only the records of an array may have one. */
     const struct esk_idempotency_hash *idempotency;
     uint32_t header_count;
     int32_t partition;    /* ESK_PARTITION_ANY routes by key, or round-robin if there is no key. */
@@ -68,14 +68,15 @@ struct esk_produce_condition {
 };
 struct esk_produce {
     struct esk_slice topic;
-    /* The idempotent producer's name, 1 to 200 bytes, validated by the operation; NULL data if
+    /* The idempotent producer's name, 1 to 200 bytes, validated by the operation; nullptr data if
      * none. */
     struct esk_slice producer_id;
     /* The owner id of the caller's API key, for producer_id and idempotency keys; 0 is the
      * anonymous owner. */
     uint64_t owner;
-    const struct esk_caller *caller;    /* The caller whose quota is charged; NULL for no quota. */
-    struct esk_produce_record *records; /* NULL if the records were added with esk_produce_put. */
+    const struct esk_caller *caller; /* The caller whose quota is charged; nullptr for no quota. */
+    struct esk_produce_record
+        *records;          /* nullptr if the records were added with esk_produce_put. */
     uint32_t record_count; /* Set by esk_produce_seal if the records were added one by one. */
     struct esk_produce_condition condition; /* Must be set before the first record is added. */
     bool is_unordered; /* The client has no other produce in flight, so no ordering is needed. */
@@ -186,7 +187,7 @@ void esk_broker_produce(struct esk_broker_shard *shard, struct esk_produce *prod
 /* Returns whether a later produce could still overtake this one. Call this directly after
  * esk_broker_produce. */
 static inline bool esk_broker_produce_waits(const struct esk_produce *produce) {
-    return produce->internal != NULL;
+    return produce->internal != nullptr;
 }
 
 extern const struct esk_rpc_kind esk_produce_rpc;

@@ -27,7 +27,7 @@ struct eski_produce_part {
     struct esk_batch_builder builder;
     struct esk_record_iterator unchecked; /* The records that await schema validation. */
     struct esk_submit submit;
-    struct eski_sequenced_part *sequenced; /* NULL without a producer_id */
+    struct eski_sequenced_part *sequenced; /* nullptr without a producer_id */
     struct esk_keyed_records keyed;        /* Empty unless the request has idempotency keys. */
     /* While results are read: the next offset, or the next index in `sequenced` or `keyed`. */
     uint64_t next;
@@ -46,7 +46,7 @@ struct eski_produce_job {
     uint32_t record_bytes_max;
     bool is_compacted;
     enum esk_codec codec;                   /* In which the batches are stored. */
-    struct esk_schema_validator *validator; /* NULL if schema_validation is off. */
+    struct esk_schema_validator *validator; /* nullptr if schema_validation is off. */
     bool checks_payloads;                   /* The validator needs a helper thread. */
     uint32_t checked_count;                 /* The records that a helper thread has validated. */
     struct esk_topic_cursor *cursor; /* A retained reference to the topic's round-robin counter. */
@@ -66,11 +66,11 @@ struct eski_produce_job {
     /* Points at `first`, or at a heap array if there are several parts. */
     struct eski_produce_part *parts;
     struct eski_produce_part first;
-    /* For each partition, its part's index plus one, or 0; NULL with a single part. */
+    /* For each partition, its part's index plus one, or 0; nullptr with a single part. */
     uint32_t *slots;
-    uint32_t *part_indexes; /* For each record, its part's index; NULL with a single part. */
+    uint32_t *part_indexes; /* For each record, its part's index; nullptr with a single part. */
     uint32_t part_index_capacity;
-    int64_t *sequences; /* One for each record; NULL without a producer_id. */
+    int64_t *sequences; /* One for each record; nullptr without a producer_id. */
     uint32_t sequence_capacity;
     /* The number of parts (one batch per partition) that are still being written. */
     uint32_t waiting;
@@ -79,7 +79,7 @@ struct eski_produce_job {
         progress_mail;       /* Posted to the home shard to run `advanced` or finish the produce. */
     bool is_progress_posted; /* The `progress_mail` mail has been posted and has not run yet. */
     uint32_t reported_count; /* Records that esk_produce_next_run has reported so far. */
-    /* Set by esk_produce_seal if there is a producer_id; otherwise NULL. */
+    /* Set by esk_produce_seal if there is a producer_id; otherwise nullptr. */
     struct eski_sequenced_produce *sequenced;
     int64_t latest_due_ms;      /* See esk_deliver_at_keep_latest; 0 without delayed jobs. */
     uint32_t latest_due_record; /* The index of the record with that time. */
@@ -90,7 +90,7 @@ struct eski_produce_job {
 
 static inline uint32_t eski_produce_part_index(const struct eski_produce_job *job,
                                                uint32_t record) {
-    return job->part_indexes != NULL ? job->part_indexes[record] : 0;
+    return job->part_indexes != nullptr ? job->part_indexes[record] : 0;
 }
 
 /* Writes a batch whose sequences were validated, without its duplicates (filter.c). The caller
@@ -100,7 +100,7 @@ struct eski_sequenced_write {
     struct esk_sequences *sequences;
     struct esk_submit *submit; /* The caller sets `done` and `block`. */
     bool is_encoded;           /* As in struct esk_produce. */
-    /* Output of a comparison: a duplicate that differs from its original, or NULL. */
+    /* Output of a comparison: a duplicate that differs from its original, or nullptr. */
     const struct esk_sequence *different;
     /* Runs instead of submit->done if the partition's sequence lock became void before the batch
      * was submitted. The lock has been released, and submit->block still belongs to the caller. */
@@ -157,7 +157,7 @@ bool eski_first_key_is_misrouted(const struct eski_produce_job *job);
 
 /* --- The topic setting schema_validation (schema_validation.c) --- */
 
-/* Checks the schema ids of the record that is added next. `error` may be NULL. */
+/* Checks the schema ids of the record that is added next. `error` may be nullptr. */
 enum esk_err eski_produce_check_id(const struct eski_produce_job *job,
                                    const struct esk_produce_record *record,
                                    struct esk_error *error);

@@ -37,7 +37,7 @@ void esk_broker_take_producer_ids(struct esk_broker_shard *shard, struct esk_pro
     ids->shard = shard;
     ids->change = (struct esk_change){
         .decide = decide_ids,
-        .applied = ids->is_block ? NULL : keep_spare_ids,
+        .applied = ids->is_block ? nullptr : keep_spare_ids,
         .done = ids_taken,
         .is_decided_locally = true,
     };

@@ -46,7 +46,7 @@ enum esk_err eski_producer_resolve(struct esk_broker_shard *shard, struct esk_sl
                                    uint64_t owner, int64_t now_ms, uint64_t *id,
                                    struct esk_error *error) {
     struct esk_producer *producer = esk_producer_find(&shard->catalogue.producers, name);
-    if (producer == NULL || (producer->owner == 0 && owner != 0)) {
+    if (producer == nullptr || (producer->owner == 0 && owner != 0)) {
         return ESK_ERR_AGAIN;
     }
     if (producer->owner != owner) {
@@ -79,14 +79,14 @@ static enum esk_err decide_producer(struct esk_change *change,
     if (!esk_change_claim(change, ESK_CLAIM_PRODUCER, use->name)) {
         return ESK_ERR_AGAIN;
     }
-    if (producer != NULL && producer->owner == use->owner) {
+    if (producer != nullptr && producer->owner == use->owner) {
         use->id = producer->id;
         return ESK_OK; /* A concurrent request has already registered the name. */
     }
-    if (producer != NULL && producer->owner != 0) {
+    if (producer != nullptr && producer->owner != 0) {
         return fail_not_owner(use->name, error);
     }
-    bool needs_block = producer == NULL && change->batch->next_producer_id == producers->end_id;
+    bool needs_block = producer == nullptr && change->batch->next_producer_id == producers->end_id;
     if ((needs_block && esk_change_postpone(change)) ||
         esk_change_postpone_at_limit(change, esk_producers_owned(producers, use->owner),
                                      ESK_PRODUCERS_PER_OWNER)) {
@@ -96,7 +96,7 @@ static enum esk_err decide_producer(struct esk_change *change,
     if (err != ESK_OK) {
         return err;
     }
-    if (producer != NULL) {
+    if (producer != nullptr) {
         use->id = producer->id;
         entry->kind = ESK_CATALOGUE_PRODUCER_OWNED;
         entry->producer_owned = (struct esk_catalogue_producer_owned){producer->id, use->owner};

@@ -15,7 +15,7 @@ struct esk_producer_partition {
     uint64_t last_sequence;
 };
 struct esk_producer_entry {
-    /* The NUL-terminated name; NULL for a Kafka producer, which has no name. */
+    /* The NUL-terminated name; nullptr for a Kafka producer, which has no name. */
     const char *producer_id;
     uint64_t numeric_id;
     /* The id of the first API key in the owner's chain of replacements; 0 if unowned. */

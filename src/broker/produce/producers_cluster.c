@@ -23,7 +23,7 @@ struct merging {
 };
 
 static void serde_producer(struct esk_serde *serde, struct esk_producer_entry *entry) {
-    if (esk_serde_number(serde, entry->producer_id != NULL) != 0) {
+    if (esk_serde_number(serde, entry->producer_id != nullptr) != 0) {
         esk_serde_text(serde, &entry->producer_id);
     }
     ESK_SERDE(serde, entry->numeric_id);
@@ -152,7 +152,7 @@ static void all_listed(struct esk_rpc_round *nodes) {
 }
 
 void esk_broker_producer_list(struct esk_broker_shard *shard, struct esk_producer_list *list) {
-    if (shard->transport == NULL) {
+    if (shard->transport == nullptr) {
         eski_producers_list_here(shard, list);
         return;
     }

@@ -64,7 +64,7 @@ void eski_producers_forgotten_elsewhere(struct esk_broker_shard *home, struct es
 static bool keeps(void *context, uint64_t producer_id) {
     const struct esk_broker_shard *shard = context;
     const struct esk_producers *producers = &shard->catalogue.producers;
-    return esk_producer_by_id(producers, producer_id) != NULL ||
+    return esk_producer_by_id(producers, producer_id) != nullptr ||
            (!esk_broker_is_standalone(shard) && producer_id >= producers->next_id);
 }
 
@@ -87,7 +87,7 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
     struct removal_job *job = ESK_CONTAINER(change, struct removal_job, change);
     struct esk_slice name = job->removal->producer_id;
     const struct esk_producer *producer = esk_producer_find(&catalogue->producers, name);
-    if (producer == NULL) {
+    if (producer == nullptr) {
         return esk_fail(error, ESK_ERR_NOT_FOUND, "producer '%.*s' does not exist",
                         name.size > 200 ? 200 : (int)name.size, (const char *)name.data);
     }

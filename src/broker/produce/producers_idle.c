@@ -136,7 +136,7 @@ static enum esk_err decide_used(struct esk_change *change, const struct esk_cata
     size_t kept = 0;
     (void)error;
     for (size_t i = 0; i < round->count; i++) {
-        if (esk_producer_by_id(&catalogue->producers, round->ids[i]) != NULL) {
+        if (esk_producer_by_id(&catalogue->producers, round->ids[i]) != nullptr) {
             round->ids[kept++] = round->ids[i];
         }
     }
@@ -163,7 +163,7 @@ static enum eski_visited take_touched(struct eski_visits *visits, struct esk_bro
     struct esk_producers *producers = &shard->catalogue.producers;
     struct esk_link *link;
     share->ids = esk_alloc(IDS_MAX * sizeof(*share->ids));
-    while (share->count < IDS_MAX && (link = esk_list_first(&producers->touched)) != NULL) {
+    while (share->count < IDS_MAX && (link = esk_list_first(&producers->touched)) != nullptr) {
         esk_list_remove(link);
         share->ids[share->count++] = ESK_CONTAINER(link, struct esk_producer, touched)->id;
     }

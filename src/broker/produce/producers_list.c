@@ -68,11 +68,11 @@ struct kept {
 int eski_producers_compare(const void *a, const void *b) {
     const struct esk_producer_entry *left = a;
     const struct esk_producer_entry *right = b;
-    if (left->producer_id != NULL && right->producer_id != NULL) {
+    if (left->producer_id != nullptr && right->producer_id != nullptr) {
         return strcmp(left->producer_id, right->producer_id);
     }
     if (left->producer_id != right->producer_id) {
-        return left->producer_id == NULL ? 1 : -1;
+        return left->producer_id == nullptr ? 1 : -1;
     }
     return left->numeric_id < right->numeric_id ? -1 : left->numeric_id > right->numeric_id;
 }
@@ -93,7 +93,7 @@ static int compare_topics(const void *a, const void *b) {
     return left->first_group < right->first_group ? -1 : left->first_group > right->first_group;
 }
 
-/* Returns a Raft group's topic and sets *partition. Returns NULL if the topic was deleted
+/* Returns a Raft group's topic and sets *partition. Returns nullptr if the topic was deleted
  * meanwhile. */
 static const struct topic *topic_of(const struct collection *collection, uint64_t group_id,
                                     uint32_t *partition) {
@@ -107,8 +107,9 @@ static const struct topic *topic_of(const struct collection *collection, uint64_
             high = middle;
         }
     }
-    const struct topic *topic = low == 0 ? NULL : &collection->topics[low - 1];
-    return topic != NULL && esk_group_partition(&topic->groups, group_id, partition) ? topic : NULL;
+    const struct topic *topic = low == 0 ? nullptr : &collection->topics[low - 1];
+    return topic != nullptr && esk_group_partition(&topic->groups, group_id, partition) ? topic
+                                                                                        : nullptr;
 }
 
 /* Assigns each producer a range of `partitions`, sized by its window count across all shards. */
@@ -133,7 +134,7 @@ static void add_windows(struct collection *collection, const struct share *share
         struct esk_producer_entry *entry = &collection->list->producers[window->producer];
         uint32_t partition;
         const struct topic *topic = topic_of(collection, window->view.group_id, &partition);
-        if (topic != NULL) {
+        if (topic != nullptr) {
             ((struct esk_producer_partition *)entry->partitions)[entry->partition_count++] =
                 (struct esk_producer_partition){topic->name, partition, window->view.last_sequence};
         }
@@ -160,7 +161,7 @@ static void add_idempotent(struct collection *collection) {
             esk_realloc(share->windows, (share->count + count + 1) * sizeof(*share->windows));
         for (; count > 0; count--, view++) {
             struct esk_producer_entry *entry = esk_u64_map_get(&entries, view->producer_id);
-            if (entry == NULL) {
+            if (entry == nullptr) {
                 entry = &list->producers[list->count++];
                 *entry = (struct esk_producer_entry){.numeric_id = view->producer_id};
                 esk_u64_map_put(&entries, view->producer_id, entry);
@@ -249,7 +250,7 @@ static enum eski_visited collect_some(struct eski_visits *visits, struct esk_bro
         struct esk_producer_view views[VIEWS];
         uint64_t id = collection->names[share->at].id;
         size_t count =
-            shard->owned == NULL
+            shard->owned == nullptr
                 ? 0
                 : esk_log_shard_producer_views(shard->owned->log, id, share->from, views, VIEWS);
         add_views(share, views, count);
@@ -258,7 +259,7 @@ static enum eski_visited collect_some(struct eski_visits *visits, struct esk_bro
         if (count < VIEWS) {
             const struct esk_producer *producer =
                 esk_producer_by_id(&shard->catalogue.producers, id);
-            share->seen_ms[share->at++] = producer == NULL ? 0 : producer->seen_ms;
+            share->seen_ms[share->at++] = producer == nullptr ? 0 : producer->seen_ms;
             share->from = 0;
         }
     }
@@ -266,7 +267,7 @@ static enum eski_visited collect_some(struct eski_visits *visits, struct esk_bro
         return ESKI_VISIT_AGAIN;
     }
     esk_buffer_init(&share->idempotent);
-    if (shard->owned != NULL) {
+    if (shard->owned != nullptr) {
         esk_log_shard_producer_states(shard->owned->log, PRODUCER_MAX, &share->idempotent);
     }
     return ESKI_VISIT_DONE;
@@ -297,7 +298,7 @@ static void copy_topics(struct collection *collection) {
     size_t position = 0;
     void *value;
     collection->topics = esk_alloc((2 * topics->count + 1) * sizeof(struct topic));
-    while (esk_map_next(topics, &position, NULL, &value)) {
+    while (esk_map_next(topics, &position, nullptr, &value)) {
         const struct esk_topic *topic = value;
         collection->topics[collection->topic_count++] =
             (struct topic){topic->topic_id, topic->groups, esk_text_copy(topic->name)};
@@ -329,7 +330,7 @@ void eski_producers_list_here(struct esk_broker_shard *shard, struct esk_produce
 
 void esk_producer_list_fini(struct esk_producer_list *list) {
     struct kept *kept = list->internal;
-    if (kept == NULL) { /* The list was merged from several nodes. */
+    if (kept == nullptr) { /* The list was merged from several nodes. */
         esk_arena_fini(&list->arena);
         free(list->producers);
         return;

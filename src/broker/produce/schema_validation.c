@@ -8,17 +8,18 @@
 enum esk_err eski_produce_check_id(const struct eski_produce_job *job,
                                    const struct esk_produce_record *record,
                                    struct esk_error *error) {
-    bool is_tombstone = record->value.size == 0 && job->is_compacted && record->key.data != NULL &&
-                        record->empty_value != ESK_EMPTY_AS_VALUE;
-    struct esk_schema_part parts[] = {{.is_key = true, .bytes = record->key},
-                                      {.bytes = is_tombstone ? esk_slice(NULL, 0) : record->value}};
+    bool is_tombstone = record->value.size == 0 && job->is_compacted &&
+                        record->key.data != nullptr && record->empty_value != ESK_EMPTY_AS_VALUE;
+    struct esk_schema_part parts[] = {
+        {.is_key = true, .bytes = record->key},
+        {.bytes = is_tombstone ? esk_slice(nullptr, 0) : record->value}};
     for (struct esk_schema_part *part = parts; part < parts + 2; part++) {
         for (uint32_t i = 0; i < record->header_count; i++) {
             if (esk_schema_is_header(record->headers[i].name, part->is_key)) {
                 part->header = record->headers[i].value;
             }
         }
-        enum esk_err err = esk_schema_validator_check(job->validator, NULL, *part, error);
+        enum esk_err err = esk_schema_validator_check(job->validator, nullptr, *part, error);
         if (err) {
             esk_wrap(error, "records[%u].%s", job->record_count, part->is_key ? "key" : "value");
             return err;
@@ -30,14 +31,14 @@ enum esk_err eski_produce_check_id(const struct eski_produce_job *job,
 enum esk_err eski_produce_check_payloads(struct eski_produce_job *job) {
     struct esk_schema_workspace workspace = {0};
     struct esk_error *error = &job->produce->error;
-    const char *refused = NULL;
+    const char *refused = nullptr;
     for (uint32_t i = 0; job->checked_count == 0 && i < job->part_count; i++) {
         const struct esk_block *batch = job->parts[i].submit.block;
         job->parts[i].unchecked = esk_record_iterator(
             esk_slice(batch->data + ESK_BATCH_HEADER_BYTES, batch->size - ESK_BATCH_HEADER_BYTES),
             (int32_t)job->parts[i].record_count);
     }
-    while (refused == NULL && job->checked_count < job->record_count &&
+    while (refused == nullptr && job->checked_count < job->record_count &&
            workspace.steps < ESK_SCHEMA_TURN_STEPS) {
         uint32_t place = eski_produce_part_index(job, job->checked_count++);
         struct esk_record record;
@@ -46,7 +47,7 @@ enum esk_err eski_produce_check_payloads(struct eski_produce_job *job) {
         refused = esk_schema_validator_refused_part(job->validator, &workspace, &record, error);
     }
     esk_schema_workspace_fini(&workspace);
-    if (refused != NULL) {
+    if (refused != nullptr) {
         esk_wrap(error, "records[%u].%s", job->checked_count - 1, refused);
         return ESK_ERR_SCHEMA_VIOLATION;
     }
@@ -54,12 +55,12 @@ enum esk_err eski_produce_check_payloads(struct eski_produce_job *job) {
 }
 
 bool esk_produce_is_validated(const struct esk_produce *produce) {
-    return produce->job->validator != NULL;
+    return produce->job->validator != nullptr;
 }
 
 bool esk_produce_passes_validation(const struct esk_produce *produce, struct esk_slice key,
                                    struct esk_slice value) {
     const struct esk_produce_record record = {.key = key, .value = value};
     return !produce->job->checks_payloads &&
-           eski_produce_check_id(produce->job, &record, NULL) == ESK_OK;
+           eski_produce_check_id(produce->job, &record, nullptr) == ESK_OK;
 }

@@ -201,7 +201,7 @@ static void count_comparison(struct eski_sequenced_produce *sequenced) {
 static void compared(struct eski_sequenced_write *write, enum esk_err err) {
     struct eski_sequenced_part *part = ESK_CONTAINER(write, struct eski_sequenced_part, write);
     struct eski_sequenced_produce *sequenced = part->sequenced;
-    if (err == ESK_OK && write->different != NULL && !write->submit->is_conditional) {
+    if (err == ESK_OK && write->different != nullptr && !write->submit->is_conditional) {
         sequenced->err =
             eski_duplicates_explain(write, part->part->partition, &sequenced->job->produce->error);
         sequenced->has_error_text = true;
@@ -259,7 +259,7 @@ static void acquire_shard_locks(struct eski_sequenced_produce *sequenced, uint32
     struct esk_partition *partition =
         esk_log_shard_find(sequenced->here->owned->log,
                            esk_partition_group(&sequenced->job->groups, part->part->partition));
-    if (partition == NULL) { /* The topic was deleted after routing. */
+    if (partition == nullptr) { /* The topic was deleted after routing. */
         sequenced->err = ESK_ERR_NOT_FOUND;
         return;
     }
@@ -272,7 +272,8 @@ static void acquire_shard_locks(struct eski_sequenced_produce *sequenced, uint32
 /* Fails the request and returns true if the producer was removed after its id was looked up. */
 static bool refuse_forgotten(struct eski_sequenced_produce *sequenced) {
     struct esk_produce *produce = sequenced->job->produce;
-    if (esk_producer_by_id(&sequenced->here->catalogue.producers, sequenced->producer_id) != NULL) {
+    if (esk_producer_by_id(&sequenced->here->catalogue.producers, sequenced->producer_id) !=
+        nullptr) {
         return false;
     }
     sequenced->has_error_text = true;
@@ -316,14 +317,14 @@ static void walk(struct eski_sequenced_produce *sequenced) {
  * could be overtaken, so it makes esk_broker_produce_waits true. */
 static void start_walk(struct eski_sequenced_produce *sequenced) {
     struct eski_produce_job *job = sequenced->job;
-    if (job->home->transport != NULL) {
-        job->produce->internal = NULL;
+    if (job->home->transport != nullptr) {
+        job->produce->internal = nullptr;
         eski_produce_forward(job);
         return;
     }
     bool several =
         sequenced->parts[0].part->owner != sequenced->parts[job->part_count - 1].part->owner;
-    job->produce->internal = several ? job : NULL;
+    job->produce->internal = several ? job : nullptr;
     sequenced->here = job->home;
     walk(sequenced);
 }

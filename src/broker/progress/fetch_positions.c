@@ -46,7 +46,7 @@ static void forget(struct esk_fetch_reader *reader, struct esk_fetch_position *p
 static void forget_older(struct esk_fetch_reader *reader, uint64_t oldest_ms) {
     struct esk_u64_map kept = {0};
     void *value;
-    for (size_t at = 0; esk_u64_map_next(&reader->positions, &at, NULL, &value);) {
+    for (size_t at = 0; esk_u64_map_next(&reader->positions, &at, nullptr, &value);) {
         struct esk_fetch_position *position = value;
         if (position->asked_ms < oldest_ms) {
             forget(reader, position);
@@ -62,7 +62,7 @@ static void keep_ended(struct esk_broker_shard *shard, struct esk_fetch_position
     if (position.next_offset <= position.first_offset) {
         return;
     }
-    if (shard->ended_positions == NULL) {
+    if (shard->ended_positions == nullptr) {
         shard->ended_positions = esk_alloc_zeroed(ENDED_SLOTS, sizeof(position));
     }
     struct esk_fetch_position *slot =
@@ -76,12 +76,12 @@ static void keep_ended(struct esk_broker_shard *shard, struct esk_fetch_position
 }
 
 void esk_fetch_reader_destroy(struct esk_fetch_reader *reader) {
-    if (reader == NULL) {
+    if (reader == nullptr) {
         return;
     }
     struct esk_u64_map *readers = &reader->shard->fetch_readers;
     void *value;
-    for (size_t at = 0; esk_u64_map_next(&reader->positions, &at, NULL, &value);) {
+    for (size_t at = 0; esk_u64_map_next(&reader->positions, &at, nullptr, &value);) {
         keep_ended(reader->shard, *(const struct esk_fetch_position *)value);
     }
     forget_older(reader, UINT64_MAX);
@@ -118,13 +118,13 @@ static bool is_at_end(const struct esk_fetch_reader *reader, const struct esk_fe
             reader->ends[slot].offset == note->asked_offset);
 }
 
-/* Returns NULL if the budget is used up. */
+/* Returns nullptr if the budget is used up. */
 static struct esk_fetch_position *open_position(struct esk_fetch_reader *reader,
                                                 const struct esk_fetch_note *note) {
     struct esk_broker_shard *shard = reader->shard;
     if (shard->fetch_position_bytes + POSITION_BYTES >
         shard->broker->budgets.fetch_position_bytes) {
-        return NULL;
+        return nullptr;
     }
     struct esk_fetch_position *position = esk_alloc(sizeof(*position));
     *position = (struct esk_fetch_position){
@@ -142,13 +142,13 @@ static struct esk_fetch_position *open_position(struct esk_fetch_reader *reader,
 void esk_fetch_reader_note(struct esk_fetch_reader *reader, const struct esk_fetch_note *note) {
     struct esk_fetch_position *position = esk_u64_map_get(&reader->positions, note->group_id);
     if (note->is_refused) {
-        if (position != NULL) {
+        if (position != nullptr) {
             forget(reader, esk_u64_map_remove(&reader->positions, note->group_id));
         }
         return;
     }
-    position = position != NULL ? position : open_position(reader, note);
-    if (position == NULL) {
+    position = position != nullptr ? position : open_position(reader, note);
+    if (position == nullptr) {
         return;
     }
     if (note->asked_offset < position->next_offset) {
@@ -214,7 +214,7 @@ static int compare_keys(const void *a, const void *b) {
 
 static bool is_wanted(const struct shard_rpc *call, uint64_t key) {
     return call->reader_count > 0 &&
-           bsearch(&key, call->readers, call->reader_count, sizeof(key), compare_keys) != NULL;
+           bsearch(&key, call->readers, call->reader_count, sizeof(key), compare_keys) != nullptr;
 }
 
 static void append_position(struct esk_fetch_position copy, uint64_t time_ms,
@@ -230,7 +230,7 @@ static void append_positions(const struct esk_fetch_reader *reader, struct esk_b
     uint64_t time_ms = now_ms(reader->shard);
     void *value;
     for (size_t at = 0; out->size < LISTED_MAX * sizeof(struct esk_fetch_position) &&
-                        esk_u64_map_next(&reader->positions, &at, NULL, &value);) {
+                        esk_u64_map_next(&reader->positions, &at, nullptr, &value);) {
         append_position(*(const struct esk_fetch_position *)value, time_ms, out);
     }
 }
@@ -241,12 +241,12 @@ static void serve(struct esk_rpc *rpc, struct esk_partition *partition) {
     void *value;
     (void)partition;
     const struct esk_fetch_position *ended = rpc->server->ended_positions;
-    for (size_t i = 0; ended != NULL && i < ENDED_SLOTS; i++) {
+    for (size_t i = 0; ended != nullptr && i < ENDED_SLOTS; i++) {
         if (ended[i].ended_count > 0 && is_wanted(call, ended[i].reader)) {
             append_position(ended[i], now_ms(rpc->server), &found);
         }
     }
-    for (size_t at = 0; esk_u64_map_next(&rpc->server->fetch_readers, &at, NULL, &value);) {
+    for (size_t at = 0; esk_u64_map_next(&rpc->server->fetch_readers, &at, nullptr, &value);) {
         const struct esk_fetch_reader *reader = value;
         if (is_wanted(call, reader->key)) {
             append_positions(reader, &found);

@@ -36,7 +36,7 @@ struct esk_fetch_note {
 };
 
 struct esk_fetch_reader *esk_fetch_reader_create(struct esk_broker_shard *shard, uint64_t key);
-void esk_fetch_reader_destroy(struct esk_fetch_reader *reader); /* Accepts NULL. */
+void esk_fetch_reader_destroy(struct esk_fetch_reader *reader); /* Accepts nullptr. */
 /* Begins the notes of one response. Returns whether partitions without records should be noted too,
  * which is due a few times a second, and only if the Fetch has examined all its partitions. */
 bool esk_fetch_reader_begin(struct esk_fetch_reader *reader, bool has_all_partitions);

@@ -51,7 +51,7 @@ static const struct esk_member_view **find_holders(const struct eski_log_bounds 
             for (uint32_t i = 0; i < held.partition_count; i++) {
                 const struct esk_offset_query *ends =
                     eski_log_bounds_find(bounds, held.name, esk_consumer_partition(&held, i));
-                if (ends != NULL) {
+                if (ends != nullptr) {
                     holders[ends - bounds->queries.items] = &view->members[m];
                 }
             }
@@ -71,7 +71,7 @@ void esk_broker_group_progress(struct esk_broker_shard *shard,
     job->bounds.shard = shard;
     job->progress = progress;
     const struct esk_group_access access =
-        esk_broker_group_access(shard, caller, ESK_ACL_DESCRIBE, progress->group, NULL);
+        esk_broker_group_access(shard, caller, ESK_ACL_DESCRIBE, progress->group, nullptr);
     job->description = (struct esk_group_description){
         .request = {progress->group, access.owner, access.admin, .done = on_described},
         .scope =
@@ -117,7 +117,7 @@ static void on_group_bounds(struct esk_offset_queries *queries) {
                 .start_offset = ends->start_offset,
                 .high_watermark = ends->high_watermark,
                 .gaps = ends->gaps,
-                .lag = commit != NULL
+                .lag = commit != nullptr
                            ? esk_group_partition_lag(ends, view->kind == ESK_GROUP_SHARE,
                                                      commit->offset, commit->offsets_per_s)
                            : esk_partition_lag(ends, ESK_NO_COMMIT, 0),

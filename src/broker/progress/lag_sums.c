@@ -21,7 +21,7 @@ void eski_lag_request_backlogs(const struct eski_log_bounds *bounds,
         for (uint32_t t = 0; t < view->topic_count; t++) {
             const struct esk_offset_query *first =
                 eski_log_bounds_find(bounds, esk_slice_text(view->topics[t]), 0);
-            if (first != NULL) {
+            if (first != nullptr) {
                 counts[first - items].readers++;
             }
         }
@@ -29,7 +29,7 @@ void eski_lag_request_backlogs(const struct eski_log_bounds *bounds,
             const struct esk_offset_view *commit = &view->offsets[i];
             struct esk_offset_query *query =
                 eski_log_bounds_find(bounds, esk_slice_text(commit->topic), commit->partition);
-            if (query != NULL) {
+            if (query != nullptr) {
                 counts[query - items].commits++;
                 query->value = ESK_MIN(query->value,
                                        esk_lag_first_offset(commit->offset, commit->offsets_per_s));
@@ -96,7 +96,7 @@ static int64_t uncommitted_age_ms(const struct eski_log_bounds *bounds,
     const struct esk_offset_query *items = bounds->queries.items;
     for (size_t i = first; i < bounds->queries.count && items[i].partition == i - first; i++) {
         const struct esk_offset_query *ends = &items[baseline->oldest[i] - baseline->partitions];
-        if (esk_group_view_offset(view, ends->topic, ends->partition) == NULL) {
+        if (esk_group_view_offset(view, ends->topic, ends->partition) == nullptr) {
             return baseline->oldest[i]->own.age_ms;
         }
     }
@@ -111,7 +111,7 @@ struct esk_group_lag eski_lag_of_group(const struct eski_log_bounds *bounds,
     for (uint32_t t = 0; t < view->topic_count; t++) {
         const struct esk_offset_query *ends =
             eski_log_bounds_find(bounds, esk_slice_text(view->topics[t]), 0);
-        if (ends != NULL) {
+        if (ends != nullptr) {
             size_t first = (size_t)(ends - bounds->queries.items);
             const struct esk_group_lag *topic = &baseline->partitions[first].topic;
             total->records += topic->total.records;
@@ -126,7 +126,7 @@ struct esk_group_lag eski_lag_of_group(const struct eski_log_bounds *bounds,
         const struct esk_offset_view *commit = &view->offsets[i];
         const struct esk_offset_query *ends =
             eski_log_bounds_find(bounds, esk_slice_text(commit->topic), commit->partition);
-        if (ends != NULL && ends->err == ESK_OK) {
+        if (ends != nullptr && ends->err == ESK_OK) {
             struct esk_lag lag = esk_group_partition_lag(ends, view->kind == ESK_GROUP_SHARE,
                                                          commit->offset, commit->offsets_per_s);
             total->records += ESK_MAX(lag.records, 0) -
@@ -148,12 +148,12 @@ struct esk_commit_lag *eski_lag_of_commits(const struct eski_log_bounds *bounds,
         const struct esk_offset_view *commit = &view->offsets[i];
         const struct esk_offset_query *ends =
             eski_log_bounds_find(bounds, esk_slice_text(commit->topic), commit->partition);
-        if (ends == NULL || ends->err != ESK_OK) {
+        if (ends == nullptr || ends->err != ESK_OK) {
             continue;
         }
         const struct eski_uncommitted *first =
             &baseline->partitions[ends - bounds->queries.items - ends->partition];
-        bool is_queue = view->kind == ESK_GROUP_SHARE && commit->signs != NULL;
+        bool is_queue = view->kind == ESK_GROUP_SHARE && commit->signs != nullptr;
         const struct esk_lag undelivered =
             is_queue ? esk_group_partition_lag(ends, true, commit->signs->next_offset, 0)
                      : (struct esk_lag){0};

@@ -18,7 +18,7 @@ static void avoid_election(const struct esk_broker_shard *shard, uint64_t group_
 
 void eski_log_bounds_add(struct eski_log_bounds *bounds, struct esk_slice topic) {
     const struct esk_topic *known = eski_serving_topic(bounds->shard, topic);
-    if (known == NULL || esk_map_get(&bounds->firsts, topic) != NULL) {
+    if (known == nullptr || esk_map_get(&bounds->firsts, topic) != nullptr) {
         return;
     }
     bounds->is_unconfirmed |= esk_broker_topic_is_unconfirmed(bounds->shard, topic, -1);
@@ -44,7 +44,7 @@ struct esk_offset_query *eski_log_bounds_find(const struct eski_log_bounds *boun
      * topic. */
     bool is_there =
         first > 0 && at < bounds->queries.count && bounds->queries.items[at].partition == partition;
-    return is_there ? &bounds->queries.items[at] : NULL;
+    return is_there ? &bounds->queries.items[at] : nullptr;
 }
 
 void eski_log_bounds_query(struct eski_log_bounds *bounds,

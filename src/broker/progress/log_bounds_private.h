@@ -17,7 +17,7 @@ struct eski_log_bounds {
 /* Adds a topic's partitions, and ignores an unknown topic. The name is borrowed until
  * eski_log_bounds_fini. */
 void eski_log_bounds_add(struct eski_log_bounds *bounds, struct esk_slice topic);
-/* Returns the partition's query, or NULL if there is none. */
+/* Returns the partition's query, or nullptr if there is none. */
 struct esk_offset_query *eski_log_bounds_find(const struct eski_log_bounds *bounds,
                                               struct esk_slice topic, uint32_t partition);
 void eski_log_bounds_query(struct eski_log_bounds *bounds,

@@ -66,7 +66,7 @@ static void log_overtaken(const struct esk_broker_shard *shard,
     ESK_LOG(shard->broker->options.log, ESK_LOG_WARN, "group-overtaken",
             "retention or a trim removed records before the consumer group had read them",
             esk_field_text("group", name),
-            esk_field_text("topic", topic != NULL ? topic->name : ""),
+            esk_field_text("topic", topic != nullptr ? topic->name : ""),
             esk_field_u64("partition", removal->partition), esk_field_u64("count", count));
     free(name);
 }
@@ -77,7 +77,7 @@ static void count_removed(struct esk_consumer_group_state *group, const struct r
         esk_commits_find(&group->removed, removal->topic, removal->partition);
     const struct esk_committed row = {.topic = removal->topic,
                                       .partition = removal->partition,
-                                      .offset = (old != NULL ? old->offset : 0) + count};
+                                      .offset = (old != nullptr ? old->offset : 0) + count};
     esk_commits_change(&group->removed, &row, 1);
 }
 
@@ -107,7 +107,7 @@ static bool waits_at_end(const struct removals_rpc *call, const struct esk_group
     const struct esk_topic *topic =
         esk_catalogue_topic(&call->rpc.server->catalogue, removal->topic);
     const struct esk_buffer *positions = &call->fetches.positions;
-    if (topic == NULL || removal->partition >= topic->partition_count || positions->size == 0) {
+    if (topic == nullptr || removal->partition >= topic->partition_count || positions->size == 0) {
         return false;
     }
     struct esk_fetch_position key = {.group_id =
@@ -116,7 +116,7 @@ static bool waits_at_end(const struct removals_rpc *call, const struct esk_group
     for (size_t i = 0; i < signs->reader_count; i++) {
         key.reader = signs->readers[i];
         if (bsearch(&key, positions->data, positions->size / sizeof(key), sizeof(key),
-                    compare_positions) != NULL) {
+                    compare_positions) != nullptr) {
             return true;
         }
     }
@@ -163,7 +163,7 @@ static void check_group(void *context, void *value) {
         const struct removal *removal =
             bsearch(&key, call->removals, call->count, sizeof(key), compare_removals);
         uint64_t offset = esk_committed_position(commit);
-        if (removal == NULL || offset >= removal->end_offset ||
+        if (removal == nullptr || offset >= removal->end_offset ||
             esk_committed_origin(commit) == ESK_COMMIT_MIRRORED ||
             esk_commit_is_dormant(call->rpc.server, group, commit)) {
             continue;
@@ -308,7 +308,7 @@ static void send_collected(struct esk_mail *mail) {
     if (own->sent.size == 0 || shard->stopping) {
         esk_buffer_fini(&own->sent);
         free(own);
-        shard->owned->removals = NULL;
+        shard->owned->removals = nullptr;
         eski_operation_end(shard);
         return;
     }
@@ -325,13 +325,13 @@ void esk_broker_records_removed(void *context, uint64_t group_id, uint64_t first
                                 uint64_t end_offset) {
     struct esk_broker_shard *shard = context;
     const struct esk_topic *topic = esk_catalogue_topic_of(&shard->catalogue, group_id);
-    if (topic == NULL || shard->stopping || !atomic_load(&shard->broker->serving)) {
+    if (topic == nullptr || shard->stopping || !atomic_load(&shard->broker->serving)) {
         return;
     }
     struct removal removal = {
         .topic = topic->topic_id, .first_offset = first_offset, .end_offset = end_offset};
     esk_group_partition(&topic->groups, group_id, &removal.partition);
-    if (shard->owned->removals == NULL) {
+    if (shard->owned->removals == nullptr) {
         shard->owned->removals = esk_alloc_zeroed(1, sizeof(*shard->owned->removals));
         shard->owned->removals->shard = shard;
         eski_operation_begin(shard);

@@ -43,9 +43,9 @@ struct esk_lag esk_group_partition_lag(const struct esk_offset_query *bounds, bo
     uint64_t next = has_commit ? ESK_MAX(committed, bounds->start_offset) : bounds->start_offset;
     struct esk_lag lag = {
         .records = (int64_t)esk_offset_distance(&bounds->gaps, next, bounds->high_watermark),
-        .lacks_times = bounds->backlog == NULL,
+        .lacks_times = bounds->backlog == nullptr,
     };
-    if (bounds->backlog != NULL) {
+    if (bounds->backlog != nullptr) {
         const struct esk_unread unread = esk_backlog_unread(bounds->backlog, &bounds->gaps, next);
         lag.records = (int64_t)unread.records;
         lag.age_ms = unread.age_ms;

@@ -37,9 +37,9 @@ struct esk_group_lag {
 struct esk_progress_row {
     struct esk_slice topic;
     uint32_t partition;
-    /* The assigned member; NULL if there is none or it is unknown. */
+    /* The assigned member; nullptr if there is none or it is unknown. */
     const struct esk_member_view *member;
-    const struct esk_offset_view *commit; /* NULL if there is no commit. */
+    const struct esk_offset_view *commit; /* nullptr if there is no commit. */
     uint64_t start_offset;
     uint64_t high_watermark;
     struct esk_offset_gaps gaps;

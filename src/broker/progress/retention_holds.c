@@ -87,7 +87,7 @@ static void hold_topic(struct holds_rpc *call, const struct esk_consumer_group_s
          i++, call->step_count++) {
         const struct esk_committed *start =
             esk_commits_find(&group->commits, topic, call->places[i].partition);
-        uint64_t offset = start != NULL ? start->offset : 0;
+        uint64_t offset = start != nullptr ? start->offset : 0;
         if (offset < job_at(call, i)->offset) {
             name = name.size > 0 ? name
                                  : esk_arena_copy(call->rpc.arena, esk_consumer_group_name(group));
@@ -101,7 +101,7 @@ static void hold_recreated_topic(struct holds_rpc *call,
                                  struct esk_slice name) {
     const struct esk_topic *topic = esk_catalogue_find(&call->rpc.server->catalogue, name);
     call->step_count++;
-    if (topic != NULL && esk_topic_is_new_to(group, topic->topic_id)) {
+    if (topic != nullptr && esk_topic_is_new_to(group, topic->topic_id)) {
         hold_topic(call, group, topic->topic_id);
     }
 }
@@ -116,7 +116,7 @@ static void check_group(void *context, void *value) {
         const struct esk_topic *topic = esk_catalogue_topic(&call->rpc.server->catalogue, id);
         next = esk_commits_position(commits, id + 1, 0);
         hold_topic(call, group, id);
-        if (topic != NULL && topic->deleted) { /* The group has yet to learn of the deletion. */
+        if (topic != nullptr && topic->deleted) { /* The group has yet to learn of the deletion. */
             hold_recreated_topic(call, group, esk_slice(topic->name, topic->name_size));
         }
     }
@@ -215,7 +215,7 @@ static void note_held_space(const struct search *search, size_t index) {
     const struct place *place = &search->places[index];
     const struct esk_partition *partition =
         esk_log_shard_find(search->shard->owned->log, place->hold->group_id);
-    if (partition == NULL || place->hold->offset == ESK_NOT_HELD) {
+    if (partition == nullptr || place->hold->offset == ESK_NOT_HELD) {
         return;
     }
     uint64_t bytes = esk_partition_held_bytes(partition, place->hold->offset);
@@ -267,8 +267,8 @@ void esk_broker_find_holds(void *context, struct esk_hold_query *query) {
     for (size_t i = 0; i < query->count; i++) {
         struct esk_retention_hold *hold = &query->holds[i];
         const struct esk_topic *topic = esk_catalogue_topic_of(&shard->catalogue, hold->group_id);
-        hold->offset = topic != NULL ? ESK_NOT_HELD : 0;
-        if (topic != NULL && esk_broker_has_level(shard->broker, ESK_LEVEL_RETENTION_HOLDS)) {
+        hold->offset = topic != nullptr ? ESK_NOT_HELD : 0;
+        if (topic != nullptr && esk_broker_has_level(shard->broker, ESK_LEVEL_RETENTION_HOLDS)) {
             struct place *place = &search->places[search->count++];
             *place = (struct place){.topic = topic->topic_id, .hold = hold};
             esk_group_partition(&topic->groups, hold->group_id, &place->partition);

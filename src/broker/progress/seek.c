@@ -87,7 +87,7 @@ static void on_bounds(struct esk_offset_queries *queries) {
         seek->moves[seek->move_count++] = (struct esk_commit_item){
             .topic = found->topic,
             .partition = found->partition,
-            .previous = commit == NULL ? ESK_NO_COMMIT : commit->offset,
+            .previous = commit == nullptr ? ESK_NO_COMMIT : commit->offset,
             .offset = target_in(seek, found),
         };
     }
@@ -151,7 +151,7 @@ static void described(struct esk_group_request *request, enum esk_err err) {
 void esk_broker_group_seek(struct esk_broker_shard *shard, struct esk_group_seek *seek) {
     struct seek_job *job = esk_alloc_zeroed(1, sizeof(*job));
     job->seek = seek;
-    job->access = esk_broker_group_access(shard, seek->caller, ESK_ACL_READ, seek->group, NULL);
+    job->access = esk_broker_group_access(shard, seek->caller, ESK_ACL_READ, seek->group, nullptr);
     job->bounds.shard = shard;
     if (seek->target == ESK_SEEK_MOVES) {
         move(job);

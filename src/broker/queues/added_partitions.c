@@ -47,9 +47,9 @@ static uint32_t find_count(const struct eski_consumer_group *group, uint64_t top
     const struct esk_topic_groups *ids = &esk_catalogue_topic(&shard->catalogue, topic)->groups;
     const struct esk_consumer_group_state *state = eski_consumer_group_get_state(group);
     uint32_t count = ids->count;
-    if (state != NULL && esk_consumer_group_reads(state, topic)) {
+    if (state != nullptr && esk_consumer_group_reads(state, topic)) {
         const struct esk_committed *stored = esk_commits_find(&state->started_topics, topic, 0);
-        if (stored != NULL) {
+        if (stored != nullptr) {
             return (uint32_t)stored->offset;
         }
         size_t last = esk_commits_position(&state->commits, topic + 1, 0) - 1;

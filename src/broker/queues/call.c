@@ -16,7 +16,7 @@
 /* --- Queueing a share group's calls and running them in batches --- */
 
 static void answer_all(struct esk_link *line, enum esk_err err) {
-    for (struct esk_link *link; (link = esk_list_first(line)) != NULL;) {
+    for (struct esk_link *link; (link = esk_list_first(line)) != nullptr;) {
         struct eski_queue_op *queue_op = ESK_CONTAINER(link, struct eski_queue_op, link);
         esk_list_remove(link);
         eski_coordinator_op_complete(&queue_op->op, err != ESK_OK ? err : queue_op->outcome);
@@ -35,7 +35,7 @@ static bool has_only_scans(const struct esk_link *calls) {
 
 /* This precedes the response to the scheduler, whose next scan would otherwise come first. */
 static void resume_scan_waiters(struct eski_queue *queue) {
-    queue->group->scan_waiters = NULL;
+    queue->group->scan_waiters = nullptr;
     eski_coordinator_ops_resume(&queue->scan_waiters);
 }
 
@@ -73,13 +73,13 @@ static void run_batches(struct eski_queue *queue) {
     }
     while (!queue->is_writing && !esk_list_empty(&queue->waiting)) {
         struct esk_block *entry = eski_queue_run_batch(queue);
-        if (entry == NULL || entry->size > ESK_ENTRY_BYTES_MAX) {
-            answer_all(&queue->in_batch, entry == NULL ? ESK_OK : ESK_ERR_TOO_LARGE);
+        if (entry == nullptr || entry->size > ESK_ENTRY_BYTES_MAX) {
+            answer_all(&queue->in_batch, entry == nullptr ? ESK_OK : ESK_ERR_TOO_LARGE);
             esk_block_release(entry);
             continue;
         }
         queue->is_writing = true;
-        group->scan_waiters = has_only_scans(&queue->in_batch) ? &queue->scan_waiters : NULL;
+        group->scan_waiters = has_only_scans(&queue->in_batch) ? &queue->scan_waiters : nullptr;
         queue->submit = (struct esk_submit){.kind = ESK_ENTRY_OFFSETS,
                                             .strict = true,
                                             .block = entry,
@@ -103,7 +103,7 @@ void eski_queue_enqueue(struct eski_coordinator_op *op) {
     if (err == ESK_OK && call->action == ESK_QUEUE_SCAN) {
         const struct eski_consumer_group *group =
             eski_consumer_group_find(op->coordinator, op->request->group);
-        err = group != NULL && group->busy ? ESK_ERR_UNAVAILABLE : ESK_OK; /* With a deletion. */
+        err = group != nullptr && group->busy ? ESK_ERR_UNAVAILABLE : ESK_OK; /* With a deletion. */
     }
     if (err == ESK_OK && (call->action == ESK_QUEUE_MOVE || call->action == ESK_QUEUE_FORGET)) {
         err = eski_consumer_group_authorize_control(op->coordinator, op->request->group,
@@ -316,9 +316,9 @@ static bool end_term(struct esk_broker_shard *shard, uint32_t partition) {
     struct eski_queue **queues = esk_alloc(groups->count * sizeof(struct eski_queue *));
     size_t count = 0;
     void *value;
-    for (size_t position = 0; esk_map_next(groups, &position, NULL, &value);) {
+    for (size_t position = 0; esk_map_next(groups, &position, nullptr, &value);) {
         const struct eski_consumer_group *group = value;
-        if (group->queue_members != NULL && (group->partition == partition || shard->stopping)) {
+        if (group->queue_members != nullptr && (group->partition == partition || shard->stopping)) {
             queues[count++] = eski_queue_of(group);
         }
     }

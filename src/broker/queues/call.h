@@ -117,8 +117,8 @@ struct esk_consumer_group_state;
 struct esk_queue_totals {
     uint64_t held, delayed, archiving, dead, removed;
 };
-/* Adds up a share group's counts in the topics that the caller sees, or in all if `caller` is NULL.
- * Call it in the coordinator's loop, during its term. */
+/* Adds up a share group's counts in the topics that the caller sees, or in all if `caller` is
+ * nullptr. Call it in the coordinator's loop, during its term. */
 struct esk_queue_totals esk_queue_totals_of(const struct esk_broker_shard *shard,
                                             const struct esk_caller *caller,
                                             const struct esk_consumer_group_state *state);

@@ -35,7 +35,7 @@ struct open_window {
 struct call_batch {
     struct eski_queue *queue;
     struct esk_broker_shard *shard;
-    const struct esk_consumer_group_state *state; /* NULL if this batch creates the group. */
+    const struct esk_consumer_group_state *state; /* nullptr if this batch creates the group. */
     struct esk_queue_limits rules;
     struct esk_u64_map windows;            /* Keyed by the partition's Raft group id. */
     struct esk_u64_map initial_partitions; /* Keyed by topic id. */
@@ -49,17 +49,17 @@ struct call_batch {
     bool is_safe;                /* The cluster has ESK_LEVEL_SAFE_QUEUES. */
 };
 
-/* Returns the partition's window, decoding it on first use, or NULL if the partition does not
+/* Returns the partition's window, decoding it on first use, or nullptr if the partition does not
  * exist. */
 static struct open_window *window_of(struct call_batch *call_batch, uint64_t id,
                                      uint32_t partition) {
     const struct esk_topic *topic = esk_catalogue_topic(&call_batch->shard->catalogue, id);
-    if (topic == NULL || topic->deleted || partition >= topic->groups.count) {
-        return NULL;
+    if (topic == nullptr || topic->deleted || partition >= topic->groups.count) {
+        return nullptr;
     }
     uint64_t key = esk_partition_group(&topic->groups, partition);
     struct open_window *open = esk_u64_map_get(&call_batch->windows, key);
-    if (open != NULL) {
+    if (open != nullptr) {
         open->is_only_scanned &= call_batch->is_scanning;
         return open;
     }
@@ -73,17 +73,17 @@ static struct open_window *window_of(struct call_batch *call_batch, uint64_t id,
     return open;
 }
 
-/* Returns the item's window, or NULL if the item has an error. */
+/* Returns the item's window, or nullptr if the item has an error. */
 static struct open_window *open_item(struct call_batch *call_batch, struct esk_queue_item *item) {
     struct open_window *open =
-        item->err == ESK_OK ? window_of(call_batch, item->topic, item->partition) : NULL;
-    item->err = item->err == ESK_OK && open == NULL ? ESK_ERR_NOT_FOUND : item->err;
+        item->err == ESK_OK ? window_of(call_batch, item->topic, item->partition) : nullptr;
+    item->err = item->err == ESK_OK && open == nullptr ? ESK_ERR_NOT_FOUND : item->err;
     return open;
 }
 
 static void restart_window(struct open_window *open, uint64_t offset) {
     const bool has_schedule =
-        open->window.schedule.stored != NULL || open->window.schedule.is_reset;
+        open->window.schedule.stored != nullptr || open->window.schedule.is_reset;
     const struct esk_queue_window counted = {
         .schedule = {.is_changed = has_schedule, .is_reset = has_schedule},
         .dead = open->window.dead,
@@ -118,11 +118,11 @@ static struct esk_queue_acquisition acquisition_of(const struct call_batch *call
         .records_left = call->records_max, .postponed_ms = call_batch->rules.now_ms + POSTPONED_MS};
 }
 
-/* Returns NULL if this batch creates the group. */
+/* Returns nullptr if this batch creates the group. */
 static struct esk_partition_note *note_of(const struct call_batch *call_batch,
                                           const struct open_window *open) {
-    return call_batch->state == NULL
-               ? NULL
+    return call_batch->state == nullptr
+               ? nullptr
                : esk_partition_note_obtain((struct esk_consumer_group_state *)call_batch->state,
                                            open->row.topic, open->row.partition);
 }
@@ -147,8 +147,8 @@ static void note_due_jobs(struct esk_partition_note *note, const struct open_win
 static void note_changes(const struct call_batch *call_batch, const struct open_window *open,
                          struct esk_queue_counts counts) {
     const struct esk_queue_window *window = &open->window;
-    struct esk_partition_note *note = open->exists ? note_of(call_batch, open) : NULL;
-    if (note == NULL) {
+    struct esk_partition_note *note = open->exists ? note_of(call_batch, open) : nullptr;
+    if (note == nullptr) {
         return;
     }
     note->has_delays =
@@ -164,7 +164,7 @@ static void note_changes(const struct call_batch *call_batch, const struct open_
 static void note_acquisition(const struct call_batch *call_batch, const struct open_window *open,
                              uint32_t taken_count) {
     struct esk_partition_note *note = note_of(call_batch, open);
-    if (note != NULL) {
+    if (note != nullptr) {
         bool is_first = note->asked_ms == 0 || note->epoch != call_batch->rules.epoch;
         note->asked_ms = (int64_t)call_batch->rules.now_ms;
         note->delivered_ms = taken_count > 0 || is_first ? note->asked_ms : note->delivered_ms;
@@ -177,7 +177,7 @@ static void note_acquisition(const struct call_batch *call_batch, const struct o
 
 static void add_delayed_jobs(const struct esk_queue_window *window, struct esk_queue_item *item) {
     const struct esk_schedule_edit *schedule = &window->schedule;
-    if (schedule->stored != NULL) {
+    if (schedule->stored != nullptr) {
         item->start_offset =
             ESK_MIN(item->start_offset, esk_queue_schedule_first(schedule->stored));
     }
@@ -192,7 +192,7 @@ static void describe_items(struct call_batch *call_batch, struct esk_queue_call 
         struct esk_queue_item *item = &call->items[i];
         struct open_window *open = open_item(call_batch, item);
         item->start_offset = ESK_QUEUE_NO_OFFSET;
-        if (open != NULL && open->exists) {
+        if (open != nullptr && open->exists) {
             esk_queue_window_normalize(&open->window, &call_batch->rules);
             item->start_offset = esk_queue_window_start(&open->window);
             item->next_offset = open->window.next_offset;
@@ -210,7 +210,7 @@ static void count_items(struct call_batch *call_batch, struct esk_queue_call *ca
     for (size_t i = 0; i < call->item_count; i++) {
         struct esk_queue_item *item = &call->items[i];
         const struct open_window *open = open_item(call_batch, item);
-        if (open != NULL) {
+        if (open != nullptr) {
             const struct esk_committed row = eski_queue_totals_row(call_batch->state, item->topic,
                                                                    item->partition, &open->window);
             item->dead = row.offset;
@@ -223,16 +223,16 @@ static void count_items(struct call_batch *call_batch, struct esk_queue_call *ca
 /* Searches the stored windows from number first_item on, and sets first_item to the window after
  * the one that it found. */
 static void list_archiving(struct call_batch *call_batch, struct esk_queue_call *call) {
-    size_t count = call_batch->state != NULL ? call_batch->state->windows.count : 0;
+    size_t count = call_batch->state != nullptr ? call_batch->state->windows.count : 0;
     struct esk_buffer ranges = {0};
-    struct open_window *open = NULL;
+    struct open_window *open = nullptr;
     for (size_t i = 0; i < count && ranges.size == 0; i++) {
         size_t at = call->first_item % count;
         const struct esk_committed *row = &call_batch->state->windows.items[at];
         open = window_of(call_batch, row->topic, row->partition);
         call->first_item = (uint32_t)at + 1;
         call->items[0] = (struct esk_queue_item){.topic = row->topic, .partition = row->partition};
-        if (open != NULL) {
+        if (open != nullptr) {
             esk_queue_window_normalize(&open->window, &call_batch->rules);
             esk_queue_window_list_archiving(&open->window, ESKI_DEAD_LETTERS_PER_ROUND, &ranges);
         }
@@ -261,9 +261,9 @@ static uint32_t count_taken(const struct esk_buffer *ranges) {
 }
 
 static void apply_old_defaults(const struct call_batch *call_batch, struct esk_queue_call *call) {
-    call->has_old_defaults =
-        call->kafka_defaults != 0 &&
-        (call_batch->state != NULL ? !call_batch->state->has_safe_defaults : !call_batch->is_safe);
+    call->has_old_defaults = call->kafka_defaults != 0 &&
+                             (call_batch->state != nullptr ? !call_batch->state->has_safe_defaults
+                                                           : !call_batch->is_safe);
     for (size_t i = 0; i < call->item_count && call->has_old_defaults; i++) {
         struct esk_queue_item *item = &call->items[i];
         const bool starts_at_end = call->kafka_defaults & ESK_QUEUE_DEFAULT_START;
@@ -278,7 +278,7 @@ static void acquire_from(const struct call_batch *call_batch, struct open_window
                          const struct esk_queue_limits *rules, const struct esk_queue_item *item,
                          struct esk_queue_acquisition *acquisition, struct esk_buffer *ranges) {
     struct esk_partition_note none = {0}, *note = note_of(call_batch, open);
-    note = note != NULL ? note : &none;
+    note = note != nullptr ? note : &none;
     acquisition->accepted_suspects = open->window.has_failed_suspects
                                          ? 0
                                          : note->accepted_suspects + open->window.accepted_suspects;
@@ -301,15 +301,15 @@ static void acquire_records(struct call_batch *call_batch, struct esk_queue_call
         struct esk_queue_item *item = &call->items[(call->first_item + i) % call->item_count];
         struct open_window *open = open_item(call_batch, item);
         ranges.size = 0;
-        if (open != NULL && !open->exists && !has_room) {
+        if (open != nullptr && !open->exists && !has_room) {
             item->err = ESK_ERR_UNAVAILABLE;
-        } else if (open != NULL && !open->exists) {
+        } else if (open != nullptr && !open->exists) {
             start_window(call_batch, open, item);
         }
-        if (open != NULL && open->exists && taken < TAKEN_PARTITIONS_MAX) {
+        if (open != nullptr && open->exists && taken < TAKEN_PARTITIONS_MAX) {
             acquire_from(call_batch, open, &rules, item, &acquisition, &ranges);
         }
-        if (open != NULL && open->exists && call->records_max > 0) { /* Else no worker asks. */
+        if (open != nullptr && open->exists && call->records_max > 0) { /* Else no worker asks. */
             note_acquisition(call_batch, open, count_taken(&ranges));
         }
         item->range_count = (uint32_t)(ranges.size / sizeof *item->ranges);
@@ -334,9 +334,9 @@ static enum esk_err move_windows(struct call_batch *call_batch, struct esk_queue
     for (size_t i = 0; i < call->item_count && err == ESK_OK; i++) {
         struct esk_queue_item *item = &call->items[i];
         struct open_window *open = open_item(call_batch, item);
-        if (open != NULL && call->action == ESK_QUEUE_FORGET && !open->exists) {
+        if (open != nullptr && call->action == ESK_QUEUE_FORGET && !open->exists) {
             item->err = ESK_ERR_NOT_FOUND;
-        } else if (open != NULL) {
+        } else if (open != nullptr) {
             /* The stored count also keeps the group from awaiting a topic that it forgets. */
             (void)eski_queue_initial_partitions(call_batch->queue, &call_batch->initial_partitions,
                                                 item->topic);
@@ -350,7 +350,7 @@ static enum esk_err move_windows(struct call_batch *call_batch, struct esk_queue
 static enum esk_err check_held(struct call_batch *call_batch, struct esk_queue_call *call,
                                struct esk_queue_item *item) {
     struct open_window *open = open_item(call_batch, item);
-    for (uint32_t i = 0; open != NULL && i < item->range_count; i++) {
+    for (uint32_t i = 0; open != nullptr && i < item->range_count; i++) {
         const struct esk_queue_range *range = &item->ranges[i];
         uint64_t start =
             call->action == ESK_QUEUE_ACK_EACH ? esk_queue_window_start(&open->window) : 0;
@@ -383,8 +383,9 @@ static bool holds_any(const struct call_batch *call_batch, uint64_t holder, uint
 static bool is_too_long(const struct call_batch *call_batch, uint64_t id,
                         struct esk_queue_delay delay, struct esk_error *error) {
     const struct esk_topic *topic =
-        delay.is_given ? esk_catalogue_topic(&call_batch->shard->catalogue, id) : NULL;
-    return topic != NULL && esk_topic_config_check_delay(&topic->config, delay.ms, error) != ESK_OK;
+        delay.is_given ? esk_catalogue_topic(&call_batch->shard->catalogue, id) : nullptr;
+    return topic != nullptr &&
+           esk_topic_config_check_delay(&topic->config, delay.ms, error) != ESK_OK;
 }
 
 /* Refuses the delay for the rest of a lease only if the lease has records in the partition. */
@@ -416,8 +417,8 @@ static bool refuses_delay(const struct call_batch *call_batch, struct esk_queue_
             return true;
         }
     }
-    for (size_t i = 0;
-         call->item_count == 0 && call_batch->state != NULL && i < call_batch->state->windows.count;
+    for (size_t i = 0; call->item_count == 0 && call_batch->state != nullptr &&
+                       i < call_batch->state->windows.count;
          i++) {
         const struct esk_committed *row = &call_batch->state->windows.items[i];
         if (refuses_rest(call_batch, call, row->topic, row->partition)) {
@@ -480,7 +481,7 @@ static uint64_t acknowledge_item(const struct call_batch *call_batch,
 
 static void acknowledge_rest(struct open_window *open, struct esk_queue_call *call,
                              const struct esk_queue_acquisition *acquisition) {
-    if (open != NULL && call->rest != ESK_ACK_TYPE_NONE) {
+    if (open != nullptr && call->rest != ESK_ACK_TYPE_NONE) {
         call->acknowledged += esk_queue_window_acknowledge(
             &open->window, acquisition,
             (struct esk_queue_range){0, INT64_MAX, .outcome = (uint8_t)call->rest});
@@ -504,13 +505,13 @@ static enum esk_err acknowledge_records(struct call_batch *call_batch,
         struct open_window *open = open_item(call_batch, item);
         const struct esk_queue_acquisition of_item =
             with_failure(call_batch, acquisition, item->delay, item->reason);
-        if (open != NULL && open->exists) {
+        if (open != nullptr && open->exists) {
             call->acknowledged += acknowledge_item(call_batch, &open->window, &of_item, item);
         }
         acknowledge_rest(open, call, &acquisition);
     }
-    for (size_t i = 0;
-         call->item_count == 0 && call_batch->state != NULL && i < call_batch->state->windows.count;
+    for (size_t i = 0; call->item_count == 0 && call_batch->state != nullptr &&
+                       i < call_batch->state->windows.count;
          i++) {
         const struct esk_committed *row = &call_batch->state->windows.items[i];
         acknowledge_rest(window_of(call_batch, row->topic, row->partition), call, &acquisition);
@@ -529,12 +530,12 @@ static void apply_acks(struct call_batch *call_batch, const struct esk_queue_cal
 
 /* One entry creates all windows, so they show the topic's partition count (added_partitions.c). */
 static void start_topic(struct call_batch *call_batch, uint64_t topic) {
-    if (call_batch->state == NULL || !esk_topic_is_new_to(call_batch->state, topic) ||
+    if (call_batch->state == nullptr || !esk_topic_is_new_to(call_batch->state, topic) ||
         !eski_group_has_room(call_batch->shard, call_batch->state, 0)) {
         return;
     }
     struct open_window *open;
-    for (uint32_t p = 0; (open = window_of(call_batch, topic, p)) != NULL; p++) {
+    for (uint32_t p = 0; (open = window_of(call_batch, topic, p)) != nullptr; p++) {
         call_batch->work++;
         if (!open->exists) {
             open->is_only_scanned = false;
@@ -550,7 +551,7 @@ static void apply_scans(struct call_batch *call_batch, const struct esk_queue_ca
         call_batch->work += 1 + scan->found_count;
         if (scan->starts_topic) {
             start_topic(call_batch, scan->topic);
-        } else if (open != NULL && open->exists) {
+        } else if (open != nullptr && open->exists) {
             esk_queue_window_apply_scan(&open->window, scan);
         }
     }
@@ -660,11 +661,11 @@ static void write_row(struct call_batch *call_batch, struct open_window *open,
             call_batch->state, open->row.topic, open->row.partition, &open->window);
         esk_queue_row_encode(&totals, &call_batch->totals);
     }
-    if (open->window.removed > 0 && call_batch->state != NULL) {
+    if (open->window.removed > 0 && call_batch->state != nullptr) {
         esk_partition_note_removal(note_of(call_batch, open), open->window.removed, now_ms);
     }
     if (open->window.given_up > 0 && !call_batch->rules.has_dead_letters &&
-        call_batch->state != NULL) {
+        call_batch->state != nullptr) {
         esk_partition_note_given_up(note_of(call_batch, open), open->window.given_up,
                                     open->window.first_given_up, now_ms);
     }
@@ -682,7 +683,7 @@ static void close_windows(struct call_batch *call_batch, struct esk_buffer *rows
     struct open_window *changed = esk_alloc(call_batch->windows.count * sizeof *changed);
     size_t count = 0, decoded_count = 0;
     void *value;
-    for (size_t position = 0; esk_u64_map_next(&call_batch->windows, &position, NULL, &value);) {
+    for (size_t position = 0; esk_u64_map_next(&call_batch->windows, &position, nullptr, &value);) {
         struct open_window *open = value;
         decoded_count += open->window.decoded_count;
         if (open->window.is_changed || open->window.schedule.is_changed) {
@@ -707,11 +708,11 @@ struct esk_block *eski_queue_run_batch(struct eski_queue *queue) {
     struct call_batch call_batch = {queue, group->coordinator->shard,
                                     .state = eski_consumer_group_get_state(group)};
     call_batch.rules = eski_queue_rules(call_batch.shard, eski_consumer_group_name(group));
-    call_batch.writes_patches = call_batch.state != NULL;
+    call_batch.writes_patches = call_batch.state != nullptr;
     call_batch.is_safe = esk_broker_has_level(call_batch.shard->broker, ESK_LEVEL_SAFE_QUEUES);
     esk_u64_map_init(&call_batch.windows);
     for (struct esk_link *link;
-         call_batch.work < WORK_PER_BATCH && (link = esk_list_first(&queue->waiting)) != NULL;) {
+         call_batch.work < WORK_PER_BATCH && (link = esk_list_first(&queue->waiting)) != nullptr;) {
         struct eski_queue_op *queue_op = ESK_CONTAINER(link, struct eski_queue_op, link);
         esk_list_remove(link);
         esk_list_append(&queue->in_batch, link);
@@ -721,8 +722,8 @@ struct esk_block *eski_queue_run_batch(struct eski_queue *queue) {
     struct esk_buffer rows = {0};
     close_windows(&call_batch, &rows);
     esk_u64_map_fini(&call_batch.initial_partitions);
-    struct esk_block *entry = NULL;
-    if (call_batch.state == NULL && call_batch.is_safe) {
+    struct esk_block *entry = nullptr;
+    if (call_batch.state == nullptr && call_batch.is_safe) {
         entry = esk_queue_created_payload(eski_consumer_group_name(group), esk_buffer_slice(&rows));
     } else if (call_batch.schedules.size > 0) {
         entry = esk_queue_schedules_payload(
@@ -733,7 +734,7 @@ struct esk_block *eski_queue_run_batch(struct eski_queue *queue) {
                                          esk_buffer_slice(&call_batch.totals));
     } else if (rows.size > 0 && call_batch.writes_patches) {
         entry = esk_queue_patches_payload(eski_consumer_group_name(group), esk_buffer_slice(&rows));
-    } else if (rows.size > 0 || call_batch.state == NULL) {
+    } else if (rows.size > 0 || call_batch.state == nullptr) {
         entry = esk_queue_rows_payload(eski_consumer_group_name(group), esk_buffer_slice(&rows));
     }
     if (call_batch.rules.has_dead_letters) {

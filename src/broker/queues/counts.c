@@ -16,18 +16,18 @@ bool eski_queue_window_load(const struct esk_consumer_group_state *state, uint64
                             uint32_t partition, const struct esk_queue_limits *rules,
                             struct esk_queue_window *window) {
     const struct esk_committed *start =
-        state == NULL ? NULL : esk_commits_find(&state->commits, topic, partition);
-    if (start == NULL || start->offset > INT64_MAX) {
+        state == nullptr ? nullptr : esk_commits_find(&state->commits, topic, partition);
+    if (start == nullptr || start->offset > INT64_MAX) {
         return false;
     }
     struct esk_queue_encoded stored = esk_queue_rows_find(state, topic, partition);
     const struct esk_stored_schedule *delayed =
         esk_stored_schedules_find(&state->schedules, topic, partition);
-    const uint64_t start_offset = delayed != NULL ? delayed->window_start : start->offset;
+    const uint64_t start_offset = delayed != nullptr ? delayed->window_start : start->offset;
     stored.block_count = stored.start == start_offset ? stored.block_count : 0;
     stored.start = start_offset;
     esk_queue_window_open(&stored, rules->epoch, window);
-    window->schedule = esk_schedule_edit(delayed != NULL ? &delayed->schedule : NULL);
+    window->schedule = esk_schedule_edit(delayed != nullptr ? &delayed->schedule : nullptr);
     esk_queue_window_normalize(window, rules);
     return true;
 }
@@ -36,23 +36,23 @@ struct esk_committed eski_queue_totals_row(const struct esk_consumer_group_state
                                            uint64_t topic, uint32_t partition,
                                            const struct esk_queue_window *window) {
     const struct esk_committed *stored =
-        state == NULL ? NULL : esk_commits_find(&state->queue_totals, topic, partition);
-    uint64_t removed = (stored != NULL ? (uint64_t)stored->time_ms : 0) + window->removed;
+        state == nullptr ? nullptr : esk_commits_find(&state->queue_totals, topic, partition);
+    uint64_t removed = (stored != nullptr ? (uint64_t)stored->time_ms : 0) + window->removed;
     return (struct esk_committed){
         .topic = topic,
         .partition = partition,
-        .offset = (stored != NULL ? stored->offset : 0) + window->dead,
+        .offset = (stored != nullptr ? stored->offset : 0) + window->dead,
         .time_ms = removed < INT64_MAX ? (int64_t)removed : INT64_MAX,
     };
 }
 
 static bool is_hidden(const struct esk_broker_shard *shard, const struct esk_caller *caller,
                       uint64_t topic_id) {
-    if (caller == NULL || caller->admin) {
+    if (caller == nullptr || caller->admin) {
         return false;
     }
     const struct esk_topic *topic = esk_catalogue_topic(&shard->catalogue, topic_id);
-    return topic == NULL || !esk_caller_sees_topic(caller, esk_slice_text(topic->name));
+    return topic == nullptr || !esk_caller_sees_topic(caller, esk_slice_text(topic->name));
 }
 
 struct esk_queue_totals esk_queue_totals_of(const struct esk_broker_shard *shard,
@@ -97,7 +97,7 @@ static uint64_t age_ms(const struct esk_queue_limits *rules, int64_t time_ms) {
 static void add_given_up(struct esk_partition_signs *signs, const struct esk_partition_note *note,
                          const struct esk_queue_window *window,
                          const struct esk_queue_limits *rules) {
-    struct esk_partition_note all = note != NULL ? *note : (struct esk_partition_note){0};
+    struct esk_partition_note all = note != nullptr ? *note : (struct esk_partition_note){0};
     if (window->given_up > 0 && !rules->has_dead_letters) {
         esk_partition_note_given_up(&all, window->given_up, window->first_given_up,
                                     (int64_t)rules->now_ms);
@@ -120,7 +120,7 @@ static bool find_signs(const struct esk_consumer_group_state *state, uint64_t to
     const struct esk_queue_counts counts = esk_queue_window_counts(&window);
     const struct esk_partition_note *note = esk_partition_note_find(state, topic, partition);
     const struct esk_queue_schedule *schedule = &window.schedule.next;
-    bool is_current = note != NULL && note->asked_ms > 0 && note->epoch == rules->epoch;
+    bool is_current = note != nullptr && note->asked_ms > 0 && note->epoch == rules->epoch;
     *signs = (struct esk_partition_signs){
         .next_offset = window.next_offset,
         .available = (uint32_t)(counts.available + schedule->due_count),
@@ -131,7 +131,7 @@ static bool find_signs(const struct esk_consumer_group_state *state, uint64_t to
         .asked_age_ms = age_ms(rules, ESK_MAX(is_current ? note->asked_ms : 0, changed_ms)),
         .delivered_age_ms = age_ms(rules, is_current ? note->delivered_ms : changed_ms),
         .has_delays = counts.delayed + schedule->parked_count + schedule->due_count > 0 ||
-                      (note != NULL && note->has_delays),
+                      (note != nullptr && note->has_delays),
     };
     signs->failing_count = esk_queue_window_find_failing(&window, &signs->failing_offset);
     add_given_up(signs, note, &window, rules);

@@ -26,7 +26,7 @@ struct letters {
     const struct esk_queue_item *item;
     const struct esk_topic *source, *target;
     struct esk_produce *produce;
-    const struct esk_consume *read; /* NULL if the letters are not copies. */
+    const struct esk_consume *read; /* nullptr if the letters are not copies. */
     struct esk_consume_walk walk;
     bool copies;
     bool has_record;      /* The walk is at a record. */
@@ -123,10 +123,11 @@ static bool copy_record(struct letters *letters, const struct esk_record *record
     struct esk_produce_record copy = eski_record_again(record);
     size_t size_without_copy = letters->headers.size;
     uint64_t bytes;
-    if (copy.key.data != NULL && (letters->target->config.cleanup_policy & ESK_CLEANUP_COMPACT)) {
+    if (copy.key.data != nullptr &&
+        (letters->target->config.cleanup_policy & ESK_CLEANUP_COMPACT)) {
         /* Compaction keeps only the last letter of a key, but keeps all letters without one. */
         add_header(letters, ESKI_LETTER_KEY, copy.key);
-        copy.key = esk_slice(NULL, 0);
+        copy.key = esk_slice(nullptr, 0);
     }
     size_t size_with_key = letters->headers.size;
     if (record->header_count <= COPIED_HEADERS_MAX) {
@@ -164,9 +165,10 @@ static enum esk_err add_letter(struct letters *letters, const struct esk_queue_r
                                   : "Offset delivery count exceeded the threshold."));
     add_header(letters, ESKI_LETTER_TOPIC_ID, esk_slice_text(topic_id));
     struct esk_produce_record letter = {.sequence = ESK_SEQUENCE_NONE};
-    bool is_complete = record == NULL || !letters->copies || copy_record(letters, record, &letter);
+    bool is_complete =
+        record == nullptr || !letters->copies || copy_record(letters, record, &letter);
     uint64_t bytes;
-    if (record != NULL && letter.key.data == NULL && letter.value.data == NULL) {
+    if (record != nullptr && letter.key.data == nullptr && letter.value.data == nullptr) {
         add_if_fits(letters, &letter, ESKI_LETTER_WRITTEN,
                     eski_letter_written(&letters->walk, written));
     }
@@ -189,7 +191,7 @@ static enum esk_err add_letter(struct letters *letters, const struct esk_queue_r
     return esk_produce_put(letters->produce, &letter);
 }
 
-/* Sets *copy to the record at the offset, or to NULL if the log no longer has it. Returns
+/* Sets *copy to the record at the offset, or to nullptr if the log no longer has it. Returns
  * ESK_ERR_AGAIN if the read ended before the offset. */
 static enum esk_err find_copy(struct letters *letters, uint64_t offset,
                               const struct esk_record **copy) {
@@ -200,7 +202,7 @@ static enum esk_err find_copy(struct letters *letters, uint64_t offset,
     while (err == ESK_OK && letters->has_record && walk->record_offset < offset) {
         err = esk_consume_walk_next(walk, &letters->has_record, &letters->produce->error);
     }
-    *copy = letters->has_record && walk->record_offset == offset ? &walk->record : NULL;
+    *copy = letters->has_record && walk->record_offset == offset ? &walk->record : nullptr;
     bool is_passed =
         letters->has_record || offset < walk->next_offset || offset < letters->read->start_offset;
     return err == ESK_OK && !is_passed ? ESK_ERR_AGAIN : err;
@@ -211,12 +213,13 @@ static enum esk_err add_letters(struct letters *letters, struct esk_queue_item *
     for (uint32_t r = 0; r < item->range_count; r++) {
         struct esk_queue_range *range = &item->ranges[r];
         for (uint64_t offset = range->first; offset < range->end; offset++) {
-            const struct esk_record *copy = NULL;
-            enum esk_err err = letters->read != NULL ? find_copy(letters, offset, &copy) : ESK_OK;
+            const struct esk_record *copy = nullptr;
+            enum esk_err err =
+                letters->read != nullptr ? find_copy(letters, offset, &copy) : ESK_OK;
             if (err != ESK_OK && !letters->copies &&
                 (err != ESK_ERR_AGAIN || letters->count == 0)) {
-                letters->read = NULL; /* Only a copy waits for a record that cannot be read. */
-                copy = NULL;
+                letters->read = nullptr; /* Only a copy waits for a record that cannot be read. */
+                copy = nullptr;
                 err = ESK_OK;
             }
             err = err ? err : add_letter(letters, range, offset, copy);
@@ -249,10 +252,10 @@ enum esk_err eski_dead_letters_build(struct esk_broker_shard *shard, struct esk_
                               .source = esk_catalogue_topic(&shard->catalogue, item->topic),
                               .produce = produce,
                               .read = source,
-                              .copies = source != NULL && eski_dead_letters_copy(shard, group),
+                              .copies = source != nullptr && eski_dead_letters_copy(shard, group),
                               .arena = arena,
                               .batch_bytes = ESK_BATCH_HEADER_BYTES};
-    if (letters.source == NULL || letters.source->deleted) {
+    if (letters.source == nullptr || letters.source->deleted) {
         return esk_fail(error, ESK_ERR_NOT_FOUND, "the topic of the failed records was deleted");
     }
     enum esk_err err = eski_dead_letters_check(shard, group, error);
@@ -269,14 +272,14 @@ enum esk_err eski_dead_letters_build(struct esk_broker_shard *shard, struct esk_
     produce->ignores_codec = true; /* Letters of any size are built in the event loop. */
     letters.target = eski_serving_topic(shard, produce->topic);
     err = esk_produce_open(shard, produce, ESK_KIB, 0);
-    if (source != NULL) {
+    if (source != nullptr) {
         esk_consume_walk_begin(&letters.walk, source);
     }
     if (err == ESK_OK) {
         err = add_letters(&letters, item);
     }
     esk_buffer_fini(&letters.headers);
-    if (source != NULL) {
+    if (source != nullptr) {
         esk_consume_walk_end(&letters.walk);
     }
     if (err != ESK_OK) {

@@ -55,21 +55,21 @@ static void schedule_round(struct writer *writer, uint64_t pause_ms) {
 
 /* --- One round --- */
 
-/* Ends the round, which failed unless `error` is NULL. A failure is logged once, not for each
+/* Ends the round, which failed unless `error` is nullptr. A failure is logged once, not for each
  * attempt. */
 static void end_round(struct writer *writer, const struct esk_error *error) {
     struct esk_broker_shard *shard = writer->shard;
-    if (error != NULL && !writer->is_ending && error->code != writer->failure.code) {
+    if (error != nullptr && !writer->is_ending && error->code != writer->failure.code) {
         ESK_LOG(shard->broker->options.log, ESK_LOG_WARN, "dead-letters-blocked",
                 "the failed records stay unfinished until their dead letters can be written",
                 esk_field_text("group", writer->group), esk_field_text("error", error->text));
     }
-    writer->failure = error != NULL ? *error : (struct esk_error){0};
+    writer->failure = error != nullptr ? *error : (struct esk_error){0};
     writer->is_in_round = false;
     if (writer->is_ending) {
         destroy_writer(writer);
     } else {
-        schedule_round(writer, error == NULL && writer->is_due ? 0 : PAUSE_MS);
+        schedule_round(writer, error == nullptr && writer->is_due ? 0 : PAUSE_MS);
     }
     eski_operation_end(shard);
 }
@@ -91,7 +91,7 @@ static void on_archived(struct esk_group_request *request, enum esk_err err) {
     struct writer *writer = ESK_CONTAINER(request, struct writer, call.request);
     writer->has_written = err != ESK_OK;
     writer->is_due = true;
-    end_round(writer, err != ESK_OK ? &request->error : NULL);
+    end_round(writer, err != ESK_OK ? &request->error : nullptr);
 }
 
 static void on_produced(struct esk_produce *produce, enum esk_err err) {
@@ -114,7 +114,7 @@ static void write_letters(struct writer *writer, struct esk_consume *source) {
             ? eski_explain(ESK_ERR_NOT_LEADER, &writer->produce.error)
             : eski_dead_letters_build(writer->shard, esk_slice_text(writer->group), &writer->item,
                                       source, &writer->arena, &writer->produce);
-    if (source != NULL) {
+    if (source != nullptr) {
         esk_consume_fini(source);
     }
     if (err != ESK_OK) {
@@ -131,7 +131,7 @@ static void on_read(struct esk_consume *consume, enum esk_err err) {
         if (eski_dead_letters_copy(writer->shard, esk_slice_text(writer->group))) {
             end_round(writer, &consume->error);
         } else {
-            write_letters(writer, NULL);
+            write_letters(writer, nullptr);
         }
     } else {
         write_letters(writer, consume);
@@ -143,12 +143,12 @@ static void on_listed(struct esk_group_request *request, enum esk_err err) {
     const struct esk_catalogue *catalogue = &writer->shard->catalogue;
     const struct esk_queue_item *item = &writer->item;
     if (err != ESK_OK || item->range_count == 0 || writer->is_ending) {
-        end_round(writer, NULL);
+        end_round(writer, nullptr);
         return;
     }
     const struct esk_topic *topic = esk_catalogue_topic(catalogue, item->topic);
-    if (topic == NULL) {
-        write_letters(writer, NULL);
+    if (topic == nullptr) {
+        write_letters(writer, nullptr);
         return;
     }
     writer->consume = (struct esk_consume){
@@ -172,10 +172,10 @@ static void begin_round(struct esk_timer *timer) {
     const struct esk_consumer_group_state *state =
         esk_coordinator_term_is_active(shard, writer->partition)
             ? esk_offsets_group(shard->owned->offsets[writer->partition], group)
-            : NULL;
+            : nullptr;
     bool has_work =
-        state != NULL &&
-        (state->windows.count > 0 || eski_queue_of(eski_consumer_group_find(shard, group)) != NULL);
+        state != nullptr && (state->windows.count > 0 ||
+                             eski_queue_of(eski_consumer_group_find(shard, group)) != nullptr);
     if (!has_work) {
         destroy_writer(writer);
         return;
@@ -200,7 +200,7 @@ void eski_dead_letters_watch(struct esk_broker_shard *shard, struct esk_slice gr
     if (shard->stopping || esk_broker_dead_letter_topic(shard, group).size == 0) {
         return;
     }
-    if (writer == NULL) {
+    if (writer == nullptr) {
         writer = esk_alloc_zeroed(1, sizeof *writer + group.size + 1);
         memcpy(writer->group, group.data, group.size);
         writer->shard = shard;
@@ -222,7 +222,7 @@ bool eski_dead_letters_end(struct esk_broker_shard *shard, uint32_t partition) {
     size_t count = 0;
     bool is_over = true;
     void *value;
-    for (size_t position = 0; esk_map_next(writers, &position, NULL, &value);) {
+    for (size_t position = 0; esk_map_next(writers, &position, nullptr, &value);) {
         struct writer *writer = value;
         if (writer->partition == partition || shard->stopping) {
             writer->is_ending = true;
@@ -241,8 +241,8 @@ bool eski_dead_letters_end(struct esk_broker_shard *shard, uint32_t partition) {
 void eski_dead_letters_describe(const struct esk_broker_shard *shard, struct esk_queue_call *call) {
     const struct esk_slice topic = esk_broker_dead_letter_topic(shard, call->request.group);
     const struct writer *writer = esk_map_get(writers_of(shard), call->request.group);
-    struct esk_error error = writer != NULL ? writer->failure : (struct esk_error){0};
-    call->dead_letter_topic = call->dead_letter_error = esk_slice(NULL, 0);
+    struct esk_error error = writer != nullptr ? writer->failure : (struct esk_error){0};
+    call->dead_letter_topic = call->dead_letter_error = esk_slice(nullptr, 0);
     if (topic.size > 0) {
         call->dead_letter_topic = esk_arena_copy(call->rpc.arena, topic);
         if (eski_dead_letters_check(shard, call->request.group, &error) != ESK_OK ||

@@ -41,7 +41,7 @@ enum esk_err eski_dead_letters_check(const struct esk_broker_shard *shard, struc
                                      struct esk_error *error);
 /* Makes these checks, and builds a sealed produce with the letters for the item's ranges. The
  * ranges are cut down to the records that got a letter. `source` is the read of those records, or
- * NULL if they could not be read. The produce's topic is allocated in `arena`. After an error,
+ * nullptr if they could not be read. The produce's topic is allocated in `arena`. After an error,
  * which is in produce->error, the caller still calls esk_produce_end. */
 enum esk_err eski_dead_letters_build(struct esk_broker_shard *shard, struct esk_slice group,
                                      struct esk_queue_item *item, const struct esk_consume *source,

@@ -29,8 +29,8 @@ struct search {
 static void add_found(struct search *search, struct esk_queue_range range) {
     struct esk_buffer *found = &search->found;
     struct esk_queue_range *last =
-        found->size > 0 ? (void *)(found->data + found->size - sizeof range) : NULL;
-    if (last != NULL && last->end == range.first && last->outcome == range.outcome &&
+        found->size > 0 ? (void *)(found->data + found->size - sizeof range) : nullptr;
+    if (last != nullptr && last->end == range.first && last->outcome == range.outcome &&
         last->time_ms == range.time_ms) {
         last->end = range.end;
     } else {
@@ -161,7 +161,7 @@ enum esk_err eski_delivery_hold_back(struct eski_delivery *delivery, bool is_in_
         struct esk_batch_header head;
         for (uint32_t at = 0; at < part->size; at += head.size_bytes) {
             const uint8_t *batch = part->block->data + part->position + at;
-            if (esk_batch_parse(esk_slice(batch, part->size - at), &head, NULL) != ESK_OK) {
+            if (esk_batch_parse(esk_slice(batch, part->size - at), &head, nullptr) != ESK_OK) {
                 break; /* The delivery fails at this batch. */
             }
             if (!search_batch(&search, delivery, batch, &head, is_in_loop)) {

@@ -14,8 +14,8 @@
 
 static void append_range(struct esk_buffer *ranges, struct esk_queue_range range) {
     struct esk_queue_range *last =
-        ranges->size > 0 ? (void *)(ranges->data + ranges->size - sizeof range) : NULL;
-    if (last != NULL && last->end == range.first && last->deliveries == range.deliveries &&
+        ranges->size > 0 ? (void *)(ranges->data + ranges->size - sizeof range) : nullptr;
+    if (last != nullptr && last->end == range.first && last->deliveries == range.deliveries &&
         last->outcome == range.outcome) {
         last->end = range.end;
     } else {
@@ -24,8 +24,8 @@ static void append_range(struct esk_buffer *ranges, struct esk_queue_range range
 }
 
 /* Moves the cursor to `end` (exclusive), and appends the acquired ranges that it passes to `passed`
- * unless that is NULL. Returns the delivery count of the last acquired offset that it passed, or 0
- * if there was none. */
+ * unless that is nullptr. Returns the delivery count of the last acquired offset that it passed, or
+ * 0 if there was none. */
 static uint8_t advance_cursor(struct eski_delivery *delivery, uint64_t end, uint8_t outcome,
                               struct esk_buffer *passed) {
     const struct esk_queue_item *item = &delivery->items[delivery->item];
@@ -39,7 +39,7 @@ static uint8_t advance_cursor(struct eski_delivery *delivery, uint64_t end, uint
         deliveries = range->deliveries;
         delivery->cursor = ESK_MIN(range->end, end);
         delivery->range += range->end <= end;
-        if (passed != NULL) {
+        if (passed != nullptr) {
             append_range(passed, (struct esk_queue_range){first, delivery->cursor, deliveries,
                                                           .outcome = outcome});
         }
@@ -53,7 +53,7 @@ static uint8_t advance_cursor(struct eski_delivery *delivery, uint64_t end, uint
  * window skips a long gap in one step. */
 static void pass_gap(struct eski_delivery *delivery, uint64_t end) {
     const struct esk_queue_range gap = {delivery->cursor, end, .outcome = ESK_ACK_TYPE_GAP};
-    if (advance_cursor(delivery, end, ESK_ACK_TYPE_NONE, NULL) > 0) {
+    if (advance_cursor(delivery, end, ESK_ACK_TYPE_NONE, nullptr) > 0) {
         append_range(&delivery->corrections, gap);
         delivery->has_passed_gap = true;
     }
@@ -153,16 +153,17 @@ static bool is_worth_slicing(const struct eski_delivery *delivery,
     return !iterator.failed && size < head->size_bytes;
 }
 
-/* Returns the item's last delivered batch if that is a slice of this batch, and otherwise NULL. */
+/* Returns the item's last delivered batch if that is a slice of this batch, and otherwise nullptr.
+ */
 static const uint8_t *earlier_slice(const struct eski_delivery *delivery,
                                     const struct esk_batch_header *head) {
     const struct esk_queue_take *take = delivery->take;
     if (take->records.size == take->items[delivery->item].position) {
-        return NULL;
+        return nullptr;
     }
     const uint8_t *last = take->records.data + delivery->batch_position;
     return esk_load_u64(last + ESK_BATCH_AT_BASE_OFFSET) == (uint64_t)head->base_offset ? last
-                                                                                        : NULL;
+                                                                                        : nullptr;
 }
 
 /* Compaction may have rewritten the batch between two reads. */
@@ -184,7 +185,7 @@ static void deliver_slice(struct eski_delivery *delivery, const uint8_t *batch,
     uint32_t count = 0, range = delivery->range;
     const uint8_t *earlier = earlier_slice(delivery, head);
     const uint32_t earlier_count = earlier ? esk_load_u32(earlier + ESK_BATCH_AT_RECORD_COUNT) : 0;
-    if (earlier == NULL) {
+    if (earlier == nullptr) {
         esk_buffer_append(out, batch, ESK_BATCH_HEADER_BYTES);
     }
     for (const uint8_t *start = iterator.at;
@@ -243,7 +244,7 @@ static bool deliver_batch(struct eski_delivery *delivery, const uint8_t *batch,
     const uint8_t *earlier = earlier_slice(delivery, head);
     if (acquired == 0) {
         (void)pass_records(delivery, first, end);
-    } else if (earlier != NULL && !can_extend(earlier, head)) {
+    } else if (earlier != nullptr && !can_extend(earlier, head)) {
         delivery->lacks_room = true; /* The records follow in the next response. */
     } else if (acquired == end - first &&
                (take->records.size > 0 || head->size_bytes <= room_for(take, head)) &&
@@ -258,7 +259,7 @@ static bool deliver_batch(struct eski_delivery *delivery, const uint8_t *batch,
         struct esk_error ignored; /* The CRC is valid, so the client may judge such a batch. */
         if (esk_batch_records(esk_slice(batch, head->size_bytes), head, ESK_INFLATED_BYTES_MAX,
                               &inflated, &records, &ignored) == ESK_OK &&
-            (earlier != NULL || is_worth_slicing(delivery, head, records) ||
+            (earlier != nullptr || is_worth_slicing(delivery, head, records) ||
              !can_spare(delivery, head->size_bytes))) {
             deliver_slice(delivery, batch, head, records);
         } else {
@@ -320,7 +321,7 @@ static void end_read(struct eski_delivery *delivery, enum esk_err err) {
     }
     item->err = err;
     item->size = take->records.size - item->position;
-    if (take->render != NULL && consume->part_count > 0) {
+    if (take->render != nullptr && consume->part_count > 0) {
         delivery->lacks_room |= !esk_consume_end_into(consume, &take->memory, take->records.size);
     }
     esk_consume_fini(consume);
@@ -356,11 +357,11 @@ static void on_read(struct esk_consume *consume, enum esk_err err) {
     struct esk_queue_take_item *item = &take->items[delivery->item];
     const struct esk_topic *topic = eski_serving_topic(delivery->shard, item->topic);
     item->position = take->records.size - item->size;
-    if (topic == NULL || topic->topic_id != item->topic_id) {
+    if (topic == nullptr || topic->topic_id != item->topic_id) {
         err = eski_unknown_topic(item->topic, &consume->error);
     } else if (err == ESK_OK) {
         delivery->items[delivery->item].log_start = consume->start_offset;
-        err = take->render != NULL ? render_read(delivery) : deliver_read(delivery, true);
+        err = take->render != nullptr ? render_read(delivery) : deliver_read(delivery, true);
         if (err == ESK_ERR_AGAIN) {
             delivery->mail.run = run_on_helper;
             esk_compute_pool_post(delivery->shard->broker->compute, ESK_WORK_RECORDS, ESK_NO_CLIENT,
@@ -385,7 +386,7 @@ static void read_on(struct eski_delivery *delivery) {
     delivery->is_searched = false;
     const bool reads_ahead = delivery->reads_ahead && item->ranges[last].end == item->next_offset;
     /* The read reserves the records that will be rendered, and so needs what the take awaited. */
-    const bool passes_memory = take->render != NULL && take->records.size == 0;
+    const bool passes_memory = take->render != nullptr && take->records.size == 0;
     delivery->consume = (struct esk_consume){
         .topic = take->items[delivery->item].topic,
         .partition = item->partition,
@@ -394,12 +395,12 @@ static void read_on(struct eski_delivery *delivery) {
                        (reads_ahead ? ESKI_READ_AHEAD_RECORDS : 0),
         .bytes_max = take->bytes_max - take->records.size,
         .shows_uncommitted = take->shows_uncommitted,
-        .is_response = take->render != NULL,
+        .is_response = take->render != nullptr,
         .response_copies = 1,
         .never_waits =
             take->records.size > 0 || (!passes_memory && esk_reservation_is_held(&take->memory)),
         .credit_bytes = take->records.size == 0 ? take->memory.credit_bytes : 0,
-        .awaited = passes_memory ? &take->memory : NULL,
+        .awaited = passes_memory ? &take->memory : nullptr,
         .done = on_read,
     };
     esk_broker_consume(delivery->shard, &delivery->consume);

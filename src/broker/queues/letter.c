@@ -43,9 +43,9 @@ bool eski_letter_parse(const struct esk_record *record, struct eski_letter *lett
         }
     }
     /* An HTTP client that copies a letter may turn its null value into an empty value. */
-    letter->has_copy |= letter->copy.key.data != NULL || record->value.size > 0 ||
-                        (record->value.data != NULL && letter->topic_id.size > 0);
-    letter->lacks_headers = omitted.data != NULL;
-    return letter->group.size > 0 && esk_topic_name_check(letter->topic, NULL) == ESK_OK &&
+    letter->has_copy |= letter->copy.key.data != nullptr || record->value.size > 0 ||
+                        (record->value.data != nullptr && letter->topic_id.size > 0);
+    letter->lacks_headers = omitted.data != nullptr;
+    return letter->group.size > 0 && esk_topic_name_check(letter->topic, nullptr) == ESK_OK &&
            read_number(partition, &letter->partition) && read_number(offset, &letter->offset);
 }

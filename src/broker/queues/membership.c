@@ -22,7 +22,7 @@ static uint64_t find_topics(const struct esk_broker_shard *shard,
     heartbeat->topics = esk_arena_alloc(heartbeat->arena, bytes);
     for (int32_t i = 0; i < member->topic_count; i++) {
         const struct esk_topic *topic = eski_serving_topic(shard, member->topics[i]);
-        heartbeat->topics[i] = topic == NULL
+        heartbeat->topics[i] = topic == nullptr
                                    ? (struct esk_queue_topic){0}
                                    : (struct esk_queue_topic){topic->uuid, topic->partition_count};
     }
@@ -33,16 +33,16 @@ static enum esk_err store_member(struct eski_queue *queue, const struct esk_queu
                                  const struct esk_queue_member *known, struct esk_error *error) {
     struct esk_classic_host *budget = &queue->group->coordinator->classic_host;
     size_t bytes = esk_queue_member_bytes(member);
-    if (known == NULL && queue->members.count == ESK_GROUP_MEMBERS_MAX) {
+    if (known == nullptr && queue->members.count == ESK_GROUP_MEMBERS_MAX) {
         esk_limit_refuse(ESK_LIMIT_GROUP_MEMBERS);
         return esk_fail(error, ESK_ERR_GROUP_FULL,
                         "a group has at most %d members; run fewer consumers in it",
                         ESK_GROUP_MEMBERS_MAX);
     }
     const struct esk_limit_usage usage = {budget->bytes, budget->bytes_max};
-    size_t own = known == NULL ? 0 : esk_queue_member_bytes(known);
-    if (known == NULL ? usage.used + bytes > usage.max
-                      : bytes > own && bytes > esk_limit_holder_max(usage, own)) {
+    size_t own = known == nullptr ? 0 : esk_queue_member_bytes(known);
+    if (known == nullptr ? usage.used + bytes > usage.max
+                         : bytes > own && bytes > esk_limit_holder_max(usage, own)) {
         esk_limit_refuse(ESK_LIMIT_MEMBER_MEMORY);
         return esk_fail(error, ESK_ERR_UNAVAILABLE,
                         "the memory for group members is full; raise --memory");
@@ -64,14 +64,14 @@ static enum esk_err adopt_member(struct eski_queue *queue, struct esk_queue_hear
     uint64_t timeout_ms = (uint64_t)eski_queue_setting(queue, ESK_GROUP_SHARE_SESSION_TIMEOUT_MS);
     if (member.epoch == ESK_QUEUE_JOINS || coordinator->queues_inherited_ms == 0 ||
         now_ms >= coordinator->queues_inherited_ms + timeout_ms ||
-        esk_map_get(&queue->members, member.id) != NULL) {
+        esk_map_get(&queue->members, member.id) != nullptr) {
         return ESK_OK;
     }
     member.topic_count = 0;
     member.lacks_subscription = true;
     member.session_expires_ms = now_ms + timeout_ms;
     queue->epoch = ESK_MAX(queue->epoch, member.epoch);
-    return store_member(queue, &member, NULL, &heartbeat->request.error);
+    return store_member(queue, &member, nullptr, &heartbeat->request.error);
 }
 
 /* Applies a heartbeat. An earlier epoch is accepted, because the response with the member's new
@@ -81,7 +81,7 @@ static enum esk_err renew_member(struct eski_queue *queue, struct esk_queue_hear
     struct esk_error *error = &heartbeat->request.error;
     struct esk_queue_member member = heartbeat->member;
     const struct esk_queue_member *known = esk_map_get(&queue->members, member.id);
-    if (known == NULL && member.epoch != ESK_QUEUE_JOINS) {
+    if (known == nullptr && member.epoch != ESK_QUEUE_JOINS) {
         return esk_fail(error, ESK_ERR_UNKNOWN_MEMBER,
                         "the group has no such member; join again with member epoch 0");
     }
@@ -89,24 +89,24 @@ static enum esk_err renew_member(struct eski_queue *queue, struct esk_queue_hear
         eski_queue_remove_member(queue, member.id);
         return ESK_OK;
     }
-    if (known != NULL && member.epoch > known->epoch) {
+    if (known != nullptr && member.epoch > known->epoch) {
         return esk_fail(error, ESK_ERR_MEMBER_EPOCH,
                         "the member epoch is wrong; the current one is %d", known->epoch);
     }
-    if (known != NULL && known->lacks_subscription && member.topic_count < 0) {
+    if (known != nullptr && known->lacks_subscription && member.topic_count < 0) {
         /* After this error, clients keep their partitions and send all fields again. The session is
          * not renewed, so a client that never does has to join again. */
         return esk_fail(error, ESK_ERR_UNAVAILABLE,
                         "the group has a new coordinator; send the subscribed topics again");
     }
-    if (known != NULL) {
+    if (known != nullptr) {
         member.epoch = known->epoch;
-        member.rack = member.rack.data != NULL ? member.rack : known->rack;
+        member.rack = member.rack.data != nullptr ? member.rack : known->rack;
         member.topics = member.topic_count >= 0 ? member.topics : known->topics;
         member.topic_count = member.topic_count >= 0 ? member.topic_count : known->topic_count;
     }
     member.assignment_hash = find_topics(shard, &member, heartbeat);
-    if (known == NULL || known->assignment_hash != member.assignment_hash) {
+    if (known == nullptr || known->assignment_hash != member.assignment_hash) {
         member.epoch = queue->epoch = queue->epoch % INT32_MAX + 1;
     }
     int64_t timeout_ms = eski_queue_setting(queue, ESK_GROUP_SHARE_SESSION_TIMEOUT_MS);
@@ -135,12 +135,12 @@ static void run_member_list(struct eski_coordinator_op *op) {
         ESK_CONTAINER(op->request, struct esk_queue_member_list, request);
     const struct eski_queue *queue =
         eski_queue_of(eski_consumer_group_find(op->coordinator, member_list->request.group));
-    if (queue != NULL) {
+    if (queue != nullptr) {
         void *member;
         member_list->epoch = queue->epoch;
         member_list->members = esk_arena_alloc_array(member_list->arena, queue->members.count,
                                                      sizeof *member_list->members);
-        for (size_t position = 0; esk_map_next(&queue->members, &position, NULL, &member);) {
+        for (size_t position = 0; esk_map_next(&queue->members, &position, nullptr, &member);) {
             member_list->members[member_list->count++] = copy_to_arena(member, member_list->arena);
         }
     }

@@ -16,7 +16,7 @@
 
 struct esk_queue_heartbeat {
     struct esk_group_request request;
-    /* On input, a negative topic_count or a NULL rack means "unchanged". On output, this is the
+    /* On input, a negative topic_count or a nullptr rack means "unchanged". On output, this is the
      * member's current state, with a new epoch if its partitions have changed. */
     struct esk_queue_member member;
     struct esk_arena *arena;

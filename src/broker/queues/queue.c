@@ -26,7 +26,7 @@ enum esk_err eski_queue_check(const struct eski_coordinator_op *op) {
     }
     /* An open transaction's offsets would become the share group's start offsets. */
     const struct esk_staged *staged = &op->coordinator->owned->offsets[op->partition]->staged;
-    if (state == NULL && (group == NULL || eski_consumer_group_is_idle(group)) &&
+    if (state == nullptr && (group == nullptr || eski_consumer_group_is_idle(group)) &&
         !esk_staged_has_group(staged, request->group)) {
         return eski_unknown_group_error(request->group, &request->error);
     }
@@ -50,7 +50,7 @@ struct eski_queue *eski_queue_make(const struct eski_coordinator_op *op) {
     struct eski_consumer_group *group =
         eski_consumer_group_obtain(op->coordinator, op->request->group, op->partition);
     struct eski_queue *queue = eski_queue_of(group);
-    if (queue == NULL) {
+    if (queue == nullptr) {
         queue = esk_alloc_zeroed(1, sizeof *queue);
         queue->group = group;
         queue->timer.run = on_session_timer;
@@ -65,7 +65,7 @@ struct eski_queue *eski_queue_make(const struct eski_coordinator_op *op) {
 
 void eski_queue_remove_member(struct eski_queue *queue, struct esk_slice id) {
     struct esk_queue_member *member = esk_map_remove(&queue->members, id);
-    if (member != NULL) {
+    if (member != nullptr) {
         queue->group->coordinator->classic_host.bytes -= esk_queue_member_bytes(member);
         free(member);
     }
@@ -77,7 +77,7 @@ static uint64_t remove_expired(struct eski_queue *queue, uint64_t now_ms) {
     size_t count = 0;
     uint64_t due_ms = UINT64_MAX;
     void *value;
-    for (size_t position = 0; esk_map_next(&queue->members, &position, NULL, &value);) {
+    for (size_t position = 0; esk_map_next(&queue->members, &position, nullptr, &value);) {
         const struct esk_queue_member *member = value;
         if (member->session_expires_ms <= now_ms) {
             expired[count++] = member->id;
@@ -106,7 +106,7 @@ void eski_queue_maintain(struct eski_queue *queue) {
         ESK_ASSERT(esk_list_empty(&queue->waiting));
         esk_map_fini(&queue->members);
         free(queue);
-        group->queue_members = NULL;
+        group->queue_members = nullptr;
         eski_consumer_group_release_if_idle(group);
     }
 }

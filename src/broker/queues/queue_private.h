@@ -29,8 +29,8 @@ struct eski_queue {
 };
 
 static inline struct eski_queue *eski_queue_of(const struct eski_consumer_group *group) {
-    return group == NULL || group->queue_members == NULL
-               ? NULL
+    return group == nullptr || group->queue_members == nullptr
+               ? nullptr
                : ESK_CONTAINER(group->queue_members, struct eski_queue, members);
 }
 
@@ -85,7 +85,7 @@ bool eski_queue_may_show_uncommitted(const struct esk_broker_shard *shard,
 struct esk_queue_limits eski_queue_rules(const struct esk_broker_shard *shard,
                                          struct esk_slice group);
 /* Opens and normalizes the stored window of a partition, with its schedule (counts.c). Returns
- * false if there is none. `state` may be NULL. */
+ * false if there is none. `state` may be nullptr. */
 bool eski_queue_window_load(const struct esk_consumer_group_state *state, uint64_t topic,
                             uint32_t partition, const struct esk_queue_limits *rules,
                             struct esk_queue_window *window);
@@ -100,5 +100,5 @@ void eski_queue_add_signs(const struct esk_broker_shard *shard,
                           struct esk_group_view *view);
 
 /* Serves calls from `waiting` and moves them to `in_batch` (call_batch.c). Returns the entry's
- * payload, or NULL if there is nothing to write. */
+ * payload, or nullptr if there is nothing to write. */
 struct esk_block *eski_queue_run_batch(struct eski_queue *queue);

@@ -63,7 +63,7 @@ static void on_unlocked(struct esk_rpc *rpc, enum esk_err err) {
 }
 
 static void finish(struct eski_redrive *redrive) {
-    if (redrive->lock.rpc.kind != NULL) {
+    if (redrive->lock.rpc.kind != nullptr) {
         eski_redrive_lock(redrive->shard, &redrive->lock, ESKI_LOCK_RELEASE, on_unlocked);
     } else {
         complete(redrive);
@@ -120,8 +120,8 @@ static const struct esk_offset_view *find_commit(const struct eski_redrive *redr
  * that took over would send all its jobs again. */
 static void on_commits_reread(struct esk_offset_fetch *commits, enum esk_err err) {
     struct eski_redrive *redrive = ESK_CONTAINER(commits, struct eski_redrive, commits);
-    const struct esk_offset_view *commit = err == ESK_OK ? find_commit(redrive) : NULL;
-    if (commit != NULL && commit->offset > redrive->progress.position) {
+    const struct esk_offset_view *commit = err == ESK_OK ? find_commit(redrive) : nullptr;
+    if (commit != nullptr && commit->offset > redrive->progress.position) {
         err = esk_fail(&commits->error, ESK_ERR_CONFLICT,
                        "another redrive or a seek has changed its offsets; run the redrive again");
     }
@@ -144,9 +144,9 @@ static void reread_commits(struct eski_redrive *redrive) {
 static void add_unsent(struct eski_redrive *redrive, struct esk_redrive_unsent unsent) {
     struct esk_buffer *rows = &redrive->request->unsent;
     struct esk_redrive_unsent *last =
-        rows->size > 0 ? (void *)(rows->data + rows->size - sizeof unsent) : NULL;
+        rows->size > 0 ? (void *)(rows->data + rows->size - sizeof unsent) : nullptr;
     unsent.partition = redrive->bounds.partition;
-    if (last != NULL && last->partition == unsent.partition && last->message == unsent.message &&
+    if (last != nullptr && last->partition == unsent.partition && last->message == unsent.message &&
         last->offset + last->count == unsent.offset) {
         last->count += unsent.count;
     } else if (unsent.count > 0) {
@@ -220,8 +220,8 @@ static bool find_letter(struct eski_redrive *redrive) {
 
 static void load_progress(struct eski_redrive *redrive) {
     const struct esk_offset_view *commit = find_commit(redrive);
-    esk_redrive_progress_decode(commit != NULL ? commit->offset : 0,
-                                commit != NULL ? commit->metadata : esk_slice(NULL, 0),
+    esk_redrive_progress_decode(commit != nullptr ? commit->offset : 0,
+                                commit != nullptr ? commit->metadata : esk_slice(nullptr, 0),
                                 &redrive->progress);
 }
 
@@ -278,7 +278,7 @@ static void on_bounds(struct esk_offset_queries *queries) {
         add_unsent(redrive, blocked);
         cursor->end = bounds->stable_offset;
     }
-    if (redrive->request->ends != NULL) {
+    if (redrive->request->ends != nullptr) {
         bool is_listed = cursor->partition < redrive->request->end_count;
         cursor->end =
             is_listed ? ESK_MIN(cursor->end, redrive->request->ends[cursor->partition]) : 0;
@@ -400,7 +400,7 @@ static enum esk_err find_letter_topic(struct eski_redrive *redrive, struct esk_e
         esk_wrap(error, "the dead-letter topic '%.*s'", (int)name.size, (const char *)name.data);
         return err;
     }
-    if (topic == NULL) {
+    if (topic == nullptr) {
         return eski_unknown_topic(name, error);
     }
     redrive->letter_topic = topic->topic_id;
@@ -443,7 +443,7 @@ static void on_described(struct esk_group_request *described, enum esk_err err) 
 void esk_broker_redrive(struct esk_broker_shard *shard, struct esk_redrive *redrive) {
     struct eski_redrive *run = esk_alloc_zeroed(1, sizeof *run);
     const struct esk_group_access access =
-        esk_broker_group_access(shard, redrive->caller, ESK_ACL_DESCRIBE, redrive->group, NULL);
+        esk_broker_group_access(shard, redrive->caller, ESK_ACL_DESCRIBE, redrive->group, nullptr);
     redrive->cursor.is_set = true;
     run->request = redrive;
     run->shard = shard;

@@ -39,8 +39,8 @@ struct esk_redrive {
     bool discards; /* Gives up the letters that would be kept for a later redrive. */
     /* Sends nothing, but leaves the letter at the cursor out of all later redrives. */
     bool marks_handled;
-    /* NULL, or the offset before which the redrive ends in each of the first end_count partitions.
-     * Further partitions are then left out. */
+    /* nullptr, or the offset before which the redrive ends in each of the first end_count
+     * partitions. Further partitions are then left out. */
     const uint64_t *ends;
     size_t end_count;
     uint32_t letters_max;

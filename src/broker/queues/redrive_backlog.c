@@ -64,7 +64,7 @@ static void on_ends(struct esk_offset_queries *ends) {
 static void on_commits(struct esk_offset_fetch *commits, enum esk_err err) {
     struct count_job *job = ESK_CONTAINER(commits, struct count_job, commits);
     const struct esk_topic *topic = eski_serving_topic(job->shard, commits->topic);
-    if (err != ESK_OK || topic == NULL) {
+    if (err != ESK_OK || topic == nullptr) {
         end_job(job);
         return;
     }

@@ -18,7 +18,7 @@ static void advance(struct eski_redrive *redrive);
 bool eski_redrive_lacks_topic(struct eski_redrive *redrive, struct esk_slice name, uint64_t id) {
     const struct esk_topic *topic = eski_serving_topic(redrive->shard, name);
     struct esk_error error;
-    return (topic == NULL || topic->topic_id != id) &&
+    return (topic == nullptr || topic->topic_id != id) &&
            eski_redrive_fails(
                redrive,
                esk_fail(&error, ESK_ERR_CONFLICT,
@@ -48,7 +48,7 @@ static struct eski_page_item *first_in_state(const struct eski_redrive *redrive,
             return &items[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Fills `alike` with the items that have the state and the jobs' partition of `first`. */
@@ -71,7 +71,7 @@ static uint32_t find_alike(const struct eski_redrive *redrive, struct eski_page_
 
 static struct esk_slice keep_bytes(struct eski_redrive *redrive, struct esk_slice bytes) {
     return bytes.size > 0 ? esk_arena_copy(&redrive->jobs, bytes)
-                          : esk_slice(bytes.data != NULL ? "" : NULL, 0);
+                          : esk_slice(bytes.data != nullptr ? "" : nullptr, 0);
 }
 
 /* Makes a record the item's job. The job gets the headers that begin with `prefix`, without it. */
@@ -84,7 +84,7 @@ static void make_ready(struct eski_redrive *redrive, struct eski_page_item *item
                                  esk_hash64(letter->topic_id.data, letter->topic_id.size),
                                  esk_hash64(record.key.data, record.key.size),
                                  esk_hash64(record.value.data, record.value.size)};
-    if (esk_map_put(&redrive->seen, esk_slice(identity, sizeof identity), redrive) != NULL) {
+    if (esk_map_put(&redrive->seen, esk_slice(identity, sizeof identity), redrive) != nullptr) {
         leave_unsent(redrive, item, ESKI_LETTER_DUPLICATE, "another letter has the same job");
         return;
     }
@@ -115,39 +115,39 @@ static void make_ready(struct eski_redrive *redrive, struct eski_page_item *item
 
 static bool is_compacted(const struct eski_redrive *redrive, uint64_t topic_id) {
     const struct esk_topic *topic = esk_catalogue_topic(&redrive->shard->catalogue, topic_id);
-    return topic != NULL && (topic->config.cleanup_policy & ESK_CLEANUP_COMPACT) != 0;
+    return topic != nullptr && (topic->config.cleanup_policy & ESK_CLEANUP_COMPACT) != 0;
 }
 
-/* `walk` is at the job's offset, or is NULL if the job's topic has no record there. */
+/* `walk` is at the job's offset, or is nullptr if the job's topic has no record there. */
 static void choose_job(struct eski_redrive *redrive, struct eski_page_item *item,
                        const struct esk_consume_walk *walk) {
-    const struct esk_record *original = walk != NULL ? &walk->record : NULL;
+    const struct esk_record *original = walk != nullptr ? &walk->record : nullptr;
     char written[ESKI_LETTER_WRITTEN_BYTES];
     const struct eski_letter *letter = &item->letter;
     bool has_id = letter->topic_id.size > 0;
     bool uses_original =
-        original != NULL &&
+        original != nullptr &&
         (!letter->has_copy || (esk_slice_equal(original->key, letter->copy.key) &&
                                esk_slice_equal(original->value, letter->copy.value)));
-    const char *doubt = NULL;
+    const char *doubt = nullptr;
     if (uses_original && !has_id && !letter->has_copy) {
         doubt = "its letter has neither a topic id nor a copy, so that record may be another job";
     } else if (uses_original && letter->written.size > 0 &&
                !esk_slice_equal(letter->written, eski_letter_written(walk, written))) {
         doubt = "another record has that offset now, as after a recovery with --no-gap";
-    } else if (!uses_original && original != NULL && has_id) {
+    } else if (!uses_original && original != nullptr && has_id) {
         doubt = "the copy in its letter differs from that record";
     } else if (!uses_original && letter->lacks_headers) {
         doubt = "the topic no longer has it, and the copy in its letter lacks its headers";
     } else if (is_compacted(redrive, item->topic) &&
-               (uses_original ? original->key : letter->copy.key).data != NULL) {
+               (uses_original ? original->key : letter->copy.key).data != nullptr) {
         /* No search could rule that out, because the key can be written at any time. */
         doubt = "the topic is compacted, so the job would replace any newer record of its key";
     }
     if (!uses_original && !letter->has_copy) {
         leave_unsent(redrive, item, ESKI_LETTER_JOB_GONE,
                      "the topic no longer has it, and its letter has no copy");
-    } else if (doubt != NULL && !redrive->request->sends_doubtful) {
+    } else if (doubt != nullptr && !redrive->request->sends_doubtful) {
         leave_unsent(redrive, item, ESKI_LETTER_DOUBTFUL, doubt);
     } else if (uses_original) {
         make_ready(redrive, item, *original, "");
@@ -165,7 +165,7 @@ static bool has_id_of(const struct eski_letter *letter, const struct esk_topic *
 }
 
 /* Returns the topic of the share group that has the letter's topic name or, failing that, its topic
- * id. Returns NULL if there is none. */
+ * id. Returns nullptr if there is none. */
 static const struct esk_topic *find_in_group(const struct eski_redrive *redrive,
                                              const struct eski_letter *letter) {
     const struct esk_group_view *view = &redrive->share_group.view;
@@ -177,11 +177,11 @@ static const struct esk_topic *find_in_group(const struct eski_redrive *redrive,
     for (uint32_t i = 0; i < view->topic_count; i++) {
         const struct esk_topic *topic =
             eski_serving_topic(redrive->shard, esk_slice_text(view->topics[i]));
-        if (topic != NULL && has_id_of(letter, topic)) {
+        if (topic != nullptr && has_id_of(letter, topic)) {
             return topic;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* The rights come first, so that a forged letter reveals nothing about the topic that it names. */
@@ -190,24 +190,24 @@ static void check_letter(struct eski_redrive *redrive, struct eski_page_item *it
     const struct esk_caller *caller = redrive->request->caller;
     const struct esk_topic *topic = eski_serving_topic(redrive->shard, letter->topic);
     const struct esk_topic *of_group = find_in_group(redrive, letter);
-    bool is_replaced = topic != NULL && letter->topic_id.size > 0 && !has_id_of(letter, topic);
-    item->topic = topic != NULL ? topic->topic_id : 0;
+    bool is_replaced = topic != nullptr && letter->topic_id.size > 0 && !has_id_of(letter, topic);
+    item->topic = topic != nullptr ? topic->topic_id : 0;
     if (!esk_caller_may(caller, ESK_ACTION_READ, letter->topic) ||
         !esk_caller_may(caller, ESK_ACTION_WRITE, letter->topic)) {
         leave_unsent(redrive, item, ESKI_LETTER_FORBIDDEN,
                      "you need the rights to read and write that topic");
-    } else if (of_group != NULL && of_group != topic) {
+    } else if (of_group != nullptr && of_group != topic) {
         leave_unsent(redrive, item, ESKI_LETTER_INVALID, "its letter has the id of another topic");
-    } else if (!letter->has_copy && (topic == NULL || is_replaced)) {
+    } else if (!letter->has_copy && (topic == nullptr || is_replaced)) {
         leave_unsent(redrive, item, ESKI_LETTER_JOB_GONE,
                      "its topic was deleted, and its letter has no copy");
-    } else if (topic == NULL || letter->partition >= topic->partition_count) {
+    } else if (topic == nullptr || letter->partition >= topic->partition_count) {
         leave_unsent(redrive, item, ESKI_LETTER_NOT_FOUND,
                      "that partition does not exist; create it");
-    } else if (of_group == NULL && !redrive->request->sends_doubtful) {
+    } else if (of_group == nullptr && !redrive->request->sends_doubtful) {
         leave_unsent(redrive, item, ESKI_LETTER_DOUBTFUL, "the group does not read that topic");
     } else if (is_replaced) {
-        choose_job(redrive, item, NULL);
+        choose_job(redrive, item, nullptr);
     }
 }
 
@@ -236,7 +236,7 @@ static enum esk_err take_originals(struct eski_redrive *redrive, struct eski_pag
             /* A replica that is behind may have served the read, so the job is not given up. */
             leave_unsent(redrive, alike[i], ESKI_LETTER_NOT_FOUND, "the partition ends before it");
         } else {
-            choose_job(redrive, alike[i], found && walk.record_offset == offset ? &walk : NULL);
+            choose_job(redrive, alike[i], found && walk.record_offset == offset ? &walk : nullptr);
         }
     }
     esk_consume_walk_end(&walk);
@@ -255,7 +255,7 @@ static void fail_at(struct eski_redrive *redrive, const struct eski_letter *lett
 static void on_read(struct esk_consume *consume, enum esk_err err) {
     struct eski_redrive *redrive = ESK_CONTAINER(consume, struct eski_redrive, originals);
     struct eski_page_item *first = first_in_state(redrive, ESKI_LETTER_UNREAD);
-    ESK_ASSERT(first != NULL);
+    ESK_ASSERT(first != nullptr);
     if (err == ESK_OK && !eski_redrive_lacks_topic(redrive, consume->topic, first->topic)) {
         err = take_originals(redrive, first, &consume->error);
     }
@@ -296,7 +296,7 @@ static void on_produced(struct esk_produce *produce, enum esk_err err) {
     struct eski_redrive *redrive = ESK_CONTAINER(produce, struct eski_redrive, produce);
     struct eski_page_item *batch[ESKI_REDRIVE_PAGE_LETTERS];
     struct eski_page_item *first = first_in_state(redrive, ESKI_LETTER_SENDING);
-    ESK_ASSERT(first != NULL);
+    ESK_ASSERT(first != nullptr);
     uint32_t count = find_alike(redrive, first, batch);
     for (uint32_t i = 0; i < count; i++) {
         batch[i]->state = err == ESK_OK ? ESKI_LETTER_SENT : ESKI_LETTER_READY;
@@ -319,7 +319,7 @@ static void on_lock_renewed(struct esk_rpc *rpc, enum esk_err err) {
     struct eski_redrive *redrive = ESK_CONTAINER(rpc, struct eski_redrive, lock.rpc);
     struct eski_page_item *alike[ESKI_REDRIVE_PAGE_LETTERS];
     struct eski_page_item *first = first_in_state(redrive, ESKI_LETTER_READY);
-    ESK_ASSERT(first != NULL);
+    ESK_ASSERT(first != nullptr);
     const struct esk_slice name = first->letter.topic;
     if (eski_redrive_fails(redrive, err, &rpc->error) ||
         eski_redrive_lacks_topic(redrive, name, first->topic)) {
@@ -350,14 +350,14 @@ static void on_lock_renewed(struct esk_rpc *rpc, enum esk_err err) {
 
 static void advance(struct eski_redrive *redrive) {
     struct eski_page_item *unread = first_in_state(redrive, ESKI_LETTER_UNREAD);
-    bool has_ready = first_in_state(redrive, ESKI_LETTER_READY) != NULL;
+    bool has_ready = first_in_state(redrive, ESKI_LETTER_READY) != nullptr;
     if (!has_ready) {
         esk_arena_reset(&redrive->jobs);
         redrive->ready_bytes = 0;
     }
-    if (redrive->err != ESK_OK || (unread == NULL && !has_ready)) {
+    if (redrive->err != ESK_OK || (unread == nullptr && !has_ready)) {
         redrive->page_done(redrive);
-    } else if (unread != NULL && redrive->ready_bytes < ESKI_REDRIVE_BYTES) {
+    } else if (unread != nullptr && redrive->ready_bytes < ESKI_REDRIVE_BYTES) {
         read_originals(redrive, unread);
     } else {
         eski_redrive_lock(redrive->shard, &redrive->lock, ESKI_LOCK_RENEW, on_lock_renewed);

@@ -19,10 +19,10 @@ static enum esk_err change_lock(struct eski_lock_call *call, int32_t leader_epoc
     struct esk_map *locks = &call->rpc.server->owned->coordinator->redrive_locks;
     struct lock *lock = esk_map_get(locks, call->group);
     uint64_t now_ns = esk_loop_now_ns(call->rpc.server->loop);
-    bool is_valid = lock != NULL && lock->leader_epoch == leader_epoch;
-    bool is_own = lock != NULL && lock->holder == call->holder;
+    bool is_valid = lock != nullptr && lock->leader_epoch == leader_epoch;
+    bool is_own = lock != nullptr && lock->holder == call->holder;
     if (call->action == ESKI_LOCK_RELEASE) {
-        free(is_own ? esk_map_remove(locks, call->group) : NULL);
+        free(is_own ? esk_map_remove(locks, call->group) : nullptr);
         return ESK_OK;
     }
     if (call->action == ESKI_LOCK_RENEW && !(is_valid && is_own)) {
@@ -33,7 +33,7 @@ static enum esk_err change_lock(struct eski_lock_call *call, int32_t leader_epoc
         return esk_fail(&call->rpc.error, ESK_ERR_CONFLICT,
                         "another redrive of the group is running; try again when it has ended");
     }
-    if (lock == NULL) {
+    if (lock == nullptr) {
         lock = esk_alloc(sizeof *lock);
         esk_map_put(locks, call->group, lock);
     }
@@ -42,7 +42,7 @@ static enum esk_err change_lock(struct eski_lock_call *call, int32_t leader_epoc
 }
 
 static void serve_lock(struct esk_rpc *rpc, struct esk_partition *partition) {
-    int32_t leader_epoch = partition != NULL ? esk_partition_leader_epoch(partition) : -1;
+    int32_t leader_epoch = partition != nullptr ? esk_partition_leader_epoch(partition) : -1;
     esk_rpc_respond(
         rpc, rpc->server->stopping
                  ? eski_explain(ESK_ERR_UNAVAILABLE, &rpc->error)
@@ -80,7 +80,7 @@ void eski_redrive_lock(struct esk_broker_shard *shard, struct eski_lock_call *ca
 void eski_redrive_locks_stop(struct esk_broker_shard *shard) {
     struct esk_map *locks = &shard->owned->coordinator->redrive_locks;
     void *lock;
-    for (size_t position = 0; esk_map_next(locks, &position, NULL, &lock);) {
+    for (size_t position = 0; esk_map_next(locks, &position, nullptr, &lock);) {
         free(lock);
     }
     esk_map_fini(locks);

@@ -23,7 +23,7 @@ static uint32_t setting_of(const struct esk_broker_shard *shard, struct esk_slic
 
 static bool is_chosen(const struct esk_broker_shard *shard, struct esk_slice group,
                       enum esk_group_setting_id id) {
-    return esk_group_setting_text(&shard->catalogue.group_settings, group, id).data != NULL;
+    return esk_group_setting_text(&shard->catalogue.group_settings, group, id).data != nullptr;
 }
 
 struct esk_queue_limits eski_queue_rules(const struct esk_broker_shard *shard,

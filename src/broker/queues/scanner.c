@@ -24,11 +24,11 @@ static bool has_time(const struct eski_scanner *scanner) {
 
 static void add_found(struct esk_buffer *found, uint64_t offset, int64_t due_ms) {
     struct esk_queue_chunk *last =
-        found->size > 0 ? (void *)(found->data + found->size - sizeof *last) : NULL;
+        found->size > 0 ? (void *)(found->data + found->size - sizeof *last) : nullptr;
     const struct esk_queue_chunk chunk = {.base = esk_chunk_base(offset),
                                           .parked = UINT64_C(1) << offset % ESK_CHUNK_OFFSETS,
                                           .earliest_ms = due_ms};
-    if (last != NULL && last->base == chunk.base) {
+    if (last != nullptr && last->base == chunk.base) {
         last->parked |= chunk.parked;
         last->earliest_ms = ESK_MIN(last->earliest_ms, due_ms);
     } else {
@@ -83,7 +83,7 @@ static void on_read(struct esk_consume *consume, enum esk_err err);
 static bool read_on(struct eski_scanner *scanner) {
     const struct esk_queue_scan *scan = current_scan(scanner);
     const struct esk_topic *topic = esk_catalogue_topic(&scanner->shard->catalogue, scan->topic);
-    if (topic == NULL || topic->deleted || scan->partition >= topic->groups.count ||
+    if (topic == nullptr || topic->deleted || scan->partition >= topic->groups.count ||
         esk_broker_leader(scanner->shard, esk_partition_group(&topic->groups, scan->partition)) ==
             0) {
         return false;

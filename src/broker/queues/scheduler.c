@@ -45,7 +45,7 @@ static struct esk_map *schedulers_of(const struct esk_broker_shard *shard) {
     return &shard->owned->coordinator->schedulers;
 }
 
-/* Returns NULL if the scheduler has to end. */
+/* Returns nullptr if the scheduler has to end. */
 static const struct esk_consumer_group_state *state_of(const struct scheduler *scheduler) {
     const struct esk_broker_shard *shard = scheduler->shard;
     const struct esk_consumer_group_state *state =
@@ -53,8 +53,8 @@ static const struct esk_consumer_group_state *state_of(const struct scheduler *s
                 esk_coordinator_term_is_active(shard, scheduler->partition)
             ? esk_offsets_group(shard->owned->offsets[scheduler->partition],
                                 esk_slice_text(scheduler->group))
-            : NULL;
-    return state != NULL && state->is_queue ? state : NULL;
+            : nullptr;
+    return state != nullptr && state->is_queue ? state : nullptr;
 }
 
 /* Returns false if a round has yet to end, which then calls this function again. */
@@ -81,7 +81,7 @@ static void pause_scans(struct scan_loop *scan_loop, uint64_t pause_ms) {
 
 static bool has_parked_jobs(const struct esk_consumer_group_state *state) {
     bool has_jobs = false;
-    for (size_t i = 0; state != NULL && i < state->schedules.count; i++) {
+    for (size_t i = 0; state != nullptr && i < state->schedules.count; i++) {
         has_jobs |= state->schedules.items[i].schedule.parked_count > 0;
     }
     return has_jobs;
@@ -114,7 +114,7 @@ static void end_round(struct scan_loop *scan_loop) {
 
 static void scan_on(struct scan_loop *scan_loop) {
     struct eski_scanner *scanner = &scan_loop->scanner;
-    if (state_of(scan_loop->scheduler) == NULL ||
+    if (state_of(scan_loop->scheduler) == nullptr ||
         scanner->next == scanner->scans.size / sizeof(struct esk_queue_scan)) {
         end_round(scan_loop);
         return;
@@ -146,13 +146,13 @@ static void on_scanned(struct eski_scanner *scanner) {
     eski_queue_call_here(scanner->shard, &scan_loop->call);
 }
 
-/* Returns NULL, without a round, if the scheduler has ended. */
+/* Returns nullptr, without a round, if the scheduler has ended. */
 static const struct esk_consumer_group_state *begin_round(struct scan_loop *scan_loop) {
     const struct esk_consumer_group_state *state = state_of(scan_loop->scheduler);
     scan_loop->is_waiting = false;
-    if (state == NULL) {
+    if (state == nullptr) {
         (void)end_scheduler(scan_loop->scheduler);
-        return NULL;
+        return nullptr;
     }
     scan_loop->is_in_round = true;
     scan_loop->is_behind = false;
@@ -190,7 +190,7 @@ static void plan_reviews(struct scan_loop *scan_loop, struct esk_stored_schedule
 static void begin_review(struct esk_timer *timer) {
     struct scan_loop *scan_loop = ESK_CONTAINER(timer, struct scan_loop, timer);
     const struct esk_consumer_group_state *state = begin_round(scan_loop);
-    if (state == NULL) {
+    if (state == nullptr) {
         return;
     }
     const int64_t now_ms = esk_delays_now_ms(scan_loop->scanner.shard);
@@ -213,7 +213,7 @@ static uint64_t search_start(const struct scheduler *scheduler,
     struct esk_queue_window window = {0};
     uint64_t first = UINT64_MAX;
     if (eski_queue_window_load(state, topic, partition, &rules, &window)) {
-        first = window.schedule.stored == NULL && esk_queue_window_counts(&window).delayed > 0
+        first = window.schedule.stored == nullptr && esk_queue_window_counts(&window).delayed > 0
                     ? esk_queue_window_start(&window)
                     : ESK_MAX(window.next_offset, window.schedule.next.scanned_offset);
     }
@@ -230,7 +230,7 @@ static void plan_search(struct scheduler *scheduler, const struct esk_consumer_g
     struct esk_queue_scan scan = {topic, ends->partition, .log_start = ends->start_offset};
     scan.end = ESK_MIN(ends->offset,
                        scanner->shows_uncommitted ? ends->high_watermark : ends->stable_offset);
-    if (ends->err != ESK_OK || commit == NULL) {
+    if (ends->err != ESK_OK || commit == nullptr) {
         return;
     }
     scan.first = commit->offset < scan.end ? search_start(scheduler, state, topic, ends->partition)
@@ -238,7 +238,7 @@ static void plan_search(struct scheduler *scheduler, const struct esk_consumer_g
     scan.first = ESK_MIN(ESK_MAX(scan.first, scan.log_start), scan.end);
     /* A scan of no offsets still drops the jobs that a trim has removed. */
     if (scan.first < scan.end ||
-        (stored != NULL && esk_queue_schedule_first(&stored->schedule) < scan.log_start)) {
+        (stored != nullptr && esk_queue_schedule_first(&stored->schedule) < scan.log_start)) {
         esk_buffer_append(&scanner->scans, &scan, sizeof scan);
     }
 }
@@ -247,7 +247,7 @@ static void on_ends_known(struct esk_offset_queries *ends) {
     struct scheduler *scheduler = ESK_CONTAINER(ends, struct scheduler, ends);
     const struct esk_consumer_group_state *state = state_of(scheduler);
     const uint64_t *topics = (const void *)scheduler->topics.data;
-    for (size_t i = 0; state != NULL && i < ends->count; i++) {
+    for (size_t i = 0; state != nullptr && i < ends->count; i++) {
         plan_search(scheduler, state, topics[i], &ends->items[i]);
     }
     free(ends->items);
@@ -265,7 +265,7 @@ static void query_ends(struct scheduler *scheduler, const struct esk_consumer_gr
     for (size_t i = 0; i < state->commits.count; i++) {
         const struct esk_committed *commit = &state->commits.items[i];
         const struct esk_topic *topic = esk_catalogue_topic(&shard->catalogue, commit->topic);
-        if (topic != NULL && !topic->deleted && commit->partition < topic->groups.count &&
+        if (topic != nullptr && !topic->deleted && commit->partition < topic->groups.count &&
             esk_broker_leader(shard, esk_partition_group(&topic->groups, commit->partition)) != 0) {
             ends->items[ends->count++] = (struct esk_offset_query){
                 esk_slice_text(topic->name), commit->partition, .kind = ESK_OFFSET_UNDELAYED};
@@ -287,7 +287,8 @@ static void plan_starts(struct eski_scanner *scanner,
     const struct esk_broker_shard *shard = scanner->shard;
     for (struct esk_slice names = esk_awaited_topics(state), name; esk_texts_next(&names, &name);) {
         const struct esk_topic *topic = eski_serving_topic(shard, name);
-        if (topic != NULL && topic->mirror_id == 0 && esk_topic_is_new_to(state, topic->topic_id) &&
+        if (topic != nullptr && topic->mirror_id == 0 &&
+            esk_topic_is_new_to(state, topic->topic_id) &&
             esk_group_setting(&shard->catalogue.group_settings, esk_consumer_group_name(state),
                               ESK_GROUP_SHARE_AUTO_OFFSET_RESET) == ESK_GROUP_START_EARLIEST) {
             const struct esk_queue_scan scan = {topic->topic_id, .starts_topic = true};
@@ -299,7 +300,7 @@ static void plan_starts(struct eski_scanner *scanner,
 static void begin_search(struct esk_timer *timer) {
     struct scan_loop *scan_loop = ESK_CONTAINER(timer, struct scan_loop, timer);
     const struct esk_consumer_group_state *state = begin_round(scan_loop);
-    if (state == NULL) {
+    if (state == nullptr) {
         return;
     }
     struct esk_broker_shard *shard = scan_loop->scanner.shard;
@@ -323,7 +324,7 @@ void eski_scheduler_watch(struct esk_broker_shard *shard, struct esk_slice group
     if (shard->stopping) {
         return;
     }
-    if (scheduler == NULL) {
+    if (scheduler == nullptr) {
         scheduler = esk_alloc_zeroed(1, sizeof *scheduler + group.size + 1);
         memcpy(scheduler->group, group.data, group.size);
         scheduler->shard = shard;
@@ -350,7 +351,7 @@ bool eski_schedulers_end(struct esk_broker_shard *shard, uint32_t partition) {
     size_t count = 0;
     bool is_over = true;
     void *value;
-    for (size_t position = 0; esk_map_next(schedulers, &position, NULL, &value);) {
+    for (size_t position = 0; esk_map_next(schedulers, &position, nullptr, &value);) {
         ending[count] = value;
         count += ending[count]->partition == partition || shard->stopping;
     }

@@ -54,7 +54,7 @@ struct take_job {
     struct esk_offset_queries ends;
     struct esk_queue_call call;
     struct eski_delivery delivery;
-    struct esk_log_watch *watch; /* NULL until the take first waits. */
+    struct esk_log_watch *watch; /* nullptr until the take first waits. */
     struct esk_log_waiter waiter;
     bool may_leave_jobs; /* The take was woken or got jobs, and has not seen that none is left. */
     bool expects_jobs;   /* Jobs may become available without a signal. */
@@ -68,7 +68,7 @@ static void *allocate_items(struct take_job *job, size_t size) {
 }
 
 static void wake_successors(struct take_job *job) {
-    if (job->watch != NULL && job->may_leave_jobs) {
+    if (job->watch != nullptr && job->may_leave_jobs) {
         esk_log_watch_signal(job->watch, SUCCESSORS);
     }
     job->may_leave_jobs = false;
@@ -86,7 +86,7 @@ static void end_take(struct take_job *job, enum esk_err err) {
     eski_operation_end(job->shard);
     esk_arena_fini(&job->arena);
     free(job);
-    take->internal = NULL;
+    take->internal = nullptr;
     take->request.done(&take->request, err);
 }
 
@@ -101,7 +101,7 @@ static void on_pause_over(struct esk_timer *timer) {
         end_take(job, ESK_OK);
         return;
     }
-    esk_counter_add(&esk_watch_clients_of(job->shard)->wakeups, job->watch != NULL);
+    esk_counter_add(&esk_watch_clients_of(job->shard)->wakeups, job->watch != nullptr);
     begin_round(job);
 }
 
@@ -148,7 +148,7 @@ static void plan_poll(struct take_job *job) {
 
 static void await_records(struct take_job *job, uint64_t deadline_ns) {
     job->may_leave_jobs = false;
-    if (job->watch == NULL) {
+    if (job->watch == nullptr) {
         open_watch(job);
         plan_poll(job);
     }
@@ -179,7 +179,7 @@ static uint64_t deadline_of(const struct take_job *job) {
 static uint32_t count_partitions(const struct take_job *job) {
     const struct esk_topic *topic =
         esk_catalogue_topic(&job->shard->catalogue, job->take->items[0].topic_id);
-    return topic != NULL ? topic->partition_count : 0;
+    return topic != nullptr ? topic->partition_count : 0;
 }
 
 static void end_round(struct take_job *job) {
@@ -201,7 +201,7 @@ static void end_round(struct take_job *job) {
     }
     job->searches_start = lacks_start;
     job->may_leave_jobs |= has_failed || is_outdated || job->delivery.has_corrections;
-    if (job->watch != NULL) {
+    if (job->watch != nullptr) {
         plan_poll(job);
     }
     if (take->records.size == 0) {
@@ -389,7 +389,7 @@ static bool may_combine_acks(const struct take_job *job) {
     for (size_t i = 0; i < job->take->count; i++) {
         const struct esk_queue_take_item *item = &job->take->items[i];
         const struct esk_topic *topic = esk_catalogue_topic(&job->shard->catalogue, item->topic_id);
-        if (item->err == ESK_OK && topic != NULL &&
+        if (item->err == ESK_OK && topic != nullptr &&
             esk_broker_leader(job->shard, esk_partition_group(&topic->groups, item->partition)) !=
                 esk_broker_node(job->shard)) {
             return false;

@@ -34,7 +34,7 @@ struct esk_queue_take {
     int64_t start;
     bool shows_uncommitted;
     uint8_t kafka_defaults; /* As in struct esk_queue_call. */
-    /* Appends the walk's current record to `records`. If NULL, record batches are appended. */
+    /* Appends the walk's current record to `records`. If nullptr, record batches are appended. */
     void (*render)(struct esk_queue_take *take, const struct esk_consume_walk *walk,
                    uint8_t deliveries);
     struct esk_queue_take_item *items;

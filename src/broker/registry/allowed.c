@@ -44,7 +44,7 @@ static bool may_end_in_record_name(const struct esk_subject *subject, const char
     const char *last = strrchr(subject->name, '-');
     return subject->name_size > strlen(prefix) &&
            strncmp(subject->name, prefix, strlen(prefix)) == 0 &&
-           (*prefix != '\0' || last == NULL ||
+           (*prefix != '\0' || last == nullptr ||
             (strcmp(last, "-value") != 0 && strcmp(last, "-key") != 0));
 }
 
@@ -60,11 +60,11 @@ static struct eski_allowed_schemas *create(struct esk_broker_shard *shard, const
     allowed->prefix = esk_text_format("%s", prefix);
     esk_map_init(&allowed->versions);
     esk_arena_init(&allowed->arena, 0);
-    if (!needs_record_name && only != NULL) {
+    if (!needs_record_name && only != nullptr) {
         add_subject(shard, allowed, only);
     }
     for (size_t at = 0;
-         needs_record_name && esk_map_next(&schemas->subjects, &at, NULL, &subject);) {
+         needs_record_name && esk_map_next(&schemas->subjects, &at, nullptr, &subject);) {
         if (may_end_in_record_name(subject, prefix)) {
             add_subject(shard, allowed, subject);
         }
@@ -86,7 +86,7 @@ struct eski_allowed_schemas *eski_allowed_schemas_acquire(struct esk_broker_shar
     }
     struct eski_allowed_schemas *allowed =
         esk_map_get(&eski_codec_cache_of(shard, false)->allowed, esk_slice_text(prefix));
-    if (allowed == NULL) {
+    if (allowed == nullptr) {
         (void)eski_codec_cache_of(shard, true);
         allowed =
             create(shard, prefix, strategy != ESKI_BY_TOPIC); /* This may replace the cache. */
@@ -100,11 +100,11 @@ struct eski_allowed_schemas *eski_allowed_schemas_acquire(struct esk_broker_shar
 
 void eski_allowed_schemas_release(struct eski_allowed_schemas *allowed) {
     void *first;
-    if (allowed == NULL || atomic_fetch_sub(&allowed->references, 1) > 1) {
+    if (allowed == nullptr || atomic_fetch_sub(&allowed->references, 1) > 1) {
         return;
     }
-    for (size_t at = 0; esk_map_next(&allowed->versions, &at, NULL, &first);) {
-        for (const struct eski_allowed_version *each = first; each != NULL; each = each->next) {
+    for (size_t at = 0; esk_map_next(&allowed->versions, &at, nullptr, &first);) {
+        for (const struct eski_allowed_version *each = first; each != nullptr; each = each->next) {
             eski_shared_schema_release(each->schema);
         }
     }

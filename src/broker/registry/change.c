@@ -61,12 +61,12 @@ static enum esk_err check_referrer(struct esk_schema_operation *operation,
                                    const struct esk_schemas *schemas,
                                    const struct esk_schema *schema, struct esk_error *error) {
     const struct esk_schema *referrer = esk_schemas_referrer(
-        schemas, schema, operation->permanent, operation->all_versions ? schema->subject : NULL);
-    if (referrer == NULL) {
+        schemas, schema, operation->permanent, operation->all_versions ? schema->subject : nullptr);
+    if (referrer == nullptr) {
         return ESK_OK;
     }
     operation->fault = ESK_SCHEMA_FAULT_REFERRED_TO;
-    if (operation->caller != NULL &&
+    if (operation->caller != nullptr &&
         !esk_caller_may_read_subject(
             operation->caller, esk_slice(referrer->subject->name, referrer->subject->name_size))) {
         return esk_fail(error, ESK_ERR_CONFLICT,
@@ -106,7 +106,7 @@ static enum esk_err decide_one(struct esk_schema_operation *operation,
                                struct esk_error *error) {
     bool any = operation->against != 0;
     const struct esk_schema *schema = esk_subject_version(subject, operation->against, any);
-    if (schema == NULL) {
+    if (schema == nullptr) {
         return report_fault(operation, ESK_SCHEMA_FAULT_NO_VERSION, operation->against, error);
     }
     if (schema->is_deleted != operation->permanent) {
@@ -125,7 +125,7 @@ static enum esk_err decide_deletion(struct esk_change *change,
     struct esk_schema_operation *operation = operation_of(change);
     const struct esk_schemas *schemas = &catalogue->schemas;
     const struct esk_subject *subject = esk_schemas_subject(schemas, operation->subject);
-    if (subject == NULL || subject->count == 0) {
+    if (subject == nullptr || subject->count == 0) {
         return report_fault(operation, ESK_SCHEMA_FAULT_NO_SUBJECT, 0, error);
     }
     if (esk_schema_mode_is_read_only(esk_schemas_settings(schemas, subject).mode)) {
@@ -151,7 +151,7 @@ static enum esk_err decide_deletion(struct esk_change *change,
 static enum esk_err check_import(struct esk_schema_operation *operation,
                                  const struct esk_schemas *schemas,
                                  const struct esk_subject *subject, struct esk_error *error) {
-    bool has_schemas = subject != NULL && subject->live_count > 0;
+    bool has_schemas = subject != nullptr && subject->live_count > 0;
     for (struct esk_link *at = schemas->versions.next;
          operation->subject.size == 0 && !has_schemas && at != &schemas->versions; at = at->next) {
         has_schemas = !ESK_CONTAINER(at, struct esk_schema, link)->is_deleted;
@@ -167,10 +167,10 @@ static enum esk_err check_import(struct esk_schema_operation *operation,
 static enum esk_err check_alias(struct esk_schema_operation *operation,
                                 const struct esk_subject *subject, struct esk_error *error) {
     const char *reason = operation->subject.size == 0 ? "only a subject can be an alias"
-                         : subject != NULL && subject->live_count > 0
+                         : subject != nullptr && subject->live_count > 0
                              ? "an alias would hide the subject's versions; delete them first"
-                             : NULL;
-    if (reason == NULL) {
+                             : nullptr;
+    if (reason == nullptr) {
         return ESK_OK;
     }
     operation->fault = ESK_SCHEMA_FAULT_NOT_PERMITTED;
@@ -186,11 +186,11 @@ static enum esk_err decide_settings(struct esk_change *change,
     struct esk_schema_settings own = {0};
     if (operation->subject.size == 0) {
         own = schemas->settings;
-    } else if (subject != NULL) {
+    } else if (subject != nullptr) {
         own = subject->settings;
     }
     operation->before = own;
-    operation->before.alias = esk_slice(NULL, 0);
+    operation->before.alias = esk_slice(nullptr, 0);
     operation->had_alias = own.alias.size > 0;
     if (operation->set.alias.size > 0 && check_alias(operation, subject, error) != ESK_OK) {
         return error->code;
@@ -203,7 +203,7 @@ static enum esk_err decide_settings(struct esk_change *change,
         .level = operation->clear.level ? 0 : own.level,
         .mode = operation->clear.mode ? 0 : own.mode,
         .normalize = operation->clear.normalize ? 0 : own.normalize,
-        .alias = operation->clears_alias ? esk_slice(NULL, 0) : own.alias,
+        .alias = operation->clears_alias ? esk_slice(nullptr, 0) : own.alias,
     };
     now.level = operation->set.level ? operation->set.level : now.level;
     now.mode = operation->set.mode ? operation->set.mode : now.mode;

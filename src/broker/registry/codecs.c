@@ -13,7 +13,7 @@
 #define SCHEMA_BYTES_MIN 8192
 
 struct compiled {
-    struct esk_schema_codec *codec; /* NULL if compiling failed. */
+    struct esk_schema_codec *codec; /* nullptr if compiling failed. */
     struct esk_error error;
 };
 
@@ -32,7 +32,7 @@ static struct esk_block *block_of(struct esk_slice text) {
 }
 
 static void destroy_compiled(struct compiled *compiled) {
-    if (compiled != NULL) {
+    if (compiled != nullptr) {
         esk_schema_codec_destroy(compiled->codec);
         free(compiled);
     }
@@ -56,7 +56,7 @@ static struct eski_shared_schema *share(const struct esk_schemas *schemas,
     struct esk_schema_reference *imports;
     size_t count;
     /* A referenced version cannot be removed. Without it, the codec would name the missing type. */
-    (void)esk_schemas_resolve(schemas, version->type, version->links, &imports, &count, NULL);
+    (void)esk_schemas_resolve(schemas, version->type, version->links, &imports, &count, nullptr);
     struct eski_shared_schema *schema =
         esk_alloc_zeroed(1, sizeof *schema + count * sizeof *imports);
     atomic_init(&schema->references, 1);
@@ -79,7 +79,7 @@ struct eski_shared_schema *eski_shared_schema_acquire(struct esk_broker_shard *s
                                                       const struct esk_schema *version) {
     struct eski_shared_schema *schema =
         esk_u64_map_get(&eski_codec_cache_of(shard, false)->schemas, (uintptr_t)version->text);
-    if (schema == NULL) {
+    if (schema == nullptr) {
         struct eski_codec_cache *cache = eski_codec_cache_of(shard, true);
         schema = share(&shard->catalogue.schemas, version, &cache->bytes);
         esk_u64_map_put(&cache->schemas, (uintptr_t)version->text, schema);
@@ -91,7 +91,7 @@ struct eski_shared_schema *eski_shared_schema_acquire(struct esk_broker_shard *s
 const struct esk_schema_codec *eski_shared_schema_codec(struct eski_shared_schema *schema,
                                                         struct esk_error *error) {
     struct compiled *compiled = atomic_load(&schema->compiled);
-    if (compiled == NULL) {
+    if (compiled == nullptr) {
         const struct esk_schema_source source = {esk_slice(schema->text->data, schema->text->size),
                                                  schema->imports, schema->import_count};
         struct compiled *own = esk_alloc_zeroed(1, sizeof *own);
@@ -102,7 +102,7 @@ const struct esk_schema_codec *eski_shared_schema_codec(struct eski_shared_schem
             destroy_compiled(own);
         }
     }
-    if (compiled->codec == NULL) {
+    if (compiled->codec == nullptr) {
         (void)esk_fail(error, ESK_ERR_SCHEMA_VIOLATION, "the schema cannot be used: %.400s",
                        compiled->error.text);
     }
@@ -118,7 +118,7 @@ static void destroy_cache(struct esk_schemas_cache *base) {
     for (size_t at = 0; esk_u64_map_next(&cache->schemas, &at, &key, &value);) {
         eski_shared_schema_release(value);
     }
-    for (size_t at = 0; esk_map_next(&cache->allowed, &at, NULL, &value);) {
+    for (size_t at = 0; esk_map_next(&cache->allowed, &at, nullptr, &value);) {
         eski_allowed_schemas_release(value);
     }
     esk_u64_map_fini(&cache->schemas);
@@ -128,12 +128,12 @@ static void destroy_cache(struct esk_schemas_cache *base) {
 
 struct eski_codec_cache *eski_codec_cache_of(struct esk_broker_shard *shard, bool makes_room) {
     struct esk_schemas *schemas = &shard->catalogue.schemas;
-    if (makes_room && schemas->cache != NULL &&
+    if (makes_room && schemas->cache != nullptr &&
         ESK_CONTAINER(schemas->cache, struct eski_codec_cache, base)->bytes >
             shard->broker->budgets.codec_bytes) {
         esk_schemas_drop_cache(schemas);
     }
-    if (schemas->cache == NULL) {
+    if (schemas->cache == nullptr) {
         struct eski_codec_cache *cache = esk_alloc_zeroed(1, sizeof *cache);
         cache->base.destroy = destroy_cache;
         esk_u64_map_init(&cache->schemas);

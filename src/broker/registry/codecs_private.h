@@ -24,12 +24,12 @@ struct eski_shared_schema;
 struct eski_shared_schema *eski_shared_schema_acquire(struct esk_broker_shard *shard,
                                                       const struct esk_schema *version);
 void eski_shared_schema_release(struct eski_shared_schema *schema);
-/* Returns the codec, which the first call compiles. Returns NULL with ESK_ERR_SCHEMA_VIOLATION in
- * *error if the schema cannot be compiled. */
+/* Returns the codec, which the first call compiles. Returns nullptr with ESK_ERR_SCHEMA_VIOLATION
+ * in *error if the schema cannot be compiled. */
 const struct esk_schema_codec *eski_shared_schema_codec(struct eski_shared_schema *schema,
                                                         struct esk_error *error);
 
-/* Returns the subject TOPIC-key or TOPIC-value, or NULL. */
+/* Returns the subject TOPIC-key or TOPIC-value, or nullptr. */
 const struct esk_subject *eski_topic_subject(const struct esk_broker_shard *shard,
                                              struct esk_slice topic, bool is_key);
 
@@ -58,4 +58,4 @@ struct eski_allowed_schemas *eski_allowed_schemas_acquire(struct esk_broker_shar
                                                           struct esk_slice topic,
                                                           enum eski_subject_strategy strategy,
                                                           bool is_key);
-void eski_allowed_schemas_release(struct eski_allowed_schemas *allowed); /* Accepts NULL. */
+void eski_allowed_schemas_release(struct eski_allowed_schemas *allowed); /* Accepts nullptr. */

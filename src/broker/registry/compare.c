@@ -70,10 +70,10 @@ static enum esk_err collect_older(struct esk_schema_operation *operation,
     struct eski_schema_work *work = operation->work;
     if (operation->act == ESK_SCHEMA_CHECK && !operation->all_versions) {
         const struct esk_schema *one = esk_subject_version(subject, operation->against, false);
-        if (one != NULL) {
+        if (one != nullptr) {
             add(&work->older, schemas, (struct esk_schema *)one);
         } else if (operation->against > 0) {
-            operation->fault = subject != NULL && subject->live_count > 0
+            operation->fault = subject != nullptr && subject->live_count > 0
                                    ? ESK_SCHEMA_FAULT_NO_VERSION
                                    : ESK_SCHEMA_FAULT_NO_SUBJECT;
             return esk_fail(&operation->error, ESK_ERR_NOT_FOUND,
@@ -84,7 +84,7 @@ static enum esk_err collect_older(struct esk_schema_operation *operation,
         return ESK_OK;
     }
     bool is_all = is_transitive(work->settings.level);
-    for (uint32_t i = subject != NULL ? subject->count : 0;
+    for (uint32_t i = subject != nullptr ? subject->count : 0;
          i-- > 0 && (is_all || work->older.count == 0);) {
         if (!subject->versions[i]->is_deleted) {
             add(&work->older, schemas, subject->versions[i]);
@@ -116,13 +116,13 @@ static void collect_others(struct esk_schema_operation *operation) {
     struct eski_schema_work *work = operation->work;
     const uint64_t fingerprints[] = {work->fingerprint, 0};
     const struct esk_schema *wanted = esk_schemas_find(schemas, operation->wanted_id);
-    work->was_id_taken = wanted != NULL;
-    if (wanted != NULL && may_be_same(operation, wanted)) {
+    work->was_id_taken = wanted != nullptr;
+    if (wanted != nullptr && may_be_same(operation, wanted)) {
         add(&work->others, schemas, (struct esk_schema *)wanted);
     }
     for (size_t i = 0; i < 2 && !imports_id(operation); i++) {
         const struct esk_schema_id *id = esk_schemas_with_fingerprint(schemas, fingerprints[i]);
-        for (; id != NULL; id = id->next_with_fingerprint) {
+        for (; id != nullptr; id = id->next_with_fingerprint) {
             if (may_be_same(operation, id->first) && is_of_its_size(operation, id->first)) {
                 add(&work->others, schemas, id->first);
             }
@@ -140,7 +140,7 @@ static bool may_be_inlined(const struct esk_schema_operation *operation,
     return takes_any && operation->type == ESK_SCHEMA_AVRO && schema->type == ESK_SCHEMA_AVRO &&
            operation->links.size == 0 && schema->links.size > 0 &&
            esk_broker_schema_check_links(operation->shard, operation->caller, schema->links,
-                                         NULL) == ESK_OK;
+                                         nullptr) == ESK_OK;
 }
 
 /* Returns whether the new text may be a conversion of a stored descriptor that is not the same
@@ -165,7 +165,7 @@ static void collect_own(struct esk_schema_operation *operation, const struct esk
     struct eski_readable_cache known = {0};
     bool newest_only =
         operation->act == ESK_SCHEMA_REGISTER && !operation->any_version && !is_import(operation);
-    for (uint32_t i = subject != NULL ? subject->count : 0; i-- > 0;) {
+    for (uint32_t i = subject != nullptr ? subject->count : 0; i-- > 0;) {
         struct esk_schema *schema = subject->versions[i];
         /* A repeated import finds its version even if that version has since been deleted, unless
          * it replaces that version. */
@@ -207,8 +207,8 @@ enum esk_err eski_schema_collect(struct esk_schema_operation *operation) {
     eski_schema_candidates_clear(&work->others);
     eski_schema_candidates_clear(&work->older);
     work->settings = eski_schema_settings_for(operation, schemas, subject);
-    work->newest = newest != NULL ? newest->version : 0;
-    work->live_count = subject != NULL ? subject->live_count : 0;
+    work->newest = newest != nullptr ? newest->version : 0;
+    work->live_count = subject != nullptr ? subject->live_count : 0;
     work->next_id = schemas->next_id;
     if (operation->act != ESK_SCHEMA_CHECK) {
         collect_own(operation, subject);
@@ -246,14 +246,14 @@ static bool have_same_targets(struct esk_slice ours, struct esk_slice theirs) {
     bool is_same = true;
     esk_map_init(&by_name);
     for (struct esk_slice at = ours, rest = ours; esk_schema_link_next(&rest, &link); at = rest) {
-        if (esk_map_get(&by_name, link.name) == NULL) {
+        if (esk_map_get(&by_name, link.name) == nullptr) {
             esk_map_put(&by_name, link.name, (void *)at.data);
         }
     }
     while (is_same && esk_schema_link_next(&theirs, &link)) {
         const uint8_t *at = esk_map_remove(&by_name, link.name);
         struct esk_slice rest =
-            esk_slice(at, at != NULL ? ours.size - (size_t)(at - ours.data) : 0);
+            esk_slice(at, at != nullptr ? ours.size - (size_t)(at - ours.data) : 0);
         is_same = !esk_schema_link_next(&rest, &own) ||
                   (own.version == link.version && esk_slice_equal(own.subject, link.subject));
     }
@@ -281,7 +281,7 @@ static enum likeness likeness_of(const struct esk_schema_operation *operation,
     }
     /* A text that an older release accepted may be invalid now; it then equals no other schema. */
     bool is_schema =
-        esk_schema_identify(schema->type, source_of(candidate), true, &identity, NULL) == ESK_OK;
+        esk_schema_identify(schema->type, source_of(candidate), true, &identity, nullptr) == ESK_OK;
     schema->fingerprint = is_schema ? eski_schema_fingerprint(&identity) : 1;
     if (is_schema && is_equal(&identity.canonical, &work->identity.canonical)) {
         likeness = is_equal(&identity.details, &work->identity.details) ? SAME : EQUIVALENT;
@@ -295,18 +295,19 @@ static enum likeness likeness_of(const struct esk_schema_operation *operation,
     return likeness == SAME && has_same_bytes(operation, schema) ? IDENTICAL : likeness;
 }
 
-/* Returns the candidate that is most like the new schema, and at least as much as `least`, or NULL.
- * After an import one schema may have several ids; the id that the request specifies is preferred.
+/* Returns the candidate that is most like the new schema, and at least as much as `least`, or
+ * nullptr. After an import one schema may have several ids; the id that the request specifies is
+ * preferred.
  */
 static const struct esk_schema *find_like(const struct esk_schema_operation *operation,
                                           const struct eski_schema_candidates *candidates,
                                           enum likeness least) {
-    const struct esk_schema *found = NULL;
+    const struct esk_schema *found = nullptr;
     enum likeness best = DIFFERENT;
     for (size_t i = 0; i < candidates->count; i++) {
         const struct esk_schema *schema = candidates->list[i].schema;
         bool is_preferred =
-            found != NULL && schema->id == operation->wanted_id && found->id != schema->id;
+            found != nullptr && schema->id == operation->wanted_id && found->id != schema->id;
         bool may_be_better = best < SAME || (best == SAME && has_same_bytes(operation, schema) &&
                                              found->id != operation->wanted_id);
         enum likeness likeness = may_be_better || is_preferred
@@ -349,7 +350,7 @@ static bool is_form_of(const struct esk_schema_operation *operation,
     return is_form;
 }
 
-/* Returns the newest version of which the registry returns the new schema as a form, or NULL. */
+/* Returns the newest version of which the registry returns the new schema as a form, or nullptr. */
 static const struct esk_schema *find_converted(const struct esk_schema_operation *operation,
                                                enum likeness least) {
     const struct eski_schema_candidates *all = &operation->work->converted;
@@ -363,7 +364,7 @@ static const struct esk_schema *find_converted(const struct esk_schema_operation
             return candidate->schema;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static enum esk_err backward(const struct esk_schema_operation *operation,
@@ -441,12 +442,12 @@ void eski_schema_compare(struct esk_schema_operation *operation) {
         operation->act == ESK_SCHEMA_LOOK_UP || esk_schema_mode_is_read_only(work->settings.mode);
     enum likeness least = only_finds ? EQUIVALENT : SAME;
     work->match = find_like(operation, &work->own, least);
-    work->match = work->match != NULL ? work->match : find_converted(operation, least);
-    if (work->match == NULL && work->flaw.code != ESK_OK && !is_import(operation)) {
+    work->match = work->match != nullptr ? work->match : find_converted(operation, least);
+    if (work->match == nullptr && work->flaw.code != ESK_OK && !is_import(operation)) {
         operation->error = work->flaw;
         work->err = work->flaw.code;
     }
-    if (work->match != NULL || operation->act == ESK_SCHEMA_LOOK_UP) {
+    if (work->match != nullptr || operation->act == ESK_SCHEMA_LOOK_UP) {
         return;
     }
     for (size_t i = 0; i < work->older.count && work->err == ESK_OK; i++) {
@@ -457,6 +458,6 @@ void eski_schema_compare(struct esk_schema_operation *operation) {
         bool may_differ = imports_id(operation) && operation->type == ESK_SCHEMA_AVRO;
         const struct esk_schema *same =
             find_like(operation, &work->others, may_differ ? EQUIVALENT : SAME);
-        work->same_id = same != NULL ? same->id : 0;
+        work->same_id = same != nullptr ? same->id : 0;
     }
 }

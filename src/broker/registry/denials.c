@@ -30,8 +30,8 @@ static bool reaches_denied_subject(const struct esk_schemas *schemas,
             is_denied = follows_topics
                             ? esk_authorize_subject(caller, link.subject) == ESK_RULE_DENY
                             : esk_caller_is_denied_subject_itself(caller, link.subject);
-            if (schema != NULL && schema->links.size > 0 &&
-                esk_map_put(&seen, schema->links, &seen) == NULL) {
+            if (schema != nullptr && schema->links.size > 0 &&
+                esk_map_put(&seen, schema->links, &seen) == nullptr) {
                 esk_buffer_append(&queue, &schema->links, sizeof schema->links);
             }
         }
@@ -69,7 +69,7 @@ enum esk_err eski_schema_check_references(struct esk_schema_operation *operation
     enum esk_err err = eski_schema_check_denials(operation, operation->links);
     /* Alter on the cluster permits every registration that no DENY forbids. */
     if (err != ESK_OK || (operation->act == ESK_SCHEMA_REGISTER &&
-                          esk_authorize_cluster(caller, ESK_ACL_ALTER, NULL) == ESK_OK)) {
+                          esk_authorize_cluster(caller, ESK_ACL_ALTER, nullptr) == ESK_OK)) {
         return err;
     }
     const struct esk_schemas *schemas = &operation->shard->catalogue.schemas;
@@ -79,8 +79,8 @@ enum esk_err eski_schema_check_references(struct esk_schema_operation *operation
     while (err == ESK_OK && esk_schema_link_next(&links, &link)) {
         const struct esk_schema *schema =
             esk_subject_version(esk_schemas_subject(schemas, link.subject), link.version, true);
-        if (schema != NULL ? !eski_schema_is_readable(schemas, caller, schema, &known)
-                           : !esk_caller_may_read_subject(caller, link.subject)) {
+        if (schema != nullptr ? !eski_schema_is_readable(schemas, caller, schema, &known)
+                              : !esk_caller_may_read_subject(caller, link.subject)) {
             err = esk_fail(&operation->error, ESK_ERR_FORBIDDEN,
                            "the user needs a grant or an ACL to read the referenced subject '%.*s'",
                            (int)link.subject.size, (const char *)link.subject.data);

@@ -32,7 +32,8 @@ static enum esk_err number_import(struct esk_schema_operation *operation,
                              esk_fail(error, ESK_ERR_FORBIDDEN,
                                       "the subject is in IMPORT mode, where a schema needs an id"));
     }
-    if (operation->work->same_id == 0 && esk_schemas_find(schemas, operation->wanted_id) != NULL) {
+    if (operation->work->same_id == 0 &&
+        esk_schemas_find(schemas, operation->wanted_id) != nullptr) {
         return not_permitted(operation,
                              esk_fail(error, ESK_ERR_FORBIDDEN, "id %u belongs to another schema",
                                       operation->wanted_id));
@@ -43,7 +44,7 @@ static enum esk_err number_import(struct esk_schema_operation *operation,
         operation->id = ESK_MAX(operation->id, operation->id_min);
     }
     operation->version = operation->wanted_version ? operation->wanted_version : operation->version;
-    if (esk_subject_version(subject, operation->version, true) != NULL) {
+    if (esk_subject_version(subject, operation->version, true) != nullptr) {
         return not_permitted(operation,
                              esk_fail(error, ESK_ERR_FORBIDDEN,
                                       "the subject already has a version %u", operation->version));
@@ -60,7 +61,7 @@ bool eski_schema_is_replaced(const struct esk_schema_operation *operation,
         }
     }
     return operation->may_replace && operation->wanted_id != 0 && old->is_deleted &&
-           esk_schemas_referrer(schemas, old, true, NULL) == NULL;
+           esk_schemas_referrer(schemas, old, true, nullptr) == nullptr;
 }
 
 bool eski_schema_makes_room(const struct esk_schema_operation *operation,
@@ -68,9 +69,9 @@ bool eski_schema_makes_room(const struct esk_schema_operation *operation,
     const struct esk_schema *old = esk_subject_version(
         esk_schemas_subject(schemas, operation->subject), operation->wanted_version, true);
     bool is_id_free =
-        operation->work->same_id != 0 || esk_schemas_find(schemas, operation->wanted_id) == NULL;
+        operation->work->same_id != 0 || esk_schemas_find(schemas, operation->wanted_id) == nullptr;
     if (operation->work->settings.mode != ESK_SCHEMA_MODE_IMPORT ||
-        operation->wanted_version == 0 || !is_id_free || old == NULL ||
+        operation->wanted_version == 0 || !is_id_free || old == nullptr ||
         !eski_schema_is_replaced(operation, schemas, old)) {
         return false;
     }
@@ -99,8 +100,8 @@ static enum esk_err check_unreserved(struct esk_schema_operation *operation,
         operation->wanted_id != 0 && operation->work->same_id == 0 &&
                 esk_schemas_settings(&catalogue->schemas, subject).mode != ESK_SCHEMA_MODE_IMPORT
             ? esk_catalogue_topic_with_foreign_ids(catalogue)
-            : NULL;
-    return topic == NULL
+            : nullptr;
+    return topic == nullptr
                ? ESK_OK
                : not_permitted(operation,
                                esk_fail(error, ESK_ERR_FORBIDDEN,
@@ -118,7 +119,7 @@ enum esk_err eski_schema_number_version(struct esk_schema_operation *operation,
     enum esk_err err;
     operation->id = operation->work->same_id > 0 ? operation->work->same_id
                                                  : esk_catalogue_next_schema_id(catalogue);
-    operation->version = last != NULL ? last->version + 1 : 1;
+    operation->version = last != nullptr ? last->version + 1 : 1;
     if (operation->work->settings.mode == ESK_SCHEMA_MODE_IMPORT) {
         err = check_unreserved(operation, catalogue, subject, error);
         err = err ? err : number_import(operation, schemas, subject, error);

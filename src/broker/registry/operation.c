@@ -16,7 +16,7 @@ void eski_schema_finish(struct esk_schema_operation *operation, enum esk_err err
     esk_schema_identity_fini(&work->identity);
     free(work->references);
     free(work);
-    operation->work = NULL;
+    operation->work = nullptr;
     if (--readers->count == 0) {
         readers->idle(readers);
     }

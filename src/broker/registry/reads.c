@@ -19,11 +19,11 @@ void eski_schema_view(const struct esk_schema *schema, const struct esk_schemas 
 }
 
 bool esk_broker_schema_next(struct esk_schema_view *view) {
-    const struct esk_schema *next = view->schema != NULL ? view->schema->next_same : NULL;
-    if (next != NULL) {
+    const struct esk_schema *next = view->schema != nullptr ? view->schema->next_same : nullptr;
+    if (next != nullptr) {
         eski_schema_view(next, ESK_CONTAINER(view->readers, struct esk_schemas, readers), view);
     }
-    return next != NULL;
+    return next != nullptr;
 }
 
 enum esk_err esk_broker_schema_references(const struct esk_schema_view *view,
@@ -38,10 +38,10 @@ bool esk_broker_schema_version_any(const struct esk_broker_shard *shard, struct 
     const struct esk_schemas *schemas = &shard->catalogue.schemas;
     const struct esk_schema *schema =
         esk_subject_version(esk_schemas_subject(schemas, subject), version, true);
-    if (schema != NULL) {
+    if (schema != nullptr) {
         eski_schema_view(schema, schemas, view);
     }
-    return schema != NULL;
+    return schema != nullptr;
 }
 
 void esk_broker_schema_each(const struct esk_broker_shard *shard, struct esk_slice name,
@@ -49,7 +49,7 @@ void esk_broker_schema_each(const struct esk_broker_shard *shard, struct esk_sli
                             void *context) {
     const struct esk_schemas *schemas = &shard->catalogue.schemas;
     const struct esk_subject *subject = esk_schemas_subject(schemas, name);
-    for (uint32_t i = 0; subject != NULL && i < subject->count; i++) {
+    for (uint32_t i = 0; subject != nullptr && i < subject->count; i++) {
         struct esk_schema_view view;
         eski_schema_view(subject->versions[i], schemas, &view);
         visit(context, &view);
@@ -65,5 +65,5 @@ struct esk_schema_settings esk_broker_schema_settings(const struct esk_broker_sh
     if (name.size == 0) {
         return schemas->settings;
     }
-    return subject != NULL ? subject->settings : (struct esk_schema_settings){0};
+    return subject != nullptr ? subject->settings : (struct esk_schema_settings){0};
 }

@@ -27,23 +27,24 @@ bool esk_schema_is_expected(struct esk_broker_shard *shard, struct esk_slice top
 /* A topic's settings, and the schemas that they allowed when the validator was acquired. */
 struct esk_schema_validator;
 
-/* Returns the topic's validator, or NULL if validation is off. Call it in the loop. Any thread may
- * use and release the result. */
+/* Returns the topic's validator, or nullptr if validation is off. Call it in the loop. Any thread
+ * may use and release the result. */
 struct esk_schema_validator *esk_schema_validator_acquire(struct esk_broker_shard *shard,
                                                           struct esk_slice topic,
                                                           const struct esk_topic_config *config);
-void esk_schema_validator_release(struct esk_schema_validator *validator); /* Accepts NULL. */
-/* Returns whether a check without a workspace is incomplete. Accepts NULL. */
+void esk_schema_validator_release(struct esk_schema_validator *validator); /* Accepts nullptr. */
+/* Returns whether a check without a workspace is incomplete. Accepts nullptr. */
 bool esk_schema_validator_needs_helper(const struct esk_schema_validator *validator);
 /* Returns whether every record without headers passes if its value begins with this id. */
 bool esk_schema_validator_accepts_id(const struct esk_schema_validator *validator, uint32_t id);
 /* Checks that a key or value is null or names an allowed schema. With a workspace, which only a
  * helper thread may pass, also checks the record's name and the payload as the settings require.
- * Returns ESK_ERR_SCHEMA_VIOLATION with the reason. `error` may be NULL. */
+ * Returns ESK_ERR_SCHEMA_VIOLATION with the reason. `error` may be nullptr. */
 enum esk_err esk_schema_validator_check(const struct esk_schema_validator *validator,
                                         struct esk_schema_workspace *workspace,
                                         struct esk_schema_part part, struct esk_error *error);
-/* Checks both parts. Returns "key" or "value" with the reason in *error, or NULL if both pass. */
+/* Checks both parts. Returns "key" or "value" with the reason in *error, or nullptr if both pass.
+ */
 const char *esk_schema_validator_refused_part(const struct esk_schema_validator *validator,
                                               struct esk_schema_workspace *workspace,
                                               const struct esk_record *record,

@@ -12,16 +12,16 @@ bool eski_schema_queue_retry(struct esk_schema_operation *operation) {
     struct esk_schema_operation *last =
         esk_map_put(&operation->shard->schema_retries, operation->subject, operation);
     operation->work->is_queued = true;
-    if (last != NULL) {
+    if (last != nullptr) {
         last->work->next_retry = operation;
     }
-    return last == NULL;
+    return last == nullptr;
 }
 
 void eski_schema_dequeue_retry(struct esk_schema_operation *operation) {
     struct esk_map *queues = &operation->shard->schema_retries;
     struct esk_schema_operation *next = operation->work->next_retry;
-    if (next != NULL) {
+    if (next != nullptr) {
         eski_post(next->shard, &next->mail, next->mail.run);
     } else if (operation->work->is_queued) {
         esk_map_remove(queues, operation->subject);

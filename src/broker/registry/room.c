@@ -39,7 +39,7 @@ enum esk_err eski_schema_check_room(const struct esk_schema_operation *operation
             "the schema registry is full: it holds %u MiB; permanently delete unused versions",
             ESK_SCHEMAS_BYTES_MAX >> 20);
     }
-    if (caller != NULL && esk_authorize_cluster(caller, ESK_ACL_ALTER, NULL) != ESK_OK &&
+    if (caller != nullptr && esk_authorize_cluster(caller, ESK_ACL_ALTER, nullptr) != ESK_OK &&
         exceeds_share(schemas, caller, bytes + ESK_SCHEMA_OVERHEAD_BYTES)) {
         esk_limit_refuse(ESK_LIMIT_SCHEMA_REGISTRY);
         return esk_fail(

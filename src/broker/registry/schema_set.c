@@ -15,15 +15,15 @@
 
 struct member {
     uint32_t id;
-    struct eski_shared_schema *schema; /* NULL if the caller may not use it. */
+    struct eski_shared_schema *schema; /* nullptr if the caller may not use it. */
 };
 
 void esk_schema_set_clear(struct esk_schema_set *set) {
     void *value;
     for (size_t is_key = 0; is_key < 2; is_key++) {
-        for (size_t at = 0; esk_map_next(&set->schemas[is_key], &at, NULL, &value);) {
+        for (size_t at = 0; esk_map_next(&set->schemas[is_key], &at, nullptr, &value);) {
             struct member *member = value;
-            if (member->schema != NULL) {
+            if (member->schema != nullptr) {
                 eski_shared_schema_release(member->schema);
             }
             free(member);
@@ -45,7 +45,7 @@ static bool is_own(const struct esk_schema_set *set, const struct esk_subject *s
 static bool may_use(struct esk_schema_set *set, const struct esk_schema_view *view) {
     const struct esk_subject *values = eski_topic_subject(set->shard, set->topic, false);
     const struct esk_subject *keys = eski_topic_subject(set->shard, set->topic, true);
-    for (const struct esk_schema *at = view->schema; at != NULL; at = at->next_same) {
+    for (const struct esk_schema *at = view->schema; at != nullptr; at = at->next_same) {
         if ((is_own(set, at->subject, values, "-value") ||
              is_own(set, at->subject, keys, "-key")) &&
             !esk_caller_is_denied_subject_itself(
@@ -59,24 +59,24 @@ static bool may_use(struct esk_schema_set *set, const struct esk_schema_view *vi
     return may;
 }
 
-/* Returns the version that a frame names, or NULL. The spelling in the topic's subject is
+/* Returns the version that a frame names, or nullptr. The spelling in the topic's subject is
  * preferred, because the message indexes of the topic's records count its messages. */
 static const struct esk_schema *find_version(const struct esk_schema_set *set, bool is_key,
                                              const struct esk_schema_frame *frame) {
     const struct esk_schemas *schemas = &set->shard->catalogue.schemas;
-    const struct esk_schema *found = frame->guid != NULL
+    const struct esk_schema *found = frame->guid != nullptr
                                          ? esk_schemas_with_guid(schemas, frame->guid)
                                          : esk_schemas_find(schemas, frame->id);
     const struct esk_subject *own =
-        found != NULL ? eski_topic_subject(set->shard, set->topic, is_key) : NULL;
-    for (uint32_t i = 0; own != NULL && i < own->count; i++) {
+        found != nullptr ? eski_topic_subject(set->shard, set->topic, is_key) : nullptr;
+    for (uint32_t i = 0; own != nullptr && i < own->count; i++) {
         const struct esk_schema *version = own->versions[i];
-        if (frame->guid != NULL ? memcmp(version->guid, frame->guid, sizeof version->guid) == 0
-                                : version->id == frame->id) {
+        if (frame->guid != nullptr ? memcmp(version->guid, frame->guid, sizeof version->guid) == 0
+                                   : version->id == frame->id) {
             return version;
         }
     }
-    while (frame->guid != NULL && found != NULL && found->next_with_guid != NULL) {
+    while (frame->guid != nullptr && found != nullptr && found->next_with_guid != nullptr) {
         found = found->next_with_guid;
     }
     return found;
@@ -84,17 +84,18 @@ static const struct esk_schema *find_version(const struct esk_schema_set *set, b
 
 static bool add(struct esk_schema_set *set, bool is_key, const struct esk_schema_frame *frame) {
     struct member *member = esk_map_get(&set->schemas[is_key], frame->name);
-    const struct esk_schema *version = member == NULL ? find_version(set, is_key, frame) : NULL;
+    const struct esk_schema *version =
+        member == nullptr ? find_version(set, is_key, frame) : nullptr;
     struct esk_schema_view view;
-    if (version != NULL && esk_broker_schema_find(set->shard, version->id, &view)) {
+    if (version != nullptr && esk_broker_schema_find(set->shard, version->id, &view)) {
         member = esk_alloc(sizeof *member);
         member->id = version->id;
         bool may = may_use(set, &view) &&
                    esk_broker_schema_may_use_links(set->shard, set->caller, version->links);
-        member->schema = may ? eski_shared_schema_acquire(set->shard, version) : NULL;
+        member->schema = may ? eski_shared_schema_acquire(set->shard, version) : nullptr;
         esk_map_put(&set->schemas[is_key], frame->name, member);
     }
-    return member != NULL && member->schema != NULL;
+    return member != nullptr && member->schema != nullptr;
 }
 
 bool esk_schema_set_add(struct esk_schema_set *set, bool is_key, uint32_t id) {
@@ -105,7 +106,7 @@ bool esk_schema_set_add(struct esk_schema_set *set, bool is_key, uint32_t id) {
 
 void esk_schema_set_add_framed(struct esk_schema_set *set, struct esk_schema_part part) {
     struct esk_schema_frame frame;
-    if (esk_schema_frame_read(part, &frame, NULL) == ESK_OK) {
+    if (esk_schema_frame_read(part, &frame, nullptr) == ESK_OK) {
         (void)add(set, part.is_key, &frame);
     }
 }
@@ -113,7 +114,7 @@ void esk_schema_set_add_framed(struct esk_schema_set *set, struct esk_schema_par
 uint32_t esk_schema_set_add_newest(struct esk_schema_set *set, bool is_key) {
     const struct esk_schema *newest =
         esk_subject_version(eski_topic_subject(set->shard, set->topic, is_key), 0, false);
-    return newest != NULL && esk_schema_set_add(set, is_key, newest->id) ? newest->id : 0;
+    return newest != nullptr && esk_schema_set_add(set, is_key, newest->id) ? newest->id : 0;
 }
 
 /* --- On a helper thread --- */
@@ -145,10 +146,10 @@ static const struct esk_schema_codec *codec_of(const struct esk_schema_set *set,
                                                struct esk_error *error) {
     const struct member *member = esk_map_get(&set->schemas[is_key], frame->name);
     char name[ESK_SCHEMA_FRAME_TEXT_BYTES];
-    if (member == NULL || member->schema == NULL) {
+    if (member == nullptr || member->schema == nullptr) {
         (void)esk_fail(error, ESK_ERR_SCHEMA_VIOLATION, "unknown schema %s",
                        esk_schema_frame_text(frame, name));
-        return NULL;
+        return nullptr;
     }
     *id = member->id;
     return eski_shared_schema_codec(member->schema, error);
@@ -162,7 +163,7 @@ enum esk_err esk_schema_set_decode(struct esk_schema_set *set, struct esk_schema
         return err;
     }
     const struct esk_schema_codec *codec = codec_of(set, part.is_key, &frame, id, error);
-    if (codec == NULL) {
+    if (codec == nullptr) {
         return ESK_ERR_SCHEMA_VIOLATION;
     }
     err = esk_schema_read(codec, &set->workspace, &frame, out, error);
@@ -178,7 +179,7 @@ enum esk_err esk_schema_set_encode(struct esk_schema_set *set, bool is_key, uint
     uint8_t name[ESK_SCHEMA_NAME_BYTES_MAX];
     const struct esk_schema_frame frame = {.name = esk_schema_name_of_id(id, name), .id = id};
     const struct esk_schema_codec *codec = codec_of(set, is_key, &frame, &id, error);
-    if (codec == NULL) {
+    if (codec == nullptr) {
         return ESK_ERR_SCHEMA_VIOLATION;
     }
     esk_buffer_append(out, frame.name.data, frame.name.size);

@@ -17,7 +17,7 @@
 bool esk_broker_schema_find(const struct esk_broker_shard *shard, uint32_t id,
                             struct esk_schema_view *view) {
     const struct esk_schema *schema = esk_schemas_find(&shard->catalogue.schemas, id);
-    return schema != NULL &&
+    return schema != nullptr &&
            esk_broker_schema_version_any(
                shard, esk_slice(schema->subject->name, schema->subject->name_size), schema->version,
                view);
@@ -27,12 +27,13 @@ bool esk_broker_schema_version(const struct esk_broker_shard *shard, struct esk_
                                uint32_t version, struct esk_schema_view *view) {
     const struct esk_schema *schema = esk_subject_version(
         esk_schemas_subject(&shard->catalogue.schemas, subject), version, false);
-    return schema != NULL && esk_broker_schema_version_any(shard, subject, schema->version, view);
+    return schema != nullptr &&
+           esk_broker_schema_version_any(shard, subject, schema->version, view);
 }
 
 uint32_t esk_broker_schema_id_after(const struct esk_broker_shard *shard, uint32_t id) {
     const struct esk_schema *schema = esk_schemas_find_from(&shard->catalogue.schemas, id + 1);
-    return schema != NULL ? schema->id : 0;
+    return schema != nullptr ? schema->id : 0;
 }
 
 uint32_t esk_broker_schema_id_max(const struct esk_broker_shard *shard) {
@@ -48,7 +49,7 @@ struct esk_slice esk_broker_schema_unalias(const struct esk_broker_shard *shard,
 uint32_t esk_broker_schema_version_count(const struct esk_broker_shard *shard,
                                          struct esk_slice name) {
     const struct esk_subject *subject = esk_schemas_subject(&shard->catalogue.schemas, name);
-    return subject != NULL ? subject->live_count : 0;
+    return subject != nullptr ? subject->live_count : 0;
 }
 
 /* --- Registering a schema text, looking it up, and checking its compatibility --- */
@@ -68,8 +69,8 @@ static bool may_have_new_id(const struct eski_schema_work *work,
                             const struct esk_schemas *schemas) {
     const struct esk_schema_id *same = esk_schemas_with_fingerprint(schemas, work->fingerprint);
     const struct esk_schema_id *unknown = esk_schemas_with_fingerprint(schemas, 0);
-    return (same != NULL && same->id >= work->next_id) ||
-           (unknown != NULL && unknown->id >= work->next_id);
+    return (same != nullptr && same->id >= work->next_id) ||
+           (unknown != nullptr && unknown->id >= work->next_id);
 }
 
 /* Returns whether the state used for the comparison has changed. Runs in shard 0. */
@@ -78,15 +79,15 @@ static bool is_stale(const struct esk_schema_operation *operation,
     const struct eski_schema_work *work = operation->work;
     const struct esk_schema *newest = esk_subject_version(subject, 0, false);
     struct esk_schema_settings settings = eski_schema_settings_for(operation, schemas, subject);
-    if (work->newest != (newest != NULL ? newest->version : 0) ||
-        work->live_count != (subject != NULL ? subject->live_count : 0) ||
+    if (work->newest != (newest != nullptr ? newest->version : 0) ||
+        work->live_count != (subject != nullptr ? subject->live_count : 0) ||
         work->settings.level != settings.level || work->settings.mode != settings.mode) {
         return true;
     }
     if (settings.mode == ESK_SCHEMA_MODE_IMPORT && operation->wanted_id != 0) {
-        return work->was_id_taken != (esk_schemas_find(schemas, operation->wanted_id) != NULL);
+        return work->was_id_taken != (esk_schemas_find(schemas, operation->wanted_id) != nullptr);
     }
-    return work->same_id > 0 ? esk_schemas_find(schemas, work->same_id) == NULL
+    return work->same_id > 0 ? esk_schemas_find(schemas, work->same_id) == nullptr
                              : may_have_new_id(work, schemas);
 }
 
@@ -98,7 +99,7 @@ static enum esk_err check_links(const struct esk_schema_operation *operation,
     struct esk_schema_link link;
     while (esk_schema_link_next(&links, &link)) {
         if (esk_subject_version(esk_schemas_subject(schemas, link.subject), link.version,
-                                with_deleted) == NULL) {
+                                with_deleted) == nullptr) {
             return esk_fail(error, ESK_ERR_INVALID, "reference '%.*s' names a deleted version",
                             link.name.size > 300 ? 300 : (int)link.name.size,
                             (const char *)link.name.data);
@@ -117,7 +118,7 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
     if (esk_schema_mode_is_read_only(esk_schemas_settings(schemas, subject).mode)) {
         return eski_schema_read_only(operation, error);
     }
-    if (subject != NULL && subject->settings.alias.size > 0) {
+    if (subject != nullptr && subject->settings.alias.size > 0) {
         operation->fault = ESK_SCHEMA_FAULT_NOT_PERMITTED;
         return esk_fail(error, ESK_ERR_FORBIDDEN,
                         "an alias names a subject that is an alias itself; name the final subject");
@@ -125,7 +126,7 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
     const bool allows_stages = true;
     const struct esk_mirror *mirror =
         esk_mirrors_copying_schemas(&catalogue->mirrors, allows_stages);
-    if (mirror != NULL) {
+    if (mirror != nullptr) {
         operation->fault = ESK_SCHEMA_FAULT_READ_ONLY;
         return esk_fail(error, ESK_ERR_FORBIDDEN,
                         "mirror '%.*s' copies the schemas; register on its source until its first "
@@ -151,8 +152,9 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
         return err;
     }
     const struct esk_schema *same = esk_schemas_find(schemas, work->same_id);
-    bool is_shared = same != NULL && esk_slice_equal(operation->text,
-                                                     esk_slice(same->text->data, same->text->size));
+    bool is_shared =
+        same != nullptr &&
+        esk_slice_equal(operation->text, esk_slice(same->text->data, same->text->size));
     entry->kind = ESK_CATALOGUE_SCHEMA_VERSION;
     entry->schema_version = (struct esk_catalogue_schema_version){
         .id = operation->id,
@@ -170,8 +172,8 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
 static void retry(struct esk_mail *mail) {
     struct esk_schema_operation *operation = ESK_CONTAINER(mail, struct esk_schema_operation, mail);
     esk_log_line(operation->shard->broker->options.log, ESK_LOG_DEBUG, "schema-retried",
-                 "the registry changed during a registration; compatibility is checked again", NULL,
-                 0);
+                 "the registry changed during a registration; compatibility is checked again",
+                 nullptr, 0);
     /* This shard has the newer state by now, because its mail was sent earlier. */
     compare(operation);
 }
@@ -193,13 +195,13 @@ static void changed(struct esk_change *change, enum esk_err err) {
 static void compared(struct esk_mail *mail) {
     struct esk_schema_operation *operation = ESK_CONTAINER(mail, struct esk_schema_operation, mail);
     struct eski_schema_work *work = operation->work;
-    if (work->match != NULL && operation->act == ESK_SCHEMA_LOOK_UP &&
+    if (work->match != nullptr && operation->act == ESK_SCHEMA_LOOK_UP &&
         !esk_caller_may_read_subject(operation->caller, operation->subject)) {
         work->match = eski_schema_find_readable_id(&operation->shard->catalogue.schemas,
                                                    operation->caller, work->match->id,
                                                    work->match->subject, operation->with_deleted);
     }
-    if (work->match != NULL) {
+    if (work->match != nullptr) {
         operation->id = work->match->id;
         operation->version = work->match->version;
         eski_schema_finish(operation, eski_schema_check_id(operation, &operation->error));
@@ -247,7 +249,7 @@ static void compare(struct esk_schema_operation *operation) {
 static bool find_stored_text(struct esk_schema_operation *operation) {
     const struct esk_subject *subject =
         esk_schemas_subject(&operation->shard->catalogue.schemas, operation->subject);
-    for (uint32_t i = subject != NULL ? subject->count : 0; i-- > 0;) {
+    for (uint32_t i = subject != nullptr ? subject->count : 0; i-- > 0;) {
         const struct esk_schema *schema = subject->versions[i];
         if (schema->type == operation->type && (!schema->is_deleted || operation->with_deleted) &&
             esk_slice_equal(schema->links, operation->links) &&
@@ -294,7 +296,7 @@ static enum esk_err identify(struct esk_schema_operation *operation) {
         esk_schema_identify(operation->type, source, false, &work->identity, &operation->error);
     /* In an entry, an empty text means that the text is shared. */
     if (err == ESK_ERR_INVALID && source.text.size > 0 &&
-        esk_schema_identify(operation->type, source, true, &work->identity, NULL) == ESK_OK) {
+        esk_schema_identify(operation->type, source, true, &work->identity, nullptr) == ESK_OK) {
         work->flaw = operation->error;
         err = ESK_OK;
     }
@@ -309,7 +311,7 @@ static enum esk_err identify(struct esk_schema_operation *operation) {
     work->has_unshown_options =
         source.text.size > 0 &&
         memmem(source.text.data, source.text.size, ESK_SCHEMA_UNSHOWN_OPTIONS,
-               strlen(ESK_SCHEMA_UNSHOWN_OPTIONS)) != NULL;
+               strlen(ESK_SCHEMA_UNSHOWN_OPTIONS)) != nullptr;
     work->fingerprint = eski_schema_fingerprint(&work->identity);
     return err ? err : check_size(operation);
 }
@@ -332,8 +334,8 @@ static enum esk_err fix_links(struct esk_schema_operation *operation) {
     while (esk_schema_link_next(&links, &link)) {
         const struct esk_subject *subject = esk_schemas_subject(schemas, link.subject);
         const struct esk_schema *newest =
-            esk_subject_version(subject, 0, subject != NULL && subject->live_count == 0);
-        if (link.version == 0 && newest != NULL) {
+            esk_subject_version(subject, 0, subject != nullptr && subject->live_count == 0);
+        if (link.version == 0 && newest != nullptr) {
             esk_store_u32((uint8_t *)links.data - sizeof(uint32_t), newest->version);
         }
     }

@@ -20,15 +20,15 @@ struct esk_schema_view {
     struct esk_slice text;
     struct esk_slice links; /* The encoded references; iterate with esk_schema_link_next. */
     const struct esk_schema *schema;
-    struct esk_schemas_readers *readers; /* NULL if the view's data needs no retaining. */
+    struct esk_schemas_readers *readers; /* nullptr if the view's data needs no retaining. */
 };
 static inline void esk_schema_view_retain(const struct esk_schema_view *view) {
-    if (view->readers != NULL) {
+    if (view->readers != nullptr) {
         view->readers->count++;
     }
 }
 static inline void esk_schema_view_release(const struct esk_schema_view *view) {
-    if (view->readers != NULL && --view->readers->count == 0) {
+    if (view->readers != nullptr && --view->readers->count == 0) {
         view->readers->idle(view->readers);
     }
 }

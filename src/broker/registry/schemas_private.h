@@ -42,11 +42,11 @@ struct eski_readable_cache {
 };
 /* Frees the cache, and records the searches' work as a step of the shard. */
 void eski_readable_cache_fini(struct eski_readable_cache *known, struct esk_broker_shard *shard);
-/* Returns whether the caller may read the version (readable.c). `known` may be NULL. */
+/* Returns whether the caller may read the version (readable.c). `known` may be nullptr. */
 bool eski_schema_is_readable(const struct esk_schemas *schemas, const struct esk_caller *caller,
                              const struct esk_schema *schema, struct eski_readable_cache *known);
-/* Returns a version with this id that the caller may read, or NULL (readable.c). Unless `subject`
- * is NULL, only its versions count. */
+/* Returns a version with this id that the caller may read, or nullptr (readable.c). Unless
+ * `subject` is nullptr, only its versions count. */
 const struct esk_schema *eski_schema_find_readable_id(const struct esk_schemas *schemas,
                                                       const struct esk_caller *caller, uint32_t id,
                                                       const struct esk_subject *subject,

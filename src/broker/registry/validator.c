@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 struct rule {
-    struct eski_allowed_schemas *allowed; /* NULL if validation is off. */
+    struct eski_allowed_schemas *allowed; /* nullptr if validation is off. */
     bool is_full;
     /* The schema may be another tenant's, whose field names a reason would reveal. */
     bool hides_reasons;
@@ -22,7 +22,7 @@ bool esk_schema_is_expected(struct esk_broker_shard *shard, struct esk_slice top
     unsigned mode = is_key ? config->key_schema_validation : config->schema_validation;
     unsigned strategy = is_key ? config->key_subject_name_strategy : config->subject_name_strategy;
     return mode != ESK_VALIDATION_OFF || strategy != ESKI_BY_TOPIC ||
-           esk_subject_version(eski_topic_subject(shard, topic, is_key), 0, false) != NULL;
+           esk_subject_version(eski_topic_subject(shard, topic, is_key), 0, false) != nullptr;
 }
 
 struct esk_schema_validator *esk_schema_validator_acquire(struct esk_broker_shard *shard,
@@ -32,7 +32,7 @@ struct esk_schema_validator *esk_schema_validator_acquire(struct esk_broker_shar
     const unsigned strategies[] = {config->subject_name_strategy,
                                    config->key_subject_name_strategy};
     if (modes[0] == ESK_VALIDATION_OFF && modes[1] == ESK_VALIDATION_OFF) {
-        return NULL;
+        return nullptr;
     }
     struct esk_schema_validator *validator = esk_alloc_zeroed(1, sizeof *validator);
     for (size_t is_key = 0; is_key < 2; is_key++) {
@@ -49,7 +49,7 @@ struct esk_schema_validator *esk_schema_validator_acquire(struct esk_broker_shar
 }
 
 void esk_schema_validator_release(struct esk_schema_validator *validator) {
-    if (validator != NULL) {
+    if (validator != nullptr) {
         eski_allowed_schemas_release(validator->rules[0].allowed);
         eski_allowed_schemas_release(validator->rules[1].allowed);
         free(validator);
@@ -57,19 +57,19 @@ void esk_schema_validator_release(struct esk_schema_validator *validator) {
 }
 
 static bool needs_codec(const struct rule *rule) {
-    return rule->allowed != NULL && (rule->is_full || rule->allowed->needs_record_name);
+    return rule->allowed != nullptr && (rule->is_full || rule->allowed->needs_record_name);
 }
 
 bool esk_schema_validator_needs_helper(const struct esk_schema_validator *validator) {
-    return validator != NULL &&
+    return validator != nullptr &&
            (needs_codec(&validator->rules[0]) || needs_codec(&validator->rules[1]));
 }
 
 bool esk_schema_validator_accepts_id(const struct esk_schema_validator *validator, uint32_t id) {
     const struct rule *values = &validator->rules[0];
     uint8_t name[ESK_SCHEMA_NAME_BYTES_MAX];
-    return validator->rules[1].allowed == NULL && !needs_codec(values) &&
-           esk_map_get(&values->allowed->versions, esk_schema_name_of_id(id, name)) != NULL;
+    return validator->rules[1].allowed == nullptr && !needs_codec(values) &&
+           esk_map_get(&values->allowed->versions, esk_schema_name_of_id(id, name)) != nullptr;
 }
 
 /* Without a workspace, the record's name is not checked. */
@@ -77,11 +77,11 @@ static const struct eski_allowed_version *find(const struct eski_allowed_schemas
                                                struct esk_schema_workspace *workspace,
                                                const struct esk_schema_frame *frame) {
     const struct eski_allowed_version *version = esk_map_get(&allowed->versions, frame->name);
-    for (; version != NULL && allowed->needs_record_name && workspace != NULL;
+    for (; version != nullptr && allowed->needs_record_name && workspace != nullptr;
          version = version->next) {
-        const struct esk_schema_codec *codec = eski_shared_schema_codec(version->schema, NULL);
-        if (codec != NULL && esk_slice_equal(esk_schema_record_name(codec, workspace, frame),
-                                             version->record_name)) {
+        const struct esk_schema_codec *codec = eski_shared_schema_codec(version->schema, nullptr);
+        if (codec != nullptr && esk_slice_equal(esk_schema_record_name(codec, workspace, frame),
+                                                version->record_name)) {
             break;
         }
     }
@@ -93,7 +93,7 @@ static enum esk_err check_payload(const struct rule *rule,
                                   struct esk_schema_workspace *workspace,
                                   const struct esk_schema_frame *frame, struct esk_error *error) {
     const struct esk_schema_codec *codec = eski_shared_schema_codec(version->schema, error);
-    if (codec != NULL && esk_schema_read(codec, workspace, frame, NULL, error) == ESK_OK) {
+    if (codec != nullptr && esk_schema_read(codec, workspace, frame, nullptr, error) == ESK_OK) {
         return ESK_OK;
     }
     if (rule->hides_reasons) {
@@ -109,7 +109,7 @@ enum esk_err esk_schema_validator_check(const struct esk_schema_validator *valid
     const struct rule *rule = &validator->rules[part.is_key];
     struct esk_schema_frame frame;
     char name[ESK_SCHEMA_FRAME_TEXT_BYTES];
-    if (rule->allowed == NULL || part.bytes.data == NULL) {
+    if (rule->allowed == nullptr || part.bytes.data == nullptr) {
         return ESK_OK;
     }
     const char *suffix = rule->allowed->needs_record_name ? "<record name>" : "";
@@ -124,12 +124,12 @@ enum esk_err esk_schema_validator_check(const struct esk_schema_validator *valid
         return err;
     }
     const struct eski_allowed_version *version = find(rule->allowed, workspace, &frame);
-    if (version == NULL) {
+    if (version == nullptr) {
         return esk_fail(error, ESK_ERR_SCHEMA_VIOLATION,
                         "the schema %s is not registered under the subject '%s%s'",
                         esk_schema_frame_text(&frame, name), rule->allowed->prefix, suffix);
     }
-    return workspace != NULL && rule->is_full
+    return workspace != nullptr && rule->is_full
                ? check_payload(rule, version, workspace, &frame, error)
                : ESK_OK;
 }
@@ -139,11 +139,11 @@ const char *esk_schema_validator_refused_part(const struct esk_schema_validator 
                                               const struct esk_record *record,
                                               struct esk_error *error) {
     for (size_t is_key = 2; is_key-- > 0;) {
-        if (validator->rules[is_key].allowed != NULL &&
+        if (validator->rules[is_key].allowed != nullptr &&
             esk_schema_validator_check(validator, workspace, esk_schema_part_of(record, is_key),
                                        error) != ESK_OK) {
             return is_key ? "key" : "value";
         }
     }
-    return NULL;
+    return nullptr;
 }

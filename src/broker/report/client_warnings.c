@@ -19,7 +19,7 @@ struct job {
 
 struct refusal {
     const struct esk_clients_row *row;
-    const struct esk_clients_error_row *error; /* NULL once it is counted with an earlier one. */
+    const struct esk_clients_error_row *error; /* nullptr once it is counted with an earlier one. */
 };
 
 /* The instances of one application have many addresses, and must not fill the status. */
@@ -32,7 +32,7 @@ static bool is_same_case(const struct esk_clients_row *one, const struct esk_cli
 }
 
 static const char *null_if_others(const char *name) {
-    return strcmp(name, ESK_CLIENTS_OTHERS) != 0 ? name : NULL;
+    return strcmp(name, ESK_CLIENTS_OTHERS) != 0 ? name : nullptr;
 }
 
 /* The result points into `id`. */
@@ -119,14 +119,14 @@ static void check_refusals(const struct job *job, uint64_t lasting_ms) {
     for (size_t i = 0; i < count; i++) {
         const struct refusal *first = &refusals[i];
         uint64_t address_count = 1;
-        for (size_t k = i + 1; first->error != NULL && k < count; k++) {
-            if (refusals[k].error != NULL &&
+        for (size_t k = i + 1; first->error != nullptr && k < count; k++) {
+            if (refusals[k].error != nullptr &&
                 is_same_case(first->row, first->error, refusals[k].row, refusals[k].error)) {
-                refusals[k].error = NULL;
+                refusals[k].error = nullptr;
                 address_count++;
             }
         }
-        if (first->error != NULL) {
+        if (first->error != nullptr) {
             warn_of_refusals(problems, first->row, first->error, address_count);
         }
     }
@@ -137,7 +137,7 @@ static void check_refusals(const struct job *job, uint64_t lasting_ms) {
 static void check_address(const struct job *job, uint32_t node) {
     const struct esk_broker_shard *home = job->checks->home;
     struct esk_health_query *query = job->checks->query;
-    const struct esk_unreached *worst = NULL;
+    const struct esk_unreached *worst = nullptr;
     uint64_t longest_ms = ESK_MIN(query->stuck_after_ms, ESK_CLIENTS_WINDOW_MS) / 10;
     for (size_t i = 0; i < job->listing.unreached.count; i++) {
         const struct esk_unreached *each = &job->listing.unreached.items[i];
@@ -149,7 +149,7 @@ static void check_address(const struct job *job, uint32_t node) {
             longest_ms = each->futile_ms;
         }
     }
-    if (worst == NULL ||
+    if (worst == nullptr ||
         esk_node_set_has(&query->health.reasons[ESK_REASON_KAFKA_ADDRESS_SHARED].nodes, node)) {
         return;
     }
@@ -200,7 +200,7 @@ static void on_all_listed(struct esk_clients_listing *all) {
     }
     esk_arena_fini(&all->arena);
     esk_arena_fini(&listing->arena);
-    eski_check_end(job->checks, NULL);
+    eski_check_end(job->checks, nullptr);
     free(job);
 }
 

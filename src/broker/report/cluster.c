@@ -17,7 +17,7 @@ static void write_series(struct esk_buffer *out, enum esk_metric metric, uint64_
 
 static void write_traffic(const struct esk_broker *broker, struct esk_buffer *out) {
     uint64_t sent = 0, received = 0, dropped = 0;
-    for (uint32_t i = 0; broker->cluster != NULL && i < broker->shard_count; i++) {
+    for (uint32_t i = 0; broker->cluster != nullptr && i < broker->shard_count; i++) {
         const struct esk_transport_metrics *metrics =
             esk_transport_metrics(broker->shards[i].transport);
         sent += esk_counter_get(&metrics->sent_bytes);
@@ -97,7 +97,7 @@ static void write_health(const struct esk_broker_shard *shard,
 
 static void write_losses(const struct esk_broker *broker, struct esk_buffer *out) {
     uint64_t lost = 0, contradicted = 0;
-    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(broker, owned)) != NULL;) {
+    for (struct eski_owned *owned = nullptr; (owned = eski_next_owned(broker, owned)) != nullptr;) {
         const struct esk_log_shard_metrics *metrics = esk_log_shard_metrics(owned->log);
         lost += esk_counter_get(&metrics->lost_replicas);
         contradicted += esk_counter_get(&metrics->contradicted_replicas);

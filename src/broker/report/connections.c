@@ -31,7 +31,7 @@ static int compare_rows(const void *left, const void *right) {
 static size_t keep_busiest(struct esk_connection_row **rows, size_t count, size_t limit,
                            struct esk_arena *arena) {
     if (count == 0) {
-        *rows = NULL;
+        *rows = nullptr;
         return 0;
     }
     qsort(*rows, count, sizeof(**rows), compare_rows);
@@ -93,7 +93,7 @@ static void serde_rows(struct esk_serde *serde, struct esk_rpc *rpc) {
 static bool matches(const struct esk_connection_query *query,
                     const struct esk_connection_row *row) {
     for (unsigned t = 0; t < ESK_CONNECTION_TEXT_COUNT; t++) {
-        if (query->texts[t].data != NULL &&
+        if (query->texts[t].data != nullptr &&
             !esk_slice_equal(query->texts[t], esk_slice_text(row->texts[t]))) {
             return false;
         }
@@ -107,7 +107,7 @@ static void serve_rows(struct esk_rpc *rpc, struct esk_partition *partition) {
     struct esk_arena scratch = {0};
     struct esk_buffer all = {0};
     (void)partition;
-    if (source != NULL) {
+    if (source != nullptr) {
         source->list(source, &scratch, &all);
     }
     size_t count = 0;

@@ -43,12 +43,12 @@ struct esk_connection_source {
                  struct esk_buffer *rows);
     struct esk_clients_table *clients; /* The shard's accounts of clients (clients/table.h). */
 };
-/* Sets the shard's source, which is borrowed; NULL removes it. Call it in the shard's loop. */
+/* Sets the shard's source, which is borrowed; nullptr removes it. Call it in the shard's loop. */
 void esk_broker_set_connection_source(struct esk_broker_shard *shard,
                                       struct esk_connection_source *source);
 
 struct esk_connection_query {
-    struct esk_slice texts[ESK_CONNECTION_TEXT_COUNT]; /* Each must match, unless it is NULL. */
+    struct esk_slice texts[ESK_CONNECTION_TEXT_COUNT]; /* Each must match, unless it is nullptr. */
     uint32_t limit;                                    /* 1 to ESK_CONNECTION_ROWS_MAX. */
 };
 

@@ -149,12 +149,12 @@ static const char *detail_of(const struct eski_health_job *job, enum esk_reason 
                           list->nodes[0]->shared_address.size);
     }
     const struct esk_topic *split =
-        reason == ESK_REASON_KEYS_SPLIT ? esk_split_keys_topic(job->home) : NULL;
-    if (split != NULL && query->caller != NULL &&
+        reason == ESK_REASON_KEYS_SPLIT ? esk_split_keys_topic(job->home) : nullptr;
+    if (split != nullptr && query->caller != nullptr &&
         esk_caller_sees_topic(query->caller, esk_slice_text(split->name))) {
         return split->name;
     }
-    if (reason == ESK_REASON_OBJECT_STORE_FAILING && query->caller != NULL &&
+    if (reason == ESK_REASON_OBJECT_STORE_FAILING && query->caller != nullptr &&
         query->caller->admin &&
         esk_node_set_has(&query->health.reasons[reason].nodes, job->overview.node)) {
         esk_buffer_append_text(out, esk_broker_tier_failure(job->home->broker).error.text);
@@ -162,7 +162,7 @@ static const char *detail_of(const struct eski_health_job *job, enum esk_reason 
     return esk_problem_text(out);
 }
 
-/* Returns how many replicas a StatefulSet needs to have a pod for each node, or NULL unless the
+/* Returns how many replicas a StatefulSet needs to have a pod for each node, or nullptr unless the
  * nodes are its last pods. A pod's address is like esker-4.esker-nodes.shop.svc.cluster.local. */
 static const char *replicas_needed(const struct eski_health_job *job, const struct node_list *down,
                                    struct esk_buffer *out) {
@@ -170,11 +170,12 @@ static const char *replicas_needed(const struct eski_health_job *job, const stru
     uint32_t last_node = 0;
     for (uint32_t i = 0; i < job->overview.node_count; i++) {
         const struct esk_node *node = job->overview.nodes[i].member;
-        const char *dash = node != NULL && node->name != NULL ? strrchr(node->name, '-') : NULL;
-        if (dash == NULL || strstr(node->address, ".svc.") == NULL) {
-            return NULL;
+        const char *dash =
+            node != nullptr && node->name != nullptr ? strrchr(node->name, '-') : nullptr;
+        if (dash == nullptr || strstr(node->address, ".svc.") == nullptr) {
+            return nullptr;
         }
-        unsigned long ordinal = strtoul(dash + 1, NULL, 10);
+        unsigned long ordinal = strtoul(dash + 1, nullptr, 10);
         last_node = ordinal >= highest ? node->id : last_node;
         highest = ESK_MAX(highest, ordinal);
     }
@@ -205,7 +206,7 @@ static void add_cause(const struct eski_health_job *job, enum esk_reason reason,
         .subject = esk_broker_is_standalone(job->home) ? broker : name_nodes(job, &list, &subject),
         .time = silence_of(job, &list, &time),
         .detail = detail_of(job, reason, &list, &detail),
-        .figure = reason == ESK_REASON_NODE_DOWN ? replicas_needed(job, &list, &figure) : NULL,
+        .figure = reason == ESK_REASON_NODE_DOWN ? replicas_needed(job, &list, &figure) : nullptr,
         .is_plural = list.count > 1,
     };
     problem.status = row->status;
@@ -222,7 +223,7 @@ static void add_cause(const struct eski_health_job *job, enum esk_reason reason,
             is_stated[effect] = true;
         }
     }
-    bool is_outage = problem.status == ESK_HEALTH_UNAVAILABLE && row->outage_remedy != NULL;
+    bool is_outage = problem.status == ESK_HEALTH_UNAVAILABLE && row->outage_remedy != nullptr;
     esk_sentences_append(&problem.cause, row->cause, &values);
     if (problem.effect.size == 0) {
         esk_sentences_append(&problem.effect, row->effect, &values);
@@ -254,7 +255,7 @@ static void add_unexplained(const struct eski_health_job *job, enum esk_reason r
 }
 
 static bool follows_any(const struct esk_reason_description *row) {
-    return memchr(row->follows, true, sizeof(row->follows)) != NULL;
+    return memchr(row->follows, true, sizeof(row->follows)) != nullptr;
 }
 
 static void write_text(const struct eski_health_job *job, enum esk_reason reason) {

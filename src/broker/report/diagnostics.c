@@ -60,7 +60,7 @@ static void serve(struct esk_rpc *rpc, struct esk_partition *partition) {
     struct diagnostics_rpc *call = (struct diagnostics_rpc *)rpc;
     const struct esk_broker *broker = rpc->server->broker;
     (void)partition;
-    if (broker->options.reporter == NULL || !esk_broker_ready(broker)) {
+    if (broker->options.reporter == nullptr || !esk_broker_ready(broker)) {
         esk_rpc_respond(rpc, ESK_ERR_UNAVAILABLE);
     } else if (call->action == ESK_DIAGNOSTICS_REPORT) {
         call->scrape.done = on_scraped;

@@ -51,5 +51,5 @@ int main(void) {
         cmocka_unit_test(freed_space_ends_the_warning_at_once),
         cmocka_unit_test(a_long_pause_begins_a_new_history),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -52,8 +52,8 @@ static void log_change(struct eski_disk_watch *watch, const struct esk_disk_stat
 static uint64_t minute_ms(void) {
 #ifdef ESK_TEST_HOOKS
     const char *text = getenv("ESKER_DISK_MINUTE_MS");
-    if (text != NULL) {
-        return strtoull(text, NULL, 10);
+    if (text != nullptr) {
+        return strtoull(text, nullptr, 10);
     }
 #endif
     return 60000;

@@ -18,7 +18,7 @@ static void end_job(struct job *job, const struct esk_error *error) {
 }
 
 static void on_reviewed(struct esk_group_review *review) {
-    end_job(ESK_CONTAINER(review, struct job, review), NULL);
+    end_job(ESK_CONTAINER(review, struct job, review), nullptr);
 }
 
 static void on_groups(struct esk_group_totals *totals, enum esk_err err) {

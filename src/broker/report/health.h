@@ -31,7 +31,7 @@ extern const struct esk_reason_description esk_reason_table[ESK_REASON_COUNT];
 /* The status's part of a row of definitions/limits.toml. The table is indexed by enum esk_limit. */
 struct esk_limit_warning {
     uint32_t percent;    /* 0 if the usage raises no warning. */
-    const char *refusal; /* NULL if other reasons report the refusals. */
+    const char *refusal; /* nullptr if other reasons report the refusals. */
     const char *remedy;
 };
 extern const struct esk_limit_warning esk_limit_warning_table[];

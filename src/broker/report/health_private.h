@@ -41,7 +41,7 @@ struct eski_checks {
     struct esk_health_query *query;
     unsigned running_count;
 };
-/* `error` is NULL unless the check has failed, which the status then reports. */
+/* `error` is nullptr unless the check has failed, which the status then reports. */
 void eski_check_end(struct eski_checks *checks, const struct esk_error *error);
 
 /* Warns if the usage is above the limit's warn_percent, and returns whether it did. */

@@ -30,16 +30,16 @@ static void note_fault(struct esk_cluster_overview *overview, uint64_t group_id,
     const struct esk_caller *caller = job->query->caller;
     job->needs_certain_nodes |=
         esk_condition_is_unwritable(worst) && !any_node_restores_majority(job, group_id);
-    if (topic == NULL) {
+    if (topic == nullptr) {
         affected->has_catalogue |= group_id == ESK_CATALOGUE_GROUP;
         affected->has_offsets |= group_id != ESK_CATALOGUE_GROUP;
         return;
     }
     affected->partitions++;
-    if (esk_u64_map_get(&affected->topics, topic->topic_id) == NULL) {
+    if (esk_u64_map_get(&affected->topics, topic->topic_id) == nullptr) {
         esk_u64_map_put(&affected->topics, topic->topic_id, job);
         affected->topic_partitions += topic->partition_count;
-        if (affected->name_count < ESKI_NAMED_TOPICS_MAX && caller != NULL &&
+        if (affected->name_count < ESKI_NAMED_TOPICS_MAX && caller != nullptr &&
             esk_caller_sees_topic(caller, esk_slice_text(topic->name))) {
             affected->names[affected->name_count++] = esk_text_copy(topic->name);
         }

@@ -9,7 +9,7 @@ struct esk_caller;
 /* The caller zeroes everything but the inputs, and calls esk_health_query_fini after `done`. */
 struct esk_health_query {
     bool has_room; /* The value of esk_node_stats.accepts_produces. */
-    /* The problems name only the topics that this caller may see, and none if it is NULL. */
+    /* The problems name only the topics that this caller may see, and none if it is nullptr. */
     const struct esk_caller *caller;
     bool hides_addresses;
     /* If not 0, the query also runs the checks of warnings.c, for which a group or transaction is

@@ -40,7 +40,7 @@ static void record_flushes(struct eski_history_recorder *recorder,
                            struct esk_history_point *point) {
     const struct esk_broker *broker = recorder->shard0->broker;
     struct esk_histogram recent = {0};
-    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(broker, owned)) != NULL;) {
+    for (struct eski_owned *owned = nullptr; (owned = eski_next_owned(broker, owned)) != nullptr;) {
         esk_histogram_add(&recent, &esk_log_shard_metrics(owned->log)->journal.flush_duration_ns);
     }
     esk_histogram_subtract(&recent, &recorder->flushes);
@@ -58,7 +58,7 @@ static void record_produces(struct eski_history_recorder *recorder,
                             struct esk_history_point *point) {
     const struct esk_broker *broker = recorder->shard0->broker;
     uint64_t records = 0, bytes = 0;
-    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(broker, owned)) != NULL;) {
+    for (struct eski_owned *owned = nullptr; (owned = eski_next_owned(broker, owned)) != nullptr;) {
         records += esk_counter_get(&esk_log_shard_metrics(owned->log)->records_produced);
         bytes += esk_counter_get(&esk_log_shard_metrics(owned->log)->bytes_produced);
     }
@@ -117,7 +117,7 @@ static void point_due(struct esk_timer *timer) {
 }
 
 void eski_history_start(struct esk_broker_shard *shard0) {
-    if (shard0->broker->options.probe == NULL) {
+    if (shard0->broker->options.probe == nullptr) {
         return;
     }
     struct eski_history_recorder *recorder = esk_alloc_zeroed(1, sizeof *recorder);
@@ -131,7 +131,7 @@ void eski_history_start(struct esk_broker_shard *shard0) {
 }
 
 void eski_history_stop(struct esk_broker_shard *shard) {
-    if (shard->index == 0 && shard->broker->recorder != NULL) {
+    if (shard->index == 0 && shard->broker->recorder != nullptr) {
         esk_timer_stop(shard->loop, &shard->broker->recorder->timer);
         eski_disk_watch_stop(&shard->broker->recorder->disk_watch);
     }
@@ -153,7 +153,7 @@ static void copy(struct esk_mail *mail) {
     struct esk_history *history = ESK_CONTAINER(mail, struct esk_history, mail);
     const struct eski_history_recorder *recorder = history->home->broker->recorder;
     history->count = 0;
-    if (recorder != NULL) {
+    if (recorder != nullptr) {
         for (uint64_t i = growth(recorder->count, ESK_HISTORY_POINTS); i < recorder->count; i++) {
             history->points[history->count++] = recorder->ring[i % ESK_HISTORY_POINTS];
         }

@@ -22,7 +22,8 @@ static void measure_keys(const struct esk_broker_shard *shard, struct esk_limit_
     usage[ESK_LIMIT_KEY_QUOTA].max = 100;
     usage[ESK_LIMIT_PRODUCER_IDS_PER_KEY] = (struct esk_limit_usage){
         esk_producers_owned(&catalogue->producers, 0), ESK_PRODUCERS_PER_OWNER};
-    for (size_t position = 0; esk_u64_map_next(&catalogue->keys.by_id, &position, NULL, &value);) {
+    for (size_t position = 0;
+         esk_u64_map_next(&catalogue->keys.by_id, &position, nullptr, &value);) {
         const struct esk_key *key = value;
         esk_limit_keep_fullest(&usage[ESK_LIMIT_GRANTS_PER_KEY], key->about.grant_count,
                                ESK_KEY_GRANTS_MAX);
@@ -101,7 +102,7 @@ void eski_limits_measure_group(const struct esk_broker_shard *shard,
     size_t count = state->membership.member_count;
     if (eski_has_classic_members(group)) {
         count = group->classic->member_count;
-    } else if (group != NULL && group->queue_members != NULL) {
+    } else if (group != nullptr && group->queue_members != nullptr) {
         count = group->queue_members->count;
     }
     esk_limit_keep_fullest(&usage[ESK_LIMIT_GROUP_MEMBERS], count, ESK_GROUP_MEMBERS_MAX);

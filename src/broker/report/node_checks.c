@@ -48,7 +48,7 @@ static const char *subject_of(const struct job *job) {
 
 static void warn(const struct job *job, enum esk_reason reason, uint64_t weight,
                  struct esk_problem_values values) {
-    values.subject = values.subject != NULL ? values.subject : subject_of(job);
+    values.subject = values.subject != nullptr ? values.subject : subject_of(job);
     esk_problems_add_case(job->checks->problems, reason, weight, &values);
 }
 
@@ -88,7 +88,7 @@ static bool warn_of_refusals(const struct job *job, enum esk_limit limit,
     const struct esk_limit_warning *row = &esk_limit_warning_table[limit];
     int64_t while_ms = (int64_t)(job->checks->stuck_after_ms / 5);
     int64_t span_ms = status->last_refusal_ms - status->first_refusal_ms;
-    if (row->refusal == NULL || status->refusal_count < 2 || span_ms < while_ms ||
+    if (row->refusal == nullptr || status->refusal_count < 2 || span_ms < while_ms ||
         job->node_stats.time_ms - status->last_refusal_ms > while_ms) {
         return false;
     }
@@ -113,10 +113,11 @@ static bool check_limits(const struct job *job) {
         const struct esk_limit_usage *usage =
             job->limits[limit].max > 0 ? &job->limits[limit] : &status.usage;
         bool is_shared = shared[limit].max > 0 && !esk_broker_is_standalone(job->shard);
-        bool has_warned = warn_of_refusals(job, limit, &status) ||
-                          ((!is_shared || job->checks->checks_catalogue) &&
-                           eski_warn_of_limit(job->checks->problems, limit, usage->used, usage->max,
-                                              is_shared ? "the cluster" : subject_of(job), NULL));
+        bool has_warned =
+            warn_of_refusals(job, limit, &status) ||
+            ((!is_shared || job->checks->checks_catalogue) &&
+             eski_warn_of_limit(job->checks->problems, limit, usage->used, usage->max,
+                                is_shared ? "the cluster" : subject_of(job), nullptr));
         lacks_connections |= has_warned && limit == ESK_LIMIT_CONNECTIONS;
     }
     return lacks_connections;
@@ -170,7 +171,7 @@ static void check_held_space(const struct job *job) {
     const struct eski_hold *hold = &job->held_space.largest;
     const struct esk_topic *topic = esk_catalogue_topic(&job->shard->catalogue, hold->topic);
     uint64_t bytes = job->held_space.bytes;
-    if (bytes == 0 || topic == NULL ||
+    if (bytes == 0 || topic == nullptr ||
         bytes <
             ESK_MIN(HELD_BYTES_MAX, (disk->free_bytes + disk->pool_bytes) / HELD_PART_OF_FREE)) {
         return;
@@ -190,9 +191,9 @@ static void check_held_space(const struct job *job) {
 static void check_flushes(const struct job *job) {
     const struct esk_history *history = &job->history;
     const struct esk_history_point *last =
-        history->count > 0 ? &history->points[history->count - 1] : NULL;
-    if (last != NULL && last->flushes >= SLOW_FLUSHES_MIN && last->flush_mean_us > SLOW_FLUSH_US &&
-        !job->checks->has_slow_disk) {
+        history->count > 0 ? &history->points[history->count - 1] : nullptr;
+    if (last != nullptr && last->flushes >= SLOW_FLUSHES_MIN &&
+        last->flush_mean_us > SLOW_FLUSH_US && !job->checks->has_slow_disk) {
         warn(job, ESK_REASON_FLUSHES_SLOW, last->flush_mean_us,
              (struct esk_problem_values){.time =
                                              esk_time_in_words(last->flush_mean_us / 1000).text});
@@ -229,7 +230,7 @@ static void check_authority(const struct job *job) {
 
 static void check_aborts(const struct job *job) {
     uint64_t total_bytes = 0, most_bytes = 0;
-    const char *topic = NULL;
+    const char *topic = nullptr;
     for (size_t t = 0; t < job->topic_stats.topic_count; t++) {
         const struct esk_topic_stats_entry *entry = &job->topic_stats.topics[t];
         uint64_t bytes = 0;
@@ -250,11 +251,11 @@ static void check_aborts(const struct job *job) {
 
 static void check_compaction(const struct job *job) {
     const struct esk_broker *broker = job->shard->broker;
-    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(broker, owned)) != NULL;) {
+    for (struct eski_owned *owned = nullptr; (owned = eski_next_owned(broker, owned)) != nullptr;) {
         uint64_t group_id =
             esk_counter_get(&esk_log_shard_metrics(owned->log)->uncompactable_group);
         const struct esk_topic *topic = esk_catalogue_topic_of(&job->shard->catalogue, group_id);
-        if (topic != NULL && (topic->config.cleanup_policy & ESK_CLEANUP_COMPACT)) {
+        if (topic != nullptr && (topic->config.cleanup_policy & ESK_CLEANUP_COMPACT)) {
             warn(job, ESK_REASON_COMPACTION_LACKS_MEMORY, 1,
                  (struct esk_problem_values){.detail = topic->name, .about.topic = topic->name});
             return;

@@ -31,7 +31,7 @@ static void measure_own_disk(struct esk_mail *mail) {
 static void read_heartbeats(struct esk_mail *mail) {
     struct esk_node_disks *disks = ESK_CONTAINER(mail, struct esk_node_disks, mail);
     const struct esk_broker *broker = disks->home->broker;
-    for (uint32_t i = 0; i < disks->count && broker->cluster != NULL; i++) {
+    for (uint32_t i = 0; i < disks->count && broker->cluster != nullptr; i++) {
         struct esk_node_disk *disk = &disks->nodes[i];
         if (disk->node != broker->node &&
             esk_broker_status(&broker->shards[0], disk->node).liveness != ESK_NODE_DEAD) {

@@ -19,7 +19,7 @@ static uint64_t memory_used(const struct esk_broker *broker) {
         used += esk_request_memory_used(&broker->shards[i], ESK_BUDGET_GENERAL) +
                 esk_request_memory_used(&broker->shards[i], ESK_BUDGET_FETCHES);
     }
-    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(broker, owned)) != NULL;) {
+    for (struct eski_owned *owned = nullptr; (owned = eski_next_owned(broker, owned)) != nullptr;) {
         const struct esk_log_shard_metrics *log = esk_log_shard_metrics(owned->log);
         used += esk_counter_get(&log->tail_bytes) + esk_counter_get(&log->cached_bytes) +
                 esk_counter_get(&log->producer_bytes);
@@ -63,14 +63,14 @@ static void measure(struct esk_mail *mail) {
     const struct esk_space watermark = esk_account_watermark(&broker->storage);
     disk->refuses_below_bytes = watermark.bytes;
     disk->lacks_inodes =
-        probe != NULL && probe->free_inodes(broker->data_folder) <= watermark.inodes;
+        probe != nullptr && probe->free_inodes(broker->data_folder) <= watermark.inodes;
     struct esk_error ignored;
     if (esk_path_space(broker->options.platform, broker->data_folder, &disk->free_bytes,
                        &disk->total_bytes, &ignored) != ESK_OK ||
         disk->total_bytes == 0) {
         disk->free_bytes = disk->total_bytes = 0;
     }
-    if (broker->options.probe != NULL && (!node_stats->only_room || is_short(disk))) {
+    if (broker->options.probe != nullptr && (!node_stats->only_room || is_short(disk))) {
         disk->journal_bytes = bytes_of(broker, "journal");
         disk->pool_bytes = bytes_of(broker, "pool");
         disk->reserve_bytes = bytes_of(broker, "ballast");

@@ -198,7 +198,7 @@ static void on_nodes(struct esk_rpc_round *round) {
     for (size_t i = 0; i < ESK_NODES_MAX; i++) {
         esk_arena_fini(&job->arenas[i]);
     }
-    eski_check_end(job->checks, NULL);
+    eski_check_end(job->checks, nullptr);
     free(job);
 }
 

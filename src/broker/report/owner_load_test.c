@@ -67,5 +67,5 @@ int main(void) {
         cmocka_unit_test(the_owners_are_the_bottleneck_only_if_more_journals_would_help),
         cmocka_unit_test(more_journals_end_the_bottleneck_of_the_same_work),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -13,7 +13,7 @@
  * would be read as an option, or as the end of the command, is left for the operator to fill in. */
 static void append_argument(struct esk_buffer *out, const char *name,
                             struct esk_slice placeholder) {
-    if (name[0] == '-' || strchr(name, '`') != NULL) {
+    if (name[0] == '-' || strchr(name, '`') != nullptr) {
         esk_buffer_append(out, placeholder.data, placeholder.size);
         return;
     }
@@ -29,7 +29,7 @@ static void append_argument(struct esk_buffer *out, const char *name,
 /* Appends a value that describes a record. Returns false if `name` is no such value. */
 static bool append_place(struct esk_buffer *out, struct esk_slice name,
                          struct esk_slice placeholder, const struct esk_problem_values *values) {
-    const char *topic = values->about.topic != NULL ? values->about.topic : "";
+    const char *topic = values->about.topic != nullptr ? values->about.topic : "";
     if (esk_slice_equal(name, esk_slice_text("topic"))) {
         esk_buffer_append_text(out, topic);
     } else if (esk_slice_equal(name, esk_slice_text("topic_argument"))) {
@@ -55,7 +55,7 @@ static bool append_field(struct esk_buffer *out, const char *field,
     struct esk_slice text = values->is_plural ? second : first;
     if (field[first.size] != '|') {
         if (append_place(out, first, second, values)) {
-            return values->about.topic != NULL;
+            return values->about.topic != nullptr;
         }
         if (esk_slice_equal(first, esk_slice_text("count"))) {
             esk_buffer_format(out, "%" PRIu64, values->count);
@@ -71,7 +71,7 @@ static bool append_field(struct esk_buffer *out, const char *field,
                             : esk_slice_equal(first, esk_slice_text("outcome")) ? values->outcome
                             : esk_slice_equal(first, esk_slice_text("advice"))  ? values->advice
                                                                                 : values->detail;
-        text = value != NULL && *value != '\0' ? esk_slice_text(value) : second;
+        text = value != nullptr && *value != '\0' ? esk_slice_text(value) : second;
     }
     esk_buffer_append(out, text.data, text.size);
     return text.size > 0;
@@ -109,7 +109,7 @@ static void problem_fini(struct esk_problem *problem) {
 }
 
 static const char *or_empty(const char *text) {
-    return text != NULL ? text : "";
+    return text != nullptr ? text : "";
 }
 
 static bool matches(struct esk_slice filter, const char *text) {
@@ -125,7 +125,7 @@ bool esk_problems_selects(const struct esk_problems *problems,
 bool esk_warning_is_silenced(const struct esk_silences *silences, enum esk_reason reason,
                              const struct esk_problem_objects *about) {
     const struct esk_reason_description *row = &esk_reason_table[reason];
-    if (silences == NULL || row->silence == ESK_SILENCE_NEVER) {
+    if (silences == nullptr || row->silence == ESK_SILENCE_NEVER) {
         return false;
     }
     return esk_silences_match(silences, row->name, about) ||
@@ -153,7 +153,7 @@ struct esk_problem esk_problem_create(enum esk_reason reason, uint64_t weight,
 void esk_problems_take(struct esk_problems *problems, enum esk_reason reason,
                        struct esk_problem *problem) {
     struct esk_problem_cases *cases = &problems->by_reason[reason];
-    if (cases->worst == NULL) {
+    if (cases->worst == nullptr) {
         cases->worst = esk_alloc_zeroed(ESK_PROBLEM_CASES_MAX + 1, sizeof(*cases->worst));
     }
     size_t at = cases->count++;

@@ -6,7 +6,7 @@
 #include "broker/report/health.h"
 #include "catalogue/settings/silences.h"
 
-/* The values for a reason's sentences. A text that is NULL or empty is unknown, as is a count
+/* The values for a reason's sentences. A text that is nullptr or empty is unknown, as is a count
  * below 2. */
 struct esk_problem_values {
     const char *subject, *time, *detail, *figure, *outcome, *advice;
@@ -43,7 +43,7 @@ struct esk_problems {
 
 bool esk_problems_selects(const struct esk_problems *problems,
                           const struct esk_problem_objects *about);
-/* Returns whether one of the silences, which may be NULL, hides this warning. A check must ask
+/* Returns whether one of the silences, which may be nullptr, hides this warning. A check must ask
  * before it chooses the worst of several cases, or a silenced case would hide the others. */
 bool esk_warning_is_silenced(const struct esk_silences *silences, enum esk_reason reason,
                              const struct esk_problem_objects *about);

@@ -20,7 +20,7 @@ struct job {
 
 static void fill(struct esk_broker_shard *shard, struct esk_raft_status *group) {
     struct esk_partition *partition = esk_log_shard_find(shard->owned->log, group->group_id);
-    if (partition == NULL) {
+    if (partition == nullptr) {
         return;
     }
     struct esk_partition_stats stats;

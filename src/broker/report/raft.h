@@ -9,7 +9,7 @@ struct esk_broker_shard;
 
 struct esk_raft_status {
     uint64_t group_id;
-    const char *topic; /* NULL for the catalogue. Owned by the listing. */
+    const char *topic; /* nullptr for the catalogue. Owned by the listing. */
     uint32_t partition;
     bool is_there; /* False if this node has no replica, or it was removed during the listing. */
     bool is_lost;  /* The replica takes no part in Raft until it is rebuilt. */

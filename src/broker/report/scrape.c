@@ -60,7 +60,7 @@ struct commit_row {
     bool is_of_queue;
     bool has_sample[COMMIT_FAMILIES];
     struct eski_queue_backlog backlog;
-    const struct row *row; /* The partition's row, or NULL. */
+    const struct row *row; /* The partition's row, or nullptr. */
     uint64_t samples[COMMIT_FAMILIES];
 };
 
@@ -140,7 +140,7 @@ static const struct {
 /* Returns whether the caller may see all series. */
 static bool sees_all(const struct job *job) {
     const struct esk_caller *caller = job->scrape->caller;
-    return caller == NULL || caller->admin;
+    return caller == nullptr || caller->admin;
 }
 
 /* --- Writing the series in the Prometheus text format --- */
@@ -166,7 +166,7 @@ static void finish_scrape(struct job *job) {
 
 static void write_single(struct esk_buffer *out, enum esk_metric metric, uint64_t value) {
     esk_metrics_family(out, metric);
-    esk_metrics_sample(out, metric, esk_slice(NULL, 0), value);
+    esk_metrics_sample(out, metric, esk_slice(nullptr, 0), value);
 }
 
 /* Writes a sample of a metric that has one label. */
@@ -280,21 +280,22 @@ static struct esk_slice labels_of(struct job *job, struct row *row) {
     return esk_slice(job->labels.data + row->labels, row->labels_size);
 }
 
-/* Returns NULL if the commit's partition was deleted, or added after the rows were collected. */
+/* Returns nullptr if the commit's partition was deleted, or added after the rows were collected. */
 static struct row *row_of(const struct job *job, const struct commit_row *commit) {
     struct row *first = esk_u64_map_get(&job->first_rows, commit->topic);
-    bool is_there = first != NULL &&
+    bool is_there = first != nullptr &&
                     commit->partition < job->row_count - (size_t)(first - job->rows) &&
                     first[commit->partition].partition == commit->partition;
-    return is_there ? &first[commit->partition] : NULL;
+    return is_there ? &first[commit->partition] : nullptr;
 }
 
 /* Computes the commit's labels and samples. The later families then read the commits in order,
  * instead of visiting their partitions, which lie all over the memory. */
 static void measure_commit(struct job *job, struct commit_row *commit) {
     const struct row *row = commit->row;
-    const struct esk_offset_query *ends = row != NULL ? &job->backlogs.items[row->query - 1] : NULL;
-    if (ends == NULL || ends->err != ESK_OK) {
+    const struct esk_offset_query *ends =
+        row != nullptr ? &job->backlogs.items[row->query - 1] : nullptr;
+    if (ends == nullptr || ends->err != ESK_OK) {
         return;
     }
     const bool has_commit = commit->offset != ESK_NO_COMMIT;
@@ -436,10 +437,10 @@ static void add_held(struct job *job, const struct esk_consumer_group_state *sta
                      struct esk_consumer_topics held, struct esk_u64_map *seen) {
     while (esk_consumer_topics_next(&held)) {
         struct esk_topic *topic = eski_serving_topic(job->shard, held.name);
-        for (uint32_t i = 0; topic != NULL && i < held.partition_count; i++) {
+        for (uint32_t i = 0; topic != nullptr && i < held.partition_count; i++) {
             uint32_t p = esk_consumer_partition(&held, i);
             if (p < topic->partition_count && !esk_consumer_group_reads(state, topic->topic_id) &&
-                esk_u64_map_put(seen, esk_partition_group(&topic->groups, p), topic) == NULL) {
+                esk_u64_map_put(seen, esk_partition_group(&topic->groups, p), topic) == nullptr) {
                 add_commit(job, topic->topic_id, p, ESK_NO_COMMIT);
             }
         }
@@ -471,9 +472,9 @@ static size_t add_committed_topic(struct job *job, const struct esk_consumer_gro
     for (size_t i = next; i < end && is_dormant; i++) {
         is_dormant = esk_commit_is_dormant(job->shard, state, &commits->items[i]);
     }
-    for (uint32_t p = 0; topic != NULL && !is_dormant && p < topic->partition_count; p++) {
+    for (uint32_t p = 0; topic != nullptr && !is_dormant && p < topic->partition_count; p++) {
         const struct esk_committed *commit =
-            next < end && commits->items[next].partition == p ? &commits->items[next++] : NULL;
+            next < end && commits->items[next].partition == p ? &commits->items[next++] : nullptr;
         const size_t at = job->commit_count;
         add_commit(job, id, p, esk_committed_position(commit));
         if (state->is_queue && job->commit_count > at) {
@@ -490,7 +491,7 @@ static uint64_t count_removed(const struct job *job, const struct esk_consumer_g
     for (size_t i = 0; i < state->removed.count; i++) {
         const struct esk_committed *row = &state->removed.items[i];
         const struct esk_topic *topic = esk_catalogue_topic(&job->shard->catalogue, row->topic);
-        if (topic != NULL &&
+        if (topic != nullptr &&
             (sees_all(job) ||
              esk_caller_sees_topic(job->scrape->caller, esk_slice_text(topic->name)))) {
             count += row->offset;
@@ -503,7 +504,7 @@ static void add_counters(struct job *job, const struct esk_consumer_group_state 
     const struct eski_consumer_group *group = eski_consumer_group_find(job->shard, job->group_name);
     struct esk_buffer labels = {0};
     esk_metrics_labels(&labels, ESK_METRIC_GROUP_REBALANCES_TOTAL, &job->group_name);
-    if (group != NULL && state->generation > 0) {
+    if (group != nullptr && state->generation > 0) {
         esk_metrics_sample(&job->rebalances, ESK_METRIC_GROUP_REBALANCES_TOTAL,
                            esk_buffer_slice(&labels), group->rebalances);
     }
@@ -600,7 +601,7 @@ static void make_queries(struct esk_offload *offload) {
     for (size_t i = 0; i < job->commit_count; i++) {
         struct row *row = row_of(job, &job->commits[i]);
         job->commits[i].row = row;
-        if (row == NULL) {
+        if (row == nullptr) {
             continue;
         }
         if (row->query == 0) {
@@ -718,27 +719,27 @@ static void register_owned(struct esk_broker_shard *shard) {
     static const char *const segments[] = {"segments"};
     eski_transaction_coordinator_register_metrics(shard);
     register_read_paths(shard);
-    esk_metrics_add(shard->metrics, ESK_METRIC_MIRROR_COPIED_BYTES_TOTAL, NULL,
+    esk_metrics_add(shard->metrics, ESK_METRIC_MIRROR_COPIED_BYTES_TOTAL, nullptr,
                     &shard->owned->mirror_copied_bytes);
-    esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_RECEIVED_BYTES_TOTAL, NULL,
+    esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_RECEIVED_BYTES_TOTAL, nullptr,
                     &metrics->received_bytes);
-    esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_WRITTEN_ONCE_BYTES_TOTAL, NULL,
+    esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_WRITTEN_ONCE_BYTES_TOTAL, nullptr,
                     &metrics->direct_bytes);
-    esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_THROTTLED_BATCHES_TOTAL, NULL,
+    esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_THROTTLED_BATCHES_TOTAL, nullptr,
                     &metrics->throttled_batches);
-    esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_EARLY_RESPONSES_TOTAL, NULL,
+    esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_EARLY_RESPONSES_TOTAL, nullptr,
                     &metrics->early_responses);
     esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_WRITTEN_BYTES_TOTAL, journal,
                     &metrics->journal.written_bytes);
     esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_WRITTEN_BYTES_TOTAL, segments,
                     &metrics->segment_bytes);
-    esk_metrics_add(shard->metrics, ESK_METRIC_JOURNAL_SAVED_BYTES_TOTAL, NULL,
+    esk_metrics_add(shard->metrics, ESK_METRIC_JOURNAL_SAVED_BYTES_TOTAL, nullptr,
                     &metrics->journal.saved_bytes);
-    esk_metrics_add(shard->metrics, ESK_METRIC_JOURNAL_FLUSHES_TOTAL, NULL,
+    esk_metrics_add(shard->metrics, ESK_METRIC_JOURNAL_FLUSHES_TOTAL, nullptr,
                     &metrics->journal.flushes);
-    esk_metrics_add_histogram(shard->metrics, ESK_METRIC_JOURNAL_FLUSH_DURATION_SECONDS, NULL,
+    esk_metrics_add_histogram(shard->metrics, ESK_METRIC_JOURNAL_FLUSH_DURATION_SECONDS, nullptr,
                               &metrics->journal.flush_duration_ns);
-    esk_metrics_add_histogram(shard->metrics, ESK_METRIC_JOURNAL_COMMIT_RECORDS, NULL,
+    esk_metrics_add_histogram(shard->metrics, ESK_METRIC_JOURNAL_COMMIT_RECORDS, nullptr,
                               &metrics->journal.commit_records);
     esk_metrics_add(shard->metrics, ESK_METRIC_CLEANUP_PASSES_TOTAL, policy,
                     &metrics->cleanup_passes);
@@ -752,28 +753,29 @@ static void register_owned(struct esk_broker_shard *shard) {
                     &metrics->compaction_records);
     esk_metrics_add(shard->metrics, ESK_METRIC_CLEANUP_REMOVED_BYTES_TOTAL, compact,
                     &metrics->compaction_bytes);
-    esk_metrics_add(shard->metrics, ESK_METRIC_INDEX_MEMORY_BYTES, NULL, &metrics->index_bytes);
-    esk_metrics_add(shard->metrics, ESK_METRIC_COMPACTION_BACKLOG_BYTES, NULL,
+    esk_metrics_add(shard->metrics, ESK_METRIC_INDEX_MEMORY_BYTES, nullptr, &metrics->index_bytes);
+    esk_metrics_add(shard->metrics, ESK_METRIC_COMPACTION_BACKLOG_BYTES, nullptr,
                     &metrics->compaction_backlog_bytes);
-    esk_metrics_add(shard->metrics, ESK_METRIC_COMPACTION_IO_BYTES_TOTAL, NULL,
+    esk_metrics_add(shard->metrics, ESK_METRIC_COMPACTION_IO_BYTES_TOTAL, nullptr,
                     &metrics->compaction_io_bytes);
-    esk_metrics_add(shard->metrics, ESK_METRIC_SCRUB_PASSES_TOTAL, NULL, &metrics->scrub_passes);
-    esk_metrics_add(shard->metrics, ESK_METRIC_SCRUB_READ_BYTES_TOTAL, NULL, &metrics->scrub_bytes);
-    esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_DAMAGED_FILES, NULL,
+    esk_metrics_add(shard->metrics, ESK_METRIC_SCRUB_PASSES_TOTAL, nullptr, &metrics->scrub_passes);
+    esk_metrics_add(shard->metrics, ESK_METRIC_SCRUB_READ_BYTES_TOTAL, nullptr,
+                    &metrics->scrub_bytes);
+    esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_DAMAGED_FILES, nullptr,
                     &metrics->damaged_files);
-    esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_REPAIRED_FILES_TOTAL, NULL,
+    esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_REPAIRED_FILES_TOTAL, nullptr,
                     &metrics->repaired_files);
-    esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_REMOTE_READS_TOTAL, NULL,
+    esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_REMOTE_READS_TOTAL, nullptr,
                     &metrics->remote_reads);
 }
 
 void eski_metrics_start(struct esk_broker_shard *shard) {
     shard->metrics = esk_metrics_create(shard->index);
-    esk_metrics_add(shard->metrics, ESK_METRIC_LISTING_STEP_MAX_ENTRIES, NULL,
+    esk_metrics_add(shard->metrics, ESK_METRIC_LISTING_STEP_MAX_ENTRIES, nullptr,
                     &shard->step_entries_max);
-    esk_metrics_add(shard->metrics, ESK_METRIC_WAITER_WAKEUPS_TOTAL, NULL,
+    esk_metrics_add(shard->metrics, ESK_METRIC_WAITER_WAKEUPS_TOTAL, nullptr,
                     &esk_watch_clients_of(shard)->wakeups);
-    if (shard->owned != NULL) {
+    if (shard->owned != nullptr) {
         register_owned(shard);
     }
 }

@@ -11,7 +11,7 @@ struct esk_caller;
  * Prometheus text format, collected from all shards. The protocol servers add their own series. */
 struct esk_metrics_scrape {
     struct esk_buffer text; /* Initialized by the caller; the series are appended. */
-    /* Filters the series. An admin, or NULL, gets all of them. Other callers get the topics that
+    /* Filters the series. An admin, or nullptr, gets all of them. Other callers get the topics that
      * they may read, the groups that they own, and their own API key. */
     const struct esk_caller *caller;
     bool omits_partitions;   /* Leaves out the series that have the label `partition`. */

@@ -89,7 +89,7 @@ static bool can_match_address(struct esk_slice pattern) {
 /* A client is also refused for a topic's invalid name. Other warnings concern topics that exist. */
 static bool can_match_topic(struct esk_slice pattern, struct esk_slice reason) {
     const struct esk_slice name = esk_slice(pattern.data, pattern.size - is_prefix(pattern));
-    return (options_of(reason) & CLIENT_ID) != 0 || esk_topic_name_check(name, NULL) == ESK_OK ||
+    return (options_of(reason) & CLIENT_ID) != 0 || esk_topic_name_check(name, nullptr) == ESK_OK ||
            (is_prefix(pattern) && name.size <= 2 && memcmp(name.data, "..", name.size) == 0);
 }
 

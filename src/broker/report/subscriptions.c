@@ -48,7 +48,7 @@ static enum esk_err read_selector(struct esk_slice text, size_t *attribute,
         "client_source_address"};
     struct esk_slice name;
     (void)esk_setting_split(&text, '=', &name);
-    for (*attribute = 0; *attribute < ESK_CLIENT_ATTRIBUTES && text.data != NULL; ++*attribute) {
+    for (*attribute = 0; *attribute < ESK_CLIENT_ATTRIBUTES && text.data != nullptr; ++*attribute) {
         if (esk_slice_equal(without_spaces(name), esk_slice_text(names[*attribute]))) {
             return esk_regex_compile(without_spaces(text), pattern, error);
         }

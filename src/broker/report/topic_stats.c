@@ -37,7 +37,7 @@ static enum eski_visited count_some(struct eski_visits *visits, struct esk_broke
             continue;
         }
         struct esk_partition *partition = esk_log_shard_find(shard->owned->log, row->group_id);
-        if (partition != NULL && job->topic_stats->spans_cluster) {
+        if (partition != nullptr && job->topic_stats->spans_cluster) {
             const enum esk_err err = eski_visit_await_early_batches(visits, shard, partition);
             if (err == ESK_ERR_AGAIN) {
                 return ESKI_VISIT_WAITS;
@@ -45,7 +45,7 @@ static enum eski_visited count_some(struct eski_visits *visits, struct esk_broke
             row->is_unconfirmed = err != ESK_OK;
             job->topic_stats->has_unconfirmed |= row->is_unconfirmed;
         }
-        if (partition != NULL) {
+        if (partition != nullptr) {
             esk_partition_stats(partition, &row->stats);
             row->leader = esk_partition_leader(partition);
             row->is_here = true;
@@ -142,7 +142,7 @@ static void list_partitions(struct esk_offload *offload) {
 static void begin_counting(struct esk_offload *offload) {
     struct job *job = ESK_CONTAINER(offload, struct job, offload);
     struct esk_broker_shard *home = job->visits.home;
-    if (job->topic_stats->spans_cluster && home->transport != NULL) {
+    if (job->topic_stats->spans_cluster && home->transport != nullptr) {
         collect_leader_stats(job);
     } else {
         eski_visits_start(&job->visits);
@@ -153,8 +153,8 @@ static void begin_counting(struct esk_offload *offload) {
 /* Copies a topic into the job, unless the caller may not see it. */
 static void copy_topic(struct job *job, const struct esk_topic *topic) {
     const struct esk_caller *caller = job->topic_stats->caller;
-    if (topic == NULL ||
-        (caller != NULL &&
+    if (topic == nullptr ||
+        (caller != nullptr &&
          !esk_caller_sees_topic(caller, esk_slice(topic->name, topic->name_size)))) {
         return;
     }
@@ -207,10 +207,10 @@ uint64_t esk_broker_topic_stats_bytes(struct esk_broker_shard *shard,
     if (topic_stats->topic.size > 0) {
         const struct esk_topic *topic = eski_serving_topic(shard, topic_stats->topic);
         topics = 1;
-        partitions = topic != NULL ? topic->partition_count : 0;
+        partitions = topic != nullptr ? topic->partition_count : 0;
     }
     uint64_t row_bytes = sizeof(struct esk_topic_stats_partition);
-    if (topic_stats->spans_cluster && shard->transport != NULL) {
+    if (topic_stats->spans_cluster && shard->transport != nullptr) {
         row_bytes += sizeof(struct esk_stats_row);
     }
     return topics * sizeof(struct esk_topic_stats_entry) + partitions * row_bytes;
@@ -222,7 +222,7 @@ void esk_topic_stats_fini(struct esk_topic_stats *topic_stats) {
     }
     free(topic_stats->topics);
     free(topic_stats->partitions);
-    topic_stats->topics = NULL;
-    topic_stats->partitions = NULL;
+    topic_stats->topics = nullptr;
+    topic_stats->partitions = nullptr;
     topic_stats->topic_count = 0;
 }

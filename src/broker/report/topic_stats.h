@@ -40,7 +40,7 @@ struct esk_topic_stats_entry {
 };
 
 struct esk_topic_stats {
-    /* Limits the result to topics that the caller may read; NULL for all. */
+    /* Limits the result to topics that the caller may read; nullptr for all. */
     const struct esk_caller *caller;
     struct esk_slice topic; /* Limits the result to this topic; empty for all. */
     bool spans_cluster;     /* Query the leaders instead of this node's replicas. */

@@ -19,7 +19,7 @@ struct job {
 };
 
 static void end_listing(struct job *job, const struct esk_error *error) {
-    job->error = error != NULL ? error : job->error;
+    job->error = error != nullptr ? error : job->error;
     if (--job->listing_count == 0) {
         eski_check_end(job->checks, job->error);
         esk_arena_fini(&job->transaction_arena);
@@ -53,25 +53,26 @@ static void on_oldest(struct esk_transaction_listing *listing, enum esk_err err)
             .time = time.text,
             .detail = esk_problem_text(&topics),
             .count = job->hanging_count,
-            .about.topic = count > 0 ? esk_arena_text(listing->arena, found.topics[0].name) : NULL};
+            .about.topic =
+                count > 0 ? esk_arena_text(listing->arena, found.topics[0].name) : nullptr};
         esk_problems_add(&job->checks->query->problems, ESK_REASON_TRANSACTION_HANGING, &values);
         esk_buffer_fini(&topics);
     }
-    end_listing(job, err != ESK_OK ? &listing->rpc.error : NULL);
+    end_listing(job, err != ESK_OK ? &listing->rpc.error : nullptr);
 }
 
 static void on_transactions(struct esk_transaction_listing *listing, enum esk_err err) {
     struct job *job = ESK_CONTAINER(listing, struct job, transactions);
-    const struct esk_transaction_view *oldest = NULL;
+    const struct esk_transaction_view *oldest = nullptr;
     for (size_t i = 0; err == ESK_OK && i < listing->count; i++) {
         const struct esk_transaction_view *view = &listing->views[i];
         if (hangs(job, view)) {
             job->hanging_count++;
-            oldest = oldest == NULL || view->age_ms > oldest->age_ms ? view : oldest;
+            oldest = oldest == nullptr || view->age_ms > oldest->age_ms ? view : oldest;
         }
     }
-    if (oldest == NULL) {
-        end_listing(job, err != ESK_OK ? &listing->rpc.error : NULL);
+    if (oldest == nullptr) {
+        end_listing(job, err != ESK_OK ? &listing->rpc.error : nullptr);
         return;
     }
     /* Only the listing of a single id has the transaction's partitions. */
@@ -96,7 +97,7 @@ static void on_orphans(struct esk_orphan_listing *listing) {
             break;
         }
     }
-    end_listing(job, NULL);
+    end_listing(job, nullptr);
 }
 
 void eski_check_transactions(struct eski_checks *checks) {

@@ -71,7 +71,7 @@ static void write_warning(struct job *job, const struct esk_group_view *view,
     if (finding->is_found) {
         const struct esk_slice values[] = {
             esk_slice_text(view->name),
-            esk_slice_text(finding->topic != NULL ? finding->topic : ""),
+            esk_slice_text(finding->topic != nullptr ? finding->topic : ""),
             esk_slice_text(esk_reason_table[esk_finding_reason(view, kind)].name)};
         write_flag(&job->scrape->text, ESK_METRIC_GROUP_WARNING, values);
     }
@@ -86,7 +86,7 @@ static void on_judged(struct esk_group_review *review, const struct esk_group_vi
     /* The status reports these as effects of other warnings, but they have their own alerts. */
     write_warning(job, view, ESK_FINDING_OVERTAKEN, &diagnosis->included_loss);
     write_warning(job, view, ESK_FINDING_NEAR_RETENTION, &diagnosis->included_near_retention);
-    if (diagnosis->findings[ESK_FINDING_REBALANCES].topic != NULL) {
+    if (diagnosis->findings[ESK_FINDING_REBALANCES].topic != nullptr) {
         write_warning(job, view, ESK_FINDING_STUCK, &diagnosis->findings[ESK_FINDING_REBALANCES]);
     }
     for (uint32_t t = 0; t < view->topic_count; t++) {
@@ -129,7 +129,7 @@ void eski_warning_metrics_append(struct esk_broker_shard *home, struct esk_metri
     job->query.stuck_after_ms =
         scrape->stuck_after_ms > 0 ? scrape->stuck_after_ms : ESK_STUCK_AFTER_MS_USUAL;
     job->groups =
-        (struct esk_group_totals){.caller = scrape->caller != NULL ? scrape->caller : &admin,
+        (struct esk_group_totals){.caller = scrape->caller != nullptr ? scrape->caller : &admin,
                                   .with_lags = true,
                                   .with_signs = true,
                                   .is_local = true,

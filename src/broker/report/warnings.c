@@ -16,7 +16,7 @@ static const struct {
 
 void eski_check_end(struct eski_checks *checks, const struct esk_error *error) {
     struct esk_health_query *query = checks->query;
-    if (error != NULL) {
+    if (error != nullptr) {
         esk_problems_add(&query->problems, ESK_REASON_CLIENTS_UNCHECKED,
                          &(struct esk_problem_values){.detail = error->text});
     }
@@ -36,5 +36,5 @@ void eski_warnings_collect(struct esk_broker_shard *home, struct esk_health_quer
             checks_table[i].start(checks);
         }
     }
-    eski_check_end(checks, NULL);
+    eski_check_end(checks, nullptr);
 }

@@ -15,7 +15,7 @@ struct bundle {
 
 static void unpack_bundle(struct esk_mail *mail) {
     struct bundle *bundle = ESK_CONTAINER(mail, struct bundle, mail);
-    for (struct esk_mail *one = bundle->first, *next; one != NULL; one = next) {
+    for (struct esk_mail *one = bundle->first, *next; one != nullptr; one = next) {
         next = one->next;
         esk_post(&bundle->to->loop->executor, one);
     }
@@ -35,7 +35,7 @@ void eski_post_bundled(struct esk_broker_shard *from, struct esk_broker_shard *t
         return;
     }
     struct bundle *bundle = esk_u64_map_get(&from->rpcs->bundles, to->index);
-    if (bundle == NULL) {
+    if (bundle == nullptr) {
         bundle = esk_alloc(sizeof(*bundle));
         *bundle = (struct bundle){.from = from, .to = to, .last = &bundle->first};
         esk_u64_map_put(&from->rpcs->bundles, to->index, bundle);

@@ -48,7 +48,7 @@ struct eski_rpc_call {
     struct esk_rpc *rpc;
     struct esk_broker_shard *home;
     enum call_state state;
-    struct ordered_queue *ordered_queue; /* NULL if the call is not ordered. */
+    struct ordered_queue *ordered_queue; /* nullptr if the call is not ordered. */
     struct esk_link link;
     uint64_t rank;
     uint64_t revision;
@@ -93,7 +93,7 @@ static void notify_caller(struct esk_mail *mail) {
     enum esk_err err = call->dispatch.err;
     eski_operation_end(call->home);
     free(call);
-    rpc->call = NULL;
+    rpc->call = nullptr;
     rpc->done(rpc, err);
 }
 
@@ -138,7 +138,7 @@ static bool is_hopeless(const struct eski_rpc_call *call) {
 static void back_off_or_end(struct eski_rpc_call *call) {
     struct esk_broker_shard *home = call->home;
     uint64_t now_ns = esk_loop_now_ns(home->loop);
-    if (call->ordered_queue != NULL) {
+    if (call->ordered_queue != nullptr) {
         call->ordered_queue->trusted_node = 0;
     }
     if (!esk_broker_has_raft_group(home, call->rpc->group_id)) {
@@ -151,7 +151,7 @@ static void back_off_or_end(struct eski_rpc_call *call) {
         esk_timer_start(home->loop, &call->timer, now_ns + (ESK_NS_PER_MS << call->tries));
         call->tries += call->tries < PAUSE_DOUBLINGS_MAX;
         esk_broker_watch_leaders(home, &call->watch);
-        if (call->ordered_queue != NULL) {
+        if (call->ordered_queue != nullptr) {
             enqueue_in_order(call);
         }
     }
@@ -169,7 +169,7 @@ static void on_attempt_ended(struct eski_rpc_call *call, enum esk_err err) {
         esk_u64_map_remove(&call->home->rpcs->remote_calls, call->id);
         esk_list_remove(&call->watch.link);
     }
-    if (ordered_queue != NULL) {
+    if (ordered_queue != nullptr) {
         ESK_ASSERT(ordered_queue->out > 0);
         ordered_queue->out--;
         if (!is_refused && (err == ESK_OK || is_unknown) &&
@@ -190,7 +190,7 @@ static void on_attempt_ended(struct eski_rpc_call *call, enum esk_err err) {
 
 static void on_dispatch_ended(struct eski_rpc_dispatch *dispatch) {
     struct eski_rpc_call *call = ESK_CONTAINER(dispatch, struct eski_rpc_call, dispatch);
-    if (dispatch->err == ESK_OK && call->ordered_queue == NULL) {
+    if (dispatch->err == ESK_OK && call->ordered_queue == nullptr) {
         notify_caller(&dispatch->mail); /* Another mail would cost a loop iteration. */
     } else {
         on_attempt_ended(call, dispatch->err);
@@ -212,7 +212,7 @@ static bool send_request(struct eski_rpc_call *call, enum eski_rpc_target target
     esk_serde_number(&serde, rpc->group_id);
     esk_serde_number(&serde, target);
     esk_serde_number(&serde, call->revision);
-    if (rpc->kind->request != NULL) {
+    if (rpc->kind->request != nullptr) {
         rpc->kind->request(&serde, rpc);
     }
     return send_message(call, &serde);
@@ -277,7 +277,7 @@ static void send_attempt(struct eski_rpc_call *call) {
         back_off_or_end(call);
         return;
     }
-    if (call->ordered_queue != NULL) {
+    if (call->ordered_queue != nullptr) {
         call->ordered_queue->out++;
         if (call->ordered_queue->trusted_node != call->node) {
             call->ordered_queue->trusted_node = 0;
@@ -285,9 +285,9 @@ static void send_attempt(struct eski_rpc_call *call) {
     }
 }
 
-/* Sends the waiting calls that may go now. ordered_queue may be NULL. */
+/* Sends the waiting calls that may go now. ordered_queue may be nullptr. */
 static void advance_queue(struct ordered_queue *ordered_queue) {
-    while (ordered_queue != NULL && !esk_list_empty(&ordered_queue->waiting)) {
+    while (ordered_queue != nullptr && !esk_list_empty(&ordered_queue->waiting)) {
         struct eski_rpc_call *call = call_at(ordered_queue->waiting.next);
         bool may_follow =
             ordered_queue->trusted_node != 0 &&
@@ -310,7 +310,7 @@ static void resume_call(struct eski_rpc_call *call) {
     }
     set_state(call, CALL_READY);
     esk_list_remove(&call->watch.link);
-    if (call->ordered_queue == NULL) {
+    if (call->ordered_queue == nullptr) {
         send_attempt(call);
         return;
     }
@@ -385,7 +385,7 @@ static void drop_idle_queues(struct eski_rpc_state *rpcs) {
 
 static struct ordered_queue *queue_of(struct eski_rpc_state *rpcs, uint64_t group_id) {
     struct ordered_queue *ordered_queue = esk_u64_map_get(&rpcs->ordered_queues, group_id);
-    if (ordered_queue == NULL) {
+    if (ordered_queue == nullptr) {
         if (rpcs->ordered_queues.count > 2 * rpcs->queues_kept + IDLE_QUEUES) {
             drop_idle_queues(rpcs);
         }
@@ -450,7 +450,7 @@ static void receive_response(struct eski_rpc_call *call, struct esk_serde *serde
     serde->arena = rpc->arena;
     esk_serde_err(serde, &err);
     esk_serde_view(serde, &text);
-    if (esk_serde_number(serde, 0) != 0 && rpc->kind->answer != NULL) {
+    if (esk_serde_number(serde, 0) != 0 && rpc->kind->answer != nullptr) {
         rpc->kind->answer(serde, rpc);
     }
     if (serde->in.failed) {
@@ -474,7 +474,7 @@ void esk_rpc_receive(struct esk_broker_shard *shard, const struct esk_delivery *
         eski_rpc_inbound_expedite(shard, delivery->channel, id);
     } else if (type == ESKI_RPC_RESPONSE) {
         struct eski_rpc_call *call = esk_u64_map_get(&shard->rpcs->remote_calls, id);
-        if (call != NULL) { /* No call is found if the attempt has timed out. */
+        if (call != nullptr) { /* No call is found if the attempt has timed out. */
             receive_response(call, &serde);
         }
     }
@@ -485,7 +485,7 @@ void esk_rpc_receive(struct esk_broker_shard *shard, const struct esk_delivery *
 void esk_rpc_channel_ended(struct esk_broker_shard *shard, uint32_t node) {
     size_t position = 0;
     void *value;
-    while (esk_u64_map_next(&shard->rpcs->remote_calls, &position, NULL, &value)) {
+    while (esk_u64_map_next(&shard->rpcs->remote_calls, &position, nullptr, &value)) {
         struct eski_rpc_call *call = value;
         if (call->node == node) {
             esk_timer_start(shard->loop, &call->timer, esk_loop_now_ns(shard->loop));
@@ -496,7 +496,7 @@ void esk_rpc_channel_ended(struct esk_broker_shard *shard, uint32_t node) {
 void esk_rpc_shard_stop(struct esk_broker_shard *shard) {
     size_t position = 0;
     void *call;
-    while (esk_u64_map_next(&shard->rpcs->remote_calls, &position, NULL, &call)) {
+    while (esk_u64_map_next(&shard->rpcs->remote_calls, &position, nullptr, &call)) {
         esk_rpc_expedite(((struct eski_rpc_call *)call)->rpc);
     }
     eski_rpc_inbound_expedite_all(shard);
@@ -505,7 +505,7 @@ void esk_rpc_shard_stop(struct esk_broker_shard *shard) {
 void esk_rpc_shard_init(struct esk_broker_shard *shard,
                         const struct esk_rpc_kind *const kinds[ESK_RPC_NUMBER_LIMIT]) {
     for (size_t number = 0; number < ESK_RPC_NUMBER_LIMIT; number++) {
-        ESK_ASSERT(kinds[number] == NULL || kinds[number]->number == number);
+        ESK_ASSERT(kinds[number] == nullptr || kinds[number]->number == number);
     }
     shard->rpcs = esk_alloc_zeroed(1, sizeof(*shard->rpcs));
     shard->rpcs->kinds = kinds;

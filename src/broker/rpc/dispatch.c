@@ -56,42 +56,42 @@ static bool may_serve(const struct eski_rpc_dispatch *dispatch,
         return false;
     }
     /* Only the tier's RPC can give such a partition its gap. */
-    if (partition != NULL && esk_partition_awaits_gap(partition) &&
+    if (partition != nullptr && esk_partition_awaits_gap(partition) &&
         dispatch->rpc->kind->number != ESK_RPC_TIER) {
         return false;
     }
     if (dispatch->target == ESKI_RPC_TO_BLOCKED_LEADER) {
-        return partition != NULL && dispatch->rpc->kind->allows_follower &&
+        return partition != nullptr && dispatch->rpc->kind->allows_follower &&
                esk_partition_is_blocked_leader(partition);
     }
-    if (dispatch->target != ESKI_RPC_TO_LEADER || server->owned == NULL) {
+    if (dispatch->target != ESKI_RPC_TO_LEADER || server->owned == nullptr) {
         return dispatch->target == ESKI_RPC_TO_NODE ||
-               (partition != NULL && !esk_partition_is_lost(partition));
+               (partition != nullptr && !esk_partition_is_lost(partition));
     }
     /* A leader that has lost its majority may serve too, and so may the only replica before its
      * term has begun. */
     if (dispatch->rpc->kind->allows_follower) {
-        return partition != NULL && (esk_broker_is_standalone(server) ||
-                                     esk_partition_leader(partition) == esk_broker_node(server));
+        return partition != nullptr && (esk_broker_is_standalone(server) ||
+                                        esk_partition_leader(partition) == esk_broker_node(server));
     }
     return offset_partition < server->broker->options.offset_partitions
                ? esk_coordinator_term_is_active(server, (uint32_t)offset_partition)
-               : partition != NULL && esk_partition_leads(partition);
+               : partition != nullptr && esk_partition_leads(partition);
 }
 
 static void dispatch_run(struct esk_mail *mail) {
     struct eski_rpc_dispatch *dispatch = ESK_CONTAINER(mail, struct eski_rpc_dispatch, mail);
     struct esk_rpc *rpc = dispatch->rpc;
     struct esk_partition *partition =
-        dispatch->target == ESKI_RPC_TO_NODE || rpc->server->owned == NULL
-            ? NULL
+        dispatch->target == ESKI_RPC_TO_NODE || rpc->server->owned == nullptr
+            ? nullptr
             : esk_log_shard_find(rpc->server->owned->log, rpc->group_id);
     dispatch->is_serving = true;
     dispatch->was_served = may_serve(dispatch, partition);
     if (dispatch->was_served) {
         rpc->kind->serve(rpc, partition);
     } else {
-        bool is_gone = partition == NULL && esk_broker_is_standalone(rpc->server);
+        bool is_gone = partition == nullptr && esk_broker_is_standalone(rpc->server);
         esk_rpc_respond(rpc, is_gone ? ESK_ERR_NOT_FOUND : ESK_ERR_NOT_LEADER);
     }
 }
@@ -133,7 +133,7 @@ static void expedite_run(struct esk_mail *mail) {
 }
 
 void eski_rpc_dispatch_expedite(struct eski_rpc_dispatch *dispatch) {
-    if (!dispatch->is_expedited && dispatch->rpc->kind->expedite != NULL) {
+    if (!dispatch->is_expedited && dispatch->rpc->kind->expedite != nullptr) {
         dispatch->is_expedited = true;
         dispatch->mails_out++;
         eski_post(dispatch->rpc->server, &dispatch->expedite_mail, expedite_run);
@@ -158,14 +158,14 @@ static struct esk_slice key_bytes(const struct inbound_key *key) {
     return esk_slice(key, sizeof(*key));
 }
 
-/* Sends a response. `served` is NULL if the response has none of the kind's fields. */
+/* Sends a response. `served` is nullptr if the response has none of the kind's fields. */
 static void reply(struct esk_broker_shard *shard, struct inbound_key key, enum esk_err err,
                   const char *text, struct esk_rpc *served) {
     struct esk_serde serde = eski_rpc_message(shard->rpcs, ESKI_RPC_RESPONSE, key.id);
     esk_serde_err(&serde, &err);
     esk_serde_text(&serde, &text);
-    esk_serde_number(&serde, served != NULL);
-    if (served != NULL && served->kind->answer != NULL) {
+    esk_serde_number(&serde, served != nullptr);
+    if (served != nullptr && served->kind->answer != nullptr) {
         served->kind->answer(&serde, served);
     }
     const struct esk_message_body body = {.head = esk_buffer_slice(serde.out)};
@@ -178,11 +178,11 @@ static void finish_inbound(struct eski_rpc_dispatch *dispatch) {
     struct esk_rpc *rpc = dispatch->rpc;
     reply(shard, inbound->key, dispatch->err,
           rpc->error.code == dispatch->err ? rpc->error.text : "",
-          dispatch->was_served && dispatch->err != ESK_ERR_NOT_LEADER ? rpc : NULL);
-    if (rpc->kind->expedite != NULL) {
+          dispatch->was_served && dispatch->err != ESK_ERR_NOT_LEADER ? rpc : nullptr);
+    if (rpc->kind->expedite != nullptr) {
         esk_map_remove(&shard->rpcs->inbound_rpcs, key_bytes(&inbound->key));
     }
-    if (rpc->kind->clean != NULL) {
+    if (rpc->kind->clean != nullptr) {
         rpc->kind->clean(rpc);
     }
     shard->rpcs->inbound_bytes -= inbound->bytes;
@@ -209,7 +209,7 @@ static void admit_inbound(struct esk_broker_shard *shard, const struct esk_deliv
     ESK_SERDE(request, rpc->group_id);
     ESK_SERDE(request, inbound->dispatch.target);
     ESK_SERDE(request, inbound->dispatch.revision);
-    if (kind->request != NULL) {
+    if (kind->request != nullptr) {
         kind->request(request, rpc);
     }
     if (!esk_serde_require(request, inbound->dispatch.target <= ESKI_RPC_TO_BLOCKED_LEADER)) {
@@ -220,7 +220,7 @@ static void admit_inbound(struct esk_broker_shard *shard, const struct esk_deliv
         finish_inbound(&inbound->dispatch);
         return;
     }
-    if (kind->expedite != NULL) {
+    if (kind->expedite != nullptr) {
         esk_map_put(&shard->rpcs->inbound_rpcs, key_bytes(&key), inbound);
     }
     eski_rpc_dispatch_begin(&inbound->dispatch);
@@ -231,16 +231,16 @@ void eski_rpc_inbound_receive(struct esk_broker_shard *shard, const struct esk_d
     const struct eski_rpc_state *rpcs = shard->rpcs;
     const struct inbound_key key = {delivery->channel, id};
     uint64_t number = esk_serde_number(request, 0);
-    if (number >= ESK_RPC_NUMBER_LIMIT || rpcs->kinds[number] == NULL) {
+    if (number >= ESK_RPC_NUMBER_LIMIT || rpcs->kinds[number] == nullptr) {
         reply(shard, key, ESK_ERR_VERSION,
-              "the other broker does not know this request; it may run an older release", NULL);
+              "the other broker does not know this request; it may run an older release", nullptr);
     } else if (shard->stopping) {
-        reply(shard, key, ESK_ERR_NOT_LEADER, "", NULL);
+        reply(shard, key, ESK_ERR_NOT_LEADER, "", nullptr);
     } else if (rpcs->inbound_bytes > shard->broker->budgets.request_bytes &&
                rpcs->inbound_bytes > INBOUND_BYTES_MIN) {
         esk_limit_refuse(ESK_LIMIT_REQUEST_MEMORY);
         reply(shard, key, ESK_ERR_UNAVAILABLE,
-              "the leader is short of memory for requests; try again, or raise --memory", NULL);
+              "the leader is short of memory for requests; try again, or raise --memory", nullptr);
     } else {
         admit_inbound(shard, delivery, key, rpcs->kinds[number], request);
     }
@@ -249,7 +249,7 @@ void eski_rpc_inbound_receive(struct esk_broker_shard *shard, const struct esk_d
 void eski_rpc_inbound_expedite(struct esk_broker_shard *shard, uint64_t channel, uint64_t id) {
     const struct inbound_key key = {channel, id};
     struct inbound *inbound = esk_map_get(&shard->rpcs->inbound_rpcs, key_bytes(&key));
-    if (inbound != NULL) {
+    if (inbound != nullptr) {
         eski_rpc_dispatch_expedite(&inbound->dispatch);
     }
 }
@@ -257,7 +257,7 @@ void eski_rpc_inbound_expedite(struct esk_broker_shard *shard, uint64_t channel,
 void eski_rpc_inbound_expedite_all(struct esk_broker_shard *shard) {
     size_t position = 0;
     void *inbound;
-    while (esk_map_next(&shard->rpcs->inbound_rpcs, &position, NULL, &inbound)) {
+    while (esk_map_next(&shard->rpcs->inbound_rpcs, &position, nullptr, &inbound)) {
         eski_rpc_dispatch_expedite(&((struct inbound *)inbound)->dispatch);
     }
 }

@@ -94,18 +94,18 @@ struct esk_rpc_kind {
      * that the client tries another node. */
     bool fails_when_isolated;
     void (*request)(struct esk_serde *serde, struct esk_rpc *rpc);
-    /* Encodes or decodes the response, even if `serve` responded with an error. May be NULL. */
+    /* Encodes or decodes the response, even if `serve` responded with an error. May be nullptr. */
     void (*answer)(struct esk_serde *serde, struct esk_rpc *rpc);
     /* Serves the request in the loop of rpc->server, and calls esk_rpc_respond at once or later.
      * For an RPC to a leader, the partition leads, and an offset partition has an active
-     * coordinator term. The partition is borrowed for this loop iteration, and is NULL for an RPC
-     * to a node. May run again for the same struct after ESK_ERR_NOT_LEADER. */
+     * coordinator term. The partition is borrowed for this loop iteration, and is nullptr for an
+     * RPC to a node. May run again for the same struct after ESK_ERR_NOT_LEADER. */
     void (*serve)(struct esk_rpc *rpc, struct esk_partition *partition);
     /* Makes a waiting `serve` respond now. Runs in the same loop, between `serve` and
-     * esk_rpc_respond. May be NULL. */
+     * esk_rpc_respond. May be nullptr. */
     void (*expedite)(struct esk_rpc *rpc);
     /* Frees what an inbound RPC holds outside its arena, whether or not it was served. May be
-     * NULL. */
+     * nullptr. */
     void (*clean)(struct esk_rpc *rpc);
 };
 
@@ -129,7 +129,7 @@ struct esk_rpc {
     uint32_t wait_ms;
     /* No retry begins after this time; 0 means ESK_RPC_TIMEOUT_MS from now. */
     uint64_t deadline_ns;
-    /* Holds the response's bytes, texts and arrays, and `serve` may use it too. NULL if the
+    /* Holds the response's bytes, texts and arrays, and `serve` may use it too. nullptr if the
      * response has none. */
     struct esk_arena *arena;
     /* Receives the result of `serve`, or one of these errors:
@@ -186,7 +186,8 @@ bool esk_rpc_round_each_node(struct esk_rpc_round *round, size_t index, struct e
 /* --- Life cycle of a shard's RPC state, and events from the transport --- */
 
 struct esk_delivery;
-/* Borrows `kinds`, which is indexed by enum esk_rpc_number and holds NULL for an unused number. */
+/* Borrows `kinds`, which is indexed by enum esk_rpc_number and holds nullptr for an unused number.
+ */
 void esk_rpc_shard_init(struct esk_broker_shard *shard,
                         const struct esk_rpc_kind *const kinds[ESK_RPC_NUMBER_LIMIT]);
 void esk_rpc_receive(struct esk_broker_shard *shard, const struct esk_delivery *delivery);

@@ -28,7 +28,7 @@ static struct esk_dialer *dialer_of(const struct eski_source_connection *connect
 
 static struct esk_source_call *first_call(const struct esk_link *calls) {
     return esk_list_empty(calls)
-               ? NULL
+               ? nullptr
                : ESK_CONTAINER(calls->next, struct esk_source_call, internal.link);
 }
 
@@ -40,16 +40,16 @@ void eski_source_connection_wake(struct eski_source_connection *connection) {
 
 /* Closes the stream. The calls stay queued. */
 static void disconnect(struct eski_source_connection *connection) {
-    if (connection->sent != NULL) {
+    if (connection->sent != nullptr) {
         eski_source_free_response(connection->sent);
-        connection->sent = NULL;
+        connection->sent = nullptr;
     }
-    if (connection->handshake != NULL) {
+    if (connection->handshake != nullptr) {
         eski_source_handshake_end(connection);
     }
-    if (connection->stream != NULL) {
+    if (connection->stream != nullptr) {
         dialer_of(connection)->close(connection->stream);
-        connection->stream = NULL;
+        connection->stream = nullptr;
     }
 }
 
@@ -75,11 +75,11 @@ static void succeed(struct eski_source_connection *connection, struct esk_source
 
 static void fail(struct eski_source_connection *connection, const struct esk_error *cause) {
     uint64_t now_ns = esk_loop_now_ns(loop_of(connection));
-    bool is_unreachable = connection->handshake != NULL &&
+    bool is_unreachable = connection->handshake != nullptr &&
                           (cause->code == ESK_ERR_UNAVAILABLE || cause->code == ESK_ERR_TIMEOUT);
     bool has_hint = is_unreachable && connection->stream && connection->stream->is_connected;
     struct esk_error error = *cause;
-    if (connection->stream != NULL) {
+    if (connection->stream != nullptr) {
         (void)esk_fail(
             &error, cause->code, "the source broker %s: %s%s", connection->address, cause->text,
             has_hint         ? eski_source_handshake_hint(connection->handshake)
@@ -97,7 +97,7 @@ static void fail(struct eski_source_connection *connection, const struct esk_err
     uint64_t pause_ns = connection->pause_ns > 0 ? 2 * connection->pause_ns : PAUSE_NS_MIN;
     connection->pause_ns = ESK_MIN(pause_ns, PAUSE_NS_MAX);
     connection->resume_ns = now_ns + connection->pause_ns;
-    for (struct esk_source_call *call; (call = first_call(&connection->queued)) != NULL;) {
+    for (struct esk_source_call *call; (call = first_call(&connection->queued)) != nullptr;) {
         finish(connection, call, &error);
     }
 }
@@ -106,7 +106,7 @@ static void fail(struct eski_source_connection *connection, const struct esk_err
 
 static enum esk_err begin(struct eski_source_connection *connection, struct esk_error *error) {
     const char *address = eski_source_address(connection->source, connection->node);
-    if (address == NULL || dialer_of(connection) == NULL) {
+    if (address == nullptr || dialer_of(connection) == nullptr) {
         return esk_fail(error, ESK_ERR_UNAVAILABLE,
                         "the source's metadata has no address for its broker %d; check the "
                         "source's advertised.listeners",
@@ -127,25 +127,26 @@ static enum esk_err begin(struct eski_source_connection *connection, struct esk_
 static bool is_outdated(const struct eski_source_connection *connection) {
     const char *address = eski_source_address(connection->source, connection->node);
     if (esk_loop_now_ns(loop_of(connection)) >= connection->expiry_ns ||
-        (connection->node != ESK_SOURCE_ANY && address != NULL &&
+        (connection->node != ESK_SOURCE_ANY && address != nullptr &&
          strcmp(address, connection->address) != 0)) {
         return true;
     }
     uint8_t byte;
     size_t got;
-    return dialer_of(connection)->read(connection->stream, &byte, 1, &got, NULL) != ESK_ERR_AGAIN;
+    return dialer_of(connection)->read(connection->stream, &byte, 1, &got, nullptr) !=
+           ESK_ERR_AGAIN;
 }
 
 static enum esk_err step(struct eski_source_connection *connection, struct esk_error *error) {
     struct esk_source_call *call = first_call(&connection->queued);
-    if (connection->sent != NULL) {
+    if (connection->sent != nullptr) {
         enum esk_err err = eski_source_read(connection, error);
-        if (err == ESK_OK && connection->handshake == NULL) {
+        if (err == ESK_OK && connection->handshake == nullptr) {
             succeed(connection, call);
         }
         return err;
     }
-    if (connection->handshake == NULL && connection->stream != NULL && connection->is_used &&
+    if (connection->handshake == nullptr && connection->stream != nullptr && connection->is_used &&
         is_outdated(connection)) {
         connection->source->turn += connection->node == ESK_SOURCE_ANY;
         disconnect(connection);
@@ -154,27 +155,27 @@ static enum esk_err step(struct eski_source_connection *connection, struct esk_e
         esk_timer_start(loop_of(connection), &connection->timer, connection->resume_ns);
         return ESK_ERR_AGAIN;
     }
-    if (connection->handshake != NULL) {
+    if (connection->handshake != nullptr) {
         return eski_source_handshake_step(connection, error);
     }
     connection->is_used = true;
-    if (call == NULL) {
+    if (call == nullptr) {
         return ESK_ERR_AGAIN;
     }
-    return connection->stream == NULL ? begin(connection, error)
-                                      : eski_source_write(connection, call, error);
+    return connection->stream == nullptr ? begin(connection, error)
+                                         : eski_source_write(connection, call, error);
 }
 
 static void detach(struct esk_source_call *call) {
     esk_list_remove(&call->internal.link);
-    call->internal.owner = NULL;
+    call->internal.owner = nullptr;
 }
 
 static void run(struct esk_timer *timer) {
     struct eski_source_connection *connection =
         ESK_CONTAINER(timer, struct eski_source_connection, timer);
     struct esk_source_call *call;
-    while ((call = first_call(&connection->finished)) == NULL) {
+    while ((call = first_call(&connection->finished)) == nullptr) {
         struct esk_error error;
         enum esk_err err = step(connection, &error);
         if (err == ESK_ERR_AGAIN) {
@@ -193,7 +194,7 @@ static void run(struct esk_timer *timer) {
 
 void esk_source_release(struct esk_source_call *call) {
     struct eski_source_connection *connection = call->internal.owner;
-    if (connection != NULL) {
+    if (connection != nullptr) {
         detach(call);
         if (connection->sent == call) {
             disconnect(connection);

@@ -18,7 +18,7 @@
 #define REGISTRY_PREFIX "schema.registry."
 
 const char *const esk_source_mechanisms[] = {"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512",
-                                             "OAUTHBEARER", NULL};
+                                             "OAUTHBEARER", nullptr};
 
 enum property {
     PROTOCOL,
@@ -77,10 +77,10 @@ struct properties {
     size_t count;
 };
 
-/* Returns the text's position among the choices, or -1. NULL selects the first choice. */
+/* Returns the text's position among the choices, or -1. nullptr selects the first choice. */
 static int choose(const char *text, const char *const *choices) {
-    for (int i = 0; choices[i] != NULL; i++) {
-        if (text == NULL || strcasecmp(text, choices[i]) == 0) {
+    for (int i = 0; choices[i] != nullptr; i++) {
+        if (text == nullptr || strcasecmp(text, choices[i]) == 0) {
             return i;
         }
     }
@@ -95,7 +95,7 @@ static bool begins_with(const char *text, const char *prefix) {
 
 static enum esk_err read_property(const char *name, const char *value,
                                   struct properties *properties, struct esk_error *error) {
-    if (value == NULL || *name == '\0' || name[strspn(name, NAME_CHARACTERS)] != '\0') {
+    if (value == nullptr || *name == '\0' || name[strspn(name, NAME_CHARACTERS)] != '\0') {
         return esk_fail(error, ESK_ERR_INVALID, "write one property on each line, as NAME=VALUE");
     }
     bool is_registry = begins_with(name, REGISTRY_PREFIX);
@@ -105,7 +105,8 @@ static enum esk_err read_property(const char *name, const char *value,
         if (*value == '"' && (property == PROTOCOL || property == USER)) {
             return esk_fail(error, ESK_ERR_INVALID, "write all values without quotes");
         }
-        (is_registry ? properties->registry : properties->plain)[property] = *value ? value : NULL;
+        (is_registry ? properties->registry : properties->plain)[property] =
+            *value ? value : nullptr;
         properties->count++;
     } else if (begins_with(name, "ssl.") || begins_with(name, "sasl.") ||
                begins_with(name, "security.")) {
@@ -119,7 +120,7 @@ static enum esk_err read_property(const char *name, const char *value,
 
 static enum esk_err read_lines(char *text, struct properties *properties, struct esk_error *error) {
     struct esk_text_lines lines = {.rest = text, .comments = "#!"};
-    for (char *line; (line = esk_text_lines_next(&lines)) != NULL;) {
+    for (char *line; (line = esk_text_lines_next(&lines)) != nullptr;) {
         if (read_property(line, esk_text_lines_value(&lines, line), properties, error) != ESK_OK) {
             esk_wrap(error, "line %u", lines.number);
             return ESK_ERR_INVALID;
@@ -134,7 +135,7 @@ static enum esk_err read_lines(char *text, struct properties *properties, struct
 /* --- Their meaning --- */
 
 static const char *locate(struct esk_arena *paths, const char *directory, const char *path) {
-    if (path == NULL || *path == '/') {
+    if (path == nullptr || *path == '/') {
         return path;
     }
     char *joined = esk_text_format("%s/%s", directory, path);
@@ -146,8 +147,8 @@ static const char *locate(struct esk_arena *paths, const char *directory, const 
 static enum esk_err read_tls(const char *const *values, const char *directory,
                              struct esk_arena *paths, struct esk_stream_tls_settings *tls,
                              struct esk_error *error) {
-    int skips_host = choose(values[HOST_CHECK], (const char *[]){"https", "none", NULL});
-    int skips_all = choose(values[CERTIFICATE_CHECK], (const char *[]){"true", "false", NULL});
+    int skips_host = choose(values[HOST_CHECK], (const char *[]){"https", "none", nullptr});
+    int skips_all = choose(values[CERTIFICATE_CHECK], (const char *[]){"true", "false", nullptr});
     if (skips_host < 0) {
         return esk_fail(error, ESK_ERR_INVALID, "%s must be https or none", names[HOST_CHECK]);
     }
@@ -155,13 +156,13 @@ static enum esk_err read_tls(const char *const *values, const char *directory,
         return esk_fail(error, ESK_ERR_INVALID, "%s must be true or false",
                         names[CERTIFICATE_CHECK]);
     }
-    if ((values[CERTIFICATE] == NULL) != (values[KEY] == NULL)) {
+    if ((values[CERTIFICATE] == nullptr) != (values[KEY] == nullptr)) {
         return esk_fail(error, ESK_ERR_INVALID, "set both %s and %s", names[CERTIFICATE],
                         names[KEY]);
     }
-    bool uses_system = choose(values[AUTHORITIES], (const char *[]){"probe", NULL}) == 0;
+    bool uses_system = choose(values[AUTHORITIES], (const char *[]){"probe", nullptr}) == 0;
     *tls = (struct esk_stream_tls_settings){
-        .authorities_path = uses_system ? NULL : locate(paths, directory, values[AUTHORITIES]),
+        .authorities_path = uses_system ? nullptr : locate(paths, directory, values[AUTHORITIES]),
         .certificate_path = locate(paths, directory, values[CERTIFICATE]),
         .key_path = locate(paths, directory, values[KEY]),
         .key_password = values[KEY_PASSWORD],
@@ -176,10 +177,11 @@ static enum esk_err read_tls(const char *const *values, const char *directory,
 static enum esk_err read_client(const char *const *values,
                                 struct esk_source_credentials *credentials,
                                 struct esk_error *error) {
-    if (choose(values[TOKEN_METHOD], (const char *[]){"oidc", NULL}) < 0) {
+    if (choose(values[TOKEN_METHOD], (const char *[]){"oidc", nullptr}) < 0) {
         return esk_fail(error, ESK_ERR_INVALID, "%s must be oidc", names[TOKEN_METHOD]);
     }
-    if (values[CLIENT_ID] == NULL || values[CLIENT_SECRET] == NULL || values[TOKEN_URL] == NULL) {
+    if (values[CLIENT_ID] == nullptr || values[CLIENT_SECRET] == nullptr ||
+        values[TOKEN_URL] == nullptr) {
         return esk_fail(error, ESK_ERR_INVALID, "OAUTHBEARER needs %s, %s and %s", names[CLIENT_ID],
                         names[CLIENT_SECRET], names[TOKEN_URL]);
     }
@@ -199,27 +201,27 @@ static enum esk_err read_login(const char *const *values,
                                struct esk_source_credentials *credentials,
                                struct esk_error *error) {
     enum { TLS_BIT = 1, SASL_BIT = 2 };
-    int protocol = choose(values[PROTOCOL],
-                          (const char *[]){"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL", NULL});
+    int protocol = choose(values[PROTOCOL], (const char *[]){"PLAINTEXT", "SSL", "SASL_PLAINTEXT",
+                                                             "SASL_SSL", nullptr});
     bool needs_protocol = false;
     for (int i = MECHANISM; i <= CERTIFICATE_CHECK; i++) {
-        needs_protocol |= values[i] != NULL;
+        needs_protocol |= values[i] != nullptr;
     }
-    if (protocol < 0 || (needs_protocol && values[PROTOCOL] == NULL)) {
+    if (protocol < 0 || (needs_protocol && values[PROTOCOL] == nullptr)) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "set security.protocol to PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL");
     }
     credentials->has_tls = (protocol & TLS_BIT) != 0;
     credentials->has_sasl = (protocol & SASL_BIT) != 0;
     if (!credentials->has_sasl) {
-        return values[USER] == NULL && values[CLIENT_ID] == NULL
+        return values[USER] == nullptr && values[CLIENT_ID] == nullptr
                    ? ESK_OK
                    : esk_fail(error, ESK_ERR_INVALID,
                               "%s needs the security.protocol SASL_SSL or SASL_PLAINTEXT",
-                              names[values[USER] != NULL ? USER : CLIENT_ID]);
+                              names[values[USER] != nullptr ? USER : CLIENT_ID]);
     }
-    const char *name = values[MECHANISM] != NULL ? values[MECHANISM] : values[MECHANISMS];
-    int mechanism = name != NULL ? choose(name, esk_source_mechanisms) : -1;
+    const char *name = values[MECHANISM] != nullptr ? values[MECHANISM] : values[MECHANISMS];
+    int mechanism = name != nullptr ? choose(name, esk_source_mechanisms) : -1;
     if (mechanism < 0) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "set sasl.mechanism to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER");
@@ -230,7 +232,7 @@ static enum esk_err read_login(const char *const *values,
     }
     credentials->user = values[USER];
     credentials->password = values[PASSWORD];
-    return values[USER] != NULL && values[PASSWORD] != NULL
+    return values[USER] != nullptr && values[PASSWORD] != nullptr
                ? ESK_OK
                : esk_fail(error, ESK_ERR_INVALID, "set both sasl.username and sasl.password");
 }
@@ -241,7 +243,7 @@ enum esk_err esk_source_credentials_parse(struct esk_slice text, const char *dir
     if (esk_looks_like_utf16(text)) {
         return esk_fail(error, ESK_ERR_INVALID, "it is UTF-16; save it as UTF-8");
     }
-    if (text.size > 0 && memchr(text.data, 0, text.size) != NULL) {
+    if (text.size > 0 && memchr(text.data, 0, text.size) != nullptr) {
         return esk_fail(
             error, ESK_ERR_INVALID,
             "the credentials file has a zero byte, so it is not a text file; save it as UTF-8");
@@ -252,7 +254,7 @@ enum esk_err esk_source_credentials_parse(struct esk_slice text, const char *dir
     struct properties found = {0};
     enum esk_err err = read_lines((char *)credentials->text.data, &found, error);
     for (size_t i = 0; i < PROPERTIES; i++) {
-        found.registry[i] = found.registry[i] != NULL ? found.registry[i] : found.plain[i];
+        found.registry[i] = found.registry[i] != nullptr ? found.registry[i] : found.plain[i];
     }
     credentials->registry_login = found.registry[REGISTRY_LOGIN];
     credentials->registry_token = found.registry[REGISTRY_TOKEN];
@@ -274,7 +276,7 @@ static enum esk_err check_name(const struct esk_broker_options *options, const c
                         "credentials must name a file directly inside --mirror-credentials: use "
                         "letters, digits, '.', '_' and '-', and do not begin with '.'");
     }
-    return options->mirror_credentials != NULL
+    return options->mirror_credentials != nullptr
                ? ESK_OK
                : esk_fail(error, ESK_ERR_INVALID,
                           "credentials need the option --mirror-credentials on every node");
@@ -282,8 +284,8 @@ static enum esk_err check_name(const struct esk_broker_options *options, const c
 
 enum esk_err esk_source_check_credentials(const struct esk_broker_shard *shard, const char *name,
                                           struct esk_error *error) {
-    return name == NULL || *name == '\0' ? ESK_OK
-                                         : check_name(&shard->broker->options, name, error);
+    return name == nullptr || *name == '\0' ? ESK_OK
+                                            : check_name(&shard->broker->options, name, error);
 }
 
 enum esk_err esk_source_credentials_load(const struct esk_broker_options *options, const char *name,

@@ -12,9 +12,9 @@ enum esk_source_mechanism {
     ESK_SOURCE_SCRAM_SHA_512,
     ESK_SOURCE_OAUTHBEARER,
 };
-extern const char *const esk_source_mechanisms[]; /* The names, followed by NULL. */
+extern const char *const esk_source_mechanisms[]; /* The names, followed by nullptr. */
 
-/* A zeroed struct stands for plain TCP without a login. Texts that are not set are NULL. */
+/* A zeroed struct stands for plain TCP without a login. Texts that are not set are nullptr. */
 struct esk_source_credentials {
     bool has_tls, has_sasl;
     struct esk_stream_tls_settings tls;

@@ -69,7 +69,7 @@ static void renew_deadline(struct eski_source_connection *connection) {
 void eski_source_set_versions(struct eski_source_connection *connection,
                               const struct esk_kafka_api_versions_response *response) {
     memset(connection->versions, 0, sizeof connection->versions);
-    for (int32_t i = 0; response != NULL && i < response->api_keys.count; i++) {
+    for (int32_t i = 0; response != nullptr && i < response->api_keys.count; i++) {
         for (size_t api = 0; api < ESK_SOURCE_APIS; api++) {
             if (apis[api].key == response->api_keys.items[i].api_key) {
                 connection->versions[api] = response->api_keys.items[i];
@@ -204,7 +204,7 @@ static bool take_memory(struct eski_source_connection *connection, uint32_t size
 }
 
 void eski_source_free_response(struct esk_source_call *call) {
-    if (call->internal.shard == NULL) {
+    if (call->internal.shard == nullptr) {
         return;
     }
     esk_block_release(call->block);
@@ -213,9 +213,9 @@ void eski_source_free_response(struct esk_source_call *call) {
     esk_source_budget_add(call->internal.shard, -(int64_t)call->internal.counted_bytes,
                           call->internal.has_records);
     call->internal.counted_bytes = 0;
-    call->internal.shard = NULL;
-    call->block = NULL;
-    call->response = NULL;
+    call->internal.shard = nullptr;
+    call->block = nullptr;
+    call->response = nullptr;
 }
 
 /* --- The response --- */
@@ -339,12 +339,12 @@ static void obey_throttle(struct eski_source_connection *connection,
 
 enum esk_err eski_source_read(struct eski_source_connection *connection, struct esk_error *error) {
     struct esk_source_call *call = connection->sent;
-    enum esk_err err = call->block == NULL ? read_head(connection, error) : ESK_OK;
+    enum esk_err err = call->block == nullptr ? read_head(connection, error) : ESK_OK;
     err = err ? err : read_body(connection, error);
     err = err ? err : decode(call, error);
     if (err == ESK_OK) {
         obey_throttle(connection, call);
-        connection->sent = NULL;
+        connection->sent = nullptr;
     }
     return err;
 }

@@ -19,7 +19,7 @@ typedef enum esk_err step_function(struct eski_source_handshake *handshake,
 
 struct eski_source_handshake {
     struct esk_broker_shard *shard;
-    struct eski_source_connection *connection; /* NULL once the handshake has ended. */
+    struct eski_source_connection *connection; /* nullptr once the handshake has ended. */
     step_function *next;
     struct esk_source_call call;
     bool is_at_helper;
@@ -37,7 +37,7 @@ struct eski_source_handshake {
 };
 
 static void destroy(struct eski_source_handshake *handshake) {
-    if (handshake->tls != NULL) {
+    if (handshake->tls != nullptr) {
         handshake->shard->broker->options.dialer->tls_free(handshake->tls);
     }
     eski_source_sasl_fini(&handshake->sasl);
@@ -57,11 +57,11 @@ static void on_returned(struct esk_mail *mail) {
     struct eski_source_handshake *handshake = handshake_of(mail);
     eski_operation_end(handshake->shard);
     handshake->is_at_helper = false;
-    if (handshake->worker != NULL) {
+    if (handshake->worker != nullptr) {
         esk_worker_destroy(handshake->shard->broker->options.platform, handshake->worker);
-        handshake->worker = NULL;
+        handshake->worker = nullptr;
     }
-    if (handshake->connection != NULL) {
+    if (handshake->connection != nullptr) {
         eski_source_connection_wake(handshake->connection);
     } else {
         destroy(handshake);
@@ -103,7 +103,7 @@ static void give_to_helper(struct eski_source_handshake *handshake,
     eski_operation_begin(handshake->shard);
     handshake->is_at_helper = true;
     handshake->mail.run = work;
-    esk_post(handshake->worker != NULL ? handshake->worker : handshake->shard->broker->helpers,
+    esk_post(handshake->worker != nullptr ? handshake->worker : handshake->shard->broker->helpers,
              &handshake->mail);
 }
 
@@ -116,7 +116,7 @@ static enum esk_err ask(struct eski_source_handshake *handshake, enum esk_source
     *call = (struct esk_source_call){.api = api, .request = request, .timeout_ms = STEP_TIMEOUT_MS};
     handshake->next = next;
     enum esk_err err = eski_source_write(handshake->connection, call, error);
-    call->request = NULL;
+    call->request = nullptr;
     return err;
 }
 
@@ -245,7 +245,7 @@ static enum esk_err connect_stream(struct eski_source_handshake *handshake,
         dialer->open(dialer, handshake->shard->loop, connection->address, &handshake->tls);
     connection->stream->ready = on_stream;
     connection->stream->context = connection;
-    eski_source_set_versions(connection, NULL);
+    eski_source_set_versions(connection, nullptr);
     const struct esk_kafka_api_versions_request request = {0};
     return ask(handshake, ESK_SOURCE_API_VERSIONS, &request, on_versions, error);
 }
@@ -330,8 +330,8 @@ const char *eski_source_handshake_hint(const struct eski_source_handshake *hands
 
 void eski_source_handshake_end(struct eski_source_connection *connection) {
     struct eski_source_handshake *handshake = connection->handshake;
-    connection->handshake = NULL;
-    handshake->connection = NULL;
+    connection->handshake = nullptr;
+    handshake->connection = nullptr;
     eski_source_free_response(&handshake->call);
     if (!handshake->is_at_helper) {
         destroy(handshake);

@@ -8,10 +8,10 @@
 void eski_source_sasl_present(struct eski_source_sasl *sasl, const char *token) {
     const char *extensions = sasl->credentials->extensions;
     esk_buffer_format(&sasl->message, "n,,\1auth=Bearer %s\1", token);
-    for (const char *at = extensions; at != NULL && *at != '\0'; at++) {
+    for (const char *at = extensions; at != nullptr && *at != '\0'; at++) {
         esk_buffer_u8(&sasl->message, *at == ',' ? 1 : (uint8_t)*at);
     }
-    esk_buffer_append_text(&sasl->message, extensions != NULL ? "\1\1" : "\1");
+    esk_buffer_append_text(&sasl->message, extensions != nullptr ? "\1\1" : "\1");
 }
 
 void eski_source_sasl_begin(struct eski_source_sasl *sasl, struct esk_platform *platform) {

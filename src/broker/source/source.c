@@ -15,7 +15,7 @@
 
 const char *esk_source_error_name(int16_t code) {
     const struct esk_kafka_error *known = esk_kafka_error_of(code);
-    return known != NULL ? known->name : "an unknown error code";
+    return known != nullptr ? known->name : "an unknown error code";
 }
 
 struct esk_source_refusal esk_source_refusal(int16_t code) {
@@ -48,7 +48,7 @@ static bool add_broker(struct esk_buffer *brokers, int32_t node, struct esk_slic
     }
     bool is_valid = host.size > 0 && host.size <= HOST_BYTES_MAX && port > 0 && port <= UINT16_MAX;
     for (size_t i = 0; is_valid && i < host.size; i++) {
-        is_valid = isalnum(host.data[i]) || memchr(".-_:%", host.data[i], 5) != NULL;
+        is_valid = isalnum(host.data[i]) || memchr(".-_:%", host.data[i], 5) != nullptr;
     }
     if (is_valid) {
         struct eski_source_broker broker = {.node = node};
@@ -97,7 +97,7 @@ const char *eski_source_address(const struct esk_source *source, int32_t node) {
             return brokers[i].address;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static struct eski_source_connection *connection_at(struct esk_link *link) {
@@ -117,7 +117,7 @@ void eski_source_learn(struct esk_source *source,
         link = link->next;
         if (esk_list_empty(&connection->queued) && esk_list_empty(&connection->finished) &&
             connection->resume_ns + connection->pause_ns < esk_loop_now_ns(source->shard->loop) &&
-            eski_source_address(source, connection->node) == NULL) {
+            eski_source_address(source, connection->node) == nullptr) {
             eski_source_connection_destroy(connection);
         }
     }
@@ -129,7 +129,7 @@ struct esk_source *esk_source_create(struct esk_broker_shard *shard, const char 
                                      const char *credentials) {
     struct esk_source *source = esk_alloc_zeroed(1, sizeof *source);
     source->shard = shard;
-    source->credentials = esk_text_copy(credentials != NULL ? credentials : "");
+    source->credentials = esk_text_copy(credentials != nullptr ? credentials : "");
     (void)add_servers(&source->brokers, bootstrap_servers);
     source->bootstrap_count = eski_source_broker_count(source);
     /* A client that replaces another must not repeat its connections' numbers. */
@@ -139,7 +139,7 @@ struct esk_source *esk_source_create(struct esk_broker_shard *shard, const char 
 }
 
 void esk_source_destroy(struct esk_source *source) {
-    if (source == NULL) {
+    if (source == nullptr) {
         return;
     }
     while (!esk_list_empty(&source->connections)) {

@@ -70,7 +70,7 @@ struct esk_source_call {
 
     struct {
         struct esk_broker_shard *shard;
-        struct eski_source_connection *owner; /* NULL unless `done` is still to run. */
+        struct eski_source_connection *owner; /* nullptr unless `done` is still to run. */
         struct esk_link link;
         struct esk_arena arena;
         uint64_t counted_bytes;
@@ -78,11 +78,11 @@ struct esk_source_call {
     } internal;
 };
 
-/* Creates a client, and copies both texts. `credentials` is a file name or, for plain TCP, NULL or
- * empty. */
+/* Creates a client, and copies both texts. `credentials` is a file name or, for plain TCP, nullptr
+ * or empty. */
 struct esk_source *esk_source_create(struct esk_broker_shard *shard, const char *bootstrap_servers,
                                      const char *credentials);
-/* Closes the connections at once; accepts NULL. Unfinished calls never get `done`, and the
+/* Closes the connections at once; accepts nullptr. Unfinished calls never get `done`, and the
  * responses of finished calls stay valid. Every client must be destroyed when its shard stops. */
 void esk_source_destroy(struct esk_source *source);
 

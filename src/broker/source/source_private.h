@@ -59,7 +59,7 @@ struct eski_source_connection {
     struct esk_kafka_api_versions_response_api_version versions[ESK_SOURCE_APIS];
     char cluster_id[ESK_SOURCE_CLUSTER_ID_BYTES];
 
-    struct esk_source_call *sent; /* The call whose response is awaited, or NULL. */
+    struct esk_source_call *sent; /* The call whose response is awaited, or nullptr. */
     uint32_t correlation_id;
     uint64_t deadline_ns;
     uint8_t head[8]; /* The response's size and correlation id. */
@@ -68,7 +68,7 @@ struct eski_source_connection {
 
 /* --- source.c --- */
 
-/* Returns the node's current address, or NULL if the node is unknown. */
+/* Returns the node's current address, or nullptr if the node is unknown. */
 const char *eski_source_address(const struct esk_source *source, int32_t node);
 size_t eski_source_broker_count(const struct esk_source *source);
 void eski_source_learn(struct esk_source *source,
@@ -84,7 +84,7 @@ void eski_source_connection_wake(struct eski_source_connection *connection);
 
 /* --- frames.c --- */
 
-/* Stores the broker's versions. With NULL, stores the versions that the handshake presumes. */
+/* Stores the broker's versions. With nullptr, stores the versions that the handshake presumes. */
 void eski_source_set_versions(struct eski_source_connection *connection,
                               const struct esk_kafka_api_versions_response *response);
 /* Writes the call's request to the stream, and makes it the call `sent`. */

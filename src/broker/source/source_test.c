@@ -30,17 +30,17 @@ static void script(int16_t key, int16_t version, const void *response) {
     size_t start = source.script.size;
     esk_buffer_u64(&source.script, 0);
     assert_int_equal(
-        esk_kafka_encode(esk_kafka_layout_of(message, version), response, &source.script, NULL),
+        esk_kafka_encode(esk_kafka_layout_of(message, version), response, &source.script, nullptr),
         ESK_OK);
     esk_store_u32(source.script.data + start, (uint32_t)(source.script.size - start - 4));
 }
 
 static void script_versions(int16_t fetch_version) {
     const struct esk_kafka_api_versions_response_api_version keys[] = {
-        {FETCH, 0, fetch_version, NULL},
-        {METADATA, 0, 8, NULL},
-        {SASL_HANDSHAKE, 0, 1, NULL},
-        {SASL_AUTHENTICATE, 0, 1, NULL}};
+        {FETCH, 0, fetch_version, nullptr},
+        {METADATA, 0, 8, nullptr},
+        {SASL_HANDSHAKE, 0, 1, nullptr},
+        {SASL_AUTHENTICATE, 0, 1, nullptr}};
     script(API_VERSIONS, 0, &(struct esk_kafka_api_versions_response){.api_keys = {keys, 4}});
 }
 
@@ -119,7 +119,7 @@ static void end(void) {
 
 static void end_with(enum esk_err code, const char *words) {
     assert_int_equal(call.error.code, code);
-    if (strstr(call.error.text, words) == NULL || strstr(call.error.text, "hidden") != NULL) {
+    if (strstr(call.error.text, words) == nullptr || strstr(call.error.text, "hidden") != nullptr) {
         fail_msg("%s", call.error.text);
     }
     end();
@@ -287,7 +287,8 @@ static void reads_a_credentials_file_as_people_save_it(void **state) {
     const char *text = "\xef\xbb\xbfsecurity.protocol = sasl_ssl\r\n\r\n # note\r\nlinger.ms=5\r"
                        "sasl.mechanisms=plain\nsasl.username=\ta \nssl.ca.location=ca.pem\n"
                        "schema.registry.ssl.ca.location=/r.pem\nsasl.password=x=#\\ y";
-    assert_int_equal(esk_source_credentials_parse(esk_slice_text(text), "/d", &read, NULL), ESK_OK);
+    assert_int_equal(esk_source_credentials_parse(esk_slice_text(text), "/d", &read, nullptr),
+                     ESK_OK);
     assert_true(read.has_tls && read.has_sasl);
     assert_string_equal(read.user, "a");
     assert_string_equal(read.password, "x=#\\ y");
@@ -298,15 +299,15 @@ static void reads_a_credentials_file_as_people_save_it(void **state) {
 
 static void checks_the_settings(void **state) {
     begin(state, "");
-    assert_int_equal(esk_source_check_servers("a:1, [::1]:65535", NULL), ESK_OK);
+    assert_int_equal(esk_source_check_servers("a:1, [::1]:65535", nullptr), ESK_OK);
     const char *servers[] = {"",     "a",     "a:0",       "a:65536", ":1",
                              "a:1x", "::1:9", "SSL://a:1", "u@a:1"};
     for (size_t i = 0; i < sizeof servers / sizeof servers[0]; i++) {
-        assert_int_equal(esk_source_check_servers(servers[i], NULL), ESK_ERR_INVALID);
+        assert_int_equal(esk_source_check_servers(servers[i], nullptr), ESK_ERR_INVALID);
     }
-    assert_int_equal(esk_source_check_credentials(&source.shard, "a.properties", NULL), ESK_OK);
-    assert_int_equal(esk_source_check_credentials(&source.shard, "..", NULL), ESK_ERR_INVALID);
-    assert_int_equal(esk_source_check_credentials(&source.shard, "a/b", NULL), ESK_ERR_INVALID);
+    assert_int_equal(esk_source_check_credentials(&source.shard, "a.properties", nullptr), ESK_OK);
+    assert_int_equal(esk_source_check_credentials(&source.shard, "..", nullptr), ESK_ERR_INVALID);
+    assert_int_equal(esk_source_check_credentials(&source.shard, "a/b", nullptr), ESK_ERR_INVALID);
     end();
 }
 
@@ -325,5 +326,5 @@ int main(void) {
         cmocka_unit_test(reads_a_credentials_file_as_people_save_it),
         cmocka_unit_test(checks_the_settings),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

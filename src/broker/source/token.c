@@ -27,9 +27,9 @@ static size_t on_body(char *bytes, size_t one, size_t size, void *context) {
 }
 
 static void write_form(const char *scope, struct esk_buffer *form) {
-    esk_buffer_append_text(form, scope != NULL ? "grant_type=client_credentials&scope="
-                                               : "grant_type=client_credentials");
-    for (; scope != NULL && *scope != '\0'; scope++) {
+    esk_buffer_append_text(form, scope != nullptr ? "grant_type=client_credentials&scope="
+                                                  : "grant_type=client_credentials");
+    for (; scope != nullptr && *scope != '\0'; scope++) {
         esk_buffer_format(form, isalnum((uint8_t)*scope) ? "%c" : "%%%02X", (uint8_t)*scope);
     }
     esk_buffer_u8(form, 0);
@@ -47,7 +47,7 @@ static enum esk_err post(const struct esk_source_credentials *credentials, struc
     CURL *handle = curl.easy_init();
     CURLcode code = CURLE_OUT_OF_MEMORY;
     long status = 0;
-    if (handle != NULL) {
+    if (handle != nullptr) {
         struct esk_buffer form = {0};
         write_form(credentials->token_scope, &form);
         esk_curl_prepare(&curl, handle, credentials->token_url, false,
@@ -83,7 +83,7 @@ static enum esk_err read_token(struct esk_buffer *body, struct eski_source_token
     struct esk_json_value root, text, lifetime;
     memset(esk_buffer_grow(body, ESK_JSON_PADDING), 0, ESK_JSON_PADDING);
     bool is_valid =
-        esk_json_document_parse(document, esk_buffer_slice(body), &root, NULL) == ESK_OK &&
+        esk_json_document_parse(document, esk_buffer_slice(body), &root, nullptr) == ESK_OK &&
         esk_json_find(&root, "access_token", &text) && text.type == ESK_JSON_STRING &&
         text.string.size > 0;
     for (size_t i = 0; is_valid && i < text.string.size; i++) {
@@ -118,7 +118,7 @@ enum esk_err eski_source_token_fetch(const struct esk_source_credentials *creden
 }
 
 void eski_source_token_fini(struct eski_source_token *token) {
-    if (token->text != NULL) {
+    if (token->text != nullptr) {
         esk_secret_wipe(token->text, strlen(token->text));
     }
     free(token->text);

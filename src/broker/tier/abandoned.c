@@ -59,7 +59,7 @@ static void mark_known(struct search *search, const struct esk_remote_name *name
     const struct esk_remote_path *all = (const void *)search->stored.data;
     const struct esk_remote_path *found =
         bsearch(&path, all, stored_count(search), sizeof(path), compare_paths);
-    if (found != NULL) {
+    if (found != nullptr) {
         search->is_known[found - all] = true;
     }
 }
@@ -68,7 +68,7 @@ static void mark_known(struct search *search, const struct esk_remote_name *name
 static void mark_range_known(struct search *search, uint64_t first, uint64_t end) {
     const struct esk_remote_path *all = (const void *)search->stored.data;
     for (size_t i = 0; i < stored_count(search); i++) {
-        uint64_t offset = strtoull(strrchr(all[i].text, '/') + 1, NULL, 10);
+        uint64_t offset = strtoull(strrchr(all[i].text, '/') + 1, nullptr, 10);
         search->is_known[i] |= offset >= first && offset < end;
     }
 }
@@ -79,7 +79,7 @@ static void mark_range_known(struct search *search, uint64_t first, uint64_t end
 static void mark_page_known(struct search *search, const struct esk_manifest_item *head) {
     struct esk_manifest_items objects = {0};
     struct esk_error error;
-    if (esk_remote_get_page(&search->location, head, &objects, NULL, &error) != ESK_OK) {
+    if (esk_remote_get_page(&search->location, head, &objects, nullptr, &error) != ESK_OK) {
         mark_range_known(search, head->name.base_offset, head->end_offset);
     }
     for (size_t i = 0; i < objects.count; i++) {
@@ -112,7 +112,7 @@ static void report_unknown(const struct search *search) {
     const struct esk_remote_path *all = (const void *)search->stored.data;
     for (size_t i = 0; i < stored_count(search); i++) {
         const char *ending = strrchr(all[i].text, '.');
-        if (!search->is_known[i] && ending != NULL && strcmp(ending, ".records") == 0 &&
+        if (!search->is_known[i] && ending != nullptr && strcmp(ending, ".records") == 0 &&
             operation->abandoned_count++ < NAMED_MAX) {
             esk_buffer_append(&operation->abandoned, &all[i], sizeof(all[i]));
         }
@@ -124,7 +124,8 @@ enum esk_err eski_tier_find_abandoned(struct eski_tier_manager *tier_manager,
                                       const struct esk_remote_owner *owner, uint64_t group_id) {
     struct search search = {.operation = operation,
                             .location = {tier_manager->tier, *owner,
-                                         &tier_manager->shard0->broker->storage, group_id, NULL}};
+                                         &tier_manager->shard0->broker->storage, group_id,
+                                         nullptr}};
     struct eski_tier_rpc rpc = {.rpc = {.group_id = group_id, .arena = &operation->arena},
                                 .request = ESKI_TIER_RPC_MANIFEST};
     struct esk_uploaded_manifest copy = {0};

@@ -7,17 +7,17 @@
 static void collect_due_rows(const struct esk_catalogue *catalogue, struct esk_buffer *rows) {
     const struct esk_tier_state *tier_state = &catalogue->tier_state;
     size_t position = 0;
-    for (void *value; esk_map_next(&catalogue->by_uuid, &position, NULL, &value);) {
+    for (void *value; esk_map_next(&catalogue->by_uuid, &position, nullptr, &value);) {
         const struct esk_topic *topic = value;
         const struct esk_tier_topic row = {topic->uuid, ESK_TIERED_TOPIC_LISTED, 0};
-        if (topic->config.tiered && esk_tier_state_find(tier_state, topic->uuid) == NULL) {
+        if (topic->config.tiered && esk_tier_state_find(tier_state, topic->uuid) == nullptr) {
             esk_buffer_append(rows, &row, sizeof(row));
         }
     }
     for (size_t i = 0; i < tier_state->topic_count; i++) {
         const struct esk_tier_topic row = {tier_state->topics[i].uuid, ESK_TIERED_TOPIC_DELETED, 0};
         if (tier_state->topics[i].stage == ESK_TIERED_TOPIC_LISTED &&
-            esk_catalogue_find_uuid(catalogue, row.uuid.bytes) == NULL) {
+            esk_catalogue_find_uuid(catalogue, row.uuid.bytes) == nullptr) {
             esk_buffer_append(rows, &row, sizeof(row));
         }
     }
@@ -27,7 +27,7 @@ static bool has_unlisted(const struct eski_listed *listed, const struct esk_cata
     for (size_t i = 0; i < catalogue->tier_state.topic_count; i++) {
         const struct esk_uuid uuid = catalogue->tier_state.topics[i].uuid;
         const struct esk_topic *topic = esk_catalogue_find_uuid(catalogue, uuid.bytes);
-        if (topic != NULL && topic->groups.count > eski_listed_count(listed, uuid)) {
+        if (topic != nullptr && topic->groups.count > eski_listed_count(listed, uuid)) {
             return true;
         }
     }
@@ -78,7 +78,7 @@ static enum esk_err decide_row(void *context, const struct esk_catalogue *catalo
     const struct esk_tier_topic *row = context;
     const struct esk_topic *topic = esk_catalogue_find_uuid(catalogue, row->uuid.bytes);
     (void)error;
-    if (topic == NULL || (row->stage == ESK_TIERED_TOPIC_NONE && !topic->config.tiered) ||
+    if (topic == nullptr || (row->stage == ESK_TIERED_TOPIC_NONE && !topic->config.tiered) ||
         (row->stage == ESK_TIERED_TOPIC_LISTED &&
          !(topic->config.cleanup_policy & ESK_CLEANUP_COMPACT))) {
         *entry = esk_tiered_topic_change(row);
@@ -115,7 +115,7 @@ enum esk_err eski_tier_manager_set_phase(struct eski_tier_manager *tier_manager,
 static void find_topic(struct esk_broker_shard *shard0, void *context) {
     struct esk_topic_view *view = context;
     const struct esk_topic *topic = esk_catalogue_find(&shard0->catalogue, view->name);
-    if (topic != NULL) {
+    if (topic != nullptr) {
         view->partition_count = topic->partition_count;
         view->uuid = topic->uuid;
         view->groups = topic->groups;

@@ -27,7 +27,7 @@ static bool read_number(const char **text, const char *prefix, uint64_t *number)
         strspn(*text + size, "0123456789abcdef") != NUMBER_DIGITS) {
         return false;
     }
-    *number = strtoull(*text + size, NULL, 16);
+    *number = strtoull(*text + size, nullptr, 16);
     *text += size + NUMBER_DIGITS;
     return true;
 }
@@ -79,11 +79,11 @@ uint64_t eski_claims_sum(const struct esk_buffer *claims) {
     return sum;
 }
 
-/* Returns the listing's takeover mark with this number, or NULL after the last. */
+/* Returns the listing's takeover mark with this number, or nullptr after the last. */
 static const struct eski_takeover *takeover_at(const struct eski_claims_listing *listing,
                                                size_t number) {
     const struct eski_takeover *all = (const void *)listing->takeovers.data;
-    return number < listing->takeovers.size / sizeof(*all) ? &all[number] : NULL;
+    return number < listing->takeovers.size / sizeof(*all) ? &all[number] : nullptr;
 }
 
 /* Returns whether the object is gone. A store that refuses deletions must not block an inquiry. */
@@ -136,7 +136,7 @@ static void add_relative(struct relatives *relatives, struct esk_uuid cluster) {
 
 static void add_successors(struct relatives *relatives, const struct eski_claims_listing *listing) {
     const struct eski_takeover *takeover;
-    for (size_t i = 0; (takeover = takeover_at(listing, i)) != NULL; i++) {
+    for (size_t i = 0; (takeover = takeover_at(listing, i)) != nullptr; i++) {
         add_relative(relatives, takeover->cluster);
     }
 }
@@ -185,7 +185,7 @@ bool eski_inquiry_is_needed(struct eski_tier_manager *tier_manager,
     const struct esk_broker *broker = tier_manager->shard0->broker;
     const struct esk_tier *tier = tier_manager->tier;
     struct eski_inquiry *inquiry = &tier_manager->inquiry;
-    if (tier->options.locate == NULL) {
+    if (tier->options.locate == nullptr) {
         return false;
     }
     if (inquiry->place.in_boot == 0) {
@@ -240,7 +240,7 @@ static uint64_t newest_claim(const struct esk_buffer *listed, const struct esk_b
 static void delete_surplus_marks(struct esk_tier *tier, const struct eski_catalogue_view *view,
                                  const struct eski_claims_listing *own) {
     const struct eski_takeover *takeover;
-    for (size_t i = TAKEOVERS_KEPT; (takeover = takeover_at(own, i)) != NULL; i++) {
+    for (size_t i = TAKEOVERS_KEPT; (takeover = takeover_at(own, i)) != nullptr; i++) {
         if (!eski_claims_have(&view->tier_state.claims, takeover->inquiry) &&
             !try_delete(tier, takeover_path(own->cluster, takeover))) {
             return;
@@ -421,7 +421,7 @@ enum esk_err eski_inquiry_override(struct eski_tier_manager *tier_manager,
             err = stop_cluster(tier, relatives.listings[i].cluster, error);
         }
     }
-    for (size_t i = 0; err == ESK_OK && (takeover = takeover_at(own, i)) != NULL; i++) {
+    for (size_t i = 0; err == ESK_OK && (takeover = takeover_at(own, i)) != nullptr; i++) {
         err = esk_tier_delete(tier, takeover_path(own->cluster, takeover).text, error);
     }
     relatives_fini(&relatives);
@@ -475,7 +475,7 @@ static enum standing find_standing(struct eski_tier_manager *tier_manager,
     const struct esk_buffer *known = &view.tier_state.claims;
     const struct eski_takeover *takeover;
     enum standing standing = STALE;
-    for (size_t i = 0; standing != DISPLACED && (takeover = takeover_at(own, i)) != NULL; i++) {
+    for (size_t i = 0; standing != DISPLACED && (takeover = takeover_at(own, i)) != nullptr; i++) {
         if (eski_claims_have(known, takeover->inquiry)) {
             continue;
         }
@@ -499,7 +499,7 @@ void eski_inquiry_on_contested(struct eski_tier_manager *tier_manager,
         eski_objection_raise(tier_manager->tier, own);
         return;
     }
-    for (size_t i = 0; standing == DISPLACED && (takeover = takeover_at(own, i)) != NULL; i++) {
+    for (size_t i = 0; standing == DISPLACED && (takeover = takeover_at(own, i)) != nullptr; i++) {
         if (stop_cluster(tier_manager->tier, takeover->cluster, &error) != ESK_OK) {
             esk_tier_report_failure(tier_manager->tier, &error);
             return; /* The next round tries again. */

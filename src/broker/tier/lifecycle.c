@@ -140,7 +140,7 @@ static bool poll_topic(struct eski_tier_shard *tier_shard, const struct esk_topi
         .owner.topic = topic->uuid,
         .is_adopted = catalogue->tier_state.phase == ESK_TIER_STATE_OWN,
     };
-    bool has_row = esk_tier_state_find(&catalogue->tier_state, topic->uuid) != NULL;
+    bool has_row = esk_tier_state_find(&catalogue->tier_state, topic->uuid) != nullptr;
     uint32_t listed_count =
         has_row ? eski_listed_count(eski_listed_of(tier_shard->shard), topic->uuid) : 0;
     uint32_t count = has_row || topic->config.tiered ? topic->partition_count : 0;
@@ -149,7 +149,7 @@ static bool poll_topic(struct eski_tier_shard *tier_shard, const struct esk_topi
         struct esk_partition *partition =
             esk_log_shard_find(tier_shard->shard->owned->log,
                                esk_partition_group(&topic->groups, tier_shard->partition));
-        if (partition != NULL && !esk_partition_awaits_gap(partition)) {
+        if (partition != nullptr && !esk_partition_awaits_gap(partition)) {
             config.owner.partition = tier_shard->partition;
             config.is_listed = tier_shard->partition < listed_count;
             esk_tier_scheduler_poll(tier_shard->tier_scheduler, partition, topic->name, &config);
@@ -163,7 +163,7 @@ static void poll_some(struct esk_mail *mail) {
     struct esk_broker_shard *shard = tier_shard->shard;
     size_t steps = 0, next = tier_shard->position;
     for (void *topic; shard->catalogue.tier_state.phase != ESK_TIER_STATE_RESTORING &&
-                      esk_map_next(&shard->catalogue.by_uuid, &next, NULL, &topic);) {
+                      esk_map_next(&shard->catalogue.by_uuid, &next, nullptr, &topic);) {
         if (!poll_topic(tier_shard, topic, &steps)) {
             eski_post(shard, mail, poll_some);
             return;
@@ -219,21 +219,21 @@ static struct eski_tier_manager *create_tier_manager(struct esk_broker_shard *sh
     tier_manager->tier_shards =
         esk_alloc_zeroed(shard0->broker->journal_count, sizeof(struct eski_tier_shard));
     const struct esk_tier_metrics *tier = &tier_manager->tier->metrics;
-    esk_metrics_add(shard0->metrics, ESK_METRIC_TIER_UPLOADS_TOTAL, NULL, &tier->uploads);
-    esk_metrics_add(shard0->metrics, ESK_METRIC_TIER_UPLOADED_BYTES_TOTAL, NULL,
+    esk_metrics_add(shard0->metrics, ESK_METRIC_TIER_UPLOADS_TOTAL, nullptr, &tier->uploads);
+    esk_metrics_add(shard0->metrics, ESK_METRIC_TIER_UPLOADED_BYTES_TOTAL, nullptr,
                     &tier->uploaded_bytes);
-    esk_metrics_add(shard0->metrics, ESK_METRIC_TIER_DOWNLOADED_BYTES_TOTAL, NULL,
+    esk_metrics_add(shard0->metrics, ESK_METRIC_TIER_DOWNLOADED_BYTES_TOTAL, nullptr,
                     &tier->downloaded_bytes);
-    esk_metrics_add(shard0->metrics, ESK_METRIC_TIER_DELETIONS_TOTAL, NULL, &tier->deletions);
-    esk_metrics_add(shard0->metrics, ESK_METRIC_TIER_ERRORS_TOTAL, NULL, &tier->errors);
-    esk_metrics_add(shard0->metrics, ESK_METRIC_TIER_CACHE_BYTES, NULL, &tier->cache_bytes);
-    esk_metrics_add(shard0->metrics, ESK_METRIC_TIER_CLAIMED, NULL, &tier->is_writable);
+    esk_metrics_add(shard0->metrics, ESK_METRIC_TIER_DELETIONS_TOTAL, nullptr, &tier->deletions);
+    esk_metrics_add(shard0->metrics, ESK_METRIC_TIER_ERRORS_TOTAL, nullptr, &tier->errors);
+    esk_metrics_add(shard0->metrics, ESK_METRIC_TIER_CACHE_BYTES, nullptr, &tier->cache_bytes);
+    esk_metrics_add(shard0->metrics, ESK_METRIC_TIER_CLAIMED, nullptr, &tier->is_writable);
     return tier_manager;
 }
 
 void esk_broker_tier_prepare(struct esk_broker_shard *shard) {
     struct esk_broker *broker = shard->broker;
-    if (broker->options.tier == NULL) {
+    if (broker->options.tier == nullptr) {
         return;
     }
     if (shard->index == 0) {
@@ -252,7 +252,7 @@ void esk_broker_tier_prepare(struct esk_broker_shard *shard) {
 }
 
 void esk_broker_tier_start(struct esk_broker_shard *shard) {
-    if (shard->broker->tier_manager != NULL) {
+    if (shard->broker->tier_manager != nullptr) {
         begin_tick(&shard->broker->tier_manager->tier_shards[shard->index].timer);
     }
     esk_broker_tier_warn_if_off(shard);
@@ -260,7 +260,7 @@ void esk_broker_tier_start(struct esk_broker_shard *shard) {
 
 void esk_broker_tier_warn_if_off(struct esk_broker_shard *shard) {
     struct esk_broker *broker = shard->broker;
-    if (shard->index == 0 && broker->options.tier == NULL && !broker->has_missed_tier &&
+    if (shard->index == 0 && broker->options.tier == nullptr && !broker->has_missed_tier &&
         !broker->options.founds_new_cluster && shard->catalogue.tier_state.topic_count > 0) {
         broker->has_missed_tier = true;
         ESK_LOG(shard->broker->options.log, ESK_LOG_WARN, "tier-off",
@@ -272,7 +272,7 @@ void esk_broker_tier_warn_if_off(struct esk_broker_shard *shard) {
 
 void esk_broker_tier_stop(struct esk_broker_shard *shard) {
     struct eski_tier_manager *tier_manager = shard->broker->tier_manager;
-    if (tier_manager != NULL) {
+    if (tier_manager != nullptr) {
         atomic_store(&tier_manager->tier->options.store->is_closing, true);
         esk_timer_stop(shard->loop, &tier_manager->tier_shards[shard->index].timer);
         esk_tier_scheduler_stop(tier_manager->tier_shards[shard->index].tier_scheduler);
@@ -281,7 +281,7 @@ void esk_broker_tier_stop(struct esk_broker_shard *shard) {
 
 enum esk_err esk_broker_tier_check_stop(struct esk_broker *broker, struct esk_error *error) {
     struct eski_tier_manager *tier_manager = broker->tier_manager;
-    if (tier_manager == NULL || atomic_load(&tier_manager->tier->calls_out) == 0) {
+    if (tier_manager == nullptr || atomic_load(&tier_manager->tier->calls_out) == 0) {
         return ESK_OK;
     }
     uint64_t now_ns = esk_monotonic_ns(broker->options.platform);
@@ -295,7 +295,7 @@ enum esk_err esk_broker_tier_check_stop(struct esk_broker *broker, struct esk_er
 
 void esk_broker_tier_destroy(struct esk_broker *broker) {
     struct eski_tier_manager *tier_manager = broker->tier_manager;
-    if (tier_manager == NULL) {
+    if (tier_manager == nullptr) {
         return;
     }
     esk_worker_destroy(broker->options.platform, tier_manager->worker);

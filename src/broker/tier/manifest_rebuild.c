@@ -30,7 +30,7 @@ void esk_manifest_describe(const struct esk_uploaded_manifest *copy,
                            struct esk_recovered_log *log) {
     uint64_t end = copy->manifest->end_offset;
     log->end_offset = ESK_MAX(end, copy->start_offset);
-    log->start_offset = esk_manifest_item_at(copy->manifest, copy->start_offset) != NULL
+    log->start_offset = esk_manifest_item_at(copy->manifest, copy->start_offset) != nullptr
                             ? copy->start_offset
                             : log->end_offset;
     size_t count = esk_manifest_aborted_count(copy->aborted);

@@ -30,12 +30,12 @@ static enum esk_err check_successors(struct esk_tier *tier, const struct esk_tie
         for (size_t at = 0; at < names.size && err == ESK_OK;
              at += sizeof(struct esk_remote_path)) {
             const char *name = (const char *)names.data + at;
-            bool is_rival = strstr(name, SUCCESSOR) != NULL;
+            bool is_rival = strstr(name, SUCCESSOR) != nullptr;
             for (size_t j = 0; j < i; j++) {
                 is_rival &=
                     strstr(name,
                            successor_path(cluster, eski_tier_state_cluster(tier_state, j)).text) ==
-                    NULL;
+                    nullptr;
             }
             if (is_rival) {
                 err = esk_fail(error, ESK_ERR_CONFLICT,
@@ -161,13 +161,13 @@ static enum esk_err answer_without_store(const struct esk_broker_shard *shard,
     const struct esk_topic *topic = eski_serving_topic(shard, operation->name);
     bool lists = operation->verb == ESK_TIER_LIST;
     operation->cluster = shard->catalogue.uuid;
-    if (lists && topic == NULL) {
+    if (lists && topic == nullptr) {
         return eski_unknown_topic(operation->name, &operation->error);
     }
     if (lists && operation->partition >= topic->partition_count) {
         return eski_unknown_partition(operation->name, operation->partition, &operation->error);
     }
-    if (lists ? esk_tier_state_find(&shard->catalogue.tier_state, topic->uuid) == NULL
+    if (lists ? esk_tier_state_find(&shard->catalogue.tier_state, topic->uuid) == nullptr
               : operation->verb == ESK_TIER_STATUS) {
         return ESK_OK;
     }
@@ -180,7 +180,7 @@ void esk_broker_tier(struct esk_broker_shard *shard, struct esk_tier_operation *
     operation->home = shard;
     esk_arena_init(&operation->arena, 0);
     eski_operation_begin(shard);
-    if (tier_manager == NULL) {
+    if (tier_manager == nullptr) {
         operation->err = answer_without_store(shard, operation);
     } else if (atomic_fetch_add(&tier_manager->operations, 1) >= OPERATIONS_MAX) {
         atomic_fetch_sub(&tier_manager->operations, 1);

@@ -13,9 +13,9 @@
 bool eski_tier_place_load(struct esk_platform *platform, const char *folder,
                           struct esk_tier_place *place) {
     char *path = esk_text_format("%s/" ESK_TIER_PLACE_FILE, folder);
-    uint8_t *bytes = NULL;
+    uint8_t *bytes = nullptr;
     size_t size = 0;
-    enum esk_err err = esk_file_load(platform, path, FILE_BYTES, &bytes, &size, NULL);
+    enum esk_err err = esk_file_load(platform, path, FILE_BYTES, &bytes, &size, nullptr);
     *place = (struct esk_tier_place){0};
     if (err == ESK_OK && size == FILE_BYTES) {
         place->in_boot = esk_load_u64(bytes);

@@ -23,7 +23,7 @@ static void name_partitions(struct esk_broker_shard *shard0, void *context) {
     operation->status.phase = tier_state->phase;
     operation->status.deleted_topics = tier_state->topic_count;
     for (size_t i = 0; i < count; i++) {
-        bool is_listed = esk_tier_state_find(tier_state, topics[i]->uuid) != NULL;
+        bool is_listed = esk_tier_state_find(tier_state, topics[i]->uuid) != nullptr;
         struct esk_tier_partition row = {
             .topic = esk_arena_text(&operation->arena, esk_slice_text(topics[i]->name)),
             .is_tiered = topics[i]->config.tiered};
@@ -39,8 +39,8 @@ static void name_partitions(struct esk_broker_shard *shard0, void *context) {
 }
 
 struct esk_tier_failure esk_broker_tier_failure(const struct esk_broker *broker) {
-    return broker->tier_manager != NULL ? esk_tier_last_failure(broker->tier_manager->tier)
-                                        : (struct esk_tier_failure){0};
+    return broker->tier_manager != nullptr ? esk_tier_last_failure(broker->tier_manager->tier)
+                                           : (struct esk_tier_failure){0};
 }
 
 enum esk_err eski_tier_status(struct eski_tier_manager *tier_manager,
@@ -137,7 +137,7 @@ static enum esk_err visit_page(const struct walk *walk, const struct esk_manifes
     struct esk_tier_operation *operation = walk->operation;
     struct esk_manifest_items objects = {0};
     enum esk_err err =
-        esk_remote_get_page(&walk->location, head, &objects, NULL, &operation->error);
+        esk_remote_get_page(&walk->location, head, &objects, nullptr, &operation->error);
     for (size_t i = esk_manifest_items_find(&objects, operation->offset);
          i < objects.count && err == ESK_OK && !operation->has_more; i++) {
         err = visit_object(walk, &objects.at[i]);
@@ -172,7 +172,7 @@ static enum esk_err walk_list(struct eski_tier_manager *tier_manager,
     const struct esk_manifest_items *items = &copy.manifest->items;
     const struct walk walk = {operation,
                               {tier_manager->tier, copy.manifest->owner,
-                               &tier_manager->shard0->broker->storage, rpc.rpc.group_id, NULL},
+                               &tier_manager->shard0->broker->storage, rpc.rpc.group_id, nullptr},
                               esk_monotonic_ns(tier_manager->tier->platform) + VERIFY_NS};
     operation->offset = ESK_MAX(operation->offset, copy.start_offset);
     for (size_t i = esk_manifest_items_find(items, operation->offset);

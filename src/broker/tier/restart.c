@@ -143,7 +143,7 @@ static void on_placed(struct esk_change *change, enum esk_err err) {
     struct job *job = ESK_CONTAINER(change, struct job, change);
     job->acceptance->error = change->error;
 #ifdef ESK_TEST_HOOKS
-    if (err == ESK_OK && getenv("ESKER_INTERRUPT_RESTART") != NULL) {
+    if (err == ESK_OK && getenv("ESKER_INTERRUPT_RESTART") != nullptr) {
         err = esk_fail(&job->acceptance->error, ESK_ERR_UNAVAILABLE, "interrupted for a test");
     }
 #endif
@@ -232,7 +232,7 @@ static enum esk_err make_entries(struct job *job, struct esk_error *error) {
 static void on_manifest(struct esk_mail *mail) {
     struct job *job = ESK_CONTAINER(mail, struct job, mail);
     struct esk_loss_acceptance *acceptance = job->acceptance;
-    if (job->copy.manifest == NULL) {
+    if (job->copy.manifest == nullptr) {
         job->copy.manifest = esk_alloc_zeroed(1, sizeof(*job->copy.manifest));
     }
     enum esk_err err = job->err ? job->err : make_entries(job, &acceptance->error);
@@ -271,7 +271,7 @@ static void fetch_manifest(struct esk_mail *mail) {
 /* Keeps the partition's commit if the entry has one. */
 static void keep_commit(struct job *job, struct esk_slice payload) {
     struct esk_offsets_change entry;
-    struct esk_committed *commits = NULL;
+    struct esk_committed *commits = nullptr;
     struct esk_error error;
     size_t count = 0;
     if (esk_offsets_decode(payload, &entry, &error) != ESK_OK ||
@@ -329,7 +329,7 @@ static void read_next_commits(struct job *job) {
 static enum esk_err check_topic(struct job *job, struct esk_error *error) {
     const struct esk_broker_shard *home = job->home;
     const struct esk_topic *topic = eski_serving_topic(home, job->check.topic);
-    if (topic == NULL) {
+    if (topic == nullptr) {
         return esk_fail(error, ESK_ERR_CONFLICT, "only a partition of a topic can start empty");
     }
     if (esk_topic_is_following(topic)) {
@@ -342,9 +342,9 @@ static enum esk_err check_topic(struct job *job, struct esk_error *error) {
     job->topic_id = topic->topic_id;
     job->group_id = esk_partition_group(&topic->groups, job->check.partition);
     job->owner = (struct esk_remote_owner){topic->uuid, job->check.partition};
-    job->has_uploads = esk_tier_state_find(&home->catalogue.tier_state, topic->uuid) != NULL;
+    job->has_uploads = esk_tier_state_find(&home->catalogue.tier_state, topic->uuid) != nullptr;
     job->log.highest_epoch = ESK_MAX(esk_broker_replica_set(home, job->group_id).epoch, 0);
-    if (job->has_uploads && home->broker->tier_manager == NULL) {
+    if (job->has_uploads && home->broker->tier_manager == nullptr) {
         return esk_fail(
             error, ESK_ERR_CONFLICT,
             "topic '%s' has records in tiered storage: use a node that runs with --tier",

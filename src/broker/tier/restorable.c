@@ -20,13 +20,14 @@ static void add_fault(struct esk_tier_operation *operation, const struct esk_upl
     esk_buffer_append(&operation->rows, &row, sizeof(row));
 }
 
-/* Says why a copy that was read with this outcome lacks records. Returns NULL if the store failed.
+/* Says why a copy that was read with this outcome lacks records. Returns nullptr if the store
+ * failed.
  */
 static const char *fault_of(enum esk_err err) {
     return err == ESK_OK              ? "does not list them"
            : err == ESK_ERR_NOT_FOUND ? "is missing"
            : err == ESK_ERR_CORRUPT   ? "is damaged"
-                                      : NULL;
+                                      : nullptr;
 }
 
 /* Returns whether the object is so new that the manifest's upload may be under way. */
@@ -49,19 +50,19 @@ static enum esk_err verify_manifest(struct esk_tier *tier,
                                           &operation->error);
     const char *fault = fault_of(err);
     const struct esk_manifest_item *item = esk_manifest_first_unknown(own, stored.manifest);
-    if (fault != NULL && item != NULL && !may_be_listed_soon(tier, own->manifest, item)) {
+    if (fault != nullptr && item != nullptr && !may_be_listed_soon(tier, own->manifest, item)) {
         add_fault(operation, own, item->name.base_offset,
                   esk_remote_manifest_path(catalogue_view->cluster, owner), fault);
     }
     esk_manifest_destroy(stored.manifest);
     esk_buffer_fini(&bytes);
-    return fault != NULL ? ESK_OK : err;
+    return fault != nullptr ? ESK_OK : err;
 }
 
 /* The catalogue may be large and each partition needs it, so a download serves for a tick. */
 static bool was_just_listed(struct eski_tier_manager *tier_manager,
                             const struct esk_remote_owner *owner) {
-    struct eski_listed *listed = atomic_exchange(&tier_manager->verified, NULL), *none = NULL;
+    struct eski_listed *listed = atomic_exchange(&tier_manager->verified, nullptr), *none = nullptr;
     bool is_listed = owner->partition < eski_listed_count(listed, owner->topic);
     if (!atomic_compare_exchange_strong(&tier_manager->verified, &none, listed)) {
         free(listed);
@@ -105,16 +106,16 @@ static enum esk_err verify_catalogue(struct eski_tier_manager *tier_manager,
         count = eski_listed_count(listed, owner->topic);
         free(listed);
     }
-    if (owner->partition >= count && fault_of(err) != NULL) {
+    if (owner->partition >= count && fault_of(err) != nullptr) {
         add_fault(operation, own, 0, path, fault_of(err));
     }
-    return fault_of(err) != NULL ? ESK_OK : err;
+    return fault_of(err) != nullptr ? ESK_OK : err;
 }
 
 enum esk_err eski_tier_verify_restorable(struct eski_tier_manager *tier_manager,
                                          struct esk_tier_operation *operation,
                                          const struct esk_uploaded_manifest *own) {
-    if (esk_manifest_item_at(own->manifest, own->start_offset) == NULL) {
+    if (esk_manifest_item_at(own->manifest, own->start_offset) == nullptr) {
         return ESK_OK;
     }
     struct eski_catalogue_view catalogue_view = eski_tier_manager_view(tier_manager);

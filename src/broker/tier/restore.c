@@ -57,16 +57,16 @@ enum esk_err eski_restore_submit(struct eski_restore *restore, uint64_t group_id
 
 /* --- Restoring topics and their partitions' manifests --- */
 
-/* Returns the recovery state of a source partition, creating it if needed. Returns NULL if the
+/* Returns the recovery state of a source partition, creating it if needed. Returns nullptr if the
  * source has no such partition. */
 static struct esk_recovered_log *obtain_log(struct eski_restore *restore,
                                             const struct esk_topic *old, uint32_t partition) {
-    if (old == NULL || old->deleted || partition >= old->groups.count) {
-        return NULL;
+    if (old == nullptr || old->deleted || partition >= old->groups.count) {
+        return nullptr;
     }
     uint64_t old_group_id = esk_partition_group(&old->groups, partition);
     struct esk_recovered_log *log = esk_u64_map_get(&restore->logs, old_group_id);
-    if (log == NULL) {
+    if (log == nullptr) {
         log = esk_alloc_zeroed(1, sizeof(*log));
         esk_u64_map_put(&restore->logs, old_group_id, log);
     }
@@ -83,7 +83,7 @@ static enum esk_err restore_topic(struct eski_restore *restore, const struct esk
                                                  .is_automatic = old->is_automatic,
                                                  .is_restored = true};
     struct esk_topic_view topic = {0};
-    ESK_ASSERT(esk_setting_values_read(esk_topic_stored_settings(old), &config.values, NULL) ==
+    ESK_ASSERT(esk_setting_values_read(esk_topic_stored_settings(old), &config.values, nullptr) ==
                ESK_OK);
     enum esk_err err =
         eski_tier_manager_create_topic(restore->tier_manager, &creation, restore->error);
@@ -138,7 +138,7 @@ static struct esk_recovered_log *log_of(struct eski_restore *restore,
 
 static enum esk_err record_commits(struct eski_restore *restore, struct esk_slice payload) {
     struct esk_offsets_change entry;
-    struct esk_committed *commits = NULL;
+    struct esk_committed *commits = nullptr;
     size_t count = 0;
     enum esk_err err = esk_offsets_decode(payload, &entry, restore->error);
     if (err == ESK_OK && entry.kind == ESK_OFFSETS_OFFSETS_COMMITTED) {
@@ -146,7 +146,7 @@ static enum esk_err record_commits(struct eski_restore *restore, struct esk_slic
     }
     for (size_t i = 0; i < count && err == ESK_OK; i++) {
         struct esk_recovered_log *log = log_of(restore, &commits[i]);
-        if (log != NULL) {
+        if (log != nullptr) {
             esk_recovered_log_record_commit(log, &commits[i]);
         }
     }
@@ -158,7 +158,7 @@ static enum esk_err record_commits(struct eski_restore *restore, struct esk_slic
  * time to expiry restarts. */
 static enum esk_err restore_group(struct eski_restore *restore, struct esk_slice payload) {
     struct esk_offsets_change entry;
-    struct esk_committed *commits = NULL;
+    struct esk_committed *commits = nullptr;
     size_t count = 0, kept = 0;
     enum esk_err err = esk_offsets_decode(payload, &entry, restore->error);
     if (err != ESK_OK || !esk_offsets_kinds[entry.kind].is_restored) {
@@ -178,7 +178,7 @@ static enum esk_err restore_group(struct eski_restore *restore, struct esk_slice
         commit.topic = (uintptr_t)esk_u64_map_get(&restore->topic_ids, commit.topic);
         commit.leader_epoch = -1;
         commit.time_ms = esk_tier_stamp_ms(restore->tier_manager->tier);
-        if (commit.topic != 0 && log != NULL) {
+        if (commit.topic != 0 && log != nullptr) {
             (void)esk_recovered_log_fit_commit(log, &commit);
             commits[kept++] = commit;
         }
@@ -218,7 +218,7 @@ static enum esk_err read_commits(struct eski_restore *restore) {
 static uint64_t count_partitions(const struct esk_catalogue *source) {
     uint64_t count = 0;
     size_t position = 0;
-    for (void *topic; esk_map_next(&source->by_name, &position, NULL, &topic);) {
+    for (void *topic; esk_map_next(&source->by_name, &position, nullptr, &topic);) {
         count += ((const struct esk_topic *)topic)->groups.count;
     }
     return count;
@@ -238,7 +238,7 @@ static enum esk_err await_claim(struct eski_tier_manager *tier_manager, struct e
 
 static enum esk_err restore_from_source(struct eski_restore *restore) {
     struct eski_tier_manager *tier_manager = restore->tier_manager;
-    enum esk_err err = eski_tier_manager_change(tier_manager, check_empty, NULL, restore->error);
+    enum esk_err err = eski_tier_manager_change(tier_manager, check_empty, nullptr, restore->error);
     if (err == ESK_OK) {
         err = await_claim(tier_manager, restore->error);
     }
@@ -257,7 +257,7 @@ static enum esk_err restore_from_source(struct eski_restore *restore) {
     atomic_store(&tier_manager->restored_partitions, 0);
     atomic_store(&tier_manager->restoring_partitions, count_partitions(&restore->source));
     size_t position = 0;
-    for (void *topic; !err && esk_map_next(&restore->source.by_name, &position, NULL, &topic);) {
+    for (void *topic; !err && esk_map_next(&restore->source.by_name, &position, nullptr, &topic);) {
         err = restore_topic(restore, topic);
     }
     if (err == ESK_OK) {
@@ -295,7 +295,7 @@ static enum esk_err run_steps(struct eski_tier_manager *tier_manager,
     esk_u64_map_init(&restore.logs);
     enum esk_err err = steps(&restore);
     size_t position = 0;
-    for (void *log; esk_u64_map_next(&restore.logs, &position, NULL, &log);) {
+    for (void *log; esk_u64_map_next(&restore.logs, &position, nullptr, &log);) {
         free(log);
     }
     esk_u64_map_fini(&restore.logs);

@@ -25,7 +25,7 @@ enum esk_err eski_restore_get_own_manifest(struct eski_restore *restore, uint64_
     if (err == ESK_OK && rpc.answer.size > 0) {
         err = esk_uploaded_manifest_decode(rpc.answer, copy, restore->error);
     }
-    copy->aborted = esk_slice(NULL, 0);
+    copy->aborted = esk_slice(nullptr, 0);
     esk_arena_fini(&arena);
     return err;
 }
@@ -33,11 +33,11 @@ enum esk_err eski_restore_get_own_manifest(struct eski_restore *restore, uint64_
 static const char *first_object(const struct esk_buffer *names) {
     for (size_t at = 0; at < names->size; at += sizeof(struct esk_remote_path)) {
         const char *name = (const char *)names->data + at, *ending = strrchr(name, '.');
-        if (ending != NULL && strcmp(ending, ".records") == 0) {
+        if (ending != nullptr && strcmp(ending, ".records") == 0) {
             return name;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 enum esk_err eski_restore_count_unlisted(struct eski_restore *restore,
@@ -46,9 +46,10 @@ enum esk_err eski_restore_count_unlisted(struct eski_restore *restore,
     const struct esk_tier_state *lineage = &restore->lineage;
     struct esk_tier *tier = restore->tier_manager->tier;
     struct esk_buffer names = {0};
-    const char *found = NULL;
+    const char *found = nullptr;
     enum esk_err err = ESK_OK;
-    for (size_t i = 0; i < eski_tier_state_cluster_count(lineage) && !err && found == NULL; i++) {
+    for (size_t i = 0; i < eski_tier_state_cluster_count(lineage) && !err && found == nullptr;
+         i++) {
         struct esk_remote_path prefix =
             esk_remote_topic_path(eski_tier_state_cluster(lineage, i), owner->topic);
         esk_remote_path_append(&prefix, "%" PRIu32 "/", owner->partition);
@@ -58,7 +59,7 @@ enum esk_err eski_restore_count_unlisted(struct eski_restore *restore,
         err = esk_tier_list(tier, prefix.text, &names, restore->error);
         found = first_object(&names);
     }
-    if (found != NULL) {
+    if (found != nullptr) {
         const struct esk_topic *topic =
             esk_catalogue_find_uuid(&restore->source, owner->topic.bytes);
         restore->operation->incomplete_count++;
@@ -80,7 +81,7 @@ static enum esk_err get_restored_end(struct eski_restore *restore, uint64_t grou
     struct esk_uploaded_manifest copy = {0};
     enum esk_err err = eski_restore_get_own_manifest(restore, group_id, &copy);
     const struct esk_manifest *manifest = copy.manifest;
-    for (size_t i = 0; manifest != NULL && i < manifest->items.count; i++) {
+    for (size_t i = 0; manifest != nullptr && i < manifest->items.count; i++) {
         const struct esk_manifest_item *item = &manifest->items.at[i];
         uint64_t resumed = manifest->restored_offset;
         if (item->end_offset <= resumed) {
@@ -101,7 +102,7 @@ static enum esk_err check_manifest_beyond(struct eski_restore *restore, const st
     enum esk_err err = eski_restore_get_manifest(
         restore, &(struct esk_remote_owner){old->uuid, partition}, &bytes, &copy);
     end = ESK_MAX(end, copy.start_offset);
-    if (err == ESK_OK && esk_manifest_item_at(copy.manifest, end) != NULL) {
+    if (err == ESK_OK && esk_manifest_item_at(copy.manifest, end) != nullptr) {
         err = esk_fail(
             restore->error, ESK_ERR_CONFLICT,
             "the old cluster has uploaded records that this one lacks, such as %s/%" PRIu32
@@ -128,7 +129,7 @@ static void add_partitions(struct eski_restore *restore, const struct esk_topic 
                                                 &ours, restore->error) == ESK_OK &&
                    esk_tier_same_uuid(ours.uuid, old->uuid);
     bool is_deleted =
-        !is_here && esk_tier_state_find(&restore->catalogue_view.tier_state, old->uuid) != NULL;
+        !is_here && esk_tier_state_find(&restore->catalogue_view.tier_state, old->uuid) != nullptr;
     if (is_deleted || !eski_restore_has_manifests(restore, old)) {
         return;
     }
@@ -143,7 +144,7 @@ static void add_partitions(struct eski_restore *restore, const struct esk_topic 
 
 enum esk_err eski_restore_check_manifests(struct eski_restore *restore) {
     size_t position = 0;
-    for (void *topic; esk_map_next(&restore->source.by_name, &position, NULL, &topic);) {
+    for (void *topic; esk_map_next(&restore->source.by_name, &position, nullptr, &topic);) {
         add_partitions(restore, topic);
     }
     return eski_restore_visit_partitions(restore, check_partition);

@@ -91,7 +91,7 @@ enum esk_err eski_restore_partition(struct eski_restore *restore,
     struct esk_uploaded_manifest own = {0};
     enum esk_err err = eski_restore_get_own_manifest(restore, partition->group_id, &own);
     /* The entries with aborted transactions come first, and leave a manifest without an owner. */
-    if (own.manifest != NULL && esk_tier_same_uuid(own.manifest->owner.topic, owner.topic)) {
+    if (own.manifest != nullptr && esk_tier_same_uuid(own.manifest->owner.topic, owner.topic)) {
         err = keep_finished(restore, &own, may_have_list, partition->log);
     } else if (err == ESK_OK) {
         err =

@@ -49,7 +49,7 @@ enum esk_err eski_restore_registry(struct eski_restore *restore);
 static inline bool eski_restore_has_manifests(const struct eski_restore *restore,
                                               const struct esk_topic *old) {
     return old->config.tiered ||
-           esk_tier_state_find(&restore->source.tier_state, old->uuid) != NULL;
+           esk_tier_state_find(&restore->source.tier_state, old->uuid) != nullptr;
 }
 
 /* Gives the partition its manifest from the source, unless an earlier restore did. Either way,
@@ -68,7 +68,7 @@ enum esk_err eski_restore_get_manifest(struct eski_restore *restore,
                                        struct esk_buffer *bytes,
                                        struct esk_uploaded_manifest *copy);
 /* Gets the manifest of a partition of this cluster, without aborted transactions. copy->manifest
- * stays NULL if the partition has none. */
+ * stays nullptr if the partition has none. */
 enum esk_err eski_restore_get_own_manifest(struct eski_restore *restore, uint64_t group_id,
                                            struct esk_uploaded_manifest *copy);
 /* Counts and logs the partition as incomplete if the store has an object that begins at end_offset,

@@ -102,7 +102,7 @@ enum esk_err eski_restore_read_source(struct eski_restore *restore) {
 static bool lacks_version(const struct esk_schemas *schemas,
                           const struct esk_catalogue_schema_version *version) {
     return esk_subject_version(esk_schemas_subject(schemas, version->subject), version->version,
-                               true) == NULL;
+                               true) == nullptr;
 }
 
 /* Returns whether this catalogue needs the source's entry, and adjusts the entry for the
@@ -115,7 +115,7 @@ static bool fit_entry(const struct esk_catalogue *catalogue, struct esk_catalogu
     case ESK_CATALOGUE_SCHEMA_DELETED:
         return !entry->schema_deleted.permanent &&
                esk_subject_version(esk_schemas_subject(schemas, entry->schema_deleted.subject),
-                                   entry->schema_deleted.version, false) != NULL;
+                                   entry->schema_deleted.version, false) != nullptr;
     case ESK_CATALOGUE_SCHEMA_NEXT_ID:
         entry->schema_next_id.next_id += ESK_RECOVERY_SCHEMA_ID_GAP;
         return entry->schema_next_id.next_id > schemas->next_id &&

@@ -53,11 +53,11 @@ enum esk_err eski_restore_visit_partitions(struct eski_restore *restore,
         esk_post(threads, &worker->mail);
     }
     esk_worker_destroy(platform, threads); /* This waits for all of them. */
-    const struct eski_restored_partition *failed = NULL;
+    const struct eski_restored_partition *failed = nullptr;
     enum esk_err err = ESK_OK;
     for (const struct worker *worker = workers; worker < workers + WORKERS; worker++) {
         add_counts(restore->operation, &worker->operation);
-        if (worker->err != ESK_OK && (failed == NULL || worker->last < failed)) {
+        if (worker->err != ESK_OK && (failed == nullptr || worker->last < failed)) {
             failed = worker->last;
             err = worker->err;
             *restore->error = worker->operation.error;

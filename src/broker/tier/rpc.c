@@ -46,7 +46,7 @@ static void append_entry(struct esk_buffer *out, struct esk_block *payload) {
 static void append_commits(void *out, const struct esk_consumer_group_state *group) {
     const struct esk_slice name = esk_consumer_group_name(group);
     if (group->is_queue) {
-        append_entry(out, esk_queue_state_payload(group, esk_slice(NULL, 0)));
+        append_entry(out, esk_queue_state_payload(group, esk_slice(nullptr, 0)));
     }
     for (size_t i = 0; i < group->commits.count; i += COMMITS_PER_ENTRY) {
         size_t left = group->commits.count - i;
@@ -90,12 +90,13 @@ static void serve_request(struct esk_rpc *rpc, struct esk_partition *partition) 
     bool has_commits = number < rpc->server->broker->options.offset_partitions;
     struct esk_manifest_entry entry;
     asked->submit = (struct esk_submit){.done = answer_submitted};
-    if (partition == NULL || rpc->group_id == ESK_CATALOGUE_GROUP ||
+    if (partition == nullptr || rpc->group_id == ESK_CATALOGUE_GROUP ||
         has_commits != (asked->request >= ESKI_TIER_RPC_COMMITS) ||
         (asked->request == ESKI_TIER_RPC_SUBMIT &&
-         esk_manifest_entry_decode(asked->bytes, &entry, NULL))) {
+         esk_manifest_entry_decode(asked->bytes, &entry, nullptr))) {
         esk_rpc_respond(rpc, ESK_ERR_INVALID);
-    } else if (asked->request == ESKI_TIER_RPC_STATS && rpc->server->broker->tier_manager == NULL) {
+    } else if (asked->request == ESKI_TIER_RPC_STATS &&
+               rpc->server->broker->tier_manager == nullptr) {
         esk_rpc_respond(
             rpc, esk_fail(&rpc->error, ESK_ERR_CONFLICT,
                           "%s runs without --tier: the partitions that "

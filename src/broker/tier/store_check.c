@@ -54,7 +54,7 @@ static bool forget_received(struct esk_store_call *call) {
 static enum esk_err make_call(struct check *check, struct esk_store_call call,
                               struct esk_slice expected) {
     check->call = call;
-    check->call.name = call.name != NULL ? call.name : check->path.text;
+    check->call.name = call.name != nullptr ? call.name : check->path.text;
     /* A store may limit the changes of one object, for longer than an urgent call is repeated. All
      * other calls are urgent, so that a store that is down is reported quickly. */
     bool rewrites =
@@ -111,12 +111,12 @@ static enum esk_err read_absent(struct check *check) {
 }
 
 /* Lists the prefix, or the top-level folders if it is empty. `name` must be listed unless it is
- * NULL. */
+ * nullptr. */
 static enum esk_err list_names(struct check *check, const char *prefix, const char *name) {
     const struct esk_store_call call = {
         .method = *prefix != '\0' ? ESK_STORE_LIST : ESK_STORE_LIST_FOLDERS, .name = prefix};
-    enum esk_err err = make_call(check, call, esk_slice_text(name != NULL ? name : ""));
-    return err == ESK_OK && name != NULL && !check->is_listed
+    enum esk_err err = make_call(check, call, esk_slice_text(name != nullptr ? name : ""));
+    return err == ESK_OK && name != nullptr && !check->is_listed
                ? esk_fail(&check->error, ESK_ERR_CORRUPT,
                           "the listing lacks %s, which was just written", name)
                : err;
@@ -165,7 +165,7 @@ enum esk_err eski_tier_check_store(struct eski_tier_manager *tier_manager,
     check.is_written =
         record_step(&check, "write", write_object(&check, esk_slice_text(FIRST_TEXT)));
     record_step(&check, "list clusters",
-                list_names(&check, "", check.is_written ? cluster.text : NULL));
+                list_names(&check, "", check.is_written ? cluster.text : nullptr));
     if (check.is_written) {
         use_object(&check, folder.text);
     }

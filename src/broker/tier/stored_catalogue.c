@@ -29,10 +29,10 @@ static size_t size_for(size_t count) {
 struct eski_listed *eski_listed_collect(const struct esk_catalogue *catalogue) {
     struct eski_listed *listed = esk_alloc(size_for(catalogue->by_uuid.count));
     size_t position = 0;
-    for (void *value; esk_map_next(&catalogue->by_uuid, &position, NULL, &value);) {
+    for (void *value; esk_map_next(&catalogue->by_uuid, &position, nullptr, &value);) {
         const struct esk_topic *topic = value;
         if (topic->config.tiered ||
-            esk_tier_state_find(&catalogue->tier_state, topic->uuid) != NULL) {
+            esk_tier_state_find(&catalogue->tier_state, topic->uuid) != nullptr) {
             listed->topics[listed->count++] =
                 (struct listed_topic){topic->uuid, topic->groups.count};
         }
@@ -43,9 +43,10 @@ struct eski_listed *eski_listed_collect(const struct esk_catalogue *catalogue) {
 
 uint32_t eski_listed_count(const struct eski_listed *listed, struct esk_uuid topic) {
     const struct listed_topic *row =
-        listed != NULL ? bsearch(&topic, listed->topics, listed->count, sizeof(*row), compare_uuids)
-                       : NULL;
-    return row != NULL ? row->partition_count : 0;
+        listed != nullptr
+            ? bsearch(&topic, listed->topics, listed->count, sizeof(*row), compare_uuids)
+            : nullptr;
+    return row != nullptr ? row->partition_count : 0;
 }
 
 void eski_listed_publish(struct eski_tier_manager *tier_manager, const struct eski_listed *listed) {
@@ -59,9 +60,9 @@ void eski_listed_publish(struct eski_tier_manager *tier_manager, const struct es
 
 const struct eski_listed *eski_listed_of(const struct esk_broker_shard *shard) {
     struct eski_listed_copy *copy = &shard->broker->tier_manager->listed_copies[shard->index];
-    if (atomic_load(&copy->news) != NULL) {
+    if (atomic_load(&copy->news) != nullptr) {
         free(copy->current);
-        copy->current = atomic_exchange(&copy->news, NULL);
+        copy->current = atomic_exchange(&copy->news, nullptr);
     }
     return copy->current;
 }
@@ -71,7 +72,7 @@ enum esk_err eski_stored_catalogue_apply(struct esk_catalogue *stored, struct es
     struct esk_reader reader = esk_reader(entries);
     enum esk_err err = ESK_OK;
     while (err == ESK_OK && esk_reader_left(&reader) > 0) {
-        err = esk_catalogue_apply(stored, esk_read_bytes(&reader, esk_read_u32(&reader)), NULL,
+        err = esk_catalogue_apply(stored, esk_read_bytes(&reader, esk_read_u32(&reader)), nullptr,
                                   error);
     }
     return err;
@@ -85,7 +86,7 @@ enum esk_err eski_listed_download(struct esk_tier *tier, struct esk_remote_path 
     esk_catalogue_init(&stored, ESK_FIRST_OFFSET_GROUP);
     enum esk_err err = esk_tier_get_manifest(tier, path, &time_ms, &entries, error);
     err = err ? err : eski_stored_catalogue_apply(&stored, esk_buffer_slice(&entries), error);
-    *listed = err == ESK_OK ? eski_listed_collect(&stored) : NULL;
+    *listed = err == ESK_OK ? eski_listed_collect(&stored) : nullptr;
     esk_catalogue_fini(&stored);
     esk_buffer_fini(&entries);
     return err;

@@ -48,7 +48,7 @@ struct esk_tier_step {
 };
 
 struct esk_tier_status {
-    const char *location; /* NULL if the broker has no tiered storage. */
+    const char *location; /* nullptr if the broker has no tiered storage. */
     enum esk_tier_claim_state claim_state;
     enum esk_tier_phase phase;
     bool knows_skew;

@@ -174,7 +174,7 @@ enum esk_err eski_stored_catalogue_apply(struct esk_catalogue *stored, struct es
 struct eski_listed *eski_listed_collect(const struct esk_catalogue *catalogue);
 enum esk_err eski_listed_download(struct esk_tier *tier, struct esk_remote_path path,
                                   struct eski_listed **listed, struct esk_error *error);
-/* Returns how many partitions the topic has in `listed`, which may be NULL. */
+/* Returns how many partitions the topic has in `listed`, which may be nullptr. */
 uint32_t eski_listed_count(const struct eski_listed *listed, struct esk_uuid topic);
 /* Gives each shard a copy, which its loop gets from eski_listed_of. Only `worker` publishes. */
 void eski_listed_publish(struct eski_tier_manager *tier_manager, const struct eski_listed *listed);

@@ -50,7 +50,7 @@ static enum eski_visited retain(struct eski_visits *visits, struct esk_broker_sh
     if (share->is_done) {
         return ESKI_VISIT_DONE;
     }
-    if (eski_visit_await_early_batches(visits, shard, NULL) == ESK_ERR_AGAIN) {
+    if (eski_visit_await_early_batches(visits, shard, nullptr) == ESK_ERR_AGAIN) {
         return ESKI_VISIT_WAITS;
     }
     share->retention.done = retained;
@@ -64,7 +64,7 @@ static enum eski_visited compact(struct eski_visits *visits, struct esk_broker_s
     if (share->is_done) {
         return ESKI_VISIT_DONE;
     }
-    if (eski_visit_await_early_batches(visits, shard, NULL) == ESK_ERR_AGAIN) {
+    if (eski_visit_await_early_batches(visits, shard, nullptr) == ESK_ERR_AGAIN) {
         return ESKI_VISIT_WAITS;
     }
     share->compaction.done = compacted;

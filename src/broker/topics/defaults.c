@@ -14,12 +14,12 @@ static enum esk_err check_topics(const struct esk_catalogue *catalogue, struct e
                                  struct esk_error *error) {
     size_t position = 0;
     void *value;
-    while (esk_map_next(&catalogue->by_name, &position, NULL, &value)) {
+    while (esk_map_next(&catalogue->by_name, &position, nullptr, &value)) {
         const struct esk_topic *topic = value;
         struct esk_topic_config config;
         esk_topic_config_resolve(&config, defaults, esk_topic_stored_settings(topic));
         /* A topic that is no longer tiered may still have records in tiered storage. */
-        config.tiered |= esk_tier_state_find(&catalogue->tier_state, topic->uuid) != NULL;
+        config.tiered |= esk_tier_state_find(&catalogue->tier_state, topic->uuid) != nullptr;
         if (esk_topic_config_check(&config, error) != ESK_OK) {
             esk_wrap(error, "topic '%s' cannot have these defaults", topic->name);
             return ESK_ERR_INVALID;
@@ -62,9 +62,9 @@ static bool built_in_deletes_more(const struct esk_catalogue *catalogue, int64_t
         retention_ms < 0 ||
         retention_ms > esk_topic_settings[ESK_SETTING_DEFAULT_RETENTION_MS].preset.number;
     void *topic;
-    for (size_t at = 0; !deletes_more && esk_map_next(&catalogue->by_name, &at, NULL, &topic);) {
+    for (size_t at = 0; !deletes_more && esk_map_next(&catalogue->by_name, &at, nullptr, &topic);) {
         struct esk_topic_config own;
-        esk_topic_config_resolve(&own, esk_slice(NULL, 0), esk_topic_stored_settings(topic));
+        esk_topic_config_resolve(&own, esk_slice(nullptr, 0), esk_topic_stored_settings(topic));
         deletes_more = !esk_retention_is_chosen(&own) && own.retention_ms >= 0 &&
                        own.retention_ms < retention_ms;
     }
@@ -78,7 +78,7 @@ static uint64_t find_ended(const struct esk_catalogue *catalogue, uint64_t given
                      (age | ESK_SETTING_BIT(ESK_SETTING_RETENTION_BYTES));
     struct esk_topic_config defaults;
     esk_topic_config_resolve(&defaults, esk_topic_defaults(&catalogue->broker_settings),
-                             esk_slice(NULL, 0));
+                             esk_slice(nullptr, 0));
     return (ended & age) && built_in_deletes_more(catalogue, defaults.retention_ms) ? ended & ~age
                                                                                     : ended;
 }
@@ -119,7 +119,7 @@ void esk_leftover_defaults_each(const struct esk_broker_shard *shard0,
     const uint64_t leftover = settings->from_option & shard0->broker->defaults_not_given;
     struct esk_setting_values stored;
     if (!is_first_member(shard0->broker, &shard0->catalogue) ||
-        esk_setting_values_read(esk_topic_defaults(settings), &stored, NULL) != ESK_OK) {
+        esk_setting_values_read(esk_topic_defaults(settings), &stored, nullptr) != ESK_OK) {
         return;
     }
     for (enum esk_setting_id id = 0; id < ESK_SETTING_COUNT; id++) {
@@ -166,7 +166,7 @@ static struct esk_topic_config_change keeping_seal(const struct esk_broker_setti
     const enum esk_setting_id id = ESK_SETTING_RETENTION_MS;
     struct esk_setting_values stored;
     if ((settings->from_option & change.values.given & ESK_SETTING_BIT(id)) &&
-        esk_setting_values_read(esk_topic_defaults(settings), &stored, NULL) == ESK_OK &&
+        esk_setting_values_read(esk_topic_defaults(settings), &stored, nullptr) == ESK_OK &&
         stored.of[id].number == change.values.of[id].number &&
         stored.of[ESK_SETTING_SEAL_EXPIRED].number != 0) {
         esk_setting_give(&change.values, ESK_SETTING_SEAL_EXPIRED, true);
@@ -189,7 +189,7 @@ static enum esk_err decide_settings(struct esk_change *change,
         if (err != ESK_OK) {
             return err;
         }
-    } else if (catalogue->nodes.count > 0 && esk_nodes_find(&catalogue->nodes, node) == NULL) {
+    } else if (catalogue->nodes.count > 0 && esk_nodes_find(&catalogue->nodes, node) == nullptr) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "node %u does not exist; esk cluster nodes lists the nodes", node);
     }

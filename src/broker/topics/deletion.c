@@ -42,10 +42,10 @@ static void commits_dropped(struct esk_submit *submit, enum esk_err err) {
 
 static struct esk_block *drop_payload(const struct esk_broker_shard *shard, uint64_t id) {
     const struct esk_topic *topic = esk_catalogue_topic(&shard->catalogue, id);
-    return topic != NULL ? esk_offsets_named_drop_payload(
-                               id, esk_slice(topic->name, topic->name_size),
-                               esk_broker_has_level(shard->broker, ESK_LEVEL_SAFE_QUEUES))
-                         : esk_offsets_drop_payload(id);
+    return topic != nullptr ? esk_offsets_named_drop_payload(
+                                  id, esk_slice(topic->name, topic->name_size),
+                                  esk_broker_has_level(shard->broker, ESK_LEVEL_SAFE_QUEUES))
+                            : esk_offsets_drop_payload(id);
 }
 
 static void serve_drop(struct esk_rpc *rpc, struct esk_partition *partition) {
@@ -83,7 +83,7 @@ struct cleanup {
  * stop, the next start or another node finishes the cleanup. */
 static void retry_later(struct cleanup *cleanup, uint64_t delay_ms) {
     struct esk_broker_shard *shard0 = cleanup->shard0;
-    if (shard0->stopping || esk_catalogue_topic(&shard0->catalogue, cleanup->topic) == NULL) {
+    if (shard0->stopping || esk_catalogue_topic(&shard0->catalogue, cleanup->topic) == nullptr) {
         eski_operation_end(shard0);
         free(cleanup);
     } else {
@@ -99,7 +99,7 @@ static enum esk_err decide_gone(struct esk_change *change, const struct esk_cata
     if (!esk_change_claim(change, ESK_CLAIM_DELETED_TOPIC, esk_slice(&topic, sizeof topic))) {
         return ESK_ERR_AGAIN;
     }
-    if (esk_catalogue_topic(catalogue, topic) != NULL) {
+    if (esk_catalogue_topic(catalogue, topic) != nullptr) {
         *entry =
             (struct esk_catalogue_change){.kind = ESK_CATALOGUE_TOPIC_GONE, .topic_gone = {topic}};
     }

@@ -32,16 +32,16 @@ static void view_topic(const struct esk_topic *topic, struct esk_topic_view *vie
 bool esk_broker_topic_find(const struct esk_broker_shard *shard, struct esk_slice name,
                            struct esk_topic_view *view) {
     const struct esk_topic *topic = eski_serving_topic(shard, name);
-    if (topic != NULL) {
+    if (topic != nullptr) {
         view_topic(topic, view);
     }
-    return topic != NULL;
+    return topic != nullptr;
 }
 
 bool esk_broker_topic_find_uuid(const struct esk_broker_shard *shard,
                                 const uint8_t uuid[ESK_UUID_BYTES], struct esk_topic_view *view) {
     const struct esk_topic *topic = esk_catalogue_find_uuid(&shard->catalogue, uuid);
-    if (topic == NULL || !topic->serving ||
+    if (topic == nullptr || !topic->serving ||
         shard->catalogue.tier_state.phase == ESK_TIER_STATE_RESTORING) {
         return false;
     }
@@ -53,21 +53,21 @@ const char *
 esk_broker_topic_find_intended(const struct esk_broker_shard *shard, struct esk_slice name,
                                bool (*sees)(const struct esk_caller *, struct esk_slice),
                                const struct esk_caller *caller) {
-    const struct esk_topic *topic = eski_serving_topic(shard, name), *oldest = NULL;
-    if (topic == NULL || !topic->is_automatic) {
-        return NULL;
+    const struct esk_topic *topic = eski_serving_topic(shard, name), *oldest = nullptr;
+    if (topic == nullptr || !topic->is_automatic) {
+        return nullptr;
     }
     struct esk_slice other_name;
     void *value;
     for (size_t at = 0; esk_map_next(&shard->catalogue.by_name, &at, &other_name, &value);) {
         const struct esk_topic *other = value;
         if (other->serving && (!other->is_automatic || other->topic_id < topic->topic_id) &&
-            (oldest == NULL || other->topic_id < oldest->topic_id) &&
+            (oldest == nullptr || other->topic_id < oldest->topic_id) &&
             esk_topic_names_are_close(name, other_name) && sees(caller, other_name)) {
             oldest = other;
         }
     }
-    return oldest != NULL ? oldest->name : NULL;
+    return oldest != nullptr ? oldest->name : nullptr;
 }
 
 bool esk_broker_topic_was_deleted(const struct esk_broker_shard *shard, struct esk_slice name) {
@@ -120,7 +120,7 @@ static void end_description(struct esk_stats_query *query) {
     free(description);
     if (!exists) {
         free(request->partitions);
-        request->partitions = NULL;
+        request->partitions = nullptr;
         err = err != ESK_OK ? err : eski_unknown_topic(request->name, &request->error);
     }
     request->done(request, err);
@@ -138,7 +138,7 @@ void esk_broker_topic_describe(struct esk_broker_shard *shard,
     for (uint32_t i = 0; i < view.partition_count; i++) {
         description->rows[i].group_id = esk_partition_group(&view.groups, i);
     }
-    request->partitions = NULL;
+    request->partitions = nullptr;
     request->partition_count = view.partition_count;
     request->config = view.config;
     esk_broker_collect_leader_stats(shard, &description->query);

@@ -143,7 +143,7 @@ static void serve_erasure(struct esk_rpc *rpc, struct esk_partition *none) {
     struct esk_topic_groups *groups = &erasure_of(rpc)->scope.groups;
     const struct esk_topic *topic = esk_catalogue_topic_of(&rpc->server->catalogue, groups->first);
     (void)none;
-    if (topic == NULL || topic->groups.first != groups->first ||
+    if (topic == nullptr || topic->groups.first != groups->first ||
         topic->groups.count < groups->count) {
         esk_rpc_respond(rpc, ESK_ERR_NOT_FOUND);
         return;

@@ -44,7 +44,7 @@ enum esk_setting_id esk_mirrored_settings_compare(struct esk_slice stored,
                                                   const struct esk_setting_values *values,
                                                   uint64_t mask) {
     struct esk_setting_values old;
-    ESK_ASSERT(esk_setting_values_read(stored, &old, NULL) == ESK_OK);
+    ESK_ASSERT(esk_setting_values_read(stored, &old, nullptr) == ESK_OK);
     enum esk_setting_id id = 0;
     while (id < ESK_SETTING_COUNT &&
            (!(mask & ESK_SETTING_BIT(id)) || is_equal(id, &old, values))) {
@@ -56,20 +56,21 @@ enum esk_setting_id esk_mirrored_settings_compare(struct esk_slice stored,
 static enum esk_err check_client(const struct esk_topic *topic,
                                  const struct esk_catalogue_change *entry,
                                  struct esk_error *error) {
-    const char *copied = entry->kind == ESK_CATALOGUE_PARTITIONS_ADDED ? "partition count" : NULL;
+    const char *copied =
+        entry->kind == ESK_CATALOGUE_PARTITIONS_ADDED ? "partition count" : nullptr;
     if (entry->kind == ESK_CATALOGUE_TOPIC_SETTINGS) {
         struct esk_setting_values values;
-        ESK_ASSERT(esk_setting_values_read(entry->topic_settings.settings, &values, NULL) ==
+        ESK_ASSERT(esk_setting_values_read(entry->topic_settings.settings, &values, nullptr) ==
                    ESK_OK);
         enum esk_setting_id id = esk_mirrored_settings_compare(
             esk_topic_stored_settings(topic), &values, esk_always_mirrored_settings());
-        copied = id < ESK_SETTING_COUNT ? esk_topic_settings[id].name : NULL;
+        copied = id < ESK_SETTING_COUNT ? esk_topic_settings[id].name : nullptr;
     }
-    return copied == NULL ? ESK_OK
-                          : esk_fail(error, ESK_ERR_POLICY,
-                                     "topic '%s' is mirrored; change its %s on the source, or "
-                                     "promote the topic first",
-                                     topic->name, copied);
+    return copied == nullptr ? ESK_OK
+                             : esk_fail(error, ESK_ERR_POLICY,
+                                        "topic '%s' is mirrored; change its %s on the source, or "
+                                        "promote the topic first",
+                                        topic->name, copied);
 }
 
 enum esk_err esk_mirrored_topic_decide(const struct esk_catalogue *catalogue,
@@ -77,7 +78,7 @@ enum esk_err esk_mirrored_topic_decide(const struct esk_catalogue *catalogue,
                                        struct esk_catalogue_change *entry,
                                        struct esk_buffer *creation, struct esk_error *error) {
     const struct esk_topic *topic = esk_catalogue_find(catalogue, operation->name);
-    bool is_following = topic != NULL && esk_topic_is_following(topic);
+    bool is_following = topic != nullptr && esk_topic_is_following(topic);
     if (operation->mirror_id == 0) {
         return is_following ? check_client(topic, entry, error) : ESK_OK;
     }
@@ -86,9 +87,9 @@ enum esk_err esk_mirrored_topic_decide(const struct esk_catalogue *catalogue,
     }
     const struct esk_mirror *mirror =
         esk_mirrors_find_id(&catalogue->mirrors, operation->mirror_id);
-    if (topic != NULL || mirror == NULL || mirror->settings.phase != ESK_MIRROR_FOLLOWING ||
+    if (topic != nullptr || mirror == nullptr || mirror->settings.phase != ESK_MIRROR_FOLLOWING ||
         mirror->settings.topics.size == 0 ||
-        esk_map_get(&mirror->retired, operation->name) != NULL) {
+        esk_map_get(&mirror->retired, operation->name) != nullptr) {
         return esk_fail(error, ESK_ERR_CONFLICT, "the mirror no longer follows the topic");
     }
     creation->size = 0;

@@ -31,8 +31,8 @@ static enum eski_visited collect_local_rows(struct eski_visits *visits,
             continue;
         }
         struct esk_partition *partition = esk_log_shard_find(shard->owned->log, row->group_id);
-        row->is_found = partition != NULL;
-        if (partition != NULL) {
+        row->is_found = partition != nullptr;
+        if (partition != nullptr) {
             const enum esk_err err = !job->awaits_early_batches || ESK_MUTATED(STATS_SKIP_EARLY)
                                          ? ESK_OK
                                          : eski_visit_await_early_batches(visits, shard, partition);
@@ -120,7 +120,7 @@ static void on_early_batches(struct esk_read_barrier *wait, enum esk_err err) {
     struct esk_rpc *rpc = &ESK_CONTAINER(wait, struct stats_rpc, early_wait)->rpc;
     const struct esk_partition *partition =
         esk_log_shard_find(rpc->server->owned->log, rpc->group_id);
-    if (err != ESK_OK || partition == NULL) {
+    if (err != ESK_OK || partition == nullptr) {
         esk_rpc_respond(rpc, ESK_ERR_NOT_LEADER);
     } else {
         respond_with_stats(rpc, partition);
@@ -176,7 +176,7 @@ static void end_leaders(struct esk_rpc_round *round) {
 
 void esk_broker_collect_leader_stats(struct esk_broker_shard *shard,
                                      struct esk_stats_query *query) {
-    if (shard->transport == NULL) {
+    if (shard->transport == nullptr) {
         start_collect(shard, query, true);
         return;
     }

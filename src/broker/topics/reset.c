@@ -58,7 +58,7 @@ static void count_group(void *context, const struct esk_consumer_group_state *gr
 static void reset_part(struct esk_rpc *rpc, struct esk_partition *partition) {
     struct reset_rpc *part = part_of(rpc);
     const struct esk_topic *topic = esk_catalogue_topic(&rpc->server->catalogue, part->topic);
-    if (topic == NULL || topic->deleted) {
+    if (topic == nullptr || topic->deleted) {
         esk_rpc_respond(rpc, ESK_ERR_NOT_FOUND);
         return;
     }
@@ -142,7 +142,7 @@ void esk_broker_offset_reset(struct esk_broker_shard *shard, struct esk_offset_r
     job->reset = reset;
     reset->groups = 0;
     reset->error.code = ESK_OK;
-    job->topic = topic == NULL ? 0 : topic->topic_id;
+    job->topic = topic == nullptr ? 0 : topic->topic_id;
     job->description.name = reset->topic;
     job->description.done = described;
     esk_broker_topic_describe(shard, &job->description); /* Fails for an unknown topic. */

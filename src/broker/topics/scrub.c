@@ -26,7 +26,7 @@ static void add_totals(struct esk_scrub_totals *sum, const struct esk_scrub_tota
 struct shard_scrub {
     struct esk_scrub_pass pass;
     struct eski_visits *visits;
-    struct esk_broker_shard *shard; /* NULL until the shard's pass is started. */
+    struct esk_broker_shard *shard; /* nullptr until the shard's pass is started. */
 };
 
 struct node_scrub {
@@ -43,7 +43,7 @@ static void shard_scrubbed(struct esk_scrub_pass *pass) {
 static enum eski_visited scrub_shard(struct eski_visits *visits, struct esk_broker_shard *shard) {
     struct shard_scrub *part =
         &ESK_CONTAINER(visits, struct node_scrub, visits)->shards[shard->index];
-    if (part->shard != NULL) {
+    if (part->shard != nullptr) {
         return ESKI_VISIT_DONE;
     }
     *part = (struct shard_scrub){.pass.done = shard_scrubbed, .visits = visits, .shard = shard};

@@ -11,7 +11,7 @@
 
 bool eski_topic_warn_of_size(const struct esk_broker_shard *shard, const struct esk_topic *topic) {
     struct esk_error warning;
-    if (topic == NULL || !esk_topic_size_is_unreachable(shard, &topic->config, &warning)) {
+    if (topic == nullptr || !esk_topic_size_is_unreachable(shard, &topic->config, &warning)) {
         return false;
     }
     ESK_LOG(shard->broker->options.log, ESK_LOG_WARN, "message-size-unreachable", warning.text,

@@ -22,7 +22,7 @@
 
 struct topic_job;
 /* Builds the entry or refuses the change. `topic` is the topic with the operation's name, and is
- * NULL only for a creation. */
+ * nullptr only for a creation. */
 typedef enum esk_err decide_function(struct topic_job *job, const struct esk_topic *topic,
                                      struct esk_catalogue_change *entry, struct esk_error *error);
 
@@ -90,7 +90,7 @@ static enum esk_err check_assigned_nodes(const struct topic_job *job, const uint
     bool has_live_node = false;
     for (uint32_t i = 0; i < count; i++) {
         const struct esk_node *node = esk_nodes_find(&job->shard0->catalogue.nodes, nodes[i]);
-        if (node == NULL || node->state != ESK_NODE_ACTIVE) {
+        if (node == nullptr || node->state != ESK_NODE_ACTIVE) {
             return esk_fail(error, ESK_ERR_INVALID,
                             "%s cannot receive replicas, because it is not active",
                             esk_broker_node_label(job->shard0, nodes[i]).text);
@@ -145,7 +145,7 @@ static enum esk_err place_partitions(struct topic_job *job, const struct esk_top
     enum esk_err err = ESK_OK;
     eski_plan_init(&plan, job->shard0);
     esk_change_batch_copy_loads(job->change.batch, &plan);
-    if (job->operation.assignment.nodes != NULL) {
+    if (job->operation.assignment.nodes != nullptr) {
         err = place_as_assigned(job, &plan, config, error);
         job->operation.has_bad_assignment = err != ESK_OK;
     } else {
@@ -160,7 +160,7 @@ static enum esk_err place_partitions(struct topic_job *job, const struct esk_top
 /* Nodes of an older release could not read the name of a newer setting. */
 static enum esk_err check_setting_levels(const struct topic_job *job, struct esk_error *error) {
     const struct esk_topic_config_change *change = job->operation.config;
-    for (enum esk_setting_id id = 0; change != NULL && id < ESK_SETTING_COUNT; id++) {
+    for (enum esk_setting_id id = 0; change != nullptr && id < ESK_SETTING_COUNT; id++) {
         const struct esk_setting *setting = &esk_topic_settings[id];
         if ((change->values.given & ESK_SETTING_BIT(id)) &&
             esk_require_level(job->shard0->broker, setting->level, setting->name, ESK_ERR_CONFLICT,
@@ -178,7 +178,7 @@ static enum esk_err check_setting_levels(const struct topic_job *job, struct esk
 static void allow_adoption(struct topic_job *job) {
     const struct esk_topic_operation *operation = &job->operation;
     const bool is_given = operation->resolved.given & ESK_SETTING_BIT(ESK_SETTING_PARTITIONER);
-    if (((operation->config != NULL && operation->config->values.adopts_partitioner) ||
+    if (((operation->config != nullptr && operation->config->values.adopts_partitioner) ||
          (!is_given && !operation->is_restored)) &&
         esk_broker_has_level(job->shard0->broker, ESK_LEVEL_ADOPTED_PARTITIONERS)) {
         esk_buffer_format(&job->settings, ESK_ADOPTION_LINE "\n");
@@ -192,32 +192,34 @@ void esk_broker_give_seal_expired(struct esk_setting_values *values) {
     }
 }
 
-/* Returns whether the change lifts the topic's built-in retention. `topic` is NULL if it is new. */
+/* Returns whether the change lifts the topic's built-in retention. `topic` is nullptr if it is new.
+ */
 static bool keeps_everything(const struct topic_job *job, const struct esk_topic *topic,
                              const struct esk_setting_values *values) {
     const enum esk_setting_id letters = ESK_SETTING_ERRORS_DEADLETTERQUEUE_GROUP_ENABLE;
     bool begins_letters =
         (values->given & ESK_SETTING_BIT(letters)) && values->of[letters].number != 0 &&
         !job->operation.is_restored && job->operation.mirror_id == 0 &&
-        (topic == NULL ||
+        (topic == nullptr ||
          (!topic->config.errors_deadletterqueue_group_enable && !esk_topic_is_following(topic)));
     return (job->operation.keeps_everything || begins_letters) &&
            !(values->given & ESK_SETTING_BIT(ESK_SETTING_DEFAULT_RETENTION_MS)) &&
            esk_broker_has_level(job->shard0->broker, ESK_LEVEL_DEFAULT_RETENTION);
 }
 
-/* Applies the operation's change to the stored settings of `topic`, which is NULL if it is new.
+/* Applies the operation's change to the stored settings of `topic`, which is nullptr if it is new.
  * Sets job->settings, and the effective configuration under the cluster's defaults. */
 static enum esk_err change_settings(struct topic_job *job, const struct esk_topic *topic,
                                     struct esk_error *error) {
     struct esk_topic_operation *operation = &job->operation;
-    const struct esk_slice before = topic ? esk_topic_stored_settings(topic) : esk_slice(NULL, 0);
+    const struct esk_slice before =
+        topic ? esk_topic_stored_settings(topic) : esk_slice(nullptr, 0);
     struct esk_topic_config_change change =
         operation->config ? *operation->config : (struct esk_topic_config_change){0};
     if (keeps_everything(job, topic, &change.values)) {
         esk_setting_give(&change.values, ESK_SETTING_DEFAULT_RETENTION_MS, ESK_UNLIMITED);
     }
-    enum esk_err err = esk_topic_config_apply(topic ? &before : NULL, &change, &job->settings,
+    enum esk_err err = esk_topic_config_apply(topic ? &before : nullptr, &change, &job->settings,
                                               &operation->resolved, error);
     if (err != ESK_OK) {
         return err;
@@ -236,10 +238,10 @@ static enum esk_err decide_creation(struct topic_job *job, const struct esk_topi
         err = check_partition_count(operation->partition_count, error);
     }
     if (err == ESK_OK) {
-        err = change_settings(job, NULL, error);
+        err = change_settings(job, nullptr, error);
     }
     err = err == ESK_OK ? check_setting_levels(job, error) : err;
-    if (err == ESK_OK && topic != NULL) {
+    if (err == ESK_OK && topic != nullptr) {
         operation->is_taken = true;
         err = esk_fail(error, ESK_ERR_CONFLICT, "topic '%s' exists", topic->name);
     }
@@ -339,7 +341,7 @@ static enum esk_err decide_deletion(struct topic_job *job, const struct esk_topi
 /* --- Running a topic operation for a protocol server --- */
 
 static bool is_meant(const struct esk_topic *topic, const struct esk_uuid *uuid) {
-    return topic != NULL && topic->serving &&
+    return topic != nullptr && topic->serving &&
            (esk_uuid_is_none(uuid->bytes) || memcmp(uuid, &topic->uuid, sizeof(*uuid)) == 0);
 }
 
@@ -350,14 +352,14 @@ static enum esk_err check_tiered_storage(const struct topic_job *job,
                                          const struct esk_topic *topic, struct esk_error *error) {
     const struct esk_topic_config *wanted = &job->operation.resolved;
     bool configures = job->decide == decide_creation || job->decide == decide_configuration;
-    if (configures && wanted->tiered && job->shard0->broker->tier_manager == NULL &&
-        (topic == NULL || !topic->config.tiered)) {
+    if (configures && wanted->tiered && job->shard0->broker->tier_manager == nullptr &&
+        (topic == nullptr || !topic->config.tiered)) {
         return esk_fail(
             error, ESK_ERR_INVALID,
             "the setting tiered needs tiered storage, but this broker runs without --tier");
     }
-    if (configures && (wanted->cleanup_policy & ESK_CLEANUP_COMPACT) && topic != NULL &&
-        esk_tier_state_find(tier_state, topic->uuid) != NULL) {
+    if (configures && (wanted->cleanup_policy & ESK_CLEANUP_COMPACT) && topic != nullptr &&
+        esk_tier_state_find(tier_state, topic->uuid) != nullptr) {
         return esk_fail(
             error, ESK_ERR_INVALID,
             "a topic with records in tiered storage cannot be compacted; see esk tier forget");
@@ -405,7 +407,8 @@ static enum esk_err decide_job(struct esk_change *change, const struct esk_catal
         err = esk_mirrored_topic_decide(catalogue, operation, entry, &job->creation, error);
     }
     if (err == ESK_OK && job->made.count > 0) {
-        err = place_partitions(job, topic != NULL ? &topic->config : &operation->resolved, error);
+        err =
+            place_partitions(job, topic != nullptr ? &topic->config : &operation->resolved, error);
     }
     if (operation->is_dry_run) {
         entry->kind = 0;
@@ -420,7 +423,7 @@ static enum esk_err decide_job(struct esk_change *change, const struct esk_catal
 /* Kafka's CreatePartitions has no place for a warning, so the log has it. */
 static void warn_of_sequences(const struct topic_job *job) {
     const struct esk_topic *topic = eski_serving_topic(job->home, job->operation.name);
-    if (topic != NULL && job->home->catalogue.producers.by_name.count > 0) {
+    if (topic != nullptr && job->home->catalogue.producers.by_name.count > 0) {
         ESK_LOG(job->home->broker->options.log, ESK_LOG_WARN, "keys-moved",
                 "partitions were added; an HTTP or ES01 producer that sends sequence numbers must "
                 "name each record's partition, or new records can be refused",
@@ -432,10 +435,10 @@ static void warn_of_idempotency_keys(const struct topic_job *job) {
     struct esk_broker *broker = job->home->broker;
     const struct esk_topic *topic = eski_serving_topic(job->home, job->operation.name);
     uint64_t bytes = 0;
-    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(broker, owned)) != NULL;) {
+    for (struct eski_owned *owned = nullptr; (owned = eski_next_owned(broker, owned)) != nullptr;) {
         bytes += esk_counter_get(&esk_log_shard_metrics(owned->log)->idempotency_key_bytes);
     }
-    if (topic != NULL && bytes > 0) {
+    if (topic != nullptr && bytes > 0) {
         ESK_LOG(broker->options.log, ESK_LOG_WARN, "idempotency-keys-moved",
                 "partitions were added; within the topic's idempotency_window_ms, the repeat of an "
                 "earlier record can go to another partition and be stored again",
@@ -518,7 +521,7 @@ void esk_broker_topic_create(struct esk_broker_shard *shard,
 
 void esk_broker_topic_configure(struct esk_broker_shard *shard,
                                 struct esk_topic_operation *operation) {
-    ESK_ASSERT(operation->config != NULL);
+    ESK_ASSERT(operation->config != nullptr);
     submit_job(shard, operation, decide_configuration);
 }
 

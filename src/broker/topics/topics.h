@@ -35,7 +35,7 @@ bool esk_broker_topic_find_uuid(const struct esk_broker_shard *shard,
                                 const uint8_t uuid[ESK_UUID_BYTES], struct esk_topic_view *view);
 struct esk_caller;
 /* If the named topic was created automatically, returns a topic that the caller `sees` and whose
- * name it may be a misspelling of. Otherwise returns NULL. */
+ * name it may be a misspelling of. Otherwise returns nullptr. */
 const char *
 esk_broker_topic_find_intended(const struct esk_broker_shard *shard, struct esk_slice name,
                                bool (*sees)(const struct esk_caller *, struct esk_slice),
@@ -55,7 +55,7 @@ const char *esk_broker_cluster_id(const struct esk_broker_shard *shard);
 /* The nodes that a client chose for new partitions. Each partition has `width` distinct nodes, with
  * its preferred leader first. If the topic needs more replicas, the cluster chooses the others. */
 struct esk_replica_assignment {
-    const uint32_t *nodes; /* NULL if the cluster places the partitions. */
+    const uint32_t *nodes; /* nullptr if the cluster places the partitions. */
     uint32_t partition_count, width;
 };
 

@@ -22,8 +22,8 @@ void eski_cluster_identify(struct esk_broker_shard *shard0, void (*done)(void *s
 void eski_cleaning_start(struct esk_broker_shard *shard);
 void eski_cleaning_stop(struct esk_broker_shard *shard);
 
-/* size_warnings.c: logs a warning and returns true if the topic, which may be NULL, allows larger
- * records than this node. */
+/* size_warnings.c: logs a warning and returns true if the topic, which may be nullptr, allows
+ * larger records than this node. */
 bool eski_topic_warn_of_size(const struct esk_broker_shard *shard, const struct esk_topic *topic);
 /* Logs that warning for the first few such topics. */
 void eski_topics_warn_of_sizes(const struct esk_broker_shard *shard);

@@ -71,7 +71,7 @@ static void wake_at(struct eski_transaction_driver *driver, uint64_t due_ns) {
 
 static struct esk_transaction_request *first_queued(const struct eski_transaction_driver *driver) {
     struct esk_link *link = esk_list_first(&driver->queue);
-    return link == NULL ? NULL : ESK_CONTAINER(link, struct esk_transaction_request, link);
+    return link == nullptr ? nullptr : ESK_CONTAINER(link, struct esk_transaction_request, link);
 }
 
 static void record_result(struct esk_transaction_request *request,
@@ -98,7 +98,7 @@ static void on_barrier_done(struct esk_read_barrier *read_barrier, enum esk_err 
 static void answer_from_state(struct eski_transaction_driver *driver,
                               struct esk_transaction_request *request, enum esk_err err) {
     bool is_verification = err == ESK_OK && request->command.group_count > 0;
-    if (is_verification || driver->shard->transport == NULL) {
+    if (is_verification || driver->shard->transport == nullptr) {
         answer_request(request, err);
         return;
     }
@@ -112,7 +112,7 @@ static void answer_from_state(struct eski_transaction_driver *driver,
 static void answer_queued(struct eski_transaction_driver *driver, enum esk_err err) {
     struct esk_transaction_request *request;
     driver->grants = false;
-    while ((request = first_queued(driver)) != NULL) {
+    while ((request = first_queued(driver)) != nullptr) {
         answer_request(request, err);
     }
 }
@@ -165,7 +165,7 @@ static void on_store_late(struct esk_submit *submit) {
     answer_queued(driver, ESK_ERR_AGAIN);
 }
 
-/* Writes the id's next state. If `next` is NULL, the id is removed. */
+/* Writes the id's next state. If `next` is nullptr, the id is removed. */
 static void store_state(struct eski_transaction_driver *driver, const struct esk_transaction *next,
                         enum eski_transaction_outcome outcome) {
     begin_work(driver);
@@ -241,7 +241,7 @@ static struct esk_transaction_transition decide(struct eski_transaction_driver *
                                                 const struct esk_transaction *state,
                                                 const struct esk_transaction_command *command) {
     int64_t fresh_id = driver->fresh_id;
-    if (fresh_id >= 0 && command->owner == 0 && (state == NULL || state->owner == 0) &&
+    if (fresh_id >= 0 && command->owner == 0 && (state == nullptr || state->owner == 0) &&
         driver->shard->broker->options.auth_required) {
         fresh_id = (int64_t)esk_producer_id_make((uint64_t)fresh_id, ESK_OWNER_ACLS);
     }
@@ -254,8 +254,8 @@ static struct esk_transaction_transition decide(struct eski_transaction_driver *
 static bool is_left_to_acls(const struct eski_transaction_driver *driver,
                             const struct esk_transaction *state, struct esk_slice id) {
     struct esk_acl_table *acls = driver->shard->catalogue.acls.table;
-    return state == NULL
-               ? esk_acl_table_is_reserved(acls, ESK_RESOURCE_TRANSACTIONAL_ID, id, NULL)
+    return state == nullptr
+               ? esk_acl_table_is_reserved(acls, ESK_RESOURCE_TRANSACTIONAL_ID, id, nullptr)
                : state->owner == 0 &&
                      esk_acl_table_allows_somebody(acls, ESK_RESOURCE_TRANSACTIONAL_ID, id);
 }
@@ -284,7 +284,7 @@ static void serve_request(struct eski_transaction_driver *driver,
     }
     if (transition.step == ESK_TRANSITION_ANSWER) {
         answer_from_state(driver, request, transition.err);
-    } else if (!has_room_for(driver, state != NULL, &transition.next)) {
+    } else if (!has_room_for(driver, state != nullptr, &transition.next)) {
         esk_limit_refuse(ESK_LIMIT_TRANSACTIONAL_ID_MEMORY);
         answer_request(request,
                        esk_fail(&request->rpc.error, ESK_ERR_LIMIT,
@@ -339,7 +339,7 @@ static void retire_idle_driver(struct eski_transaction_driver *driver,
         if (expiry == ESKI_ID_EVICTED) {
             esk_limit_refuse(ESK_LIMIT_TRANSACTIONAL_ID_MEMORY);
         }
-        store_state(driver, NULL, ESKI_OUTCOMES);
+        store_state(driver, nullptr, ESKI_OUTCOMES);
     } else {
         destroy_driver(driver);
     }
@@ -355,7 +355,7 @@ void eski_transaction_driver_run(struct eski_transaction_driver *driver) {
         struct esk_transaction_request *request = first_queued(driver);
         bool is_known = eski_transaction_driver_state(driver, &state);
         if (!esk_coordinator_term_is_active(driver->shard, driver->partition) ||
-            (!is_known && request == NULL)) {
+            (!is_known && request == nullptr)) {
             destroy_driver(driver);
             return;
         }
@@ -366,14 +366,14 @@ void eski_transaction_driver_run(struct eski_transaction_driver *driver) {
             eski_markers_send(driver, &state, on_marked);
         } else if (state.phase == ESK_TRANSACTION_ONGOING) {
             watch_deadline(driver, &state);
-        } else if (request == NULL) {
+        } else if (request == nullptr) {
             retire_idle_driver(driver, &state);
             return;
         }
-        if (driver->is_busy || request == NULL) {
+        if (driver->is_busy || request == nullptr) {
             return;
         }
-        serve_request(driver, is_known ? &state : NULL, request);
+        serve_request(driver, is_known ? &state : nullptr, request);
     }
 }
 
@@ -386,7 +386,7 @@ struct eski_transaction_driver *eski_transaction_driver_obtain(struct esk_broker
                                                                struct esk_slice id) {
     struct eski_transaction_driver *driver =
         esk_map_get(&shard->owned->transaction_coordinator->by_id, id);
-    if (driver == NULL) {
+    if (driver == nullptr) {
         /* The extra byte terminates the id for logging. */
         driver = esk_alloc_zeroed(1, sizeof(*driver) + id.size + 1);
         driver->shard = shard;

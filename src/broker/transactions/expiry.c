@@ -26,7 +26,7 @@ struct esk_limit_usage eski_transactional_id_memory(const struct esk_broker_shar
     uint64_t total = shard->broker->budgets.transactional_id_bytes;
     struct esk_limit_usage usage = {0};
     for (uint32_t i = 0; i < options->offset_partitions; i++) {
-        if (shard->owned->offsets[i] != NULL) {
+        if (shard->owned->offsets[i] != nullptr) {
             usage.used += esk_transaction_table_bytes(&shard->owned->offsets[i]->transactions);
             usage.max += total / options->offset_partitions;
         }
@@ -57,7 +57,7 @@ static void expire_if_due(void *context, struct esk_slice id, const struct esk_t
     struct esk_broker_shard *shard = transaction_coordinator->shard;
     uint32_t partition = transaction_coordinator->expiry_partition;
     if (eski_id_expiry_of(shard, partition, state) != ESKI_ID_KEPT &&
-        esk_map_get(&transaction_coordinator->by_id, id) == NULL) {
+        esk_map_get(&transaction_coordinator->by_id, id) == nullptr) {
         struct eski_transaction_driver *driver =
             eski_transaction_driver_obtain(shard, partition, id);
         esk_timer_start(shard->loop, &driver->timer, esk_loop_now_ns(shard->loop));
@@ -96,7 +96,7 @@ static void run_expiry_step(struct esk_timer *timer) {
 }
 
 void eski_id_expiry_start(struct esk_broker_shard *shard) {
-    if (shard->owned->transaction_coordinator->expiry_timer.run == NULL && !shard->stopping) {
+    if (shard->owned->transaction_coordinator->expiry_timer.run == nullptr && !shard->stopping) {
         shard->owned->transaction_coordinator->expiry_timer.run = run_expiry_step;
         wait_for_step(shard->owned->transaction_coordinator, STEP_INTERVAL_MS);
     }

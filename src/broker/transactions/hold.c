@@ -25,7 +25,7 @@ static struct eski_decision_hold *find_hold(const struct esk_broker_shard *shard
 void eski_hold_end(struct esk_broker_shard *shard, uint32_t partition) {
     struct eski_decision_hold *hold =
         esk_u64_map_remove(&shard->owned->transaction_coordinator->holds, partition);
-    if (hold == NULL) {
+    if (hold == nullptr) {
         return;
     }
     struct esk_submit **submits = (void *)hold->waiting.data;
@@ -48,7 +48,7 @@ enum esk_err esk_decisions_hold(struct esk_broker_shard *shard, uint32_t partiti
     if (!esk_coordinator_term_is_active(shard, partition) || shard->stopping) {
         return ESK_ERR_NOT_LEADER;
     }
-    if (hold != NULL) {
+    if (hold != nullptr) {
         return hold->token == token ? ESK_OK : ESK_ERR_CONFLICT;
     }
     hold = esk_alloc(sizeof(*hold));
@@ -62,7 +62,7 @@ enum esk_err esk_decisions_hold(struct esk_broker_shard *shard, uint32_t partiti
 
 bool esk_decisions_release(struct esk_broker_shard *shard, uint32_t partition, uint64_t token) {
     const struct eski_decision_hold *hold = find_hold(shard, partition);
-    if (hold == NULL || hold->token != token) {
+    if (hold == nullptr || hold->token != token) {
         return false;
     }
     eski_hold_end(shard, partition);
@@ -72,7 +72,7 @@ bool esk_decisions_release(struct esk_broker_shard *shard, uint32_t partition, u
 void eski_hold_submit(struct esk_broker_shard *shard, uint32_t partition,
                       struct esk_submit *submit) {
     struct eski_decision_hold *hold = find_hold(shard, partition);
-    if (hold != NULL) {
+    if (hold != nullptr) {
         esk_buffer_append(&hold->waiting, &submit, sizeof(struct esk_submit *));
     } else {
         esk_coordinator_term_submit(shard, partition, submit);

@@ -43,7 +43,7 @@ static void mark_records(struct esk_marker_request *request, struct esk_partitio
     if (request->is_for_orphan) {
         const struct esk_participant *open =
             esk_participants_find_open(esk_partition_participants(partition), marker.producer_id);
-        if (open == NULL || open->serial > marker.serial) {
+        if (open == nullptr || open->serial > marker.serial) {
             esk_rpc_respond(&request->rpc, ESK_OK);
             return;
         }
@@ -56,7 +56,7 @@ static void mark_records(struct esk_marker_request *request, struct esk_partitio
 static void write_marker(struct esk_rpc *rpc, struct esk_partition *partition) {
     struct esk_marker_request *request = (struct esk_marker_request *)rpc;
     uint64_t offset_partition = rpc->group_id - ESK_FIRST_OFFSET_GROUP;
-    if (partition == NULL || rpc->group_id == ESK_CATALOGUE_GROUP ||
+    if (partition == nullptr || rpc->group_id == ESK_CATALOGUE_GROUP ||
         request->marker.producer_id > INT64_MAX) {
         esk_rpc_respond(rpc, ESK_ERR_INVALID);
     } else if (offset_partition < rpc->server->broker->options.offset_partitions) {
@@ -98,7 +98,7 @@ struct marking {
 static bool is_deleted_for_sure(const struct esk_broker_shard *shard, uint64_t group_id) {
     size_t position = 0;
     void *value;
-    while (esk_map_next(&shard->catalogue.by_name, &position, NULL, &value)) {
+    while (esk_map_next(&shard->catalogue.by_name, &position, nullptr, &value)) {
         const struct esk_topic_groups *groups = &((const struct esk_topic *)value)->groups;
         if (group_id - groups->first < groups->first_count ||
             (groups->added != 0 && group_id - groups->added < ESK_TOPIC_PARTITIONS_MAX)) {

@@ -59,17 +59,17 @@ static const struct esk_link *stages_of(const struct esk_broker_shard *shard, ui
     uint64_t number = group_id - ESK_FIRST_OFFSET_GROUP;
     return number < shard->broker->options.offset_partitions
                ? &shard->owned->offsets[number]->staged.stages
-               : NULL;
+               : nullptr;
 }
 
 static void add_suspect(const struct eski_orphans *orphans, struct esk_orphan open,
                         struct esk_buffer *found) {
     struct eski_suspect suspect = {open, esk_loop_now_ns(orphans->shard->loop), false, false};
     const struct eski_suspect *earlier = orphans->count == 0
-                                             ? NULL
+                                             ? nullptr
                                              : bsearch(&suspect, orphans->suspects, orphans->count,
                                                        sizeof(suspect), compare_suspects);
-    if (earlier != NULL) {
+    if (earlier != nullptr) {
         suspect = *earlier;
         suspect.is_known = false;
     }
@@ -80,7 +80,7 @@ static void add_suspects_of(const struct eski_orphans *orphans,
                             const struct esk_partition *partition, struct esk_buffer *found) {
     uint64_t group_id = esk_partition_group_id(partition);
     const struct esk_link *stages = stages_of(orphans->shard, group_id);
-    if (stages != NULL) {
+    if (stages != nullptr) {
         for (struct esk_link *link = stages->next; link != stages; link = link->next) {
             const struct esk_staged_commits *stage =
                 ESK_CONTAINER(link, struct esk_staged_commits, link);
@@ -106,7 +106,7 @@ static void find_suspects(struct eski_orphans *orphans) {
     size_t position = 0;
     for (const struct esk_partition *partition;
          (partition = esk_log_shard_next_partition(orphans->shard->owned->log, &position)) !=
-         NULL;) {
+         nullptr;) {
         if (esk_partition_group_id(partition) != ESK_CATALOGUE_GROUP &&
             esk_partition_leads(partition)) {
             add_suspects_of(orphans, partition, &found);
@@ -129,14 +129,14 @@ static void find_suspects(struct eski_orphans *orphans) {
 
 static bool is_still_open(const struct esk_broker_shard *shard, const struct esk_orphan *orphan) {
     const struct esk_partition *partition = esk_log_shard_find(shard->owned->log, orphan->group_id);
-    if (partition == NULL || !esk_partition_leads(partition)) {
+    if (partition == nullptr || !esk_partition_leads(partition)) {
         return false;
     }
     const struct esk_link *stages = stages_of(shard, orphan->group_id);
-    if (stages == NULL) {
+    if (stages == nullptr) {
         const struct esk_participant *row =
             esk_participants_find_open(esk_partition_participants(partition), orphan->producer_id);
-        return row != NULL && row->serial == orphan->serial;
+        return row != nullptr && row->serial == orphan->serial;
     }
     for (struct esk_link *link = stages->next; link != stages; link = link->next) {
         const struct esk_staged_commits *stage =
@@ -165,18 +165,18 @@ const char *esk_broker_orphan_topic(const struct esk_broker_shard *shard, uint64
                                     uint32_t *partition) {
     const struct esk_topic *topic = esk_catalogue_topic_of(&shard->catalogue, group_id);
     *partition = (uint32_t)(group_id - ESK_FIRST_OFFSET_GROUP);
-    if (topic != NULL) {
+    if (topic != nullptr) {
         esk_group_partition(&topic->groups, group_id, partition);
         return topic->name;
     }
-    return group_id < shard->catalogue.first_topic_group ? "$offsets" : NULL;
+    return group_id < shard->catalogue.first_topic_group ? "$offsets" : nullptr;
 }
 
 static void log_orphan(const struct esk_broker_shard *shard, const char *event, const char *text,
                        uint64_t group_id, uint64_t producer_id) {
     uint32_t partition;
     const char *topic = esk_broker_orphan_topic(shard, group_id, &partition);
-    if (topic != NULL) {
+    if (topic != nullptr) {
         ESK_LOG(shard->broker->options.log, ESK_LOG_WARN, event, text,
                 esk_field_text("topic", topic), esk_field_u64("partition", partition),
                 esk_field_u64("producer_id", producer_id));
@@ -272,10 +272,10 @@ static void record_known(struct esk_rpc_round *round, size_t index, struct esk_r
             .orphan = {.producer_id = call->known[i].producer_id, .serial = call->known[i].serial}};
         struct eski_suspect *at =
             bsearch(&key, first, orphans->count, sizeof(key), compare_transactions);
-        while (at != NULL && at > first && compare_transactions(at - 1, &key) == 0) {
+        while (at != nullptr && at > first && compare_transactions(at - 1, &key) == 0) {
             at--;
         }
-        for (; at != NULL && at < end && compare_transactions(at, &key) == 0; at++) {
+        for (; at != nullptr && at < end && compare_transactions(at, &key) == 0; at++) {
             at->is_known = true;
         }
     }

@@ -23,7 +23,7 @@ struct esk_orphan {
 };
 
 /* Returns the name of the topic with this Raft group, or "$offsets", and sets *partition. Returns
- * NULL if the topic has been deleted. The name is borrowed for this event loop iteration. */
+ * nullptr if the topic has been deleted. The name is borrowed for this event loop iteration. */
 const char *esk_broker_orphan_topic(const struct esk_broker_shard *shard, uint64_t group_id,
                                     uint32_t *partition);
 

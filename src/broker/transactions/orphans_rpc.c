@@ -10,7 +10,7 @@
 /* Moves the buffer's bytes into the arena. */
 static void *move_to_arena(struct esk_arena *arena, struct esk_buffer *buffer) {
     void *items = buffer->size == 0
-                      ? NULL
+                      ? nullptr
                       : memcpy(esk_arena_alloc(arena, buffer->size), buffer->data, buffer->size);
     esk_buffer_fini(buffer);
     return items;
@@ -38,7 +38,7 @@ static void answer_known(struct esk_read_barrier *barrier, enum esk_err err) {
     const struct esk_map *open = &shard->owned->offsets[partition]->transactions.open;
     struct esk_buffer known = {0};
     size_t position = 0;
-    for (void *value; esk_map_next(open, &position, NULL, &value);) {
+    for (void *value; esk_map_next(open, &position, nullptr, &value);) {
         const struct esk_transaction *state = value;
         /* A producer whose epochs are exhausted gets a new id when its transaction ends, while the
          * markers still have the old id. */
@@ -54,7 +54,7 @@ static void answer_known(struct esk_read_barrier *barrier, enum esk_err err) {
 
 static void serve_known(struct esk_rpc *rpc, struct esk_partition *partition) {
     struct eski_known_rpc *call = (struct eski_known_rpc *)rpc;
-    if (partition == NULL ||
+    if (partition == nullptr ||
         rpc->group_id - ESK_FIRST_OFFSET_GROUP >= rpc->server->broker->options.offset_partitions) {
         esk_rpc_respond(rpc, ESK_ERR_INVALID);
         return;

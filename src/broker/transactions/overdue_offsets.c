@@ -38,7 +38,7 @@ enum esk_err eski_overdue_offsets_check(struct esk_transaction_request *request)
         esk_map_get(&shard->owned->transaction_coordinator->by_id, request->id);
     struct esk_transaction state;
     /* Offset partitions have lower Raft group ids than any topic, and so come first. */
-    if (driver == NULL || !eski_transaction_driver_state(driver, &state) ||
+    if (driver == nullptr || !eski_transaction_driver_state(driver, &state) ||
         state.phase != ESK_TRANSACTION_ONGOING || state.group_count == 0 ||
         !is_offset_partition(shard, state.groups[0])) {
         return ESK_ERR_TRANSACTION_STATE;

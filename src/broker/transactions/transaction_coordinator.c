@@ -128,7 +128,8 @@ static bool stop_drivers(struct esk_broker_shard *shard, uint32_t partition) {
     void *driver;
     bool is_busy = false;
     eski_hold_end(shard, partition);
-    while (esk_map_next(&shard->owned->transaction_coordinator->by_id, &position, NULL, &driver)) {
+    while (
+        esk_map_next(&shard->owned->transaction_coordinator->by_id, &position, nullptr, &driver)) {
         transaction_coordinator[count] = driver;
         count += transaction_coordinator[count]->partition == partition;
     }
@@ -153,8 +154,9 @@ void eski_transaction_coordinator_init(struct esk_broker_shard *shard) {
 void eski_transaction_coordinator_stop(struct esk_broker_shard *shard) {
     size_t position = 0;
     void *driver;
-    while (!shard->owned->transaction_coordinator->is_stopped &&
-           esk_map_next(&shard->owned->transaction_coordinator->by_id, &position, NULL, &driver)) {
+    while (
+        !shard->owned->transaction_coordinator->is_stopped &&
+        esk_map_next(&shard->owned->transaction_coordinator->by_id, &position, nullptr, &driver)) {
         esk_timer_stop(shard->loop, &((struct eski_transaction_driver *)driver)->timer);
     }
     esk_timer_stop(shard->loop, &shard->owned->transaction_coordinator->expiry_timer);
@@ -167,7 +169,8 @@ void eski_transaction_coordinator_stop(struct esk_broker_shard *shard) {
 void eski_transaction_coordinator_fini(struct esk_broker_shard *shard) {
     size_t position = 0;
     void *driver;
-    while (esk_map_next(&shard->owned->transaction_coordinator->by_id, &position, NULL, &driver)) {
+    while (
+        esk_map_next(&shard->owned->transaction_coordinator->by_id, &position, nullptr, &driver)) {
         free(driver);
     }
     esk_map_fini(&shard->owned->transaction_coordinator->by_id);

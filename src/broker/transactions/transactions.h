@@ -77,7 +77,7 @@ struct esk_transaction_view {
 
 struct esk_transaction_listing {
     struct esk_rpc rpc;  /* Internal, except for `error`. */
-    struct esk_slice id; /* Lists only this id; NULL data lists all. */
+    struct esk_slice id; /* Lists only this id; nullptr data lists all. */
     bool only_open;
     bool only_local;         /* Lists only the ids that this node coordinates. */
     struct esk_arena *arena; /* The caller's arena for the views, which must have no limit. */

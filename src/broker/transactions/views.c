@@ -48,23 +48,23 @@ static void add_view(struct partition_scan *scan, struct esk_slice id,
     struct esk_transaction_view view = {.state = *stored};
     const struct eski_transaction_driver *driver =
         esk_map_get(&scan->shard->owned->transaction_coordinator->by_id, id);
-    if (driver != NULL) { /* The driver has the newer state if all markers are written. */
+    if (driver != nullptr) { /* The driver has the newer state if all markers are written. */
         (void)eski_transaction_driver_state(driver, &view.state);
     }
     if (listing->only_open && !esk_transaction_is_open(view.state.phase)) {
         return;
     }
-    size_t bytes = listing->id.data == NULL ? 0 : view.state.group_count * sizeof(uint64_t);
+    size_t bytes = listing->id.data == nullptr ? 0 : view.state.group_count * sizeof(uint64_t);
     view.id = esk_arena_copy(arena, id);
     view.age_ms = age_ms_of(scan->shard, scan->partition, &view.state);
     view.state.groups =
-        bytes == 0 ? NULL : memcpy(esk_arena_alloc(arena, bytes), view.state.groups, bytes);
+        bytes == 0 ? nullptr : memcpy(esk_arena_alloc(arena, bytes), view.state.groups, bytes);
     esk_buffer_append(&scan->views, &view, sizeof(view));
 }
 
 static void add_idle_view(void *context, struct esk_slice id, const struct esk_transaction *state) {
     struct partition_scan *scan = context;
-    if (esk_map_get(&scan->listed_open, id) == NULL) {
+    if (esk_map_get(&scan->listed_open, id) == nullptr) {
         add_view(scan, id, state);
     }
 }
@@ -75,7 +75,7 @@ static void add_open_views(struct partition_scan *scan, const struct esk_transac
     void *state;
     for (size_t position = 0; esk_map_next(&ids->open, &position, &id, &state);) {
         if (esk_slice_compare(id, esk_buffer_slice(&scan->cursor)) > 0 &&
-            esk_map_put(&scan->listed_open, id, scan) == NULL) {
+            esk_map_put(&scan->listed_open, id, scan) == nullptr) {
             add_view(scan, id, state);
         }
     }
@@ -86,7 +86,7 @@ static void set_views(struct esk_transaction_listing *listing, struct esk_arena 
                       struct esk_buffer *views) {
     listing->count = views->size / sizeof(*listing->views);
     listing->views = views->size == 0
-                         ? NULL
+                         ? nullptr
                          : memcpy(esk_arena_alloc(arena, views->size), views->data, views->size);
     esk_buffer_fini(views);
 }
@@ -99,7 +99,7 @@ static void run_scan_step(struct esk_mail *mail) {
     bool leads = esk_coordinator_term_is_active(scan->shard, scan->partition);
     struct esk_transaction state;
     size_t count = 0;
-    if (leads && listing->id.data == NULL) {
+    if (leads && listing->id.data == nullptr) {
         add_open_views(scan, ids);
         count = esk_transaction_table_scan_idle(
             ids, &scan->cursor, listing->only_open ? 0 : ESK_STEP_ENTRIES, add_idle_view, scan);
@@ -120,7 +120,7 @@ static void run_scan_step(struct esk_mail *mail) {
 
 static void list_partition(struct esk_rpc *rpc, struct esk_partition *log) {
     uint64_t partition = rpc->group_id - ESK_FIRST_OFFSET_GROUP;
-    if (log == NULL || partition >= rpc->server->broker->options.offset_partitions) {
+    if (log == nullptr || partition >= rpc->server->broker->options.offset_partitions) {
         esk_rpc_respond(rpc, ESK_ERR_INTERNAL);
         return;
     }
@@ -153,7 +153,7 @@ static void serde_views(struct esk_serde *serde, struct esk_rpc *rpc) {
         ESK_SERDE(serde, state->timeout_ms);
         ESK_SERDE(serde, state->started_ms);
         esk_serde_require(serde, state->phase < ESK_TRANSACTION_PHASES);
-        if (listing->id.data == NULL) {
+        if (listing->id.data == nullptr) {
             ESK_SERDE(serde, state->group_count);
             continue;
         }
@@ -181,7 +181,7 @@ static int compare_views(const void *a, const void *b) {
 }
 
 static bool is_listed(const struct esk_transaction_listing *listing, uint64_t group_id) {
-    if (listing->id.data != NULL) {
+    if (listing->id.data != nullptr) {
         return group_id == esk_broker_coordinator_raft_group(listing->home, listing->id);
     }
     return !listing->only_local ||
@@ -215,7 +215,7 @@ static void list_on(struct esk_rpc *rpc, enum esk_err err) {
         if (is_listed(listing, group_id)) {
             *rpc = (struct esk_rpc){.kind = &eski_transaction_listing_rpc,
                                     .group_id = group_id,
-                                    .is_bundled = listing->id.data != NULL,
+                                    .is_bundled = listing->id.data != nullptr,
                                     .arena = listing->arena,
                                     .done = list_on};
             esk_rpc_send(listing->home, rpc);
@@ -260,8 +260,8 @@ struct esk_transaction_topics esk_broker_transaction_topics(const struct esk_bro
         state->groups[0] - ESK_FIRST_OFFSET_GROUP < shard->broker->options.offset_partitions;
     for (size_t g = 0; g < state->group_count; g++) {
         struct esk_topic *topic = esk_catalogue_topic_of(&shard->catalogue, state->groups[g]);
-        if (topic == NULL || !topic->serving ||
-            esk_u64_map_put(&seen, topic->topic_id, topic) != NULL) {
+        if (topic == nullptr || !topic->serving ||
+            esk_u64_map_put(&seen, topic->topic_id, topic) != nullptr) {
             continue;
         }
         struct esk_transaction_topic written = {.partitions = partitions};
@@ -287,11 +287,11 @@ void eski_transaction_coordinator_register_metrics(struct esk_broker_shard *shar
     static const char *const outcomes[ESKI_OUTCOMES] = {"committed", "aborted", "timed_out"};
     struct eski_transaction_coordinator *transaction_coordinator =
         shard->owned->transaction_coordinator;
-    esk_metrics_add(shard->metrics, ESK_METRIC_TRANSACTIONS_OPEN, NULL,
+    esk_metrics_add(shard->metrics, ESK_METRIC_TRANSACTIONS_OPEN, nullptr,
                     &transaction_coordinator->open_count);
-    esk_metrics_add(shard->metrics, ESK_METRIC_TRANSACTION_OLDEST_OPEN_SECONDS, NULL,
+    esk_metrics_add(shard->metrics, ESK_METRIC_TRANSACTION_OLDEST_OPEN_SECONDS, nullptr,
                     &transaction_coordinator->oldest_ns);
-    esk_metrics_add(shard->metrics, ESK_METRIC_TRANSACTIONS_ORPHANED, NULL,
+    esk_metrics_add(shard->metrics, ESK_METRIC_TRANSACTIONS_ORPHANED, nullptr,
                     &shard->owned->orphans->orphan_count);
     for (size_t i = 0; i < ESKI_OUTCOMES; i++) {
         esk_metrics_add(shard->metrics, ESK_METRIC_TRANSACTIONS_TOTAL, &outcomes[i],
@@ -304,7 +304,8 @@ void eski_transaction_coordinator_refresh_metrics(struct esk_broker_shard *shard
     uint64_t oldest_ms = 0;
     size_t position = 0;
     void *value;
-    while (esk_map_next(&shard->owned->transaction_coordinator->by_id, &position, NULL, &value)) {
+    while (
+        esk_map_next(&shard->owned->transaction_coordinator->by_id, &position, nullptr, &value)) {
         const struct eski_transaction_driver *driver = value;
         struct esk_transaction state;
         if (eski_transaction_driver_state(driver, &state) && esk_transaction_is_open(state.phase)) {

@@ -143,7 +143,7 @@ static void send_probe(struct target *target) {
 
 static void add_target(struct esk_log_watch *watch, uint32_t node, uint32_t shard_index) {
     struct target **end = &watch->targets;
-    for (; *end != NULL; end = &(*end)->next) {
+    for (; *end != nullptr; end = &(*end)->next) {
         if ((*end)->node == node && (*end)->shard_index == shard_index) {
             return;
         }
@@ -175,7 +175,7 @@ static void send_probes(struct esk_log_watch *watch) {
         add_leader(watch,
                    ESK_FIRST_OFFSET_GROUP + eski_queue_partition(watch->shard, watch->queue));
     }
-    for (struct target *target = watch->targets; target != NULL; target = target->next) {
+    for (struct target *target = watch->targets; target != nullptr; target = target->next) {
         if (!target->is_out && (is_blind(watch) || target->coverage.mark != 0)) {
             send_probe(target);
         }
@@ -183,7 +183,7 @@ static void send_probes(struct esk_log_watch *watch) {
 }
 
 static void recall_probes(const struct esk_log_watch *watch) {
-    for (struct target *target = watch->targets; target != NULL; target = target->next) {
+    for (struct target *target = watch->targets; target != nullptr; target = target->next) {
         if (target->is_out) {
             esk_rpc_expedite(&target->probe.rpc);
         }
@@ -194,7 +194,7 @@ static void free_if_unused(struct esk_log_watch *watch) {
     if (watch->probes_out > 0) {
         return;
     }
-    for (struct target *next; watch->targets != NULL; watch->targets = next) {
+    for (struct target *next; watch->targets != nullptr; watch->targets = next) {
         next = watch->targets->next;
         free(watch->targets);
     }
@@ -284,7 +284,7 @@ struct esk_log_watch *esk_log_watch_open(struct esk_broker_shard *shard, const u
     esk_buffer_u64(&key, kind.size);
     struct esk_log_watch *watch =
         esk_map_get(&shard->rpcs->log_watches->by_key, esk_buffer_slice(&key));
-    if (watch != NULL) {
+    if (watch != nullptr) {
         esk_buffer_fini(&key);
     } else {
         watch = esk_alloc(sizeof *watch);
@@ -308,7 +308,7 @@ struct esk_log_watch *esk_log_watch_open(struct esk_broker_shard *shard, const u
 }
 
 void esk_log_watch_close(struct esk_log_watch *watch) {
-    if (watch == NULL || --watch->client_count > 0) {
+    if (watch == nullptr || --watch->client_count > 0) {
         return;
     }
     struct esk_broker_shard *shard = watch->shard;
@@ -330,7 +330,7 @@ static void signal_all(struct esk_timer *timer) {
         ESK_CONTAINER(timer, struct eski_log_watches, catalogue_timer);
     void *watch;
     watches->catalogue_signal_ns = esk_loop_now_ns(watches->shard->loop);
-    for (size_t position = 0; esk_map_next(&watches->by_key, &position, NULL, &watch);) {
+    for (size_t position = 0; esk_map_next(&watches->by_key, &position, nullptr, &watch);) {
         signal_change(watch, 0);
     }
 }
@@ -358,7 +358,7 @@ void esk_log_watches_stop(struct esk_broker_shard *shard) {
     void *value;
     esk_timer_stop(shard->loop, &shard->rpcs->log_watches->catalogue_timer);
     for (size_t position = 0;
-         esk_map_next(&shard->rpcs->log_watches->by_key, &position, NULL, &value);) {
+         esk_map_next(&shard->rpcs->log_watches->by_key, &position, nullptr, &value);) {
         struct esk_log_watch *watch = value;
         if (watch->client_count == 0) {
             end_watch(watch);

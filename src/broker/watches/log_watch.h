@@ -28,7 +28,7 @@ struct esk_log_watch;
 struct esk_log_watch *esk_log_watch_open(struct esk_broker_shard *shard, const uint64_t *group_ids,
                                          size_t count, struct esk_slice queue,
                                          struct esk_slice kind);
-/* Ends one client's use of the watch. The client must not be waiting. Accepts NULL. */
+/* Ends one client's use of the watch. The client must not be waiting. Accepts nullptr. */
 void esk_log_watch_close(struct esk_log_watch *watch);
 size_t esk_log_watch_client_count(const struct esk_log_watch *watch);
 /* Returns a number above 0 that each signal raises. */

@@ -43,12 +43,12 @@ static void on_partition_changed(struct esk_watch *watch) {
     examine_soon(ESK_CONTAINER(watch, struct eski_partition_probe, watch)->probe);
 }
 
-/* Returns the partition if this shard leads it, or else NULL. */
+/* Returns the partition if this shard leads it, or else nullptr. */
 static struct esk_partition *find_led(struct esk_broker_shard *shard, uint64_t group_id) {
     struct esk_partition *partition = eski_owner(shard->broker, group_id) == shard
                                           ? esk_log_shard_find(shard->owned->log, group_id)
-                                          : NULL;
-    return partition != NULL && esk_partition_leads(partition) ? partition : NULL;
+                                          : nullptr;
+    return partition != nullptr && esk_partition_leads(partition) ? partition : nullptr;
 }
 
 static void add_to_mark(struct eski_probe *probe, uint64_t group_id, uint64_t one, uint64_t other) {
@@ -62,7 +62,7 @@ static void find_coverage(struct eski_probe *probe) {
     *coverage = (struct eski_coverage){0};
     for (size_t i = 0; i < probe->count; i++) {
         struct esk_partition *partition = find_led(shard, probe->group_ids[i]);
-        if (partition != NULL) {
+        if (partition != nullptr) {
             probe->partitions[coverage->partition_count++] =
                 (struct eski_partition_probe){{.changed = on_partition_changed}, probe, partition};
             const uint64_t stable = esk_partition_stable_offset(partition);
@@ -75,7 +75,7 @@ static void find_coverage(struct eski_probe *probe) {
     }
     const uint32_t index = eski_queue_partition(shard, probe->queue);
     const struct esk_partition *log = find_led(shard, ESK_FIRST_OFFSET_GROUP + index);
-    coverage->has_queue = log != NULL && esk_coordinator_term_is_active(shard, index);
+    coverage->has_queue = log != nullptr && esk_coordinator_term_is_active(shard, index);
     if (coverage->has_queue) {
         add_to_mark(probe, ESK_FIRST_OFFSET_GROUP + index,
                     (uint64_t)esk_partition_leader_epoch(log),
@@ -124,11 +124,11 @@ static void expedite_probe(struct esk_rpc *rpc) {
     examine_soon(probe_of(rpc));
 }
 
-/* Examines the slot's probes for one queue, or all of them if `queue` is NULL. */
+/* Examines the slot's probes for one queue, or all of them if `queue` is nullptr. */
 static void examine_slot(const struct eski_queue_slot *slot, const struct esk_slice *queue) {
     for (struct esk_link *link = slot->probes.next; link != &slot->probes; link = link->next) {
         struct eski_probe *probe = ESK_CONTAINER(link, struct eski_probe, queue_link);
-        if (queue == NULL || esk_slice_equal(probe->queue, *queue)) {
+        if (queue == nullptr || esk_slice_equal(probe->queue, *queue)) {
             examine_soon(probe);
         }
     }
@@ -142,7 +142,7 @@ void esk_log_watches_on_queue_change(struct esk_broker_shard *shard, struct esk_
 
 void esk_log_watches_on_term_end(struct esk_broker_shard *shard) {
     for (size_t i = 0; i < ESKI_QUEUE_SLOTS; i++) {
-        examine_slot(&shard->rpcs->log_watches->slots[i], NULL);
+        examine_slot(&shard->rpcs->log_watches->slots[i], nullptr);
     }
 }
 

@@ -33,7 +33,7 @@ bool esk_acl_list_next(struct esk_slice *list, struct esk_slice *stored) {
 enum esk_err esk_acls_apply(struct esk_acls *acls, const struct esk_catalogue_change *change,
                             struct esk_error *error) {
     bool adds = change->kind == ESK_CATALOGUE_ACLS_ADDED;
-    struct esk_acl_table *table = acls->incoming != NULL ? acls->incoming : acls->table;
+    struct esk_acl_table *table = acls->incoming != nullptr ? acls->incoming : acls->table;
     struct esk_reader reader =
         esk_reader(adds ? change->acls_added.acls : change->acls_removed.acls);
     while (esk_reader_left(&reader) > 0) {
@@ -56,7 +56,7 @@ void esk_acls_install_snapshot_begin(struct esk_acls *acls) {
 }
 
 void esk_acls_install_snapshot_end(struct esk_acls *acls) {
-    if (acls->incoming != NULL) {
+    if (acls->incoming != nullptr) {
         esk_acl_table_replace(acls->table, &acls->incoming);
     }
 }

@@ -27,7 +27,7 @@ static enum esk_err apply(struct esk_catalogue *catalogue, struct esk_acl acl, b
     }
     struct esk_block *payload = esk_catalogue_payload(&change);
     enum esk_err err =
-        esk_catalogue_apply(catalogue, esk_slice(payload->data, payload->size), NULL, NULL);
+        esk_catalogue_apply(catalogue, esk_slice(payload->data, payload->size), nullptr, nullptr);
     esk_block_release(payload);
     esk_buffer_fini(&list);
     return err;
@@ -46,7 +46,7 @@ static void entries_can_be_repeated_and_an_invalid_acl_is_corrupt(void **state) 
 }
 
 static void apply_payload(void *catalogue, struct esk_slice payload) {
-    assert_int_equal(esk_catalogue_apply(catalogue, payload, NULL, NULL), ESK_OK);
+    assert_int_equal(esk_catalogue_apply(catalogue, payload, nullptr, nullptr), ESK_OK);
 }
 
 static void a_snapshot_replaces_the_acls_of_the_same_table_in_one_step(void **state) {
@@ -74,5 +74,5 @@ int main(void) {
         cmocka_unit_test(entries_can_be_repeated_and_an_invalid_acl_is_corrupt),
         cmocka_unit_test(a_snapshot_replaces_the_acls_of_the_same_table_in_one_step),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -11,7 +11,7 @@
 #define KEY_BYTES_MAX (KEY_HEAD_BYTES + 2 * ESK_QUOTA_NAME_BYTES_MAX)
 
 const char *const esk_unenforced_quota_names[ESK_UNENFORCED_COUNT + 1] = {
-    "request_percentage", "controller_mutation_rate", NULL};
+    "request_percentage", "controller_mutation_rate", nullptr};
 
 struct stored_quota {
     struct esk_client_quota quota; /* The entity's names point into `key`. */
@@ -21,7 +21,7 @@ struct stored_quota {
 void esk_client_quotas_fini(struct esk_client_quotas *quotas) {
     size_t position = 0;
     void *stored;
-    while (esk_map_next(&quotas->by_entity, &position, NULL, &stored)) {
+    while (esk_map_next(&quotas->by_entity, &position, nullptr, &stored)) {
         free(stored);
     }
     esk_map_fini(&quotas->by_entity);
@@ -69,10 +69,10 @@ const struct esk_client_quota *esk_client_quotas_find(const struct esk_client_qu
                                                       const struct esk_quota_entity *entity) {
     uint8_t key[KEY_BYTES_MAX];
     if (!is_valid(entity) || quotas->counts[entity->user_match][entity->client_match] == 0) {
-        return NULL;
+        return nullptr;
     }
     const struct stored_quota *stored = esk_map_get(&quotas->by_entity, key_of(entity, key));
-    return stored != NULL ? &stored->quota : NULL;
+    return stored != nullptr ? &stored->quota : nullptr;
 }
 
 static int compare_entities(const void *a, const void *b) {
@@ -85,7 +85,7 @@ struct esk_client_quota *esk_client_quotas_sorted(const struct esk_client_quotas
     struct esk_client_quota *sorted = esk_alloc((quotas->by_entity.count + 1) * sizeof(*sorted));
     size_t count = 0, position = 0;
     void *stored;
-    while (esk_map_next(&quotas->by_entity, &position, NULL, &stored)) {
+    while (esk_map_next(&quotas->by_entity, &position, nullptr, &stored)) {
         sorted[count++] = ((const struct stored_quota *)stored)->quota;
     }
     qsort(sorted, count, sizeof(*sorted), compare_entities);
@@ -97,8 +97,8 @@ void esk_client_quotas_move_unenforced(struct esk_client_quota *sorted, size_t c
     struct esk_client_quota *found =
         is_valid(&of_key->entity)
             ? bsearch(of_key, sorted, count, sizeof(*sorted), compare_entities)
-            : NULL;
-    if (found != NULL && !esk_client_quota_has_rates(found)) {
+            : nullptr;
+    if (found != nullptr && !esk_client_quota_has_rates(found)) {
         memcpy(of_key->unenforced, found->unenforced, sizeof(found->unenforced));
         memset(found->unenforced, 0, sizeof(found->unenforced));
     }
@@ -151,7 +151,7 @@ enum esk_err esk_client_quotas_apply(struct esk_client_quotas *quotas,
     const struct esk_slice key = key_of(&entity, bytes);
     uint32_t *count = &quotas->counts[entity.user_match][entity.client_match];
     struct stored_quota *stored = esk_map_remove(&quotas->by_entity, key);
-    *count -= stored != NULL;
+    *count -= stored != nullptr;
     free(stored);
     if (!esk_client_quota_has_rates(&quota) && !esk_client_quota_has_unenforced(&quota)) {
         return ESK_OK;

@@ -23,7 +23,7 @@ struct esk_quota_entity {
     struct esk_slice user, client_id; /* Each is ignored unless its match is by name. */
 };
 
-/* Kafka's names of the quotas that are stored and listed, but not enforced; NULL-terminated. */
+/* Kafka's names of the quotas that are stored and listed, but not enforced; nullptr-terminated. */
 #define ESK_UNENFORCED_COUNT 2
 extern const char *const esk_unenforced_quota_names[ESK_UNENFORCED_COUNT + 1];
 
@@ -50,7 +50,7 @@ void esk_client_quotas_fini(struct esk_client_quotas *quotas);
 
 /* Returns ESK_ERR_INVALID with the reason if the entity cannot have quotas. */
 enum esk_err esk_quota_entity_check(const struct esk_quota_entity *entity, struct esk_error *error);
-/* Returns the quota of exactly this entity, or NULL. Quotas are borrowed until the next entry is
+/* Returns the quota of exactly this entity, or nullptr. Quotas are borrowed until the next entry is
  * applied. */
 const struct esk_client_quota *esk_client_quotas_find(const struct esk_client_quotas *quotas,
                                                       const struct esk_quota_entity *entity);

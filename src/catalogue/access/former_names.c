@@ -31,7 +31,7 @@ void esk_former_names_stage(struct esk_keys *keys, uint64_t key_id, struct esk_s
 void esk_former_names_inherit(struct esk_keys *keys,
                               const struct esk_catalogue_key_created *created) {
     const struct esk_key *replaced = esk_keys_find(keys, created->replaces);
-    if (replaced == NULL || esk_u64_map_get(&keys->staged_names, created->key_id) != NULL) {
+    if (replaced == nullptr || esk_u64_map_get(&keys->staged_names, created->key_id) != nullptr) {
         return;
     }
     struct esk_buffer names = {0};
@@ -44,7 +44,7 @@ void esk_former_names_inherit(struct esk_keys *keys,
 void esk_former_names_take(struct esk_keys *keys, const struct esk_catalogue_key_created *created,
                            struct esk_buffer *names) {
     struct esk_block *staged = esk_u64_map_remove(&keys->staged_names, created->key_id);
-    if (staged != NULL) {
+    if (staged != nullptr) {
         esk_buffer_append(names, staged->data, staged->size);
         esk_block_release(staged);
     }
@@ -56,7 +56,7 @@ void esk_former_names_take(struct esk_keys *keys, const struct esk_catalogue_key
 
 void esk_former_names_drop_staged(struct esk_keys *keys) {
     void *staged;
-    for (size_t position = 0; esk_u64_map_next(&keys->staged_names, &position, NULL, &staged);) {
+    for (size_t position = 0; esk_u64_map_next(&keys->staged_names, &position, nullptr, &staged);) {
         esk_block_release(staged);
     }
     esk_u64_map_fini(&keys->staged_names);

@@ -21,11 +21,12 @@ void esk_keys_init(struct esk_keys *keys) {
 void esk_keys_fini(struct esk_keys *keys) {
     size_t position = 0;
     void *key;
-    while (esk_u64_map_next(&keys->by_id, &position, NULL, &key)) {
+    while (esk_u64_map_next(&keys->by_id, &position, nullptr, &key)) {
         ((struct esk_key *)key)->revoked = true;
         esk_key_release(key);
     }
-    for (position = 0; esk_u64_map_next(&keys->owners_in_keyless_range, &position, NULL, &key);) {
+    for (position = 0;
+         esk_u64_map_next(&keys->owners_in_keyless_range, &position, nullptr, &key);) {
         free(key);
     }
     esk_u64_map_fini(&keys->owners_in_keyless_range);
@@ -56,19 +57,20 @@ struct esk_key *esk_keys_find(const struct esk_keys *keys, uint64_t id) {
 struct esk_key *esk_keys_find_hash(const struct esk_keys *keys,
                                    const uint8_t hash[ESK_SECRET_HASH_BYTES]) {
     struct esk_key *key = esk_u64_map_get(&keys->by_hash, hash_prefix(hash));
-    return key != NULL && esk_secret_equal(key->about.hash, hash, ESK_SECRET_HASH_BYTES) ? key
-                                                                                         : NULL;
+    return key != nullptr && esk_secret_equal(key->about.hash, hash, ESK_SECRET_HASH_BYTES)
+               ? key
+               : nullptr;
 }
 
 enum esk_err esk_keys_find_user(const struct esk_keys *keys, struct esk_slice user,
                                 struct esk_key **key, struct esk_error *error) {
     uint64_t id;
-    *key = esk_key_id_parse(user, &id) ? esk_keys_find(keys, id) : NULL;
-    if (*key != NULL) {
+    *key = esk_key_id_parse(user, &id) ? esk_keys_find(keys, id) : nullptr;
+    if (*key != nullptr) {
         return ESK_OK;
     }
     struct esk_key *named = esk_map_get(&keys->by_name, user);
-    if (named == NULL) {
+    if (named == nullptr) {
         return esk_fail(error, ESK_ERR_NOT_FOUND,
                         "no key has this name or id; `esk key list` shows the keys");
     }
@@ -86,15 +88,15 @@ static struct esk_key *next_namesake(const struct esk_key *key) {
 struct esk_usage *esk_keys_find_quota(const struct esk_keys *keys, struct esk_slice name,
                                       bool produces) {
     const struct esk_key *first = esk_map_get(&keys->by_name, name);
-    struct esk_usage *found = NULL;
+    struct esk_usage *found = nullptr;
     uint64_t lowest = 0;
-    for (const struct esk_key *key = first; key != NULL;
-         key = next_namesake(key) != first ? next_namesake(key) : NULL) {
+    for (const struct esk_key *key = first; key != nullptr;
+         key = next_namesake(key) != first ? next_namesake(key) : nullptr) {
         uint64_t rate =
             produces ? key->about.produce_bytes_per_sec : key->about.consume_bytes_per_sec;
         /* The id breaks a tie, so that all shards charge the same budget. */
-        if (rate != 0 &&
-            (found == NULL || rate < lowest || (rate == lowest && key->about.id < found->key_id))) {
+        if (rate != 0 && (found == nullptr || rate < lowest ||
+                          (rate == lowest && key->about.id < found->key_id))) {
             found = key->usage;
             lowest = rate;
         }
@@ -104,17 +106,17 @@ struct esk_usage *esk_keys_find_quota(const struct esk_keys *keys, struct esk_sl
 
 bool esk_keys_is_keyless_owner(const struct esk_keys *keys, uint64_t owner) {
     return esk_owner_is_keyless(owner) &&
-           esk_u64_map_get(&keys->owners_in_keyless_range, owner) == NULL;
+           esk_u64_map_get(&keys->owners_in_keyless_range, owner) == nullptr;
 }
 
 bool esk_keys_hash_taken(const struct esk_keys *keys, const uint8_t hash[ESK_SECRET_HASH_BYTES]) {
-    return esk_u64_map_get(&keys->by_hash, hash_prefix(hash)) != NULL;
+    return esk_u64_map_get(&keys->by_hash, hash_prefix(hash)) != nullptr;
 }
 
 bool esk_keys_have_admin(const struct esk_keys *keys, const struct esk_key *except,
                          int64_t now_ms) {
     void *value;
-    for (size_t position = 0; esk_u64_map_next(&keys->by_id, &position, NULL, &value);) {
+    for (size_t position = 0; esk_u64_map_next(&keys->by_id, &position, nullptr, &value);) {
         const struct esk_key *key = value;
         if (key->admin && key != except && !esk_key_has_expired(key, now_ms)) {
             return true;
@@ -134,7 +136,7 @@ const struct esk_key **esk_keys_sorted(const struct esk_keys *keys, size_t *coun
     size_t position = 0;
     void *key;
     *count = 0;
-    while (esk_u64_map_next(&keys->by_id, &position, NULL, &key)) {
+    while (esk_u64_map_next(&keys->by_id, &position, nullptr, &key)) {
         sorted[(*count)++] = key;
     }
     qsort(sorted, *count, sizeof(*sorted), compare_ids);
@@ -229,7 +231,8 @@ static bool read_grants(struct esk_slice bytes, struct esk_grant grants[ESK_KEY_
         struct esk_grant *grant = &grants[count++];
         grant->prefix = esk_read_bytes(&reader, esk_read_u16(&reader));
         grant->action = (enum esk_action)action;
-        if (reader.failed || action > ESK_ACTION_ADMIN || esk_grant_check(grant, NULL) != ESK_OK) {
+        if (reader.failed || action > ESK_ACTION_ADMIN ||
+            esk_grant_check(grant, nullptr) != ESK_OK) {
             return false;
         }
     }
@@ -266,7 +269,7 @@ static bool read_verifiers(struct esk_slice bytes, struct esk_key_description *d
 }
 
 static struct esk_key *make_key(struct esk_keys *keys, const struct esk_key_description *about) {
-    if (keys->usages == NULL) {
+    if (keys->usages == nullptr) {
         keys->usages = esk_usage_registry_create();
     }
     return esk_key_create(about,
@@ -279,7 +282,7 @@ static void count_owner(struct esk_keys *keys, uint64_t owner, bool adds) {
         return;
     }
     uint32_t *count = esk_u64_map_get(&keys->owners_in_keyless_range, owner);
-    if (count == NULL) {
+    if (count == nullptr) {
         count = esk_alloc_zeroed(1, sizeof *count);
         esk_u64_map_put(&keys->owners_in_keyless_range, owner, count);
     }
@@ -304,7 +307,7 @@ static void mark_namesakes(struct esk_key *first) {
 
 static void enter_key(struct esk_keys *keys, struct esk_key *key) {
     struct esk_key *namesake = esk_map_get(&keys->by_name, key->about.name);
-    if (namesake != NULL) {
+    if (namesake != nullptr) {
         esk_list_append(&namesake->same_name_link, &key->same_name_link);
         key->shares_name = atomic_load(&namesake->shares_name);
         mark_namesakes(key);
@@ -337,7 +340,7 @@ static enum esk_err apply_edited(struct esk_keys *keys,
                                  const struct esk_catalogue_key_edited *edited,
                                  struct esk_error *error) {
     struct esk_key *key = esk_keys_find(keys, edited->key_id);
-    if (key == NULL) {
+    if (key == nullptr) {
         return fail_inconsistent(error, "the key to edit does not exist", edited->key_id);
     }
     struct esk_grant grants[ESK_KEY_GRANTS_MAX];
@@ -364,7 +367,7 @@ static enum esk_err apply_created(struct esk_keys *keys,
                                   int64_t expires_ms, bool inherits_names,
                                   struct esk_error *error) {
     uint64_t id = created->key_id;
-    if (esk_u64_map_remove(&keys->unconfirmed, id) != NULL) {
+    if (esk_u64_map_remove(&keys->unconfirmed, id) != nullptr) {
         const struct esk_catalogue_key_edited edited = {
             .key_id = id,
             .produce_bytes_per_sec = created->produce_bytes_per_sec,
@@ -374,14 +377,14 @@ static enum esk_err apply_created(struct esk_keys *keys,
         };
         return apply_edited(keys, &edited, error);
     }
-    if (id == 0 || created->owner == 0 || esk_keys_find(keys, id) != NULL) {
+    if (id == 0 || created->owner == 0 || esk_keys_find(keys, id) != nullptr) {
         return fail_inconsistent(error, "the id is missing or already in use", id);
     }
     if (created->hash.size != ESK_SECRET_HASH_BYTES ||
         esk_keys_hash_taken(keys, created->hash.data)) {
         return fail_inconsistent(error, "the hash is missing or already in use", id);
     }
-    if (esk_id_check(created->name, "name", NULL) != ESK_OK) {
+    if (esk_id_check(created->name, "name", nullptr) != ESK_OK) {
         return fail_inconsistent(error, "the key name is invalid", id);
     }
     struct esk_grant grants[ESK_KEY_GRANTS_MAX];
@@ -427,7 +430,7 @@ static enum esk_err apply_used(struct esk_keys *keys, struct esk_slice uses,
     for (struct esk_reader reader = esk_reader(uses); esk_reader_left(&reader) > 0;) {
         uint64_t id = esk_read_u64(&reader), used_ms = esk_read_u64(&reader);
         struct esk_key *key = esk_keys_find(keys, id);
-        if (reader.failed || key == NULL || used_ms > INT64_MAX) {
+        if (reader.failed || key == nullptr || used_ms > INT64_MAX) {
             return fail_inconsistent(error, "it records an invalid use of a key", id);
         }
         key->about.used_ms = (int64_t)used_ms;
@@ -437,7 +440,7 @@ static enum esk_err apply_used(struct esk_keys *keys, struct esk_slice uses,
 
 static enum esk_err apply_revoked(struct esk_keys *keys, uint64_t id, struct esk_error *error) {
     struct esk_key *key = esk_keys_find(keys, id);
-    if (key == NULL) {
+    if (key == nullptr) {
         return fail_inconsistent(error, "the key to revoke does not exist", id);
     }
     withdraw_key(keys, key);
@@ -479,7 +482,7 @@ void esk_keys_install_snapshot_begin(struct esk_keys *keys) {
 void esk_keys_install_snapshot_end(struct esk_keys *keys) {
     size_t position = 0;
     void *key;
-    while (esk_u64_map_next(&keys->unconfirmed, &position, NULL, &key)) {
+    while (esk_u64_map_next(&keys->unconfirmed, &position, nullptr, &key)) {
         withdraw_key(keys, key);
     }
     esk_u64_map_fini(&keys->unconfirmed);

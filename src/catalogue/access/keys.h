@@ -33,7 +33,7 @@ void esk_keys_fini(struct esk_keys *keys);
  * otherwise the copy creates its own registry. */
 void esk_keys_share(struct esk_keys *keys, struct esk_usage_registry *usages);
 
-/* Returns NULL if the key does not exist or was revoked. */
+/* Returns nullptr if the key does not exist or was revoked. */
 struct esk_key *esk_keys_find(const struct esk_keys *keys, uint64_t id);
 struct esk_key *esk_keys_find_hash(const struct esk_keys *keys,
                                    const uint8_t hash[ESK_SECRET_HASH_BYTES]);
@@ -42,14 +42,15 @@ struct esk_key *esk_keys_find_hash(const struct esk_keys *keys,
 enum esk_err esk_keys_find_user(const struct esk_keys *keys, struct esk_slice user,
                                 struct esk_key **key, struct esk_error *error);
 /* Returns the usage of the key that has the lowest produce or consume quota among the keys with
- * this name, or NULL if none of them has such a quota. */
+ * this name, or nullptr if none of them has such a quota. */
 struct esk_usage *esk_keys_find_quota(const struct esk_keys *keys, struct esk_slice name,
                                       bool produces);
 /* Returns whether an owner id is in the range of principals without a key, and no key has it. */
 bool esk_keys_is_keyless_owner(const struct esk_keys *keys, uint64_t owner);
 /* Returns whether an existing key's hash has the same first 8 bytes. */
 bool esk_keys_hash_taken(const struct esk_keys *keys, const uint8_t hash[ESK_SECRET_HASH_BYTES]);
-/* Returns whether an admin key other than `except`, which may be NULL, is unexpired at now_ms. */
+/* Returns whether an admin key other than `except`, which may be nullptr, is unexpired at now_ms.
+ */
 bool esk_keys_have_admin(const struct esk_keys *keys, const struct esk_key *except, int64_t now_ms);
 /* Returns all keys, sorted by id. The caller frees the array. */
 const struct esk_key **esk_keys_sorted(const struct esk_keys *keys, size_t *count);

@@ -35,7 +35,7 @@ static enum esk_err apply(struct esk_catalogue *catalogue,
     struct esk_block *payload = esk_catalogue_payload(change);
     const struct esk_entry entry = {.kind = ESK_ENTRY_CATALOGUE,
                                     .payload = esk_slice(payload->data, payload->size)};
-    enum esk_err err = catalogue->machine.ops->apply(&catalogue->machine, &entry, NULL);
+    enum esk_err err = catalogue->machine.ops->apply(&catalogue->machine, &entry, nullptr);
     esk_block_release(payload);
     return err;
 }
@@ -129,7 +129,7 @@ static void replay(struct esk_catalogue *catalogue, struct esk_slice payloads) {
     struct esk_reader reader = esk_reader(payloads);
     while (esk_reader_left(&reader) > 0) {
         struct esk_slice payload = esk_read_bytes(&reader, esk_read_u32(&reader));
-        assert_int_equal(esk_catalogue_apply(catalogue, payload, NULL, NULL), ESK_OK);
+        assert_int_equal(esk_catalogue_apply(catalogue, payload, nullptr, nullptr), ESK_OK);
     }
     assert_false(reader.failed);
 }
@@ -197,5 +197,5 @@ int main(void) {
         cmocka_unit_test_setup_teardown(what_does_not_fit_is_damage, setup, teardown),
         cmocka_unit_test_setup_teardown(a_snapshot_makes_the_same_keys, setup, teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

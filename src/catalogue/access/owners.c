@@ -21,7 +21,7 @@ void esk_owners_init(struct esk_owners *owners) {
 void esk_owners_fini(struct esk_owners *owners) {
     size_t position = 0;
     void *row;
-    while (esk_map_next(&owners->groups, &position, NULL, &row)) {
+    while (esk_map_next(&owners->groups, &position, nullptr, &row)) {
         free(row);
     }
     esk_map_fini(&owners->groups);
@@ -29,12 +29,12 @@ void esk_owners_fini(struct esk_owners *owners) {
 
 uint64_t esk_owners_find(const struct esk_owners *owners, struct esk_slice group) {
     const struct row *row = esk_map_get(&owners->groups, group);
-    return row == NULL || row->owner == ESK_OWNER_AWAITED ? 0 : row->owner;
+    return row == nullptr || row->owner == ESK_OWNER_AWAITED ? 0 : row->owner;
 }
 
 bool esk_owners_is_adopted(const struct esk_owners *owners, struct esk_slice group) {
     const struct row *row = esk_map_get(&owners->groups, group);
-    return row != NULL && row->is_adopted;
+    return row != nullptr && row->is_adopted;
 }
 
 struct scan {
@@ -60,7 +60,7 @@ static enum esk_err fail_inconsistent(struct esk_error *error, const char *what)
 enum esk_err esk_owners_apply_owned(struct esk_owners *owners,
                                     const struct esk_catalogue_group_owned *owned,
                                     struct esk_error *error) {
-    if (esk_id_check(owned->group, "group", NULL) != ESK_OK) {
+    if (esk_id_check(owned->group, "group", nullptr) != ESK_OK) {
         return fail_inconsistent(error, "the group name is invalid");
     }
     if (owned->owner == 0 || esk_owners_find(owners, owned->group) != 0) {
@@ -79,7 +79,7 @@ enum esk_err esk_owners_apply_owned(struct esk_owners *owners,
 enum esk_err esk_owners_apply_released(struct esk_owners *owners, struct esk_slice group,
                                        struct esk_error *error) {
     void *row = esk_map_remove(&owners->groups, group);
-    if (row == NULL) {
+    if (row == nullptr) {
         return fail_inconsistent(error, "the group has no owner to remove");
     }
     free(row);
@@ -99,7 +99,7 @@ void esk_owners_snapshot(const struct esk_owners *owners,
     size_t count = 0;
     size_t position = 0;
     void *value;
-    while (esk_map_next(&owners->groups, &position, NULL, &value)) {
+    while (esk_map_next(&owners->groups, &position, nullptr, &value)) {
         rows[count++] = value;
     }
     qsort(rows, count, sizeof(*rows), compare_rows);

@@ -20,7 +20,7 @@ void esk_owners_fini(struct esk_owners *owners);
 uint64_t esk_owners_find(const struct esk_owners *owners, struct esk_slice group);
 /* Returns whether the group has a row. A group with ESK_OWNER_AWAITED has a row, but no owner. */
 static inline bool esk_owners_has_row(const struct esk_owners *owners, struct esk_slice group) {
-    return esk_map_get(&owners->groups, group) != NULL;
+    return esk_map_get(&owners->groups, group) != nullptr;
 }
 /* Returns whether the group had state before its owner claimed it. Such an owner may use the group,
  * but may neither seek nor delete it. */

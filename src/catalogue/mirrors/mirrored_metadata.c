@@ -10,7 +10,7 @@
 
 bool esk_mirrors_hold_acl(const struct esk_mirrors *mirrors, struct esk_slice stored) {
     for (size_t i = 0; i < mirrors->count; i++) {
-        if (esk_map_get(&mirrors->all[i].acls, stored) != NULL) {
+        if (esk_map_get(&mirrors->all[i].acls, stored) != nullptr) {
             return true;
         }
     }
@@ -26,23 +26,23 @@ const struct esk_mirror *esk_mirrors_copying_schemas(const struct esk_mirrors *m
             return mirror;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 const struct esk_topic *
 esk_catalogue_topic_with_foreign_ids(const struct esk_catalogue *catalogue) {
     void *value;
     for (size_t at = 0; catalogue->schemas.next_id >= ESK_RESERVING_SCHEMA_ID_MIN &&
-                        esk_map_next(&catalogue->by_name, &at, NULL, &value);) {
+                        esk_map_next(&catalogue->by_name, &at, nullptr, &value);) {
         const struct esk_topic *topic = value;
         const struct esk_mirror *mirror =
             esk_mirrors_find_id(&catalogue->mirrors, topic->mirror_id);
         if (topic->mirror_id != 0 &&
-            (mirror == NULL || mirror->settings.schema_registry.size == 0)) {
+            (mirror == nullptr || mirror->settings.schema_registry.size == 0)) {
             return topic;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* A source that has itself moved in stages uses high ids too. */
@@ -50,12 +50,13 @@ esk_catalogue_topic_with_foreign_ids(const struct esk_catalogue *catalogue) {
 
 uint32_t esk_catalogue_next_schema_id(const struct esk_catalogue *catalogue) {
     const struct esk_schemas *schemas = &catalogue->schemas;
-    if (esk_mirrors_copying_schemas(&catalogue->mirrors, false) == NULL) {
+    if (esk_mirrors_copying_schemas(&catalogue->mirrors, false) == nullptr) {
         return schemas->next_id;
     }
     uint32_t id = ESK_LOCAL_SCHEMA_ID_MIN;
     for (size_t i = schemas->id_count; i-- > 0 && schemas->ids[i]->id >= ESK_LOCAL_SCHEMA_ID_MIN;) {
-        if (esk_mirrors_find_id(&catalogue->mirrors, schemas->ids[i]->first->mirror_id) != NULL) {
+        if (esk_mirrors_find_id(&catalogue->mirrors, schemas->ids[i]->first->mirror_id) !=
+            nullptr) {
             id = (schemas->ids[i]->id / SOURCE_IDS_RESERVED + 2) * SOURCE_IDS_RESERVED;
             break;
         }
@@ -80,19 +81,19 @@ static enum esk_err apply_acls(struct esk_catalogue *catalogue,
     struct esk_mirror *mirror =
         (struct esk_mirror *)esk_mirrors_find_id(&catalogue->mirrors, entry->mirror);
     struct esk_slice list = entry->acls;
-    for (struct esk_slice stored; mirror != NULL && esk_acl_list_next(&list, &stored);) {
+    for (struct esk_slice stored; mirror != nullptr && esk_acl_list_next(&list, &stored);) {
         struct esk_catalogue_change change = {.kind = ESK_CATALOGUE_ACLS_ADDED,
                                               .acls_added = {stored}};
         if (!entry->removes) {
             esk_map_put(&mirror->acls, stored, &present);
-        } else if (esk_map_remove(&mirror->acls, stored) != NULL &&
+        } else if (esk_map_remove(&mirror->acls, stored) != nullptr &&
                    !esk_mirrors_hold_acl(&catalogue->mirrors, stored)) {
             change = (struct esk_catalogue_change){.kind = ESK_CATALOGUE_ACLS_REMOVED,
                                                    .acls_removed = {stored}};
         } else {
             continue;
         }
-        (void)esk_acls_apply(&catalogue->acls, &change, NULL);
+        (void)esk_acls_apply(&catalogue->acls, &change, nullptr);
     }
     return list.size == 0 ? ESK_OK
                           : esk_fail(error, ESK_ERR_CORRUPT,
@@ -117,10 +118,10 @@ static enum esk_err apply_schema(struct esk_schemas *schemas,
                                  struct esk_error *error) {
     struct esk_schema *schema = find_version(schemas, entry);
     if (entry->version == 0 || entry->state > ESK_MIRRORED_REMOVED ||
-        (schema == NULL) != (entry->text.size > 0)) {
+        (schema == nullptr) != (entry->text.size > 0)) {
         return esk_fail(error, ESK_ERR_CORRUPT, "the catalogue entry has an invalid copied schema");
     }
-    if (schema == NULL) {
+    if (schema == nullptr) {
         const struct esk_catalogue_change creation = {
             .kind = ESK_CATALOGUE_SCHEMA_VERSION,
             .schema_version = {.id = entry->id,
@@ -239,7 +240,7 @@ void esk_mirrored_metadata_snapshot(const struct esk_catalogue *catalogue,
                               .version = schema->version,
                               .state =
                                   schema->is_deleted ? ESK_MIRRORED_DELETED : ESK_MIRRORED_LIVE}};
-        if (esk_mirrors_find_id(&catalogue->mirrors, schema->mirror_id) != NULL) {
+        if (esk_mirrors_find_id(&catalogue->mirrors, schema->mirror_id) != nullptr) {
             write_change(&writer, &change);
         }
     }

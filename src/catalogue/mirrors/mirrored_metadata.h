@@ -29,12 +29,12 @@ static inline struct esk_slice esk_subject_unretained(struct esk_slice subject) 
 
 /* Returns whether some mirror holds the ACL, which is given in its stored form. */
 bool esk_mirrors_hold_acl(const struct esk_mirrors *mirrors, struct esk_slice stored);
-/* Returns a mirror that takes schemas and forbids local ones, or NULL. With `allows_stages`, a
+/* Returns a mirror that takes schemas and forbids local ones, or nullptr. With `allows_stages`, a
  * mirror that has promoted some topics does not count. */
 const struct esk_mirror *esk_mirrors_copying_schemas(const struct esk_mirrors *mirrors,
                                                      bool allows_stages);
 /* Returns a topic that was mirrored without its schemas, so that its records may use any id below
- * the reserved ones, or NULL. */
+ * the reserved ones, or nullptr. */
 const struct esk_topic *esk_catalogue_topic_with_foreign_ids(const struct esk_catalogue *catalogue);
 /* Returns the id for a new local schema, which no mirror's source is about to use. */
 uint32_t esk_catalogue_next_schema_id(const struct esk_catalogue *catalogue);

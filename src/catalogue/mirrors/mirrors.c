@@ -24,7 +24,7 @@ const struct esk_mirror *esk_mirrors_find(const struct esk_mirrors *mirrors,
             return &mirrors->all[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 const struct esk_mirror *esk_mirrors_find_id(const struct esk_mirrors *mirrors, uint64_t id) {
@@ -33,7 +33,7 @@ const struct esk_mirror *esk_mirrors_find_id(const struct esk_mirrors *mirrors, 
             return &mirrors->all[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static struct esk_mirror *find(struct esk_mirrors *mirrors, uint64_t id) {
@@ -47,9 +47,9 @@ static void retire(struct esk_mirror *mirror, struct esk_slice name) {
 
 static void count_topic(struct esk_mirrors *mirrors, const struct esk_topic *topic, int change) {
     struct esk_mirror *mirror = find(mirrors, topic->mirror_id);
-    if (mirror != NULL && esk_topic_is_following(topic)) {
+    if (mirror != nullptr && esk_topic_is_following(topic)) {
         mirror->following_count += (size_t)change;
-    } else if (mirror != NULL) {
+    } else if (mirror != nullptr) {
         mirror->promoted_count += (size_t)change;
     }
 }
@@ -57,7 +57,7 @@ static void count_topic(struct esk_mirrors *mirrors, const struct esk_topic *top
 void eski_mirrors_remove_topic(struct esk_mirrors *mirrors, const struct esk_topic *topic) {
     struct esk_mirror *mirror = find(mirrors, topic->mirror_id);
     count_topic(mirrors, topic, -1);
-    if (mirror != NULL && !esk_topic_is_following(topic)) {
+    if (mirror != nullptr && !esk_topic_is_following(topic)) {
         retire(mirror, esk_slice(topic->name, topic->name_size));
     }
 }
@@ -75,7 +75,8 @@ static void store_settings(struct esk_mirror *mirror,
     struct esk_catalogue_change change = {.kind = ESK_CATALOGUE_MIRROR_DEFINED,
                                           .mirror_defined = *settings};
     struct esk_block *payload = esk_catalogue_payload(&change);
-    enum esk_err err = esk_catalogue_decode(esk_slice(payload->data, payload->size), &change, NULL);
+    enum esk_err err =
+        esk_catalogue_decode(esk_slice(payload->data, payload->size), &change, nullptr);
     ESK_ASSERT(err == ESK_OK);
     esk_block_release(mirror->payload);
     mirror->payload = payload;
@@ -90,10 +91,10 @@ static enum esk_err apply_defined(struct esk_mirrors *mirrors,
         esk_mirrors_find(mirrors, entry->name) != mirror) {
         return fail_inconsistent(error, "has a wrong id, name or phase");
     }
-    if (mirror == NULL && mirrors->count == ESK_MIRRORS_MAX) {
+    if (mirror == nullptr && mirrors->count == ESK_MIRRORS_MAX) {
         return fail_inconsistent(error, "exceeds the number of mirrors");
     }
-    if (mirror == NULL) {
+    if (mirror == nullptr) {
         mirror = &mirrors->all[mirrors->count++];
         *mirror = (struct esk_mirror){0};
     }
@@ -104,7 +105,7 @@ static enum esk_err apply_defined(struct esk_mirrors *mirrors,
 static enum esk_err apply_deleted(struct esk_mirrors *mirrors, uint64_t id,
                                   struct esk_error *error) {
     struct esk_mirror *mirror = find(mirrors, id);
-    if (mirror == NULL || mirror->following_count > 0) {
+    if (mirror == nullptr || mirror->following_count > 0) {
         return fail_inconsistent(error, "deletes a mirror that is unknown or has topics");
     }
     esk_block_release(mirror->payload);
@@ -125,7 +126,7 @@ static enum esk_err apply_topic(struct esk_catalogue *catalogue,
     }
     if (entry->creation.size > 0) {
         struct esk_catalogue_change creation;
-        if (esk_catalogue_decode(entry->creation, &creation, NULL) != ESK_OK ||
+        if (esk_catalogue_decode(entry->creation, &creation, nullptr) != ESK_OK ||
             creation.kind != ESK_CATALOGUE_TOPIC_DEFINED ||
             creation.topic_defined.topic_id != entry->topic_id) {
             return fail_inconsistent(error, "does not create its topic");
@@ -136,7 +137,7 @@ static enum esk_err apply_topic(struct esk_catalogue *catalogue,
         }
     }
     struct esk_topic *topic = esk_catalogue_topic(catalogue, entry->topic_id);
-    if (topic == NULL || topic->deleted || topic->mirror_id != 0) {
+    if (topic == nullptr || topic->deleted || topic->mirror_id != 0) {
         return fail_inconsistent(error, "names a topic that is unknown or has a mirror");
     }
     topic->mirror_id = entry->mirror;
@@ -150,7 +151,7 @@ static enum esk_err apply_retired(struct esk_mirrors *mirrors,
                                   const struct esk_catalogue_mirror_topic_retired *entry,
                                   struct esk_error *error) {
     struct esk_mirror *mirror = find(mirrors, entry->mirror);
-    if (mirror == NULL || entry->name.size == 0) {
+    if (mirror == nullptr || entry->name.size == 0) {
         return fail_inconsistent(error, "has a wrong id or topic name");
     }
     retire(mirror, entry->name);
@@ -161,12 +162,13 @@ static enum esk_err apply_switched(struct esk_catalogue *catalogue,
                                    const struct esk_catalogue_mirror_switched *entry,
                                    struct esk_error *error) {
     struct esk_mirror *mirror = find(&catalogue->mirrors, entry->id);
-    bool is_sound = mirror != NULL && is_phase(entry->phase) &&
+    bool is_sound = mirror != nullptr && is_phase(entry->phase) &&
                     entry->phase != ESK_MIRROR_FOLLOWING && entry->topics.size % 8 == 0;
     for (size_t at = 0; is_sound && at < entry->topics.size; at += 8) {
         const struct esk_topic *topic =
             esk_catalogue_topic(catalogue, esk_load_u64(entry->topics.data + at));
-        is_sound = topic != NULL && esk_topic_is_following(topic) && topic->mirror_id == entry->id;
+        is_sound =
+            topic != nullptr && esk_topic_is_following(topic) && topic->mirror_id == entry->id;
     }
     if (!is_sound) {
         return fail_inconsistent(error, "switches a topic that the mirror does not follow");

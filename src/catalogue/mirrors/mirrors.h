@@ -29,7 +29,7 @@ struct esk_mirrors {
 };
 void esk_mirrors_fini(struct esk_mirrors *mirrors);
 
-/* Return the mirror, or NULL if there is none. */
+/* Return the mirror, or nullptr if there is none. */
 const struct esk_mirror *esk_mirrors_find(const struct esk_mirrors *mirrors, struct esk_slice name);
 const struct esk_mirror *esk_mirrors_find_id(const struct esk_mirrors *mirrors, uint64_t id);
 

@@ -12,7 +12,7 @@ void esk_node_listeners_add(struct esk_buffer *list, const char *name, const cha
 /* Takes the text up to `separator`, which must follow before the next space. */
 static bool take(const char **rest, const char *separator, struct esk_slice *text) {
     const char *end = strstr(*rest, separator);
-    if (end == NULL || end >= *rest + strcspn(*rest, " ")) {
+    if (end == nullptr || end >= *rest + strcspn(*rest, " ")) {
         return false;
     }
     *text = esk_slice(*rest, (size_t)(end - *rest));

@@ -5,7 +5,8 @@
 /* Returns the settings without those of single listeners. */
 static struct esk_slice summary_of(const char *settings) {
     const char *end = strstr(settings, ESK_LISTENER_SECURITY_START);
-    return end != NULL ? esk_slice(settings, (size_t)(end - settings)) : esk_slice_text(settings);
+    return end != nullptr ? esk_slice(settings, (size_t)(end - settings))
+                          : esk_slice_text(settings);
 }
 
 struct esk_catalogue_change esk_node_security_entry(uint32_t node, struct esk_slice settings) {
@@ -15,18 +16,18 @@ struct esk_catalogue_change esk_node_security_entry(uint32_t node, struct esk_sl
 
 bool esk_node_requires_auth(const struct esk_node *node) {
     static const char start[] = "auth=required";
-    return node->security != NULL && strncmp(node->security, start, sizeof start - 1) == 0;
+    return node->security != nullptr && strncmp(node->security, start, sizeof start - 1) == 0;
 }
 
 /* Returns whether the settings say that listeners differ, but not how, as release 0.4 stored them.
  */
 static bool lacks_listeners(const char *settings) {
-    return strstr(settings, "-listeners=some") != NULL &&
-           strstr(settings, ESK_LISTENER_SECURITY_START) == NULL;
+    return strstr(settings, "-listeners=some") != nullptr &&
+           strstr(settings, ESK_LISTENER_SECURITY_START) == nullptr;
 }
 
 static bool agree(const struct esk_node *a, const struct esk_node *b) {
-    if (a->security == NULL || b->security == NULL) {
+    if (a->security == nullptr || b->security == nullptr) {
         return false;
     }
     return lacks_listeners(a->security) || lacks_listeners(b->security)
@@ -47,5 +48,5 @@ bool esk_node_security_differs(const struct esk_nodes *nodes, const struct esk_n
             usual = &nodes->all[i];
         }
     }
-    return node->security != NULL && !agree(node, usual);
+    return node->security != nullptr && !agree(node, usual);
 }

@@ -44,7 +44,7 @@ const struct esk_node *esk_nodes_find(const struct esk_nodes *nodes, uint32_t id
             return &nodes->all[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 bool esk_node_is_eligible(const struct esk_node *node) {
@@ -60,19 +60,19 @@ uint32_t esk_nodes_eligible_count(const struct esk_nodes *nodes) {
 }
 
 bool esk_node_has_name(const struct esk_node *node, const char *name) {
-    return node->name != NULL && strcmp(node->name, name) == 0;
+    return node->name != nullptr && strcmp(node->name, name) == 0;
 }
 
 const struct esk_node *esk_nodes_successor(const struct esk_nodes *nodes,
                                            const struct esk_node *node) {
-    for (uint32_t i = nodes->count; node->name != NULL && i-- > 0;) {
+    for (uint32_t i = nodes->count; node->name != nullptr && i-- > 0;) {
         const struct esk_node *later = &nodes->all[i];
         if (later->id > node->id && esk_node_is_eligible(later) &&
             esk_node_has_name(later, node->name)) {
             return later;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 struct esk_catalogue_change esk_node_description(const struct esk_node *node) {
@@ -118,13 +118,13 @@ static enum esk_err apply_described(struct esk_nodes *nodes,
     if (entry->state > ESK_NODE_REMOVING || entry->address.size > ESK_ADDRESS_BYTES_MAX) {
         return fail_inconsistent(error, "the node's state or address is invalid", entry->node);
     }
-    if (known == NULL && (entry->node < nodes->next_id || entry->node >= INT32_MAX ||
-                          nodes->count == ESK_NODES_MAX)) {
+    if (known == nullptr && (entry->node < nodes->next_id || entry->node >= INT32_MAX ||
+                             nodes->count == ESK_NODES_MAX)) {
         return fail_inconsistent(error, "the id was used before, or there are too many nodes",
                                  entry->node);
     }
-    struct esk_node *node = &nodes->all[known != NULL ? known - nodes->all : nodes->count];
-    if (known != NULL) {
+    struct esk_node *node = &nodes->all[known != nullptr ? known - nodes->all : nodes->count];
+    if (known != nullptr) {
         free_texts(node);
     } else {
         nodes->count++;
@@ -135,17 +135,17 @@ static enum esk_err apply_described(struct esk_nodes *nodes,
         .state = (enum esk_node_state)entry->state,
         .level = entry->level,
         .token = entry->token,
-        .name = known != NULL ? known->name : NULL,
-        .security = known != NULL ? known->security : NULL,
-        .version = known != NULL ? known->version : NULL,
-        .commit = known != NULL ? known->commit : NULL,
-        .memory_bytes = known != NULL ? known->memory_bytes : 0,
+        .name = known != nullptr ? known->name : nullptr,
+        .security = known != nullptr ? known->security : nullptr,
+        .version = known != nullptr ? known->version : nullptr,
+        .commit = known != nullptr ? known->commit : nullptr,
+        .memory_bytes = known != nullptr ? known->memory_bytes : 0,
         .address = copy_text(entry->address),
         .rack = copy_text(entry->rack),
         .http = copy_text(entry->http),
         .binary = copy_text(entry->binary),
         .kafka = copy_text(entry->kafka),
-        .listeners = known != NULL ? known->listeners : esk_text_copy(""),
+        .listeners = known != nullptr ? known->listeners : esk_text_copy(""),
     };
     return ESK_OK;
 }
@@ -154,7 +154,7 @@ static enum esk_err apply_listeners(struct esk_nodes *nodes,
                                     const struct esk_catalogue_node_listeners *entry,
                                     struct esk_error *error) {
     const struct esk_node *known = esk_nodes_find(nodes, entry->node);
-    if (known == NULL) {
+    if (known == nullptr) {
         return fail_inconsistent(error, "it sets the listeners of an unknown node", entry->node);
     }
     struct esk_node *node = &nodes->all[known - nodes->all];
@@ -167,7 +167,7 @@ static enum esk_err apply_named(struct esk_nodes *nodes,
                                 const struct esk_catalogue_node_named *entry,
                                 struct esk_error *error) {
     const struct esk_node *known = esk_nodes_find(nodes, entry->node);
-    if (known == NULL || entry->name.size == 0) {
+    if (known == nullptr || entry->name.size == 0) {
         return fail_inconsistent(error, "the node is unknown, or its name is invalid", entry->node);
     }
     struct esk_node *node = &nodes->all[known - nodes->all];
@@ -180,7 +180,7 @@ static enum esk_err apply_security(struct esk_nodes *nodes,
                                    const struct esk_catalogue_node_security *entry,
                                    struct esk_error *error) {
     const struct esk_node *known = esk_nodes_find(nodes, entry->node);
-    if (known == NULL) {
+    if (known == nullptr) {
         return fail_inconsistent(error, "it has security settings for an unknown node",
                                  entry->node);
     }
@@ -194,7 +194,7 @@ static enum esk_err apply_version(struct esk_nodes *nodes,
                                   const struct esk_catalogue_node_version *entry,
                                   struct esk_error *error) {
     const struct esk_node *known = esk_nodes_find(nodes, entry->node);
-    if (known == NULL) {
+    if (known == nullptr) {
         return fail_inconsistent(error, "it sets the version of an unknown node", entry->node);
     }
     struct esk_node *node = &nodes->all[known - nodes->all];
@@ -208,7 +208,7 @@ static enum esk_err apply_version(struct esk_nodes *nodes,
 
 static enum esk_err apply_removed(struct esk_nodes *nodes, uint32_t id, struct esk_error *error) {
     const struct esk_node *node = esk_nodes_find(nodes, id);
-    if (node == NULL) {
+    if (node == nullptr) {
         return fail_inconsistent(error, "the node to remove does not exist", id);
     }
     size_t at = (size_t)(node - nodes->all);

@@ -22,11 +22,11 @@ struct esk_node {
     enum esk_node_state state;
     uint32_t level;
     uint64_t token;
-    char *name;                                   /* NULL if the node has no name. */
+    char *name;                                   /* nullptr if the node has no name. */
     char *address, *rack, *http, *binary, *kafka; /* Each may be empty. */
     char *listeners;        /* See node_listeners.h. It is empty unless the node uses --listener. */
-    char *security;         /* See node_security.h. It is NULL until the node has recorded it. */
-    char *version, *commit; /* Both are NULL until the node has recorded them. */
+    char *security;         /* See node_security.h. It is nullptr until the node has recorded it. */
+    char *version, *commit; /* Both are nullptr until the node has recorded them. */
     uint64_t memory_bytes;  /* Its --memory, or 0 without peers or until it is recorded. */
 };
 
@@ -42,14 +42,15 @@ struct esk_nodes {
 void esk_nodes_init(struct esk_nodes *nodes);
 void esk_nodes_fini(struct esk_nodes *nodes);
 
-/* Returns NULL for an unknown id. */
+/* Returns nullptr for an unknown id. */
 const struct esk_node *esk_nodes_find(const struct esk_nodes *nodes, uint32_t id);
 /* Returns whether the node counts towards the possible number of replicas: it is active or
  * draining. The count of such nodes is reported as at least 1. */
 bool esk_node_is_eligible(const struct esk_node *node);
 uint32_t esk_nodes_eligible_count(const struct esk_nodes *nodes);
 bool esk_node_has_name(const struct esk_node *node, const char *name);
-/* Returns the eligible node that replaces `node`, or NULL: the newest later node of that name. */
+/* Returns the eligible node that replaces `node`, or nullptr: the newest later node of that name.
+ */
 const struct esk_node *esk_nodes_successor(const struct esk_nodes *nodes,
                                            const struct esk_node *node);
 /* Returns the entry that describes the node. The entry borrows from *node. */

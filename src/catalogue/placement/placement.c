@@ -17,7 +17,7 @@ const char *esk_move_reason_name(uint8_t reason) {
         [ESK_MOVE_RACKS] = "racks",         [ESK_MOVE_DISK_USE] = "disk_use",
         [ESK_MOVE_BALANCE] = "balance",
     };
-    return reason < sizeof(names) / sizeof(*names) ? names[reason] : NULL;
+    return reason < sizeof(names) / sizeof(*names) ? names[reason] : nullptr;
 }
 
 const struct esk_placed_replica *esk_placement_on(const struct esk_placement *placement,
@@ -27,12 +27,12 @@ const struct esk_placed_replica *esk_placement_on(const struct esk_placement *pl
             return &placement->replicas[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void add_replica(struct esk_placement *placement, struct esk_placed_replica replica) {
     ESK_ASSERT(placement->count < ESK_NODES_MAX);
-    ESK_ASSERT(esk_placement_on(placement, replica.node) == NULL);
+    ESK_ASSERT(esk_placement_on(placement, replica.node) == nullptr);
     placement->replicas[placement->count++] = replica;
 }
 
@@ -46,19 +46,19 @@ struct esk_placement esk_placement_begin_move(const struct esk_placement *placem
     for (uint32_t i = 0; i < count; i++) {
         const struct esk_placed_replica *old = esk_placement_on(placement, nodes[i]);
         bool votes = i < voter_count;
-        next.is_moving |= old == NULL || old->votes != votes;
-        next.is_reverting |= old != NULL && old->is_leaving;
+        next.is_moving |= old == nullptr || old->votes != votes;
+        next.is_reverting |= old != nullptr && old->is_leaving;
         add_replica(&next, (struct esk_placed_replica){
                                .node = nodes[i],
-                               .serial = old != NULL ? old->serial : next.serial,
+                               .serial = old != nullptr ? old->serial : next.serial,
                                .votes = votes,
-                               .is_adding = old == NULL || old->is_adding,
-                               .keeps_log = old != NULL && old->keeps_log,
+                               .is_adding = old == nullptr || old->is_adding,
+                               .keeps_log = old != nullptr && old->keeps_log,
                            });
     }
     for (uint32_t i = 0; i < placement->count; i++) {
         struct esk_placed_replica old = placement->replicas[i];
-        if (esk_placement_on(&next, old.node) == NULL) {
+        if (esk_placement_on(&next, old.node) == nullptr) {
             old.is_leaving = true;
             next.is_moving = true;
             add_replica(&next, old);
@@ -105,7 +105,7 @@ void esk_placement_explain(struct esk_placement *next, const struct esk_nodes *n
     for (uint32_t i = 0; remembers && i < nodes->count; i++) {
         uint32_t node = nodes->all[i].id;
         const struct esk_placed_replica *replica = esk_placement_on(next, node);
-        if (replica != NULL ? replica->is_leaving : esk_placement_has_left(&before, node)) {
+        if (replica != nullptr ? replica->is_leaving : esk_placement_has_left(&before, node)) {
             next->former_nodes[next->former_count++] = node;
         }
     }
@@ -137,7 +137,7 @@ struct esk_placement esk_placement_replace_replica(const struct esk_placement *p
     next.serial++;
     next.is_moving = true;
     next.is_initial = false;
-    if (esk_placement_on(&next, node) == NULL) {
+    if (esk_placement_on(&next, node) == nullptr) {
         add_replica(&next, (struct esk_placed_replica){.node = node});
     }
     struct esk_placed_replica *replica =
@@ -234,7 +234,7 @@ bool esk_placement_read(struct esk_reader *reader, struct esk_placement *placeme
         has_history |= placement->count == 0 && (flags & HAS_HISTORY) != 0;
         was_restarted |= placement->count == 0 && (flags & WAS_RESTARTED) != 0;
         has_gap |= placement->count == 0 && (flags & HAS_GAP) != 0;
-        reader->failed |= node == 0 || esk_placement_on(placement, node) != NULL ||
+        reader->failed |= node == 0 || esk_placement_on(placement, node) != nullptr ||
                           (placement->count == 0 && (flags & (VOTES | LEAVING)) != VOTES);
         placement->replicas[placement->count] = (struct esk_placed_replica){
             node, serial, flags & VOTES, flags & ADDING, flags & LEAVING, flags & KEEPS_LOG};

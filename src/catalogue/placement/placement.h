@@ -46,7 +46,7 @@ enum esk_move_reason {
     ESK_MOVE_DISK_USE = 8,
     ESK_MOVE_BALANCE = 9, /* The nodes' numbers of replicas differ. */
 };
-/* Returns NULL for ESK_MOVE_UNEXPLAINED and for an unknown value. */
+/* Returns nullptr for ESK_MOVE_UNEXPLAINED and for an unknown value. */
 const char *esk_move_reason_name(uint8_t reason);
 
 struct esk_placement {
@@ -79,7 +79,7 @@ struct esk_placement {
     struct esk_placed_replica replicas[ESK_NODES_MAX]; /* The first is the preferred leader. */
 };
 
-/* Returns the replica on this node, or NULL. */
+/* Returns the replica on this node, or nullptr. */
 const struct esk_placed_replica *esk_placement_on(const struct esk_placement *placement,
                                                   uint32_t node);
 

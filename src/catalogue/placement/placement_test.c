@@ -30,5 +30,5 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_origin_of_a_move_has_its_golden_bytes),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

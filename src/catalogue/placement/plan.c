@@ -30,7 +30,7 @@ struct choice {
 
 struct esk_plan_node *esk_plan_node(struct esk_plan *plan, uint32_t node) {
     const struct esk_node *member = esk_nodes_find(&plan->catalogue->nodes, node);
-    return member != NULL ? &plan->nodes[member - plan->catalogue->nodes.all] : NULL;
+    return member != nullptr ? &plan->nodes[member - plan->catalogue->nodes.all] : nullptr;
 }
 
 /* --- Counting each node's replicas and leaders, and the voters that a group needs --- */
@@ -39,7 +39,7 @@ static void count_placement(struct esk_plan *plan, const struct esk_placement *p
                             int for_topic, int for_all) {
     for (uint32_t i = 0; i < placement->count; i++) {
         struct esk_plan_node *node = esk_plan_node(plan, placement->replicas[i].node);
-        if (node == NULL) {
+        if (node == nullptr) {
             continue;
         }
         node->held += (uint32_t)for_all;
@@ -91,7 +91,7 @@ void esk_plan_assume(struct esk_plan *plan, const struct esk_placement *next) {
 }
 
 static uint32_t replicas_asked(const struct esk_topic_config *config) {
-    if (config == NULL) {
+    if (config == nullptr) {
         return INTERNAL_REPLICAS;
     }
     return config->replicas > 0 ? (uint32_t)config->replicas : TOPIC_REPLICAS;
@@ -110,8 +110,9 @@ uint32_t esk_plan_topic_voter_count(const struct esk_catalogue *catalogue,
 uint32_t esk_plan_voter_count(const struct esk_catalogue *catalogue, uint64_t group_id) {
     const struct esk_topic *topic = esk_catalogue_topic_of(catalogue, group_id);
     uint32_t own = esk_catalogue_placement(catalogue, group_id).replication_factor;
-    return own != 0 ? voters_possible(catalogue, own)
-                    : esk_plan_topic_voter_count(catalogue, topic != NULL ? &topic->config : NULL);
+    return own != 0
+               ? voters_possible(catalogue, own)
+               : esk_plan_topic_voter_count(catalogue, topic != nullptr ? &topic->config : nullptr);
 }
 
 /* --- Choosing the nodes and the preferred leader for one Raft group --- */
@@ -136,7 +137,7 @@ static uint32_t chosen_in_rack(const struct choice *choice, const struct esk_pla
 bool eski_plan_may_hold_alone(const struct esk_plan *plan, const struct esk_plan_node *node,
                               uint16_t holders) {
     uint16_t predecessors = 0;
-    for (uint32_t i = 0; &plan->nodes[i] != node && node->member->name != NULL; i++) {
+    for (uint32_t i = 0; &plan->nodes[i] != node && node->member->name != nullptr; i++) {
         predecessors |=
             (uint16_t)(esk_node_has_name(plan->nodes[i].member, node->member->name) << i);
     }
@@ -147,7 +148,7 @@ static uint16_t holders_of(const struct choice *choice) {
     uint16_t holders = 0;
     for (uint32_t i = 0; i < choice->plan->count; i++) {
         holders |=
-            (uint16_t)((esk_placement_on(choice->old, choice->plan->nodes[i].member->id) != NULL)
+            (uint16_t)((esk_placement_on(choice->old, choice->plan->nodes[i].member->id) != nullptr)
                        << i);
     }
     return holders;
@@ -164,13 +165,13 @@ static bool can_take(const struct choice *choice, const struct esk_plan_node *no
 static uint64_t cost_of_node(const struct choice *choice, const struct esk_plan_node *node) {
     const struct esk_placed_replica *held = esk_placement_on(choice->old, node->member->id);
     bool is_new = choice->old->count == 0;
-    bool stays =
-        held != NULL && !held->is_leaving && (held->votes || choice->count >= choice->voter_count);
+    bool stays = held != nullptr && !held->is_leaving &&
+                 (held->votes || choice->count >= choice->voter_count);
     bool is_tight =
-        held == NULL && !eski_plan_stays_below(choice->plan, node, choice->size_bytes, false);
+        held == nullptr && !eski_plan_stays_below(choice->plan, node, choice->size_bytes, false);
     choice->plan->has_excluded_target |= is_tight;
-    bool can = held != NULL ? node->is_available
-                            : can_take(choice, node) && !(is_tight && choice->is_optional);
+    bool can = held != nullptr ? node->is_available
+                               : can_take(choice, node) && !(is_tight && choice->is_optional);
     if (!esk_node_is_eligible(node->member) || is_chosen(choice, node) ||
         !(stays || can || is_new)) {
         return UINT64_MAX;
@@ -179,7 +180,7 @@ static uint64_t cost_of_node(const struct choice *choice, const struct esk_plan_
     cost = cost << 1 | (node->member->state == ESK_NODE_DRAINING);
     cost = cost << 4 | (choice->old->is_pinned ? 0 : chosen_in_rack(choice, node));
     bool is_overdue = node->member->id == choice->plan->overdue_node && !choice->old->is_pinned;
-    cost = cost << 2 | (is_overdue ? 3 : stays ? 0 : held != NULL ? 1 : 2);
+    cost = cost << 2 | (is_overdue ? 3 : stays ? 0 : held != nullptr ? 1 : 2);
     cost = cost << 1 | !node->is_available;
     cost = cost << 1 | is_tight;
     cost = cost << 16 | node->replicas.of_topic;
@@ -201,18 +202,18 @@ static bool choose_nodes(struct choice *choice, uint32_t asked) {
     bool has_copy = asked > 1 && esk_nodes_eligible_count(&plan->catalogue->nodes) == 2;
     choice->has_one_replica = choice->voter_count + has_copy == 1;
     while (choice->count < choice->voter_count + has_copy) {
-        struct esk_plan_node *best = NULL;
+        struct esk_plan_node *best = nullptr;
         uint64_t best_cost = UINT64_MAX;
         for (uint32_t i = 0; i < plan->count; i++) {
             uint64_t cost = cost_of_node(choice, &plan->nodes[i]);
             if (cost < best_cost ||
-                (best != NULL && cost == best_cost &&
+                (best != nullptr && cost == best_cost &&
                  lot_of_node(choice, &plan->nodes[i]) < lot_of_node(choice, best))) {
                 best = &plan->nodes[i];
                 best_cost = cost;
             }
         }
-        if (best == NULL) {
+        if (best == nullptr) {
             return false;
         }
         choice->nodes[choice->count++] = best;
@@ -282,7 +283,7 @@ static bool is_better_source(const struct esk_plan_node *a, const struct esk_pla
 /* Replaces at most one chosen node: a full node or else the most loaded that can be relieved, by
  * the least loaded. Returns whether it did. */
 static bool even_replicas(struct choice *choice) {
-    struct esk_plan_node **from = NULL, *to = NULL;
+    struct esk_plan_node **from = nullptr, *to = nullptr;
     uint32_t count = choice->plan->count;
     /* Equally loaded nodes would otherwise take turns, and get partitions of one journal each. */
     uint64_t first = eski_plan_scramble(choice->old->group_id) >> 32;
@@ -291,24 +292,24 @@ static bool even_replicas(struct choice *choice) {
             struct esk_plan_node *a = choice->nodes[i],
                                  *b = &choice->plan->nodes[(first + n) % count];
             if (can_replace(choice, a, b) &&
-                (from == NULL || is_better_source(a, *from) ||
+                (from == nullptr || is_better_source(a, *from) ||
                  (*from == a && is_lighter(b->replicas, to->replicas)))) {
                 from = &choice->nodes[i];
                 to = b;
             }
         }
     }
-    if (from != NULL) {
+    if (from != nullptr) {
         *from = to;
     }
-    return from != NULL;
+    return from != nullptr;
 }
 
 /* Moves the preferred leader to the front. In a new group any chosen node qualifies, even one that
  * thereby replaces the only voter. */
 static void choose_leader(struct choice *choice) {
     const struct esk_placement *old = choice->old;
-    struct esk_plan_node **best = &choice->nodes[0], **current = NULL;
+    struct esk_plan_node **best = &choice->nodes[0], **current = nullptr;
     for (uint32_t i = 0; i < (old->count > 0 ? choice->voter_count : choice->count); i++) {
         struct esk_plan_node **node = &choice->nodes[i];
         if (eski_plan_is_open(*node) &&
@@ -319,7 +320,7 @@ static void choose_leader(struct choice *choice) {
             current = node;
         }
     }
-    if (current != NULL) {
+    if (current != nullptr) {
         bool is_fixed = old->is_pinned || old->group_id == ESK_CATALOGUE_GROUP;
         bool gives_way =
             (*current)->member->state != ESK_NODE_ACTIVE ||
@@ -390,7 +391,7 @@ static struct choice choice_beginning_with(struct esk_plan *plan, const struct e
     struct choice choice = {.plan = plan, .old = old, .count = count};
     for (uint32_t i = 0; i < count; i++) {
         choice.nodes[i] = esk_plan_node(plan, nodes[i]);
-        ESK_ASSERT(choice.nodes[i] != NULL);
+        ESK_ASSERT(choice.nodes[i] != nullptr);
     }
     return choice;
 }
@@ -421,7 +422,7 @@ static bool is_left_alone(struct esk_plan *plan, const struct esk_placement *pla
     for (uint32_t i = 0; placement->is_moving && i < placement->count; i++) {
         const struct esk_placed_replica *replica = &placement->replicas[i];
         const struct esk_plan_node *node = esk_plan_node(plan, replica->node);
-        if (node != NULL && node->member->state == ESK_NODE_REMOVING && !replica->is_leaving &&
+        if (node != nullptr && node->member->state == ESK_NODE_REMOVING && !replica->is_leaving &&
             (replica->votes || placement->group_id != ESK_CATALOGUE_GROUP || node->held <= 1)) {
             return false;
         }
@@ -433,7 +434,7 @@ static bool loses_pin(struct esk_plan *plan, const struct esk_placement *placeme
     for (uint32_t i = 0; placement->is_pinned && i < placement->count; i++) {
         const struct esk_plan_node *node = esk_plan_node(plan, placement->replicas[i].node);
         if (!placement->replicas[i].is_leaving &&
-            (node == NULL || node->member->state != ESK_NODE_ACTIVE)) {
+            (node == nullptr || node->member->state != ESK_NODE_ACTIVE)) {
             return true;
         }
     }
@@ -444,7 +445,7 @@ static bool loses_pin(struct esk_plan *plan, const struct esk_placement *placeme
 static bool abandons_copy(const struct choice *choice) {
     struct esk_plan *plan = choice->plan;
     const struct esk_placed_replica *replica = esk_placement_on(choice->old, plan->overdue_node);
-    return replica != NULL && replica->is_adding && !replica->is_leaving &&
+    return replica != nullptr && replica->is_adding && !replica->is_leaving &&
            choice->old->group_id != ESK_CATALOGUE_GROUP &&
            !is_chosen(choice, esk_plan_node(plan, plan->overdue_node));
 }
@@ -461,13 +462,13 @@ static bool choose_successors(struct choice *choice) {
             continue;
         }
         const struct esk_node *successor =
-            node != NULL ? esk_nodes_successor(&choice->plan->catalogue->nodes, node->member)
-                         : NULL;
-        if (successor != NULL) {
+            node != nullptr ? esk_nodes_successor(&choice->plan->catalogue->nodes, node->member)
+                            : nullptr;
+        if (successor != nullptr) {
             node = esk_plan_node(choice->plan, successor->id);
             has_successor = true;
         }
-        if (node == NULL || node->member->state != ESK_NODE_ACTIVE || is_chosen(&next, node)) {
+        if (node == nullptr || node->member->state != ESK_NODE_ACTIVE || is_chosen(&next, node)) {
             return false;
         }
         next.voter_count += old->replicas[i].votes;
@@ -482,7 +483,7 @@ static bool choose_successors(struct choice *choice) {
 /* Returns whether each chosen node has the group's replica already, or can take one now. */
 static bool can_all_take(const struct choice *choice) {
     for (uint32_t i = 0; i < choice->count; i++) {
-        if (esk_placement_on(choice->old, choice->nodes[i]->member->id) == NULL &&
+        if (esk_placement_on(choice->old, choice->nodes[i]->member->id) == nullptr &&
             !can_take(choice, choice->nodes[i])) {
             return false;
         }
@@ -499,7 +500,7 @@ static enum esk_move_reason reason_to_move(struct esk_plan *plan, const struct e
         if (old->replicas[i].is_leaving) {
             continue;
         }
-        if (node == NULL || node->member->state == ESK_NODE_REMOVING) {
+        if (node == nullptr || node->member->state == ESK_NODE_REMOVING) {
             return ESK_MOVE_REMOVAL;
         }
         if (node->member->state == ESK_NODE_DRAINING) {
@@ -517,7 +518,7 @@ static enum esk_move_reason reason_to_move(struct esk_plan *plan, const struct e
 }
 
 static uint64_t size_of(struct esk_plan *plan, uint64_t group_id) {
-    return plan->size_bytes != NULL ? plan->size_bytes(plan, group_id) : 0;
+    return plan->size_bytes != nullptr ? plan->size_bytes(plan, group_id) : 0;
 }
 
 bool eski_plan_propose(struct esk_plan *plan, const struct esk_placement *old,
@@ -532,7 +533,7 @@ bool eski_plan_propose(struct esk_plan *plan, const struct esk_placement *old,
     count_placement(plan, old, -1, -1);
     count_placement(plan, next, 1, 1);
     for (uint32_t i = 0; i < next->count; i++) {
-        if (esk_placement_on(old, next->replicas[i].node) == NULL) {
+        if (esk_placement_on(old, next->replicas[i].node) == nullptr) {
             struct esk_plan_node *node = esk_plan_node(plan, next->replicas[i].node);
             node->free_bytes -= ESK_MIN(size, node->free_bytes);
             node->arriving_bytes += size + size / 8;
@@ -551,7 +552,7 @@ static void improve_group(struct esk_plan *plan, uint64_t group_id, uint32_t ask
                             .size_bytes = size,
                             .needed_bytes = size + size / 5,
                             .is_optional = reason == ESK_MOVE_RACKS};
-    if (esk_placement_on(&old, plan->overdue_node) != NULL) {
+    if (esk_placement_on(&old, plan->overdue_node) != nullptr) {
         choice.needed_bytes += plan->reserve_bytes;
     }
     bool passes_pin = choose_successors(&choice);
@@ -587,11 +588,11 @@ static void improve_topic(struct esk_plan *plan, const struct esk_topic_groups *
 static void improve_all(struct esk_plan *plan, bool balances) {
     const struct esk_catalogue *catalogue = plan->catalogue;
     uint32_t count = (uint32_t)catalogue->first_topic_group;
-    improve_topic(plan, &(struct esk_topic_groups){ESK_CATALOGUE_GROUP, 0, count, count}, NULL,
+    improve_topic(plan, &(struct esk_topic_groups){ESK_CATALOGUE_GROUP, 0, count, count}, nullptr,
                   balances);
     size_t position = 0;
     void *value;
-    while (esk_map_next(&catalogue->by_name, &position, NULL, &value)) {
+    while (esk_map_next(&catalogue->by_name, &position, nullptr, &value)) {
         const struct esk_topic *topic = value;
         improve_topic(plan, &topic->groups, &topic->config, balances);
     }

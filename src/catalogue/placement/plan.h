@@ -66,7 +66,7 @@ struct esk_plan {
     bool tolerates_imbalance;
     uint32_t accepted;        /* The number of proposals that `accept` has adopted. */
     bool has_excluded_target; /* Disk use has ruled out a node, so a move may be held back. */
-    /* Callbacks for esk_plan_rebalance. size_bytes returns a group's size, and may be NULL.
+    /* Callbacks for esk_plan_rebalance. size_bytes returns a group's size, and may be nullptr.
      * `accept` returns whether a proposal is adopted. */
     uint64_t (*size_bytes)(struct esk_plan *plan, uint64_t group_id);
     bool (*accept)(struct esk_plan *plan, const struct esk_placement *old,
@@ -76,7 +76,7 @@ struct esk_plan {
 void esk_plan_init(struct esk_plan *plan, const struct esk_catalogue *catalogue);
 /* Counts `next` in the nodes' loads, instead of the placement that its group has now. */
 void esk_plan_assume(struct esk_plan *plan, const struct esk_placement *next);
-/* Returns NULL for an unknown node. */
+/* Returns nullptr for an unknown node. */
 struct esk_plan_node *esk_plan_node(struct esk_plan *plan, uint32_t node);
 
 /* Returns the number of voters that is used for a requested replication factor. An even number of

@@ -64,10 +64,10 @@ static void add_candidate(struct relief *relief, uint64_t group_id, struct esk_b
     for (uint32_t i = 0; i < plan->count; i++) {
         uint32_t node = plan->nodes[i].member->id;
         const struct esk_placed_replica *replica = esk_placement_on(&placement, node);
-        if (replica != NULL && replica->is_leaving) {
+        if (replica != nullptr && replica->is_leaving) {
             relief->leaving_bytes[i] += candidate.size_bytes;
         }
-        candidate.nodes |= (uint16_t)((replica != NULL) << i);
+        candidate.nodes |= (uint16_t)((replica != nullptr) << i);
         bool is_former =
             !plan->nodes[i].accepts_returns && esk_placement_has_left(&placement, node);
         candidate.former_nodes |= (uint16_t)(is_former << i);

@@ -43,8 +43,8 @@ static int setup(void **state) {
 }
 
 static void begin_anew(void) {
-    teardown(NULL);
-    setup(NULL);
+    teardown(nullptr);
+    setup(nullptr);
 }
 
 static uint32_t roll(uint32_t sides) {
@@ -62,8 +62,8 @@ static void revise(struct esk_catalogue_change change) {
         .revised = {world.catalogue.revision + 1, 1, esk_buffer_slice(&inner),
                     .placements = esk_buffer_slice(&world.placements)}};
     esk_catalogue_encode(&outer, &revised);
-    assert_int_equal(esk_catalogue_apply(&world.catalogue, esk_buffer_slice(&outer), NULL, NULL),
-                     ESK_OK);
+    assert_int_equal(
+        esk_catalogue_apply(&world.catalogue, esk_buffer_slice(&outer), nullptr, nullptr), ESK_OK);
     world.placements.size = 0;
     esk_buffer_fini(&inner);
     esk_buffer_fini(&outer);
@@ -89,7 +89,7 @@ static struct esk_placement placement_of(uint64_t group_id) {
 
 static bool holds(uint32_t node, uint64_t group_id) {
     const struct esk_placement placement = placement_of(group_id);
-    return esk_placement_on(&placement, node) != NULL;
+    return esk_placement_on(&placement, node) != nullptr;
 }
 
 static uint64_t used_bytes(uint32_t node) {
@@ -454,5 +454,5 @@ int main(void) {
         TEST(a_topic_uses_all_journals_with_any_number_of_nodes),
         TEST(a_leader_has_many_different_followers),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

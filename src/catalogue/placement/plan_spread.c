@@ -48,7 +48,7 @@ static void count_existing(struct tally *tally, uint64_t group_id) {
     struct eski_plan_row row = {0};
     for (uint32_t i = 0; i < placement.count; i++) {
         const struct esk_plan_node *node = esk_plan_node(tally->plan, placement.replicas[i].node);
-        if (node != NULL && !placement.replicas[i].is_leaving) {
+        if (node != nullptr && !placement.replicas[i].is_leaving) {
             row.nodes[row.count++] = (uint8_t)(node - tally->plan->nodes);
         }
     }

@@ -44,7 +44,8 @@ static enum esk_err apply_as(uint64_t revision, struct esk_catalogue_change chan
         .revised = {revision, 1, esk_buffer_slice(&inner),
                     .placements = esk_buffer_slice(&world.placements)}};
     esk_catalogue_encode(&outer, &revised);
-    enum esk_err err = esk_catalogue_apply(&world.catalogue, esk_buffer_slice(&outer), NULL, NULL);
+    enum esk_err err =
+        esk_catalogue_apply(&world.catalogue, esk_buffer_slice(&outer), nullptr, nullptr);
     world.placements.size = 0;
     esk_buffer_fini(&inner);
     esk_buffer_fini(&outer);
@@ -57,8 +58,8 @@ static void check_load(const struct esk_catalogue *catalogue, uint32_t node) {
     for (uint64_t id = 0; id != ESK_NO_GROUP; id = esk_catalogue_next_group(catalogue, id)) {
         const struct esk_placement placement = esk_catalogue_placement(catalogue, id);
         const struct esk_placed_replica *replica = esk_placement_on(&placement, node);
-        counted.held += replica != NULL;
-        counted.replicas += replica != NULL && !replica->is_leaving;
+        counted.held += replica != nullptr;
+        counted.replicas += replica != nullptr && !replica->is_leaving;
         counted.leaders += replica == &placement.replicas[0];
     }
     assert_memory_equal(&kept, &counted, sizeof kept);
@@ -460,5 +461,5 @@ int main(void) {
         cmocka_unit_test_setup_teardown(plans_come_to_an_end_whatever_the_nodes_do, setup,
                                         teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

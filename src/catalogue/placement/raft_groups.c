@@ -44,7 +44,7 @@ static void count_load(struct esk_catalogue *catalogue, const struct esk_block *
     for (uint32_t i = 0; i < placement.count; i++) {
         const struct esk_placed_replica *replica = &placement.replicas[i];
         struct esk_node_load *load = esk_u64_map_get(&catalogue->loads, replica->node);
-        if (load == NULL) {
+        if (load == nullptr) {
             load = esk_alloc_zeroed(1, sizeof(*load));
             esk_u64_map_put(&catalogue->loads, replica->node, load);
         }
@@ -57,9 +57,9 @@ static void count_load(struct esk_catalogue *catalogue, const struct esk_block *
     }
 }
 
-/* Releases a stored placement and subtracts its load. `stored` may be NULL. */
+/* Releases a stored placement and subtracts its load. `stored` may be nullptr. */
 static void release_placement(struct esk_catalogue *catalogue, struct esk_block *stored) {
-    if (stored != NULL) {
+    if (stored != nullptr) {
         count_load(catalogue, stored, -1);
         esk_block_release(stored);
     }
@@ -67,7 +67,7 @@ static void release_placement(struct esk_catalogue *catalogue, struct esk_block 
 
 struct esk_node_load esk_catalogue_node_load(const struct esk_catalogue *catalogue, uint32_t node) {
     const struct esk_node_load *stored = esk_u64_map_get(&catalogue->loads, node);
-    struct esk_node_load load = stored != NULL ? *stored : (struct esk_node_load){0};
+    struct esk_node_load load = stored != nullptr ? *stored : (struct esk_node_load){0};
     if (node == ESK_FIRST_NODE) { /* Groups without a stored placement are on the first node. */
         uint32_t unplaced = (uint32_t)(catalogue->first_topic_group + catalogue->partition_count -
                                        catalogue->placements.count);
@@ -94,15 +94,15 @@ void eski_raft_group_blocks_remove(struct esk_catalogue *catalogue, const struct
 
 struct esk_topic *esk_catalogue_topic_of(const struct esk_catalogue *catalogue, uint64_t group_id) {
     size_t count = blocks_up_to(catalogue, group_id);
-    struct esk_topic *topic = count > 0 ? catalogue->blocks[count - 1].topic : NULL;
+    struct esk_topic *topic = count > 0 ? catalogue->blocks[count - 1].topic : nullptr;
     uint32_t partition;
-    return topic != NULL && esk_group_partition(&topic->groups, group_id, &partition) ? topic
-                                                                                      : NULL;
+    return topic != nullptr && esk_group_partition(&topic->groups, group_id, &partition) ? topic
+                                                                                         : nullptr;
 }
 
 bool esk_catalogue_has_raft_group(const struct esk_catalogue *catalogue, uint64_t group_id) {
     return group_id < catalogue->first_topic_group ||
-           esk_catalogue_topic_of(catalogue, group_id) != NULL;
+           esk_catalogue_topic_of(catalogue, group_id) != nullptr;
 }
 
 uint64_t esk_catalogue_next_group(const struct esk_catalogue *catalogue, uint64_t group_id) {
@@ -117,7 +117,7 @@ struct esk_placement esk_catalogue_placement(const struct esk_catalogue *catalog
                                              uint64_t group_id) {
     struct esk_placement placement = {.group_id = group_id};
     const struct esk_block *stored = esk_u64_map_get(&catalogue->placements, group_id);
-    if (stored != NULL) {
+    if (stored != nullptr) {
         struct esk_reader reader = esk_reader(esk_slice(stored->data, stored->size));
         ESK_ASSERT(esk_placement_read(&reader, &placement));
     } else if (esk_catalogue_has_raft_group(catalogue, group_id)) {
@@ -153,7 +153,7 @@ enum esk_err eski_placements_apply(struct esk_catalogue *catalogue, struct esk_s
 void eski_cluster_dissolve(struct esk_catalogue *catalogue) {
     size_t position = 0;
     void *stored;
-    while (esk_u64_map_next(&catalogue->placements, &position, NULL, &stored)) {
+    while (esk_u64_map_next(&catalogue->placements, &position, nullptr, &stored)) {
         release_placement(catalogue, stored);
     }
     esk_u64_map_fini(&catalogue->loads);
@@ -182,7 +182,7 @@ static void emit_placements(const struct esk_catalogue *catalogue,
     size_t left = catalogue->placements.count;
     for (uint64_t id = 0; left > 0; id = esk_catalogue_next_group(catalogue, id)) {
         const struct esk_block *stored = esk_u64_map_get(&catalogue->placements, id);
-        if (stored == NULL) {
+        if (stored == nullptr) {
             continue;
         }
         esk_buffer_append(&part, stored->data, stored->size);
@@ -218,18 +218,18 @@ void eski_cluster_snapshot(const struct esk_catalogue *catalogue,
             emit_change(esk_node_listeners_entry(nodes->all[i].id, nodes->all[i].listeners), emit,
                         context);
         }
-        if (nodes->all[i].security != NULL) {
+        if (nodes->all[i].security != nullptr) {
             emit_change(
                 esk_node_security_entry(nodes->all[i].id, esk_slice_text(nodes->all[i].security)),
                 emit, context);
         }
-        if (nodes->all[i].version != NULL) {
+        if (nodes->all[i].version != nullptr) {
             const struct esk_node *node = &nodes->all[i];
             emit_change(
                 esk_node_version_entry(node->id, node->version, node->commit, node->memory_bytes),
                 emit, context);
         }
-        if (nodes->all[i].name != NULL) {
+        if (nodes->all[i].name != nullptr) {
             const struct esk_catalogue_change named = {
                 .kind = ESK_CATALOGUE_NODE_NAMED,
                 .node_named = {nodes->all[i].id, esk_slice_text(nodes->all[i].name)}};

@@ -37,12 +37,12 @@ static void free_subject(struct esk_subject *subject) {
 /* Frees the permanently deleted versions and subjects. Runs when there are no readers. */
 static void sweep(struct esk_schemas_readers *readers) {
     struct esk_schemas *schemas = ESK_CONTAINER(readers, struct esk_schemas, readers);
-    while (schemas->gone != NULL) {
+    while (schemas->gone != nullptr) {
         struct esk_schema *schema = schemas->gone;
         schemas->gone = schema->next_same;
         free_schema(schema);
     }
-    while (schemas->gone_subjects != NULL) {
+    while (schemas->gone_subjects != nullptr) {
         struct esk_subject *subject = schemas->gone_subjects;
         schemas->gone_subjects = subject->next_gone;
         free_subject(subject);
@@ -74,7 +74,8 @@ static uint32_t form_of_this_program(void) {
     esk_buffer_append_text(&forms, ESK_VERSION);
     for (size_t i = 0; i < sizeof(samples) / sizeof(samples[0]); i++) {
         enum esk_err err = esk_schema_canonical(
-            samples[i].type, esk_schema_standalone(esk_slice_text(samples[i].text)), &forms, NULL);
+            samples[i].type, esk_schema_standalone(esk_slice_text(samples[i].text)), &forms,
+            nullptr);
         ESK_ASSERT(err == ESK_OK);
     }
     uint32_t form = (uint32_t)esk_hash64(forms.data, forms.size);
@@ -92,9 +93,9 @@ void esk_schemas_init(struct esk_schemas *schemas) {
 }
 
 void esk_schemas_drop_cache(struct esk_schemas *schemas) {
-    if (schemas->cache != NULL) {
+    if (schemas->cache != nullptr) {
         schemas->cache->destroy(schemas->cache);
-        schemas->cache = NULL;
+        schemas->cache = nullptr;
     }
 }
 
@@ -103,11 +104,11 @@ void esk_schemas_retire(struct esk_schemas *schemas) {
     size_t position = 0;
     void *value;
     struct esk_link *link;
-    while (esk_map_next(&schemas->subjects, &position, NULL, &value)) {
+    while (esk_map_next(&schemas->subjects, &position, nullptr, &value)) {
         ((struct esk_subject *)value)->next_gone = schemas->gone_subjects;
         schemas->gone_subjects = value;
     }
-    while ((link = esk_list_first(&schemas->versions)) != NULL) {
+    while ((link = esk_list_first(&schemas->versions)) != nullptr) {
         struct esk_schema *schema = ESK_CONTAINER(link, struct esk_schema, link);
         esk_list_remove(link);
         schema->next_same = schemas->gone;
@@ -138,7 +139,7 @@ const struct esk_subject *esk_schemas_subject(const struct esk_schemas *schemas,
 
 const struct esk_schema *esk_subject_version(const struct esk_subject *subject, uint32_t version,
                                              bool with_deleted) {
-    uint32_t end = subject != NULL ? subject->count : 0;
+    uint32_t end = subject != nullptr ? subject->count : 0;
     for (uint32_t first = 0; version != 0 && first < end;) { /* Skips the later versions. */
         uint32_t middle = first + (end - first) / 2;
         if (subject->versions[middle]->version > version) {
@@ -156,7 +157,7 @@ const struct esk_schema *esk_subject_version(const struct esk_subject *subject, 
             return schema;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static int compare_names(const void *a, const void *b) {
@@ -171,7 +172,7 @@ const struct esk_subject **esk_schemas_sorted(const struct esk_schemas *schemas,
     size_t position = 0;
     void *subject;
     *count = 0;
-    while (esk_map_next(&schemas->subjects, &position, NULL, &subject)) {
+    while (esk_map_next(&schemas->subjects, &position, nullptr, &subject)) {
         subjects[(*count)++] = subject;
     }
     qsort(subjects, *count, sizeof(subjects[0]), compare_names);
@@ -182,9 +183,9 @@ struct esk_schema_settings esk_schemas_settings(const struct esk_schemas *schema
                                                 const struct esk_subject *subject) {
     struct esk_schema_settings settings = {.level = ESK_SCHEMA_LEVEL_BACKWARD,
                                            .mode = ESK_SCHEMA_MODE_READWRITE};
-    const struct esk_schema_settings *layers[] = {&schemas->settings,
-                                                  subject != NULL ? &subject->settings : NULL};
-    for (size_t i = 0; i < 2 && layers[i] != NULL; i++) {
+    const struct esk_schema_settings *layers[] = {
+        &schemas->settings, subject != nullptr ? &subject->settings : nullptr};
+    for (size_t i = 0; i < 2 && layers[i] != nullptr; i++) {
         settings.level = layers[i]->level != 0 ? layers[i]->level : settings.level;
         settings.mode = layers[i]->mode != 0 ? layers[i]->mode : settings.mode;
         settings.normalize = layers[i]->normalize != 0 ? layers[i]->normalize : settings.normalize;
@@ -197,7 +198,7 @@ struct esk_schema_settings esk_schemas_settings(const struct esk_schemas *schema
 
 struct esk_slice esk_schemas_unalias(const struct esk_schemas *schemas, struct esk_slice name) {
     const struct esk_subject *subject = esk_schemas_subject(schemas, name);
-    return subject != NULL && subject->settings.alias.size > 0 ? subject->settings.alias : name;
+    return subject != nullptr && subject->settings.alias.size > 0 ? subject->settings.alias : name;
 }
 
 struct esk_catalogue_change esk_schema_settings_entry(struct esk_slice subject,
@@ -248,7 +249,7 @@ static enum esk_err fail_inconsistent(struct esk_error *error, const char *what,
 
 static struct esk_subject *make_subject(struct esk_schemas *schemas, struct esk_slice name) {
     struct esk_subject *subject = esk_map_get(&schemas->subjects, name);
-    if (subject == NULL) {
+    if (subject == nullptr) {
         subject = esk_alloc_zeroed(1, sizeof(*subject) + name.size + 1);
         subject->name_size = name.size;
         memcpy(subject->name, name.data, name.size);
@@ -292,19 +293,20 @@ static enum esk_err check_version(const struct esk_schemas *schemas,
                                   struct esk_error *error) {
     const struct esk_subject *subject = esk_map_get(&schemas->subjects, entry->subject);
     const struct esk_schema *same = esk_schemas_find(schemas, entry->id);
-    if (entry->id == 0 || entry->id >= INT32_MAX || (same != NULL && same->type != entry->type)) {
+    if (entry->id == 0 || entry->id >= INT32_MAX ||
+        (same != nullptr && same->type != entry->type)) {
         return fail_inconsistent(error, "its id is missing or belongs to another schema",
                                  entry->id);
     }
-    if (entry->version == 0 || esk_subject_version(subject, entry->version, true) != NULL) {
+    if (entry->version == 0 || esk_subject_version(subject, entry->version, true) != nullptr) {
         return fail_inconsistent(error, "its version is there already", entry->id);
     }
-    if (esk_schema_type_name((enum esk_schema_type)entry->type) == NULL) {
+    if (esk_schema_type_name((enum esk_schema_type)entry->type) == nullptr) {
         return esk_fail(error, ESK_ERR_VERSION, "schema id %u is of the unknown kind %u", entry->id,
                         entry->type);
     }
     uint64_t size = entry->text.size + entry->references.size;
-    if (esk_schema_subject_check(entry->subject, NULL) != ESK_OK ||
+    if (esk_schema_subject_check(entry->subject, nullptr) != ESK_OK ||
         entry->text.size > ESK_SCHEMA_BYTES_MAX || size > ESK_SCHEMAS_BYTES_MAX - schemas->bytes) {
         return fail_inconsistent(error, "the subject is invalid, or the schema too large",
                                  entry->id);
@@ -313,19 +315,19 @@ static enum esk_err check_version(const struct esk_schemas *schemas,
 }
 
 /* Returns the text of an existing version with the same id, if it equals the entry's text byte for
- * byte or the entry omits its text. Otherwise returns NULL. */
+ * byte or the entry omits its text. Otherwise returns nullptr. */
 static struct esk_block *shared_text(const struct esk_schemas *schemas,
                                      const struct esk_catalogue_schema_version *entry) {
     const struct esk_schema *same = esk_schemas_find(schemas, entry->id);
     if (entry->text.size == 0) {
-        return same != NULL ? same->text : NULL;
+        return same != nullptr ? same->text : nullptr;
     }
-    for (; same != NULL; same = same->next_same) {
+    for (; same != nullptr; same = same->next_same) {
         if (esk_slice_equal(entry->text, esk_slice(same->text->data, same->text->size))) {
             return same->text;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static enum esk_err apply_version(struct esk_schemas *schemas,
@@ -343,14 +345,14 @@ static enum esk_err apply_version(struct esk_schemas *schemas,
         .type = (enum esk_schema_type)entry->type,
         .fingerprint = entry->form == schemas->form ? entry->fingerprint : 0,
         .subject = make_subject(schemas, entry->subject),
-        .text = shared != NULL ? esk_block_retain(shared) : esk_block_copy(entry->text),
+        .text = shared != nullptr ? esk_block_retain(shared) : esk_block_copy(entry->text),
         .links = esk_slice(schema->link_bytes, entry->references.size),
     };
     if (entry->references.size > 0) {
         memcpy(schema->link_bytes, entry->references.data, entry->references.size);
     }
     add_version(schemas, schema);
-    schemas->bytes += entry->references.size + (shared != NULL ? 0 : entry->text.size);
+    schemas->bytes += entry->references.size + (shared != nullptr ? 0 : entry->text.size);
     return ESK_OK;
 }
 
@@ -358,7 +360,7 @@ static enum esk_err apply_version(struct esk_schemas *schemas,
 static void remove_version(struct esk_schemas *schemas, struct esk_schema *schema) {
     bool is_shared = false;
     for (const struct esk_schema *other = esk_schemas_find(schemas, schema->id);
-         other != NULL && !is_shared; other = other->next_same) {
+         other != nullptr && !is_shared; other = other->next_same) {
         is_shared = other != schema && other->text == schema->text;
     }
     eski_schemas_remove_id(schemas, schema);
@@ -378,7 +380,7 @@ static enum esk_err apply_deleted(struct esk_schemas *schemas,
     struct esk_subject *subject = esk_map_get(&schemas->subjects, entry->subject);
     uint32_t found = 0;
     uint32_t kept = 0;
-    for (uint32_t i = 0; subject != NULL && i < subject->count; i++) {
+    for (uint32_t i = 0; subject != nullptr && i < subject->count; i++) {
         struct esk_schema *schema = subject->versions[i];
         bool is_meant = (entry->version == 0 || entry->version == schema->version) &&
                         schema->is_deleted == (entry->permanent != 0);
@@ -419,7 +421,7 @@ static enum esk_err apply_settings(struct esk_schemas *schemas,
         schemas->settings = settings;
         return ESK_OK;
     }
-    if (esk_schema_subject_check(entry->subject, NULL) != ESK_OK) {
+    if (esk_schema_subject_check(entry->subject, nullptr) != ESK_OK) {
         return fail_inconsistent(error, "the subject name is invalid", 0);
     }
     struct esk_subject *subject = make_subject(schemas, entry->subject);

@@ -134,7 +134,7 @@ struct esk_schemas_cache {
 };
 
 struct esk_schemas {
-    struct esk_schemas_cache *cache; /* May be NULL. */
+    struct esk_schemas_cache *cache; /* May be nullptr. */
     uint32_t form;                   /* Changes whenever this program's canonical forms change. */
     struct esk_map subjects;
     struct esk_schema_id **ids; /* Sorted by id. */
@@ -160,37 +160,37 @@ void esk_schemas_drop_cache(struct esk_schemas *schemas);
 /* Moves all subjects and versions to the `gone` lists, where they stay while there are readers. */
 void esk_schemas_retire(struct esk_schemas *schemas);
 
-/* Returns the first version with this id, even if it is soft-deleted, or NULL. */
+/* Returns the first version with this id, even if it is soft-deleted, or nullptr. */
 const struct esk_schema *esk_schemas_find(const struct esk_schemas *schemas, uint32_t id);
-/* Returns the first version of the lowest id at or above `id`, or NULL. */
+/* Returns the first version of the lowest id at or above `id`, or nullptr. */
 const struct esk_schema *esk_schemas_find_from(const struct esk_schemas *schemas, uint32_t id);
-/* Returns the first of the chain of ids with this fingerprint, or NULL. Fingerprint 0 selects the
- * ids that another release has stored. */
+/* Returns the first of the chain of ids with this fingerprint, or nullptr. Fingerprint 0 selects
+ * the ids that another release has stored. */
 const struct esk_schema_id *esk_schemas_with_fingerprint(const struct esk_schemas *schemas,
                                                          uint64_t fingerprint);
-/* Returns the first of the chain of versions with this GUID, or NULL. Their ids may differ. */
+/* Returns the first of the chain of versions with this GUID, or nullptr. Their ids may differ. */
 const struct esk_schema *esk_schemas_with_guid(const struct esk_schemas *schemas,
                                                const uint8_t *guid);
-/* Returns NULL for an unknown subject. */
+/* Returns nullptr for an unknown subject. */
 const struct esk_subject *esk_schemas_subject(const struct esk_schemas *schemas,
                                               struct esk_slice name);
 /* Returns the subject that `name` is an alias for, or else `name`. Aliases do not chain. */
 struct esk_slice esk_schemas_unalias(const struct esk_schemas *schemas, struct esk_slice name);
-/* Returns a version, or NULL. Version 0 selects the newest. Soft-deleted versions count only if
- * with_deleted is set. `subject` may be NULL. */
+/* Returns a version, or nullptr. Version 0 selects the newest. Soft-deleted versions count only if
+ * with_deleted is set. `subject` may be nullptr. */
 const struct esk_schema *esk_subject_version(const struct esk_subject *subject, uint32_t version,
                                              bool with_deleted);
 /* Returns all subjects, sorted by name. The caller frees the array. */
 const struct esk_subject **esk_schemas_sorted(const struct esk_schemas *schemas, size_t *count);
 /* Returns the effective settings: the subject's own, or else the registry's, or else the defaults.
- * `subject` may be NULL. */
+ * `subject` may be nullptr. */
 struct esk_schema_settings esk_schemas_settings(const struct esk_schemas *schemas,
                                                 const struct esk_subject *subject);
 /* Returns the head of the list of edges that lead to `schema`, which may be empty. */
 const struct esk_link *esk_schemas_edges_to(const struct esk_schemas *schemas,
                                             const struct esk_schema *schema);
-/* Returns a version that refers to `schema`, or NULL. Soft-deleted versions count only if
- * with_deleted is set. Versions of the subject `apart`, which may be NULL, never count. */
+/* Returns a version that refers to `schema`, or nullptr. Soft-deleted versions count only if
+ * with_deleted is set. Versions of the subject `apart`, which may be nullptr, never count. */
 const struct esk_schema *esk_schemas_referrer(const struct esk_schemas *schemas,
                                               const struct esk_schema *schema, bool with_deleted,
                                               const struct esk_subject *apart);
@@ -203,14 +203,14 @@ enum esk_err esk_schemas_resolve(const struct esk_schemas *schemas, enum esk_sch
                                  size_t *count, struct esk_error *error);
 
 /* Checks that a subject name has 1 to 1000 bytes of UTF-8 and no control characters. `error` may be
- * NULL. */
+ * nullptr. */
 enum esk_err esk_schema_subject_check(struct esk_slice name, struct esk_error *error);
 
 /* Applies a schema registry entry. Returns ESK_ERR_CORRUPT if it is invalid or inconsistent with
  * the state. */
 enum esk_err esk_schemas_apply(struct esk_schemas *schemas,
                                const struct esk_catalogue_change *change, struct esk_error *error);
-/* Emits the payloads that recreate the state. `share` may be NULL; see esk_state_machine_ops. */
+/* Emits the payloads that recreate the state. `share` may be nullptr; see esk_state_machine_ops. */
 void esk_schemas_snapshot(
     const struct esk_schemas *schemas, void (*emit)(void *context, struct esk_slice payload),
     void (*share)(void *context, struct esk_slice head, struct esk_block *rest), void *context);

@@ -18,7 +18,7 @@ static size_t golden(const char *name, uint8_t bytes[PAYLOAD_BYTES_MAX]) {
     size_t size = 0;
     FILE *file = fopen("tests/golden/schema-entries-v1.txt", "r");
     assert_non_null(file);
-    while (size == 0 && fgets(line, sizeof(line), file) != NULL) {
+    while (size == 0 && fgets(line, sizeof(line), file) != nullptr) {
         size_t length = strlen(name);
         unsigned byte;
         if (strncmp(line, name, length) != 0 || line[length] != ' ') {
@@ -111,5 +111,5 @@ int main(void) {
         cmocka_unit_test(a_version_has_its_golden_bytes),
         cmocka_unit_test(deletions_and_settings_have_their_golden_bytes),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -54,7 +54,7 @@ void eski_schemas_remove_guid(struct esk_schemas *schemas, struct esk_schema *sc
         at = &(*at)->next_with_guid;
     }
     *at = schema->next_with_guid;
-    if (head != NULL) {
+    if (head != nullptr) {
         esk_map_put(&schemas->by_guid, key_of(schema->guid), head);
     }
 }

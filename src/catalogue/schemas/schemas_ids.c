@@ -22,12 +22,12 @@ static size_t place_of(const struct esk_schemas *schemas, uint32_t id) {
 
 const struct esk_schema *esk_schemas_find_from(const struct esk_schemas *schemas, uint32_t id) {
     size_t place = place_of(schemas, id);
-    return place < schemas->id_count ? schemas->ids[place]->first : NULL;
+    return place < schemas->id_count ? schemas->ids[place]->first : nullptr;
 }
 
 const struct esk_schema *esk_schemas_find(const struct esk_schemas *schemas, uint32_t id) {
     const struct esk_schema *schema = esk_schemas_find_from(schemas, id);
-    return schema != NULL && schema->id == id ? schema : NULL;
+    return schema != nullptr && schema->id == id ? schema : nullptr;
 }
 
 const struct esk_schema_id *esk_schemas_with_fingerprint(const struct esk_schemas *schemas,
@@ -64,7 +64,7 @@ static void remove_from_fingerprints(struct esk_schemas *schemas, struct esk_sch
         at = &(*at)->next_with_fingerprint;
     }
     *at = removed->next_with_fingerprint;
-    if (head != NULL) {
+    if (head != nullptr) {
         esk_u64_map_put(&schemas->by_fingerprint, removed->fingerprint, head);
     }
 }
@@ -72,14 +72,14 @@ static void remove_from_fingerprints(struct esk_schemas *schemas, struct esk_sch
 void eski_schemas_remove_id(struct esk_schemas *schemas, struct esk_schema *schema) {
     size_t place = place_of(schemas, schema->id);
     struct esk_schema_id *id = schemas->ids[place];
-    struct esk_schema **at = &id->first, *before = NULL;
+    struct esk_schema **at = &id->first, *before = nullptr;
     while (*at != schema) {
         before = *at;
         at = &before->next_same;
     }
     *at = schema->next_same;
     id->last = id->last == schema ? before : id->last;
-    if (id->first == NULL) {
+    if (id->first == nullptr) {
         remove_from_fingerprints(schemas, id);
         memmove(schemas->ids + place, schemas->ids + place + 1,
                 (--schemas->id_count - place) * sizeof(struct esk_schema_id *));
@@ -92,7 +92,7 @@ void eski_schemas_clear_ids(struct esk_schemas *schemas) {
         free(schemas->ids[--schemas->id_count]);
     }
     free(schemas->ids);
-    schemas->ids = NULL;
+    schemas->ids = nullptr;
     schemas->id_capacity = 0;
     esk_u64_map_fini(&schemas->by_fingerprint);
     esk_u64_map_init(&schemas->by_fingerprint);

@@ -48,7 +48,7 @@ static enum esk_err enter(struct walk *walk, const struct esk_schema_link *link,
                           struct esk_error *error) {
     const struct esk_subject *subject = esk_schemas_subject(walk->schemas, link->subject);
     const struct esk_schema *schema = esk_subject_version(subject, link->version, true);
-    if (schema == NULL) {
+    if (schema == nullptr) {
         return esk_fail(
             error, ESK_ERR_INVALID, "reference '%.*s': subject '%.*s' has no version %u",
             link->name.size > 100 ? 100 : (int)link->name.size, (const char *)link->name.data,
@@ -75,7 +75,7 @@ static enum esk_err enter(struct walk *walk, const struct esk_schema_link *link,
 enum esk_err esk_schemas_resolve(const struct esk_schemas *schemas, enum esk_schema_type type,
                                  struct esk_slice links, struct esk_schema_reference **references,
                                  size_t *count, struct esk_error *error) {
-    *references = NULL;
+    *references = nullptr;
     *count = 0;
     if (links.size == 0) {
         return ESK_OK;
@@ -94,7 +94,7 @@ enum esk_err esk_schemas_resolve(const struct esk_schemas *schemas, enum esk_sch
             if (--walk->depth > 0) { /* A schema is listed after everything that it refers to. */
                 walk->found[walk->count++] = (struct esk_schema_reference){top->name, top->text};
             }
-        } else if (esk_map_get(&walk->seen, link.name) == NULL) {
+        } else if (esk_map_get(&walk->seen, link.name) == nullptr) {
             err = enter(walk, &link, error);
         }
     }
@@ -128,14 +128,14 @@ void eski_schemas_add_edges(struct esk_schemas *schemas, struct esk_schema *sche
     for (struct esk_slice rest = schema->links; esk_schema_link_next(&rest, &link);) {
         count++;
     }
-    struct esk_schema_edge *edge = count > 0 ? esk_alloc_zeroed(count, sizeof *edge) : NULL;
+    struct esk_schema_edge *edge = count > 0 ? esk_alloc_zeroed(count, sizeof *edge) : nullptr;
     schema->edges = edge;
     for (struct esk_slice rest = schema->links; count-- > 0 && esk_schema_link_next(&rest, &link);
          edge++) {
         uint8_t bytes[KEY_BYTES_MAX];
         const struct esk_slice key = key_of(link.subject, link.version, bytes);
         struct esk_link *head = esk_map_get(&schemas->referrers, key);
-        if (head == NULL) {
+        if (head == nullptr) {
             head = esk_alloc(sizeof *head);
             esk_list_init(head);
             esk_map_put(&schemas->referrers, key, head);
@@ -160,7 +160,7 @@ void eski_schemas_remove_edges(struct esk_schemas *schemas, struct esk_schema *s
 
 void eski_schemas_clear_edges(struct esk_schemas *schemas) {
     void *head;
-    for (size_t at = 0; esk_map_next(&schemas->referrers, &at, NULL, &head);) {
+    for (size_t at = 0; esk_map_next(&schemas->referrers, &at, nullptr, &head);) {
         free(head);
     }
     esk_map_fini(&schemas->referrers);
@@ -174,7 +174,7 @@ const struct esk_link *esk_schemas_edges_to(const struct esk_schemas *schemas,
     const struct esk_slice name = esk_slice(schema->subject->name, schema->subject->name_size);
     const struct esk_link *head =
         esk_map_get(&schemas->referrers, key_of(name, schema->version, bytes));
-    return head != NULL ? head : &none;
+    return head != nullptr ? head : &none;
 }
 
 const struct esk_schema *esk_schemas_referrer(const struct esk_schemas *schemas,
@@ -187,5 +187,5 @@ const struct esk_schema *esk_schemas_referrer(const struct esk_schemas *schemas,
             return other;
         }
     }
-    return NULL;
+    return nullptr;
 }

@@ -33,7 +33,7 @@ static void write_version(struct writer *writer, const struct esk_schemas *schem
                           const struct esk_schema *schema) {
     const struct esk_schema *first = esk_schemas_find(schemas, schema->id);
     bool is_repeated = first != schema && first->text == schema->text;
-    bool copies_text = !is_repeated && writer->share == NULL;
+    bool copies_text = !is_repeated && writer->share == nullptr;
     struct esk_slice subject = esk_slice(schema->subject->name, schema->subject->name_size);
     uint64_t fingerprint = schema->fingerprint;
     const struct esk_catalogue_change change = {
@@ -85,7 +85,7 @@ static const struct esk_subject **list_configured(const struct esk_schemas *sche
     size_t position = 0;
     void *subject;
     *count = 0;
-    while (esk_map_next(&schemas->subjects, &position, NULL, &subject)) {
+    while (esk_map_next(&schemas->subjects, &position, nullptr, &subject)) {
         subjects[*count] = subject;
         *count += esk_schema_settings_are_set(subjects[*count]->settings);
     }

@@ -57,7 +57,7 @@ static void fill(struct esk_schemas *schemas) {
 }
 
 static bool says(const struct esk_schema *schema, const char *text) {
-    return schema != NULL &&
+    return schema != nullptr &&
            esk_slice_equal(esk_slice(schema->text->data, schema->text->size), esk_slice_text(text));
 }
 
@@ -177,7 +177,7 @@ static void imported_ids_and_versions_come_in_any_order(void **state) {
     assert_int_equal(add(&schemas, 500, "c", 1, ESK_SCHEMA_AVRO, ""), ESK_OK);
     assert_int_equal(add(&schemas, 7, "a", 3, ESK_SCHEMA_AVRO, "\"float\""), ESK_ERR_CORRUPT);
     esk_schemas_init(&again);
-    esk_schemas_snapshot(&schemas, copy, NULL, &again);
+    esk_schemas_snapshot(&schemas, copy, nullptr, &again);
     assert_same(&schemas, &again);
     assert_int_equal(again.next_id, 2000000001);
     assert_int_equal(find(&again, "a", 0)->version, 9);
@@ -216,9 +216,9 @@ static void a_snapshot_makes_the_same_state(void **state) {
     set_level(&schemas, "none yet", ESK_SCHEMA_LEVEL_NONE);
     const struct esk_catalogue_change config = esk_schema_settings_entry(
         esk_slice_text("n"), (struct esk_schema_settings){.normalize = ESK_SCHEMA_NORMALIZE_TRUE});
-    assert_int_equal(esk_schemas_apply(&schemas, &config, NULL), ESK_OK);
+    assert_int_equal(esk_schemas_apply(&schemas, &config, nullptr), ESK_OK);
     esk_schemas_init(&again);
-    esk_schemas_snapshot(&schemas, copy, NULL, &again);
+    esk_schemas_snapshot(&schemas, copy, nullptr, &again);
     assert_same(&schemas, &again);
     assert_int_equal(again.next_id, 6); /* Id 5 is not reused. */
     assert_int_equal(esk_schemas_subject(&again, esk_slice_text("n"))->settings.normalize,
@@ -282,9 +282,9 @@ static void references_come_before_what_refers_to_them(void **state) {
                                          &references, &count, &error),
                      ESK_ERR_INVALID);
     assert_string_equal(error.text, "reference 'b.json' is of type json_schema, not avro");
-    assert_null(esk_schemas_referrer(&schemas, find(&schemas, "b", 1), true, NULL));
+    assert_null(esk_schemas_referrer(&schemas, find(&schemas, "b", 1), true, nullptr));
     assert_string_equal(
-        esk_schemas_referrer(&schemas, find(&schemas, "a", 1), true, NULL)->subject->name, "b");
+        esk_schemas_referrer(&schemas, find(&schemas, "a", 1), true, nullptr)->subject->name, "b");
     esk_buffer_fini(&links);
     esk_schemas_fini(&schemas);
 }
@@ -349,5 +349,5 @@ int main(void) {
         cmocka_unit_test(a_chain_of_references_is_bounded),
         cmocka_unit_test(all_texts_together_are_bounded),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -11,7 +11,7 @@ void esk_broker_settings_fini(struct esk_broker_settings *settings) {
 
 struct esk_slice esk_topic_defaults(const struct esk_broker_settings *settings) {
     const struct esk_block *stored = settings->topic_defaults;
-    return stored != NULL ? esk_slice(stored->data, stored->size) : esk_slice("", 0);
+    return stored != nullptr ? esk_slice(stored->data, stored->size) : esk_slice("", 0);
 }
 
 /* Returns the node's position in settings->throttles, or throttle_count if it has none. */
@@ -50,7 +50,7 @@ struct esk_catalogue_change esk_broker_settings_entry(const struct esk_node_thro
 
 static struct esk_setting_values values_of(struct esk_slice stored) {
     struct esk_setting_values values;
-    ESK_ASSERT(esk_setting_values_read(stored, &values, NULL) == ESK_OK);
+    ESK_ASSERT(esk_setting_values_read(stored, &values, nullptr) == ESK_OK);
     return values;
 }
 
@@ -83,7 +83,7 @@ enum esk_err esk_option_defaults_apply(struct esk_broker_settings *settings,
     err = err == ESK_OK ? esk_setting_values_read(entry->from_option, &own, error) : err;
     if (err == ESK_OK) {
         esk_block_release(settings->topic_defaults);
-        settings->topic_defaults = all.given != 0 ? esk_block_copy(entry->topic_defaults) : NULL;
+        settings->topic_defaults = all.given != 0 ? esk_block_copy(entry->topic_defaults) : nullptr;
         settings->from_option = own.given & all.given;
     }
     return err;
@@ -130,7 +130,8 @@ enum esk_err esk_broker_settings_apply(struct esk_broker_settings *settings,
         settings->from_option &=
             ~esk_topic_defaults_difference(esk_topic_defaults(settings), entry->topic_defaults);
         esk_block_release(settings->topic_defaults);
-        settings->topic_defaults = values.given != 0 ? esk_block_copy(entry->topic_defaults) : NULL;
+        settings->topic_defaults =
+            values.given != 0 ? esk_block_copy(entry->topic_defaults) : nullptr;
     }
     return ESK_OK;
 }
@@ -149,7 +150,7 @@ static void emit_settings(const struct esk_broker_settings *settings, uint32_t n
 void esk_broker_settings_snapshot(const struct esk_broker_settings *settings,
                                   void (*emit)(void *context, struct esk_slice payload),
                                   void *context) {
-    if (settings->topic_defaults != NULL &&
+    if (settings->topic_defaults != nullptr &&
         position_of(settings, ESK_WHOLE_CLUSTER) == settings->throttle_count) {
         emit_settings(settings, ESK_WHOLE_CLUSTER, emit, context);
     }

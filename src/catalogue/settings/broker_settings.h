@@ -25,7 +25,7 @@ struct esk_node_throttles {
 
 /* A zeroed struct is empty. */
 struct esk_broker_settings {
-    struct esk_block *topic_defaults; /* In the stored form of topic settings; may be NULL. */
+    struct esk_block *topic_defaults; /* In the stored form of topic settings; may be nullptr. */
     uint64_t from_option; /* The ESK_SETTING_BIT of each default that --topic-default has set. */
     struct esk_node_throttles throttles[ESK_NODES_MAX + 1]; /* Only those that set a rate. */
     uint32_t throttle_count;

@@ -187,7 +187,7 @@ enum esk_err esk_group_setting_parse(enum esk_group_setting_id id, struct esk_sl
                                      int64_t *number, struct esk_error *error) {
     const struct esk_group_setting_row *row = &esk_group_setting_rows[id];
     bool is_valid = text.size <= ESK_GROUP_SETTING_BYTES_MAX;
-    const char *allowed = NULL;
+    const char *allowed = nullptr;
     *number = 0;
     switch (row->type) {
     case ESK_GROUP_SETTING_INT:
@@ -219,7 +219,7 @@ enum esk_err esk_group_setting_parse(enum esk_group_setting_id id, struct esk_sl
     if (is_valid && text.size == 0) {
         return ESK_OK;
     }
-    return allowed != NULL
+    return allowed != nullptr
                ? esk_fail(error, ESK_ERR_INVALID, "%s must be %s", row->name, allowed)
                : esk_fail(error, ESK_ERR_INVALID, "%s must be from %" PRId64 " to %" PRId64,
                           row->name, row->min, row->max);
@@ -231,14 +231,14 @@ struct esk_slice esk_group_settings_line(const struct esk_group_settings *settin
                                          struct esk_slice group, const char *name) {
     const struct esk_block *stored = esk_map_get(&settings->groups, group);
     struct esk_slice lines =
-        stored == NULL ? esk_slice(NULL, 0) : esk_slice(stored->data, stored->size);
+        stored == nullptr ? esk_slice(nullptr, 0) : esk_slice(stored->data, stored->size);
     struct esk_slice line;
     while (lines.size > 0 && esk_setting_split(&lines, '\n', &line)) {
         if (skip_word(&line, name) && skip_word(&line, "=")) {
             return line;
         }
     }
-    return esk_slice(NULL, 0);
+    return esk_slice(nullptr, 0);
 }
 
 struct esk_slice esk_group_setting_text(const struct esk_group_settings *settings,
@@ -250,9 +250,9 @@ int64_t esk_group_setting(const struct esk_group_settings *settings, struct esk_
                           enum esk_group_setting_id id) {
     struct esk_slice text = esk_group_setting_text(settings, group, id);
     int64_t number;
-    if (text.data == NULL || esk_group_setting_parse(id, text, &number, NULL) != ESK_OK) {
+    if (text.data == nullptr || esk_group_setting_parse(id, text, &number, nullptr) != ESK_OK) {
         enum esk_err err = esk_group_setting_parse(
-            id, esk_slice_text(esk_group_setting_rows[id].preset), &number, NULL);
+            id, esk_slice_text(esk_group_setting_rows[id].preset), &number, nullptr);
         ESK_ASSERT(err == ESK_OK);
     }
     return number;
@@ -261,7 +261,7 @@ int64_t esk_group_setting(const struct esk_group_settings *settings, struct esk_
 enum esk_err esk_group_settings_apply(struct esk_group_settings *settings,
                                       const struct esk_catalogue_group_settings *entry,
                                       struct esk_error *error) {
-    if (esk_id_check(entry->group, "group", NULL) != ESK_OK) {
+    if (esk_id_check(entry->group, "group", nullptr) != ESK_OK) {
         return esk_fail(error, ESK_ERR_CORRUPT, "stored group settings have no valid group name");
     }
     esk_block_release(entry->settings.size == 0 ? esk_map_remove(&settings->groups, entry->group)
@@ -308,7 +308,7 @@ void esk_group_settings_snapshot(const struct esk_group_settings *settings,
 void esk_group_settings_fini(struct esk_group_settings *settings) {
     size_t position = 0;
     void *stored;
-    while (esk_map_next(&settings->groups, &position, NULL, &stored)) {
+    while (esk_map_next(&settings->groups, &position, nullptr, &stored)) {
         esk_block_release(stored);
     }
     esk_map_fini(&settings->groups);

@@ -88,8 +88,8 @@ void esk_group_settings_fini(struct esk_group_settings *settings);
 /* Returns the group's value as a number, or the default if the setting is not set. */
 int64_t esk_group_setting(const struct esk_group_settings *settings, struct esk_slice group,
                           enum esk_group_setting_id id);
-/* Returns the value as text, with NULL data if it is not set. The text is borrowed until the next
- * entry is applied. */
+/* Returns the value as text, with nullptr data if it is not set. The text is borrowed until the
+ * next entry is applied. */
 struct esk_slice esk_group_setting_text(const struct esk_group_settings *settings,
                                         struct esk_slice group, enum esk_group_setting_id id);
 /* Returns the value of the stored line with this name, in the same way. */

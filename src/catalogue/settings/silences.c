@@ -38,7 +38,7 @@ static bool matches(struct esk_slice pattern, const char *name) {
     if (pattern.size == 0) {
         return true;
     }
-    if (name == NULL || name[0] == '\0') {
+    if (name == nullptr || name[0] == '\0') {
         return false;
     }
     if (pattern.data[pattern.size - 1] == '*') {
@@ -97,7 +97,7 @@ enum esk_err esk_silences_apply(struct esk_silences *silences,
     }
     struct esk_catalogue_change copy;
     esk_catalogue_encode(&added.payload, change);
-    enum esk_err err = esk_catalogue_decode(esk_buffer_slice(&added.payload), &copy, NULL);
+    enum esk_err err = esk_catalogue_decode(esk_buffer_slice(&added.payload), &copy, nullptr);
     ESK_ASSERT(err == ESK_OK);
     added.values = copy.silence_set;
     silences->items = esk_realloc(silences->items, (silences->count + 1) * sizeof(added));

@@ -8,8 +8,8 @@
 
 #define ESK_SILENCES_MAX 100
 
-/* What a warning is about. A text that is NULL or empty does not apply. A client needs its address,
- * and its id may be as esk_clients_append_id writes it. */
+/* What a warning is about. A text that is nullptr or empty does not apply. A client needs its
+ * address, and its id may be as esk_clients_append_id writes it. */
 struct esk_problem_objects {
     const char *group, *topic;
     const char *client_id, *user, *address;

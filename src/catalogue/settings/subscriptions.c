@@ -21,7 +21,7 @@ esk_subscription_at(const struct esk_subscriptions *subscriptions, size_t positi
     if (position == subscriptions->count) {
         return (struct esk_catalogue_metrics_subscribed){0};
     }
-    enum esk_err err = esk_catalogue_decode(payload_at(subscriptions, position), &change, NULL);
+    enum esk_err err = esk_catalogue_decode(payload_at(subscriptions, position), &change, nullptr);
     ESK_ASSERT(err == ESK_OK);
     return change.metrics_subscribed;
 }

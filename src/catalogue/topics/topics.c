@@ -38,7 +38,8 @@ void eski_topics_fini(struct esk_catalogue *catalogue) {
         topic_destroy(topic);
     }
     free(catalogue->blocks);
-    if (catalogue->serving != NULL) { /* A failed start frees catalogues that are still zeroed. */
+    if (catalogue->serving !=
+        nullptr) { /* A failed start frees catalogues that are still zeroed. */
         esk_sorted_names_fini(catalogue->serving);
         free(catalogue->serving);
     }
@@ -101,14 +102,14 @@ static enum esk_err apply_defined(struct esk_catalogue *catalogue,
                                   const struct esk_catalogue_topic_defined *defined,
                                   struct esk_topic_cursor *cursor, struct esk_error *error) {
     uint64_t id = defined->topic_id;
-    if (esk_topic_name_check(defined->name, NULL) != ESK_OK) {
+    if (esk_topic_name_check(defined->name, nullptr) != ESK_OK) {
         return fail_inconsistent(error, "the topic name is invalid", id);
     }
-    if (esk_catalogue_find(catalogue, defined->name) != NULL) {
+    if (esk_catalogue_find(catalogue, defined->name) != nullptr) {
         return fail_inconsistent(error, "the topic exists", id);
     }
     enum esk_err err =
-        check_new_groups(catalogue, id, defined->partition_count, cursor != NULL, error);
+        check_new_groups(catalogue, id, defined->partition_count, cursor != nullptr, error);
     if (err != ESK_OK) {
         return err;
     }
@@ -125,7 +126,7 @@ static enum esk_err apply_defined(struct esk_catalogue *catalogue,
         free(topic);
         return err;
     }
-    topic->cursor = cursor != NULL ? cursor : esk_alloc_zeroed(1, sizeof(*cursor));
+    topic->cursor = cursor != nullptr ? cursor : esk_alloc_zeroed(1, sizeof(*cursor));
     esk_topic_cursor_retain(topic->cursor);
     esk_map_put(&catalogue->by_name, topic_name(topic), topic);
     esk_u64_map_put(&catalogue->by_id, id, topic);
@@ -141,7 +142,7 @@ static enum esk_err apply_settings(struct esk_catalogue *catalogue,
                                    const struct esk_catalogue_topic_settings *entry,
                                    struct esk_error *error) {
     struct esk_topic *topic = esk_catalogue_topic(catalogue, entry->topic_id);
-    return topic != NULL
+    return topic != nullptr
                ? replace_settings(catalogue, topic, entry->settings, error)
                : fail_inconsistent(error, "the topic to configure does not exist", entry->topic_id);
 }
@@ -156,7 +157,7 @@ static enum esk_err apply_broker_settings(struct esk_catalogue *catalogue,
     size_t position = 0;
     void *value;
     while (err == ESK_OK && esk_change_sets_topic_defaults(change) &&
-           esk_u64_map_next(&catalogue->by_id, &position, NULL, &value)) {
+           esk_u64_map_next(&catalogue->by_id, &position, nullptr, &value)) {
         resolve_config(value, esk_topic_defaults(settings));
     }
     return err;
@@ -166,7 +167,7 @@ static enum esk_err apply_added(struct esk_catalogue *catalogue,
                                 const struct esk_catalogue_partitions_added *added,
                                 struct esk_error *error) {
     struct esk_topic *topic = esk_catalogue_topic(catalogue, added->topic_id);
-    if (topic == NULL || topic->deleted) {
+    if (topic == nullptr || topic->deleted) {
         return fail_inconsistent(error, "it adds partitions to an unknown topic", added->topic_id);
     }
     struct esk_topic_groups *groups = &topic->groups;
@@ -198,7 +199,7 @@ static enum esk_err apply_identified(struct esk_catalogue *catalogue,
     esk_uuid_text(catalogue->uuid.bytes, catalogue->uuid_text);
     size_t position = 0;
     void *value;
-    while (esk_map_next(&catalogue->by_name, &position, NULL, &value)) {
+    while (esk_map_next(&catalogue->by_name, &position, nullptr, &value)) {
         struct esk_topic *topic = value;
         if (esk_uuid_is_none(topic->uuid.bytes)) {
             give_uuid(catalogue, topic,
@@ -211,7 +212,7 @@ static enum esk_err apply_identified(struct esk_catalogue *catalogue,
 static enum esk_err apply_deleted(struct esk_catalogue *catalogue, uint64_t id,
                                   struct esk_error *error) {
     struct esk_topic *topic = esk_catalogue_topic(catalogue, id);
-    if (topic == NULL || topic->deleted) {
+    if (topic == nullptr || topic->deleted) {
         return fail_inconsistent(error, "the topic to delete does not exist", id);
     }
     eski_mirrors_remove_topic(&catalogue->mirrors, topic);
@@ -232,7 +233,7 @@ static enum esk_err apply_deleted(struct esk_catalogue *catalogue, uint64_t id,
 static enum esk_err apply_gone(struct esk_catalogue *catalogue, uint64_t id,
                                struct esk_error *error) {
     struct esk_topic *topic = esk_catalogue_topic(catalogue, id);
-    if (topic == NULL || !topic->deleted) {
+    if (topic == nullptr || !topic->deleted) {
         return fail_inconsistent(error, "no such deleted topic", id);
     }
     esk_u64_map_remove(&catalogue->by_id, id);
@@ -318,7 +319,7 @@ void esk_topic_serve(struct esk_catalogue *catalogue, struct esk_topic *topic,
 
 struct esk_topic *esk_catalogue_find(const struct esk_catalogue *catalogue, struct esk_slice name) {
     /* Skips hashing overlong names: a request may look up a 32 KiB name once for each partition. */
-    return name.size > ESK_TOPIC_NAME_BYTES_MAX ? NULL : esk_map_get(&catalogue->by_name, name);
+    return name.size > ESK_TOPIC_NAME_BYTES_MAX ? nullptr : esk_map_get(&catalogue->by_name, name);
 }
 
 bool esk_catalogue_was_deleted(const struct esk_catalogue *catalogue, struct esk_slice name) {

@@ -29,7 +29,7 @@ struct esk_catalogue_change eski_topic_entry_upgrade(const struct esk_catalogue 
     if (old->kind == ESK_CATALOGUE_TOPIC_CONFIGURED) {
         const struct esk_catalogue_topic_configured *fields = &old->topic_configured;
         const struct esk_topic *topic = esk_catalogue_topic(catalogue, fields->topic_id);
-        int64_t partitioner = topic != NULL ? topic->config.partitioner : 0;
+        int64_t partitioner = topic != nullptr ? topic->config.partitioner : 0;
         return (struct esk_catalogue_change){
             .kind = ESK_CATALOGUE_TOPIC_SETTINGS,
             .topic_settings = {fields->topic_id, store_fields(fields, partitioner, settings)}};

@@ -16,7 +16,7 @@ int esk_socket_resolve(const char *host, const char *port, struct addrinfo **add
     int result = getaddrinfo(host, port, &hints, addresses);
     /* Minimal systems have no hosts file, but RFC 6761 reserves "localhost" for loopback. */
     bool is_loopback = result != 0 && strcasecmp(host, "localhost") == 0;
-    return is_loopback ? getaddrinfo(NULL, port, &hints, addresses) : result;
+    return is_loopback ? getaddrinfo(nullptr, port, &hints, addresses) : result;
 }
 
 int esk_socket_connect(const struct addrinfo *address, int *fd) {
@@ -42,7 +42,7 @@ int esk_socket_connected(int fd) {
 
 ssize_t esk_socket_receive(int fd, struct esk_tls_client *tls, void *memory, size_t size) {
     ssize_t count;
-    if (tls == NULL) {
+    if (tls == nullptr) {
         do {
             count = recv(fd, memory, size, 0);
         } while (count < 0 && errno == EINTR);

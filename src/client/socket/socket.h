@@ -12,8 +12,8 @@ int esk_socket_resolve(const char *host, const char *port, struct addrinfo **add
  * unless it is -1. After EINPROGRESS, esk_socket_connected gives the result in the same way. */
 int esk_socket_connect(const struct addrinfo *address, int *fd);
 int esk_socket_connected(int fd);
-/* Works like recv(2), through `tls` unless that is NULL, and never fails with EINTR. If TLS fails,
- * errno is EPROTO and tls->failure has the GnuTLS error. */
+/* Works like recv(2), through `tls` unless that is nullptr, and never fails with EINTR. If TLS
+ * fails, errno is EPROTO and tls->failure has the GnuTLS error. */
 ssize_t esk_socket_receive(int fd, struct esk_tls_client *tls, void *memory, size_t size);
 /* Returns for how long no byte has been received, and no sent byte has been acknowledged. Returns
  * UINT64_MAX if the system does not tell. */

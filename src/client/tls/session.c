@@ -27,7 +27,7 @@ static int verify_server(gnutls_session_t gnutls) {
     struct esk_tls_client *tls = gnutls_session_get_ptr(gnutls);
     gnutls_typed_vdata_st host = {.type = GNUTLS_DT_DNS_HOSTNAME,
                                   .data = (unsigned char *)(uintptr_t)tls->checked_name};
-    tls->certificate_status = esk_x509_verify_peer(gnutls, host.data != NULL ? &host : NULL);
+    tls->certificate_status = esk_x509_verify_peer(gnutls, host.data != nullptr ? &host : nullptr);
     return tls->certificate_status == 0 ? 0 : GNUTLS_E_CERTIFICATE_VERIFICATION_ERROR;
 }
 
@@ -66,7 +66,7 @@ int esk_tls_client_create(int fd, const struct esk_tls_client_options *options,
     **tls = (struct esk_tls_client){.gnutls = gnutls,
                                     .fd = fd,
                                     .checked_name =
-                                        options->accepts_any_host ? NULL : options->server_name};
+                                        options->accepts_any_host ? nullptr : options->server_name};
     gnutls_session_set_ptr(gnutls, *tls);
     esk_buffer_init(&(*tls)->output);
     gnutls_transport_set_int(gnutls, fd);
@@ -76,7 +76,7 @@ int esk_tls_client_create(int fd, const struct esk_tls_client_options *options,
 }
 
 void esk_tls_client_destroy(struct esk_tls_client *tls, bool notifies) {
-    if (tls == NULL) {
+    if (tls == nullptr) {
         return;
     }
     if (notifies) {

@@ -26,7 +26,7 @@ struct esk_tls_client {
     int fd;                   /* Borrowed. */
     struct esk_buffer output; /* Encrypted records; empty once all of them are sent. */
     size_t output_sent;
-    const char *checked_name;    /* Borrowed; NULL if any name is accepted. */
+    const char *checked_name;    /* Borrowed; nullptr if any name is accepted. */
     unsigned certificate_status; /* Why the server's certificate was rejected, or 0. */
 };
 
@@ -34,7 +34,8 @@ struct esk_tls_client {
  * and the server name must outlive the session. */
 int esk_tls_client_create(int fd, const struct esk_tls_client_options *options,
                           struct esk_tls_client **tls);
-/* Frees the session, after an attempt to send close_notify if `notifies` is set. Accepts NULL. */
+/* Frees the session, after an attempt to send close_notify if `notifies` is set. Accepts nullptr.
+ */
 void esk_tls_client_destroy(struct esk_tls_client *tls, bool notifies);
 
 /* Continues the handshake; the caller then flushes. Returns GNUTLS_E_SUCCESS, GNUTLS_E_AGAIN while

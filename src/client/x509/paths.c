@@ -35,7 +35,7 @@ static bool is_valid(struct search *search, unsigned length) {
     bool has_verdict =
         gnutls_x509_trust_list_add_cas(only, &search->authority, 1, 0) == 1 &&
         gnutls_x509_trust_list_verify_crt2(only, search->path, length, search->demand,
-                                           search->demand != NULL, FLAGS, &status, NULL) == 0;
+                                           search->demand != nullptr, FLAGS, &status, nullptr) == 0;
     gnutls_x509_trust_list_deinit(only, 0);
     return has_verdict && status == 0;
 }
@@ -70,7 +70,7 @@ static bool may_have_issued_any(const struct search *search) {
 static bool reaches_an_authority(struct search *search, gnutls_session_t session) {
     void *credentials;
     gnutls_x509_trust_list_t trusted;
-    gnutls_x509_trust_list_iter_t iterator = NULL;
+    gnutls_x509_trust_list_iter_t iterator = nullptr;
     bool is_found = false;
     if (gnutls_credentials_get(session, GNUTLS_CRD_CERTIFICATE, &credentials) < 0) {
         return false;
@@ -87,11 +87,11 @@ static bool reaches_an_authority(struct search *search, gnutls_session_t session
 
 unsigned esk_x509_verify_peer(gnutls_session_t session, gnutls_typed_vdata_st *demand) {
     unsigned status = 0, count = 0;
-    if (gnutls_certificate_verify_peers(session, demand, demand != NULL, &status) < 0) {
+    if (gnutls_certificate_verify_peers(session, demand, demand != nullptr, &status) < 0) {
         return GNUTLS_CERT_INVALID;
     }
     const gnutls_datum_t *chain = gnutls_certificate_get_peers(session, &count);
-    if (status == 0 || (status & ~(unsigned)PATH_FAULTS) != 0 || chain == NULL ||
+    if (status == 0 || (status & ~(unsigned)PATH_FAULTS) != 0 || chain == nullptr ||
         count > PRESENTED_MAX) {
         return status;
     }

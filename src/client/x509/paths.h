@@ -9,5 +9,5 @@
 
 /* Returns 0 if some path is valid, and otherwise the gnutls_certificate_status_t flags of the path
  * that GnuTLS chose. `demand` is the host name or the purpose that the certificate must have, or
- * NULL. Call it from the session's verify function. It does no I/O, and its work is bounded. */
+ * nullptr. Call it from the session's verify function. It does no I/O, and its work is bounded. */
 unsigned esk_x509_verify_peer(gnutls_session_t session, gnutls_typed_vdata_st *demand);

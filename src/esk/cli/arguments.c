@@ -42,7 +42,7 @@ const struct esk_tool_command *esk_command_find(const char *first, const char *s
             return command;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* --- Parsing one option --- */
@@ -53,7 +53,7 @@ static const struct esk_tool_option *option_at(const struct esk_tool_command *co
         return &esk_tool_globals[index];
     }
     index -= ESK_TOOL_GLOBAL_COUNT;
-    return command && index < command->option_count ? &command->options[index] : NULL;
+    return command && index < command->option_count ? &command->options[index] : nullptr;
 }
 
 const struct esk_tool_value *esk_arguments_value(const struct esk_arguments *arguments,
@@ -65,7 +65,7 @@ const struct esk_tool_value *esk_arguments_value(const struct esk_arguments *arg
         }
     }
     ESK_ASSERT(option); /* Fails if `name` is not in the option table. */
-    return NULL;
+    return nullptr;
 }
 
 static const char *wrong_value(const struct esk_tool_option *option, const char *text,
@@ -81,12 +81,12 @@ static const char *wrong_value(const struct esk_tool_option *option, const char 
                        ? "not a size (bytes, or such as 64k, 10MB, 1.5GiB)"
                        : "not a duration (a whole number of seconds, or one with ms, s, m, h or d)";
         }
-        return *number < option->min ? "too small" : *number > option->max ? "too large" : NULL;
+        return *number < option->min ? "too small" : *number > option->max ? "too large" : nullptr;
     case ESK_TOOL_CHOICE:
         for (uint64_t i = 0; option->choices[i]; i++) {
             if (strcmp(text, option->choices[i]) == 0) {
                 *number = i;
-                return NULL;
+                return nullptr;
             }
         }
         return "unknown";
@@ -94,7 +94,7 @@ static const char *wrong_value(const struct esk_tool_option *option, const char 
     case ESK_TOOL_FLAG:
         break;
     }
-    return NULL;
+    return nullptr;
 }
 
 static enum esk_err set_value(struct esk_tool_value *value, const struct esk_tool_option *option,
@@ -123,7 +123,7 @@ static const struct esk_tool_option *find_option(const struct esk_tool_command *
             return option;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static const struct esk_tool_option *find_letter(const struct esk_tool_command *command,
@@ -134,14 +134,14 @@ static const struct esk_tool_option *find_letter(const struct esk_tool_command *
             return option;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 bool esk_command_has_option(const struct esk_tool_command *command, struct esk_slice given) {
     const char *text = (const char *)given.data;
     unsigned index;
     return (text[1] == '-' ? find_option(command, text, given.size, &index)
-                           : find_letter(command, text[1], &index)) != NULL;
+                           : find_letter(command, text[1], &index)) != nullptr;
 }
 
 size_t esk_command_valued_option_size(const struct esk_tool_command *command, const char *word) {
@@ -164,9 +164,9 @@ size_t esk_command_valued_option_size(const struct esk_tool_command *command, co
 static enum esk_err unknown_option(const struct esk_tool_command *command, const char *given,
                                    size_t size, struct esk_error *error) {
     const struct esk_tool_option *option;
-    const char *nearest = NULL;
+    const char *nearest = nullptr;
     unsigned best = ESK_EDIT_DISTANCE_MAX + 1;
-    const char *name = command ? command->name : NULL;
+    const char *name = command ? command->name : nullptr;
     size_t dashes = strspn(given, "-");
     dashes = ESK_MIN(dashes, size);
     size_t letters = size - dashes;
@@ -225,7 +225,7 @@ static bool is_option(const char *text) {
 
 /* Finds the command, whose words are the first arguments that are neither options nor values of
  * global options; a -- may precede them. Stores their argv indexes in `words` (0 if absent).
- * Returns the first word if the words name no command, and otherwise NULL. */
+ * Returns the first word if the words name no command, and otherwise nullptr. */
 static const char *find_command(struct esk_arguments *arguments, int argc, char *const *argv,
                                 int words[2]) {
     unsigned found = 0;
@@ -233,7 +233,7 @@ static const char *find_command(struct esk_arguments *arguments, int argc, char 
         if (!is_option(argv[i])) {
             words[found++] = i;
             const struct esk_tool_command *command =
-                esk_command_find(argv[i], i + 1 < argc ? argv[i + 1] : NULL);
+                esk_command_find(argv[i], i + 1 < argc ? argv[i + 1] : nullptr);
             if (found == 1 && command && !strchr(command->name, ' ')) {
                 break;
             }
@@ -241,13 +241,14 @@ static const char *find_command(struct esk_arguments *arguments, int argc, char 
         }
         unsigned index;
         const struct esk_tool_option *option =
-            argv[i][1] == '-' ? find_option(NULL, argv[i], strlen(argv[i]), &index) : NULL;
+            argv[i][1] == '-' ? find_option(nullptr, argv[i], strlen(argv[i]), &index) : nullptr;
         i += option && option->type != ESK_TOOL_FLAG;
     }
     if (found) {
-        arguments->command = esk_command_find(argv[words[0]], found == 2 ? argv[words[1]] : NULL);
+        arguments->command =
+            esk_command_find(argv[words[0]], found == 2 ? argv[words[1]] : nullptr);
     }
-    const char *first = found && !arguments->command ? argv[words[0]] : NULL;
+    const char *first = found && !arguments->command ? argv[words[0]] : nullptr;
     if (!arguments->command) {
         words[0] = words[1] = 0;
     }

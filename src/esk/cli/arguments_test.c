@@ -24,7 +24,7 @@ static enum esk_err parse(const char *const *words) {
     error.text[0] = '\0';
     return esk_arguments_parse(&arguments, argc, argv, &error);
 }
-#define PARSE(...) parse((const char *const[]){__VA_ARGS__, NULL})
+#define PARSE(...) parse((const char *const[]){__VA_ARGS__, nullptr})
 
 static void assert_refused(enum esk_err err, const char *text) {
     assert_int_equal(err, ESK_ERR_INVALID);
@@ -154,7 +154,7 @@ static void help_names_every_command_and_option(void **state) {
         for (unsigned k = 0; k < command->option_count; k++) {
             assert_non_null(strstr((char *)text.data, command->options[k].name));
         }
-        for (char *line = strtok((char *)text.data, "\n"); line; line = strtok(NULL, "\n")) {
+        for (char *line = strtok((char *)text.data, "\n"); line; line = strtok(nullptr, "\n")) {
             assert_true(strlen(line) <= 100);
         }
     }
@@ -169,7 +169,7 @@ static const char *settings(const char *const *texts, uint32_t count) {
     bool ok = esk_topic_settings_write(&writer, texts, count, &error) == ESK_OK;
     snprintf(made, sizeof(made), "%.*s", (int)buffer.size, (const char *)buffer.data);
     esk_buffer_fini(&buffer);
-    return ok ? made : NULL;
+    return ok ? made : nullptr;
 }
 
 static void settings_become_json(void **state) {
@@ -209,5 +209,5 @@ int main(void) {
         cmocka_unit_test(help_names_every_command_and_option),
         cmocka_unit_test(settings_become_json),
     };
-    return cmocka_run_group_tests(tests, NULL, teardown);
+    return cmocka_run_group_tests(tests, nullptr, teardown);
 }

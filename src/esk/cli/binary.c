@@ -27,21 +27,21 @@ static char *rotate(char *list, size_t count) {
     return list;
 }
 
-/* Returns the token of the login's session, which is opened over HTTP, or NULL. */
+/* Returns the token of the login's session, which is opened over HTTP, or nullptr. */
 static const char *session_token(const struct esk_session *session) {
     const char *user = session->settings.binary_identity.login;
     struct esk_http_client client;
     struct esk_error error;
     if (!user || !session->client.server->login ||
         strcmp(user, session->settings.identity.login) != 0) {
-        return NULL;
+        return nullptr;
     }
     esk_http_client_init(&client, session->client.server, session->client.timeout_ms);
     if (esk_http_login_open(&client, &error) != ESK_OK) {
         (void)esk_print_error(ESK_EXIT_FAILED, "%s", error.text);
     }
     esk_http_client_fini(&client);
-    return *session->login.token ? session->login.token : NULL;
+    return *session->login.token ? session->login.token : nullptr;
 }
 
 void esk_binary_init(struct esk_binary *binary, const struct esk_session *session) {

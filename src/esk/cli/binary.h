@@ -21,7 +21,7 @@ void esk_binary_fini(struct esk_binary *binary);
 /* Prints an error and returns ESK_EXIT_USAGE if --gzip is given without --binary. */
 int esk_binary_check(const struct esk_arguments *arguments);
 
-/* Connects an ES01 client. On failure, prints the error and returns NULL. */
+/* Connects an ES01 client. On failure, prints the error and returns nullptr. */
 struct esk_client *esk_binary_open(const struct esk_session *session);
 
 /* Prints a libesker error and returns ESK_EXIT_FAILED. */

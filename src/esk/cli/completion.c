@@ -22,10 +22,10 @@ static bool is_argument(const struct esk_tool_command *command, uint32_t number,
            strncasecmp(word, name, strlen(name)) == 0;
 }
 
-/* Returns the last value given for the argument or option `name`, or NULL. */
+/* Returns the last value given for the argument or option `name`, or nullptr. */
 static const char *given_as(const struct esk_arguments *arguments, const char *name) {
     const struct esk_tool_command *command = arguments->command;
-    const char *found = NULL;
+    const char *found = nullptr;
     for (uint32_t i = 0; i < command->option_count; i++) {
         if (strcmp(command->options[i].name, name) == 0) {
             found = esk_arguments_text(arguments, name);

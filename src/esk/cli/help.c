@@ -70,7 +70,7 @@ static void append_option(struct esk_buffer *out, const struct esk_tool_option *
     }
     const struct esk_help_description meaning = {option->help, option->min_text, option->max_text,
                                                  option->default_meaning,
-                                                 option->repeats ? "(may be repeated)" : NULL};
+                                                 option->repeats ? "(may be repeated)" : nullptr};
     esk_help_description(out, line, indent_for(OPTION_COLUMN), width(), &meaning);
 }
 
@@ -109,7 +109,7 @@ bool esk_help_group(const char *word, struct esk_buffer *out) {
 void esk_help_all(struct esk_buffer *out) {
     append_paragraphs(out, INTRODUCTION);
     for (unsigned i = 0; i < ESK_TOOL_COMMAND_COUNT; i++) {
-        if (esk_tool_commands[i].heading != NULL) {
+        if (esk_tool_commands[i].heading != nullptr) {
             esk_buffer_format(out, "\n%s:\n", esk_tool_commands[i].heading);
         }
         append_summary(out, &esk_tool_commands[i]);
@@ -144,11 +144,12 @@ static void append_first_words(struct esk_buffer *out) {
 }
 
 void esk_help_short(const struct esk_tool_command *command, struct esk_buffer *out) {
-    static const char *const first_steps[] = {
-        "esk topic create orders", "echo hello | esk produce orders", "esk consume orders", NULL};
-    const char *const *examples = command != NULL ? command->examples : first_steps;
+    static const char *const first_steps[] = {"esk topic create orders",
+                                              "echo hello | esk produce orders",
+                                              "esk consume orders", nullptr};
+    const char *const *examples = command != nullptr ? command->examples : first_steps;
     struct esk_buffer names = {0};
-    if (command == NULL) {
+    if (command == nullptr) {
         append_paragraphs(out, INTRODUCTION);
         esk_buffer_append_text(&names, "\nCommands:");
         append_first_words(&names);
@@ -163,11 +164,11 @@ void esk_help_short(const struct esk_tool_command *command, struct esk_buffer *o
     append_paragraphs(out, (const char *)names.data);
     esk_buffer_fini(&names);
     esk_buffer_append_text(out, "\nExamples:\n");
-    for (unsigned i = 0; i < SHORT_EXAMPLES_MAX && examples[i] != NULL; i++) {
+    for (unsigned i = 0; i < SHORT_EXAMPLES_MAX && examples[i] != nullptr; i++) {
         append_example(out, examples[i]);
     }
     append_paragraphs(out,
-                      command != NULL
+                      command != nullptr
                           ? "\n--help explains the command and all its options."
                           : "\n--server URL selects the broker, and esk status shows its health. "
                             "esk help COMMAND explains a command, and esk --help lists them all.");

@@ -21,7 +21,7 @@ void esk_exit_by_signal(int number) {
     sigemptyset(&set);
     sigaddset(&set, number);
     (void)signal(number, SIG_DFL);
-    (void)sigprocmask(SIG_UNBLOCK, &set, NULL);
+    (void)sigprocmask(SIG_UNBLOCK, &set, nullptr);
     (void)raise(number);
     _exit(128 + number);
 }
@@ -46,9 +46,9 @@ void esk_interrupt_begin(void) {
     struct sigaction action = {.sa_handler = handle};
     struct sigaction before;
     for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++) {
-        if (sigaction(numbers[i], NULL, &before) == 0 &&
+        if (sigaction(numbers[i], nullptr, &before) == 0 &&
             (before.sa_handler != SIG_IGN || numbers[i] == SIGALRM)) {
-            (void)sigaction(numbers[i], &action, NULL);
+            (void)sigaction(numbers[i], &action, nullptr);
         }
     }
 }
@@ -69,10 +69,10 @@ int esk_interrupt_poll(struct pollfd *pollers, size_t count, int timeout_ms) {
     int ready = -1;
     int number = EINTR;
     if (!came) {
-        ready = ppoll(pollers, (nfds_t)count, timeout_ms < 0 ? NULL : &timeout, &before);
+        ready = ppoll(pollers, (nfds_t)count, timeout_ms < 0 ? nullptr : &timeout, &before);
         number = errno;
     }
-    (void)sigprocmask(SIG_SETMASK, &before, NULL);
+    (void)sigprocmask(SIG_SETMASK, &before, nullptr);
     errno = number;
     return ready;
 }

@@ -6,28 +6,28 @@
 #include <stdlib.h>
 
 struct step {
-    struct esk_slice name; /* name.data is NULL for an array index. */
+    struct esk_slice name; /* name.data is nullptr for an array index. */
     uint64_t index;
 };
 
-/* Parses the first step of a path and returns the rest, or NULL if the step is invalid. */
+/* Parses the first step of a path and returns the rest, or nullptr if the step is invalid. */
 static const char *read_step(const char *at, struct step *step) {
     *step = (struct step){0};
     at += at[0] == '.' && at[1] == '[';
     if (at[0] == '[') {
         size_t digits = strspn(at + 1, "0123456789");
-        step->index = strtoull(at + 1, NULL, 10);
-        return digits && at[1 + digits] == ']' ? at + digits + 2 : NULL;
+        step->index = strtoull(at + 1, nullptr, 10);
+        return digits && at[1 + digits] == ']' ? at + digits + 2 : nullptr;
     }
     if (at[0] != '.') {
-        return NULL;
+        return nullptr;
     }
     if (at[1] == '"') {
         step->name = esk_slice(at + 2, strcspn(at + 2, "\""));
-        return at[2 + step->name.size] ? at + 3 + step->name.size : NULL;
+        return at[2 + step->name.size] ? at + 3 + step->name.size : nullptr;
     }
     step->name = esk_slice(at + 1, strcspn(at + 1, ".["));
-    return step->name.size ? at + 1 + step->name.size : NULL;
+    return step->name.size ? at + 1 + step->name.size : nullptr;
 }
 
 bool esk_json_path_is_valid(const char *path) {
@@ -35,14 +35,14 @@ bool esk_json_path_is_valid(const char *path) {
     do {
         path = read_step(path, &step);
     } while (path && *path);
-    return path != NULL;
+    return path != nullptr;
 }
 
 /* Replaces *value and its source text with those of the field or element that `step` selects.
  * Returns false if there is none. */
 static bool descend(const struct step *step, struct esk_json_value *value,
                     struct esk_slice *source) {
-    bool is_field = step->name.data != NULL;
+    bool is_field = step->name.data != nullptr;
     if (value->type != (is_field ? ESK_JSON_OBJECT : ESK_JSON_ARRAY)) {
         return false;
     }

@@ -151,7 +151,7 @@ static enum esk_lines_state hand_out_line(struct esk_lines *lines, struct esk_sl
     size_t left = buffer->size - lines->scanned;
     const uint8_t *end = left && !lines->gives_pieces && !lines->gives_files
                              ? memchr(buffer->data + lines->scanned, '\n', left)
-                             : NULL;
+                             : nullptr;
     if (!end && !((lines->fd_ended || lines->gives_pieces) && buffer->size > lines->begin)) {
         lines->scanned = buffer->size;
         return ESK_LINES_WAIT;
@@ -159,10 +159,10 @@ static enum esk_lines_state hand_out_line(struct esk_lines *lines, struct esk_sl
     size_t stop = end ? (size_t)(end - buffer->data) : buffer->size;
     *line = esk_slice(buffer->data + lines->begin, stop - lines->begin);
     if (lines->number == 0 && !lines->keeps_bytes &&
-        detect_format(lines, *line, end != NULL, error) != ESK_OK) {
+        detect_format(lines, *line, end != nullptr, error) != ESK_OK) {
         return ESK_LINES_FAILED;
     }
-    if (lines->number == 0 && lines->inspect_start != NULL) {
+    if (lines->number == 0 && lines->inspect_start != nullptr) {
         const struct esk_slice start = esk_slice(line->data, buffer->size - lines->begin);
         enum esk_err err =
             lines->inspect_start(esk_lines_name(lines), start, lines->fd_ended, error);
@@ -170,9 +170,9 @@ static enum esk_lines_state hand_out_line(struct esk_lines *lines, struct esk_sl
             return err == ESK_ERR_AGAIN ? ESK_LINES_WAIT : ESK_LINES_FAILED;
         }
     }
-    lines->position += line->size + (end != NULL);
-    lines->begin = lines->scanned = stop + (end != NULL);
-    if (lines->is_text && !clean_line(line, end != NULL)) {
+    lines->position += line->size + (end != nullptr);
+    lines->begin = lines->scanned = stop + (end != nullptr);
+    if (lines->is_text && !clean_line(line, end != nullptr)) {
         return ESK_LINES_WAIT;
     }
     lines->number++;

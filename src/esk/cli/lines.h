@@ -23,8 +23,8 @@ struct esk_lines {
     /* With keeps_bytes, each "line" is the result of one read, with any line feeds. */
     bool gives_pieces;
     bool gives_files; /* With keeps_bytes, each "line" is a whole file. */
-    /* Sees the beginning of each file before its first line is returned, and may be NULL. Returns
-     * ESK_ERR_AGAIN to see more, unless is_whole is set. Another error ends the reading. */
+    /* Sees the beginning of each file before its first line is returned, and may be nullptr.
+     * Returns ESK_ERR_AGAIN to see more, unless is_whole is set. Another error ends the reading. */
     enum esk_err (*inspect_start)(const char *name, struct esk_slice start, bool is_whole,
                                   struct esk_error *error);
     bool offers_raw; /* Error messages may suggest --raw. Set it before the first read. */

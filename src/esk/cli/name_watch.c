@@ -23,10 +23,10 @@ static bool has_first_address(struct esk_name_watch *watch, const struct addrinf
     if (watch->first.ss_family == AF_UNSPEC) {
         memcpy(&watch->first, found->ai_addr, found->ai_addrlen);
     }
-    while (found != NULL && memcmp(&watch->first, found->ai_addr, found->ai_addrlen) != 0) {
+    while (found != nullptr && memcmp(&watch->first, found->ai_addr, found->ai_addrlen) != 0) {
         found = found->ai_next;
     }
-    return found != NULL;
+    return found != nullptr;
 }
 
 bool esk_name_watch_has_ended(struct esk_name_watch *watch) {
@@ -37,8 +37,8 @@ bool esk_name_watch_has_ended(struct esk_name_watch *watch) {
     const struct addrinfo hints = {.ai_family = watch->first.ss_family, .ai_socktype = SOCK_STREAM};
     const char *last_dot = strrchr(watch->host, '.');
     char *name = esk_text_format("%s%s", watch->host, last_dot && !last_dot[1] ? "" : ".");
-    struct addrinfo *found = NULL;
-    int result = getaddrinfo(name, NULL, &hints, &found);
+    struct addrinfo *found = nullptr;
+    int result = getaddrinfo(name, nullptr, &hints, &found);
     bool has_ended =
         result == 0 ? !has_first_address(watch, found) : result == EAI_NONAME && is_nxdomain(name);
     if (result == 0) {

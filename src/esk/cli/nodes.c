@@ -25,7 +25,7 @@ struct esk_node_label esk_json_node_label(const struct esk_json_value *node) {
 }
 
 static const struct esk_node_names *names_of(struct esk_session *session) {
-    if (session->node_names != NULL) {
+    if (session->node_names != nullptr) {
         return session->node_names;
     }
     struct esk_node_names *names = session->node_names = esk_alloc_zeroed(1, sizeof(*names));
@@ -34,7 +34,7 @@ static const struct esk_node_names *names_of(struct esk_session *session) {
     struct esk_json_value root, node;
     struct esk_error error;
     esk_http_client_init(&client, session->client.server, session->client.timeout_ms);
-    if (esk_http_client_send(&client, "GET", "/cluster", esk_slice(NULL, 0), &error) == ESK_OK &&
+    if (esk_http_client_send(&client, "GET", "/cluster", esk_slice(nullptr, 0), &error) == ESK_OK &&
         esk_http_client_receive(&client, 0, &error) == ESK_OK &&
         esk_json_document_parse(document, esk_buffer_slice(&client.answer.body), &root, &error) ==
             ESK_OK) {
@@ -56,7 +56,7 @@ struct esk_node_label esk_session_node_label(struct esk_session *session, uint64
             return names->labels[i];
         }
     }
-    return esk_node_label((uint32_t)node, NULL);
+    return esk_node_label((uint32_t)node, nullptr);
 }
 
 void esk_session_note_missed_nodes(struct esk_session *session, const struct esk_json_value *root,

@@ -23,7 +23,7 @@ const char *const esk_profile_setting_names[ESK_PROFILE_SETTING_COUNT] = {
 };
 
 struct section {
-    const char *name; /* NULL if the file has no such section. */
+    const char *name; /* nullptr if the file has no such section. */
     const char *values[ESK_PROFILE_SETTING_COUNT];
     unsigned lines[ESK_PROFILE_SETTING_COUNT]; /* The line that set each value; 0 if unset. */
 };
@@ -35,7 +35,7 @@ struct parser {
     struct section exact;
     struct section alike; /* A section whose name differs only in case. */
     struct section other; /* Any other section, which is validated and discarded. */
-    struct section *here; /* The current section; NULL before the first. */
+    struct section *here; /* The current section; nullptr before the first. */
     struct esk_error *error;
 };
 
@@ -61,18 +61,18 @@ static bool is_one_of(const char *text, const char *const *words) {
     while (*words && strcasecmp(text, *words) != 0) {
         words++;
     }
-    return *words != NULL;
+    return *words != nullptr;
 }
 
-/* Validates a value. Sets *value to NULL if it is equivalent to an unset value. */
+/* Validates a value. Sets *value to nullptr if it is equivalent to an unset value. */
 static enum esk_err check_value(const struct parser *parser, enum esk_profile_setting setting,
                                 const char **value) {
-    static const char *const yes[] = {"true", "yes", "on", "1", NULL};
-    static const char *const no[] = {"false", "no", "off", "0", NULL};
+    static const char *const yes[] = {"true", "yes", "on", "1", nullptr};
+    static const char *const no[] = {"false", "no", "off", "0", nullptr};
     struct esk_http_servers servers;
     uint64_t timeout_ms;
     if (!**value) {
-        *value = NULL;
+        *value = nullptr;
         return setting <= ESK_SETTING_BINARY_SERVER
                    ? refuse_line(parser, esk_profile_setting_names[setting], " has no value")
                    : ESK_OK;
@@ -99,7 +99,7 @@ static enum esk_err check_value(const struct parser *parser, enum esk_profile_se
         if (!is_one_of(*value, yes) && !is_one_of(*value, no)) {
             return refuse_line(parser, "insecure: expected true or false, not ", *value);
         }
-        *value = is_one_of(*value, yes) ? "true" : NULL;
+        *value = is_one_of(*value, yes) ? "true" : nullptr;
         return ESK_OK;
     case ESK_SETTING_TIMEOUT:
         return esk_timeout_read(*value, &timeout_ms)
@@ -134,7 +134,7 @@ static enum esk_err unquote(const struct parser *parser, char **value) {
         return ESK_OK;
     }
     char *end = strchr(text + 1, quote);
-    const char *behind = end ? trim(end + 1) : NULL;
+    const char *behind = end ? trim(end + 1) : nullptr;
     if (!end || (*behind && *behind != '#' && *behind != ';')) {
         return refuse_line(
             parser, end ? "unexpected text after the closing quote" : "a closing quote is missing",
@@ -185,7 +185,7 @@ static enum esk_err read_pair(struct parser *parser, const char *name, char *val
 
 static enum esk_err begin_section(struct parser *parser, char *text) {
     char *end = strchr(text, ']');
-    const char *behind = end ? trim(end + 1) : NULL;
+    const char *behind = end ? trim(end + 1) : nullptr;
     if (!end || (*behind && *behind != '#' && *behind != ';')) {
         return refuse_line(parser, end ? "unexpected text after the ]" : "the closing ] is missing",
                            "");
@@ -211,7 +211,7 @@ static enum esk_err begin_section(struct parser *parser, char *text) {
 static enum esk_err read_lines(struct parser *parser, char *text) {
     enum esk_err err = ESK_OK;
     struct esk_text_lines lines = {.rest = text, .comments = "#;", .blanks = ESK_BLANKS_NO_BREAK};
-    for (char *line; err == ESK_OK && (line = esk_text_lines_next(&lines)) != NULL;) {
+    for (char *line; err == ESK_OK && (line = esk_text_lines_next(&lines)) != nullptr;) {
         parser->line = lines.number;
         err = *line == '[' ? begin_section(parser, line)
                            : read_pair(parser, line, esk_text_lines_value(&lines, line));
@@ -223,7 +223,7 @@ static enum esk_err read_lines(struct parser *parser, char *text) {
 
 static enum esk_err check_text(struct parser *parser, struct esk_slice text) {
     const char *foreign = esk_text_foreign_encoding(text);
-    const uint8_t *zero = text.size ? memchr(text.data, 0, text.size) : NULL;
+    const uint8_t *zero = text.size ? memchr(text.data, 0, text.size) : nullptr;
     parser->line = 1;
     if (foreign) {
         return refuse_line(parser, foreign, " is not taken; " ESK_TEXT_SAVE_AS);
@@ -234,7 +234,7 @@ static enum esk_err check_text(struct parser *parser, struct esk_slice text) {
     return zero ? refuse_line(parser, "it has a zero byte, so it is not a text file", "") : ESK_OK;
 }
 
-/* Returns the file's contents, NUL-terminated and owned. Returns NULL if an optional file is
+/* Returns the file's contents, NUL-terminated and owned. Returns nullptr if an optional file is
  * missing, or on an error, which is stored in *err. */
 static char *read_file(const struct parser *parser, bool must_exist, size_t *size,
                        enum esk_err *err) {
@@ -244,7 +244,7 @@ static char *read_file(const struct parser *parser, bool must_exist, size_t *siz
             *err = esk_fail_errno(parser->error, ESK_ERR_INVALID, errno, "profiles in %s",
                                   parser->path);
         }
-        return NULL;
+        return nullptr;
     }
     char *text = esk_alloc_uninitialized(FILE_BYTES_MAX + 1);
     *size = fread(text, 1, FILE_BYTES_MAX + 1, file);
@@ -254,7 +254,7 @@ static char *read_file(const struct parser *parser, bool must_exist, size_t *siz
         *err =
             esk_fail_errno(parser->error, ESK_ERR_INVALID, number, "profiles in %s", parser->path);
         free(text);
-        return NULL;
+        return nullptr;
     }
     text[*size] = '\0';
     return text;
@@ -266,7 +266,7 @@ enum esk_err esk_profile_read(struct esk_profile *profile, const char *path, boo
     enum esk_err err = ESK_OK;
     size_t size = 0;
     memset(profile, 0, sizeof(*profile));
-    profile->text = path ? read_file(&parser, must_exist, &size, &err) : NULL;
+    profile->text = path ? read_file(&parser, must_exist, &size, &err) : nullptr;
     if (!profile->text) {
         return err;
     }
@@ -277,7 +277,7 @@ enum esk_err esk_profile_read(struct esk_profile *profile, const char *path, boo
     }
     const struct section *found = parser.exact.name ? &parser.exact : &parser.alike;
     memcpy(profile->values, found->values, sizeof(profile->values));
-    profile->is_found = found->name != NULL;
+    profile->is_found = found->name != nullptr;
     return err;
 }
 

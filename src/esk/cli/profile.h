@@ -32,14 +32,14 @@ enum esk_profile_setting {
 extern const char *const esk_profile_setting_names[ESK_PROFILE_SETTING_COUNT];
 
 struct esk_profile {
-    const char *values[ESK_PROFILE_SETTING_COUNT]; /* Validated values; NULL if absent. */
+    const char *values[ESK_PROFILE_SETTING_COUNT]; /* Validated values; nullptr if absent. */
     bool is_found;
     char *text; /* The owned buffer that `values` point into. */
 };
 
-/* Reads the named section, ignoring case if that is unambiguous. Finds nothing if `path` is NULL,
- * or if the file is missing and must_exist is false. On ESK_ERR_INVALID the message names the file
- * and, if applicable, the line. Call esk_profile_fini even after a failure. */
+/* Reads the named section, ignoring case if that is unambiguous. Finds nothing if `path` is
+ * nullptr, or if the file is missing and must_exist is false. On ESK_ERR_INVALID the message names
+ * the file and, if applicable, the line. Call esk_profile_fini even after a failure. */
 enum esk_err esk_profile_read(struct esk_profile *profile, const char *path, bool must_exist,
                               const char *section, struct esk_error *error);
 void esk_profile_fini(struct esk_profile *profile);

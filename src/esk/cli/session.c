@@ -15,7 +15,7 @@
 
 int esk_print_error(int code, const char *format, ...) {
     struct esk_buffer line;
-    char *text = NULL;
+    char *text = nullptr;
     va_list arguments;
     va_start(arguments, format);
     int size = vasprintf(&text, format, arguments);
@@ -62,7 +62,7 @@ struct esk_slice esk_json_field_text(const struct esk_json_value *object, const 
     if (esk_json_find(object, key, &value) && value.type == ESK_JSON_STRING) {
         return value.string;
     }
-    return esk_slice(NULL, 0);
+    return esk_slice(nullptr, 0);
 }
 
 struct esk_json_iterator esk_json_field_elements(const struct esk_json_value *object,
@@ -104,7 +104,7 @@ int esk_session_read(struct esk_session *session, const struct esk_http_answer *
                         "so records and changes may be missing; esk status shows why");
     }
     if (answer->status / 100 != 2) {
-        struct esk_slice text = esk_slice(NULL, 0);
+        struct esk_slice text = esk_slice(nullptr, 0);
         if (is_object) {
             text = esk_json_field_text(root, "error");
         }
@@ -151,7 +151,8 @@ bool esk_session_try_get(struct esk_session *session, const char *path,
     const struct esk_http_answer *answer = &session->client.answer;
     struct esk_error error;
     bool was_sent;
-    return esk_session_try(session, "GET", path, esk_slice(NULL, 0), &was_sent, &error) == ESK_OK &&
+    return esk_session_try(session, "GET", path, esk_slice(nullptr, 0), &was_sent, &error) ==
+               ESK_OK &&
            answer->status == 200 &&
            esk_json_document_parse(session->document, esk_buffer_slice(&answer->body), root,
                                    &error) == ESK_OK;
@@ -278,7 +279,7 @@ static bool ignores_secrets(struct esk_session *session) {
 int esk_check_key_option(struct esk_session *session, const char *purpose) {
     static const char prefix[] = "esk_";
     const char *key = esk_arguments_text(session->arguments, "key");
-    if (key == NULL || *key == '\0' || strncmp(key, prefix, strlen(prefix)) == 0 ||
+    if (key == nullptr || *key == '\0' || strncmp(key, prefix, strlen(prefix)) == 0 ||
         (may_be_chosen_secret(key) && !ignores_secrets(session))) {
         return ESK_EXIT_DONE;
     }

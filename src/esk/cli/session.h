@@ -34,7 +34,8 @@ struct esk_session {
     /* The last call got no response, or a response that asks for a later retry. */
     bool is_unreachable;
     bool is_unconfirmed; /* No leader has confirmed some response, and the user has been told. */
-    struct esk_node_names *node_names; /* See nodes.h; NULL until it is needed. One allocation. */
+    struct esk_node_names
+        *node_names; /* See nodes.h; nullptr until it is needed. One allocation. */
 };
 
 /* Returns a hint to append to an error about a missing or wrong API key. */
@@ -62,7 +63,7 @@ int esk_session_print_error(const struct esk_session *session, enum esk_err err,
 /* Sends a request and receives the response, whatever its status, into session->client.answer. */
 int esk_session_exchange(struct esk_session *session, const char *method, const char *path,
                          struct esk_slice body);
-/* Sends a request and parses the JSON response. body.data is NULL for no body. For a 2xx status,
+/* Sends a request and parses the JSON response. body.data is nullptr for no body. For a 2xx status,
  * returns ESK_EXIT_DONE and sets *root, which is valid until the next call. Otherwise prints an
  * error with the broker's message. */
 int esk_session_call(struct esk_session *session, const char *method, const char *path,
@@ -75,7 +76,7 @@ int esk_session_read(struct esk_session *session, const struct esk_http_answer *
 void esk_session_print_warning(const struct esk_session *session);
 static inline int esk_session_get(struct esk_session *session, const char *path,
                                   struct esk_json_value *root) {
-    return esk_session_call(session, "GET", path, esk_slice(NULL, 0), root);
+    return esk_session_call(session, "GET", path, esk_slice(nullptr, 0), root);
 }
 
 /* Writes session->out to stdout, escaping control characters on a terminal. Returns ESK_EXIT_FAILED

@@ -23,14 +23,14 @@ enum source_kind { OPTIONS, ENVIRONMENT, PROFILE };
 
 struct source {
     enum source_kind kind;
-    const char *values[ESK_PROFILE_SETTING_COUNT]; /* NULL if unset */
+    const char *values[ESK_PROFILE_SETTING_COUNT]; /* nullptr if unset */
 };
 
 struct choice {
     struct source sources[SOURCES]; /* highest precedence first */
     const char *server;
     const struct source *server_source;
-    const char *binary_server; /* NULL to use the host of `server`. */
+    const char *binary_server; /* nullptr to use the host of `server`. */
     const struct source *binary_source;
 };
 
@@ -43,8 +43,8 @@ static const char *default_server(void) {
 }
 
 static const char *variable(const char *name) {
-    const char *value = name ? getenv(name) : NULL;
-    return value && *value ? value : NULL;
+    const char *value = name ? getenv(name) : nullptr;
+    return value && *value ? value : nullptr;
 }
 
 /* --- Reading the sources of settings --- */
@@ -54,7 +54,7 @@ static enum esk_err read_profile(struct esk_profile *profile, const char *named,
     const char *section = named ? named : variable("ESK_PROFILE");
     const char *path = variable("ESK_PROFILES");
     const char *folder = variable("XDG_CONFIG_HOME");
-    char *owned = NULL;
+    char *owned = nullptr;
     if (!path && folder) {
         path = owned = esk_text_format("%s/esk/profiles", folder);
     } else if (!path && variable("HOME")) {
@@ -82,7 +82,7 @@ static void find_sources(struct choice *choice, const struct esk_arguments *argu
         if (i != ESK_SETTING_PASSWORD) {
             const struct esk_tool_value *value =
                 esk_arguments_value(arguments, esk_profile_setting_names[i]);
-            options->values[i] = !value->count               ? NULL
+            options->values[i] = !value->count               ? nullptr
                                  : i == ESK_SETTING_INSECURE ? "true"
                                                              : value->text;
         }
@@ -93,7 +93,7 @@ static void find_sources(struct choice *choice, const struct esk_arguments *argu
 
 /* --- which server a source applies to --- */
 
-/* Returns the server that a source applies to, or NULL if it applies to any. A profile without a
+/* Returns the server that a source applies to, or nullptr if it applies to any. A profile without a
  * server applies only to the default server. */
 static const char *server_of(const struct source *source) {
     const char *server = source->values[ESK_SETTING_SERVER];
@@ -107,8 +107,8 @@ static bool are_among(const char *chosen, const char *named,
                                       const struct esk_http_server *)) {
     struct esk_http_servers some;
     struct esk_http_servers all;
-    bool is_among = esk_http_servers_parse(&some, chosen, NULL) == ESK_OK &&
-                    esk_http_servers_parse(&all, named, NULL) == ESK_OK;
+    bool is_among = esk_http_servers_parse(&some, chosen, nullptr) == ESK_OK &&
+                    esk_http_servers_parse(&all, named, nullptr) == ESK_OK;
     for (size_t i = 0; is_among && i < some.count; i++) {
         is_among = false;
         for (size_t k = 0; k < all.count; k++) {
@@ -194,7 +194,7 @@ static void take_credentials(const struct source *source, struct esk_client_iden
 
 static void identify(const struct choice *choice, bool is_binary,
                      struct esk_client_identity *identity) {
-    const char *values[ESK_PROFILE_SETTING_COUNT] = {NULL};
+    const char *values[ESK_PROFILE_SETTING_COUNT] = {nullptr};
     for (unsigned i = 0; i < SOURCES; i++) {
         const struct source *source = &choice->sources[i];
         bool counts =
@@ -211,7 +211,7 @@ static void identify(const struct choice *choice, bool is_binary,
     identity->ca = values[ESK_SETTING_CA];
     identity->cert = values[ESK_SETTING_CERT];
     identity->cert_key = values[ESK_SETTING_CERT_KEY];
-    identity->insecure = values[ESK_SETTING_INSECURE] != NULL;
+    identity->insecure = values[ESK_SETTING_INSECURE] != nullptr;
     identity->is_key_withheld &= !identity->key && !identity->login;
 }
 
@@ -251,7 +251,7 @@ enum esk_err esk_settings_init(struct esk_settings *settings, const struct esk_a
     if (err != ESK_OK) {
         return err;
     }
-    find_sources(&choice, arguments, &settings->profile, named != NULL);
+    find_sources(&choice, arguments, &settings->profile, named != nullptr);
     choose_servers(&choice);
     identify(&choice, false, &settings->identity);
     identify(&choice, true, &settings->binary_identity);

@@ -11,7 +11,8 @@
 #include "esk/cli/arguments.h"
 #include "esk/cli/profile.h"
 
-/* The credentials to present to a server and the settings to verify it. Unset strings are NULL. */
+/* The credentials to present to a server and the settings to verify it. Unset strings are nullptr.
+ */
 struct esk_client_identity {
     const char *key;
     const char *login, *password; /* An identity has a key or a login, but not both. */
@@ -23,8 +24,8 @@ struct esk_client_identity {
 };
 
 struct esk_settings {
-    const char *server;                         /* never NULL */
-    const char *binary_server;                  /* NULL to use the host of `server`. */
+    const char *server;                         /* never nullptr */
+    const char *binary_server;                  /* nullptr to use the host of `server`. */
     struct esk_client_identity identity;        /* The identity for `server` (HTTP). */
     struct esk_client_identity binary_identity; /* The identity for binary_server (ES01). */
     uint64_t timeout_ms;

@@ -39,7 +39,7 @@ static enum esk_err read_settings(const char *const *words) {
     assert_int_equal(esk_arguments_parse(&arguments, argc, argv, &error), ESK_OK);
     return esk_settings_init(&settings, &arguments, &error);
 }
-#define READ(...) read_settings((const char *const[]){"topic", "list", __VA_ARGS__, NULL})
+#define READ(...) read_settings((const char *const[]){"topic", "list", __VA_ARGS__, nullptr})
 
 static int set_up(void **state) {
     (void)state;
@@ -144,15 +144,15 @@ static void a_key_goes_to_the_server_it_was_set_for(void **state) {
     static const struct {
         const char *words[3];
         const char *server;
-        const char *key; /* NULL if no configured key applies. */
+        const char *key; /* nullptr if no configured key applies. */
     } cases[] = {
         {{"--json"}, "http://e:1", "of-e"},
         {{"--profile", "p"}, "https://p:1", "of-p"},
-        {{"--profile", "open"}, "http://open:1", NULL},
-        {{"--server", "http://o:1"}, "http://o:1", NULL},
+        {{"--profile", "open"}, "http://open:1", nullptr},
+        {{"--server", "http://o:1"}, "http://o:1", nullptr},
         {{"--server", "http://e:1/"}, "http://e:1/", "of-e"},
         {{"--server", "http://D:1"}, "http://D:1", "of-d"},
-        {{"--server", "https://d:1"}, "https://d:1", NULL},
+        {{"--server", "https://d:1"}, "https://d:1", nullptr},
         {{"--profile", "bare"}, "http://e:1", "of-e"},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
@@ -285,5 +285,5 @@ int main(void) {
                                         tear_down),
         cmocka_unit_test_setup_teardown(malformed_profiles_are_rejected, set_up, tear_down),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

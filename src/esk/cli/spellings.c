@@ -38,8 +38,8 @@ static bool advise_on_command(const struct esk_arguments *arguments) {
     const char *first = arguments->arguments[0];
     char *both =
         esk_text_format("%s %s", first, arguments->count > 1 ? arguments->arguments[1] : "");
-    bool is_known = advise_on(esk_slice_text(both), NULL) ||
-                    (first[0] != '-' && advise_on(esk_slice_text(first), NULL));
+    bool is_known = advise_on(esk_slice_text(both), nullptr) ||
+                    (first[0] != '-' && advise_on(esk_slice_text(first), nullptr));
     free(both);
     return is_known;
 }

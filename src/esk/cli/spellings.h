@@ -14,9 +14,9 @@ enum esk_spelling_kind {
 
 struct esk_spelling {
     enum esk_spelling_kind kind;
-    const char *text; /* NULL ends the table. */
+    const char *text; /* nullptr ends the table. */
     const char *advice;
-    const char *const *commands; /* Names or first words, ended by NULL; empty for every line. */
+    const char *const *commands; /* Names or first words, ended by nullptr; empty for every line. */
 };
 
 extern const struct esk_spelling esk_spellings[];

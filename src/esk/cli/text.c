@@ -15,9 +15,9 @@ const char *esk_text_foreign_encoding(struct esk_slice beginning) {
     const char *charset = esk_text_wide_charset(beginning, true);
     const uint8_t *bytes = beginning.data;
     const size_t size = beginning.size;
-    if (charset == NULL || (memchr(bytes, '\n', size) && !memmem(bytes, size, "\n\0", 2) &&
-                            !memmem(bytes, size, "\0\n", 2))) {
-        return NULL;
+    if (charset == nullptr || (memchr(bytes, '\n', size) && !memmem(bytes, size, "\n\0", 2) &&
+                               !memmem(bytes, size, "\0\n", 2))) {
+        return nullptr;
     }
     return strcmp(charset, "UTF-32") == 0 ? charset : "UTF-16";
 }

@@ -11,8 +11,9 @@
 /* Returns whether the line contains only spaces and tabs. */
 bool esk_text_is_blank(struct esk_slice line);
 
-/* Returns "UTF-16" or "UTF-32" if the file begins in that encoding, and otherwise NULL. Records may
- * be arbitrary bytes, so a file whose line feeds have no zero byte beside them is not such text. */
+/* Returns "UTF-16" or "UTF-32" if the file begins in that encoding, and otherwise nullptr. Records
+ * may be arbitrary bytes, so a file whose line feeds have no zero byte beside them is not such
+ * text. */
 const char *esk_text_foreign_encoding(struct esk_slice beginning);
 
 /* Removes a byte order mark and converts all line endings to LF, in place. Use it only where a CR

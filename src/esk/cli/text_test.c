@@ -68,5 +68,5 @@ int main(void) {
         cmocka_unit_test(binary_data_is_not_mistaken_for_utf_16),
         cmocka_unit_test(terminal_control_characters_are_escaped),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -33,7 +33,7 @@ static int unknown_command(const char *const *words, uint32_t count) {
         esk_buffer_append_text(&given, " ");
         esk_buffer_append_text(&given, words[1]);
     }
-    const char *nearest = NULL;
+    const char *nearest = nullptr;
     unsigned best = ESK_EDIT_DISTANCE_MAX + 1;
     for (unsigned i = 0; i < ESK_TOOL_COMMAND_COUNT; i++) {
         const char *name = esk_tool_commands[i].name;
@@ -64,11 +64,11 @@ static int run_kafka(int argc, char **argv) {
 /* Implements `esk help [COMMAND]`. `words` holds the command's name. */
 static int help(struct esk_session *session, const char *const *words, uint32_t count) {
     const struct esk_tool_command *command =
-        count ? esk_command_find(words[0], count > 1 ? words[1] : NULL) : NULL;
+        count ? esk_command_find(words[0], count > 1 ? words[1] : nullptr) : nullptr;
     if (command && command->passes_on) {
         char *argv[] = {(char *)(uintptr_t)words[0],
                         (char *)(uintptr_t)(count > 1 ? words[1] : "--help"),
-                        (char *)(uintptr_t)"--help", NULL};
+                        (char *)(uintptr_t)"--help", nullptr};
         return run_kafka(3, argv);
     }
     if (command) {
@@ -165,7 +165,7 @@ static enum esk_err prepare(struct esk_session *session, bool may_ask, struct es
         session->servers.items[i].tls = &session->tls;
     }
     const char *cluster_key = esk_arguments_text(session->arguments, "cluster-key");
-    if (err == ESK_OK && cluster_key != NULL) {
+    if (err == ESK_OK && cluster_key != nullptr) {
         err = prepare_cluster_key(session, cluster_key, error);
     } else if (err == ESK_OK && identity->login) {
         err = prepare_login(session, may_ask, error);

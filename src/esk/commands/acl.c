@@ -11,14 +11,14 @@
 /* The option that names a resource is also the name of its type. */
 static const struct resource_type {
     const char *option;
-    const char *producer[4]; /* The operations that --producer stands for; NULL ends them. */
+    const char *producer[4]; /* The operations that --producer stands for; nullptr ends them. */
     const char *consumer[3];
 } types[] = {
     {"topic", {"write", "describe", "create"}, {"read", "describe"}},
-    {"group", {NULL}, {"read"}},
-    {"transactional-id", {"write", "describe"}, {NULL}},
+    {"group", {nullptr}, {"read"}},
+    {"transactional-id", {"write", "describe"}, {nullptr}},
     {"subject", {"write"}, {"read"}},
-    {"cluster", {NULL}, {NULL}},
+    {"cluster", {nullptr}, {nullptr}},
 };
 #define TYPE_COUNT (sizeof types / sizeof *types)
 #define CLUSTER (&types[TYPE_COUNT - 1])
@@ -53,9 +53,9 @@ static int print_acls(struct esk_session *session, const struct esk_json_value *
     return esk_session_flush(session);
 }
 
-/* Adds a query parameter to the allocated *path, unless the value is NULL. */
+/* Adds a query parameter to the allocated *path, unless the value is nullptr. */
 static void add_parameter(char **path, const char *name, const char *value) {
-    if (value != NULL) {
+    if (value != nullptr) {
         char *before = esk_text_format("%s%c%s=", *path, strchr(*path, '?') ? '&' : '?', name);
         free(*path);
         *path = esk_path(before, value, "");
@@ -65,9 +65,9 @@ static void add_parameter(char **path, const char *name, const char *value) {
 
 int esk_acl_list_command(struct esk_session *session) {
     const struct esk_arguments *arguments = session->arguments;
-    const struct resource_type *chosen = NULL;
+    const struct resource_type *chosen = nullptr;
     for (const struct resource_type *type = types; type < types + TYPE_COUNT; type++) {
-        if (esk_arguments_given(arguments, type->option) && chosen != NULL) {
+        if (esk_arguments_given(arguments, type->option) && chosen != nullptr) {
             return esk_print_error(ESK_EXIT_USAGE, "--%s and --%s cannot be listed together",
                                    chosen->option, type->option);
         }
@@ -76,10 +76,10 @@ int esk_acl_list_command(struct esk_session *session) {
     char *path = esk_text_format("/admin/acls");
     add_parameter(&path, "principal", esk_arguments_text(arguments, "principal"));
     add_parameter(&path, "pattern_type", esk_arguments_text(arguments, "resource-pattern-type"));
-    if (chosen != NULL) {
+    if (chosen != nullptr) {
         add_parameter(&path, "resource_type", chosen->option);
         add_parameter(&path, "resource_name",
-                      chosen == CLUSTER ? NULL : esk_arguments_text(arguments, chosen->option));
+                      chosen == CLUSTER ? nullptr : esk_arguments_text(arguments, chosen->option));
     }
     struct esk_json_value root;
     int code = esk_session_get(session, path, &root);
@@ -89,7 +89,7 @@ int esk_acl_list_command(struct esk_session *session) {
 
 /* --- Adding and removing --- */
 
-/* Returns what is wrong with the options, or NULL. */
+/* Returns what is wrong with the options, or nullptr. */
 static const char *find_mistake(const struct esk_arguments *arguments, bool removes) {
 #define GIVEN(option) esk_arguments_given(arguments, option)
     const bool has_role = GIVEN("producer") || GIVEN("consumer");
@@ -124,7 +124,7 @@ static const char *find_mistake(const struct esk_arguments *arguments, bool remo
             return mistakes[i].message;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Writes every combination of resource, operation, principal and host that the options name. */
@@ -185,10 +185,10 @@ static void write_resource(struct expansion *expansion) {
     for (uint32_t i = 0; i < operations->count; i++) {
         write_operation(expansion, operations->texts[i]);
     }
-    for (const char *const *each = type->producer; produces && *each != NULL; each++) {
+    for (const char *const *each = type->producer; produces && *each != nullptr; each++) {
         write_operation(expansion, *each);
     }
-    for (const char *const *each = type->consumer; consumes && *each != NULL; each++) {
+    for (const char *const *each = type->consumer; consumes && *each != nullptr; each++) {
         if (!produces || strcmp(*each, "describe") != 0) { /* Both roles have Describe. */
             write_operation(expansion, *each);
         }
@@ -222,7 +222,7 @@ static void write_body(const struct esk_arguments *arguments, const char *member
 static int check_topic(const char *name, bool is_prefix) {
     struct esk_error error;
     const int stem = (int)strcspn(name, "*");
-    if (strchr(name, ',') != NULL) {
+    if (strchr(name, ',') != nullptr) {
         return esk_print_error(ESK_EXIT_USAGE,
                                "--topic '%s': no topic has a comma; repeat --topic for each topic",
                                name);
@@ -252,7 +252,7 @@ static int check_principals(const struct esk_arguments *arguments, const char *o
     const struct esk_tool_value *names = esk_arguments_value(arguments, option);
     for (uint32_t i = 0; i < names->count; i++) {
         const char *name = names->texts[i], *colon = strchr(name, ':');
-        if (colon != NULL && strncmp(name, "User:", 5) != 0 && strncmp(name, "Group:", 6) != 0) {
+        if (colon != nullptr && strncmp(name, "User:", 5) != 0 && strncmp(name, "Group:", 6) != 0) {
             return esk_print_error(ESK_EXIT_USAGE,
                                    "--%s '%s' matches nobody, because the type must be User or "
                                    "Group, with a capital letter; write '%s%s'",
@@ -287,8 +287,8 @@ static int check_names(const struct esk_arguments *arguments) {
                                        "--%s is not UTF-8; check the terminal's encoding",
                                        others[i][0]);
             }
-            if (strstr(name, others[i][1]) != NULL ||
-                (strchr(name, '*') != NULL && strcmp(name, "*") != 0 &&
+            if (strstr(name, others[i][1]) != nullptr ||
+                (strchr(name, '*') != nullptr && strcmp(name, "*") != 0 &&
                  strcmp(name, "User:*") != 0)) {
                 esk_print_error(ESK_EXIT_DONE,
                                 "warning: --%s '%s' is one exact name, not a list or a pattern",
@@ -301,7 +301,7 @@ static int check_names(const struct esk_arguments *arguments) {
 
 static int change(struct esk_session *session, bool removes) {
     const char *mistake = find_mistake(session->arguments, removes);
-    if (mistake != NULL) {
+    if (mistake != nullptr) {
         return esk_print_error(ESK_EXIT_USAGE, "%s", mistake);
     }
     if (!removes && check_names(session->arguments) != ESK_EXIT_DONE) {
@@ -360,7 +360,7 @@ static void append_decision(struct esk_buffer *out, const char *verdict,
 int esk_acl_check_command(struct esk_session *session) {
     const char *const *words = session->arguments->arguments;
     const char *colon = strchr(words[2], ':');
-    if (colon == NULL && strcasecmp(words[2], CLUSTER->option) != 0) {
+    if (colon == nullptr && strcasecmp(words[2], CLUSTER->option) != 0) {
         return esk_print_error(ESK_EXIT_USAGE,
                                "the resource '%s' must be topic:NAME, group:NAME, "
                                "transactional-id:NAME, subject:NAME or cluster",
@@ -372,7 +372,7 @@ int esk_acl_check_command(struct esk_session *session) {
     add_parameter(&path, "groups", esk_arguments_text(session->arguments, "groups"));
     add_parameter(&path, "operation", words[1]);
     add_parameter(&path, "resource_type", type);
-    add_parameter(&path, "resource_name", colon != NULL ? colon + 1 : NULL);
+    add_parameter(&path, "resource_name", colon != nullptr ? colon + 1 : nullptr);
     add_parameter(&path, "host", esk_arguments_text(session->arguments, "host"));
     struct esk_json_value root;
     struct esk_json_value allowed;

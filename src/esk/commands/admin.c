@@ -196,7 +196,7 @@ static int add_topics(struct esk_session *session, struct esk_buffer *all) {
     if (code != ESK_EXIT_DONE) {
         return code;
     }
-    char **names = NULL;
+    char **names = nullptr;
     size_t count = 0;
     if (esk_json_find(&root, "topics", &topics)) {
         struct esk_json_iterator each = esk_json_each(&topics);

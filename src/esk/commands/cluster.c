@@ -45,7 +45,7 @@ static const char *const problems[][2] = {{"without_majority", "without a majori
                                           {"moving", "moving"},
                                           {"to_move", "still to move"},
                                           {"displaced_leaders", "not with their preferred leader"},
-                                          {NULL, NULL}};
+                                          {nullptr, nullptr}};
 
 static uint64_t partitions_that_are(const struct esk_json_value *root, const char *name) {
     struct esk_json_value counts;
@@ -68,7 +68,7 @@ static bool is_settled_member(const struct esk_json_value *node) {
 
 static bool is_stable(const struct esk_json_value *root) {
     bool stable = true;
-    for (size_t i = 0; problems[i][0] != NULL; i++) {
+    for (size_t i = 0; problems[i][0] != nullptr; i++) {
         stable &= partitions_that_are(root, problems[i][0]) == 0;
     }
     struct esk_json_iterator nodes = esk_json_field_elements(root, "nodes");
@@ -84,7 +84,7 @@ static void print_partitions(struct esk_buffer *out, const struct esk_json_value
     if (internal > 0) {
         esk_buffer_format(out, " (%" PRIu64 " internal)", internal);
     }
-    for (size_t i = 0; problems[i][0] != NULL; i++) {
+    for (size_t i = 0; problems[i][0] != nullptr; i++) {
         uint64_t count = partitions_that_are(root, problems[i][0]);
         if (count > 0) {
             esk_buffer_format(out, ", %" PRIu64 " %s", count, problems[i][1]);
@@ -118,7 +118,7 @@ static uint32_t count_nodes(const struct esk_json_value *root) {
 
 void esk_cluster_print_status(struct esk_session *session) {
     struct esk_json_value root;
-    if (esk_session_exchange(session, "GET", "/cluster", esk_slice(NULL, 0)) != ESK_EXIT_DONE ||
+    if (esk_session_exchange(session, "GET", "/cluster", esk_slice(nullptr, 0)) != ESK_EXIT_DONE ||
         session->client.answer.status != 200 ||
         esk_session_read(session, &session->client.answer, &root) != ESK_EXIT_DONE) {
         return;
@@ -253,7 +253,7 @@ static int await_start(struct esk_session *session) {
         struct esk_error error;
         bool was_sent;
         enum esk_err err =
-            esk_session_try(session, "GET", "/cluster", esk_slice(NULL, 0), &was_sent, &error);
+            esk_session_try(session, "GET", "/cluster", esk_slice(nullptr, 0), &was_sent, &error);
         bool is_starting =
             err == ESK_OK ? session->client.answer.status == 503 : err == ESK_ERR_UNAVAILABLE;
         if (!is_starting || esk_steady_ms() + POLL_MS >= end_ms) {
@@ -338,7 +338,7 @@ static void warn_if_two_remain(struct esk_session *session, uint64_t removed) {
     struct esk_json_value root;
     struct esk_error error;
     bool was_sent;
-    if (esk_session_try(session, "GET", "/cluster", esk_slice(NULL, 0), &was_sent, &error) !=
+    if (esk_session_try(session, "GET", "/cluster", esk_slice(nullptr, 0), &was_sent, &error) !=
             ESK_OK ||
         session->client.answer.status != 200 ||
         esk_session_read(session, &session->client.answer, &root) != ESK_EXIT_DONE) {
@@ -373,7 +373,7 @@ static int change_node(struct esk_session *session, const char *method, bool is_
         code = esk_confirm(session, text);
     }
     snprintf(text, sizeof(text), "/cluster/nodes/%" PRIu64 "%s", node, is_for_good ? "" : "/drain");
-    return code == ESK_EXIT_DONE ? send_change(session, method, text, esk_slice(NULL, 0)) : code;
+    return code == ESK_EXIT_DONE ? send_change(session, method, text, esk_slice(nullptr, 0)) : code;
 }
 
 int esk_cluster_drain(struct esk_session *session) {

@@ -42,8 +42,8 @@ static struct outcome ask(int fd) {
 /* Only the handshake is tried, and with any certificate, because Kafka's clients have their own
  * authorities and credentials. */
 static bool speaks_tls(int fd) {
-    gnutls_certificate_credentials_t credentials = NULL;
-    gnutls_session_t session = NULL;
+    gnutls_certificate_credentials_t credentials = nullptr;
+    gnutls_session_t session = nullptr;
     int result = GNUTLS_E_INTERNAL_ERROR;
     if (gnutls_certificate_allocate_credentials(&credentials) == 0 &&
         gnutls_init(&session, GNUTLS_CLIENT | GNUTLS_NO_SIGNAL) == 0 &&
@@ -53,10 +53,10 @@ static bool speaks_tls(int fd) {
         gnutls_handshake_set_timeout(session, TRY_MS_MAX);
         result = gnutls_handshake(session);
     }
-    if (session != NULL) {
+    if (session != nullptr) {
         gnutls_deinit(session);
     }
-    if (credentials != NULL) {
+    if (credentials != nullptr) {
         gnutls_certificate_free_credentials(credentials);
     }
     return result == GNUTLS_E_SUCCESS || result == GNUTLS_E_FATAL_ALERT_RECEIVED;
@@ -95,18 +95,18 @@ static struct outcome try_address(struct esk_slice address, uint32_t timeout_ms)
     const struct esk_address split = esk_address_split(address);
     char *text = esk_text_format("%.*s", (int)split.host.size, (const char *)split.host.data);
     struct outcome outcome = {false, "is not HOST:PORT"};
-    struct addrinfo *found = NULL;
+    struct addrinfo *found = nullptr;
     if (split.host.size > 0 && split.port != ESK_ADDRESS_NO_PORT) {
         char port[12];
         (void)snprintf(port, sizeof port, "%d", split.port);
         int code = getaddrinfo(text, port, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found);
         outcome.text = code != 0 ? gai_strerror(code) : outcome.text;
     }
-    for (const struct addrinfo *each = found; each != NULL && !outcome.works;
+    for (const struct addrinfo *each = found; each != nullptr && !outcome.works;
          each = each->ai_next) {
         outcome = try_target(each, timeout_ms);
     }
-    if (found != NULL) {
+    if (found != nullptr) {
         freeaddrinfo(found);
     }
     free(text);
@@ -159,7 +159,7 @@ static void print_rows(struct esk_buffer *out, struct esk_buffer *json, bool tri
     const struct esk_column columns[] = {{">NODE", "node", false},
                                          {"KAFKA LISTENER", "listener", false},
                                          {"ADVERTISED", "address", false},
-                                         {tries ? "FROM HERE" : NULL, "result", false},
+                                         {tries ? "FROM HERE" : nullptr, "result", false},
                                          {0}};
     struct esk_json_document *document = esk_json_document_create();
     struct esk_json_value root;

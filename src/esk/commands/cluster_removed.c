@@ -52,7 +52,7 @@ int esk_cluster_check_removed(struct esk_session *session) {
     const struct esk_arguments *arguments = session->arguments;
     const char *variable = getenv("ESK_NODES");
     struct esk_buffer names = {0};
-    esk_buffer_append_text(&names, arguments->count == 0 && variable != NULL ? variable : "");
+    esk_buffer_append_text(&names, arguments->count == 0 && variable != nullptr ? variable : "");
     for (uint32_t i = 0; i < arguments->count; i++) {
         esk_buffer_append_text(&names, i > 0 ? " " : "");
         esk_buffer_append_text(&names, arguments->arguments[i]);
@@ -61,5 +61,5 @@ int esk_cluster_check_removed(struct esk_session *session) {
     int code = names.size > 1 ? check(session, (const char *)names.data) : ESK_EXIT_DONE;
     const char *remedy = esk_arguments_text(arguments, "remedy");
     esk_buffer_fini(&names);
-    return code != ESK_EXIT_DONE && remedy != NULL ? esk_print_error(code, "%s", remedy) : code;
+    return code != ESK_EXIT_DONE && remedy != nullptr ? esk_print_error(code, "%s", remedy) : code;
 }

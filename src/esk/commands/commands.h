@@ -139,6 +139,6 @@ void esk_warn_of_lag(const struct esk_json_value *group);
  * whether any partition is unreadable. */
 bool esk_warn_of_partitions(const struct esk_json_value *topic);
 
-/* Returns the value of --key-separator, with `\t` translated to a tab, or NULL if it was not
+/* Returns the value of --key-separator, with `\t` translated to a tab, or nullptr if it was not
  * given. */
 const char *esk_separator(const struct esk_arguments *arguments);

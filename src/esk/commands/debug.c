@@ -24,7 +24,8 @@ static bool add_part(struct bundle *bundle, const char *name, const char *path,
     struct esk_error error;
     bool was_sent;
     esk_json_write_key_bytes(&bundle->writer, esk_slice_text(name));
-    enum esk_err err = esk_session_try(session, "GET", path, esk_slice(NULL, 0), &was_sent, &error);
+    enum esk_err err =
+        esk_session_try(session, "GET", path, esk_slice(nullptr, 0), &was_sent, &error);
     if (err == ESK_OK) {
         err = esk_json_document_parse(session->document, esk_buffer_slice(&answer->body), root,
                                       &error);
@@ -32,7 +33,7 @@ static bool add_part(struct bundle *bundle, const char *name, const char *path,
     if (err == ESK_OK && answer->status != 200) {
         struct esk_slice text = esk_json_field_text(root, "error");
         err = esk_fail(&error, ESK_ERR_UNAVAILABLE, "the broker answered %d: %.*s", answer->status,
-                       (int)text.size, text.data != NULL ? (const char *)text.data : "");
+                       (int)text.size, text.data != nullptr ? (const char *)text.data : "");
     }
     if (err == ESK_OK) {
         esk_json_write_raw(&bundle->writer, esk_buffer_slice(&answer->body));

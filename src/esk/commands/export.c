@@ -54,7 +54,7 @@ struct exporter {
     uint64_t done;       /* The number of offsets exported. */
     uint64_t bytes;      /* Bytes written by this run. */
     bool is_unconfirmed; /* No leader has confirmed the end offsets in the first line. */
-    char *stale_path;    /* NULL unless the export gets this name instead of FILE. */
+    char *stale_path;    /* nullptr unless the export gets this name instead of FILE. */
 };
 
 /* Sets each partition's range of offsets to export from a topic's description. Returns false if a
@@ -97,7 +97,7 @@ static bool validates_values(const struct esk_json_value *topic) {
     struct esk_json_value config;
     struct esk_slice mode = esk_json_find(topic, "config", &config)
                                 ? esk_json_field_text(&config, "schema_validation")
-                                : esk_slice(NULL, 0);
+                                : esk_slice(nullptr, 0);
     return mode.size > 0 && !esk_slice_equal(mode, esk_slice_text("off"));
 }
 
@@ -115,7 +115,7 @@ static int finish_head(struct exporter *exporter) {
 static int describe(struct exporter *exporter) {
     struct esk_json_value root;
     char *path = esk_path("/topics/", exporter->topic, "");
-    int code = esk_retry_call(&exporter->retry, "GET", path, esk_slice(NULL, 0), &root);
+    int code = esk_retry_call(&exporter->retry, "GET", path, esk_slice(nullptr, 0), &root);
     free(path);
     if (code == ESK_EXIT_DONE) {
         exporter->is_unconfirmed = exporter->session->client.answer.is_unconfirmed;
@@ -157,7 +157,7 @@ static int consume(struct exporter *exporter, uint64_t partition, uint64_t offse
     char *path = esk_path("/topics/", exporter->topic, query);
     struct esk_json_document *usual = exporter->session->document;
     exporter->session->document = exporter->document;
-    int code = esk_retry_call(&exporter->retry, "GET", path, esk_slice(NULL, 0), root);
+    int code = esk_retry_call(&exporter->retry, "GET", path, esk_slice(nullptr, 0), root);
     exporter->session->document = usual;
     free(path);
     return code;
@@ -172,7 +172,7 @@ static bool take_old_head(struct exporter *exporter, const struct esk_json_value
            esk_json_find(head, "topic", &topic) &&
            esk_slice_equal(esk_json_field_text(&topic, "name"), esk_slice_text(exporter->topic)) &&
            take_ranges(exporter, &topic) &&
-           esk_schema_list_read(&exporter->schemas.carried, head, NULL) == ESK_OK;
+           esk_schema_list_read(&exporter->schemas.carried, head, nullptr) == ESK_OK;
 }
 
 static bool take_old_record(struct exporter *exporter, const struct esk_json_value *record) {
@@ -336,7 +336,7 @@ static bool is_unwanted(const struct exporter *exporter) {
 /* A stale copy that nobody asked for must not replace an earlier export, which may have more. */
 static int finish_file(struct exporter *exporter) {
     struct esk_output_file *file = &exporter->file;
-    if (is_unwanted(exporter) && file->part_path != NULL && access(file->path, F_OK) == 0) {
+    if (is_unwanted(exporter) && file->part_path != nullptr && access(file->path, F_OK) == 0) {
         file->path = exporter->stale_path = esk_text_format("%s.stale", file->path);
     }
     return esk_output_file_finish(file);

@@ -108,11 +108,11 @@ void eski_import_schemas_rewrite(const struct eski_import_schemas *schemas,
 
 bool eski_has_csv_name(const char *path);
 
-/* Returns the RECORD of a subject TOPIC-RECORD, or NULL. The name of a type has no hyphen. */
+/* Returns the RECORD of a subject TOPIC-RECORD, or nullptr. The name of a type has no hyphen. */
 static inline const char *eski_subject_suffix(const char *subject, const char *topic) {
     const char *hyphen = strrchr(subject, '-');
-    return hyphen != NULL && esk_slice_equal(esk_slice(subject, (size_t)(hyphen - subject)),
-                                             esk_slice_text(topic))
+    return hyphen != nullptr && esk_slice_equal(esk_slice(subject, (size_t)(hyphen - subject)),
+                                                esk_slice_text(topic))
                ? hyphen + 1
-               : NULL;
+               : nullptr;
 }

@@ -60,7 +60,9 @@ int eski_export_schemas_fetch(struct eski_export_schemas *schemas) {
 
 /* Prefers the subjects in which the validation of this topic would look. */
 static int rank_of(const struct eski_export_schemas *schemas, const char *subject) {
-    return eski_subject_suffix(subject, schemas->topic) != NULL ? 2 : strchr(subject, '-') == NULL;
+    return eski_subject_suffix(subject, schemas->topic) != nullptr
+               ? 2
+               : strchr(subject, '-') == nullptr;
 }
 
 /* One listing saves a request for each of the many numbers that binary records may begin with. */
@@ -69,7 +71,7 @@ static int list_registry(struct eski_export_schemas *schemas) {
     struct esk_json_value root, row;
     schemas->has_listed = true;
     int code =
-        esk_schema_list_call(tried, "GET", "/schemas?deleted=true", esk_slice(NULL, 0), &root);
+        esk_schema_list_call(tried, "GET", "/schemas?deleted=true", esk_slice(nullptr, 0), &root);
     struct esk_json_iterator each = esk_json_field_elements(&root, "schemas");
     while (code == ESK_EXIT_DONE && esk_json_next_element(&each, &row)) {
         uint64_t id = esk_json_field_number(&row, "id");
@@ -77,7 +79,7 @@ static int list_registry(struct eski_export_schemas *schemas) {
         struct place *place = esk_arena_alloc(&tried->arena, sizeof *place);
         place->subject = esk_arena_text(&tried->arena, esk_json_field_text(&row, "subject"));
         place->version = (uint32_t)esk_json_field_number(&row, "version");
-        if (old == NULL || rank_of(schemas, place->subject) > rank_of(schemas, old->subject)) {
+        if (old == nullptr || rank_of(schemas, place->subject) > rank_of(schemas, old->subject)) {
             esk_u64_map_put(&schemas->registered, id, place);
         }
     }
@@ -89,20 +91,20 @@ static int carry_id(struct eski_export_schemas *schemas, const struct esk_schema
     struct esk_error error;
     int code = schemas->has_listed ? ESK_EXIT_DONE : list_registry(schemas);
     const struct place *place = esk_u64_map_get(&schemas->registered, frame->id);
-    if (code != ESK_EXIT_DONE || place == NULL) {
+    if (code != ESK_EXIT_DONE || place == nullptr) {
         return code;
     }
     code = esk_schema_list_fetch(&schemas->tried, place->subject, place->version, schema);
-    if (*schema == NULL) {
+    if (*schema == nullptr) {
         esk_u64_map_remove(&schemas->registered, frame->id);
         return code;
     }
     const struct esk_schema_codec *codec = esk_tool_schema_codec(*schema);
     struct esk_buffer json = {0};
-    bool fits = codec == NULL ||
+    bool fits = codec == nullptr ||
                 esk_schema_read(codec, &schemas->workspace, frame, &json, &error) == ESK_OK;
     esk_buffer_fini(&json);
-    *schema = NULL;
+    *schema = nullptr;
     return fits ? esk_schema_list_fetch(&schemas->carried, place->subject, place->version, schema)
                 : ESK_EXIT_DONE;
 }
@@ -114,7 +116,7 @@ static int carry_guid(struct eski_export_schemas *schemas, const struct esk_sche
     }
     int code = esk_schema_list_fetch_named(&schemas->carried, frame, schema);
     esk_map_put(&schemas->settled, frame->name, schemas);
-    schemas->unknown_guid_count += *schema == NULL;
+    schemas->unknown_guid_count += *schema == nullptr;
     return code;
 }
 
@@ -125,21 +127,21 @@ static bool is_settled(struct eski_export_schemas *schemas, struct esk_slice nam
         esk_map_put(&schemas->settled, esk_tool_schema_name(schema, false, room), schemas);
         esk_map_put(&schemas->settled, esk_tool_schema_name(schema, true, room), schemas);
     }
-    return esk_map_get(&schemas->settled, name) != NULL;
+    return esk_map_get(&schemas->settled, name) != nullptr;
 }
 
 static int note_part(struct eski_export_schemas *schemas, const struct esk_tool_record *record,
                      bool is_key) {
     struct esk_schema_frame frame;
-    struct esk_tool_schema *schema = NULL;
+    struct esk_tool_schema *schema = nullptr;
     if (!esk_tool_record_frame(record, is_key, &frame) || is_settled(schemas, frame.name)) {
         return ESK_EXIT_DONE;
     }
     int code =
         frame.guid ? carry_guid(schemas, &frame, &schema) : carry_id(schemas, &frame, &schema);
-    schemas->is_incomplete |= schema == NULL && schemas->is_hidden[is_key];
-    if (code == ESK_EXIT_DONE && schema == NULL && !schemas->has_warned &&
-        (frame.guid != NULL || (schemas->expects_ids && !is_key))) {
+    schemas->is_incomplete |= schema == nullptr && schemas->is_hidden[is_key];
+    if (code == ESK_EXIT_DONE && schema == nullptr && !schemas->has_warned &&
+        (frame.guid != nullptr || (schemas->expects_ids && !is_key))) {
         char name[ESK_SCHEMA_FRAME_TEXT_BYTES];
         schemas->has_warned = true;
         schemas->is_incomplete |= !esk_session_is_admin(schemas->carried.retry->session);
@@ -169,7 +171,7 @@ int eski_export_schemas_complete(struct eski_export_schemas *schemas, uint64_t *
     for (size_t i = 0; code == ESK_EXIT_DONE && i < carried->count; i++) {
         const struct esk_tool_schema *schema = carried->schemas[i];
         struct esk_tool_versions versions;
-        if (esk_map_put(&seen, esk_slice_text(schema->subject), schemas) == NULL &&
+        if (esk_map_put(&seen, esk_slice_text(schema->subject), schemas) == nullptr &&
             !schema->is_of_keys && !schema->is_of_values) {
             code = esk_schema_list_fetch_subject(carried, schema->subject, true, &versions);
         }
@@ -177,7 +179,7 @@ int eski_export_schemas_complete(struct eski_export_schemas *schemas, uint64_t *
     esk_map_fini(&seen);
     if (code == ESK_EXIT_DONE && carried->count > 0) {
         char *path = esk_text_format("/schemas/ids/%u?fetchMaxId=true", carried->schemas[0]->id);
-        code = esk_schema_list_call(carried, "GET", path, esk_slice(NULL, 0), &root);
+        code = esk_schema_list_call(carried, "GET", path, esk_slice(nullptr, 0), &root);
         free(path);
     }
     *id_max = esk_json_field_number(&root, "maxId");

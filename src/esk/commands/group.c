@@ -87,8 +87,8 @@ static void add_cell(struct esk_table *table, const struct esk_json_value *value
 
 static void print_commits(struct esk_session *session, const struct commits *commits) {
     struct esk_table table;
-    esk_table_init(&table,
-                   (const char *const[]){"TOPIC", ">PARTITION", ">OFFSET", ">END", ">LAG", NULL});
+    esk_table_init(
+        &table, (const char *const[]){"TOPIC", ">PARTITION", ">OFFSET", ">END", ">LAG", nullptr});
     for (size_t i = 0; i < commits->count; i++) {
         const struct commit *commit = &commits->items[i];
         esk_table_text(&table, esk_slice_text(commit->topic));
@@ -127,7 +127,7 @@ int esk_group_delete_offsets(struct esk_session *session) {
     const char **arguments = session->arguments->arguments;
     char *offsets = esk_path("/groups/", arguments[0], "/offsets/");
     char *path = esk_path(offsets, arguments[1], "");
-    int code = esk_listing_do(session, "DELETE", path, esk_slice(NULL, 0),
+    int code = esk_listing_do(session, "DELETE", path, esk_slice(nullptr, 0),
                               "%s now has no offsets for %s", arguments[0], arguments[1]);
     free(path);
     free(offsets);

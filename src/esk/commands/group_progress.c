@@ -153,8 +153,8 @@ static void print_diagnosis(struct esk_buffer *out, const struct esk_json_value 
 static void print_members(struct esk_buffer *out, const struct esk_json_value *members) {
     static const char *const names[] = {"member_id", "instance_id", "client_id", "host"};
     struct esk_table table;
-    esk_table_init(
-        &table, (const char *const[]){"MEMBER", "INSTANCE", "CLIENT", "HOST", ">PARTITIONS", NULL});
+    esk_table_init(&table, (const char *const[]){"MEMBER", "INSTANCE", "CLIENT", "HOST",
+                                                 ">PARTITIONS", nullptr});
     struct esk_json_iterator each = esk_json_each(members);
     struct esk_json_value member;
     while (esk_json_next_element(&each, &member)) {

@@ -33,7 +33,7 @@ struct importer {
     char *own_topic; /* The topic named in the file. */
     struct eski_import_schemas schemas;
     struct eski_import_topic topic;
-    /* The options of `esk produce` for a file that is no export; NULL if none would fit. */
+    /* The options of `esk produce` for a file that is no export; nullptr if none would fit. */
     const char *produce_options;
     /* The target topic has the partition count and partitioner of the exported topic. */
     bool keeps_partitions;
@@ -52,7 +52,7 @@ static int refuse_line(const struct eski_produce_state *producer, const char *wh
 }
 
 static bool has_word(struct esk_slice text, const char *word) {
-    return text.size > 0 && memmem(text.data, text.size, word, strlen(word)) != NULL;
+    return text.size > 0 && memmem(text.data, text.size, word, strlen(word)) != nullptr;
 }
 
 /* The broker validates a record before it looks for duplicates, so a topic that got its validation
@@ -62,7 +62,7 @@ static int prepare_for_validation(struct importer *importer) {
     struct esk_json_value root, row, partition;
     bool is_complete = false;
     int code = esk_schema_list_call(&importer->schemas.registry, "GET", "/admin/producers",
-                                    esk_slice(NULL, 0), &root);
+                                    esk_slice(nullptr, 0), &root);
     struct esk_json_iterator rows = esk_json_field_elements(&root, "producers");
     while (!is_complete && esk_json_next_element(&rows, &row)) {
         struct esk_json_iterator each = esk_json_field_elements(&row, "partitions");
@@ -198,7 +198,7 @@ static int fail_copy(void) {
 static int open_copy(struct importer *importer) {
     char *path = esk_text_format("%s/esk-import-XXXXXX", copy_folder());
     int fd = mkstemp(path);
-    importer->copy = fd >= 0 && unlink(path) == 0 ? fdopen(fd, "w") : NULL;
+    importer->copy = fd >= 0 && unlink(path) == 0 ? fdopen(fd, "w") : nullptr;
     int code = importer->copy ? ESK_EXIT_DONE : fail_copy();
     free(path);
     return code;
@@ -206,17 +206,17 @@ static int open_copy(struct importer *importer) {
 
 bool eski_has_csv_name(const char *path) {
     const char *dot = strrchr(path, '.');
-    return dot != NULL && (strcasecmp(dot, ".csv") == 0 || strcasecmp(dot, ".tsv") == 0);
+    return dot != nullptr && (strcasecmp(dot, ".csv") == 0 || strcasecmp(dot, ".tsv") == 0);
 }
 
-/* Returns the options with which `esk produce` reads a file that begins with this line, or NULL
- * for an export, even a damaged one. `root` is NULL unless the line is JSON. */
+/* Returns the options with which `esk produce` reads a file that begins with this line, or nullptr
+ * for an export, even a damaged one. `root` is nullptr unless the line is JSON. */
 static const char *options_for(struct esk_slice line, const struct esk_json_value *root) {
     struct esk_json_value value;
     if (has_word(line, ESKI_EXPORT_HEAD)) {
-        return NULL;
+        return nullptr;
     }
-    if (root != NULL && root->type == ESK_JSON_OBJECT) {
+    if (root != nullptr && root->type == ESK_JSON_OBJECT) {
         return esk_json_find(root, "value", &value) && esk_json_find(root, "key", &value)
                    ? " --records"
                    : "";
@@ -225,14 +225,15 @@ static const char *options_for(struct esk_slice line, const struct esk_json_valu
         return " --csv"; /* That command says how to convert a workbook. */
     }
     bool has_cells = has_word(line, ",") || has_word(line, ";") || has_word(line, "\t");
-    return root == NULL && has_cells && line.data[0] != '{' && line.data[0] != '[' ? " --csv" : "";
+    return root == nullptr && has_cells && line.data[0] != '{' && line.data[0] != '[' ? " --csv"
+                                                                                      : "";
 }
 
 static void point_to_produce(const struct importer *importer) {
     const struct eski_produce_state *producer = &importer->producer;
     const char *options =
         eski_has_csv_name(producer->lines.paths[0]) ? " --csv" : importer->produce_options;
-    if (options != NULL) {
+    if (options != nullptr) {
         (void)esk_print_error(
             0, "this command reads only exports; for %s, use: esk produce %s%s %s",
             strcmp(options, " --csv") == 0 ? "CSV" : "one record on each line",
@@ -305,10 +306,10 @@ static int take_line(struct eski_produce_state *producer, struct esk_slice line)
     }
     bool is_json = esk_json_document_parse(producer->document, line, &root, &error) == ESK_OK;
     if (importer->place == AT_HEAD) {
-        importer->produce_options = options_for(line, is_json ? &root : NULL);
+        importer->produce_options = options_for(line, is_json ? &root : nullptr);
     }
     if (!is_json) {
-        bool is_other = importer->place == AT_HEAD && importer->produce_options != NULL;
+        bool is_other = importer->place == AT_HEAD && importer->produce_options != nullptr;
         return refuse_line(producer, is_other ? NO_EXPORT : error.text);
     }
     if (importer->place == AT_HEAD) {

@@ -28,7 +28,7 @@ static int find_subject(struct plan *plan, char *name, const char *origin,
     char *key = esk_text_format("%s\n%s", name, origin);
     int code = ESK_EXIT_DONE;
     *subject = esk_map_get(&plan->subjects, esk_slice_text(key));
-    if (*subject == NULL) {
+    if (*subject == nullptr) {
         *subject = esk_arena_alloc(arena, sizeof **subject);
         esk_map_put(&plan->subjects, esk_slice_text(key), *subject);
         code = eski_import_subject_read(plan->schemas, esk_arena_text(arena, esk_slice_text(name)),
@@ -63,9 +63,9 @@ static int refuse(const struct eski_import_subject *subject, const struct esk_to
 
 static bool fits_below(const struct eski_import_subject *subject,
                        const struct esk_tool_schema *schema) {
-    return subject->may_import && subject->newest != NULL &&
+    return subject->may_import && subject->newest != nullptr &&
            schema->version < subject->newest->version &&
-           eski_versions_find(&subject->there, schema->version) == NULL;
+           eski_versions_find(&subject->there, schema->version) == nullptr;
 }
 
 /* Either schema may be the earlier version. */
@@ -82,7 +82,7 @@ static int check_compatible(struct plan *plan, const struct eski_import_subject 
     struct esk_json_value root;
     char *path = esk_path("/config/", subject->name, "?defaultToGlobal=true");
     int code =
-        esk_schema_list_call(&plan->schemas->registry, "GET", path, esk_slice(NULL, 0), &root);
+        esk_schema_list_call(&plan->schemas->registry, "GET", path, esk_slice(nullptr, 0), &root);
     free(path);
     struct esk_slice level = esk_json_field_text(&root, "compatibilityLevel");
     if (code != ESK_EXIT_DONE || level.size == 0 ||
@@ -96,7 +96,7 @@ static int check_compatible(struct plan *plan, const struct eski_import_subject 
     bool has_type = schema->type == subject->newest->type;
     bool is_read = has_type && can_read(schema->type, served, carried);
     bool reads = has_type && can_read(schema->type, carried, served);
-    bool fits = strstr(name, "FULL") != NULL ? is_read && reads : is_read || reads;
+    bool fits = strstr(name, "FULL") != nullptr ? is_read && reads : is_read || reads;
     if (!fits) {
         return refuse(subject, schema,
                       "it is incompatible with the newest version there; change the subject's "
@@ -112,7 +112,7 @@ static int number_below_newest(struct plan *plan, struct eski_import_subject *su
     if (subject->there.is_incomplete) {
         return refuse(subject, schema, "this key may not read that subject; use another key");
     }
-    if (newest == NULL) {
+    if (newest == nullptr) {
         return refuse(subject, schema,
                       "the topic's producers may write keys without a schema, which would then be "
                       "refused; register it yourself");
@@ -126,7 +126,7 @@ static int number_below_newest(struct plan *plan, struct eski_import_subject *su
         step->version = schema->version;
         return code;
     }
-    if (subject->repeat == NULL) {
+    if (subject->repeat == nullptr) {
         uint32_t top = subject->there.schemas[subject->there.count - 1]->version;
         subject->repeat = add_step(
             plan, subject,
@@ -147,7 +147,7 @@ static int choose_id(struct plan *plan, const struct eski_import_subject *subjec
     }
     int code = esk_schema_list_fetch_named(&plan->schemas->registry,
                                            &(struct esk_schema_frame){.id = schema->id}, &there);
-    if (there == NULL ||
+    if (there == nullptr ||
         (is_in_keys ? !schema->has_conflict : esk_tool_schema_is_same(schema, there))) {
         step->id = schema->id;
         step->there = there;
@@ -177,22 +177,22 @@ static int place_version(struct plan *plan, struct eski_import_subject *subject,
                          struct esk_tool_schema *schema) {
     const void *const pair[] = {subject, schema};
     const struct esk_slice key = esk_slice(pair, sizeof pair);
-    if (esk_map_get(&plan->placed, key) != NULL) {
+    if (esk_map_get(&plan->placed, key) != nullptr) {
         return ESK_EXIT_DONE;
     }
     struct esk_tool_schema *match = eski_import_subject_match(plan->schemas, subject, schema);
     int code = ESK_EXIT_DONE;
     /* Even with a match, an interrupted import may have left its references' histories partial. */
     for (size_t i = 0; code == ESK_EXIT_DONE && i < schema->reference_count; i++) {
-        if (match == NULL || subject->way == ESKI_SUBJECT_COPIED) {
-            code = place(plan, schema->references[i].target, match == NULL);
+        if (match == nullptr || subject->way == ESKI_SUBJECT_COPIED) {
+            code = place(plan, schema->references[i].target, match == nullptr);
         }
     }
     /* The history of a referenced subject may have led back to this version. */
-    if (code != ESK_EXIT_DONE || esk_map_put(&plan->placed, key, plan) != NULL) {
+    if (code != ESK_EXIT_DONE || esk_map_put(&plan->placed, key, plan) != nullptr) {
         return code;
     }
-    if (match == NULL) {
+    if (match == nullptr) {
         return add_version(plan, subject, schema);
     }
     schema->copy = match;
@@ -246,10 +246,10 @@ static int place_in(struct plan *plan, char *name, struct esk_tool_schema *schem
     if (code != ESK_EXIT_DONE || !is_needed) {
         return code;
     }
-    bool fills_gap = subject->is_aligned && subject->may_import && subject->newest != NULL &&
+    bool fills_gap = subject->is_aligned && subject->may_import && subject->newest != nullptr &&
                      (schema->is_deleted || fits_below(subject, schema));
     if (may_move && subject->way == ESKI_SUBJECT_SERVED && !fills_gap &&
-        eski_import_subject_match(plan->schemas, subject, schema) == NULL) {
+        eski_import_subject_match(plan->schemas, subject, schema) == nullptr) {
         return place_aside(plan, schema);
     }
     return place_version(plan, subject, schema);
@@ -272,10 +272,11 @@ static int place(struct plan *plan, struct esk_tool_schema *schema, bool is_need
     if (schema->is_of_keys || schema->is_of_values) {
         return code;
     }
-    if (suffix != NULL) {
+    if (suffix != nullptr) {
         return place_in(plan, esk_text_format("%s-%s", topic, suffix), schema, is_needed, false);
     }
-    if (eski_subject_suffix(schema->subject, topic) != NULL) { /* The new topic takes that name. */
+    if (eski_subject_suffix(schema->subject, topic) !=
+        nullptr) { /* The new topic takes that name. */
         return is_needed ? place_aside(plan, schema) : code;
     }
     return place_in(plan, esk_text_copy(schema->subject), schema, is_needed, !is_validated);
@@ -285,7 +286,7 @@ int eski_import_plan(struct eski_import_schemas *schemas, struct eski_import_ste
     struct plan plan = {.schemas = schemas, .end = first};
     const struct esk_schema_list *carried = &schemas->carried;
     int code = ESK_EXIT_DONE;
-    *first = NULL;
+    *first = nullptr;
     /* Keys come first, so that no other schema takes their ids where the registry chooses ids. */
     for (size_t i = 0; code == ESK_EXIT_DONE && i < 2 * carried->count; i++) {
         struct esk_tool_schema *schema = carried->schemas[i % carried->count];

@@ -11,8 +11,8 @@
 struct eski_import_step {
     struct eski_import_step *next;
     const char *subject;
-    struct esk_tool_schema *schema; /* The carried schema; NULL to register `there` once more. */
-    struct esk_tool_schema *there;  /* The broker's schema with the wanted id, or NULL. */
+    struct esk_tool_schema *schema; /* The carried schema; nullptr to register `there` once more. */
+    struct esk_tool_schema *there;  /* The broker's schema with the wanted id, or nullptr. */
     uint32_t id, version;           /* 0 lets the registry choose. */
     bool may_import; /* The registry accepts given numbers, and checks no compatibility. */
     bool deletes;    /* The version is soft-deleted afterwards. */
@@ -33,7 +33,7 @@ struct eski_import_subject {
     } way;
     struct esk_tool_versions history; /* The carried versions, in the order of their steps. */
     struct esk_tool_versions there;   /* The broker's versions, including deleted ones. */
-    struct esk_tool_schema *newest;   /* The last live version in `there`, or NULL. */
+    struct esk_tool_schema *newest;   /* The last live version in `there`, or nullptr. */
     bool may_import, is_read_only;
     bool is_aligned;   /* Each version in `there` is the carried version with its number. */
     bool knows_newest; /* The history has the schema of `newest`. */
@@ -45,11 +45,11 @@ struct eski_import_subject {
 /* Reads the subject `name`, for the carried versions of the subject `origin`. */
 int eski_import_subject_read(struct eski_import_schemas *schemas, const char *name,
                              const char *origin, struct eski_import_subject *subject);
-/* Returns the broker's version that can stand for a carried one, or NULL. */
+/* Returns the broker's version that can stand for a carried one, or nullptr. */
 struct esk_tool_schema *eski_import_subject_match(const struct eski_import_schemas *schemas,
                                                   const struct eski_import_subject *subject,
                                                   struct esk_tool_schema *schema);
-/* Returns the version with this number, or NULL. */
+/* Returns the version with this number, or nullptr. */
 struct esk_tool_schema *eski_versions_find(const struct esk_tool_versions *versions,
                                            uint32_t number);
 

@@ -28,7 +28,7 @@ static int read_setting(struct esk_schema_list *registry, const char *subject,
                         const struct override *setting, char value[32]) {
     struct esk_json_value root;
     char *path = esk_path(setting->route, subject, "?defaultToGlobal=false");
-    int code = esk_schema_list_call(registry, "GET", path, esk_slice(NULL, 0), &root);
+    int code = esk_schema_list_call(registry, "GET", path, esk_slice(nullptr, 0), &root);
     struct esk_slice text = esk_json_field_text(&root, setting->read_field);
     value[0] = '\0';
     if (text.size > 0 && text.size < 32) {
@@ -45,7 +45,7 @@ static int write_setting(struct esk_schema_list *registry, const char *subject,
     char *path = esk_path(setting->route, subject, setting->query);
     char *body = esk_text_format("{\"%s\":\"%s\"}", setting->field, value);
     int code = esk_retry_call(registry->retry, *value ? "PUT" : "DELETE", path,
-                              *value ? esk_slice_text(body) : esk_slice(NULL, 0), &root);
+                              *value ? esk_slice_text(body) : esk_slice(nullptr, 0), &root);
     free(path);
     free(body);
     return code == ESK_EXIT_DONE
@@ -57,8 +57,8 @@ static int write_setting(struct esk_schema_list *registry, const char *subject,
 /* The carried text keeps its GUID, but an id that exists needs the references that it has. */
 static bool sends_carried(const struct eski_import_step *step) {
     const struct esk_tool_schema *schema = step->schema, *there = step->there;
-    if (schema == NULL || there == NULL) {
-        return schema != NULL;
+    if (schema == nullptr || there == nullptr) {
+        return schema != nullptr;
     }
     bool is_alike = step->may_import && schema->reference_count == there->reference_count;
     for (size_t i = 0; is_alike && i < schema->reference_count; i++) {
@@ -135,7 +135,7 @@ static int delete_version(struct esk_schema_list *registry, const struct eski_im
     struct esk_json_value root;
     char *rest = esk_text_format("/versions/%u", step->version);
     char *path = esk_path("/subjects/", step->subject, rest);
-    int code = esk_schema_list_call(registry, "DELETE", path, esk_slice(NULL, 0), &root);
+    int code = esk_schema_list_call(registry, "DELETE", path, esk_slice(nullptr, 0), &root);
     free(rest);
     free(path);
     return esk_schema_list_status(registry) == 403 ? check_posted(registry, code) : code;
@@ -143,11 +143,11 @@ static int delete_version(struct esk_schema_list *registry, const struct eski_im
 
 static int run_step(struct eski_import_schemas *schemas, struct eski_import_step *step) {
     struct esk_schema_list *registry = &schemas->registry;
-    struct esk_tool_schema *result = NULL;
+    struct esk_tool_schema *result = nullptr;
     int code = post_version(schemas, step);
     int status = esk_schema_list_status(registry);
     if (code == ESK_EXIT_DONE && step->may_import && status == 422 && step->id != 0 &&
-        step->there == NULL && !eski_import_is_named_in(schemas, step->schema, true)) {
+        step->there == nullptr && !eski_import_is_named_in(schemas, step->schema, true)) {
         step->id = 0; /* Mirrored records may use the id, so the values get another one. */
         code = post_version(schemas, step);
     }
@@ -160,21 +160,21 @@ static int run_step(struct eski_import_schemas *schemas, struct eski_import_step
     if (code == ESK_EXIT_DONE) {
         code = find_result(registry, step, &result);
     }
-    if (result != NULL && step->deletes && !result->is_deleted) {
+    if (result != nullptr && step->deletes && !result->is_deleted) {
         code = delete_version(registry, step);
     }
-    if (code != ESK_EXIT_DONE || result == NULL) {
-        const struct esk_tool_schema *schema = step->schema != NULL ? step->schema : step->there;
+    if (code != ESK_EXIT_DONE || result == nullptr) {
+        const struct esk_tool_schema *schema = step->schema != nullptr ? step->schema : step->there;
         return esk_print_error(ESK_EXIT_FAILED, "version %u of %s could not be registered in %s",
                                schema->version, schema->subject, step->subject);
     }
-    if (step->schema != NULL) {
+    if (step->schema != nullptr) {
         step->schema->copy = result;
     }
     const char *remark = "";
     if (step->deletes) {
         remark = ", as deleted";
-    } else if (step->schema == NULL) {
+    } else if (step->schema == nullptr) {
         remark = ", so that this schema stays the newest";
     }
     return esk_print_error(ESK_EXIT_DONE, "registered version %u of %s, with the id %u%s",
@@ -188,7 +188,7 @@ int eski_import_schemas_register(struct eski_import_schemas *schemas) {
         schemas->id_max = ESK_MAX(schemas->id_max, carried->schemas[i]->id);
     }
     int code = eski_import_plan(schemas, &step);
-    for (; code == ESK_EXIT_DONE && step != NULL; step = step->next) {
+    for (; code == ESK_EXIT_DONE && step != nullptr; step = step->next) {
         code = esk_interrupted() ? ESK_EXIT_FAILED : run_step(schemas, step);
     }
     for (size_t i = 0; i < carried->count; i++) { /* A second spelling shares its version's copy. */
@@ -201,7 +201,7 @@ int eski_import_schemas_register(struct eski_import_schemas *schemas) {
 int eski_import_schemas_revive(struct eski_import_schemas *schemas) {
     for (size_t i = 0; i < schemas->carried.count; i++) {
         const struct esk_tool_schema *schema = schemas->carried.schemas[i];
-        schemas->revives |= schema->is_deleted && schema->copy != NULL &&
+        schemas->revives |= schema->is_deleted && schema->copy != nullptr &&
                             schema->copy->is_deleted && eski_import_is_named(schemas, schema);
     }
     return schemas->revives ? eski_import_schemas_register(schemas) : ESK_EXIT_DONE;

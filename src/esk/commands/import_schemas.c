@@ -42,7 +42,7 @@ void eski_import_schemas_fini(struct eski_import_schemas *schemas) {
 /* Each payload has the same chance to remain a sample, and every run keeps the same ones. */
 static void add_use(struct uses *uses, const struct esk_schema_frame *frame) {
     const struct esk_slice payload = frame->payload;
-    uses->is_certain |= frame->indexes.data != NULL || payload.size > SAMPLE_BYTES_MAX;
+    uses->is_certain |= frame->indexes.data != nullptr || payload.size > SAMPLE_BYTES_MAX;
     if (uses->is_certain) {
         return;
     }
@@ -62,13 +62,13 @@ void eski_import_schemas_note(struct eski_import_schemas *schemas,
             continue;
         }
         struct uses *uses = esk_map_get(&schemas->named[is_key], frame.name);
-        if (uses == NULL && !schemas->has_too_many[is_key]) {
+        if (uses == nullptr && !schemas->has_too_many[is_key]) {
             uses = esk_arena_alloc(&schemas->arena, sizeof *uses);
             *uses = (struct uses){0};
             esk_map_put(&schemas->named[is_key], frame.name, uses);
             schemas->has_too_many[is_key] = schemas->named[is_key].count == NAMED_MAX;
         }
-        if (uses != NULL) {
+        if (uses != nullptr) {
             add_use(uses, &frame);
         }
     }
@@ -82,7 +82,7 @@ bool eski_import_schemas_names(const struct eski_import_schemas *schemas,
         return false;
     }
     const struct uses *uses = esk_map_get(&schemas->named[is_key], name);
-    return uses != NULL ? !uses->is_number : schemas->has_too_many[is_key];
+    return uses != nullptr ? !uses->is_number : schemas->has_too_many[is_key];
 }
 
 /* --- Telling binary numbers from ids --- */
@@ -93,7 +93,7 @@ static bool decodes_most(struct esk_tool_schema *schema, const struct uses *uses
     struct esk_buffer json = {0};
     struct esk_error error;
     size_t count = ESK_MIN(uses->count, SAMPLES_MAX), failure_count = 0;
-    for (size_t i = 0; codec != NULL && i < count; i++) {
+    for (size_t i = 0; codec != nullptr && i < count; i++) {
         const struct esk_slice payload = esk_slice(uses->samples[i].bytes, uses->samples[i].size);
         failure_count += esk_schema_decode(codec, &workspace, payload, &json, &error) != ESK_OK;
     }
@@ -111,7 +111,7 @@ static void mark_binary_numbers(struct eski_import_schemas *schemas, bool is_key
         const bool is_guid = false;
         struct uses *uses =
             esk_map_get(&schemas->named[is_key], esk_tool_schema_name(schema, is_guid, room));
-        if (uses != NULL) {
+        if (uses != nullptr) {
             uses->is_certain |= is_key ? schema->is_of_keys : schema->is_of_values;
             uses->is_number = !uses->is_certain && !decodes_most(schema, uses);
         }
@@ -121,7 +121,7 @@ static void mark_binary_numbers(struct eski_import_schemas *schemas, bool is_key
 static struct esk_schema_frame frame_of(struct esk_slice name) {
     bool is_id = name.size == ESK_SCHEMA_FRAME_BYTES;
     return (struct esk_schema_frame){.id = is_id ? esk_load_u32(name.data + 1) : 0,
-                                     .guid = is_id ? NULL : name.data + 1};
+                                     .guid = is_id ? nullptr : name.data + 1};
 }
 
 /* --- Comparing the ids with the registry --- */
@@ -138,10 +138,10 @@ static int compare(struct eski_import_schemas *schemas, struct esk_tool_schema *
     struct esk_tool_schema *there;
     char text[ESK_SCHEMA_FRAME_TEXT_BYTES];
     int code = esk_schema_list_fetch_named(&schemas->registry, &frame, &there);
-    if (code == ESK_EXIT_DONE && there == NULL && findings->unknown[0] == '\0') {
+    if (code == ESK_EXIT_DONE && there == nullptr && findings->unknown[0] == '\0') {
         (void)esk_schema_frame_text(&frame, findings->unknown);
     }
-    if (there != NULL && !esk_tool_schema_means_same(schema, there)) {
+    if (there != nullptr && !esk_tool_schema_means_same(schema, there)) {
         findings->conflict_count++;
         findings->has_key_conflict |= is_key;
         for (size_t i = 0; is_key && i < schemas->carried.count; i++) {
@@ -167,7 +167,7 @@ static int compare_with_registry(struct eski_import_schemas *schemas, bool is_ke
         uint8_t room[ESK_SCHEMA_NAME_BYTES_MAX];
         struct esk_slice name = esk_tool_schema_name(schema, is_guid, room);
         if (eski_import_schemas_names(schemas, schema, is_key, is_guid) &&
-            esk_map_put(&seen, name, schema) == NULL) {
+            esk_map_put(&seen, name, schema) == nullptr) {
             code = compare(schemas, schema, name, is_key, findings);
         }
     }
@@ -226,7 +226,7 @@ static bool is_carried(const struct eski_import_schemas *schemas, uint32_t id) {
  * cannot be compared. --register-schemas may itself have given such an id to another schema. Values
  * count as having ids only if the exported topic has a value subject. */
 static int warn_of_uncarried(struct eski_import_schemas *schemas) {
-    struct esk_tool_schema *there = NULL;
+    struct esk_tool_schema *there = nullptr;
     struct esk_slice name;
     bool has_subject = false;
     int code = ESK_EXIT_DONE;
@@ -234,15 +234,15 @@ static int warn_of_uncarried(struct eski_import_schemas *schemas) {
         has_subject |= schemas->carried.schemas[i]->is_of_values;
     }
     size_t position = 0, left = has_subject ? UNCARRIED_MAX : 0;
-    for (void *uses; code == ESK_EXIT_DONE && there == NULL && left > 0 &&
+    for (void *uses; code == ESK_EXIT_DONE && there == nullptr && left > 0 &&
                      esk_map_next(&schemas->named[IN_VALUES], &position, &name, &uses);) {
         const struct esk_schema_frame frame = frame_of(name);
-        if (frame.guid == NULL && !is_carried(schemas, frame.id)) {
+        if (frame.guid == nullptr && !is_carried(schemas, frame.id)) {
             code = esk_schema_list_fetch_named(&schemas->registry, &frame, &there);
             left--;
         }
     }
-    if (there != NULL) {
+    if (there != nullptr) {
         return esk_print_error(code,
                                "values name the schema id %u, which the export lacks; "
                                "on this broker it means version %u of %s, so check "
@@ -259,10 +259,10 @@ static int warn_of_uncarried(struct eski_import_schemas *schemas) {
 static bool keeps_name(struct eski_import_schemas *schemas, struct esk_tool_schema *schema,
                        struct esk_slice name) {
     const struct esk_schema_frame frame = frame_of(name);
-    struct esk_tool_schema *there = NULL;
+    struct esk_tool_schema *there = nullptr;
     return !has_option(schemas, "register-schemas") &&
            esk_schema_list_fetch_named(&schemas->registry, &frame, &there) == ESK_EXIT_DONE &&
-           there != NULL && esk_tool_schema_means_same(schema, there);
+           there != nullptr && esk_tool_schema_means_same(schema, there);
 }
 
 static void plan_rewrites(struct eski_import_schemas *schemas) {
@@ -270,14 +270,14 @@ static void plan_rewrites(struct eski_import_schemas *schemas) {
         struct esk_tool_schema *schema = schemas->carried.schemas[i / 2];
         bool is_guid = i % 2;
         uint8_t room[ESK_SCHEMA_NAME_BYTES_MAX], new_room[ESK_SCHEMA_NAME_BYTES_MAX];
-        if (schema->copy == NULL ||
+        if (schema->copy == nullptr ||
             !eski_import_schemas_names(schemas, schema, IN_VALUES, is_guid)) {
             continue;
         }
         struct esk_slice name = esk_tool_schema_name(schema, is_guid, room);
         struct esk_slice new_name = esk_tool_schema_name(schema->copy, is_guid, new_room);
         if (new_name.size == name.size && !keeps_name(schemas, schema, name) &&
-            (schema->is_of_values || esk_map_get(&schemas->rewrites, name) == NULL)) {
+            (schema->is_of_values || esk_map_get(&schemas->rewrites, name) == nullptr)) {
             esk_map_put(&schemas->rewrites, name, schema->copy);
             if (!esk_slice_equal(name, new_name)) {
                 schemas->digest = esk_hash128(new_name.data, name.size, schemas->digest).low;
@@ -292,8 +292,8 @@ void eski_import_schemas_rewrite(const struct eski_import_schemas *schemas,
     const struct esk_tool_schema *copy =
         schemas->digest != 0 && esk_tool_record_frame(record, IN_VALUES, &frame)
             ? esk_map_get(&schemas->rewrites, frame.name)
-            : NULL;
-    if (copy == NULL) {
+            : nullptr;
+    if (copy == nullptr) {
         return;
     }
     struct esk_slice *holder = &record->value;
@@ -304,7 +304,7 @@ void eski_import_schemas_rewrite(const struct eski_import_schemas *schemas,
     }
     uint8_t room[ESK_SCHEMA_NAME_BYTES_MAX];
     uint8_t *bytes = memcpy(esk_arena_alloc(arena, holder->size), holder->data, holder->size);
-    memcpy(bytes, esk_tool_schema_name(copy, frame.guid != NULL, room).data, frame.name.size);
+    memcpy(bytes, esk_tool_schema_name(copy, frame.guid != nullptr, room).data, frame.name.size);
     *holder = esk_slice(bytes, holder->size);
 }
 
@@ -356,7 +356,7 @@ static int find_lacking(struct eski_import_schemas *schemas, const struct findin
         const struct esk_schema_frame frame = {.id = schemas->carried.schemas[i]->id};
         struct esk_tool_schema *there;
         code = esk_schema_list_fetch_named(&schemas->registry, &frame, &there);
-        *lacks = there == NULL;
+        *lacks = there == nullptr;
     }
     return code;
 }

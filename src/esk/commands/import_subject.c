@@ -15,7 +15,7 @@ struct esk_tool_schema *eski_versions_find(const struct esk_tool_versions *versi
             return versions->schemas[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Keys are never rewritten, so they need their id unless that belongs to another schema. */
@@ -29,14 +29,14 @@ static bool stands_for(const struct eski_import_schemas *schemas, struct esk_too
 struct esk_tool_schema *eski_import_subject_match(const struct eski_import_schemas *schemas,
                                                   const struct eski_import_subject *subject,
                                                   struct esk_tool_schema *schema) {
-    struct esk_tool_schema *best = NULL;
+    struct esk_tool_schema *best = nullptr;
     int best_rank = -1;
     bool needs_live =
         schemas->revives && schema->is_deleted && eski_import_is_named(schemas, schema);
     if (subject->is_aligned && !needs_live && subject->way != ESKI_SUBJECT_APPENDED) {
         best = eski_versions_find(&subject->there, schema->version);
     }
-    if (best != NULL || subject->way == ESKI_SUBJECT_COPIED) {
+    if (best != nullptr || subject->way == ESKI_SUBJECT_COPIED) {
         return best;
     }
     /* What the owner of a subject has deleted stays deleted, but takes no new reference. */
@@ -63,7 +63,7 @@ struct topic {
 static int get(struct eski_import_schemas *schemas, const char *before, const char *name,
                const char *after, struct esk_json_value *root) {
     char *path = esk_path(before, name, after);
-    int code = esk_schema_list_call(&schemas->registry, "GET", path, esk_slice(NULL, 0), root);
+    int code = esk_schema_list_call(&schemas->registry, "GET", path, esk_slice(nullptr, 0), root);
     free(path);
     return code;
 }
@@ -92,7 +92,8 @@ static int read_use(struct eski_import_schemas *schemas, struct eski_import_subj
     int code = read_topic(schemas, schemas->topic, &topic);
     subject->validates = topic.validates;
     *is_idle = *has_plain_keys = false;
-    if (code != ESK_EXIT_DONE || hyphen == NULL || esk_topic_name_check(prefix, NULL) != ESK_OK) {
+    if (code != ESK_EXIT_DONE || hyphen == nullptr ||
+        esk_topic_name_check(prefix, nullptr) != ESK_OK) {
         return code;
     }
     const char *owner = esk_arena_text(&schemas->arena, prefix);
@@ -105,7 +106,7 @@ static int read_use(struct eski_import_schemas *schemas, struct eski_import_subj
     }
     /* Without the right to import, the newest version comes last, so a resumed run must add it. */
     *is_idle = subject->may_import ? !topic.exists : !topic.has_records;
-    if (code == ESK_EXIT_DONE && is_of_keys && topic.has_records && subject->newest == NULL) {
+    if (code == ESK_EXIT_DONE && is_of_keys && topic.has_records && subject->newest == nullptr) {
         code = get(schemas, "/subjects/", owner, "-value/versions/latest", &root);
         *has_plain_keys = root.type == ESK_JSON_OBJECT;
     }
@@ -171,13 +172,13 @@ static void choose_way(const struct eski_import_schemas *schemas,
         has_live |= !schema->is_deleted;
         subject->knows_newest |=
             subject->newest && esk_tool_schema_means_same(subject->newest, schema);
-        can_copy &=
-            !(subject->validates && schema->is_deleted && eski_import_is_named(schemas, schema) &&
-              (schemas->revives || eski_versions_find(&subject->there, schema->version) == NULL));
+        can_copy &= !(
+            subject->validates && schema->is_deleted && eski_import_is_named(schemas, schema) &&
+            (schemas->revives || eski_versions_find(&subject->there, schema->version) == nullptr));
     }
     bool is_served =
         subject->there.is_incomplete ||
-        (subject->newest != NULL ? !is_idle : has_plain_keys && (has_live || !can_copy));
+        (subject->newest != nullptr ? !is_idle : has_plain_keys && (has_live || !can_copy));
     subject->way = is_served                         ? ESKI_SUBJECT_SERVED
                    : can_copy                        ? ESKI_SUBJECT_COPIED
                    : has_beginning(schemas, subject) ? ESKI_SUBJECT_APPENDED
@@ -208,7 +209,7 @@ int eski_import_subject_read(struct eski_import_schemas *schemas, const char *na
         struct esk_tool_schema *version = subject->there.schemas[i];
         struct esk_tool_schema *schema = eski_versions_find(&subject->history, version->version);
         subject->newest = version->is_deleted ? subject->newest : version;
-        subject->is_aligned &= schema != NULL && stands_for(schemas, version, schema) &&
+        subject->is_aligned &= schema != nullptr && stands_for(schemas, version, schema) &&
                                (schema->is_deleted || !version->is_deleted);
     }
     code = code == ESK_EXIT_DONE ? read_use(schemas, subject, &is_idle, &has_plain_keys) : code;

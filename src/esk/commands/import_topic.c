@@ -92,8 +92,8 @@ void eski_import_topic_fini(struct eski_import_topic *topic) {
 static int call(const struct eski_import_topic *topic, const char *method, const char *route,
                 struct esk_slice body, struct esk_json_value *root) {
     char *path = esk_path("/topics/", topic->name, route);
-    int code = root != NULL ? esk_retry_call(topic->retry, method, path, body, root)
-                            : esk_retry_exchange(topic->retry, method, path, body);
+    int code = root != nullptr ? esk_retry_call(topic->retry, method, path, body, root)
+                               : esk_retry_exchange(topic->retry, method, path, body);
     free(path);
     return code;
 }
@@ -135,7 +135,7 @@ static int post_topic(const struct eski_import_topic *topic, const struct esk_bu
 /* The cluster's default takes the place of a retention that nobody chose. */
 static int overrule_default(const struct eski_import_topic *topic) {
     struct esk_json_value root, chosen;
-    int code = call(topic, "GET", "", esk_slice(NULL, 0), &root);
+    int code = call(topic, "GET", "", esk_slice(nullptr, 0), &root);
     if (code == ESK_EXIT_DONE && esk_json_find(&root, "retention_chosen", &chosen) &&
         chosen.type == ESK_JSON_BOOL && chosen.boolean) {
         struct esk_buffer change = {0};
@@ -150,7 +150,7 @@ static int overrule_default(const struct eski_import_topic *topic) {
  * of the missing topic tells which key this is. */
 static int create(const struct eski_import_topic *topic) {
     struct esk_session *session = topic->retry->session;
-    int code = topic->has_validation ? call(topic, "PUT", "/config", esk_slice_text("{}"), NULL)
+    int code = topic->has_validation ? call(topic, "PUT", "/config", esk_slice_text("{}"), nullptr)
                                      : ESK_EXIT_DONE;
     const struct esk_buffer *settings =
         topic->has_validation && status_of(topic) != 403 ? &topic->early : &topic->exported;
@@ -172,9 +172,10 @@ static int create(const struct eski_import_topic *topic) {
 
 int eski_import_topic_open(struct eski_import_topic *topic, struct esk_json_value *description) {
     struct esk_json_value config;
-    int code = call(topic, "GET", "", esk_slice(NULL, 0), NULL);
+    int code = call(topic, "GET", "", esk_slice(nullptr, 0), nullptr);
     code = code == ESK_EXIT_DONE && status_of(topic) == 404 ? create(topic) : code;
-    code = code == ESK_EXIT_DONE ? call(topic, "GET", "", esk_slice(NULL, 0), description) : code;
+    code =
+        code == ESK_EXIT_DONE ? call(topic, "GET", "", esk_slice(nullptr, 0), description) : code;
     topic->is_unfinished = code == ESK_EXIT_DONE && esk_json_find(description, "config", &config) &&
                            esk_json_field_number(&config, MARK_SETTING) == topic->mark;
     return code;
@@ -188,6 +189,6 @@ int eski_import_topic_finish(struct eski_import_topic *topic) {
     int code = call(topic, "PUT", "/config", esk_buffer_slice(&topic->late), &root);
     topic->is_unfinished = code != ESK_EXIT_DONE;
     return code == ESK_EXIT_DONE && !topic->has_mark_setting
-               ? call(topic, "DELETE", "/config/" MARK_SETTING, esk_slice(NULL, 0), &root)
+               ? call(topic, "DELETE", "/config/" MARK_SETTING, esk_slice(nullptr, 0), &root)
                : code;
 }

@@ -118,7 +118,7 @@ static bool print_records(struct esk_printer *printer, const struct esk_batch_he
 
 static bool has_batch_at(struct esk_slice file, size_t at, struct esk_batch_header *header) {
     return file.size - at >= ESK_BATCH_HEADER_BYTES &&
-           esk_batch_parse_stored(file.data + at, file.size - at, header) == NULL &&
+           esk_batch_parse_stored(file.data + at, file.size - at, header) == nullptr &&
            esk_batch_crc_valid(file.data + at, header);
 }
 
@@ -163,9 +163,10 @@ static int print_batches(struct esk_printer *printer, const char *path, struct e
             break;
         }
         if (is_sound && (header.attributes & ESK_BATCH_CONTROL) == 0) {
-            is_sound = esk_batch_records(esk_slice(file.data + at, header.size_bytes), &header,
-                                         INFLATED_BYTES_MAX, &scratch, &records, NULL) == ESK_OK &&
-                       print_records(printer, &header, records);
+            is_sound =
+                esk_batch_records(esk_slice(file.data + at, header.size_bytes), &header,
+                                  INFLATED_BYTES_MAX, &scratch, &records, nullptr) == ESK_OK &&
+                print_records(printer, &header, records);
         }
         code = esk_session_flush(printer->session);
         size_t next = is_intact ? at + header.size_bytes : pass_damage(file, at, next_offset);
@@ -196,7 +197,7 @@ static int print_scattered_batches(struct esk_printer *printer, struct esk_slice
         }
         if ((header.attributes & ESK_BATCH_CONTROL) == 0 &&
             esk_batch_records(esk_slice(file.data + at, header.size_bytes), &header,
-                              INFLATED_BYTES_MAX, &scratch, &records, NULL) == ESK_OK) {
+                              INFLATED_BYTES_MAX, &scratch, &records, nullptr) == ESK_OK) {
             (void)print_records(printer, &header, records);
         }
         code = esk_session_flush(printer->session);
@@ -217,7 +218,7 @@ static size_t inflate_frame(const char *path, struct esk_slice file, size_t at,
         return 0;
     }
     const struct esk_slice input = esk_slice(frame + FRAME_HEADER_BYTES, used - FRAME_HEADER_BYTES);
-    if (esk_inflate(ESK_CODEC_ZSTD, input, INFLATED_BYTES_MAX, content, NULL) != ESK_OK) {
+    if (esk_inflate(ESK_CODEC_ZSTD, input, INFLATED_BYTES_MAX, content, nullptr) != ESK_OK) {
         (void)esk_print_error(ESK_EXIT_DONE,
                               "%s: the compressed batches at byte %zu are damaged, and are skipped",
                               path, at);
@@ -257,7 +258,7 @@ static int print_segment(struct esk_printer *printer, const char *path, bool *is
     void *bytes = MAP_FAILED;
     if (fstat(descriptor, &status) == 0 && S_ISREG(status.st_mode) &&
         status.st_size >= SEGMENT_HEADER_BYTES) {
-        bytes = mmap(NULL, (size_t)status.st_size, PROT_READ, MAP_PRIVATE, descriptor, 0);
+        bytes = mmap(nullptr, (size_t)status.st_size, PROT_READ, MAP_PRIVATE, descriptor, 0);
     }
     close(descriptor);
     if (bytes == MAP_FAILED) {
@@ -265,7 +266,7 @@ static int print_segment(struct esk_printer *printer, const char *path, bool *is
     }
     const struct esk_slice file = esk_slice(bytes, (size_t)status.st_size);
     const char *suffix = strrchr(path, '.');
-    int code = suffix != NULL && strcmp(suffix, ".journal") == 0
+    int code = suffix != nullptr && strcmp(suffix, ".journal") == 0
                    ? print_journal(printer, path, file)
                    : print_batches(printer, path, file, is_damaged);
     munmap(bytes, (size_t)status.st_size);

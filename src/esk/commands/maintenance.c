@@ -23,7 +23,7 @@ struct question {
     bool awaits_start; /* --wait also waits for a node that has never responded. */
     bool ignores_unavoidable, reserves;
     uint64_t node;          /* 0 for the node that responds. */
-    const char *while_name; /* If not NULL, a wait lasts only as long as this name in DNS. */
+    const char *while_name; /* If not nullptr, a wait lasts only as long as this name in DNS. */
 };
 
 struct answer {
@@ -46,7 +46,7 @@ static int ask_once(struct esk_session *session, const struct question *question
     snprintf(path, sizeof(path), "%s%s%s", question->path, is_brief ? "" : "/partitions", query);
     *answer = (struct answer){.may_change = true};
     answer->err =
-        esk_session_try(session, "GET", path, esk_slice(NULL, 0), &was_sent, &answer->error);
+        esk_session_try(session, "GET", path, esk_slice(nullptr, 0), &was_sent, &answer->error);
     if (answer->err != ESK_OK) {
         answer->may_change =
             answer->err == ESK_ERR_TIMEOUT || (answer->err == ESK_ERR_UNAVAILABLE &&
@@ -76,9 +76,9 @@ static int reserve(struct esk_session *session, struct answer *answer) {
     bool was_sent;
     *answer = (struct answer){.may_change = true};
     /* The wait may have outlasted the cluster key's token, and the node would audit a refusal. */
-    session->login.is_open &= session->login.basic != NULL;
+    session->login.is_open &= session->login.basic != nullptr;
     answer->err = esk_session_try(session, "POST", "/cluster/may-stop/reservation",
-                                  esk_slice(NULL, 0), &was_sent, &answer->error);
+                                  esk_slice(nullptr, 0), &was_sent, &answer->error);
     if (answer->err != ESK_OK || session->client.answer.status == 503) {
         answer->may_change = answer->err != ESK_ERR_FORBIDDEN;
         return ESK_EXIT_DONE;
@@ -155,7 +155,7 @@ static int ask(struct esk_session *session, const struct question *question) {
     struct answer answer;
     int code = ask_and_reserve(session, question, &answer);
     while (code == ESK_EXIT_DONE && answer.may_change && esk_steady_ms() - began_ms < wait_ms) {
-        if (watch.host != NULL && esk_name_watch_has_ended(&watch)) {
+        if (watch.host != nullptr && esk_name_watch_has_ended(&watch)) {
             esk_print_error(ESK_EXIT_DONE, "the wait ends, because %s was deleted from DNS",
                             watch.host);
             break;
@@ -191,7 +191,7 @@ int esk_cluster_ready(struct esk_session *session) {
         code = esk_confirm(session, "Declare the node ready, although it may lack records?");
         if (code == ESK_EXIT_DONE) {
             code = esk_session_exchange(session, "POST", "/cluster/ready/override",
-                                        esk_slice(NULL, 0));
+                                        esk_slice(nullptr, 0));
             code = code == ESK_EXIT_DONE ? esk_session_read(session, &session->client.answer, &root)
                                          : code;
         }
@@ -224,12 +224,12 @@ int esk_cluster_may_stop(struct esk_session *session) {
 static int allow_stop_at(struct esk_session *session, const struct esk_http_server *listed) {
     struct esk_http_server server = *listed;
     struct esk_json_value root;
-    server.next = NULL; /* No other node may answer in its place. */
+    server.next = nullptr; /* No other node may answer in its place. */
     session->login.is_open = false;
     esk_http_client_fini(&session->client);
     esk_http_client_init(&session->client, &server, (uint32_t)session->settings.timeout_ms);
-    int code =
-        esk_session_call(session, "POST", "/cluster/may-stop/override", esk_slice(NULL, 0), &root);
+    int code = esk_session_call(session, "POST", "/cluster/may-stop/override",
+                                esk_slice(nullptr, 0), &root);
     if (code == ESK_EXIT_DONE && session->is_json) {
         code = esk_session_print_answer(session);
     } else if (code == ESK_EXIT_DONE) {

@@ -127,7 +127,7 @@ int esk_mirror_delete(struct esk_session *session) {
                               : ESK_EXIT_DONE;
     char *path = esk_path("/admin/mirrors/", name, deletes_topics ? "?delete_topics=true" : "");
     struct esk_json_value root, acl;
-    code = code ? code : esk_session_call(session, "DELETE", path, esk_slice(NULL, 0), &root);
+    code = code ? code : esk_session_call(session, "DELETE", path, esk_slice(nullptr, 0), &root);
     free(path);
     if (code != ESK_EXIT_DONE || session->is_json) {
         return code ? code : esk_session_print_answer(session);

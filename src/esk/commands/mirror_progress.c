@@ -144,12 +144,12 @@ static int await_copy(struct esk_session *session, const char *path, struct esk_
     struct esk_progress progress = esk_progress_begin(session->shows_progress, 0, 0);
     char *refresh_path = esk_text_format("%s?refresh=true", path);
     size_t partition_count = 0;
-    uint64_t *ends = NULL;
+    uint64_t *ends = nullptr;
     int code = ESK_EXIT_DONE;
     for (bool was_current = false, was_confirmed = false; code == ESK_EXIT_DONE;) {
         struct esk_json_value partitions;
-        code = esk_retry_call(&retry, "GET", was_current ? refresh_path : path, esk_slice(NULL, 0),
-                              root);
+        code = esk_retry_call(&retry, "GET", was_current ? refresh_path : path,
+                              esk_slice(nullptr, 0), root);
         if (code != ESK_EXIT_DONE || !esk_json_find(root, "partitions", &partitions)) {
             break;
         }

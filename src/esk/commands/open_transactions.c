@@ -81,7 +81,7 @@ static void keep_still_blocked(const struct esk_json_value *topic, struct esk_bu
             .partition = (uint32_t)esk_json_field_number(&partition, "partition")};
         struct esk_blocked_partition *row =
             bsearch(&key, rows, count, sizeof key, compare_partitions);
-        if (row != NULL) {
+        if (row != nullptr) {
             row->stable_offset = esk_json_field_number(
                 &partition, esk_json_find(&partition, "stable_offset", &stable) ? "stable_offset"
                                                                                 : "high_watermark");
@@ -101,7 +101,7 @@ int esk_blocked_partitions_await(struct esk_retry *retry, const char *topic, uin
     int code = ESK_EXIT_DONE;
     for (bool has_told = false; code == ESK_EXIT_DONE && blocked->size > 0; has_told = true) {
         struct esk_json_value root;
-        code = esk_retry_call(retry, "GET", path, esk_slice(NULL, 0), &root);
+        code = esk_retry_call(retry, "GET", path, esk_slice(nullptr, 0), &root);
         if (code == ESK_EXIT_DONE) {
             keep_still_blocked(&root, blocked);
         }
@@ -136,7 +136,7 @@ static bool is_blocking(struct esk_session *session, const char *id, const char 
             (void)esk_json_uint64(&value, &number);
             const struct esk_blocked_partition key = {.partition = (uint32_t)number};
             if (bsearch(&key, blocked->data, blocked->size / sizeof key, sizeof key,
-                        compare_partitions) != NULL) {
+                        compare_partitions) != nullptr) {
                 return true;
             }
         }

@@ -6,12 +6,13 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* Calls a route of the group that the first argument names. `body` may be NULL. */
+/* Calls a route of the group that the first argument names. `body` may be nullptr. */
 static int call_group(struct esk_session *session, const char *method, const char *route,
                       const struct esk_buffer *body, struct esk_json_value *root) {
     char *path = esk_path("/groups/", session->arguments->arguments[0], route);
-    int code = esk_session_call(session, method, path,
-                                body != NULL ? esk_buffer_slice(body) : esk_slice(NULL, 0), root);
+    int code =
+        esk_session_call(session, method, path,
+                         body != nullptr ? esk_buffer_slice(body) : esk_slice(nullptr, 0), root);
     free(path);
     return code;
 }
@@ -61,7 +62,7 @@ int esk_queue_describe(struct esk_session *session) {
         {0},
     };
     struct esk_json_value root;
-    int code = call_group(session, "GET", "/queue", NULL, &root);
+    int code = call_group(session, "GET", "/queue", nullptr, &root);
     if (code != ESK_EXIT_DONE || session->is_json) {
         return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
     }
@@ -92,17 +93,17 @@ int esk_queue_config(struct esk_session *session) {
     esk_json_open_object(&writer);
     for (uint32_t i = 1; i < arguments->count; i++) {
         const char *setting = arguments->arguments[i], *equals = strchr(setting, '=');
-        if (equals == NULL) {
+        if (equals == nullptr) {
             esk_buffer_fini(&body);
             return esk_print_error(ESK_EXIT_USAGE, "'%s' is not KEY=VALUE", setting);
         }
         esk_json_write_key_bytes(&writer, esk_slice(setting, (size_t)(equals - setting)));
-        esk_json_write_string(&writer,
-                              equals[1] != '\0' ? esk_slice_text(equals + 1) : esk_slice(NULL, 0));
+        esk_json_write_string(&writer, equals[1] != '\0' ? esk_slice_text(equals + 1)
+                                                         : esk_slice(nullptr, 0));
     }
     esk_json_close_object(&writer);
     int code = arguments->count > 1 ? call_group(session, "PUT", "/config", &body, &root)
-                                    : call_group(session, "GET", "/config", NULL, &root);
+                                    : call_group(session, "GET", "/config", nullptr, &root);
     esk_buffer_fini(&body);
     return code == ESK_EXIT_DONE ? esk_listing_fields(session, &root) : code;
 }

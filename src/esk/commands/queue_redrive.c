@@ -19,7 +19,7 @@ struct redrive {
     struct esk_session *session;
     const char *group;
     struct esk_arena arena;
-    const char *letter_topic; /* NULL until the broker has responded in this pass. */
+    const char *letter_topic; /* nullptr until the broker has responded in this pass. */
     struct esk_map topics;    /* The set of the names of the topics that get jobs. */
     struct totals totals;
 };
@@ -102,12 +102,12 @@ static int run_pass(struct redrive *redrive, bool is_dry_run, bool prints) {
     struct esk_slice cursor = {0};
     int code;
     redrive->totals = (struct totals){0};
-    redrive->letter_topic = NULL;
+    redrive->letter_topic = nullptr;
     do {
         struct esk_json_value root;
         code = call(redrive, is_dry_run, cursor, &root);
         code = code ? code : read_report(redrive, &root, prints);
-        cursor = code ? esk_slice(NULL, 0) : esk_json_field_text(&root, "cursor");
+        cursor = code ? esk_slice(nullptr, 0) : esk_json_field_text(&root, "cursor");
     } while (cursor.size > 0);
     return code;
 }
@@ -118,7 +118,7 @@ static bool gets_jobs(const struct redrive *redrive, const struct esk_json_value
     struct esk_json_iterator each = esk_json_field_elements(group, "topics");
     struct esk_json_value name;
     while (esk_json_next_element(&each, &name)) {
-        if (name.type == ESK_JSON_STRING && esk_map_get(&redrive->topics, name.string) != NULL) {
+        if (name.type == ESK_JSON_STRING && esk_map_get(&redrive->topics, name.string) != nullptr) {
             return true;
         }
     }
@@ -199,7 +199,7 @@ static int redrive_jobs(struct redrive *redrive) {
         return code;
     }
     code = is_dry_run ? code : run_pass(redrive, false, true);
-    int printed = redrive->letter_topic != NULL ? print_totals(redrive, is_dry_run) : code;
+    int printed = redrive->letter_topic != nullptr ? print_totals(redrive, is_dry_run) : code;
     return code ? code : printed;
 }
 

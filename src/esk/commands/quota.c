@@ -57,10 +57,10 @@ static struct esk_slice try_to_list(struct esk_session *session) {
     struct esk_error error;
     bool was_sent;
     enum esk_err err =
-        esk_session_try(session, "GET", "/admin/quotas", esk_slice(NULL, 0), &was_sent, &error);
+        esk_session_try(session, "GET", "/admin/quotas", esk_slice(nullptr, 0), &was_sent, &error);
     return err == ESK_OK && session->client.answer.status == 200
                ? esk_buffer_slice(&session->client.answer.body)
-               : esk_slice(NULL, 0);
+               : esk_slice(nullptr, 0);
 }
 
 /* Deleting a missing quota succeeds. The lists before and after are compared to notice that,

@@ -39,7 +39,7 @@ static int check_schema(const char *name, struct esk_buffer *text) {
     return esk_print_error(ESK_EXIT_FAILED, "%s: it is empty", name);
 }
 
-/* Reads a file, or standard input for "-" and NULL. */
+/* Reads a file, or standard input for "-" and nullptr. */
 static int read_schema(const char *path, struct esk_buffer *text) {
     bool is_input = !path || strcmp(path, "-") == 0;
     FILE *file = is_input ? stdin : fopen(path, "re");
@@ -76,8 +76,8 @@ static const struct schema_type {
 
 /* Returns the schema type from --type, or else from the file's extension. */
 static const struct schema_type *type_of(const struct esk_arguments *arguments) {
-    const char *extension = arguments->count > 1 ? strrchr(arguments->arguments[1], '.') : NULL;
-    for (size_t i = 0; extension != NULL && i < sizeof types / sizeof types[0]; i++) {
+    const char *extension = arguments->count > 1 ? strrchr(arguments->arguments[1], '.') : nullptr;
+    for (size_t i = 0; extension != nullptr && i < sizeof types / sizeof types[0]; i++) {
         if (!esk_arguments_given(arguments, "type") &&
             strcasecmp(extension, types[i].extension) == 0) {
             return &types[i];
@@ -132,7 +132,7 @@ static int write_body(const struct esk_session *session, bool is_check, struct e
     esk_json_open_object(&writer);
     int code = write_references(&writer, esk_arguments_value(arguments, "reference"));
     if (code == ESK_EXIT_DONE) {
-        code = read_schema(arguments->count > 1 ? arguments->arguments[1] : NULL, &text);
+        code = read_schema(arguments->count > 1 ? arguments->arguments[1] : nullptr, &text);
     }
     if (is_check) {
         esk_json_write_key(&writer, "schemaType");

@@ -23,19 +23,19 @@ static int check_arguments(const struct esk_arguments *arguments) {
     return ESK_EXIT_DONE;
 }
 
-/* Sends a request for the subject, or for its version unless that is NULL. The response may have
+/* Sends a request for the subject, or for its version unless that is nullptr. The response may have
  * any status and any JSON type; *root is null if it is not JSON. */
 static int exchange(struct esk_session *session, const char *method, const char *version,
                     const char *end, struct esk_json_value *root) {
     char *subject =
         esk_path("/subjects/", session->arguments->arguments[0], version ? "/versions/" : "");
     char *path = esk_path(subject, version ? version : "", end);
-    int code = esk_session_exchange(session, method, path, esk_slice(NULL, 0));
+    int code = esk_session_exchange(session, method, path, esk_slice(nullptr, 0));
     free(path);
     free(subject);
     if (code != ESK_EXIT_DONE ||
         esk_json_document_parse(session->document, esk_buffer_slice(&session->client.answer.body),
-                                root, NULL)) {
+                                root, nullptr)) {
         *root = (struct esk_json_value){.type = ESK_JSON_NULL};
     }
     return code;
@@ -108,7 +108,7 @@ static int delete_permanently(struct esk_session *session, const char *version,
 
 int esk_schema_delete_command(struct esk_session *session) {
     const struct esk_arguments *arguments = session->arguments;
-    const char *version = arguments->count > 1 ? arguments->arguments[1] : NULL;
+    const char *version = arguments->count > 1 ? arguments->arguments[1] : nullptr;
     bool is_permanent = esk_arguments_number(arguments, "permanent");
     const char *how = is_permanent ? " permanently" : "";
     struct esk_json_value root;
@@ -150,7 +150,7 @@ static int set_level(struct esk_session *session, const char *path, const char *
 /* A subject has a level before its first schema, so a mistyped name is not an error. */
 static int note_unknown_subject(struct esk_session *session) {
     struct esk_json_value root;
-    int code = exchange(session, "GET", NULL, "/versions", &root);
+    int code = exchange(session, "GET", nullptr, "/versions", &root);
     if (code == ESK_EXIT_DONE && session->client.answer.status == 404) {
         esk_print_error(code,
                         "subject '%s' has no schemas, so this level would apply to future ones; "
@@ -173,7 +173,7 @@ int esk_schema_compatibility_command(struct esk_session *session) {
     int code = check_arguments(arguments);
     if (code == ESK_EXIT_DONE && (level || resets)) {
         code = level ? set_level(session, path, level)
-                     : esk_session_call(session, "DELETE", path, esk_slice(NULL, 0), &root);
+                     : esk_session_call(session, "DELETE", path, esk_slice(nullptr, 0), &root);
     }
     if (code == ESK_EXIT_DONE && arguments->count > 0) {
         code = note_unknown_subject(session);

@@ -230,7 +230,7 @@ static int wait_until_ready(struct esk_session *session) {
         struct esk_json_value root;
         bool was_sent;
         enum esk_err err =
-            esk_session_try(session, "GET", "/readyz", esk_slice(NULL, 0), &was_sent, &error);
+            esk_session_try(session, "GET", "/readyz", esk_slice(nullptr, 0), &was_sent, &error);
         uint64_t next_ms = (esk_steady_ns() - began_ns) / ESK_NS_PER_MS + WAIT_PAUSE_MS;
         if (next_ms >= timeout_ms || (err == ESK_OK && session->client.answer.status < 500)) {
             session->client.timeout_ms = timeout_ms;

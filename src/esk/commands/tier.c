@@ -77,7 +77,7 @@ static void describe_store(struct esk_buffer *out, const struct esk_json_value *
         esk_buffer_format(out, "store       %.*s\ncluster     %.*s\n", TEXT(store),
                           TEXT(esk_json_field_text(root, "cluster")));
     }
-    for (size_t i = 0; meanings[i].field != NULL; i++) {
+    for (size_t i = 0; meanings[i].field != nullptr; i++) {
         if (esk_slice_equal(esk_json_field_text(root, meanings[i].field),
                             esk_slice_text(meanings[i].value))) {
             esk_buffer_format(out, "%-11s %s: %s\n", meanings[i].field, meanings[i].value,
@@ -178,7 +178,7 @@ static int verify_partition(struct verifier *verifier, const char *first) {
         struct esk_json_value root;
         char *path = esk_text_format("%s?offset=%" PRIu64 "%s", first, offset,
                                      is_quick ? "&quick=true" : "");
-        code = esk_session_call(verifier->session, "POST", path, esk_slice(NULL, 0), &root);
+        code = esk_session_call(verifier->session, "POST", path, esk_slice(nullptr, 0), &root);
         free(path);
         if (code == ESK_EXIT_DONE) {
             offset = esk_json_field_number(&root, "next_offset");
@@ -191,7 +191,7 @@ static int verify_partition(struct verifier *verifier, const char *first) {
     return code;
 }
 
-/* Appends the NUL-terminated verify path of each tiered partition of `wanted` (NULL for all
+/* Appends the NUL-terminated verify path of each tiered partition of `wanted` (nullptr for all
  * topics). Returns the number of objects in those partitions. */
 static uint64_t choose_partitions(const struct esk_json_value *status, const char *wanted,
                                   struct esk_buffer *paths) {
@@ -199,7 +199,7 @@ static uint64_t choose_partitions(const struct esk_json_value *status, const cha
     uint64_t objects = 0;
     for (struct esk_json_value row; esk_json_next_element(&rows, &row);) {
         struct esk_slice topic = esk_json_field_text(&row, "topic");
-        if (wanted == NULL || esk_slice_equal(topic, esk_slice_text(wanted))) {
+        if (wanted == nullptr || esk_slice_equal(topic, esk_slice_text(wanted))) {
             esk_buffer_format(paths, "/admin/tiered/%.*s/%" PRIu64 "/verify", TEXT(topic),
                               esk_json_field_number(&row, "partition"));
             esk_buffer_u8(paths, 0);
@@ -210,7 +210,7 @@ static uint64_t choose_partitions(const struct esk_json_value *status, const cha
 }
 
 int esk_tier_verify(struct esk_session *session) {
-    const char *topic = session->arguments->count > 0 ? session->arguments->arguments[0] : NULL;
+    const char *topic = session->arguments->count > 0 ? session->arguments->arguments[0] : nullptr;
     struct esk_buffer paths = {0};
     struct esk_json_value status;
     int code = esk_session_get(session, "/admin/tier", &status);
@@ -223,7 +223,7 @@ int esk_tier_verify(struct esk_session *session) {
     uint64_t total = choose_partitions(&status, topic, &paths);
     struct verifier verifier = {session,
                                 .progress = esk_progress_begin(session->shows_progress, 0, total)};
-    if (paths.size == 0 && topic != NULL) {
+    if (paths.size == 0 && topic != nullptr) {
         return esk_print_error(
             ESK_EXIT_FAILED,
             "no topic '%s' uses tiered storage; esk tier status lists the topics that do", topic);
@@ -259,7 +259,7 @@ int esk_tier_verify(struct esk_session *session) {
 int esk_tier_check(struct esk_session *session) {
     struct esk_json_value root;
     eski_tier_extend_timeout(session);
-    int code = esk_session_call(session, "POST", "/admin/tier/check", esk_slice(NULL, 0), &root);
+    int code = esk_session_call(session, "POST", "/admin/tier/check", esk_slice(nullptr, 0), &root);
     if (code != ESK_EXIT_DONE) {
         return code;
     }

@@ -18,7 +18,7 @@ int esk_tier_claim(struct esk_session *session) {
         esk_confirm(session, "This broker will upload and delete according to its own manifests. "
                              "Is every other broker with its identity stopped permanently?");
     return code ? code
-                : esk_listing_do(session, "POST", "/admin/tier/claim", esk_slice(NULL, 0),
+                : esk_listing_do(session, "POST", "/admin/tier/claim", esk_slice(nullptr, 0),
                                  "the store is claimed");
 }
 
@@ -31,7 +31,7 @@ int esk_tier_adopt(struct esk_session *session) {
         esk_confirm(session, "Retention will delete the objects of the cluster that this one "
                              "was restored from. Is that one gone for good?");
     return code ? code
-                : esk_listing_do(session, "POST", path, esk_slice(NULL, 0),
+                : esk_listing_do(session, "POST", path, esk_slice(nullptr, 0),
                                  "the restored objects are adopted");
 }
 
@@ -41,7 +41,8 @@ static void show_progress(struct esk_session *session, struct esk_http_client *c
                           struct esk_progress *progress) {
     struct esk_json_value root, counts;
     struct esk_error error;
-    if (esk_http_client_send(client, "GET", "/admin/tier", esk_slice(NULL, 0), &error) == ESK_OK &&
+    if (esk_http_client_send(client, "GET", "/admin/tier", esk_slice(nullptr, 0), &error) ==
+            ESK_OK &&
         esk_http_client_receive(client, 0, &error) == ESK_OK &&
         esk_json_document_parse(session->document, esk_buffer_slice(&client->answer.body), &root,
                                 &error) == ESK_OK &&

@@ -155,9 +155,9 @@ int esk_topic_list(struct esk_session *session) {
     };
     struct esk_json_value root;
     int code = esk_session_get(session, "/topics?totals=1", &root);
-    static const char *const sorted_by[] = {NULL, "size_bytes", "partitions"}; /* See --sort. */
+    static const char *const sorted_by[] = {nullptr, "size_bytes", "partitions"}; /* See --sort. */
     const char *field = sorted_by[esk_arguments_number(session->arguments, "sort")];
-    if (code == ESK_EXIT_DONE && field != NULL) {
+    if (code == ESK_EXIT_DONE && field != nullptr) {
         code = sort_topics(session, field, &root);
     }
     if (code != ESK_EXIT_DONE) {
@@ -200,7 +200,7 @@ static int print_description(struct esk_session *session, const struct esk_json_
     print_open_transactions(&session->out, root);
     if (esk_json_find(root, "config", &config)) {
         esk_buffer_append_text(&session->out, "\n");
-        esk_topic_settings_print(&session->out, &config, NULL);
+        esk_topic_settings_print(&session->out, &config, nullptr);
     }
     esk_append_remark_lines(&session->out, root);
     return esk_session_flush(session);
@@ -237,7 +237,7 @@ static int reset_settings(struct esk_session *session, const char *config_path) 
         struct esk_json_value root;
         (void)esk_topic_settings_find(esk_slice_text(names->texts[i]), &id);
         char *path = esk_text_format("%s/%s", config_path, esk_topic_settings[id].name);
-        code = esk_session_call(session, "DELETE", path, esk_slice(NULL, 0), &root);
+        code = esk_session_call(session, "DELETE", path, esk_slice(nullptr, 0), &root);
         free(path);
     }
     return code;
@@ -268,7 +268,7 @@ int esk_topic_config_command(struct esk_session *session) {
     if (code != ESK_EXIT_DONE || session->is_json) {
         return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
     }
-    esk_topic_settings_print(&session->out, &root, NULL);
+    esk_topic_settings_print(&session->out, &root, nullptr);
     return esk_session_flush(session);
 }
 

@@ -56,7 +56,7 @@ static enum esk_err write_setting(struct esk_json_writer *writer, enum esk_setti
 static enum esk_err refuse_name(const char *text, struct esk_error *error) {
     struct esk_buffer names;
     esk_buffer_init(&names);
-    for (size_t i = 0; esk_topic_config_names[i] != NULL; i++) {
+    for (size_t i = 0; esk_topic_config_names[i] != nullptr; i++) {
         esk_buffer_format(&names, "%s%s", i ? ", " : "", esk_topic_config_names[i]);
     }
     esk_fail(error, ESK_ERR_INVALID, "'%s' is not a setting; expected NAME=VALUE with one of %.*s",
@@ -66,7 +66,7 @@ static enum esk_err refuse_name(const char *text, struct esk_error *error) {
 }
 
 static bool is_named(struct esk_slice name, const char *known) {
-    return known != NULL && esk_slice_equal(name, esk_slice_text(known));
+    return known != nullptr && esk_slice_equal(name, esk_slice_text(known));
 }
 
 bool esk_topic_settings_find(struct esk_slice name, enum esk_setting_id *id) {
@@ -121,8 +121,8 @@ static const char *source_of(struct esk_slice name, const struct esk_json_value 
 void esk_topic_settings_print(struct esk_buffer *out, const struct esk_json_value *config,
                               const struct esk_json_value *changed) {
     struct esk_table table;
-    esk_table_init(&table,
-                   (const char *const[]){"SETTING", "VALUE", changed ? "SOURCE" : NULL, NULL});
+    esk_table_init(
+        &table, (const char *const[]){"SETTING", "VALUE", changed ? "SOURCE" : nullptr, nullptr});
     struct esk_json_iterator each = esk_json_each(config);
     struct esk_slice key;
     struct esk_json_value value;
@@ -137,7 +137,7 @@ void esk_topic_settings_print(struct esk_buffer *out, const struct esk_json_valu
         esk_table_text(&table, key);
         esk_table_text(&table, value.type == ESK_JSON_NULL ? esk_slice_text("unlimited")
                                                            : esk_buffer_slice(&text));
-        if (changed != NULL) {
+        if (changed != nullptr) {
             esk_table_text(&table, esk_slice_text(source_of(key, changed)));
         }
     }

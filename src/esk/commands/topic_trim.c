@@ -140,7 +140,7 @@ int esk_topic_trim(struct esk_session *session) {
     const char *extent = esk_arguments_text(arguments, "extent");
     char *path = esk_path("/topics/", arguments->arguments[0], "/trim");
     int code;
-    if (extent == NULL) {
+    if (extent == nullptr) {
         code = trim_before(session, path);
     } else if (esk_arguments_given(arguments, "before") ||
                esk_arguments_given(arguments, "partition") ||

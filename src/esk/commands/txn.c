@@ -85,7 +85,7 @@ int esk_txn_abort(struct esk_session *session) {
     for (size_t at = 0; at < ids.size; at += strlen((const char *)ids.data + at) + 1) {
         const char *id = (const char *)ids.data + at;
         char *path = esk_path(PATH "/", id, "");
-        int code = esk_listing_do(session, "DELETE", path, esk_slice(NULL, 0), "%s aborted", id);
+        int code = esk_listing_do(session, "DELETE", path, esk_slice(nullptr, 0), "%s aborted", id);
         worst = code == ESK_EXIT_DONE ? worst : esk_print_error(code, "%s was not aborted", id);
         free(path);
     }

@@ -27,9 +27,9 @@ static enum esk_err ask_twice(struct esk_buffer *password, struct esk_error *err
 
 static int read_password(const char *path, struct esk_buffer *password) {
     struct esk_error error;
-    enum esk_err err = path == NULL && isatty(STDIN_FILENO)
+    enum esk_err err = path == nullptr && isatty(STDIN_FILENO)
                            ? ask_twice(password, &error)
-                           : esk_lines_read_all(path != NULL ? path : "-",
+                           : esk_lines_read_all(path != nullptr ? path : "-",
                                                 ESK_PASSWORD_LINE_BYTES_MAX, password, &error);
     if (err != ESK_OK) {
         return esk_print_error(ESK_EXIT_FAILED, "%s", error.text);
@@ -38,7 +38,7 @@ static int read_password(const char *path, struct esk_buffer *password) {
         return esk_print_error(ESK_EXIT_FAILED,
                                "the password is empty; it must be one line of UTF-8 text");
     }
-    if (memchr(password->data, '\n', password->size) != NULL ||
+    if (memchr(password->data, '\n', password->size) != nullptr ||
         !esk_utf8_valid(esk_buffer_slice(password))) {
         return esk_print_error(ESK_EXIT_FAILED, "the password must be one line of UTF-8 text");
     }

@@ -15,7 +15,7 @@
 
 /* Returns the size of the first word of the list with which the text begins, or 0. */
 static size_t match(struct esk_slice text, const char *const *words) {
-    for (; *words != NULL; words++) {
+    for (; *words != nullptr; words++) {
         size_t size = strlen(*words);
         if (size <= text.size && memcmp(text.data, *words, size) == 0) {
             return size;
@@ -37,10 +37,10 @@ bool esk_csv_is_number(struct esk_slice text) {
 /* --- Reading numbers --- */
 
 /* Copies the digits of an integer without leading zeros and without separators, which may only
- * stand between groups of three. Returns the end of the copy, or NULL. */
+ * stand between groups of three. Returns the end of the copy, or nullptr. */
 static char *copy_whole(struct esk_slice text, char *out) {
     static const char *const separators[] = {",",      ".",      " ",      "'",
-                                             "\u00a0", "\u202f", "\u2019", NULL};
+                                             "\u00a0", "\u202f", "\u2019", nullptr};
     char *start = out;
     struct esk_slice first = {0};
     size_t run = 0;
@@ -55,7 +55,7 @@ static char *copy_whole(struct esk_slice text, char *out) {
         rest.size = match(rest, separators);
         if (rest.size == 0 || out == start ||
             (first.size > 0 ? run != 3 || !esk_slice_equal(first, rest) : run > 3)) {
-            return NULL;
+            return nullptr;
         }
         first = rest;
         i += rest.size;
@@ -64,19 +64,19 @@ static char *copy_whole(struct esk_slice text, char *out) {
     if (out == start) {
         *out++ = '0';
     }
-    return first.size == 0 || run == 3 ? out : NULL;
+    return first.size == 0 || run == 3 ? out : nullptr;
 }
 
 /* Writes the text as a JSON number, given its decimal mark. Returns false if it is none. */
 static bool read_number(const char *text, char mark, char *out) {
-    static const char *const minuses[] = {"-", "\u2212", NULL};
+    static const char *const minuses[] = {"-", "\u2212", nullptr};
     size_t sign = match(esk_slice_text(text), minuses);
     out = stpcpy(out, sign > 0 ? "-" : "");
     text += sign > 0 ? sign : *text == '+';
     size_t whole = strcspn(text, (char[]){mark, 'e', 'E', '\0'});
     const char *rest = text + whole;
     size_t fraction = *rest == mark ? strspn(++rest, DIGITS) : 0;
-    if (whole + fraction == 0 || (out = copy_whole(esk_slice(text, whole), out)) == NULL) {
+    if (whole + fraction == 0 || (out = copy_whole(esk_slice(text, whole), out)) == nullptr) {
         return false;
     }
     out = mempcpy(stpcpy(out, fraction > 0 ? "." : ""), rest, fraction);
@@ -93,11 +93,12 @@ static bool read_number(const char *text, char mark, char *out) {
     return true;
 }
 
-/* Returns the text without surrounding blanks, or NULL if it is too long for a number or has a NUL.
+/* Returns the text without surrounding blanks, or nullptr if it is too long for a number or has a
+ * NUL.
  */
 static const char *word_of(struct esk_slice text, char room[NUMBER_BYTES_MAX]) {
-    if (text.size >= NUMBER_BYTES_MAX || memchr(text.data, 0, text.size) != NULL) {
-        return NULL;
+    if (text.size >= NUMBER_BYTES_MAX || memchr(text.data, 0, text.size) != nullptr) {
+        return nullptr;
     }
     *(char *)mempcpy(room, text.data, text.size) = '\0';
     return esk_text_trim(room, ESK_BLANKS_INVISIBLE);
@@ -107,8 +108,8 @@ enum esk_csv_mark esk_csv_cell_mark(const struct esk_schema_column *column, stru
                                     bool *is_ambiguous) {
     char room[NUMBER_BYTES_MAX], one[NUMBER_BYTES_MAX + 4], other[NUMBER_BYTES_MAX + 4];
     bool is_numeric = (column->takes & TAKES_NUMBER) != 0 && (column->takes & TAKES_STRING) == 0;
-    const char *word = is_numeric ? word_of(cell, room) : NULL;
-    bool has_mark = word != NULL && strpbrk(word, ".,") != NULL;
+    const char *word = is_numeric ? word_of(cell, room) : nullptr;
+    bool has_mark = word != nullptr && strpbrk(word, ".,") != nullptr;
     bool by_point = has_mark && read_number(word, '.', one);
     bool by_comma = has_mark && read_number(word, ',', other);
     *is_ambiguous = by_point && by_comma && strcmp(one, other) != 0;
@@ -130,7 +131,7 @@ static bool is_text(struct esk_slice text, const char *word) {
 }
 
 bool esk_csv_reads_as_json(const struct esk_schema_column *column, struct esk_slice text) {
-    static const char *const openers[] = {"{", "[", "\"", NULL};
+    static const char *const openers[] = {"{", "[", "\"", nullptr};
     return (column->takes & (ESK_COLUMN_NESTED | ESK_COLUMN_ANY)) != 0 &&
            ((column->takes & TAKES_STRING) == 0 || match(text, openers) > 0) && is_json(text);
 }
@@ -148,19 +149,19 @@ static bool is_literal(const struct esk_schema_column *column, struct esk_csv_ce
     return type != 0 && (column->takes & (type | ESK_COLUMN_ANY)) != 0;
 }
 
-/* Returns the JSON of an empty cell, or NULL if its field is left out. */
+/* Returns the JSON of an empty cell, or nullptr if its field is left out. */
 static const char *json_of_empty(const struct esk_schema_column *column,
                                  enum esk_csv_quoting quoting) {
     if (quoting == ESK_CSV_QUOTED && esk_csv_takes_empty_text(column)) {
         return "\"\"";
     }
     if ((column->takes & ESK_COLUMN_NULL) != 0) {
-        return quoting == ESK_CSV_UNTYPED || !column->prefers_absence ? "null" : NULL;
+        return quoting == ESK_CSV_UNTYPED || !column->prefers_absence ? "null" : nullptr;
     }
     return quoting == ESK_CSV_UNTYPED && (column->takes & TAKES_STRING) != 0 &&
                    !column->prefers_absence
                ? "\"\""
-               : NULL;
+               : nullptr;
 }
 
 /* R writes a missing value as NA without quotes. */
@@ -174,35 +175,35 @@ static bool is_missing_in_r(const struct esk_schema_column *column, struct esk_c
 enum esk_err esk_csv_cell_to_json(const struct esk_schema_column *column, struct esk_csv_cell cell,
                                   enum esk_csv_mark mark, struct esk_json_writer *writer,
                                   struct esk_error *error) {
-    static const char *const guarded[] = {"'+", "'-", NULL};
+    static const char *const guarded[] = {"'+", "'-", nullptr};
     char room[NUMBER_BYTES_MAX], number[NUMBER_BYTES_MAX + 4];
     unsigned takes = column->takes;
     bool is_string = (takes & (ESK_COLUMN_TEXT | ESK_COLUMN_ANY)) != 0;
     /* Neither base64 nor a word such as -Infinity has an apostrophe of its own. */
     size_t guard_size = !is_string && match(cell.text, guarded) > 0;
     struct esk_slice text = esk_slice(cell.text.data + guard_size, cell.text.size - guard_size);
-    const char *word = is_string || (takes & ESK_COLUMN_BYTES) != 0 ? NULL : word_of(text, room);
+    const char *word = is_string || (takes & ESK_COLUMN_BYTES) != 0 ? nullptr : word_of(text, room);
     const char *json = "";
-    text = word != NULL ? esk_slice_text(word) : text;
+    text = word != nullptr ? esk_slice_text(word) : text;
     if (text.size == 0) {
         json = json_of_empty(column, cell.quoting);
     } else if (is_missing_in_r(column, cell)) {
         json = "null";
-    } else if (word != NULL && (takes & TAKES_NUMBER) != 0 &&
+    } else if (word != nullptr && (takes & TAKES_NUMBER) != 0 &&
                read_number(word, mark == ESK_CSV_MARK_COMMA ? ',' : '.', number)) {
-        if ((takes & ESK_COLUMN_FRACTION) == 0 && strpbrk(number, "eE") != NULL) {
+        if ((takes & ESK_COLUMN_FRACTION) == 0 && strpbrk(number, "eE") != nullptr) {
             return esk_fail(
                 error, ESK_ERR_INVALID,
                 "%.40s may have lost digits; format the column as text, and save it again", word);
         }
         json = number;
-    } else if (word != NULL && (takes & TAKES_NUMBER) != 0 && esk_csv_is_number(text)) {
+    } else if (word != nullptr && (takes & TAKES_NUMBER) != 0 && esk_csv_is_number(text)) {
         /* As a string, Protobuf and Avro's decimals would accept it. */
         return esk_fail(error, ESK_ERR_INVALID, "%.40s lacks the file's decimal comma", word);
-    } else if (word != NULL && (takes & ESK_COLUMN_BOOL) != 0) {
+    } else if (word != nullptr && (takes & ESK_COLUMN_BOOL) != 0) {
         json = truth_of(word);
     }
-    if (json == NULL) {
+    if (json == nullptr) {
         return ESK_OK;
     }
     esk_json_write_key_bytes(writer, column->name);
@@ -225,9 +226,9 @@ static bool begins_formula(struct esk_slice text) {
     static const char *const ignored[] = {
         " ",      "\"",     "\v",     "\f",     "\u00a0", "\u1680", "\u2000", "\u2001",
         "\u2002", "\u2003", "\u2004", "\u2005", "\u2006", "\u2007", "\u2008", "\u2009",
-        "\u200a", "\u2028", "\u2029", "\u202f", "\u205f", "\u3000", "\ufeff", NULL};
-    static const char *const signs[] = {"=",      "+",      "-",      "@", "\uff1d",
-                                        "\uff0b", "\uff0d", "\uff20", NULL};
+        "\u200a", "\u2028", "\u2029", "\u202f", "\u205f", "\u3000", "\ufeff", nullptr};
+    static const char *const signs[] = {"=",      "+",      "-",      "@",    "\uff1d",
+                                        "\uff0b", "\uff0d", "\uff20", nullptr};
     if (text.size == 0 || isalnum(text.data[0])) {
         return false;
     }
@@ -240,8 +241,8 @@ static bool begins_formula(struct esk_slice text) {
 static bool is_signed_number(struct esk_slice text) {
     char room[NUMBER_BYTES_MAX], number[NUMBER_BYTES_MAX + 4];
     bool has_sign = text.size > 0 && (text.data[0] == '-' || text.data[0] == '+');
-    const char *word = has_sign ? word_of(text, room) : NULL;
-    return word != NULL && strspn(word, DIGITS "+-.,eE") == text.size &&
+    const char *word = has_sign ? word_of(text, room) : nullptr;
+    return word != nullptr && strspn(word, DIGITS "+-.,eE") == text.size &&
            (read_number(word, '.', number) || read_number(word, ',', number));
 }
 

@@ -43,7 +43,7 @@ struct trial {
 bool eski_csv_looks_like_data(struct esk_slice cell) {
     bool has_digit = false;
     for (size_t i = 0; i < cell.size; i++) {
-        if (!isdigit(cell.data[i]) && memchr("+-.,:/ ", cell.data[i], 7) == NULL) {
+        if (!isdigit(cell.data[i]) && memchr("+-.,:/ ", cell.data[i], 7) == nullptr) {
             return false;
         }
         has_digit |= isdigit(cell.data[i]) != 0;

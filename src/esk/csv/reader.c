@@ -51,7 +51,7 @@ struct esk_csv_reader *esk_csv_reader_create(struct esk_csv_options options) {
 }
 
 void esk_csv_reader_destroy(struct esk_csv_reader *reader) {
-    if (reader == NULL) {
+    if (reader == nullptr) {
         return;
     }
     if (reader->converts) {
@@ -93,21 +93,22 @@ static bool begins_with(struct esk_slice text, const char *start, size_t size) {
 static enum esk_err choose_charset(struct esk_csv_reader *reader, struct esk_error *error) {
     struct esk_slice raw = esk_buffer_slice(&reader->raw);
     const char *packer = esk_compression_detect(raw);
-    const char *charset = esk_text_bom_size(raw) > 0 ? NULL : reader->options.charset;
-    if (packer != NULL) {
+    const char *charset = esk_text_bom_size(raw) > 0 ? nullptr : reader->options.charset;
+    if (packer != nullptr) {
         return esk_fail(error, ESK_ERR_INVALID, "it is compressed; unpack it with %s -dc", packer);
     }
     if (begins_with(raw, "PK\3\4", 4) || begins_with(raw, "\xd0\xcf\x11\xe0", 4)) {
         return esk_fail(error, ESK_ERR_INVALID, "it is a workbook or an archive; save it as CSV");
     }
     const char *wide = esk_text_wide_charset(raw, true);
-    charset = charset == NULL || (wide != NULL && strcmp(wide, "UTF-32") == 0) ? wide : charset;
-    if (charset != NULL) {
+    charset =
+        charset == nullptr || (wide != nullptr && strcmp(wide, "UTF-32") == 0) ? wide : charset;
+    if (charset != nullptr) {
         reader->converter = iconv_open("UTF-8", charset);
         reader->converts = (intptr_t)reader->converter != -1;
     }
     reader->options.charset = charset;
-    return charset == NULL || reader->converts
+    return charset == nullptr || reader->converts
                ? ESK_OK
                : esk_fail(error, ESK_ERR_INVALID,
                           "this system cannot read the character set %s; " ESK_TEXT_SAVE_AS,
@@ -149,8 +150,8 @@ static enum esk_err choose_dialect(struct esk_csv_reader *reader, struct esk_err
     text = start > 0 ? esk_slice(text.data + start, text.size - start) : text;
     /* Excel takes the delimiter from a first line such as "sep=;". */
     bool is_declared = begins_with(text, "sep=", 4) && text.size > 5 && text.data[4] < 0x80 &&
-                       memchr("\r\n\"", text.data[4], 3) == NULL &&
-                       memchr("\r\n", text.data[5], 2) != NULL;
+                       memchr("\r\n\"", text.data[4], 3) == nullptr &&
+                       memchr("\r\n", text.data[5], 2) != nullptr;
     if (is_declared) {
         options.delimiter = options.delimiter != '\0' ? options.delimiter : (char)text.data[4];
         start += 5; /* The line remains as a blank one. */
@@ -166,14 +167,14 @@ static enum esk_err choose_dialect(struct esk_csv_reader *reader, struct esk_err
 }
 
 static bool is_all_quoted(const struct esk_csv_row *row) {
-    return memchr(row->is_quoted, false, row->count) == NULL;
+    return memchr(row->is_quoted, false, row->count) == nullptr;
 }
 
 /* pandas and R write the labels of the rows in a first column without a name. */
 static void name_index(struct esk_csv_reader *reader, const struct esk_map *taken) {
     struct esk_buffer name = {0};
     esk_buffer_append_text(&name, "index");
-    while (esk_map_get(taken, esk_buffer_slice(&name)) != NULL) {
+    while (esk_map_get(taken, esk_buffer_slice(&name)) != nullptr) {
         esk_buffer_u8(&name, '_');
     }
     memmove(reader->names + 1, reader->names, reader->name_count++ * sizeof *reader->names);
@@ -201,7 +202,7 @@ static enum esk_err take_header(struct esk_csv_reader *reader, struct esk_error 
         char *copy = esk_arena_text(&reader->arena, row->cells[i]);
         struct esk_slice name = reader->header[i] =
             esk_slice_text(is_typed ? copy : esk_text_trim(copy, ESK_BLANKS_INVISIBLE));
-        if (name.size > 0 && esk_map_put(&seen, name, reader) != NULL) {
+        if (name.size > 0 && esk_map_put(&seen, name, reader) != nullptr) {
             err = esk_fail(error, ESK_ERR_INVALID,
                            "two columns are named '%.*s'; rename one, or add a header if the file "
                            "has none",
@@ -249,7 +250,7 @@ static enum esk_csv_event take_row(struct esk_csv_reader *reader, struct esk_csv
     bool is_first = reader->place == AT_FIRST_ROW;
     size_t count = 0;
     reader->place = AT_ROWS;
-    if (reader->scanner.fault != NULL) {
+    if (reader->scanner.fault != nullptr) {
         (void)esk_fail(error, ESK_ERR_INVALID, "%s", reader->scanner.fault);
         return ESK_CSV_BAD_ROW;
     }

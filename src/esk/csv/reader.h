@@ -46,7 +46,7 @@ enum esk_csv_event {
 
 struct esk_csv_reader;
 struct esk_csv_reader *esk_csv_reader_create(struct esk_csv_options options);
-void esk_csv_reader_destroy(struct esk_csv_reader *reader); /* Accepts NULL. */
+void esk_csv_reader_destroy(struct esk_csv_reader *reader); /* Accepts nullptr. */
 /* Copies the next bytes of the file. is_last means that no more follow. */
 void esk_csv_reader_feed(struct esk_csv_reader *reader, struct esk_slice bytes, bool is_last);
 /* Returns the next event. The row is valid until the next call. */

@@ -31,7 +31,7 @@ static void begin_row(struct eski_csv_scanner *scanner) {
     scanner->bytes.size = scanner->cells.size = scanner->filled_count = scanner->space_count = 0;
     scanner->quotes.size = 0;
     scanner->has_quotes = scanner->is_cell_quoted = false;
-    scanner->fault = NULL;
+    scanner->fault = nullptr;
     scanner->state = CELL_START;
 }
 
@@ -121,7 +121,8 @@ bool eski_csv_scan(struct eski_csv_scanner *scanner, struct esk_slice text, bool
     if (scanner->state == QUOTED) {
         scanner->fault = "a quote is never closed, so the row takes the rest of the file";
         const struct esk_buffer *bytes = &scanner->bytes;
-        scanner->line -= bytes->size > 0 && memchr("\r\n", bytes->data[bytes->size - 1], 2) != NULL;
+        scanner->line -=
+            bytes->size > 0 && memchr("\r\n", bytes->data[bytes->size - 1], 2) != nullptr;
     }
     end_row(scanner);
     return true;

@@ -18,7 +18,7 @@ struct eski_csv_scanner {
     size_t space_count;  /* The spaces that skips_space has skipped. */
     bool has_quotes;
     bool ends_in_cr;
-    const char *fault; /* Why the row is malformed, or NULL. */
+    const char *fault; /* Why the row is malformed, or nullptr. */
 
     /* Internal state: */
     int state;

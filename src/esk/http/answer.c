@@ -203,7 +203,7 @@ static const llhttp_settings_t settings = {
 /* Returns whether every line of a head ends with CRLF and none continues the line before it. */
 static bool has_plain_lines(struct esk_slice head) {
     const uint8_t *last = head.data + head.size - 1;
-    for (const uint8_t *at = head.data + 1; (at = memchr(at, '\n', (size_t)(last - at))) != NULL;
+    for (const uint8_t *at = head.data + 1; (at = memchr(at, '\n', (size_t)(last - at))) != nullptr;
          at++) {
         if (at[-1] != '\r' || at[1] == ' ' || at[1] == '\t') {
             return false;
@@ -214,7 +214,7 @@ static bool has_plain_lines(struct esk_slice head) {
 
 static const char *explain_head(const struct esk_http_answer *answer, struct esk_slice head,
                                 llhttp_errno_t result) {
-    if (answer->refusal != NULL) {
+    if (answer->refusal != nullptr) {
         return answer->refusal;
     }
     if (result == HPE_INVALID_CONTENT_LENGTH || result == HPE_UNEXPECTED_CONTENT_LENGTH) {
@@ -237,8 +237,8 @@ static enum esk_err read_head(struct esk_http_answer *answer, struct esk_slice h
     llhttp_init(&answer->parser, HTTP_RESPONSE, &settings);
     answer->has_length = answer->has_encoding = answer->is_in_chunk = false;
     answer->framing_bytes = 0;
-    answer->refusal = NULL;
-    answer->name = esk_slice(NULL, 0);
+    answer->refusal = nullptr;
+    answer->name = esk_slice(nullptr, 0);
     answer->counted = (const char *)head.data;
     llhttp_errno_t result = llhttp_execute(&answer->parser, (const char *)head.data, head.size);
     if (result != HPE_OK && result != HPE_PAUSED) {
@@ -292,7 +292,7 @@ static enum esk_err take_body(struct esk_http_answer *answer, struct esk_slice i
     const char *begin = (const char *)input.data;
     answer->counted = begin;
     llhttp_errno_t result = llhttp_execute(&answer->parser, begin, input.size);
-    if (answer->refusal != NULL) {
+    if (answer->refusal != nullptr) {
         return refuse_as_no_http(error, answer->refusal);
     }
     if (result != HPE_OK && result != HPE_PAUSED) {

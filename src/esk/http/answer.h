@@ -45,7 +45,7 @@ struct esk_http_answer {
     bool is_in_chunk;     /* A chunk's size line has been read, but not the chunk's end. */
     size_t framing_bytes; /* The bytes of chunk lines and trailers since the last body byte. */
     const char *counted;  /* The end of the input that framing_bytes includes. */
-    const char *refusal;  /* Why a callback stopped llhttp, or NULL. */
+    const char *refusal;  /* Why a callback stopped llhttp, or nullptr. */
 };
 
 void esk_http_answer_init(struct esk_http_answer *answer, bool keeps_body);
@@ -55,7 +55,7 @@ void esk_http_answer_begin(struct esk_http_answer *answer);
 
 /* Parses the next bytes. Returns ESK_OK when the response is complete, with the number of bytes
  * used in *consumed; ESK_ERR_AGAIN if all input was consumed and more is needed; or ESK_ERR_CORRUPT
- * for an invalid or unsupported response. `error` may be NULL. */
+ * for an invalid or unsupported response. `error` may be nullptr. */
 enum esk_err esk_http_answer_feed(struct esk_http_answer *answer, struct esk_slice input,
                                   size_t *consumed, struct esk_error *error);
 /* Handles the end of the connection. Returns ESK_OK if that completes the response, and otherwise

@@ -153,11 +153,11 @@ static void a_body_without_length_ends_with_the_connection(void **state) {
     (void)state;
     size_t taken;
     assert_int_equal(feed("HTTP/1.1 200 OK\r\n\r\nabc", 4, &taken), ESK_ERR_AGAIN);
-    assert_int_equal(esk_http_answer_end(&answer, NULL), ESK_OK);
+    assert_int_equal(esk_http_answer_end(&answer, nullptr), ESK_OK);
     assert_int_equal(answer.body.size, 3);
     assert_int_equal(feed("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nabc", 4, &taken),
                      ESK_ERR_AGAIN);
-    assert_int_equal(esk_http_answer_end(&answer, NULL), ESK_ERR_UNAVAILABLE);
+    assert_int_equal(esk_http_answer_end(&answer, nullptr), ESK_ERR_UNAVAILABLE);
 }
 
 static void the_end_of_a_body_is_kept_where_the_body_is_not(void **state) {
@@ -186,22 +186,22 @@ static void the_end_of_a_body_is_kept_where_the_body_is_not(void **state) {
 static void urls_name_a_server(void **state) {
     (void)state;
     struct esk_http_server server;
-    assert_int_equal(esk_http_server_parse(&server, "http://127.0.0.1:9000", NULL), ESK_OK);
+    assert_int_equal(esk_http_server_parse(&server, "http://127.0.0.1:9000", nullptr), ESK_OK);
     assert_string_equal(server.host, "127.0.0.1");
     assert_string_equal(server.port, "9000");
-    assert_int_equal(esk_http_server_parse(&server, "http://[::1]:80/", NULL), ESK_OK);
+    assert_int_equal(esk_http_server_parse(&server, "http://[::1]:80/", nullptr), ESK_OK);
     assert_string_equal(server.host, "::1");
     assert_string_equal(server.authority, "[::1]:80");
-    assert_int_equal(esk_http_server_parse(&server, "broker.example", NULL), ESK_OK);
+    assert_int_equal(esk_http_server_parse(&server, "broker.example", nullptr), ESK_OK);
     assert_string_equal(server.authority, "broker.example:9000");
     assert_false(server.is_secure);
-    assert_int_equal(esk_http_server_parse(&server, "https://[::1]:443", NULL), ESK_OK);
+    assert_int_equal(esk_http_server_parse(&server, "https://[::1]:443", nullptr), ESK_OK);
     assert_true(server.is_secure);
     const char *const bad[] = {"",           "http://",      "ftp://a:1",   "http://a:0",
                                "http://a:x", "http://a:1/b", "http://[::1", "http://a:99999",
                                "http://u@a", "http://a b:1", "http://a:"};
     for (size_t i = 0; i < sizeof(bad) / sizeof(*bad); i++) {
-        assert_int_equal(esk_http_server_parse(&server, bad[i], NULL), ESK_ERR_INVALID);
+        assert_int_equal(esk_http_server_parse(&server, bad[i], nullptr), ESK_ERR_INVALID);
     }
 }
 

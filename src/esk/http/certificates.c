@@ -16,7 +16,7 @@
 #define FILE_BYTES_MAX (4 * 1024 * 1024)
 #define CHAIN_MAX 16
 
-/* Returns why no PEM block of `kind` could be read from the file, or NULL if the file looks
+/* Returns why no PEM block of `kind` could be read from the file, or nullptr if the file looks
  * valid. */
 static const char *find_cause(const char *path, const char *kind) {
     FILE *file = fopen(path, "re");
@@ -35,7 +35,7 @@ static const char *find_cause(const char *path, const char *kind) {
         : foreign   ? "it is UTF-16; " ESK_TEXT_SAVE_AS
         : (text[0] == 0x30)
             ? "it is binary (DER, PKCS #12); convert it to PEM, which begins with -----BEGIN"
-        : memmem(text, size, kind, strlen(kind)) ? NULL
+        : memmem(text, size, kind, strlen(kind)) ? nullptr
         : *kind == 'P'                           ? "there is no PRIVATE KEY in it"
                                                  : "there is no CERTIFICATE in it";
     free(text);
@@ -54,7 +54,7 @@ static bool is_in_wrong_order(const char *cert, const char *cert_key) {
     gnutls_datum_t chain = {0};
     gnutls_datum_t key = {0};
     gnutls_x509_crt_t certificates[CHAIN_MAX];
-    gnutls_x509_privkey_t private_key = NULL;
+    gnutls_x509_privkey_t private_key = nullptr;
     unsigned count = CHAIN_MAX;
     uint8_t wanted[64];
     uint8_t found[64];
@@ -102,7 +102,7 @@ enum esk_err esk_http_tls_init(struct esk_http_tls *tls, const char *ca, const c
     tls->is_insecure = is_insecure;
     int result = gnutls_certificate_allocate_credentials(&tls->credentials);
     if (result < 0) {
-        tls->credentials = NULL;
+        tls->credentials = nullptr;
         return esk_fail(error, ESK_ERR_INVALID, "TLS: %s", gnutls_strerror(result));
     }
     if (ca) {
@@ -127,6 +127,6 @@ enum esk_err esk_http_tls_init(struct esk_http_tls *tls, const char *ca, const c
 void esk_http_tls_fini(struct esk_http_tls *tls) {
     if (tls->credentials) {
         gnutls_certificate_free_credentials(tls->credentials);
-        tls->credentials = NULL;
+        tls->credentials = nullptr;
     }
 }

@@ -22,9 +22,10 @@ struct esk_http_server {
     char authority[ESK_HTTP_HOST_BYTES_MAX + 10]; /* The value of the Host header. */
     bool is_secure;                               /* https */
     const struct esk_http_tls *tls;               /* borrowed; set when is_secure */
-    const char *key;                    /* The bearer token for Authorization; NULL if none. */
-    struct esk_http_login *login;       /* Used instead of `key`; borrowed, or NULL. */
-    const struct esk_http_server *next; /* The next server in a ring; NULL for a single server. */
+    const char *key;              /* The bearer token for Authorization; nullptr if none. */
+    struct esk_http_login *login; /* Used instead of `key`; borrowed, or nullptr. */
+    const struct esk_http_server
+        *next; /* The next server in a ring; nullptr for a single server. */
 };
 
 /* Parses "http[s]://host[:port][/]", where the scheme is optional. Sets no credentials.
@@ -48,7 +49,7 @@ enum esk_err esk_http_servers_parse(struct esk_http_servers *servers, const char
 enum esk_err esk_http_connect(const struct esk_http_server *server, uint32_t timeout_ms,
                               struct esk_http_stream *stream, struct esk_error *error);
 
-/* Appends a request to `out`. body.data is NULL for no body. */
+/* Appends a request to `out`. body.data is nullptr for no body. */
 void esk_http_request(struct esk_buffer *out, const struct esk_http_server *server,
                       const char *method, const char *path, struct esk_slice body);
 /* Appends text, percent-encoded for use as a path segment or query value. */

@@ -31,7 +31,7 @@ enum esk_err esk_http_server_parse(struct esk_http_server *server, const char *u
                   address.host.size >= sizeof(server->host) || at[size - 1] == ':' ||
                   strlen(at + size) > 1;
     for (size_t i = 0; i < address.host.size && !is_odd; i++) {
-        is_odd = host[i] <= ' ' || host[i] >= 0x7f || strchr("@?#", host[i]) != NULL;
+        is_odd = host[i] <= ' ' || host[i] >= 0x7f || strchr("@?#", host[i]) != nullptr;
     }
     if (is_odd) {
         return refuse_url(error, url);
@@ -55,7 +55,7 @@ enum esk_err esk_http_servers_parse(struct esk_http_servers *servers, const char
     while (rest && err == ESK_OK && servers->count < ESK_HTTP_SERVERS_MAX) {
         struct esk_http_server *server = &servers->items[servers->count++];
         err = esk_http_server_parse(server, strsep(&rest, ","), error);
-        rest = rest ? rest + strspn(rest, " ") : NULL;
+        rest = rest ? rest + strspn(rest, " ") : nullptr;
         if (err == ESK_OK && server->is_secure != servers->items[0].is_secure) {
             err = esk_fail(error, ESK_ERR_INVALID, "the servers must be all http or all https");
         }
@@ -88,7 +88,7 @@ static int connect_to(const struct addrinfo *address, uint32_t timeout_ms, int *
 /* Opens a TCP connection to the first of the server's addresses that accepts it. */
 static enum esk_err connect_plain(const struct esk_http_server *server, uint32_t timeout_ms,
                                   int *fd, struct esk_error *error) {
-    struct addrinfo *addresses = NULL;
+    struct addrinfo *addresses = nullptr;
     *fd = -1;
     int found = esk_socket_resolve(server->host, server->port, &addresses);
     if (found != 0) {

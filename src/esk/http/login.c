@@ -30,7 +30,7 @@ static enum esk_err read_answer(struct esk_http_login *login, const struct esk_h
                                 struct esk_error *error) {
     struct esk_json_document *document = esk_json_document_create();
     struct esk_json_value root, value;
-    const char *field = login->basic != NULL ? "token" : "challenge";
+    const char *field = login->basic != nullptr ? "token" : "challenge";
     bool has_text = esk_json_document_parse(document, esk_buffer_slice(&answer->body), &root,
                                             error) == ESK_OK &&
                     root.type == ESK_JSON_OBJECT &&
@@ -43,7 +43,7 @@ static enum esk_err read_answer(struct esk_http_login *login, const struct esk_h
     }
     enum esk_err err = ESK_OK;
     memset(login->token, 0, sizeof login->token);
-    if (is_token && login->basic == NULL) {
+    if (is_token && login->basic == nullptr) {
         esk_cluster_token_make(&login->cluster_key, text, login->token);
     } else if (is_token) {
         memcpy(login->token, text.data, text.size);
@@ -59,14 +59,14 @@ static enum esk_err read_answer(struct esk_http_login *login, const struct esk_h
 
 enum esk_err esk_http_login_open(struct esk_http_client *client, struct esk_error *error) {
     struct esk_http_login *login = client->server->login;
-    if (login == NULL || login->is_open || login->is_opening) {
+    if (login == nullptr || login->is_open || login->is_opening) {
         return ESK_OK;
     }
     login->is_opening = true;
     enum esk_err err =
-        login->basic != NULL
-            ? esk_http_client_send(client, "POST", "/sessions", esk_slice(NULL, 0), error)
-            : esk_http_client_send(client, "GET", "/admin/rescue", esk_slice(NULL, 0), error);
+        login->basic != nullptr
+            ? esk_http_client_send(client, "POST", "/sessions", esk_slice(nullptr, 0), error)
+            : esk_http_client_send(client, "GET", "/admin/rescue", esk_slice(nullptr, 0), error);
     err = err ? err : esk_http_client_receive(client, 0, error);
     err = err ? err : read_answer(login, &client->answer, error);
     login->is_opening = false;
@@ -79,7 +79,7 @@ enum esk_err esk_http_login_renew(struct esk_http_client *client, struct esk_err
     struct esk_http_login *login = client->server->login;
     struct esk_buffer old = client->request;
     const uint8_t *start = memmem(old.data, old.size, before, strlen(before));
-    ESK_ASSERT(start != NULL);
+    ESK_ASSERT(start != nullptr);
     start += strlen(before);
     const uint8_t *end = memchr(start, '\r', (size_t)(old.data + old.size - start));
     client->request = (struct esk_buffer){0};

@@ -15,7 +15,7 @@ struct esk_http_client;
 #define ESK_HTTP_TOKEN_BYTES 256
 
 struct esk_http_login {
-    char *basic; /* The credentials for HTTP Basic; NULL with the cluster key. */
+    char *basic; /* The credentials for HTTP Basic; nullptr with the cluster key. */
     struct esk_cluster_key cluster_key;
     bool is_opening; /* The next request asks for a session. */
     bool is_open;

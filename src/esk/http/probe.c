@@ -13,11 +13,12 @@ static bool responds(const struct esk_http_server *server, uint32_t wait_ms) {
     struct esk_http_server anonymous = *server;
     struct esk_http_client client;
     struct esk_error error;
-    anonymous.key = NULL;
-    anonymous.login = NULL;
-    anonymous.next = NULL;
+    anonymous.key = nullptr;
+    anonymous.login = nullptr;
+    anonymous.next = nullptr;
     esk_http_client_init(&client, &anonymous, wait_ms);
-    enum esk_err err = esk_http_client_send(&client, "GET", "/healthz", esk_slice(NULL, 0), &error);
+    enum esk_err err =
+        esk_http_client_send(&client, "GET", "/healthz", esk_slice(nullptr, 0), &error);
     err = err ? err : esk_http_client_receive(&client, 0, &error);
     esk_http_client_fini(&client);
     return err == ESK_OK;

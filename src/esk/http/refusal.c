@@ -43,7 +43,7 @@ struct esk_http_refusal esk_http_refusal_of(struct esk_session *session) {
         return refusal;
     }
     bool is_json = esk_json_document_parse(session->document, esk_buffer_slice(&answer->body),
-                                           &root, NULL) == ESK_OK &&
+                                           &root, nullptr) == ESK_OK &&
                    root.type == ESK_JSON_OBJECT;
     const struct esk_slice text = is_json ? esk_json_field_text(&root, "error") : esk_slice("", 0);
     (void)esk_fail(&refusal.error, ESK_OK, "%.*s", (int)text.size,

@@ -41,7 +41,7 @@ bool esk_retry_pause(struct esk_retry *retry, const char *cause, uint64_t least_
     if (retry->session->is_unreachable) {
         esk_http_client_next_server(&retry->session->client);
     }
-    (void)esk_interrupt_poll(NULL, 0, (int)pause_ms);
+    (void)esk_interrupt_poll(nullptr, 0, (int)pause_ms);
     return !esk_interrupted();
 }
 

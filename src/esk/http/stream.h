@@ -19,7 +19,7 @@ struct esk_http_tls {
     bool is_insecure;
 };
 
-/* Loads the PEM files, each of which may be NULL. Without `ca`, the system's CAs are trusted. On
+/* Loads the PEM files, each of which may be nullptr. Without `ca`, the system's CAs are trusted. On
  * ESK_ERR_INVALID the message names the file. Call esk_http_tls_fini even after a failure. */
 enum esk_err esk_http_tls_init(struct esk_http_tls *tls, const char *ca, const char *cert,
                                const char *cert_key, bool is_insecure, struct esk_error *error);
@@ -27,7 +27,7 @@ void esk_http_tls_fini(struct esk_http_tls *tls);
 
 struct esk_http_stream {
     int fd;                         /* -1: not connected */
-    struct esk_tls_client *session; /* Owned; NULL without TLS. */
+    struct esk_tls_client *session; /* Owned; nullptr without TLS. */
     size_t encrypted_bytes; /* Plaintext in the session's output, not yet reported as sent. */
     char problem[384];      /* A description of the last TLS failure, or empty. */
 };

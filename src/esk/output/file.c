@@ -36,8 +36,8 @@ int esk_output_file_open(struct esk_output_file *file, const char *path, unsigne
     }
     /* A link's target is replaced, but only if the kernel has let `stat` follow the link. */
     if (exists && lstat(path, &status) == 0 && S_ISLNK(status.st_mode)) {
-        file->target = realpath(path, NULL);
-        if (file->target == NULL) {
+        file->target = realpath(path, nullptr);
+        if (file->target == nullptr) {
             return print_errno(&(struct esk_output_file){.path = path, .fd = -1});
         }
         file->path = file->target;
@@ -85,7 +85,7 @@ int esk_output_file_finish(struct esk_output_file *file) {
         return print_errno(file);
     }
     free(file->part_path);
-    file->part_path = NULL;
+    file->part_path = nullptr;
     const char *slash = strrchr(file->path, '/');
     char *folder = esk_text_format("%.*s.", slash ? (int)(slash + 1 - file->path) : 0, file->path);
     int fd = open(folder, O_RDONLY | O_CLOEXEC);

@@ -8,8 +8,8 @@
 
 struct esk_output_file {
     const char *path; /* borrowed */
-    char *part_path;  /* NULL if the output is written directly. */
-    char *target;     /* NULL, or the file to which the given path links. */
+    char *part_path;  /* nullptr if the output is written directly. */
+    char *target;     /* nullptr, or the file to which the given path links. */
     int fd;
 };
 

@@ -71,9 +71,9 @@ bool esk_key_format_parse(enum esk_key_format format, struct esk_slice text,
 bool esk_key_format_fits(enum esk_key_format format, struct esk_slice key) {
     switch (format) {
     case ESK_KEY_INT32:
-        return key.data == NULL || key.size == sizeof(int32_t);
+        return key.data == nullptr || key.size == sizeof(int32_t);
     case ESK_KEY_INT64:
-        return key.data == NULL || key.size == sizeof(int64_t);
+        return key.data == nullptr || key.size == sizeof(int64_t);
     case ESK_KEY_TEXT:
         return esk_utf8_valid(key);
     default:

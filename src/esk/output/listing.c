@@ -118,7 +118,7 @@ void esk_listing_duration(struct esk_buffer *out, const struct esk_json_value *v
 
 void esk_listing_table(struct esk_buffer *out, const struct esk_json_value *root, const char *name,
                        const struct esk_column *columns) {
-    const char *heads[ESK_TABLE_COLUMNS_MAX + 1] = {NULL};
+    const char *heads[ESK_TABLE_COLUMNS_MAX + 1] = {nullptr};
     struct esk_table table;
     struct esk_json_value list = {0};
     struct esk_json_value element;
@@ -185,7 +185,8 @@ int esk_listing_delete_each(struct esk_session *session, const char *before, con
         const char *name = arguments->arguments[i];
         bool is_last = i + 1 == arguments->count;
         char *path = esk_path(before, name, "");
-        int code = esk_listing_do(session, "DELETE", path, esk_slice(NULL, 0), "%s %s", name, done);
+        int code =
+            esk_listing_do(session, "DELETE", path, esk_slice(nullptr, 0), "%s %s", name, done);
         free(path);
         if (session->has_no_reader) {
             return code;

@@ -30,7 +30,7 @@ void esk_listing_field(struct esk_buffer *out, struct esk_slice name,
  */
 void esk_listing_duration(struct esk_buffer *out, const struct esk_json_value *value);
 
-/* Appends the array `name` as a table. `columns` ends with an entry whose head is NULL. */
+/* Appends the array `name` as a table. `columns` ends with an entry whose head is nullptr. */
 void esk_listing_table(struct esk_buffer *out, const struct esk_json_value *root, const char *name,
                        const struct esk_column *columns);
 
@@ -38,7 +38,7 @@ void esk_listing_table(struct esk_buffer *out, const struct esk_json_value *root
 int esk_listing_get(struct esk_session *session, const char *path, const char *name,
                     const struct esk_column *columns);
 
-/* Sends a request and, on success, prints the formatted line. body.data is NULL for no body. */
+/* Sends a request and, on success, prints the formatted line. body.data is nullptr for no body. */
 int esk_listing_do(struct esk_session *session, const char *method, const char *path,
                    struct esk_slice body, const char *format, ...)
     __attribute__((format(printf, 5, 6)));

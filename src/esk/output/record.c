@@ -32,7 +32,7 @@ static const char *const field_names[] = {FIELDS(AS_TEXT)};
 struct fields {
     uint64_t given; /* A bit for each enum field. Only these fields have a value. */
     struct esk_json_value values[FIELD_COUNT];
-    struct esk_slice unknown; /* The first other field that is not null. Its data may be NULL. */
+    struct esk_slice unknown; /* The first other field that is not null. Its data may be nullptr. */
     bool has_headers_error;
 };
 
@@ -50,7 +50,7 @@ static void collect(const struct esk_json_value *object, struct fields *fields) 
     struct esk_json_iterator each = esk_json_each(object);
     struct esk_json_value value;
     fields->given = 0;
-    fields->unknown = esk_slice(NULL, 0);
+    fields->unknown = esk_slice(nullptr, 0);
     fields->has_headers_error = false;
     for (struct esk_slice name; esk_json_next_field(&each, &name, &value);) {
         const enum field field = field_of(name);
@@ -60,7 +60,7 @@ static void collect(const struct esk_json_value *object, struct fields *fields) 
             continue;
         }
         fields->has_headers_error |= esk_slice_equal(name, esk_slice_text("headers_error"));
-        if (fields->unknown.data == NULL && value.type != ESK_JSON_NULL) {
+        if (fields->unknown.data == nullptr && value.type != ESK_JSON_NULL) {
             fields->unknown = name;
         }
     }
@@ -88,7 +88,7 @@ static enum esk_err read_bytes(const struct reader *reader, const char *name,
     if (value.type != ESK_JSON_STRING && value.type != ESK_JSON_NULL) {
         return esk_fail(reader->error, ESK_ERR_INVALID, "%s must be a string or null", name);
     }
-    *bytes = value.type == ESK_JSON_NULL ? esk_slice(NULL, 0) : value.string;
+    *bytes = value.type == ESK_JSON_NULL ? esk_slice(nullptr, 0) : value.string;
     if (!reader->is_base64 || bytes->size == 0) {
         return ESK_OK;
     }
@@ -154,7 +154,7 @@ static void group_headers(struct esk_tool_record *record, struct esk_arena *aren
     struct esk_map firsts = {0};
     for (size_t i = count; i-- > 0;) {
         const size_t *later = esk_map_put(&firsts, given[i].name, &next[i]);
-        next[i] = later != NULL ? (size_t)(later - next) : count;
+        next[i] = later != nullptr ? (size_t)(later - next) : count;
     }
     record->headers = esk_arena_alloc_array(arena, count + 1, sizeof *given);
     for (size_t i = 0, placed = 0; i < count; i++) {
@@ -325,7 +325,7 @@ bool esk_tool_record_is_dumped(const struct esk_json_value *object) {
 }
 
 static enum esk_err refuse_field(struct esk_slice name, struct esk_error *error) {
-    const char *nearest = NULL;
+    const char *nearest = nullptr;
     unsigned best = ESK_EDIT_DISTANCE_MAX + 2;
     for (size_t i = 0; i < FIELD_COUNT; i++) {
         unsigned distance = esk_edit_distance(name, field_names[i]);
@@ -340,7 +340,7 @@ static enum esk_err refuse_field(struct esk_slice name, struct esk_error *error)
 }
 
 static enum esk_err check_fields(const struct fields *fields, struct esk_error *error) {
-    if (fields->unknown.data != NULL) {
+    if (fields->unknown.data != nullptr) {
         return refuse_field(fields->unknown, error);
     }
     if (has(fields, FIELD_value) && has(fields, FIELD_payload)) {
@@ -406,7 +406,7 @@ static struct esk_slice decoded_part(const struct esk_json_value *object, struct
         return esk_json_source_field(source, object, field_names[part]);
     }
     const struct esk_json_value *value = value_or_null(fields, part);
-    return value->type == ESK_JSON_STRING ? value->string : esk_slice(NULL, 0);
+    return value->type == ESK_JSON_STRING ? value->string : esk_slice(nullptr, 0);
 }
 
 enum esk_err esk_tool_record_read_decoded(const struct esk_json_value *object,

@@ -12,7 +12,7 @@ struct esk_tool_record {
     int64_t partition; /* Partition, offset and timestamp are -1 if absent. */
     int64_t offset;
     int64_t timestamp_ms;
-    struct esk_slice key; /* A null key or value has NULL data. */
+    struct esk_slice key; /* A null key or value has nullptr data. */
     struct esk_slice value;
     struct esk_record_header *headers; /* Headers with the same name are adjacent. */
     size_t header_count;

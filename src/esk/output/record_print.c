@@ -93,7 +93,7 @@ static bool put_field(const struct esk_printer *printer, const struct esk_tool_r
 static size_t put_escape(const char *at, struct esk_buffer *out) {
     static const char letters[] = "nrt0\\";
     static const uint8_t bytes[] = "\n\r\t\0\\";
-    const char *letter = *at ? strchr(letters, *at) : NULL;
+    const char *letter = *at ? strchr(letters, *at) : nullptr;
     if (letter) {
         esk_buffer_u8(out, bytes[letter - letters]);
         return 1;
@@ -106,7 +106,7 @@ static size_t put_escape(const char *at, struct esk_buffer *out) {
 }
 
 /* Prints a record with the --format pattern. Returns the position of an invalid directive, or
- * NULL. */
+ * nullptr. */
 static const char *put_formatted(const struct esk_printer *printer,
                                  const struct esk_tool_record *record) {
     struct esk_buffer *out = &printer->session->out;
@@ -121,7 +121,7 @@ static const char *put_formatted(const struct esk_printer *printer,
         }
         at += size;
     }
-    return NULL;
+    return nullptr;
 }
 
 static void put_plain(const struct esk_printer *printer, const struct esk_tool_record *record) {
@@ -170,7 +170,7 @@ const char *esk_printer_find_fault(const struct esk_printer *printer,
                    "print it";
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 void esk_printer_put(const struct esk_printer *printer, const struct esk_tool_record *record) {
@@ -269,7 +269,7 @@ int esk_printer_read(struct esk_printer *printer, const struct esk_json_value *o
 }
 
 static bool has_placeholder(const char *format, char letter) {
-    for (const char *at = format; (at = strchr(at, '%')) != NULL && at[1] != '\0'; at += 2) {
+    for (const char *at = format; (at = strchr(at, '%')) != nullptr && at[1] != '\0'; at += 2) {
         if (at[1] == letter) {
             return true;
         }
@@ -290,7 +290,7 @@ int esk_printer_init(struct esk_printer *printer, struct esk_session *session) {
     };
     esk_arena_init(&printer->arena, 0);
     if (!printer->format) {
-        printer->prints_key = session->is_json || printer->separator != NULL;
+        printer->prints_key = session->is_json || printer->separator != nullptr;
         printer->prints_value = true;
         printer->prints_headers = session->is_json;
         return ESK_EXIT_DONE;
@@ -307,7 +307,7 @@ int esk_printer_init(struct esk_printer *printer, struct esk_session *session) {
     }
     const char *wrong = put_formatted(printer, &ESK_TOOL_RECORD_EMPTY);
     session->out.size = 0;
-    if (wrong != NULL) {
+    if (wrong != nullptr) {
         return esk_print_error(ESK_EXIT_USAGE,
                                "--format: '%.2s' is not a placeholder; use one of %s", wrong,
                                "%t %p %o %T %k %K %s %S %R %h %% and \\n \\r \\t \\0 \\\\ \\xNN");

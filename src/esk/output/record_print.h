@@ -15,8 +15,8 @@ struct esk_printer {
     struct esk_session *session;
     enum esk_print_form form;
     const char *encoding;  /* The encoding to request, with any further query parameter. */
-    const char *format;    /* The --format pattern; NULL for plain lines. */
-    const char *separator; /* NULL if plain lines omit the key. */
+    const char *format;    /* The --format pattern; nullptr for plain lines. */
+    const char *separator; /* nullptr if plain lines omit the key. */
     bool decodes;          /* The broker decodes the records with their schemas. */
     bool shows_position;   /* Plain lines begin with the time, partition and offset. */
     enum esk_key_format key_format;
@@ -33,8 +33,8 @@ int esk_printer_init(struct esk_printer *printer, struct esk_session *session);
 int esk_printer_set_decoding(struct esk_printer *printer);
 void esk_printer_fini(struct esk_printer *printer);
 
-/* Returns why a part of the record that would be printed cannot be, with the remedy, or NULL. The
- * text continues the words "the next record". */
+/* Returns why a part of the record that would be printed cannot be, with the remedy, or nullptr.
+ * The text continues the words "the next record". */
 const char *esk_printer_find_fault(const struct esk_printer *printer,
                                    const struct esk_tool_record *record);
 /* Appends a record to the session's output. */

@@ -16,7 +16,7 @@ struct esk_table {
     size_t capacity;
 };
 
-/* Initializes a table from a NULL-terminated list of headings. A leading '>' marks a numeric
+/* Initializes a table from a nullptr-terminated list of headings. A leading '>' marks a numeric
  * column. */
 void esk_table_init(struct esk_table *table, const char *const *heads);
 void esk_table_fini(struct esk_table *table);

@@ -27,9 +27,10 @@ int esk_schema_list_call(struct esk_schema_list *list, const char *method, const
     if (code != ESK_EXIT_DONE || status == 403 || status == 404 || status == 409 || status == 422) {
         return code;
     }
-    list->document = list->document != NULL ? list->document : esk_json_document_create();
+    list->document = list->document != nullptr ? list->document : esk_json_document_create();
     struct esk_slice text = esk_buffer_slice(&list->retry->session->client.answer.body);
-    return status / 100 == 2 && esk_json_document_parse(list->document, text, root, NULL) == ESK_OK
+    return status / 100 == 2 &&
+                   esk_json_document_parse(list->document, text, root, nullptr) == ESK_OK
                ? ESK_EXIT_DONE
                : esk_schema_list_refuse(list);
 }
@@ -45,43 +46,44 @@ static char *version_path(const char *subject, uint32_t version) {
 static int fetch(struct esk_schema_list *list, char *path, unsigned depth,
                  struct esk_tool_schema **schema) {
     struct esk_json_value root;
-    int code = esk_schema_list_call(list, "GET", path, esk_slice(NULL, 0), &root);
+    int code = esk_schema_list_call(list, "GET", path, esk_slice(nullptr, 0), &root);
     free(path);
-    *schema = NULL;
+    *schema = nullptr;
     if (code != ESK_EXIT_DONE || root.type == ESK_JSON_NULL) {
         return code;
     }
     struct esk_tool_schema *parsed = esk_schema_list_parse(list, &root);
-    if (parsed == NULL || depth > ESK_TOOL_REFERENCES_MAX) {
+    if (parsed == nullptr || depth > ESK_TOOL_REFERENCES_MAX) {
         return esk_schema_list_refuse(list);
     }
     /* An alias or an id may lead to a version that the list has. A GUID may name another spelling
      * of that version. */
     *schema = esk_schema_list_find(list, parsed->subject, parsed->version);
-    if (*schema != NULL && esk_slice_equal((*schema)->text, parsed->text)) {
+    if (*schema != nullptr && esk_slice_equal((*schema)->text, parsed->text)) {
         return ESK_EXIT_DONE;
     }
     for (size_t i = 0; code == ESK_EXIT_DONE && i < parsed->reference_count; i++) {
         const struct esk_tool_reference *reference = &parsed->references[i];
-        if (esk_schema_list_find(list, reference->subject, reference->version) == NULL) {
+        if (esk_schema_list_find(list, reference->subject, reference->version) == nullptr) {
             code = fetch(list, version_path(reference->subject, reference->version), depth + 1,
                          schema);
         }
     }
-    *schema = code == ESK_EXIT_DONE && esk_schema_list_add(list, parsed) ? parsed : NULL;
+    *schema = code == ESK_EXIT_DONE && esk_schema_list_add(list, parsed) ? parsed : nullptr;
     return code;
 }
 
 int esk_schema_list_fetch(struct esk_schema_list *list, const char *subject, uint32_t version,
                           struct esk_tool_schema **schema) {
     *schema = esk_schema_list_find(list, subject, version);
-    return *schema != NULL ? ESK_EXIT_DONE : fetch(list, version_path(subject, version), 0, schema);
+    return *schema != nullptr ? ESK_EXIT_DONE
+                              : fetch(list, version_path(subject, version), 0, schema);
 }
 
 int esk_schema_list_fetch_named(struct esk_schema_list *list, const struct esk_schema_frame *frame,
                                 struct esk_tool_schema **schema) {
     char guid[ESK_SCHEMA_GUID_TEXT_BYTES];
-    if (frame->guid == NULL) {
+    if (frame->guid == nullptr) {
         return fetch(list, esk_text_format("/schemas/ids/%u?format=stored", frame->id), 0, schema);
     }
     esk_schema_guid_text(frame->guid, guid);
@@ -93,7 +95,7 @@ static int mark_deleted(struct esk_schema_list *list, const char *subject,
                         const struct esk_tool_versions *versions) {
     struct esk_json_value root, element;
     char *path = esk_path("/subjects/", subject, "/versions?deletedOnly=true");
-    int code = esk_schema_list_call(list, "GET", path, esk_slice(NULL, 0), &root);
+    int code = esk_schema_list_call(list, "GET", path, esk_slice(nullptr, 0), &root);
     free(path);
     struct esk_json_iterator each = esk_json_each(&root);
     for (uint64_t number;
@@ -110,7 +112,7 @@ int esk_schema_list_fetch_subject(struct esk_schema_list *list, const char *subj
     struct esk_json_value root, element;
     char *path =
         esk_path("/subjects/", subject, with_deleted ? "/versions?deleted=true" : "/versions");
-    int code = esk_schema_list_call(list, "GET", path, esk_slice(NULL, 0), &root);
+    int code = esk_schema_list_call(list, "GET", path, esk_slice(nullptr, 0), &root);
     free(path);
     *versions = (struct esk_tool_versions){.is_incomplete = esk_schema_list_status(list) == 403};
     if (code != ESK_EXIT_DONE) {
@@ -127,8 +129,8 @@ int esk_schema_list_fetch_subject(struct esk_schema_list *list, const char *subj
     for (size_t i = 0; code == ESK_EXIT_DONE && i < count; i++) {
         struct esk_tool_schema **next = &versions->schemas[versions->count];
         code = esk_schema_list_fetch(list, subject, (uint32_t)numbers[i], next);
-        versions->is_incomplete |= *next == NULL;
-        versions->count += *next != NULL;
+        versions->is_incomplete |= *next == nullptr;
+        versions->count += *next != nullptr;
     }
     free(numbers);
     return code == ESK_EXIT_DONE && with_deleted && had_schemas && count > 0

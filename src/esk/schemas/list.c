@@ -33,12 +33,12 @@ bool esk_schema_list_add(struct esk_schema_list *list, struct esk_tool_schema *s
     for (size_t i = 0; i < schema->reference_count; i++) {
         struct esk_tool_reference *reference = &schema->references[i];
         reference->target = esk_schema_list_find(list, reference->subject, reference->version);
-        if (reference->target == NULL || reference->target->depth >= ESK_TOOL_REFERENCES_MAX) {
+        if (reference->target == nullptr || reference->target->depth >= ESK_TOOL_REFERENCES_MAX) {
             return false;
         }
         schema->depth = ESK_MAX(schema->depth, reference->target->depth + 1);
     }
-    if (esk_schema_list_find(list, schema->subject, schema->version) == NULL) {
+    if (esk_schema_list_find(list, schema->subject, schema->version) == nullptr) {
         char *key = version_key(schema->subject, schema->version);
         esk_map_put(&list->by_version, esk_slice_text(key), schema);
         free(key);
@@ -88,7 +88,7 @@ struct esk_tool_schema *esk_schema_list_parse(struct esk_schema_list *list,
     if (*schema->subject == '\0' || schema->version == 0 || schema->id == 0 ||
         schema->text.size == 0 || count > ESK_TOOL_REFERENCES_MAX ||
         (label.size > 0 && !esk_schema_type_from_label(label, &schema->type))) {
-        return NULL;
+        return nullptr;
     }
     schema->references = esk_arena_alloc_array(&list->arena, count + 1, sizeof *schema->references);
     struct esk_json_iterator each = esk_json_field_elements(object, "references");
@@ -108,10 +108,10 @@ enum esk_err esk_schema_list_read(struct esk_schema_list *list, const struct esk
     struct esk_json_value element;
     for (size_t i = 0; esk_json_next_element(&each, &element); i++) {
         struct esk_tool_schema *schema = esk_schema_list_parse(list, &element);
-        if (schema == NULL || !esk_schema_list_add(list, schema)) {
+        if (schema == nullptr || !esk_schema_list_add(list, schema)) {
             return esk_fail(error, ESK_ERR_INVALID, "schemas[%zu] %s; export the topic again", i,
-                            schema == NULL ? "lacks a valid subject, version, id, type or text"
-                                           : "refers to a schema that does not precede it");
+                            schema == nullptr ? "lacks a valid subject, version, id, type or text"
+                                              : "refers to a schema that does not precede it");
         }
     }
     return ESK_OK;

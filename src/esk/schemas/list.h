@@ -54,7 +54,7 @@ void esk_schema_list_fini(struct esk_schema_list *list);
 
 /* --- The JSON form, which is that of the registry's responses (list.c) --- */
 
-/* Copies a schema into the list's arena, without adding it. Returns NULL if it is malformed. */
+/* Copies a schema into the list's arena, without adding it. Returns nullptr if it is malformed. */
 struct esk_tool_schema *esk_schema_list_parse(struct esk_schema_list *list,
                                               const struct esk_json_value *object);
 /* Adds a parsed schema. Returns false unless the list has all its references. */
@@ -82,7 +82,7 @@ struct esk_schema_source esk_tool_schema_source(const struct esk_tool_schema *sc
 bool esk_tool_schema_means_same(struct esk_tool_schema *one, struct esk_tool_schema *other);
 /* Returns whether a registry would give both one id, for which Avro's `doc` must be equal too. */
 bool esk_tool_schema_is_same(struct esk_tool_schema *one, struct esk_tool_schema *other);
-/* Returns the schema's codec, which the list owns, or NULL if the schema cannot be compiled. */
+/* Returns the schema's codec, which the list owns, or nullptr if the schema cannot be compiled. */
 const struct esk_schema_codec *esk_tool_schema_codec(struct esk_tool_schema *schema);
 /* Builds the name by which a record refers to the schema (see frame.h). The name is empty if
  * is_guid is set and the schema has no GUID. */
@@ -100,8 +100,8 @@ int esk_schema_list_call(struct esk_schema_list *list, const char *method, const
                          struct esk_slice body, struct esk_json_value *root);
 int esk_schema_list_status(const struct esk_schema_list *list); /* Of the last response. */
 int esk_schema_list_refuse(const struct esk_schema_list *list);
-/* These add a schema with its references, unless the list has it. *schema is NULL if the registry
- * lacks the schema or hides it from the caller. */
+/* These add a schema with its references, unless the list has it. *schema is nullptr if the
+ * registry lacks the schema or hides it from the caller. */
 int esk_schema_list_fetch(struct esk_schema_list *list, const char *subject, uint32_t version,
                           struct esk_tool_schema **schema);
 int esk_schema_list_fetch_named(struct esk_schema_list *list, const struct esk_schema_frame *frame,

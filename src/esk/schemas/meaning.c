@@ -8,7 +8,7 @@ static void collect(const struct esk_tool_schema *schema, struct esk_map *seen,
                     struct esk_buffer *out) {
     for (size_t i = 0; i < schema->reference_count; i++) {
         const struct esk_tool_reference *reference = &schema->references[i];
-        if (esk_map_put(seen, reference->name, seen) == NULL) {
+        if (esk_map_put(seen, reference->name, seen) == nullptr) {
             const struct esk_schema_reference named = {reference->name, reference->target->text};
             collect(reference->target, seen, out);
             esk_buffer_append(out, &named, sizeof named);
@@ -79,7 +79,7 @@ const struct esk_schema_codec *esk_tool_schema_codec(struct esk_tool_schema *sch
         schema->is_compiled = true;
         if (esk_schema_codec_create(schema->type, esk_tool_schema_source(schema, &arena),
                                     &schema->codec, &error) != ESK_OK) {
-            schema->codec = NULL;
+            schema->codec = nullptr;
         }
         esk_arena_fini(&arena);
     }
@@ -101,6 +101,6 @@ bool esk_tool_record_frame(const struct esk_tool_record *record, bool is_key,
             part.header = record->headers[i].value;
         }
     }
-    return esk_schema_frame_read(part, frame, NULL) == ESK_OK &&
-           (frame->guid != NULL || (frame->id > 0 && frame->id <= INT32_MAX));
+    return esk_schema_frame_read(part, frame, nullptr) == ESK_OK &&
+           (frame->guid != nullptr || (frame->id > 0 && frame->id <= INT32_MAX));
 }

@@ -33,12 +33,12 @@ static bool is_for_controllers(struct esk_kafka_config *config, const char *name
     const char *names = eski_kafka_value(
         eski_kafka_take(config, "controller.listener.names")
             ?: eski_kafka_take(config, "control.plane.listener.name"),
-        eski_kafka_find(config, "zookeeper.connect") == NULL ? "CONTROLLER" : NULL);
+        eski_kafka_find(config, "zookeeper.connect") == nullptr ? "CONTROLLER" : nullptr);
     const char *listed;
     do {
         listed = eski_kafka_item(config, &names, ",");
-    } while (listed != NULL && strcasecmp(listed, name) != 0);
-    return listed != NULL;
+    } while (listed != nullptr && strcasecmp(listed, name) != 0);
+    return listed != nullptr;
 }
 
 static size_t name_size(const char *text) {
@@ -48,19 +48,19 @@ static size_t name_size(const char *text) {
 /* Parses a list of NAME://HOST:PORT, without the controllers' listeners. */
 static struct eski_kafka_listener *parse(struct esk_kafka_config *config,
                                          struct eski_kafka_setting *setting, const char *list) {
-    struct eski_kafka_listener *first = NULL, **end = &first;
-    for (char *name; (name = eski_kafka_item(config, &list, ",")) != NULL;) {
+    struct eski_kafka_listener *first = nullptr, **end = &first;
+    for (char *name; (name = eski_kafka_item(config, &list, ",")) != nullptr;) {
         char *at = name;
         for (; name_size(at) > 0; at++) {
             *at = (char)toupper((unsigned char)*at);
         }
-        if (at == name || strncmp(at, "://", 3) != 0 || strpbrk(at, ";${}\n") != NULL ||
+        if (at == name || strncmp(at, "://", 3) != 0 || strpbrk(at, ";${}\n") != nullptr ||
             !eski_option_is_address(at + 3, true)) {
             eski_kafka_mark(config, setting, ESKI_REFUSED,
                             "'%.*s' is no listener. Write NAME://HOST:PORT, without quotes or "
                             "placeholders, and put commas between listeners.",
                             (int)strcspn(name, "= \n"), name); /* A secret may follow. */
-            return NULL;
+            return nullptr;
         }
         *at = '\0';
         at += strlen("://");
@@ -83,16 +83,16 @@ static struct eski_kafka_listener *read_bound(struct esk_kafka_config *config) {
     struct eski_kafka_setting *setting = eski_kafka_take(config, "listeners"),
                               *advertised = eski_kafka_take(config, "advertised.listeners");
     struct eski_kafka_listener *all;
-    if (setting != NULL) {
+    if (setting != nullptr) {
         all = parse(config, setting, setting->value);
-    } else if (advertised != NULL && advertised->is_variable) {
+    } else if (advertised != nullptr && advertised->is_variable) {
         /* Apache's and Confluent's images bind the advertised ports on all addresses. */
         all = parse(config, setting = advertised, advertised->value);
-        for (struct eski_kafka_listener *each = all; each != NULL; each = each->next) {
+        for (struct eski_kafka_listener *each = all; each != nullptr; each = each->next) {
             each->bind = esk_address_without_host(each->bind);
         }
         /* Bitnami's image keeps its one listener, whatever port a mapping gives it. */
-        if (all != NULL && all->next == NULL &&
+        if (all != nullptr && all->next == nullptr &&
             strncmp(advertised->origin, "KAFKA_CFG_", 10) == 0) {
             all->bind = ":9092";
         }
@@ -103,7 +103,7 @@ static struct eski_kafka_listener *read_bound(struct esk_kafka_config *config) {
                     eski_kafka_text(config, "PLAINTEXT://%s:%s", eski_kafka_value(host, ""),
                                     eski_kafka_value(port, "9092")));
     }
-    if (all == NULL) {
+    if (all == nullptr) {
         eski_kafka_mark(config, setting, ESKI_REFUSED,
                         "It has no listener for clients. Add one, or remove this broker.");
     }
@@ -115,29 +115,29 @@ static const char *implied_advertised(struct esk_kafka_config *config,
                                       const struct eski_kafka_listener *first) {
     struct eski_kafka_setting *host = eski_kafka_take(config, "advertised.host.name"),
                               *port = eski_kafka_take(config, "advertised.port");
-    if (host != NULL || port != NULL) {
+    if (host != nullptr || port != nullptr) {
         return eski_kafka_text(config, "%s://%s:%s", first->name, eski_kafka_value(host, ""),
                                eski_kafka_value(port, esk_address_without_host(first->bind) + 1));
     }
     /* Apache's image and confluent-local serve the host if they are not configured. */
     bool is_configured = config->has_file || config->is_bitnami ||
                          strcmp(first->bind, ":9092") != 0 ||
-                         eski_kafka_find(config, "listeners") != NULL ||
-                         eski_kafka_find(config, "zookeeper.connect") != NULL;
+                         eski_kafka_find(config, "listeners") != nullptr ||
+                         eski_kafka_find(config, "zookeeper.connect") != nullptr;
     return is_configured ? "" : "PLAINTEXT://localhost:9092";
 }
 
 static void read_advertised(struct esk_kafka_config *config, struct eski_kafka_listener *all) {
     struct eski_kafka_setting *setting = eski_kafka_find(config, "advertised.listeners");
-    const char *list = setting != NULL ? setting->value : implied_advertised(config, all);
-    for (const struct eski_kafka_listener *each = parse(config, setting, list); each != NULL;
+    const char *list = setting != nullptr ? setting->value : implied_advertised(config, all);
+    for (const struct eski_kafka_listener *each = parse(config, setting, list); each != nullptr;
          each = each->next) {
         struct eski_kafka_listener *bound = all;
-        while (bound != NULL && strcmp(bound->name, each->name) != 0) {
+        while (bound != nullptr && strcmp(bound->name, each->name) != 0) {
             bound = bound->next;
         }
         char host[HOST_NAME_MAX + 1] = "";
-        if (bound == NULL) {
+        if (bound == nullptr) {
             eski_kafka_mark(config, setting, ESKI_REFUSED,
                             "Add its listener %s to listeners, or remove it here.", each->name);
         } else if (*each->bind != ':') {
@@ -158,30 +158,30 @@ static bool is_protocol(const char *text) {
     return strcasecmp(text, "SSL") == 0 || strcasecmp(text, "PLAINTEXT") == 0;
 }
 
-/* Returns the protocol that the map gives a listener, or NULL. A mistake in another pair is refused
- * only if it may be the reason why this listener has no SASL. */
+/* Returns the protocol that the map gives a listener, or nullptr. A mistake in another pair is
+ * refused only if it may be the reason why this listener has no SASL. */
 static const char *mapped_protocol(struct esk_kafka_config *config, const char *name) {
     struct eski_kafka_setting *map = eski_kafka_take(config, "listener.security.protocol.map");
-    const char *rest = eski_kafka_value(map, NULL), *protocol = NULL, *mistyped = NULL;
+    const char *rest = eski_kafka_value(map, nullptr), *protocol = nullptr, *mistyped = nullptr;
     bool has_two = false;
-    for (const char *pair; (pair = eski_kafka_item(config, &rest, ",")) != NULL;) {
+    for (const char *pair; (pair = eski_kafka_item(config, &rest, ",")) != nullptr;) {
         const char *key = eski_kafka_item(config, &pair, ":"),
                    *value = eski_kafka_item(config, &pair, ":");
-        if (value == NULL || *pair != '\0' || key[name_size(key)] != '\0') {
+        if (value == nullptr || *pair != '\0' || key[name_size(key)] != '\0') {
             eski_kafka_mark(config, map, ESKI_REFUSED,
                             "Write NAME:PROTOCOL without quotes or invisible characters, and put "
                             "commas between the pairs.");
         } else if (strcasecmp(key, name) == 0) {
-            has_two |= protocol != NULL && strcasecmp(protocol, value) != 0;
+            has_two |= protocol != nullptr && strcasecmp(protocol, value) != 0;
             protocol = value;
         } else if (!is_protocol(value)) {
             mistyped = key;
         }
     }
     const bool is_open = !has_sasl(protocol ?: name);
-    if (protocol != NULL && !is_protocol(protocol)) {
+    if (protocol != nullptr && !is_protocol(protocol)) {
         eski_kafka_mark(config, map, ESKI_REFUSED, UNMAPPED, name);
-    } else if (is_open && mistyped != NULL) {
+    } else if (is_open && mistyped != nullptr) {
         eski_kafka_mark(config, map, ESKI_REFUSED, UNMAPPED, mistyped);
     } else if (is_open && has_two) {
         eski_kafka_mark(config, map, ESKI_REFUSED, "It gives %s two protocols. Remove one.", name);
@@ -193,8 +193,8 @@ static void read_protocol(struct esk_kafka_config *config, struct eski_kafka_lis
     struct eski_kafka_setting *map = eski_kafka_find(config, "listener.security.protocol.map");
     const char *protocol = mapped_protocol(config, listener->name);
     /* A map replaces Kafka's default, in which each protocol is a listener's name too. */
-    if (protocol == NULL && (!is_protocol(listener->name) ||
-                             (map != NULL && strcmp(listener->name, "PLAINTEXT") == 0))) {
+    if (protocol == nullptr && (!is_protocol(listener->name) ||
+                                (map != nullptr && strcmp(listener->name, "PLAINTEXT") == 0))) {
         eski_kafka_mark(config, map, ESKI_REFUSED, UNMAPPED, listener->name);
     }
     protocol = protocol ?: listener->name;
@@ -205,14 +205,14 @@ static void read_protocol(struct esk_kafka_config *config, struct eski_kafka_lis
 
 struct eski_kafka_listener *eski_kafka_read_listeners(struct esk_kafka_config *config) {
     struct eski_kafka_listener *all = read_bound(config);
-    for (struct eski_kafka_listener *each = all; each != NULL; each = each->next) {
+    for (struct eski_kafka_listener *each = all; each != nullptr; each = each->next) {
         read_protocol(config, each);
         /* Without a host or a port, Esker advertises the address that the client has reached. */
         if (*each->bind != ':' && strcmp(esk_address_without_host(each->bind), ":0") != 0) {
             each->advertised = each->bind;
         }
     }
-    if (all != NULL) {
+    if (all != nullptr) {
         read_advertised(config, all);
     }
     return all;

@@ -19,11 +19,11 @@ static void find_users_options(struct esk_kafka_config *config) {
     /* The Debian package has the same file, but only an image has no distribution. */
     config->is_in_image = access(IMAGE_FILE, F_OK) == 0 && access("/etc/os-release", F_OK) != 0;
     const bool is_images_file =
-        config->is_in_image && file != NULL && strcmp(file, IMAGE_FILE) == 0;
+        config->is_in_image && file != nullptr && strcmp(file, IMAGE_FILE) == 0;
     for (unsigned i = 0; i < ESK_OPTION_COUNT; i++) {
         config->is_users[i] =
-            values[i].text != NULL && !values[i].is_default &&
-            !(is_images_file && values[i].is_from_file && image_defaults[i] != NULL &&
+            values[i].text != nullptr && !values[i].is_default &&
+            !(is_images_file && values[i].is_from_file && image_defaults[i] != nullptr &&
               strcmp(values[i].text, image_defaults[i]) == 0);
     }
 }
@@ -31,20 +31,20 @@ static void find_users_options(struct esk_kafka_config *config) {
 enum esk_err esk_kafka_config_apply(struct esk_kafka_config *config, struct esk_options *options,
                                     char *const *environment, struct esk_error *error) {
     *config = (struct esk_kafka_config){.options = options};
-    if (options->values[ESK_OPTION_KAFKA_CONFIG].text == NULL &&
+    if (options->values[ESK_OPTION_KAFKA_CONFIG].text == nullptr &&
         options->values[ESK_OPTION_KAFKA_ENV].number == 0) {
         return ESK_OK;
     }
     find_users_options(config);
     if (eski_kafka_read(config, environment, error) != ESK_OK) {
-        config->settings = NULL;
+        config->settings = nullptr;
         return ESK_ERR_INVALID;
     }
     eski_kafka_apply_values(config);
     eski_kafka_apply_data(config);
     eski_kafka_check_single(config);
     eski_kafka_apply_listeners(config);
-    for (const struct eski_kafka_setting *each = config->settings; each != NULL;
+    for (const struct eski_kafka_setting *each = config->settings; each != nullptr;
          each = each->next) {
         if (each->outcome == ESKI_REFUSED) {
             return esk_fail(error, ESK_ERR_INVALID,
@@ -56,7 +56,8 @@ enum esk_err esk_kafka_config_apply(struct esk_kafka_config *config, struct esk_
 }
 
 void esk_kafka_config_fini(struct esk_kafka_config *config) {
-    for (const struct eski_kafka_secret *each = config->secrets; each != NULL; each = each->next) {
+    for (const struct eski_kafka_secret *each = config->secrets; each != nullptr;
+         each = each->next) {
         close(each->fd);
     }
     esk_arena_fini(&config->arena);

@@ -17,7 +17,7 @@
 static const char *find_paths(struct esk_kafka_config *config, const char *pattern) {
     const char *paths = "";
     glob_t found;
-    if (glob(pattern, GLOB_BRACE, NULL, &found) == 0) {
+    if (glob(pattern, GLOB_BRACE, nullptr, &found) == 0) {
         for (size_t i = 0; i < found.gl_pathc; i++) {
             paths = eski_kafka_text(config, "%s,%s", paths, found.gl_pathv[i]);
         }
@@ -30,11 +30,12 @@ static bool holds(struct esk_kafka_config *config, const char *folder, const cha
     struct esk_buffer whole = {0};
     glob_t found;
     for (; *folder != '\0'; folder++) {
-        esk_buffer_format(&whole, "%s%c", strchr("*?[{\\", *folder) != NULL ? "\\" : "", *folder);
+        esk_buffer_format(&whole, "%s%c", strchr("*?[{\\", *folder) != nullptr ? "\\" : "",
+                          *folder);
     }
     bool has =
         glob(eski_kafka_text(config, "%.*s/%s", (int)whole.size, (char *)whole.data, pattern),
-             GLOB_BRACE, NULL, &found) == 0;
+             GLOB_BRACE, nullptr, &found) == 0;
     if (has) {
         globfree(&found);
     }
@@ -44,11 +45,11 @@ static bool holds(struct esk_kafka_config *config, const char *folder, const cha
 
 static bool is_on_volume(const char *folder) {
     FILE *mounts = setmntent("/proc/self/mounts", "re");
-    if (mounts == NULL) {
+    if (mounts == nullptr) {
         return false;
     }
     bool is_mounted = false;
-    for (const struct mntent *mount; (mount = getmntent(mounts)) != NULL;) {
+    for (const struct mntent *mount; (mount = getmntent(mounts)) != nullptr;) {
         size_t size = strlen(mount->mnt_dir);
         bool is_scratch =
             strcmp(mount->mnt_dir, "/tmp") == 0 && strcmp(mount->mnt_type, "tmpfs") == 0;
@@ -62,14 +63,14 @@ static bool is_on_volume(const char *folder) {
 static void check_folder(struct esk_kafka_config *config, const char *folder, const char *chosen) {
     if (holds(config, folder, "esker.meta")) {
         if (!holds(config, chosen, "esker.meta")) {
-            eski_kafka_mark(config, NULL, ESKI_REFUSED,
+            eski_kafka_mark(config, nullptr, ESKI_REFUSED,
                             "The data directory would be %s, but Esker's data is in %s. Move the "
                             "data, or choose one of them with ESKER_DATA_DIR.",
                             chosen, folder);
         }
     } else if (holds(config, folder, "{meta.properties,*-offset-checkpoint,*-[0-9]*/0000*.log}")) {
         eski_kafka_mark(
-            config, NULL, ESKI_REFUSED,
+            config, nullptr, ESKI_REFUSED,
             "%s holds Kafka's own data, which Esker cannot open and has not touched. Give Esker a "
             "new volume or --data-dir. To keep the records, copy them from the running Kafka with "
             "a mirror; see docs/guides/moving-from-kafka.md.",
@@ -82,7 +83,7 @@ static const char *choose_volume(struct esk_kafka_config *config, const char *fo
     const char *folder;
     do {
         folder = eski_kafka_item(config, &folders, ",");
-    } while (folder != NULL && !is_on_volume(folder));
+    } while (folder != nullptr && !is_on_volume(folder));
     return folder ?: IMAGE_FOLDER;
 }
 
@@ -93,15 +94,15 @@ void eski_kafka_apply_data(struct esk_kafka_config *config) {
         return;
     }
     struct eski_kafka_setting *setting = eski_kafka_take(config, "log.dirs");
-    if (setting == NULL) {
+    if (setting == nullptr) {
         setting = eski_kafka_take(config, "logs.dirs");
     }
-    if (setting == NULL) {
+    if (setting == nullptr) {
         setting = eski_kafka_take(config, "log.dir");
     }
     const char *folders = eski_kafka_value(setting, ""), *rest = folders;
     const char *first = eski_kafka_item(config, &rest, ","), *chosen = first;
-    if (first != NULL && strchr("\"'~$", *first) != NULL) {
+    if (first != nullptr && strchr("\"'~$", *first) != nullptr) {
         eski_kafka_mark(config, setting, ESKI_REFUSED, "Write the full path, without quotes.");
     }
     if (config->is_in_image) {
@@ -110,19 +111,19 @@ void eski_kafka_apply_data(struct esk_kafka_config *config) {
                                   find_paths(config, "/kafka/kafka-logs-*"));
         chosen = choose_volume(config, folders);
     }
-    if (chosen != NULL) {
+    if (chosen != nullptr) {
         eski_kafka_give(config, setting, ESK_OPTION_DATA_DIR, chosen);
     }
-    if (first != NULL && strcmp(first, chosen) != 0) {
+    if (first != nullptr && strcmp(first, chosen) != 0) {
         eski_kafka_mark(config, setting, ESKI_IGNORED, "It is on no volume, so the data is in %s.",
                         chosen);
-    } else if (eski_kafka_item(config, &rest, ",") != NULL) {
+    } else if (eski_kafka_item(config, &rest, ",") != nullptr) {
         eski_kafka_mark(config, setting, ESKI_IGNORED,
                         "Esker uses only the first of these directories.");
     }
     check_folder(config, option->text, option->text);
     for (const char *folder; !config->is_users[ESK_OPTION_DATA_DIR] &&
-                             (folder = eski_kafka_item(config, &folders, ",")) != NULL;) {
+                             (folder = eski_kafka_item(config, &folders, ",")) != nullptr;) {
         if (strcmp(folder, option->text) != 0) {
             check_folder(config, folder, option->text);
         }

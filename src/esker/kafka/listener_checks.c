@@ -23,16 +23,16 @@ static void check_inter_broker(struct esk_kafka_config *config,
                                const struct eski_kafka_listener *all, bool has_open) {
     struct eski_kafka_setting *name = eski_kafka_find(config, "inter.broker.listener.name"),
                               *protocol = eski_kafka_find(config, "security.inter.broker.protocol");
-    const struct eski_kafka_listener *named = NULL;
+    const struct eski_kafka_listener *named = nullptr;
     const char *wanted = eski_kafka_value(protocol, "PLAINTEXT");
     bool has_protocol = strcasecmp(wanted, "PLAINTEXT") == 0;
-    for (; all != NULL; all = all->next) {
+    for (; all != nullptr; all = all->next) {
         named = strcasecmp(all->name, eski_kafka_value(name, "")) == 0 ? all : named;
         has_protocol |= has_open ? strcasecmp(protocol_of(all), wanted) == 0
-                                 : (all->has_sasl || strcasestr(wanted, "SASL") == NULL) &&
-                                       (all->has_tls || strcasestr(wanted, "SSL") == NULL);
+                                 : (all->has_sasl || strcasestr(wanted, "SASL") == nullptr) &&
+                                       (all->has_tls || strcasestr(wanted, "SSL") == nullptr);
     }
-    if (has_open && name != NULL && named == NULL) {
+    if (has_open && name != nullptr && named == nullptr) {
         eski_kafka_mark(config, name, ESKI_REFUSED,
                         "No listener for clients has this name. Add one to listeners, or remove "
                         "the setting.");
@@ -41,7 +41,7 @@ static void check_inter_broker(struct esk_kafka_config *config,
         eski_kafka_mark(
             config, protocol, ESKI_REFUSED,
             "No listener has this protocol. Add one to listeners, or remove the setting.");
-    } else if (protocol != NULL && named != NULL && is_open(named) &&
+    } else if (protocol != nullptr && named != nullptr && is_open(named) &&
                strcasecmp(protocol_of(named), protocol->value) != 0) {
         eski_kafka_mark(config, protocol, ESKI_REFUSED,
                         "The listener %s has the protocol %s. Correct "
@@ -61,11 +61,11 @@ static void check_controller(struct esk_kafka_config *config,
                    eski_kafka_find(config, "controller.quorum.voters")
                        ?: eski_kafka_find(config, "controller.quorum.bootstrap.servers"),
                    "");
-    if (listeners == NULL || strstr(roles, "controller") == NULL) {
+    if (listeners == nullptr || strstr(roles, "controller") == nullptr) {
         return;
     }
     bool is_bound = false;
-    for (const char *name; (name = eski_kafka_item(config, &rest, ",")) != NULL;) {
+    for (const char *name; (name = eski_kafka_item(config, &rest, ",")) != nullptr;) {
         is_bound |= fnmatch(eski_kafka_text(config, "*[,[:space:]]%s://*", name),
                             eski_kafka_text(config, ",%s", listeners->value), FNM_CASEFOLD) == 0;
     }
@@ -83,19 +83,19 @@ static void check_controller(struct esk_kafka_config *config,
 void eski_kafka_check_listeners(struct esk_kafka_config *config,
                                 const struct eski_kafka_listener *all) {
     bool has_open = false, has_protected = false;
-    for (const struct eski_kafka_listener *each = all; each != NULL; each = each->next) {
+    for (const struct eski_kafka_listener *each = all; each != nullptr; each = each->next) {
         has_open |= is_open(each);
         has_protected |= !is_open(each);
     }
     check_inter_broker(config, all, has_open);
-    for (const struct eski_kafka_listener *each = all; each != NULL; each = each->next) {
+    for (const struct eski_kafka_listener *each = all; each != nullptr; each = each->next) {
         if (is_open(each)) {
             check_controller(config, each, has_protected);
         }
     }
-    for (struct eski_kafka_setting *each = config->settings; each != NULL; each = each->next) {
+    for (struct eski_kafka_setting *each = config->settings; each != nullptr; each = each->next) {
         if (*each->value == '\0' && strcmp(each->origin, "listeners") == 0 &&
-            eski_kafka_find(config, "listeners") == NULL) {
+            eski_kafka_find(config, "listeners") == nullptr) {
             eski_kafka_mark(config, each, ESKI_REFUSED,
                             "It is empty. Name the listeners, or remove the line.");
         }

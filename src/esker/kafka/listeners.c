@@ -33,10 +33,10 @@ static int rank_of(const struct eski_kafka_listener *listener) {
 /* If one listener has SASL and another has the stricter TLS, the result has both. */
 static struct eski_kafka_listener find_strictest(const struct eski_kafka_listener *all) {
     struct eski_kafka_listener best = *all;
-    for (const struct eski_kafka_listener *each = all; each != NULL; each = each->next) {
+    for (const struct eski_kafka_listener *each = all; each != nullptr; each = each->next) {
         best = rank_of(each) > rank_of(&best) ? *each : best;
     }
-    for (const struct eski_kafka_listener *each = all; each != NULL; each = each->next) {
+    for (const struct eski_kafka_listener *each = all; each != nullptr; each = each->next) {
         if (each->has_tls + each->has_client_certificates >
             best.has_tls + best.has_client_certificates) {
             best.has_tls = true;
@@ -44,13 +44,13 @@ static struct eski_kafka_listener find_strictest(const struct eski_kafka_listene
             best.tls_keys = each->tls_keys;
         }
     }
-    best.next = NULL;
+    best.next = nullptr;
     return best;
 }
 
 static void apply_authorizer(struct esk_kafka_config *config, bool has_sasl) {
     struct eski_kafka_setting *authorizer = eski_kafka_take(config, "authorizer.class.name");
-    if (authorizer == NULL) {
+    if (authorizer == nullptr) {
         if (has_sasl) {
             eski_kafka_give(config,
                             eski_kafka_find(config, "listeners")
@@ -59,7 +59,7 @@ static void apply_authorizer(struct esk_kafka_config *config, bool has_sasl) {
         }
         /* If all were super users, the user's --strict-acls would have no effect. */
         if (has_sasl && strcmp(config->options->values[ESK_OPTION_STRICT_ACLS].text, "true") != 0) {
-            eski_kafka_give(config, NULL, ESK_OPTION_SUPER_USERS, "*");
+            eski_kafka_give(config, nullptr, ESK_OPTION_SUPER_USERS, "*");
         }
         return;
     }
@@ -73,10 +73,10 @@ static void apply_authorizer(struct esk_kafka_config *config, bool has_sasl) {
     eski_kafka_give(config, authorizer, ESK_OPTION_AUTH, "required");
     eski_kafka_give(config, authorizer, ESK_OPTION_STRICT_ACLS, "true");
     struct eski_kafka_setting *super_users = eski_kafka_take(config, "super.users");
-    if (super_users != NULL && strcmp(super_users->value, "*") == 0) {
+    if (super_users != nullptr && strcmp(super_users->value, "*") == 0) {
         eski_kafka_mark(config, super_users, ESKI_REFUSED,
                         "Kafka has no wildcard here. List the users, as in User:alice;User:bob.");
-    } else if (super_users != NULL) {
+    } else if (super_users != nullptr) {
         eski_kafka_give(config, super_users, ESK_OPTION_SUPER_USERS, super_users->value);
     }
     const char *name = "allow.everyone.if.no.acl.found";
@@ -90,10 +90,11 @@ static void apply_authorizer(struct esk_kafka_config *config, bool has_sasl) {
 static bool is_given(const struct translation *translation, const char *key, const char *pattern) {
     struct esk_kafka_config *config = translation->config;
     const char *rest = translation->given;
-    for (const char *pair; (pair = eski_kafka_item(config, &rest, ",;\n")) != NULL;) {
+    for (const char *pair; (pair = eski_kafka_item(config, &rest, ",;\n")) != nullptr;) {
         const char *name = eski_kafka_item(config, &pair, "="),
                    *value = eski_kafka_item(config, &pair, "=");
-        if (value != NULL && strcmp(name, key) == 0 && fnmatch(pattern, value, FNM_CASEFOLD) == 0) {
+        if (value != nullptr && strcmp(name, key) == 0 &&
+            fnmatch(pattern, value, FNM_CASEFOLD) == 0) {
             return true;
         }
     }
@@ -115,7 +116,7 @@ static const char *passwords_key(const struct translation *translation, bool is_
     if (!is_kafka) {
         return translation->offers_scram ? "" : no_scram;
     }
-    if (strstr(listener->sasl_key, "SCRAM") != NULL) {
+    if (strstr(listener->sasl_key, "SCRAM") != nullptr) {
         return "";
     }
     return *listener->users_key != '\0' ? ",stored-passwords=none" : no_scram;
@@ -137,7 +138,7 @@ static void add(struct translation *translation, const char *protocol,
     }
     translation->text = eski_kafka_text(config, "%sname=%s,protocol=%s,bind=%s%s%s%s%s;",
                                         translation->text, listener->name, protocol, listener->bind,
-                                        listener->advertised != NULL ? ",advertise=" : "",
+                                        listener->advertised != nullptr ? ",advertise=" : "",
                                         listener->advertised ?: "", listener->tls_keys, login);
 }
 
@@ -147,30 +148,30 @@ static void add_kafka_listeners(struct translation *translation) {
         eski_kafka_find(config, "listeners") ?: eski_kafka_find(config, "advertised.listeners");
     const char *bind = eski_kafka_users_option(config, ESK_OPTION_BIND_KAFKA),
                *advertised = eski_kafka_users_option(config, ESK_OPTION_ADVERTISE_KAFKA);
-    if (bind != NULL) {
-        if (setting != NULL) {
+    if (bind != nullptr) {
+        if (setting != nullptr) {
             eski_kafka_mark(
                 config, setting, ESKI_IGNORED,
                 "--bind-kafka overrides it, with the protection of its strictest listener.");
         }
-        bool keeps_advertised = translation->listeners->next == NULL &&
-                                eski_kafka_find(config, "advertised.listeners") != NULL;
+        bool keeps_advertised = translation->listeners->next == nullptr &&
+                                eski_kafka_find(config, "advertised.listeners") != nullptr;
         bool is_off = strcmp(bind, "none") == 0;
-        translation->listeners = is_off ? NULL : &translation->strictest;
+        translation->listeners = is_off ? nullptr : &translation->strictest;
         translation->strictest.bind =
             is_off ? translation->strictest.bind : eski_kafka_text(config, "%s", bind);
         translation->strictest.advertised =
-            keeps_advertised ? translation->strictest.advertised : NULL;
-    } else if (setting == NULL && is_given(translation, "protocol", "kafka")) {
-        translation->listeners = NULL; /* Only Kafka's default asks for a further listener. */
+            keeps_advertised ? translation->strictest.advertised : nullptr;
+    } else if (setting == nullptr && is_given(translation, "protocol", "kafka")) {
+        translation->listeners = nullptr; /* Only Kafka's default asks for a further listener. */
     }
-    for (struct eski_kafka_listener *each = translation->listeners; each != NULL;
+    for (struct eski_kafka_listener *each = translation->listeners; each != nullptr;
          each = each->next) {
-        if (advertised != NULL && each->next != NULL) {
+        if (advertised != nullptr && each->next != nullptr) {
             eski_kafka_mark(
                 config, setting, ESKI_REFUSED,
                 "--advertise-kafka cannot apply to several listeners. Use advertised.listeners.");
-        } else if (advertised != NULL) {
+        } else if (advertised != nullptr) {
             each->advertised = eski_kafka_text(config, "%s", advertised);
         }
         if (is_given(translation, "name", each->name) || is_port_given(translation, each->bind)) {
@@ -180,8 +181,8 @@ static void add_kafka_listeners(struct translation *translation) {
             add(translation, "kafka", each);
         }
     }
-    eski_kafka_replace(config, NULL, ESK_OPTION_BIND_KAFKA, "none");
-    eski_kafka_replace(config, NULL, ESK_OPTION_ADVERTISE_KAFKA, NULL);
+    eski_kafka_replace(config, nullptr, ESK_OPTION_BIND_KAFKA, "none");
+    eski_kafka_replace(config, nullptr, ESK_OPTION_ADVERTISE_KAFKA, nullptr);
 }
 
 /* Replaces the option's listener by a protected one. An address of the user stays, and so does the
@@ -190,13 +191,13 @@ static void add_other(struct translation *translation, enum esk_option option, c
                       const char *protocol) {
     struct esk_kafka_config *config = translation->config;
     const struct esk_option_value *value = &config->options->values[option];
-    if (value->text == NULL || strcmp(value->text, "none") == 0) {
+    if (value->text == nullptr || strcmp(value->text, "none") == 0) {
         return;
     }
     struct eski_kafka_listener listener = translation->strictest;
     bool keeps_address = config->is_users[option] || value->is_default;
     listener.name = name;
-    listener.advertised = NULL;
+    listener.advertised = nullptr;
     listener.bind = eski_kafka_text(config, "%s%s",
                                     host_of(config, keeps_address ? value->text : listener.bind),
                                     esk_address_without_host(value->text));
@@ -204,10 +205,10 @@ static void add_other(struct translation *translation, enum esk_option option, c
                      is_port_given(translation, listener.bind) ||
                      (value->is_default && is_given(translation, "protocol", protocol));
     for (const struct eski_kafka_listener *each = translation->listeners;
-         each != NULL && !config->is_users[option]; each = each->next) {
+         each != nullptr && !config->is_users[option]; each = each->next) {
         if (strcmp(esk_address_without_host(each->bind), esk_address_without_host(listener.bind)) ==
             0) {
-            eski_kafka_mark(config, NULL, ESKI_IGNORED,
+            eski_kafka_mark(config, nullptr, ESKI_IGNORED,
                             "The listener %s has the port of --%s. Give that option another port.",
                             each->name, esk_option_table[option].name);
             listener.bind = "127.0.0.1:0";
@@ -216,20 +217,20 @@ static void add_other(struct translation *translation, enum esk_option option, c
     if (!is_closed) {
         add(translation, protocol, &listener);
     }
-    eski_kafka_replace(config, NULL, option, NULL);
+    eski_kafka_replace(config, nullptr, option, nullptr);
 }
 
 /* Keeps the protection against DNS rebinding on all addresses. */
 static void allow_hosts(struct esk_kafka_config *config, const struct eski_kafka_listener *all) {
     const char *hosts = "auto";
-    for (; all != NULL; all = all->next) {
-        const char *host = all->advertised != NULL ? host_of(config, all->advertised) : "";
-        if (strchr(host, '.') != NULL && strpbrk(host, "[*") == NULL &&
+    for (; all != nullptr; all = all->next) {
+        const char *host = all->advertised != nullptr ? host_of(config, all->advertised) : "";
+        if (strchr(host, '.') != nullptr && strpbrk(host, "[*") == nullptr &&
             host[strspn(host, "0123456789.")] != '\0') {
             hosts = eski_kafka_text(config, "%s,%s", hosts, host);
         }
     }
-    eski_kafka_give(config, NULL, ESK_OPTION_ALLOWED_HOSTS, hosts);
+    eski_kafka_give(config, nullptr, ESK_OPTION_ALLOWED_HOSTS, hosts);
 }
 
 /* Reports the settings that promise a protection which no listener has. */
@@ -237,8 +238,8 @@ static void check_unused_protection(struct esk_kafka_config *config) {
     const char *patterns = "*client.auth *ssl.keystore.location *ssl.keystore.filename "
                            "*ssl.keystore.key *plain.sasl.jaas.config sasl.jaas.config "
                            "sasl.enabled.mechanisms client.passwords super.users";
-    for (const char *pattern; (pattern = eski_kafka_item(config, &patterns, " ")) != NULL;) {
-        for (struct eski_kafka_setting *setting = config->settings; setting != NULL;
+    for (const char *pattern; (pattern = eski_kafka_item(config, &patterns, " ")) != nullptr;) {
+        for (struct eski_kafka_setting *setting = config->settings; setting != nullptr;
              setting = setting->next) {
             if (setting->outcome == ESKI_NOT_NEEDED && setting->row->outcome == ESKI_APPLIED &&
                 fnmatch(pattern, setting->name, 0) == 0 && strcmp(setting->value, "none") != 0) {
@@ -256,17 +257,17 @@ void eski_kafka_apply_listeners(struct esk_kafka_config *config) {
                                       .given = eski_kafka_users_option(config, ESK_OPTION_LISTENER)
                                                    ?: "",
                                       .text = ""};
-    if (translation.listeners == NULL) {
+    if (translation.listeners == nullptr) {
         return;
     }
-    for (struct eski_kafka_listener *each = translation.listeners; each != NULL;
+    for (struct eski_kafka_listener *each = translation.listeners; each != nullptr;
          each = each->next) {
         if (each->has_tls) {
             eski_kafka_apply_tls(config, each);
         }
         if (each->has_sasl) {
             eski_kafka_apply_sasl(config, each);
-            translation.offers_scram |= strstr(each->sasl_key, "SCRAM") != NULL;
+            translation.offers_scram |= strstr(each->sasl_key, "SCRAM") != nullptr;
         }
     }
     translation.strictest = find_strictest(translation.listeners);
@@ -283,6 +284,6 @@ void eski_kafka_apply_listeners(struct esk_kafka_config *config) {
         !(translation.strictest.has_sasl || config->is_users[ESK_OPTION_AUTH])) {
         allow_hosts(config, translation.listeners);
     }
-    eski_kafka_replace(config, NULL, ESK_OPTION_LISTENER,
+    eski_kafka_replace(config, nullptr, ESK_OPTION_LISTENER,
                        eski_kafka_text(config, "%s%s", translation.text, translation.given));
 }

@@ -8,13 +8,13 @@ struct eski_kafka_listener {
     struct eski_kafka_listener *next;
     const char *name;       /* In upper case, as in Kafka. */
     const char *bind;       /* An empty host stands for all addresses. */
-    const char *advertised; /* May be NULL. */
+    const char *advertised; /* May be nullptr. */
     bool has_tls, has_sasl, has_client_certificates;
     /* Keys of --listener, each after a comma. They may be empty. */
     const char *tls_keys, *users_key, *sasl_key;
 };
 
-/* Returns the listeners with their addresses and protocols, or NULL after a refusal. */
+/* Returns the listeners with their addresses and protocols, or nullptr after a refusal. */
 struct eski_kafka_listener *eski_kafka_read_listeners(struct esk_kafka_config *config);
 /* Takes the setting with the listener's prefix, or else the setting without it. */
 struct eski_kafka_setting *eski_kafka_take_for(struct esk_kafka_config *config,

@@ -32,8 +32,8 @@ char *eski_kafka_text(struct esk_kafka_config *config, const char *format, ...) 
 }
 
 char *eski_kafka_item(struct esk_kafka_config *config, const char **list, const char *separators) {
-    const char *at = *list != NULL ? *list : "";
-    while (*at != '\0' && (isspace((unsigned char)*at) || strchr(separators, *at) != NULL)) {
+    const char *at = *list != nullptr ? *list : "";
+    while (*at != '\0' && (isspace((unsigned char)*at) || strchr(separators, *at) != nullptr)) {
         at++;
     }
     size_t size = strcspn(at, separators);
@@ -41,7 +41,7 @@ char *eski_kafka_item(struct esk_kafka_config *config, const char **list, const 
     while (size > 0 && isspace((unsigned char)at[size - 1])) {
         size--;
     }
-    return size > 0 ? esk_arena_text(&config->arena, esk_slice(at, size)) : NULL;
+    return size > 0 ? esk_arena_text(&config->arena, esk_slice(at, size)) : nullptr;
 }
 
 char *eski_kafka_name(struct esk_kafka_config *config, const char *name) {
@@ -73,7 +73,7 @@ struct eski_kafka_setting *eski_kafka_add(struct esk_kafka_config *config, const
                                           const char *origin, const char *value) {
     const struct eski_kafka_row *row = row_of(name);
     struct eski_kafka_setting **end = &config->settings;
-    for (; *end != NULL; end = &(*end)->next) {
+    for (; *end != nullptr; end = &(*end)->next) {
         if (*name != '\0' && strcmp((*end)->name, name) == 0) {
             (*end)->name = "";
             (*end)->outcome = ESKI_NOT_NEEDED;
@@ -84,7 +84,7 @@ struct eski_kafka_setting *eski_kafka_add(struct esk_kafka_config *config, const
     *setting = (struct eski_kafka_setting){
         .name = *value != '\0' ? name : "", .origin = origin, .value = value, .row = row};
     bool is_usual = false;
-    for (const char *const *usual = row->unless; usual != NULL && *usual != NULL; usual++) {
+    for (const char *const *usual = row->unless; usual != nullptr && *usual != nullptr; usual++) {
         is_usual |= fnmatch(*usual, value, FNM_CASEFOLD) == 0;
     }
     if (*value == '\0') {
@@ -102,7 +102,7 @@ struct eski_kafka_setting *eski_kafka_add(struct esk_kafka_config *config, const
 
 struct eski_kafka_setting *eski_kafka_find(struct esk_kafka_config *config, const char *name) {
     struct eski_kafka_setting *setting = config->settings;
-    while (setting != NULL && strcmp(setting->name, name) != 0) {
+    while (setting != nullptr && strcmp(setting->name, name) != 0) {
         setting = setting->next;
     }
     return setting;
@@ -110,7 +110,7 @@ struct eski_kafka_setting *eski_kafka_find(struct esk_kafka_config *config, cons
 
 struct eski_kafka_setting *eski_kafka_take(struct esk_kafka_config *config, const char *name) {
     struct eski_kafka_setting *setting = eski_kafka_find(config, name);
-    if (setting != NULL) {
+    if (setting != nullptr) {
         eski_kafka_mark(config, setting, ESKI_APPLIED, "%s", setting->row->about);
     }
     return setting;
@@ -127,7 +127,7 @@ bool eski_kafka_flag(struct esk_kafka_config *config, const char *name, bool oth
 
 void eski_kafka_mark(struct esk_kafka_config *config, struct eski_kafka_setting *setting,
                      enum eski_kafka_outcome outcome, const char *format, ...) {
-    if (setting == NULL) {
+    if (setting == nullptr) {
         setting = eski_kafka_add(config, "", "Kafka's configuration", "");
     }
     if (outcome > setting->outcome) {
@@ -140,14 +140,14 @@ void eski_kafka_mark(struct esk_kafka_config *config, struct eski_kafka_setting 
 }
 
 const char *eski_kafka_users_option(const struct esk_kafka_config *config, enum esk_option option) {
-    return config->is_users[option] ? config->options->values[option].text : NULL;
+    return config->is_users[option] ? config->options->values[option].text : nullptr;
 }
 
 void eski_kafka_replace(struct esk_kafka_config *config, struct eski_kafka_setting *setting,
                         enum esk_option option, const char *text) {
     struct esk_error error;
     uint64_t number = 0;
-    if (text != NULL &&
+    if (text != nullptr &&
         eski_option_read(&esk_option_table[option], text, &number, &error) != ESK_OK) {
         eski_kafka_mark(config, setting, ESKI_REFUSED, "It gives no valid --%s: %s.",
                         esk_option_table[option].name, error.text);
@@ -155,7 +155,7 @@ void eski_kafka_replace(struct esk_kafka_config *config, struct eski_kafka_setti
     }
     struct esk_option_value *value = &config->options->values[option];
     char *before = value->text;
-    *value = (struct esk_option_value){.text = text != NULL ? esk_text_copy(text) : NULL,
+    *value = (struct esk_option_value){.text = text != nullptr ? esk_text_copy(text) : nullptr,
                                        .number = number};
     free(before);
 }
@@ -163,9 +163,9 @@ void eski_kafka_replace(struct esk_kafka_config *config, struct eski_kafka_setti
 void eski_kafka_give(struct esk_kafka_config *config, struct eski_kafka_setting *setting,
                      enum esk_option option, const char *text) {
     const char *given = eski_kafka_users_option(config, option);
-    if (given == NULL) {
+    if (given == nullptr) {
         eski_kafka_replace(config, setting, option, text);
-    } else if (setting != NULL && strcmp(given, text) != 0) {
+    } else if (setting != nullptr && strcmp(given, text) != 0) {
         eski_kafka_mark(config, setting, ESKI_IGNORED, "--%s overrides it.",
                         esk_option_table[option].name);
     }
@@ -174,14 +174,14 @@ void eski_kafka_give(struct esk_kafka_config *config, struct eski_kafka_setting 
 const char *eski_kafka_secret_file(struct esk_kafka_config *config, const char *kind,
                                    const char *contents) {
     struct eski_kafka_secret **end = &config->secrets;
-    for (; *end != NULL; end = &(*end)->next) {
+    for (; *end != nullptr; end = &(*end)->next) {
         if (strcmp((*end)->contents, contents) == 0) {
             return (*end)->path;
         }
     }
     int fd = memfd_create("secret", MFD_CLOEXEC);
     if (fd < 0 || write(fd, contents, strlen(contents)) != (ssize_t)strlen(contents)) {
-        eski_kafka_mark(config, NULL, ESKI_REFUSED, "A file in memory cannot be created: %m.");
+        eski_kafka_mark(config, nullptr, ESKI_REFUSED, "A file in memory cannot be created: %m.");
     }
     *end = esk_arena_alloc(&config->arena, sizeof **end);
     **end = (struct eski_kafka_secret){.path = eski_kafka_text(config, "/proc/self/fd/%d", fd),
@@ -198,5 +198,7 @@ bool eski_kafka_may_exist(const char *path) {
 const char *eski_kafka_bitnami_file(struct esk_kafka_config *config, const char *name) {
     const char *path = eski_kafka_text(config, "/opt/bitnami/kafka/config/%s", name);
     const char *on_volume = path + strlen("/opt");
-    return eski_kafka_may_exist(on_volume) ? on_volume : eski_kafka_may_exist(path) ? path : NULL;
+    return eski_kafka_may_exist(on_volume) ? on_volume
+           : eski_kafka_may_exist(path)    ? path
+                                           : nullptr;
 }

@@ -38,7 +38,7 @@ struct eski_kafka_secret {
 
 char *eski_kafka_text(struct esk_kafka_config *config, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* Returns the next item of *list without its blanks, or NULL. *list may be NULL. */
+/* Returns the next item of *list without its blanks, or nullptr. *list may be nullptr. */
 char *eski_kafka_item(struct esk_kafka_config *config, const char **list, const char *separators);
 /* Returns the name in lower case, with one dot for each run of dots, dashes and underscores. The
  * images spell those three differently, and no two settings differ only in them. */
@@ -46,23 +46,23 @@ char *eski_kafka_name(struct esk_kafka_config *config, const char *name);
 /* Adds a setting, which replaces an earlier one of that name. */
 struct eski_kafka_setting *eski_kafka_add(struct esk_kafka_config *config, const char *name,
                                           const char *origin, const char *value);
-/* These return NULL if the setting is not given. Taking a setting marks it as applied. */
+/* These return nullptr if the setting is not given. Taking a setting marks it as applied. */
 struct eski_kafka_setting *eski_kafka_find(struct esk_kafka_config *config, const char *name);
 struct eski_kafka_setting *eski_kafka_take(struct esk_kafka_config *config, const char *name);
 static inline const char *eski_kafka_value(const struct eski_kafka_setting *setting,
                                            const char *otherwise) {
-    return setting != NULL ? setting->value : otherwise;
+    return setting != nullptr ? setting->value : otherwise;
 }
 /* Takes a setting that must be true or false. */
 bool eski_kafka_flag(struct esk_kafka_config *config, const char *name, bool otherwise);
-/* Records an outcome, unless the setting has a worse one. `setting` is NULL for a remark about the
- * configuration as a whole. */
+/* Records an outcome, unless the setting has a worse one. `setting` is nullptr for a remark about
+ * the configuration as a whole. */
 void eski_kafka_mark(struct esk_kafka_config *config, struct eski_kafka_setting *setting,
                      enum eski_kafka_outcome outcome, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
-/* Returns the option's value if the user has given it, or else NULL. */
+/* Returns the option's value if the user has given it, or else nullptr. */
 const char *eski_kafka_users_option(const struct esk_kafka_config *config, enum esk_option option);
-/* Sets an option, or clears it if `text` is NULL. An invalid value refuses `setting`. */
+/* Sets an option, or clears it if `text` is nullptr. An invalid value refuses `setting`. */
 void eski_kafka_replace(struct esk_kafka_config *config, struct eski_kafka_setting *setting,
                         enum esk_option option, const char *text);
 /* Like eski_kafka_replace, unless the user has given the option. */
@@ -73,7 +73,7 @@ const char *eski_kafka_secret_file(struct esk_kafka_config *config, const char *
                                    const char *contents);
 /* Returns true also if a directory hides the file, whose protection must not be skipped. */
 bool eski_kafka_may_exist(const char *path);
-/* Returns the path of a file in one of the folders for Bitnami's configuration, or NULL. */
+/* Returns the path of a file in one of the folders for Bitnami's configuration, or nullptr. */
 const char *eski_kafka_bitnami_file(struct esk_kafka_config *config, const char *name);
 
 /* --- The steps of the translation --- */

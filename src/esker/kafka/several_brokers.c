@@ -9,37 +9,37 @@
 #include <unistd.h>
 
 static long number_of(const struct eski_kafka_setting *setting) {
-    return strtol(eski_kafka_value(setting, "0"), NULL, 10);
+    return strtol(eski_kafka_value(setting, "0"), nullptr, 10);
 }
 
-/* Returns a setting that shows several brokers, and its value for a single broker, or NULL. */
+/* Returns a setting that shows several brokers, and its value for a single broker, or nullptr. */
 static struct eski_kafka_setting *find_sign(struct esk_kafka_config *config, const char **single) {
     struct eski_kafka_setting *setting;
     const char *names =
         "controller.quorum.voters controller.quorum.bootstrap.servers initial.controllers";
     *single = "one address";
-    for (const char *name; (name = eski_kafka_item(config, &names, " ")) != NULL;) {
-        if ((setting = eski_kafka_find(config, name)) != NULL &&
-            strchr(setting->value, ',') != NULL) {
+    for (const char *name; (name = eski_kafka_item(config, &names, " ")) != nullptr;) {
+        if ((setting = eski_kafka_find(config, name)) != nullptr &&
+            strchr(setting->value, ',') != nullptr) {
             return setting;
         }
     }
     *single = "broker,controller";
-    if ((setting = eski_kafka_find(config, "process.roles")) != NULL &&
-        strstr(setting->value, "controller") == NULL) {
+    if ((setting = eski_kafka_find(config, "process.roles")) != nullptr &&
+        strstr(setting->value, "controller") == nullptr) {
         return setting;
     }
     *single = "1";
     names = "offsets.topic.replication.factor default.replication.factor "
             "transaction.state.log.replication.factor transaction.state.log.min.isr "
             "min.insync.replicas";
-    for (const char *name; (name = eski_kafka_item(config, &names, " ")) != NULL;) {
+    for (const char *name; (name = eski_kafka_item(config, &names, " ")) != nullptr;) {
         if (number_of(setting = eski_kafka_find(config, name)) > 1) {
             return setting;
         }
     }
     if ((setting = eski_kafka_find(config, "node.id.command")
-                       ?: eski_kafka_find(config, "broker.id.command")) != NULL) {
+                       ?: eski_kafka_find(config, "broker.id.command")) != nullptr) {
         *single = "an empty value";
         return setting;
     }
@@ -47,9 +47,9 @@ static struct eski_kafka_setting *find_sign(struct esk_kafka_config *config, con
     setting = eski_kafka_find(config, "node.id") ?: eski_kafka_find(config, "broker.id");
     long position = number_of(setting) % 100;
     return position > 1 && position <= ESK_NODES_MAX &&
-                   eski_kafka_find(config, "controller.quorum.voters") == NULL
+                   eski_kafka_find(config, "controller.quorum.voters") == nullptr
                ? setting
-               : NULL;
+               : nullptr;
 }
 
 /* A broker that has run alone cannot join. It becomes the first node, which the others join. */
@@ -62,14 +62,14 @@ static bool forms_cluster(struct esk_kafka_config *config) {
 
 void eski_kafka_check_single(struct esk_kafka_config *config) {
     struct eski_kafka_setting *roles = eski_kafka_find(config, "process.roles");
-    if (strstr(eski_kafka_value(roles, "broker"), "broker") == NULL) {
+    if (strstr(eski_kafka_value(roles, "broker"), "broker") == nullptr) {
         eski_kafka_mark(config, roles, ESKI_REFUSED,
                         "Esker needs no separate controller. Remove this service.");
         return;
     }
     const char *single;
     struct eski_kafka_setting *sign = find_sign(config, &single);
-    if (sign != NULL && !forms_cluster(config)) {
+    if (sign != nullptr && !forms_cluster(config)) {
         eski_kafka_mark(config, sign, ESKI_REFUSED,
                         "It shows several brokers. To form an Esker cluster, give each of them "
                         "ESKER_CLUSTER_BIND=:9003, ESKER_CLUSTER_ADVERTISE=ITS-HOST:9003, "

@@ -34,12 +34,12 @@ static void give_number(struct esk_kafka_config *config, struct eski_kafka_setti
     const uint64_t wanted = (uint64_t)number; /* -1 means no limit. */
     const char *bound = wanted < about->min   ? about->min_text
                         : wanted > about->max ? about->max_text
-                                              : NULL;
+                                              : nullptr;
     eski_kafka_give(config, setting, option,
                     bound
                         ?: eski_kafka_text(config, "%" PRIu64 "%s", wanted,
                                            about->type == ESK_OPTION_TYPE_DURATION ? "ms" : ""));
-    if (bound != NULL) {
+    if (bound != nullptr) {
         eski_kafka_mark(config, setting, ESKI_IGNORED,
                         "It is outside the range of --%s, so %s applies.", about->name, bound);
     }
@@ -48,7 +48,7 @@ static void give_number(struct esk_kafka_config *config, struct eski_kafka_setti
 static void apply_option(struct esk_kafka_config *config, struct eski_kafka_setting *setting) {
     const enum esk_option option = (enum esk_option)setting->row->option;
     int64_t number;
-    if (esk_option_table[option].min_text == NULL) {
+    if (esk_option_table[option].min_text == nullptr) {
         eski_kafka_give(config, setting, option, setting->value);
     } else if (read_number(config, setting, &number)) {
         give_number(config, setting, option, number);
@@ -68,7 +68,7 @@ static const char *topic_default_of(struct esk_kafka_config *config,
         eski_kafka_text(config, "%s=%s", name, eski_kafka_item(config, &rest, ",") ?: "");
     const char *second =
         eski_kafka_item(config, &rest, ","); /* A policy may be "compact, delete". */
-    return second != NULL ? eski_kafka_text(config, "%s,%s%s", item, second, rest) : item;
+    return second != nullptr ? eski_kafka_text(config, "%s,%s%s", item, second, rest) : item;
 }
 
 static void apply_topic_defaults(struct esk_kafka_config *config) {
@@ -76,13 +76,13 @@ static void apply_topic_defaults(struct esk_kafka_config *config) {
     struct esk_setting_values own = {0}, parsed;
     struct esk_error error;
     uint64_t done = 0;
-    if (list != NULL) {
-        (void)esk_topic_defaults_parse(list, &own, NULL);
+    if (list != nullptr) {
+        (void)esk_topic_defaults_parse(list, &own, nullptr);
     }
-    for (const struct eski_kafka_row *row = eski_kafka_rows; row->pattern != NULL; row++) {
+    for (const struct eski_kafka_row *row = eski_kafka_rows; row->pattern != nullptr; row++) {
         struct eski_kafka_setting *setting =
-            row->topic_default != NULL ? eski_kafka_find(config, row->pattern) : NULL;
-        if (setting == NULL) {
+            row->topic_default != nullptr ? eski_kafka_find(config, row->pattern) : nullptr;
+        if (setting == nullptr) {
             continue;
         }
         const char *item = topic_default_of(config, setting);
@@ -104,7 +104,7 @@ static void apply_topic_defaults(struct esk_kafka_config *config) {
             }
         }
     }
-    eski_kafka_replace(config, NULL, ESK_OPTION_TOPIC_DEFAULT, list);
+    eski_kafka_replace(config, nullptr, ESK_OPTION_TOPIC_DEFAULT, list);
 }
 
 static void apply_partitions(struct esk_kafka_config *config) {
@@ -114,10 +114,10 @@ static void apply_partitions(struct esk_kafka_config *config) {
         eski_kafka_give(config, eski_kafka_find(config, "auto.create.topics.enable"),
                         ESK_OPTION_AUTO_CREATE_TOPICS, "0");
     }
-    if (partitions != NULL) {
+    if (partitions != nullptr) {
         eski_kafka_give(config, partitions, ESK_OPTION_DEFAULT_PARTITIONS, partitions->value);
     }
-    if (partitions != NULL && creates) {
+    if (partitions != nullptr && creates) {
         eski_kafka_give(config, partitions, ESK_OPTION_AUTO_CREATE_TOPICS, partitions->value);
     }
 }
@@ -127,23 +127,23 @@ static void apply_initial_topics(struct esk_kafka_config *config) {
     struct eski_kafka_setting *topics = eski_kafka_take(config, "create.topics");
     const char *separators =
         eski_kafka_value(eski_kafka_take(config, "create.topics.separator"), ",");
-    const char *rest = eski_kafka_value(topics, NULL),
+    const char *rest = eski_kafka_value(topics, nullptr),
                *list = eski_kafka_users_option(config, ESK_OPTION_TOPIC);
-    size_t users_bytes = list != NULL ? strlen(list) : 0;
-    separators = strstr(separators, "\\n") != NULL ? "\n" : separators;
-    for (char *policy; (policy = eski_kafka_item(config, &rest, separators)) != NULL;) {
+    size_t users_bytes = list != nullptr ? strlen(list) : 0;
+    separators = strstr(separators, "\\n") != nullptr ? "\n" : separators;
+    for (char *policy; (policy = eski_kafka_item(config, &rest, separators)) != nullptr;) {
         const char *name = strsep(&policy, ":"), *partitions = strsep(&policy, ":");
         (void)strsep(&policy, ":");
-        list = eski_kafka_text(config, "%s%s%s:%s", list ?: "", list != NULL ? "," : "", name,
+        list = eski_kafka_text(config, "%s%s%s:%s", list ?: "", list != nullptr ? "," : "", name,
                                partitions ?: "1");
-        if (policy != NULL && *policy != '\0') {
+        if (policy != nullptr && *policy != '\0') {
             const char *first = strsep(&policy, ",");
-            list = eski_kafka_text(config, "%s:%s%s%s", list, first, policy != NULL ? "+" : "",
+            list = eski_kafka_text(config, "%s:%s%s%s", list, first, policy != nullptr ? "+" : "",
                                    policy ?: "");
         }
     }
     /* `list` may be the option's own text, which the replacement frees. */
-    const size_t kafka_bytes = list != NULL ? strlen(list) - users_bytes : 0;
+    const size_t kafka_bytes = list != nullptr ? strlen(list) - users_bytes : 0;
     eski_kafka_replace(config, topics, ESK_OPTION_TOPIC, list);
     config->options->values[ESK_OPTION_TOPIC].kafka_bytes = kafka_bytes;
 }
@@ -155,7 +155,7 @@ static void apply_log_level(struct esk_kafka_config *config) {
                                              {"trace", "debug"},
                                              {"all", "debug"}};
     struct eski_kafka_setting *setting = eski_kafka_take(config, "log4j.root.loglevel");
-    if (setting != NULL) {
+    if (setting != nullptr) {
         const char *level = eski_kafka_name(config, setting->value);
         for (size_t i = 0; i < sizeof nearest / sizeof *nearest; i++) {
             level = strcmp(level, nearest[i][0]) == 0 ? nearest[i][1] : level;
@@ -165,10 +165,10 @@ static void apply_log_level(struct esk_kafka_config *config) {
 }
 
 void eski_kafka_apply_values(struct esk_kafka_config *config) {
-    for (const struct eski_kafka_row *row = eski_kafka_rows; row->pattern != NULL; row++) {
+    for (const struct eski_kafka_row *row = eski_kafka_rows; row->pattern != nullptr; row++) {
         struct eski_kafka_setting *setting =
-            row->option != ESK_OPTION_COUNT ? eski_kafka_take(config, row->pattern) : NULL;
-        if (setting != NULL) {
+            row->option != ESK_OPTION_COUNT ? eski_kafka_take(config, row->pattern) : nullptr;
+        if (setting != nullptr) {
             apply_option(config, setting);
         }
     }

@@ -15,15 +15,15 @@
 
 static struct esk_classic_member *static_member(const struct esk_classic *group,
                                                 struct esk_slice instance_id) {
-    return instance_id.data == NULL ? NULL : esk_map_get(&group->by_instance, instance_id);
+    return instance_id.data == nullptr ? nullptr : esk_map_get(&group->by_instance, instance_id);
 }
 
 /* Finds a joined or pending member, by its instance id if the call has one. */
 static enum esk_err identify(const struct esk_classic *group, struct esk_slice id,
                              struct esk_slice instance_id, struct esk_classic_member **member) {
-    *member = instance_id.data == NULL ? esk_map_get(&group->by_id, id)
-                                       : static_member(group, instance_id);
-    if (*member == NULL) {
+    *member = instance_id.data == nullptr ? esk_map_get(&group->by_id, id)
+                                          : static_member(group, instance_id);
+    if (*member == nullptr) {
         return ESK_ERR_UNKNOWN_MEMBER;
     }
     return esk_slice_equal((*member)->about.id, id) ? ESK_OK : ESK_ERR_FENCED_MEMBER;
@@ -48,7 +48,7 @@ static enum esk_err identify_current(const struct esk_classic *group,
  * and some clients parse it. */
 struct esk_slice esk_classic_make_id(struct esk_classic_call *call) {
     struct esk_slice prefix =
-        call->member.instance_id.data != NULL ? call->member.instance_id : call->join.client_id;
+        call->member.instance_id.data != nullptr ? call->member.instance_id : call->join.client_id;
     prefix.size = ESK_MIN(prefix.size, ID_PREFIX_BYTES_MAX);
     prefix.size = esk_utf8_valid_size(prefix);
     size_t size = prefix.size + 1 + UUID_TEXT_BYTES;
@@ -90,25 +90,25 @@ static bool offers_as_before(const struct esk_classic_member_metadata *about,
     return same;
 }
 
-/* Updates *member from the join, or creates a member if *member is NULL, provided that the limits
- * allow it. */
+/* Updates *member from the join, or creates a member if *member is nullptr, provided that the
+ * limits allow it. */
 static enum esk_err take_join(struct esk_classic *group, struct esk_classic_call *call,
                               struct esk_classic_member **member) {
     const struct esk_classic_join *join = &call->join;
     const struct esk_classic_member *old = *member;
-    if (old == NULL && group->by_id.count >= ESK_GROUP_MEMBERS_MAX) {
+    if (old == nullptr && group->by_id.count >= ESK_GROUP_MEMBERS_MAX) {
         esk_limit_refuse(ESK_LIMIT_GROUP_MEMBERS);
         return ESK_ERR_GROUP_FULL;
     }
     struct esk_classic_member_metadata about = {
         .id = call->member.id.size > 0 ? call->member.id : esk_classic_make_id(call),
-        .instance_id = old != NULL ? old->about.instance_id : call->member.instance_id,
+        .instance_id = old != nullptr ? old->about.instance_id : call->member.instance_id,
         .client_id = join->client_id,
         .host = join->host,
         .session_timeout_ms = join->session_timeout_ms,
         .rebalance_timeout_ms = join->rebalance_timeout_ms,
         .protocol_count = join->protocol_count,
-        .assignment = old != NULL ? old->about.assignment : esk_slice(NULL, 0),
+        .assignment = old != nullptr ? old->about.assignment : esk_slice(nullptr, 0),
     };
     size_t size = 0;
     for (uint32_t i = 0; i < join->protocol_count; i++) {
@@ -121,8 +121,8 @@ static enum esk_err take_join(struct esk_classic *group, struct esk_classic_call
     }
     struct esk_block *bytes = eski_classic_pack(&about);
     enum esk_err err =
-        eski_classic_check_room(group, old == NULL ? 0 : eski_classic_cost(old->bytes),
-                                eski_classic_cost(bytes), old == NULL);
+        eski_classic_check_room(group, old == nullptr ? 0 : eski_classic_cost(old->bytes),
+                                eski_classic_cost(bytes), old == nullptr);
     if (err != ESK_OK) {
         esk_block_release(bytes);
         return err;
@@ -148,7 +148,7 @@ static void join_next_generation(struct esk_classic *group, struct esk_classic_m
         eski_classic_set_text(&group->protocol_type, call->protocol_type);
     }
     if (is_new) { /* Its reason only says that it was given an id. */
-        eski_classic_report(group, member, ESK_REBALANCE_JOINED, call, esk_slice(NULL, 0));
+        eski_classic_report(group, member, ESK_REBALANCE_JOINED, call, esk_slice(nullptr, 0));
     } else if (group->phase != ESK_GROUP_JOINING) {
         eski_classic_report(group, member, ESK_REBALANCE_REQUESTED, call, call->join.reason);
     }
@@ -166,7 +166,7 @@ static void join_next_generation(struct esk_classic *group, struct esk_classic_m
 static enum esk_err join_as_successor(struct esk_classic *group, struct esk_classic_member *member,
                                       struct esk_classic_call *call) {
     call->answer.leader =
-        esk_arena_copy(&call->answer.arena, esk_classic_next(group, NULL)->about.id);
+        esk_arena_copy(&call->answer.arena, esk_classic_next(group, nullptr)->about.id);
     enum esk_err err = take_join(group, call, &member);
     if (err != ESK_OK) {
         return err;
@@ -183,14 +183,14 @@ static enum esk_err join_as_successor(struct esk_classic *group, struct esk_clas
 
 static enum esk_err join_without_id(struct esk_classic *group, struct esk_classic_call *call) {
     struct esk_classic_member *member = static_member(group, call->member.instance_id);
-    if (member != NULL) {
+    if (member != nullptr) {
         return join_as_successor(group, member, call);
     }
     enum esk_err err = take_join(group, call, &member);
     if (err != ESK_OK) {
         return err;
     }
-    if (call->join.asks_for_id && call->member.instance_id.data == NULL) {
+    if (call->join.asks_for_id && call->member.instance_id.data == nullptr) {
         eski_classic_renew_session(group, member);
         call->answer.member_id = esk_arena_copy(&call->answer.arena, member->about.id);
         return ESK_ERR_MEMBER_ID_REQUIRED;
@@ -207,8 +207,9 @@ static enum esk_err join_with_id(struct esk_classic *group, struct esk_classic_c
     }
     /* A leader that rejoins a stable group does so because the topics have changed, so its join
      * must start a rebalance. */
-    bool may_repeat = group->phase == ESK_GROUP_SYNCING ||
-                      (group->phase == ESK_GROUP_STABLE && member != esk_classic_next(group, NULL));
+    bool may_repeat =
+        group->phase == ESK_GROUP_SYNCING ||
+        (group->phase == ESK_GROUP_STABLE && member != esk_classic_next(group, nullptr));
     if (may_repeat && !member->is_pending && offers_as_before(&member->about, &call->join)) {
         wait_with(group, member, call);
         eski_classic_complete_call(group, member, ESK_OK);
@@ -238,7 +239,7 @@ static enum esk_err take_assignments(struct esk_classic *group, struct esk_class
     size_t before = 0;
     size_t after = 0;
     for (uint32_t i = 0; i < call->peer_count; i++) {
-        if (esk_map_get(&group->by_id, call->peers[i].id) != NULL) {
+        if (esk_map_get(&group->by_id, call->peers[i].id) != nullptr) {
             esk_map_put(&given, call->peers[i].id, &call->peers[i].bytes);
             after += call->peers[i].bytes.size;
         }
@@ -251,7 +252,7 @@ static enum esk_err take_assignments(struct esk_classic *group, struct esk_class
         ESK_CLASSIC_EACH(member, group) {
             const struct esk_slice *bytes = esk_map_get(&given, member->about.id);
             struct esk_classic_member_metadata about = member->about;
-            about.assignment = bytes != NULL ? *bytes : esk_slice(NULL, 0);
+            about.assignment = bytes != nullptr ? *bytes : esk_slice(nullptr, 0);
             eski_classic_put(group, member, eski_classic_pack(&about));
         }
         group->is_assigned = group->is_dirty = true;
@@ -261,7 +262,7 @@ static enum esk_err take_assignments(struct esk_classic *group, struct esk_class
 }
 
 static bool contradicts(struct esk_slice claimed, const struct esk_buffer *known) {
-    return claimed.data != NULL && known->size > 0 &&
+    return claimed.data != nullptr && known->size > 0 &&
            !esk_slice_equal(claimed, esk_buffer_slice(known));
 }
 
@@ -278,7 +279,7 @@ static enum esk_err step_sync(struct esk_classic *group, struct esk_classic_call
     if (group->phase == ESK_GROUP_JOINING) {
         return ESK_ERR_REBALANCING;
     }
-    if (!group->is_assigned && member == esk_classic_next(group, NULL)) {
+    if (!group->is_assigned && member == esk_classic_next(group, nullptr)) {
         err = take_assignments(group, call);
     }
     if (err != ESK_OK) {

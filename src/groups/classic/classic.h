@@ -33,7 +33,7 @@ enum esk_group_phase {
 /* The member identity that a call presents. */
 struct esk_member_identity {
     struct esk_slice id;          /* Empty if the member has no id yet. */
-    struct esk_slice instance_id; /* NULL data unless the member is static. */
+    struct esk_slice instance_id; /* nullptr data unless the member is static. */
     int32_t generation;
 };
 
@@ -87,9 +87,9 @@ enum esk_classic_action {
 struct esk_classic_call {
     enum esk_classic_action action;
     struct esk_member_identity member; /* Unused in a leave. */
-    /* For a join or a sync. In a sync, NULL data matches any type. */
+    /* For a join or a sync. In a sync, nullptr data matches any type. */
     struct esk_slice protocol_type;
-    struct esk_slice protocol; /* For a sync. NULL data matches any protocol. */
+    struct esk_slice protocol; /* For a sync. nullptr data matches any protocol. */
     struct esk_classic_join join;
     /* The assignments in the leader's sync, or the members in a leave. */
     struct esk_classic_peer *peers;
@@ -105,7 +105,7 @@ struct esk_classic_host {
     /* Completes a call. It runs inside a step, possibly the step of another call, and must not call
      * back into the group. */
     void (*answer)(struct esk_classic_call *call, enum esk_err err);
-    /* Is told why the group rebalances, without the event's time. May be NULL. */
+    /* Is told why the group rebalances, without the event's time. May be nullptr. */
     void (*on_event)(struct esk_classic *group, struct esk_rebalance_event *event);
     /* An empty group's first rebalance waits this long after each new member for more to join. */
     uint64_t initial_delay_ms;
@@ -121,7 +121,7 @@ struct esk_classic_member {
     struct esk_block *bytes; /* The member as it is encoded in the classic metadata. */
     /* When the member's session expires. A member with a waiting call is not evicted. */
     uint64_t session_expires_ms;
-    struct esk_classic_call *waiting; /* The member's unanswered join or sync, or NULL. */
+    struct esk_classic_call *waiting; /* The member's unanswered join or sync, or nullptr. */
     bool is_pending; /* The member was given an id but has not joined with that id yet. */
     /* In JOINING, the member has rejoined. In later phases, the member has sent its sync. */
     bool has_reported;
@@ -167,8 +167,8 @@ void esk_classic_fini(struct esk_classic *group);
 /* Answers a call now or in a later step. docs/reference/kafka-compatibility.md lists the errors. */
 void esk_classic_step(struct esk_classic *group, struct esk_classic_call *call, uint64_t now_ms);
 void esk_classic_tick(struct esk_classic *group, uint64_t now_ms);
-/* Fails the given waiting call, or all waiting calls if `call` is NULL, with ESK_ERR_UNAVAILABLE.
- * The members stay in the group. */
+/* Fails the given waiting call, or all waiting calls if `call` is nullptr, with
+ * ESK_ERR_UNAVAILABLE. The members stay in the group. */
 void esk_classic_end_waits(struct esk_classic *group, const struct esk_classic_call *call,
                            uint64_t now_ms);
 /* Checks whether the member may commit offsets now, and if so renews its session. With
@@ -198,12 +198,13 @@ static inline bool esk_classic_is_occupied(const struct esk_classic *group) {
     return group->member_count > 0 || group->is_stale;
 }
 
-/* Returns the member after `member`, or the leader if `member` is NULL. Returns NULL at the end. */
+/* Returns the member after `member`, or the leader if `member` is nullptr. Returns nullptr at the
+ * end. */
 static inline struct esk_classic_member *esk_classic_next(const struct esk_classic *group,
                                                           const struct esk_classic_member *member) {
-    struct esk_link *link = member == NULL ? group->members.next : member->link.next;
-    return link == &group->members ? NULL : ESK_CONTAINER(link, struct esk_classic_member, link);
+    struct esk_link *link = member == nullptr ? group->members.next : member->link.next;
+    return link == &group->members ? nullptr : ESK_CONTAINER(link, struct esk_classic_member, link);
 }
 #define ESK_CLASSIC_EACH(member, group)                                                            \
-    for (struct esk_classic_member * (member) = esk_classic_next(group, NULL); (member) != NULL;   \
-         (member) = esk_classic_next(group, member))
+    for (struct esk_classic_member * (member) = esk_classic_next(group, nullptr);                  \
+         (member) != nullptr; (member) = esk_classic_next(group, member))

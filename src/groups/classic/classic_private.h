@@ -17,7 +17,7 @@ size_t eski_classic_cost(const struct esk_block *bytes);
 enum esk_err eski_classic_check_room(const struct esk_classic *group, size_t before, size_t after,
                                      bool is_new_member);
 /* Replaces the member's metadata with `bytes`, and takes ownership of the block. If `member` is
- * NULL, creates a pending member. Returns the member. */
+ * nullptr, creates a pending member. Returns the member. */
 struct esk_classic_member *eski_classic_put(struct esk_classic *group,
                                             struct esk_classic_member *member,
                                             struct esk_block *bytes);
@@ -47,7 +47,7 @@ static inline void eski_classic_set_text(struct esk_buffer *buffer, struct esk_s
 /* --- phases.c --- */
 
 /* Reports a joined member's event to the host. A departure is reported before the member is
- * removed. `call` is NULL unless the member itself has caused the event. */
+ * removed. `call` is nullptr unless the member itself has caused the event. */
 void eski_classic_report(struct esk_classic *group, const struct esk_classic_member *member,
                          enum esk_rebalance_cause cause, const struct esk_classic_call *call,
                          struct esk_slice reason);

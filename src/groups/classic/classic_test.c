@@ -72,10 +72,10 @@ static int added(void) {
 
 static void deliver(struct member *m, enum esk_err err) {
     struct call *call = m->waiting;
-    if (call == NULL) {
+    if (call == nullptr) {
         return;
     }
-    m->waiting = NULL;
+    m->waiting = nullptr;
     m->last_contact_ms = now_ms;
     call->wanted.err = (int)err;
     if (err == ESK_OK && call->real.action == ESK_CLASSIC_SYNC) {
@@ -87,9 +87,9 @@ static void deliver(struct member *m, enum esk_err err) {
 }
 
 static void deliver_to_leaver(enum esk_err err) {
-    if (model.leaving != NULL) {
+    if (model.leaving != nullptr) {
         model.leaving->wanted.err = (int)err;
-        model.leaving = NULL;
+        model.leaving = nullptr;
     }
 }
 
@@ -109,10 +109,10 @@ static void rebalance(void) {
         return;
     }
     EACH(m) {
-        if (m->waiting != NULL && m->waiting->real.action == ESK_CLASSIC_SYNC) {
+        if (m->waiting != nullptr && m->waiting->real.action == ESK_CLASSIC_SYNC) {
             deliver(m, ESK_ERR_REBALANCING);
         }
-        m->has_reported = m->waiting != NULL;
+        m->has_reported = m->waiting != nullptr;
     }
     deliver_to_leaver(ESK_OK);
     model.ends_ms = now_ms + REBALANCE_MS;
@@ -172,7 +172,7 @@ static void model_tick(void) {
     bool dropped = false;
     for (int i = model.count; i-- > 0;) {
         struct member *m = &model.members[i];
-        dropped |= m->waiting == NULL && now_ms - m->last_contact_ms >= SESSION_MS && drop(m);
+        dropped |= m->waiting == nullptr && now_ms - m->last_contact_ms >= SESSION_MS && drop(m);
     }
     if (dropped ||
         (model.ends_ms == now_ms && model.phase > ESK_GROUP_JOINING && drop_laggards())) {
@@ -198,7 +198,7 @@ static void model_stored(enum esk_err err) {
 }
 
 static void model_join(struct call *call, struct member *m) {
-    if (m == NULL) {
+    if (m == nullptr) {
         m = &model.members[model.count++];
         *m = (struct member){.id = call->fresh_id,
                              .is_static = call->is_static,
@@ -262,16 +262,16 @@ static void model_leave(struct call *call, struct member *m) {
 
 static void model_step(struct call *call) {
     enum esk_classic_action action = call->real.action;
-    struct member *found = NULL;
+    struct member *found = nullptr;
     EACH(m) {
         found = (call->is_static ? m->is_static : m->id == call->id) ? m : found;
     }
-    bool is_named = call->id == 0 || (found != NULL && found->id == call->id);
+    bool is_named = call->id == 0 || (found != nullptr && found->id == call->id);
     if (action == ESK_CLASSIC_JOIN && is_named) {
         model_join(call, found);
-    } else if (action == ESK_CLASSIC_LEAVE && is_named && found != NULL) {
+    } else if (action == ESK_CLASSIC_LEAVE && is_named && found != nullptr) {
         model_leave(call, found);
-    } else if (found == NULL || found->is_pending) {
+    } else if (found == nullptr || found->is_pending) {
         call->wanted.err = ESK_ERR_UNKNOWN_MEMBER;
     } else if (found->id != call->id) {
         call->wanted.err = ESK_ERR_FENCED_MEMBER;
@@ -312,7 +312,7 @@ static struct esk_slice id_text(struct esk_arena *arena, int id) {
 }
 
 static int id_number(struct esk_slice text) {
-    return text.size == 0 ? 0 : (int)strtol((const char *)text.data + 2, NULL, 16);
+    return text.size == 0 ? 0 : (int)strtol((const char *)text.data + 2, nullptr, 16);
 }
 
 static void answered(struct esk_classic_call *real, enum esk_err err) {
@@ -353,7 +353,7 @@ static void prepare(struct call *call, enum esk_classic_action action) {
     call->got.err = call->wanted.err = PENDING;
     real->action = action;
     real->member = (struct esk_member_identity){
-        id_text(arena, call->id), call->is_static ? esk_slice_text("c") : esk_slice(NULL, 0),
+        id_text(arena, call->id), call->is_static ? esk_slice_text("c") : esk_slice(nullptr, 0),
         call->generation};
     real->protocol_type = esk_slice_text("consumer");
     real->join = (struct esk_classic_join){
@@ -397,14 +397,14 @@ static void make_call(unsigned client_count) {
 
 static void end_waits(struct call *call) {
     EACH(m) {
-        if (call == NULL || m->waiting == call) {
+        if (call == nullptr || m->waiting == call) {
             deliver(m, ESK_ERR_UNAVAILABLE);
         }
     }
-    if (call == NULL || model.leaving == call) {
+    if (call == nullptr || model.leaving == call) {
         deliver_to_leaver(ESK_ERR_UNAVAILABLE);
     }
-    esk_classic_end_waits(&group, call == NULL ? NULL : &call->real, now_ms);
+    esk_classic_end_waits(&group, call == nullptr ? nullptr : &call->real, now_ms);
 }
 
 static void end_store(enum esk_err err) {
@@ -433,7 +433,7 @@ static void start(void) {
 }
 
 static void stop(void) {
-    end_waits(NULL);
+    end_waits(nullptr);
     esk_classic_fini(&group);
     assert_int_equal(host.bytes, 0);
 }
@@ -489,7 +489,7 @@ static void run_seed(unsigned seed) {
             metadata_in_flight.size = 0;
             esk_classic_store_begin(&group, &metadata_in_flight);
             assert_int_equal(
-                esk_classic_metadata_check(esk_buffer_slice(&metadata_in_flight), NULL), ESK_OK);
+                esk_classic_metadata_check(esk_buffer_slice(&metadata_in_flight), nullptr), ESK_OK);
         }
         assert_true(esk_classic_is_occupied(&group) ||
                     (!group.is_storing && on_disk.phase == ESK_GROUP_EMPTY));
@@ -555,5 +555,5 @@ int main(void) {
         cmocka_unit_test(a_group_answers_as_its_model),
         cmocka_unit_test(unused_member_ids_are_bounded_and_expire),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

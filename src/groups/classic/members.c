@@ -43,7 +43,7 @@ enum esk_err eski_classic_check_room(const struct esk_classic *group, size_t bef
 
 static void forget_bytes(struct esk_classic *group, struct esk_classic_member *member) {
     esk_map_remove(&group->by_id, member->about.id);
-    if (member->about.instance_id.data != NULL) {
+    if (member->about.instance_id.data != nullptr) {
         esk_map_remove(&group->by_instance, member->about.instance_id);
     }
     group->bytes -= eski_classic_cost(member->bytes);
@@ -54,7 +54,7 @@ static void forget_bytes(struct esk_classic *group, struct esk_classic_member *m
 struct esk_classic_member *eski_classic_put(struct esk_classic *group,
                                             struct esk_classic_member *member,
                                             struct esk_block *bytes) {
-    if (member == NULL) {
+    if (member == nullptr) {
         member = esk_alloc_zeroed(1, sizeof(*member));
         member->is_pending = true;
         esk_list_append(&group->expected, &member->link);
@@ -68,7 +68,7 @@ struct esk_classic_member *eski_classic_put(struct esk_classic *group,
     group->bytes += eski_classic_cost(bytes);
     group->host->bytes += eski_classic_cost(bytes);
     esk_map_put(&group->by_id, member->about.id, member);
-    if (member->about.instance_id.data != NULL) {
+    if (member->about.instance_id.data != nullptr) {
         esk_map_put(&group->by_instance, member->about.instance_id, member);
     }
     return member;
@@ -83,7 +83,7 @@ void eski_classic_add_member(struct esk_classic *group, struct esk_classic_membe
 }
 
 void eski_classic_remove(struct esk_classic *group, struct esk_classic_member *member) {
-    ESK_ASSERT(member->waiting == NULL);
+    ESK_ASSERT(member->waiting == nullptr);
     group->member_count -= !member->is_pending;
     esk_list_remove(&member->link);
     forget_bytes(group, member);
@@ -100,7 +100,7 @@ void eski_classic_renew_session(struct esk_classic *group, struct esk_classic_me
 
 bool eski_classic_all_support(const struct esk_classic *group, struct esk_slice protocol) {
     ESK_CLASSIC_EACH(member, group) {
-        if (esk_classic_metadata_protocol(&member->about, protocol) == NULL) {
+        if (esk_classic_metadata_protocol(&member->about, protocol) == nullptr) {
             return false;
         }
     }
@@ -108,7 +108,7 @@ bool eski_classic_all_support(const struct esk_classic *group, struct esk_slice 
 }
 
 struct esk_slice eski_classic_select_protocol(const struct esk_classic *group) {
-    const struct esk_classic_member_metadata *leader = &esk_classic_next(group, NULL)->about;
+    const struct esk_classic_member_metadata *leader = &esk_classic_next(group, nullptr)->about;
     /* Both arrays are indexed by position in the leader's protocol list. */
     bool is_shared[ESK_MEMBER_PROTOCOLS_MAX] = {0};
     uint32_t votes[ESK_MEMBER_PROTOCOLS_MAX] = {0};
@@ -119,7 +119,7 @@ struct esk_slice eski_classic_select_protocol(const struct esk_classic *group) {
         for (uint32_t i = 0; i < member->about.protocol_count; i++) {
             const struct esk_member_protocol *choice =
                 esk_classic_metadata_protocol(leader, member->about.protocols[i].name);
-            if (choice != NULL && is_shared[choice - leader->protocols]) {
+            if (choice != nullptr && is_shared[choice - leader->protocols]) {
                 votes[choice - leader->protocols]++;
                 break;
             }
@@ -142,7 +142,7 @@ static void list_members(const struct esk_classic *group, struct esk_classic_ans
         const struct esk_classic_member_metadata *about = &member->about;
         answer->members[answer->member_count++] = (struct esk_classic_peer){
             .id = esk_arena_copy(arena, about->id),
-            .instance_id = about->instance_id.data == NULL
+            .instance_id = about->instance_id.data == nullptr
                                ? about->instance_id
                                : esk_arena_copy(arena, about->instance_id),
             .bytes = esk_arena_copy(
@@ -162,7 +162,7 @@ static void fill_answer(const struct esk_classic *group, const struct esk_classi
         answer->assignment = esk_arena_copy(arena, member->about.assignment);
         return;
     }
-    const struct esk_classic_member *leader = esk_classic_next(group, NULL);
+    const struct esk_classic_member *leader = esk_classic_next(group, nullptr);
     bool is_leader_back = member == leader && group->phase == ESK_GROUP_STABLE;
     answer->member_id = esk_arena_copy(arena, member->about.id);
     if (is_leader_back && !call->join.can_skip_assignment) {
@@ -179,10 +179,10 @@ static void fill_answer(const struct esk_classic *group, const struct esk_classi
 void eski_classic_complete_call(struct esk_classic *group, struct esk_classic_member *member,
                                 enum esk_err err) {
     struct esk_classic_call *call = member->waiting;
-    if (call == NULL) {
+    if (call == nullptr) {
         return;
     }
-    member->waiting = NULL;
+    member->waiting = nullptr;
     eski_classic_renew_session(group, member);
     if (err == ESK_OK) {
         fill_answer(group, member, call);

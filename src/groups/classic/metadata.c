@@ -38,8 +38,8 @@ struct esk_classic_metadata_head esk_classic_metadata_read_head(struct esk_reade
 void esk_classic_metadata_write_member(struct esk_buffer *out,
                                        const struct esk_classic_member_metadata *member) {
     write_bytes(out, member->id);
-    esk_buffer_uvarint(out, member->instance_id.data != NULL);
-    if (member->instance_id.data != NULL) {
+    esk_buffer_uvarint(out, member->instance_id.data != nullptr);
+    if (member->instance_id.data != nullptr) {
         write_bytes(out, member->instance_id);
     }
     write_bytes(out, member->client_id);
@@ -57,7 +57,7 @@ void esk_classic_metadata_write_member(struct esk_buffer *out,
 void esk_classic_metadata_read_member(struct esk_reader *reader,
                                       struct esk_classic_member_metadata *member) {
     member->id = read_bytes(reader);
-    member->instance_id = read_count(reader, 1) == 1 ? read_bytes(reader) : esk_slice(NULL, 0);
+    member->instance_id = read_count(reader, 1) == 1 ? read_bytes(reader) : esk_slice(nullptr, 0);
     member->client_id = read_bytes(reader);
     member->host = read_bytes(reader);
     member->session_timeout_ms = esk_read_uvarint32(reader);
@@ -78,7 +78,7 @@ esk_classic_metadata_protocol(const struct esk_classic_member_metadata *member,
             return &member->protocols[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 enum esk_err esk_classic_metadata_check(struct esk_slice bytes, struct esk_error *error) {
@@ -93,10 +93,10 @@ enum esk_err esk_classic_metadata_check(struct esk_slice bytes, struct esk_error
         struct esk_classic_member_metadata member;
         esk_classic_metadata_read_member(&reader, &member);
         is_sound = !reader.failed && member.id.size > 0 &&
-                   esk_classic_metadata_protocol(&member, head.protocol) != NULL &&
-                   esk_map_put(&ids, member.id, &head) == NULL &&
-                   (member.instance_id.data == NULL ||
-                    esk_map_put(&instances, member.instance_id, &head) == NULL);
+                   esk_classic_metadata_protocol(&member, head.protocol) != nullptr &&
+                   esk_map_put(&ids, member.id, &head) == nullptr &&
+                   (member.instance_id.data == nullptr ||
+                    esk_map_put(&instances, member.instance_id, &head) == nullptr);
     }
     esk_map_fini(&ids);
     esk_map_fini(&instances);

@@ -24,7 +24,7 @@ struct esk_classic_metadata_head {
 
 struct esk_classic_member_metadata {
     struct esk_slice id;
-    struct esk_slice instance_id; /* NULL data unless the member is static. */
+    struct esk_slice instance_id; /* nullptr data unless the member is static. */
     struct esk_slice client_id;
     struct esk_slice host;
     uint32_t session_timeout_ms;
@@ -43,7 +43,7 @@ struct esk_classic_metadata_head esk_classic_metadata_read_head(struct esk_reade
 void esk_classic_metadata_read_member(struct esk_reader *reader,
                                       struct esk_classic_member_metadata *member);
 
-/* Returns the member's protocol with this name, or NULL if the member does not offer it. */
+/* Returns the member's protocol with this name, or nullptr if the member does not offer it. */
 const struct esk_member_protocol *
 esk_classic_metadata_protocol(const struct esk_classic_member_metadata *member,
                               struct esk_slice name);

@@ -38,8 +38,8 @@ static void release_all(struct esk_classic *group, enum esk_err err) {
 
 static void release_last_leave(struct esk_classic *group, enum esk_err err) {
     struct esk_classic_call *call = group->last_leave;
-    group->last_leave = NULL;
-    if (call != NULL) {
+    group->last_leave = nullptr;
+    if (call != nullptr) {
         group->host->answer(call, err);
     }
 }
@@ -55,12 +55,12 @@ void eski_classic_report(struct esk_classic *group, const struct esk_classic_mem
         .client_id = member->about.client_id,
         .host = member->about.host,
         .reason = reason,
-        .connection = call != NULL ? call->connection : 0,
+        .connection = call != nullptr ? call->connection : 0,
         .timeout_ms = cause == ESK_REBALANCE_SESSION_EXPIRED ? member->about.session_timeout_ms
                                                              : member->about.rebalance_timeout_ms,
         .member_count = group->member_count - !stays,
     };
-    if (group->host->on_event != NULL && !member->is_pending) {
+    if (group->host->on_event != nullptr && !member->is_pending) {
         group->host->on_event(group, &event);
     }
 }
@@ -73,7 +73,7 @@ void esk_classic_rebalance(struct esk_classic *group) {
     }
     ESK_CLASSIC_EACH(member, group) {
         member->has_reported =
-            member->waiting != NULL && member->waiting->action == ESK_CLASSIC_JOIN;
+            member->waiting != nullptr && member->waiting->action == ESK_CLASSIC_JOIN;
         if (!member->has_reported) {
             eski_classic_complete_call(group, member, ESK_ERR_REBALANCING);
         }
@@ -106,14 +106,15 @@ void eski_classic_evict(struct esk_classic *group, struct esk_classic_member *me
 /* Removes the members that have not joined or synced in this phase, and returns their number. */
 static uint32_t remove_unreported(struct esk_classic *group, bool spares_static) {
     uint32_t before = group->member_count;
-    struct esk_classic_member *next = esk_classic_next(group, NULL);
-    while (next != NULL) {
+    struct esk_classic_member *next = esk_classic_next(group, nullptr);
+    while (next != nullptr) {
         struct esk_classic_member *member = next;
         next = esk_classic_next(group, member);
-        bool is_spared =
-            member->waiting != NULL || (spares_static && member->about.instance_id.data != NULL);
+        bool is_spared = member->waiting != nullptr ||
+                         (spares_static && member->about.instance_id.data != nullptr);
         if (!member->has_reported && !is_spared) {
-            eski_classic_report(group, member, ESK_REBALANCE_TOO_SLOW, NULL, esk_slice(NULL, 0));
+            eski_classic_report(group, member, ESK_REBALANCE_TOO_SLOW, nullptr,
+                                esk_slice(nullptr, 0));
             eski_classic_remove(group, member);
         }
     }
@@ -126,7 +127,7 @@ static struct esk_classic_member *first_with(const struct esk_classic *group, bo
             return member;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Starts the next generation. It consists of the members that rejoined, and of static members whose
@@ -136,11 +137,11 @@ static void end_joining(struct esk_classic *group) {
     remove_unreported(group, true);
     end_phase_at(group, rebalance_deadline_ms(group));
     struct esk_classic_member *leader = first_with(group, true);
-    if (leader == NULL && group->member_count > 0) {
+    if (leader == nullptr && group->member_count > 0) {
         return; /* Only absent static members remain, so no member can act as leader. */
     }
     group->generation = group->generation == INT32_MAX ? 1 : group->generation + 1;
-    if (leader == NULL) {
+    if (leader == nullptr) {
         group->phase = ESK_GROUP_EMPTY;
         group->phase_ends_ms = ESK_CLASSIC_NEVER;
         group->protocol.size = 0;
@@ -163,7 +164,7 @@ void eski_classic_advance(struct esk_classic *group) {
         return;
     }
     bool expects_more = group->initial_delay_ends_ms != 0 || !esk_list_empty(&group->expected);
-    if (group->member_count == 0 || (!expects_more && first_with(group, false) == NULL)) {
+    if (group->member_count == 0 || (!expects_more && first_with(group, false) == nullptr)) {
         end_joining(group);
     }
 }
@@ -175,13 +176,13 @@ static void evict_expired(struct esk_classic *group, struct esk_link *list) {
     for (struct esk_link *link = list->next; link != list; link = next) {
         struct esk_classic_member *member = ESK_CONTAINER(link, struct esk_classic_member, link);
         next = link->next;
-        if (member->waiting != NULL) {
+        if (member->waiting != nullptr) {
             continue;
         }
         if (member->session_expires_ms <= group->now_ms) {
             ESK_REACHED(CLASSIC_EXPIRED);
-            eski_classic_report(group, member, ESK_REBALANCE_SESSION_EXPIRED, NULL,
-                                esk_slice(NULL, 0));
+            eski_classic_report(group, member, ESK_REBALANCE_SESSION_EXPIRED, nullptr,
+                                esk_slice(nullptr, 0));
             eski_classic_evict(group, member);
         } else {
             eski_classic_wake_at(group, member->session_expires_ms);
@@ -216,11 +217,11 @@ void esk_classic_end_waits(struct esk_classic *group, const struct esk_classic_c
                            uint64_t now_ms) {
     group->now_ms = now_ms;
     ESK_CLASSIC_EACH(member, group) {
-        if (call == NULL || member->waiting == call) {
+        if (call == nullptr || member->waiting == call) {
             eski_classic_complete_call(group, member, ESK_ERR_UNAVAILABLE);
         }
     }
-    if (call == NULL || group->last_leave == call) {
+    if (call == nullptr || group->last_leave == call) {
         release_last_leave(group, ESK_ERR_UNAVAILABLE);
     }
 }
@@ -287,7 +288,7 @@ void esk_classic_init(struct esk_classic *group, struct esk_classic_host *host, 
         struct esk_classic_member_metadata about;
         esk_classic_metadata_read_member(&reader, &about);
         struct esk_classic_member *member =
-            eski_classic_put(group, NULL, eski_classic_pack(&about));
+            eski_classic_put(group, nullptr, eski_classic_pack(&about));
         eski_classic_add_member(group, member);
         eski_classic_renew_session(group, member);
         member->is_inherited = true;
@@ -303,7 +304,7 @@ static void remove_all(struct esk_classic *group, struct esk_link *list) {
 }
 
 void esk_classic_fini(struct esk_classic *group) {
-    ESK_ASSERT(group->last_leave == NULL);
+    ESK_ASSERT(group->last_leave == nullptr);
     remove_all(group, &group->members);
     remove_all(group, &group->expected);
     esk_map_fini(&group->by_id);

@@ -4,7 +4,7 @@
 
 bool esk_topic_is_new_to(const struct esk_consumer_group_state *group, uint64_t topic) {
     return !esk_consumer_group_reads(group, topic) &&
-           esk_commits_find(&group->started_topics, topic, 0) == NULL;
+           esk_commits_find(&group->started_topics, topic, 0) == nullptr;
 }
 
 void esk_awaited_topics_set(struct esk_consumer_group_state *group, struct esk_slice name,

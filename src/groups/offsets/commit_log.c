@@ -27,7 +27,7 @@ struct record {
 
 struct slot {
     uint64_t offset;
-    struct record *record; /* NULL if a later record has the same key. */
+    struct record *record; /* nullptr if a later record has the same key. */
 };
 
 static struct slot *slots_of(const struct esk_commit_log *log) {
@@ -43,7 +43,7 @@ static struct esk_slice key_of(const struct record *record) {
 }
 
 static struct esk_slice value_of(const struct record *record) {
-    return esk_slice(record->value_size > 0 ? record->bytes + record->key_size : NULL,
+    return esk_slice(record->value_size > 0 ? record->bytes + record->key_size : nullptr,
                      record->value_size);
 }
 
@@ -68,7 +68,7 @@ static size_t find_slot(const struct esk_commit_log *log, uint64_t offset) {
 }
 
 static void remove_record(struct esk_commit_log *log, struct record *record) {
-    slots_of(log)[find_slot(log, record->offset)].record = NULL;
+    slots_of(log)[find_slot(log, record->offset)].record = nullptr;
     log->tombstone_counts[kind_of(record)] -= record->value_size == 0;
     (void)esk_map_remove(&log->by_key, key_of(record));
     free(record);
@@ -87,14 +87,14 @@ static void compact_if_due(struct esk_commit_log *log) {
     }
     struct slot *slots = slots_of(log);
     for (size_t i = 0; i < slot_count(log); i++) {
-        if (slots[i].record != NULL && slots[i].record->value_size == 0 &&
+        if (slots[i].record != nullptr && slots[i].record->value_size == 0 &&
             log->tombstone_counts[kind_of(slots[i].record)] > ESK_TOMBSTONES_KEPT) {
             remove_record(log, slots[i].record);
         }
     }
     size_t kept = 0;
     for (size_t i = 0; i < slot_count(log); i++) {
-        if (slots[i].record != NULL) {
+        if (slots[i].record != nullptr) {
             slots[kept++] = slots[i];
         }
     }
@@ -112,7 +112,7 @@ static void append(struct esk_commit_log *log, struct esk_slice key, struct esk_
         memcpy(record->bytes + key.size, value.data, value.size);
     }
     struct record *older = esk_map_get(&log->by_key, key);
-    if (older != NULL) {
+    if (older != nullptr) {
         remove_record(log, older);
     }
     (void)esk_map_put(&log->by_key, key_of(record), record);
@@ -173,7 +173,7 @@ void esk_commit_log_put(struct esk_commit_log *log, struct esk_slice group, stru
     write_string(&value, commit->metadata);
     esk_buffer_u64(&value, (uint64_t)commit->time_ms);
     const struct record *older = esk_map_get(&log->by_key, esk_buffer_slice(&key));
-    if (older == NULL || older->topic != commit->topic ||
+    if (older == nullptr || older->topic != commit->topic ||
         !esk_slice_equal(value_of(older), esk_buffer_slice(&value))) {
         append(log, esk_buffer_slice(&key), esk_buffer_slice(&value), commit->topic,
                commit->time_ms);
@@ -187,8 +187,8 @@ void esk_commit_log_remove(struct esk_commit_log *log, struct esk_slice group,
                            struct esk_slice topic, uint32_t partition, int64_t time_ms) {
     struct esk_buffer key = commit_key(group, topic, partition);
     const struct record *older = esk_map_get(&log->by_key, esk_buffer_slice(&key));
-    if (older != NULL && older->value_size > 0) {
-        append(log, esk_buffer_slice(&key), esk_slice(NULL, 0), 0, time_ms);
+    if (older != nullptr && older->value_size > 0) {
+        append(log, esk_buffer_slice(&key), esk_slice(nullptr, 0), 0, time_ms);
         compact_if_due(log);
     }
     esk_buffer_fini(&key);
@@ -197,8 +197,8 @@ void esk_commit_log_remove(struct esk_commit_log *log, struct esk_slice group,
 void esk_commit_log_remove_topic(struct esk_commit_log *log, uint64_t topic, int64_t time_ms) {
     for (size_t i = 0, count = slot_count(log); i < count; i++) {
         const struct record *record = slots_of(log)[i].record;
-        if (record != NULL && record->value_size > 0 && record->topic == topic) {
-            append(log, key_of(record), esk_slice(NULL, 0), 0, time_ms);
+        if (record != nullptr && record->value_size > 0 && record->topic == topic) {
+            append(log, key_of(record), esk_slice(nullptr, 0), 0, time_ms);
         }
     }
     compact_if_due(log);
@@ -207,7 +207,7 @@ void esk_commit_log_remove_topic(struct esk_commit_log *log, uint64_t topic, int
 void esk_commit_log_remove_group(struct esk_commit_log *log, struct esk_slice group,
                                  int64_t time_ms) {
     struct esk_buffer key = group_key(group);
-    append(log, esk_buffer_slice(&key), esk_slice(NULL, 0), 0, time_ms);
+    append(log, esk_buffer_slice(&key), esk_slice(nullptr, 0), 0, time_ms);
     compact_if_due(log);
     esk_buffer_fini(&key);
 }
@@ -217,8 +217,8 @@ void esk_commit_log_restore(struct esk_commit_log *log,
     struct esk_buffer key = kept->topic == 0
                                 ? group_key(kept->group)
                                 : commit_key(kept->group, kept->topic_name, kept->partition);
-    if (esk_map_get(&log->by_key, esk_buffer_slice(&key)) == NULL) {
-        append(log, esk_buffer_slice(&key), esk_slice(NULL, 0), 0, time_ms);
+    if (esk_map_get(&log->by_key, esk_buffer_slice(&key)) == nullptr) {
+        append(log, esk_buffer_slice(&key), esk_slice(nullptr, 0), 0, time_ms);
     }
     esk_buffer_fini(&key);
 }
@@ -242,9 +242,9 @@ static size_t write_batch(const struct esk_commit_log *log, size_t at, size_t by
         const struct record *record = slots[at++].record;
         builder.delta_ms = record->time_ms - first->time_ms;
         enum esk_err err =
-            esk_batch_builder_add(&builder, key_of(record), value_of(record), NULL, 0);
+            esk_batch_builder_add(&builder, key_of(record), value_of(record), nullptr, 0);
         ESK_ASSERT(err == ESK_OK);
-    } while (at < slot_count(log) && slots[at].record != NULL &&
+    } while (at < slot_count(log) && slots[at].record != nullptr &&
              slots[at].offset == slots[at - 1].offset + 1 &&
              out->size + builder.block->size + record_bytes_max(slots[at].record) <= bytes_max);
     struct esk_block *batch = esk_batch_builder_finish(&builder);
@@ -260,7 +260,7 @@ struct esk_block *esk_commit_log_read(const struct esk_commit_log *log, uint64_t
     struct esk_buffer out = {0};
     for (size_t at = find_slot(log, offset); at < slot_count(log);) {
         const struct record *record = slots_of(log)[at].record;
-        if (record == NULL) {
+        if (record == nullptr) {
             at++;
         } else if (out.size == 0 ||
                    out.size + ESK_BATCH_HEADER_BYTES + record_bytes_max(record) <= bytes_max) {
@@ -278,7 +278,7 @@ bool esk_commit_log_find_time(const struct esk_commit_log *log, int64_t *time_ms
                               uint64_t *offset) {
     for (size_t i = 0; i < slot_count(log); i++) {
         const struct record *record = slots_of(log)[i].record;
-        if (record != NULL && record->time_ms >= *time_ms) {
+        if (record != nullptr && record->time_ms >= *time_ms) {
             *time_ms = record->time_ms;
             *offset = record->offset;
             return true;
@@ -291,7 +291,7 @@ int64_t esk_commit_log_largest_time_ms(const struct esk_commit_log *log) {
     int64_t largest_ms = 0;
     for (size_t i = 0; i < slot_count(log); i++) {
         const struct record *record = slots_of(log)[i].record;
-        if (record != NULL && record->time_ms > largest_ms) {
+        if (record != nullptr && record->time_ms > largest_ms) {
             largest_ms = record->time_ms;
         }
     }

@@ -69,5 +69,5 @@ int main(void) {
         cmocka_unit_test(only_the_newest_commit_of_a_key_is_kept),
         cmocka_unit_test(old_tombstones_are_removed_and_commits_stay),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -56,7 +56,7 @@ const struct esk_committed *esk_commits_find(const struct esk_commits *commits, 
     size_t at = esk_commits_position(commits, topic, partition);
     bool is_there = at < commits->count && commits->items[at].topic == topic &&
                     commits->items[at].partition == partition;
-    return is_there ? &commits->items[at] : NULL;
+    return is_there ? &commits->items[at] : nullptr;
 }
 
 static void release(struct esk_commits *commits, struct esk_committed *commit) {
@@ -74,7 +74,8 @@ void esk_commits_fini(struct esk_commits *commits) {
 
 static struct esk_committed adopt(struct esk_commits *commits, struct esk_committed change) {
     size_t size = change.metadata.size;
-    change.metadata.data = size == 0 ? NULL : memcpy(esk_alloc(size), change.metadata.data, size);
+    change.metadata.data =
+        size == 0 ? nullptr : memcpy(esk_alloc(size), change.metadata.data, size);
     commits->metadata_bytes += size;
     return change;
 }
@@ -212,7 +213,7 @@ size_t esk_commits_omit_local(const struct esk_commits *commits, struct esk_comm
     for (size_t i = 0; i < count; i++) {
         const struct esk_committed *old =
             esk_commits_find(commits, changes[i].topic, changes[i].partition);
-        if (old == NULL || esk_committed_origin(old) == ESK_COMMIT_MIRRORED) {
+        if (old == nullptr || esk_committed_origin(old) == ESK_COMMIT_MIRRORED) {
             changes[kept++] = changes[i];
         }
     }

@@ -46,10 +46,10 @@ enum esk_commit_origin esk_committed_origin(const struct esk_committed *commit);
 /* Replaces the commit's retention too. For ESK_COMMIT_BY_CLIENT, it becomes ESK_COMMIT_KEPT. */
 void esk_committed_set_origin(struct esk_committed *commit, enum esk_commit_origin origin);
 
-/* Returns the next offset to consume, or ESK_NO_COMMIT if the commit is NULL or the client
+/* Returns the next offset to consume, or ESK_NO_COMMIT if the commit is nullptr or the client
  * committed a negative offset. */
 static inline uint64_t esk_committed_position(const struct esk_committed *commit) {
-    return commit == NULL || commit->negative_offset < 0 ? ESK_NO_COMMIT : commit->offset;
+    return commit == nullptr || commit->negative_offset < 0 ? ESK_NO_COMMIT : commit->offset;
 }
 
 /* Returns the offsets per second by which the commit has recently advanced. */
@@ -73,7 +73,7 @@ void esk_commits_fini(struct esk_commits *commits);
 int esk_committed_compare(const struct esk_committed *left, const struct esk_committed *right);
 /* Returns the index of the commit, or the index at which it would be inserted. */
 size_t esk_commits_position(const struct esk_commits *commits, uint64_t topic, uint32_t partition);
-/* Returns the commit, or NULL if there is none. The pointer is valid until the next change. */
+/* Returns the commit, or nullptr if there is none. The pointer is valid until the next change. */
 const struct esk_committed *esk_commits_find(const struct esk_commits *commits, uint64_t topic,
                                              uint32_t partition);
 

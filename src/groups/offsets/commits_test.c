@@ -26,8 +26,8 @@ static void check_table(const struct esk_commits *commits, const uint64_t table[
         const struct esk_committed *found =
             esk_commits_find(commits, topic_partition / 16, topic_partition % 16);
         assert_ptr_equal(found,
-                         table[topic_partition] == ESK_NO_COMMIT ? NULL : &commits->items[at++]);
-        if (found != NULL) {
+                         table[topic_partition] == ESK_NO_COMMIT ? nullptr : &commits->items[at++]);
+        if (found != nullptr) {
             assert_int_equal(found->offset, table[topic_partition]);
             assert_true(
                 esk_slice_equal(found->metadata, esk_slice("abcd", table[topic_partition] % 5)));
@@ -82,7 +82,7 @@ static const struct esk_consumer_group_state *load(struct esk_offsets *offsets, 
     fclose(file);
     struct esk_buffer again = {0};
     esk_offsets_init(offsets);
-    assert_int_equal(offsets->machine.ops->apply(&offsets->machine, &entry, NULL), ESK_OK);
+    assert_int_equal(offsets->machine.ops->apply(&offsets->machine, &entry, nullptr), ESK_OK);
     offsets->machine.ops->snapshot(&offsets->machine, emitted, &again);
     assert_true(esk_slice_equal(esk_buffer_slice(&again), entry.payload));
     esk_buffer_fini(&again);
@@ -128,7 +128,7 @@ static void a_malformed_list_of_negative_commits_is_refused(void **state) {
         size_t count;
         esk_commits_encode(commits, 2, &bytes);
         esk_buffer_append_text(&bytes, lists[i]);
-        assert_int_equal(esk_commits_decode(esk_buffer_slice(&bytes), &decoded, &count, NULL),
+        assert_int_equal(esk_commits_decode(esk_buffer_slice(&bytes), &decoded, &count, nullptr),
                          ESK_ERR_CORRUPT);
         esk_buffer_fini(&bytes);
     }
@@ -142,13 +142,14 @@ static void classic_metadata_has_its_golden_bytes(void **state) {
     struct esk_slice classic_metadata = esk_consumer_group_classic_metadata(stored);
     assert_true(stored->generation == 7 && stored->metadata_ms == 1798156800000);
     for (size_t size = 0; size < classic_metadata.size; size++) {
-        assert_int_equal(esk_classic_metadata_check(esk_slice(classic_metadata.data, size), NULL),
-                         ESK_ERR_CORRUPT);
+        assert_int_equal(
+            esk_classic_metadata_check(esk_slice(classic_metadata.data, size), nullptr),
+            ESK_ERR_CORRUPT);
     }
     struct esk_classic_host host = {0};
     struct esk_classic group;
     esk_classic_init(&group, &host, 7, classic_metadata, 0);
-    const struct esk_classic_member *leader = esk_classic_next(&group, NULL);
+    const struct esk_classic_member *leader = esk_classic_next(&group, nullptr);
     const struct esk_classic_member_metadata *about = &leader->about;
     assert_text(esk_buffer_slice(&group.protocol), "range");
     assert_text(about->id, "a-1");
@@ -181,5 +182,5 @@ int main(void) {
         cmocka_unit_test(a_malformed_list_of_negative_commits_is_refused),
         cmocka_unit_test(classic_metadata_has_its_golden_bytes),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -55,7 +55,7 @@ static void topic_configured_has_its_golden_bytes(void **state) {
         uint8_t bytes[GOLDEN_ENTRY_BYTES_MAX];
         size_t size = golden_entry_in(versions[i].path, "catalogue.topic_configured", bytes);
         struct esk_catalogue_change change;
-        assert_int_equal(esk_catalogue_decode(esk_slice(bytes, size), &change, NULL), ESK_OK);
+        assert_int_equal(esk_catalogue_decode(esk_slice(bytes, size), &change, nullptr), ESK_OK);
         assert_int_equal(change.kind, ESK_CATALOGUE_TOPIC_CONFIGURED);
         assert_int_equal(change.topic_configured.topic_id, 17);
         assert_int_equal(change.topic_configured.segment_ms, versions[i].segment_ms);
@@ -83,8 +83,8 @@ static void a_window_has_its_golden_bytes(void **state) {
     struct esk_offsets_change change;
     struct esk_buffer rows = {0};
     struct esk_queue_window window;
-    assert_int_equal(esk_offsets_decode(esk_slice(bytes, size), &change, NULL), ESK_OK);
-    assert_int_equal(esk_queue_rows_decode(change.queue_stored.windows, &rows, NULL), ESK_OK);
+    assert_int_equal(esk_offsets_decode(esk_slice(bytes, size), &change, nullptr), ESK_OK);
+    assert_int_equal(esk_queue_rows_decode(change.queue_stored.windows, &rows, nullptr), ESK_OK);
     const struct esk_committed *row = (const void *)rows.data;
     assert_true(row->topic == 17 && row->partition == 1 && row->time_ms == 500);
     assert_int_equal(esk_queue_window_decode(row->offset, row->metadata, 3, &window), ESK_OK);
@@ -97,7 +97,7 @@ static void a_window_has_its_golden_bytes(void **state) {
 
 static void apply_to(struct esk_offsets *offsets, struct esk_slice payload) {
     const struct esk_entry entry = {.kind = ESK_ENTRY_OFFSETS, .payload = payload};
-    assert_int_equal(offsets->machine.ops->apply(&offsets->machine, &entry, NULL), ESK_OK);
+    assert_int_equal(offsets->machine.ops->apply(&offsets->machine, &entry, nullptr), ESK_OK);
 }
 
 /* The golden patch acknowledges the first run of the golden window. */
@@ -200,10 +200,10 @@ static void check(const char *family, const char *kind) {
 static void every_kind_round_trips_and_malformed_payloads_are_rejected(void **state) {
     (void)state;
     for (size_t kind = 0; kind <= UINT8_MAX; kind++) {
-        if (esk_catalogue_kinds[kind].name != NULL) {
+        if (esk_catalogue_kinds[kind].name != nullptr) {
             check("catalogue", esk_catalogue_kinds[kind].name);
         }
-        if (esk_offsets_kinds[kind].name != NULL) {
+        if (esk_offsets_kinds[kind].name != nullptr) {
             check("offsets", esk_offsets_kinds[kind].name);
         }
     }
@@ -219,5 +219,5 @@ int main(void) {
         cmocka_unit_test(a_patch_changes_only_the_window_that_it_was_made_for),
         cmocka_unit_test(every_kind_round_trips_and_malformed_payloads_are_rejected),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

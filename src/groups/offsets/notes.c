@@ -10,13 +10,13 @@ const struct esk_partition_note *
 esk_partition_note_find(const struct esk_consumer_group_state *group, uint64_t topic,
                         uint32_t partition) {
     const struct esk_committed *row = esk_commits_find(&group->notes, topic, partition);
-    return row != NULL ? (const void *)row->metadata.data : NULL;
+    return row != nullptr ? (const void *)row->metadata.data : nullptr;
 }
 
 struct esk_partition_note *esk_partition_note_obtain(struct esk_consumer_group_state *group,
                                                      uint64_t topic, uint32_t partition) {
     static const struct esk_partition_note empty;
-    if (esk_partition_note_find(group, topic, partition) == NULL) {
+    if (esk_partition_note_find(group, topic, partition) == nullptr) {
         const struct esk_committed row = {
             .topic = topic, .partition = partition, .metadata = esk_slice(&empty, sizeof(empty))};
         esk_commits_change(&group->notes, &row, 1);
@@ -68,9 +68,10 @@ void esk_consumer_group_advance(struct esk_consumer_group_state *group,
         const struct esk_partition_note *note =
             esk_partition_note_find(group, next->topic, next->partition);
         const struct esk_committed *old =
-            note != NULL ? esk_commits_find(&group->commits, next->topic, next->partition) : NULL;
-        if (old != NULL && old->offset < note->removed_end_offset && old->offset < next->offset &&
-            next->offset != ESK_NO_COMMIT) {
+            note != nullptr ? esk_commits_find(&group->commits, next->topic, next->partition)
+                            : nullptr;
+        if (old != nullptr && old->offset < note->removed_end_offset &&
+            old->offset < next->offset && next->offset != ESK_NO_COMMIT) {
             /* The change replaces this commit at once, and counts the distance from it. */
             group->commits.items[old - group->commits.items].offset =
                 next->offset - likely_read(old, next, note->removed_end_offset);

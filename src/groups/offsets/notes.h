@@ -33,7 +33,7 @@ struct esk_partition_note {
     int64_t counted_ms, served_ms;
 };
 
-/* Returns NULL if there is no note. A note stays valid until its topic or group is deleted. */
+/* Returns nullptr if there is no note. A note stays valid until its topic or group is deleted. */
 const struct esk_partition_note *
 esk_partition_note_find(const struct esk_consumer_group_state *group, uint64_t topic,
                         uint32_t partition);

@@ -58,7 +58,7 @@ static void replace_members(struct esk_offsets *offsets, struct esk_consumer_gro
     esk_membership_fini(&group->membership);
     group->membership = membership;
     esk_block_release(group->classic_metadata);
-    group->classic_metadata = NULL;
+    group->classic_metadata = nullptr;
 }
 
 static void forget_members(struct esk_offsets *offsets, struct esk_consumer_group_state *group) {
@@ -94,7 +94,7 @@ static void keep_tombstone(struct esk_offsets *offsets,
 static enum esk_err apply_tombstone(struct esk_offsets *offsets,
                                     const struct esk_offsets_tombstone_kept *kept,
                                     struct esk_error *error) {
-    if (esk_id_check(kept->group, "group", NULL) != ESK_OK) {
+    if (esk_id_check(kept->group, "group", nullptr) != ESK_OK) {
         return esk_fail(error, ESK_ERR_CORRUPT, "a tombstone's group has no valid name");
     }
     esk_tombstones_add(&offsets->tombstones, kept);
@@ -103,9 +103,9 @@ static enum esk_err apply_tombstone(struct esk_offsets *offsets,
 
 static void apply_deleted(struct esk_offsets *offsets, struct esk_slice name) {
     struct esk_consumer_group_state *group = esk_map_remove(&offsets->groups, name);
-    if (group != NULL) {
+    if (group != nullptr) {
         esk_sorted_names_remove(&offsets->group_names, group->name);
-        if (offsets->observer != NULL) {
+        if (offsets->observer != nullptr) {
             offsets->observer->group_deleted(offsets->observer, group);
         }
         for (size_t i = 0; i < group->commits.count; i++) {
@@ -125,7 +125,7 @@ static bool has_nothing(const struct esk_consumer_group_state *group) {
 static struct esk_consumer_group_state *find_or_add(struct esk_offsets *offsets,
                                                     struct esk_slice name) {
     struct esk_consumer_group_state *group = esk_map_get(&offsets->groups, name);
-    if (group == NULL) {
+    if (group == nullptr) {
         group = esk_alloc_zeroed(1, sizeof(*group) + name.size + 1);
         group->name_size = name.size;
         memcpy(group->name, name.data, name.size);
@@ -139,7 +139,7 @@ static struct esk_consumer_group_state *find_or_add(struct esk_offsets *offsets,
 static void report_commits(struct esk_offsets *offsets,
                            const struct esk_consumer_group_state *group,
                            const struct esk_committed *changes, size_t count) {
-    if (offsets->observer != NULL) {
+    if (offsets->observer != nullptr) {
         offsets->observer->committed(offsets->observer, group, changes, count);
     }
 }
@@ -147,14 +147,14 @@ static void report_commits(struct esk_offsets *offsets,
 static enum esk_err change_commits(struct esk_offsets *offsets, struct esk_slice name,
                                    const struct esk_committed *changes, size_t count,
                                    struct esk_error *error) {
-    if (esk_id_check(name, "group", NULL) != ESK_OK) {
+    if (esk_id_check(name, "group", nullptr) != ESK_OK) {
         return esk_fail(error, ESK_ERR_CORRUPT, "a commit's group has no valid name");
     }
     struct esk_consumer_group_state *group = find_or_add(offsets, name);
     offsets->bytes -= bytes_of(group);
     for (size_t i = 0; i < count; i++) {
         if (changes[i].offset == ESK_NO_COMMIT &&
-            esk_commits_find(&group->commits, changes[i].topic, changes[i].partition) != NULL) {
+            esk_commits_find(&group->commits, changes[i].topic, changes[i].partition) != nullptr) {
             keep_tombstone(offsets, group, changes[i].topic, changes[i].partition);
         }
     }
@@ -223,7 +223,7 @@ static enum esk_err apply_copied(struct esk_offsets *offsets,
     if (err != ESK_OK) {
         return err;
     }
-    if (group != NULL) {
+    if (group != nullptr) {
         count = group->is_queue ? 0 : esk_commits_omit_local(&group->commits, changes, count);
     }
     err = change_commits(offsets, change->group, changes, count, error);
@@ -243,10 +243,10 @@ static enum esk_err apply_expired(struct esk_offsets *offsets,
     if (err != ESK_OK) {
         return err;
     }
-    for (size_t i = 0; group != NULL && i < count; i++) {
+    for (size_t i = 0; group != nullptr && i < count; i++) {
         const struct esk_committed *stored =
             esk_commits_find(&group->commits, listed[i].topic, listed[i].partition);
-        if (stored != NULL && stored->offset == listed[i].offset &&
+        if (stored != nullptr && stored->offset == listed[i].offset &&
             stored->time_ms == listed[i].time_ms &&
             stored->retention_ms == listed[i].retention_ms) {
             listed[removed++] = (struct esk_committed){
@@ -265,7 +265,7 @@ static enum esk_err apply_topic_started(struct esk_offsets *offsets,
     const struct esk_offsets_consumer_topic_started *other = &change->consumer_topic_started;
     const bool is_queue = change->kind == ESK_OFFSETS_SHARE_TOPIC_STARTED;
     const struct esk_slice name = is_queue ? share->group : other->group;
-    if (esk_id_check(name, "group", NULL) != ESK_OK) {
+    if (esk_id_check(name, "group", nullptr) != ESK_OK) {
         return esk_fail(error, ESK_ERR_CORRUPT, "a group has no valid name");
     }
     const struct esk_committed row = {.topic = is_queue ? share->topic : other->topic,
@@ -282,13 +282,13 @@ static enum esk_err apply_topic_started(struct esk_offsets *offsets,
 static void commit_stage(struct esk_staged *staged, const struct esk_staged_commits *stage) {
     (void)change_commits(ESK_CONTAINER(staged, struct esk_offsets, staged),
                          esk_slice(stage->group, stage->group_size), stage->commits.items,
-                         stage->commits.count, NULL);
+                         stage->commits.count, nullptr);
 }
 
 static enum esk_err apply_queue(struct esk_offsets *offsets,
                                 const struct esk_offsets_queue_stored *change,
                                 struct esk_error *error) {
-    if (esk_id_check(change->group, "group", NULL) != ESK_OK) {
+    if (esk_id_check(change->group, "group", nullptr) != ESK_OK) {
         return esk_fail(error, ESK_ERR_CORRUPT, "a share group has no valid name");
     }
     struct esk_buffer rows = {0}, indexes = {0};
@@ -315,7 +315,7 @@ static enum esk_err apply_queue_patches(struct esk_offsets *offsets,
     static const struct esk_commits none;
     const struct esk_consumer_group_state *group = esk_offsets_group(offsets, change->group);
     struct esk_buffer rows = {0};
-    enum esk_err err = esk_queue_patches_expand(group != NULL ? &group->windows : &none,
+    enum esk_err err = esk_queue_patches_expand(group != nullptr ? &group->windows : &none,
                                                 change->patches, &rows, error);
     if (err == ESK_OK) {
         const struct esk_offsets_queue_stored whole = {.group = change->group,
@@ -362,7 +362,7 @@ static enum esk_err apply_queue_schedules(struct esk_offsets *offsets,
 static enum esk_err apply_awaited(struct esk_offsets *offsets,
                                   const struct esk_offsets_topic_awaited *change,
                                   struct esk_error *error) {
-    if (esk_id_check(change->group, "group", NULL) != ESK_OK) {
+    if (esk_id_check(change->group, "group", nullptr) != ESK_OK) {
         return esk_fail(error, ESK_ERR_CORRUPT, "a share group has no valid name");
     }
     struct esk_consumer_group_state *group = find_or_add(offsets, change->group);
@@ -380,14 +380,14 @@ static void apply_drop(struct esk_offsets *offsets, const struct esk_offsets_cha
             ? change->named_topic_dropped
             : (struct esk_offsets_named_topic_dropped){.topic = change->topic_dropped.topic};
     const uint64_t topic = drop.topic;
-    struct esk_consumer_group_state **empty = NULL;
+    struct esk_consumer_group_state **empty = nullptr;
     size_t empty_count = 0;
     size_t position = 0;
     void *value;
-    if (offsets->observer != NULL) {
+    if (offsets->observer != nullptr) {
         offsets->observer->topic_dropped(offsets->observer, topic);
     }
-    while (esk_map_next(&offsets->groups, &position, NULL, &value)) {
+    while (esk_map_next(&offsets->groups, &position, nullptr, &value)) {
         struct esk_consumer_group_state *group = value;
         offsets->bytes -= bytes_of(group);
         if (drop.is_awaited && group->is_queue && !esk_topic_is_new_to(group, topic)) {
@@ -425,7 +425,7 @@ static void apply_drop(struct esk_offsets *offsets, const struct esk_offsets_cha
 static enum esk_err apply_assigned(struct esk_offsets *offsets,
                                    const struct esk_offsets_group_assigned *change,
                                    struct esk_error *error) {
-    if (esk_id_check(change->group, "group", NULL) != ESK_OK ||
+    if (esk_id_check(change->group, "group", nullptr) != ESK_OK ||
         change->generation > GENERATION_MAX) {
         return esk_fail(error, ESK_ERR_CORRUPT,
                         "a rebalance's group has no valid name or generation");
@@ -451,11 +451,11 @@ static enum esk_err apply_server_assigned(struct esk_offsets *offsets,
                                           struct esk_error *error) {
     struct esk_membership nobody = {0}, decoded = {0};
     struct esk_consumer_group_state *group = esk_map_get(&offsets->groups, change->group);
-    struct esk_membership *before = group != NULL ? &group->membership : &nobody;
+    struct esk_membership *before = group != nullptr ? &group->membership : &nobody;
     bool is_rebalance = change->membership.size > 0;
-    if (esk_id_check(change->group, "group", NULL) != ESK_OK ||
+    if (esk_id_check(change->group, "group", nullptr) != ESK_OK ||
         change->generation > GENERATION_MAX || change->time_ms < 0 ||
-        (!is_rebalance && before->group_metadata == NULL)) {
+        (!is_rebalance && before->group_metadata == nullptr)) {
         return esk_fail(error, ESK_ERR_CORRUPT,
                         "member states have no valid group, generation or time");
     }
@@ -484,7 +484,7 @@ static enum esk_err apply_server_assigned(struct esk_offsets *offsets,
 static enum esk_err apply_classic_metadata(struct esk_offsets *offsets,
                                            const struct esk_offsets_classic_stored *change,
                                            struct esk_error *error) {
-    if (esk_id_check(change->group, "group", NULL) != ESK_OK || change->generation == 0 ||
+    if (esk_id_check(change->group, "group", nullptr) != ESK_OK || change->generation == 0 ||
         change->generation > INT32_MAX || change->time_ms < 0) {
         return esk_fail(error, ESK_ERR_CORRUPT,
                         "a classic group's metadata has no valid name, generation or time");
@@ -514,7 +514,7 @@ static enum esk_err apply_reset(struct esk_offsets *offsets,
     }
     size_t position = 0;
     void *value;
-    while (esk_map_next(&offsets->groups, &position, NULL, &value)) {
+    while (esk_map_next(&offsets->groups, &position, nullptr, &value)) {
         struct esk_consumer_group_state *group = value;
         offsets->bytes -= bytes_of(group);
         esk_commits_drop_topic(&group->windows, change->topic);
@@ -648,12 +648,12 @@ static void emit_queue(const struct esk_consumer_group_state *group,
 static void emit_group(const struct esk_consumer_group_state *group,
                        void (*emit)(void *context, struct esk_slice payload), void *context) {
     struct esk_slice name = esk_consumer_group_name(group);
-    if (group->classic_metadata != NULL && !ESK_MUTATED(CLASSIC_NOT_IN_SNAPSHOT)) {
+    if (group->classic_metadata != nullptr && !ESK_MUTATED(CLASSIC_NOT_IN_SNAPSHOT)) {
         emit_block(esk_offsets_classic_metadata_payload(name, (uint32_t)group->generation,
                                                         group->metadata_ms,
                                                         esk_consumer_group_classic_metadata(group)),
                    emit, context);
-    } else if (group->membership.group_metadata != NULL) {
+    } else if (group->membership.group_metadata != nullptr) {
         emit_block(esk_offsets_server_assigned_payload(name, group->generation, group->metadata_ms,
                                                        &group->membership,
                                                        &(struct esk_membership){0}, true),
@@ -715,12 +715,12 @@ void esk_offsets_init(struct esk_offsets *offsets) {
 void esk_offsets_fini(struct esk_offsets *offsets) {
     size_t position = 0;
     void *group;
-    while (esk_map_next(&offsets->groups, &position, NULL, &group)) {
+    while (esk_map_next(&offsets->groups, &position, nullptr, &group)) {
         group_destroy(offsets, group);
     }
-    if (offsets->observer != NULL) {
+    if (offsets->observer != nullptr) {
         offsets->observer->destroy(offsets->observer);
-        offsets->observer = NULL;
+        offsets->observer = nullptr;
     }
     esk_map_fini(&offsets->groups);
     esk_sorted_names_fini(&offsets->group_names);
@@ -743,7 +743,7 @@ const struct esk_consumer_group_state *esk_offsets_group_at(const struct esk_off
 size_t esk_offsets_find(const struct esk_offsets *offsets, struct esk_slice group,
                         const struct esk_committed **commits) {
     const struct esk_consumer_group_state *found = esk_offsets_group(offsets, group);
-    if (found == NULL) {
+    if (found == nullptr) {
         return 0;
     }
     *commits = found->commits.items;
@@ -755,7 +755,7 @@ void esk_offsets_each(const struct esk_offsets *offsets,
                       void *context) {
     size_t position = 0;
     void *value;
-    while (esk_map_next(&offsets->groups, &position, NULL, &value)) {
+    while (esk_map_next(&offsets->groups, &position, nullptr, &value)) {
         visit(context, value);
     }
 }

@@ -30,7 +30,7 @@ struct esk_consumer_group_state {
     /* The classic generation or the group epoch; 0 if the group never had members. */
     uint64_t generation;
     struct esk_membership membership; /* Used by a server-assigned group. */
-    /* The metadata of a classic group (classic/metadata.h), or NULL for other groups. */
+    /* The metadata of a classic group (classic/metadata.h), or nullptr for other groups. */
     struct esk_block *classic_metadata;
     int64_t metadata_ms; /* When the classic metadata or a member state was last written. */
     struct esk_commits commits;
@@ -84,7 +84,7 @@ struct esk_offsets {
     /* The offsets of topics that running groups no longer read age from this time at the earliest.
      * It is 0 until the first such offset is found. */
     int64_t expiry_started_ms;
-    struct esk_offsets_observer *observer; /* Owned; may be NULL. */
+    struct esk_offsets_observer *observer; /* Owned; may be nullptr. */
     size_t bytes; /* The memory used by the groups and their commits, excluding members. */
     size_t member_state_bytes;
     size_t assignment_bytes; /* The memory used by memberships, excluding member states. */
@@ -93,7 +93,7 @@ struct esk_offsets {
 void esk_offsets_init(struct esk_offsets *offsets);
 void esk_offsets_fini(struct esk_offsets *offsets);
 
-/* Returns the group, or NULL if it is unknown. The pointer is valid until the next entry is
+/* Returns the group, or nullptr if it is unknown. The pointer is valid until the next entry is
  * applied. */
 const struct esk_consumer_group_state *esk_offsets_group(const struct esk_offsets *offsets,
                                                          struct esk_slice name);
@@ -113,11 +113,11 @@ static inline struct esk_slice
 esk_consumer_group_name(const struct esk_consumer_group_state *group) {
     return esk_slice(group->name, group->name_size);
 }
-/* Returns the group's classic metadata, or an empty slice if `group` is NULL or has none. */
+/* Returns the group's classic metadata, or an empty slice if `group` is nullptr or has none. */
 static inline struct esk_slice
 esk_consumer_group_classic_metadata(const struct esk_consumer_group_state *group) {
-    return group == NULL || group->classic_metadata == NULL
-               ? esk_slice(NULL, 0)
+    return group == nullptr || group->classic_metadata == nullptr
+               ? esk_slice(nullptr, 0)
                : esk_slice(group->classic_metadata->data, group->classic_metadata->size);
 }
 /* Returns whether the group has a committed offset for the topic. */

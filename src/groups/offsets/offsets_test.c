@@ -37,7 +37,7 @@ struct topic_partition {
 
 static void expect(const struct esk_offsets *offsets, const char *group,
                    const struct topic_partition *wanted, size_t count) {
-    const struct esk_committed *commits = NULL;
+    const struct esk_committed *commits = nullptr;
     assert_int_equal(esk_offsets_find(offsets, esk_slice_text(group), &commits), count);
     for (size_t i = 0; i < count; i++) {
         assert_int_equal(commits[i].topic, wanted[i].topic);
@@ -68,7 +68,7 @@ static void the_last_commit_counts_also_a_lower_one(void **state) {
     commit(offsets, "other", 20, 1, 100);
     expect(offsets, "g", (struct topic_partition[]){{17, 3, 1}, {20, 0, 9}, {20, 1, 4}}, 3);
     expect(offsets, "other", (struct topic_partition[]){{20, 1, 100}}, 1);
-    expect(offsets, "none", NULL, 0);
+    expect(offsets, "none", nullptr, 0);
 }
 
 static void copy_commits(struct esk_offsets *offsets, uint64_t offset) {
@@ -105,7 +105,7 @@ static void a_dropped_topic_takes_its_commits_and_empty_groups_along(void **stat
     assert_int_equal(apply(offsets, esk_offsets_drop_payload(20)), ESK_OK);
     assert_int_equal(offsets->groups.count, 50);
     expect(offsets, "g0", (struct topic_partition[]){{21, 0, 5}}, 1);
-    expect(offsets, "g1", NULL, 0);
+    expect(offsets, "g1", nullptr, 0);
     /* Dropping a topic twice is allowed. */
     assert_int_equal(apply(offsets, esk_offsets_drop_payload(20)), ESK_OK);
     assert_int_equal(apply(offsets, esk_offsets_drop_payload(21)), ESK_OK);
@@ -115,7 +115,7 @@ static void a_dropped_topic_takes_its_commits_and_empty_groups_along(void **stat
 /* Returns a membership in which two members share two topics evenly. */
 static struct esk_membership example(void) {
     struct esk_membership membership = {0};
-    struct esk_group_topic topics[] = {{20, 4, NULL}, {30, 3, NULL}};
+    struct esk_group_topic topics[] = {{20, 4, nullptr}, {30, 3, nullptr}};
     struct esk_group_edit edits[] = {
         {.join = true, .fresh_id = 7, .owner = 1, .topics = topics, .topic_count = 2},
         {.join = true, .fresh_id = 5, .owner = 2, .topics = topics, .topic_count = 1}};
@@ -226,7 +226,7 @@ static void check_there_and_back(const struct esk_membership *membership) {
     esk_buffer_init(&bytes);
     esk_buffer_init(&again);
     esk_membership_encode(membership, &bytes);
-    assert_int_equal(esk_membership_decode(esk_buffer_slice(&bytes), &read, NULL), ESK_OK);
+    assert_int_equal(esk_membership_decode(esk_buffer_slice(&bytes), &read, nullptr), ESK_OK);
     esk_membership_encode(&read, &again);
     assert_true(esk_slice_equal(esk_buffer_slice(&bytes), esk_buffer_slice(&again)));
     esk_membership_fini(&read);
@@ -246,7 +246,7 @@ static void a_malformed_membership_is_refused(void **state) {
     esk_membership_fini(&membership);
     for (size_t size = 0; size < bytes.size; size++) {
         struct esk_block *cut = esk_block_copy(esk_slice(bytes.data, size));
-        assert_int_equal(esk_membership_decode(esk_slice(cut->data, size), &membership, NULL),
+        assert_int_equal(esk_membership_decode(esk_slice(cut->data, size), &membership, nullptr),
                          ESK_ERR_CORRUPT);
         esk_block_release(cut);
     }
@@ -254,7 +254,7 @@ static void a_malformed_membership_is_refused(void **state) {
         for (unsigned value = 0; value < 256; value++) {
             uint8_t before = bytes.data[at];
             bytes.data[at] = (uint8_t)value;
-            if (esk_membership_decode(esk_buffer_slice(&bytes), &membership, NULL) == ESK_OK) {
+            if (esk_membership_decode(esk_buffer_slice(&bytes), &membership, nullptr) == ESK_OK) {
                 check_there_and_back(&membership);
                 esk_membership_fini(&membership);
             }
@@ -342,5 +342,5 @@ int main(void) {
         TEST(a_group_without_a_valid_name_is_refused),
         TEST(a_group_lives_where_fnv1a_of_its_name_says),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -54,13 +54,13 @@ enum esk_err esk_queue_rows_decode(struct esk_slice bytes, struct esk_buffer *ro
 struct esk_queue_encoded esk_queue_rows_find(const struct esk_consumer_group_state *group,
                                              uint64_t topic, uint32_t partition) {
     const struct esk_committed *row =
-        group != NULL ? esk_commits_find(&group->windows, topic, partition) : NULL;
-    if (row == NULL) {
+        group != nullptr ? esk_commits_find(&group->windows, topic, partition) : nullptr;
+    if (row == nullptr) {
         return (struct esk_queue_encoded){0};
     }
     struct esk_queue_encoded stored = {.start = row->offset, .bytes = row->metadata};
     const struct esk_committed *index = esk_commits_find(&group->window_indexes, topic, partition);
-    if (index != NULL) {
+    if (index != nullptr) {
         stored.blocks = (const void *)index->metadata.data;
         stored.block_count = index->metadata.size / sizeof *stored.blocks;
     }
@@ -95,7 +95,7 @@ void esk_queue_rows_apply(struct esk_consumer_group_state *group, struct esk_buf
     struct esk_committed *starts = esk_alloc(rows->size);
     for (size_t i = 0; i < count; i++) {
         starts[i] = changes[i];
-        starts[i].metadata = esk_slice(NULL, 0);
+        starts[i].metadata = esk_slice(nullptr, 0);
         starts[i].offset = esk_stored_schedules_move(&group->schedules, changes[i].topic,
                                                      changes[i].partition, changes[i].offset);
         changes[i].offset = changes[i].metadata.size > 0 ? changes[i].offset : ESK_NO_COMMIT;
@@ -165,7 +165,7 @@ void esk_queue_patch_encode(const struct esk_consumer_group_state *group,
         esk_commits_find(&group->windows, row->topic, row->partition);
     struct esk_committed patched = *row;
     struct esk_buffer bytes = {0};
-    if (stored != NULL && row->metadata.size > 0) {
+    if (stored != nullptr && row->metadata.size > 0) {
         esk_buffer_u64(&bytes, identify_window(stored));
         const struct esk_queue_encoded old = esk_queue_rows_find(group, row->topic, row->partition);
         esk_queue_patch_make(&old, row->offset, row->metadata, &bytes);
@@ -196,7 +196,7 @@ enum esk_err esk_queue_patches_expand(const struct esk_commits *windows, struct 
         last = row;
         if (is_valid && base == 0) {
             esk_queue_row_encode(&row, rows);
-        } else if (is_valid && stored != NULL && identify_window(stored) == base) {
+        } else if (is_valid && stored != nullptr && identify_window(stored) == base) {
             window.size = 0;
             is_valid = esk_queue_patch_apply(stored->metadata, row.metadata, &window);
             row.metadata = esk_buffer_slice(&window);

@@ -20,7 +20,7 @@ void esk_queue_row_encode(const struct esk_committed *row, struct esk_buffer *ou
 enum esk_err esk_queue_rows_decode(struct esk_slice bytes, struct esk_buffer *rows,
                                    struct esk_error *error);
 /* Validates the rows' windows, and appends each window's index to `indexes`, preceded by its size
- * as a u32. `group` is NULL if it does not exist yet. Returns ESK_ERR_CORRUPT for an invalid
+ * as a u32. `group` is nullptr if it does not exist yet. Returns ESK_ERR_CORRUPT for an invalid
  * window. */
 enum esk_err esk_queue_rows_index(const struct esk_consumer_group_state *group,
                                   const struct esk_buffer *rows, struct esk_buffer *indexes,

@@ -47,13 +47,13 @@ struct esk_stored_schedule *esk_stored_schedules_find(const struct esk_stored_sc
     return at < schedules->count && schedules->items[at].topic == topic &&
                    schedules->items[at].partition == partition
                ? &schedules->items[at]
-               : NULL;
+               : nullptr;
 }
 
 void esk_stored_schedules_remove(struct esk_stored_schedules *schedules, uint64_t topic,
                                  uint32_t partition) {
     struct esk_stored_schedule *item = esk_stored_schedules_find(schedules, topic, partition);
-    if (item != NULL) {
+    if (item != nullptr) {
         esk_queue_schedule_fini(&item->schedule);
         schedules->count--;
         memmove(item, item + 1,
@@ -71,7 +71,7 @@ void esk_stored_schedules_drop_topic(struct esk_stored_schedules *schedules, uin
 uint64_t esk_stored_schedules_move(struct esk_stored_schedules *schedules, uint64_t topic,
                                    uint32_t partition, uint64_t window_start) {
     struct esk_stored_schedule *item = esk_stored_schedules_find(schedules, topic, partition);
-    if (item == NULL) {
+    if (item == nullptr) {
         return window_start;
     }
     const uint64_t first = esk_queue_schedule_first(&item->schedule);
@@ -108,7 +108,7 @@ enum esk_err esk_schedule_rows_decode(struct esk_slice bytes, struct esk_buffer 
     const struct esk_committed *all = (const void *)rows->data;
     for (size_t i = 0; err == ESK_OK && i < rows->size / sizeof *all; i++) {
         if (all[i].offset > INT64_MAX ||
-            esk_queue_schedule_apply(NULL, all[i].metadata) != ESK_OK) {
+            esk_queue_schedule_apply(nullptr, all[i].metadata) != ESK_OK) {
             err = esk_fail(error, ESK_ERR_CORRUPT, "a queue's schedule is malformed");
         }
     }
@@ -118,7 +118,7 @@ enum esk_err esk_schedule_rows_decode(struct esk_slice bytes, struct esk_buffer 
 static struct esk_stored_schedule *obtain_schedule(struct esk_stored_schedules *schedules,
                                                    const struct esk_committed *commit) {
     const size_t at = position_of(schedules, commit->topic, commit->partition);
-    if (esk_stored_schedules_find(schedules, commit->topic, commit->partition) == NULL) {
+    if (esk_stored_schedules_find(schedules, commit->topic, commit->partition) == nullptr) {
         schedules->items =
             esk_realloc(schedules->items, (schedules->count + 1) * sizeof *schedules->items);
         memmove(schedules->items + at + 1, schedules->items + at,
@@ -134,7 +134,7 @@ void esk_schedule_rows_apply(struct esk_consumer_group_state *group,
     const struct esk_committed *all = (const void *)rows->data;
     for (const struct esk_committed *row = all;
          rows->size > 0 && row < all + rows->size / sizeof *all; row++) {
-        if (esk_commits_find(&group->commits, row->topic, row->partition) == NULL) {
+        if (esk_commits_find(&group->commits, row->topic, row->partition) == nullptr) {
             continue;
         }
         struct esk_committed *commit =
@@ -203,13 +203,13 @@ void esk_stored_schedules_snapshot(const struct esk_consumer_group_state *group,
     const struct esk_slice name = esk_consumer_group_name(group);
     for (size_t i = 0; i < group->schedules.count; i++) {
         const struct esk_stored_schedule *item = &group->schedules.items[i];
-        if (esk_commits_find(&group->windows, item->topic, item->partition) == NULL) {
+        if (esk_commits_find(&group->windows, item->topic, item->partition) == nullptr) {
             /* A window without runs has no row that would restore its start. */
             struct esk_committed start =
                 *esk_commits_find(&group->commits, item->topic, item->partition);
             struct esk_buffer row = {0};
             start.offset = item->window_start;
-            start.metadata = esk_slice(NULL, 0);
+            start.metadata = esk_slice(nullptr, 0);
             esk_queue_row_encode(&start, &row);
             emit_and_release(esk_queue_rows_payload(name, esk_buffer_slice(&row)), emit, context);
             esk_buffer_fini(&row);

@@ -26,7 +26,8 @@ struct esk_stored_schedules {
 };
 void esk_stored_schedules_fini(struct esk_stored_schedules *schedules);
 size_t esk_stored_schedules_bytes(const struct esk_stored_schedules *schedules);
-/* Returns NULL if the partition has none. The pointer is valid until the next entry is applied. */
+/* Returns nullptr if the partition has none. The pointer is valid until the next entry is applied.
+ */
 struct esk_stored_schedule *esk_stored_schedules_find(const struct esk_stored_schedules *schedules,
                                                       uint64_t topic, uint32_t partition);
 void esk_stored_schedules_remove(struct esk_stored_schedules *schedules, uint64_t topic,

@@ -125,5 +125,5 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_kind_survives_a_snapshot),
         cmocka_unit_test(a_queue_awaits_the_newest_names_once_and_none_of_an_old_entry)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

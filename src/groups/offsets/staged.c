@@ -6,17 +6,17 @@
 
 #include <stdlib.h>
 
-/* Returns the stage (one transaction's commits for one group) after `link`, or NULL at the end.
+/* Returns the stage (one transaction's commits for one group) after `link`, or nullptr at the end.
  * Pass the list's head to get the first stage. */
 static struct esk_staged_commits *stage_after(const struct esk_staged *staged,
                                               const struct esk_link *link) {
     return link->next == &staged->stages
-               ? NULL
+               ? nullptr
                : ESK_CONTAINER(link->next, struct esk_staged_commits, link);
 }
 #define EACH_STAGE(stage, staged)                                                                  \
     for (struct esk_staged_commits * (stage) = stage_after(staged, &(staged)->stages);             \
-         (stage) != NULL; (stage) = stage_after(staged, &(stage)->link))
+         (stage) != nullptr; (stage) = stage_after(staged, &(stage)->link))
 
 static bool is_of_group(const struct esk_staged_commits *stage, struct esk_slice group) {
     return esk_slice_equal(esk_slice(stage->group, stage->group_size), group);
@@ -45,7 +45,8 @@ void esk_staged_init(struct esk_staged *staged) {
 }
 
 void esk_staged_fini(struct esk_staged *staged) {
-    for (struct esk_staged_commits *stage = stage_after(staged, &staged->stages); stage != NULL;) {
+    for (struct esk_staged_commits *stage = stage_after(staged, &staged->stages);
+         stage != nullptr;) {
         stage = destroy_stage(staged, stage);
     }
     esk_participants_fini(&staged->ended);
@@ -70,7 +71,8 @@ static void remove_commits(struct esk_staged *staged, struct esk_staged_commits 
  * more memory than a single one. */
 static void forget_own(struct esk_staged *staged, const struct esk_offsets_offsets_staged *change,
                        const struct esk_committed *named, size_t count) {
-    for (struct esk_staged_commits *stage = stage_after(staged, &staged->stages); stage != NULL;) {
+    for (struct esk_staged_commits *stage = stage_after(staged, &staged->stages);
+         stage != nullptr;) {
         bool is_own = is_of_change(stage, change);
         if (is_own) {
             remove_commits(staged, stage, named, count);
@@ -83,15 +85,15 @@ static void forget_own(struct esk_staged *staged, const struct esk_offsets_offse
 static struct esk_staged_commits *obtain_stage(struct esk_staged *staged,
                                                const struct esk_offsets_offsets_staged *change,
                                                bool is_in_order) {
-    struct esk_staged_commits *own = NULL;
+    struct esk_staged_commits *own = nullptr;
     EACH_STAGE(stage, staged) {
         if (is_of_change(stage, change) && (stage->is_in_order || !is_in_order)) {
             own = stage;
         } else if (is_in_order && is_of_group(stage, change->group)) {
-            own = NULL;
+            own = nullptr;
         }
     }
-    if (own != NULL) {
+    if (own != nullptr) {
         return own;
     }
     struct esk_staged_commits *stage = esk_alloc_zeroed(1, sizeof(*stage) + change->group.size);
@@ -108,9 +110,9 @@ static struct esk_staged_commits *obtain_stage(struct esk_staged *staged,
 static enum esk_err add_commits(struct esk_staged *staged,
                                 const struct esk_offsets_offsets_staged *change, bool is_in_order,
                                 struct esk_error *error) {
-    struct esk_committed *changes = NULL;
+    struct esk_committed *changes = nullptr;
     size_t count;
-    if (esk_id_check(change->group, "group", NULL) != ESK_OK) {
+    if (esk_id_check(change->group, "group", nullptr) != ESK_OK) {
         return esk_fail(error, ESK_ERR_CORRUPT, "a staged commit's group has no valid name");
     }
     enum esk_err err = esk_commits_decode(change->commits, &changes, &count, error);
@@ -160,7 +162,8 @@ void esk_staged_end(struct esk_staged *staged, const struct esk_offsets_offsets_
                                         .has_committed = change->commits,
                                         .changed_ms = change->time_ms};
     esk_participants_put(&staged->ended, &row);
-    for (struct esk_staged_commits *stage = stage_after(staged, &staged->stages); stage != NULL;) {
+    for (struct esk_staged_commits *stage = stage_after(staged, &staged->stages);
+         stage != nullptr;) {
         bool ends = stage->producer_id == change->producer_id && stage->serial <= change->serial;
         if (ends && change->commits && stage->serial == change->serial) {
             supersede_earlier(staged, stage);
@@ -179,7 +182,8 @@ void esk_staged_drop_topic(struct esk_staged *staged, uint64_t topic) {
 }
 
 void esk_staged_drop_group(struct esk_staged *staged, struct esk_slice group) {
-    for (struct esk_staged_commits *stage = stage_after(staged, &staged->stages); stage != NULL;) {
+    for (struct esk_staged_commits *stage = stage_after(staged, &staged->stages);
+         stage != nullptr;) {
         stage = is_of_group(stage, group) ? destroy_stage(staged, stage)
                                           : stage_after(staged, &stage->link);
     }

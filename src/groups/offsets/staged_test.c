@@ -16,7 +16,7 @@ static void stage(struct esk_staged *staged, uint64_t serial) {
         .kind = ESK_OFFSETS_OFFSETS_STAGED,
         .offsets_staged = {PRODUCER_ID, serial, esk_slice_text("group"), esk_buffer_slice(&bytes)},
     };
-    assert_int_equal(esk_staged_add(staged, &entry, NULL), ESK_OK);
+    assert_int_equal(esk_staged_add(staged, &entry, nullptr), ESK_OK);
     esk_buffer_fini(&bytes);
 }
 
@@ -26,7 +26,7 @@ static void offsets_that_follow_their_marker_are_ignored(void **state) {
     struct esk_staged staged;
     esk_staged_init(&staged);
     esk_staged_end(&staged, &(struct esk_offsets_offsets_marked){PRODUCER_ID, 3, false, 1000},
-                   NULL);
+                   nullptr);
     stage(&staged, 3);
     assert_false(esk_staged_has_group(&staged, esk_slice_text("group")));
     stage(&staged, 4);
@@ -38,5 +38,5 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(offsets_that_follow_their_marker_are_ignored),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -10,7 +10,7 @@ enum { AT_PARTITION = 8, AT_GROUP = 12 }; /* Positions in a key, which begins wi
 
 struct tombstone {
     struct esk_link link;
-    struct esk_block *topic_name; /* NULL while the topic exists. */
+    struct esk_block *topic_name; /* nullptr while the topic exists. */
     size_t key_size;
     uint8_t key[];
 };
@@ -36,7 +36,7 @@ void esk_tombstones_init(struct esk_tombstones *tombstones) {
 void esk_tombstones_fini(struct esk_tombstones *tombstones) {
     for (size_t kind = 0; kind < ESK_TOMBSTONE_KINDS; kind++) {
         void *tombstone;
-        for (size_t at = 0; esk_map_next(&tombstones->by_key[kind], &at, NULL, &tombstone);) {
+        for (size_t at = 0; esk_map_next(&tombstones->by_key[kind], &at, nullptr, &tombstone);) {
             esk_block_release(((struct tombstone *)tombstone)->topic_name);
             free(tombstone);
         }
@@ -49,7 +49,8 @@ void esk_tombstones_add(struct esk_tombstones *tombstones,
     size_t kind = added->topic == 0 ? ESK_TOMBSTONE_OF_GROUP : ESK_TOMBSTONE_OF_COMMIT;
     struct esk_map *by_key = &tombstones->by_key[kind];
     struct tombstone *tombstone = esk_alloc(sizeof(*tombstone) + AT_GROUP + added->group.size);
-    tombstone->topic_name = added->topic_name.size > 0 ? esk_block_copy(added->topic_name) : NULL;
+    tombstone->topic_name =
+        added->topic_name.size > 0 ? esk_block_copy(added->topic_name) : nullptr;
     tombstone->key_size = AT_GROUP + added->group.size;
     esk_store_u64(tombstone->key, added->topic);
     esk_store_u32(tombstone->key + AT_PARTITION, added->partition);
@@ -57,7 +58,7 @@ void esk_tombstones_add(struct esk_tombstones *tombstones,
     const struct esk_slice key = esk_slice(tombstone->key, tombstone->key_size);
     struct tombstone *older = esk_map_get(by_key, key);
     esk_list_append(&tombstones->oldest_first[kind], &tombstone->link);
-    if (older != NULL) {
+    if (older != nullptr) {
         remove_tombstone(by_key, older);
     } else if (by_key->count == ESK_TOMBSTONES_KEPT) {
         remove_tombstone(by_key, tombstone_of(tombstones->oldest_first[kind].next));
@@ -68,14 +69,14 @@ void esk_tombstones_add(struct esk_tombstones *tombstones,
 void esk_tombstones_name_topic(struct esk_tombstones *tombstones, uint64_t topic,
                                struct esk_slice name) {
     struct esk_link *head = &tombstones->oldest_first[ESK_TOMBSTONE_OF_COMMIT];
-    struct esk_block *shared = name.size > 0 ? esk_block_copy(name) : NULL;
+    struct esk_block *shared = name.size > 0 ? esk_block_copy(name) : nullptr;
     for (struct esk_link *link = head->next; link != head;) {
         struct tombstone *tombstone = tombstone_of(link);
         link = link->next;
-        if (esk_load_u64(tombstone->key) != topic || tombstone->topic_name != NULL) {
+        if (esk_load_u64(tombstone->key) != topic || tombstone->topic_name != nullptr) {
             continue;
         }
-        if (shared != NULL) {
+        if (shared != nullptr) {
             tombstone->topic_name = esk_block_retain(shared);
         } else {
             remove_tombstone(&tombstones->by_key[ESK_TOMBSTONE_OF_COMMIT], tombstone);
@@ -97,7 +98,8 @@ void esk_tombstones_each(const struct esk_tombstones *tombstones,
                 .topic = esk_load_u64(tombstone->key),
                 .partition = esk_load_u32(tombstone->key + AT_PARTITION),
                 .group = esk_slice(tombstone->key + AT_GROUP, tombstone->key_size - AT_GROUP),
-                .topic_name = name != NULL ? esk_slice(name->data, name->size) : esk_slice("", 0),
+                .topic_name =
+                    name != nullptr ? esk_slice(name->data, name->size) : esk_slice("", 0),
             };
             visit(context, &kept);
         }

@@ -10,7 +10,7 @@
 static void apply(void *context, struct esk_slice payload) {
     struct esk_offsets *offsets = context;
     const struct esk_entry entry = {.kind = ESK_ENTRY_OFFSETS, .payload = payload};
-    assert_int_equal(offsets->machine.ops->apply(&offsets->machine, &entry, NULL), ESK_OK);
+    assert_int_equal(offsets->machine.ops->apply(&offsets->machine, &entry, nullptr), ESK_OK);
 }
 
 static void apply_block(struct esk_offsets *offsets, struct esk_block *block) {
@@ -60,5 +60,5 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(snapshots_hold_the_newest_tombstones),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -58,7 +58,7 @@ static void list_members(struct plan *plan, struct eski_round_context *work) {
         struct esk_slice id = work->by_position[m]->member_state.attributes[ESK_ATTRIBUTE_PROCESS];
         struct member *member = &plan->members[m], *previous = esk_map_put(&processes, id, member);
         *member = (struct member){.process = m, .sibling = m};
-        if (previous != NULL) {
+        if (previous != nullptr) {
             member->process = member->sibling = previous->process;
             previous->sibling = m;
         }
@@ -96,7 +96,7 @@ static void list_subtopologies(struct plan *plan, struct esk_arena *arena) {
 /* Adds a claim whose lead is still the offset itself. Ignores a task that the group lacks. */
 static void claim_state(struct plan *plan, uint32_t member, struct esk_task_offset state) {
     const uint16_t *owner = esk_membership_owner(plan->target, state.task);
-    if (owner == NULL) {
+    if (owner == nullptr) {
         return;
     }
     const struct claim claim = {

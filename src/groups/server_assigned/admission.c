@@ -18,7 +18,7 @@ struct eski_member_draft *eski_draft_with_id(const struct eski_round_context *wo
     while (at < work->draft_count && work->drafts[at].id != id) {
         at++;
     }
-    return at < work->draft_count && !work->drafts[at].is_gone ? &work->drafts[at] : NULL;
+    return at < work->draft_count && !work->drafts[at].is_gone ? &work->drafts[at] : nullptr;
 }
 
 struct eski_member_draft *eski_draft_add(struct eski_round_context *work, uint64_t id) {
@@ -35,7 +35,7 @@ struct eski_member_draft *eski_draft_add_stored(struct eski_round_context *work,
     const struct esk_group_member *member = &round->old->members[position];
     struct eski_member_draft *draft = eski_draft_add(work, member->id);
     draft->stored = member->member_state;
-    if (draft->stored != NULL) {
+    if (draft->stored != nullptr) {
         draft->member_state = esk_member_state_of(member);
     } else {
         draft->member_state.epoch = esk_epoch_of(round->generation);
@@ -43,8 +43,8 @@ struct eski_member_draft *eski_draft_add_stored(struct eski_round_context *work,
     }
     draft->assigned_before = draft->member_state.assigned;
     const struct esk_block *report =
-        round->task_offsets != NULL ? round->task_offsets[position] : NULL;
-    if (report != NULL) {
+        round->task_offsets != nullptr ? round->task_offsets[position] : nullptr;
+    if (report != nullptr) {
         draft->task_offsets = esk_slice(report->data, report->size);
     }
     return draft;
@@ -79,17 +79,17 @@ void eski_draft_remove(struct eski_round_context *work, struct eski_member_draft
 enum esk_err eski_draft_identify(const struct eski_round_context *work, struct esk_slice name,
                                  struct esk_slice instance, struct eski_member_draft **draft) {
     ESKI_DRAFTS_EACH(other, work) {
-        struct esk_slice own = instance.data != NULL
+        struct esk_slice own = instance.data != nullptr
                                    ? other->member_state.attributes[ESK_ATTRIBUTE_INSTANCE]
                                    : other->member_state.name;
-        if (!other->is_gone && own.data != NULL &&
-            esk_slice_equal(own, instance.data != NULL ? instance : name)) {
+        if (!other->is_gone && own.data != nullptr &&
+            esk_slice_equal(own, instance.data != nullptr ? instance : name)) {
             *draft = other;
             other->has_called = true;
             return esk_slice_equal(other->member_state.name, name) ? ESK_OK : ESK_ERR_FENCED_MEMBER;
         }
     }
-    *draft = NULL;
+    *draft = nullptr;
     return ESK_ERR_UNKNOWN_MEMBER;
 }
 
@@ -97,8 +97,8 @@ enum esk_err eski_draft_identify(const struct eski_round_context *work, struct e
 
 static bool changes_attribute(const struct esk_member_state *member_state,
                               const struct esk_server_assigned_call *call, size_t attribute) {
-    return call->attributes[attribute].data != NULL &&
-           (member_state->attributes[attribute].data == NULL ||
+    return call->attributes[attribute].data != nullptr &&
+           (member_state->attributes[attribute].data == nullptr ||
             !esk_slice_equal(call->attributes[attribute], member_state->attributes[attribute]));
 }
 
@@ -126,7 +126,7 @@ static void take_attributes(struct eski_round_context *work, struct eski_member_
         }
     }
     for (size_t attribute = 0; attribute < ESK_ATTRIBUTE_COUNT; attribute++) {
-        if (call->attributes[attribute].data != NULL || call->epoch == ESK_EPOCH_JOIN) {
+        if (call->attributes[attribute].data != nullptr || call->epoch == ESK_EPOCH_JOIN) {
             member_state->attributes[attribute] = call->attributes[attribute];
         }
     }
@@ -148,7 +148,7 @@ bool esk_server_assigned_is_routine(const struct esk_member_state *member_state,
                esk_slice_equal(identity->instance_id,
                                member_state->attributes[ESK_ATTRIBUTE_INSTANCE]);
     }
-    bool lets_go = member_state->revoking.size > 0 && call->owned.data != NULL &&
+    bool lets_go = member_state->revoking.size > 0 && call->owned.data != nullptr &&
                    !esk_partition_set_overlap(member_state->revoking, call->owned);
     return call->epoch == member_state->epoch && !lets_go && !call->shuts_down &&
            (call->rebalance_timeout_ms < 0 ||
@@ -176,7 +176,7 @@ static enum esk_err check_group_metadata(const struct eski_round_context *work,
                 ? "the group is a streams group, and has members; use another group name"
                 : "the group has members, and is not a streams group; use another application.id");
     }
-    if (call->topology.data != NULL &&
+    if (call->topology.data != nullptr &&
         (call->topology_epoch != group_metadata->topology_epoch ||
          !esk_slice_equal(call->topology, group_metadata->topology))) {
         return refuse_call(
@@ -206,7 +206,7 @@ static enum esk_err add_joining_member(struct eski_round_context *work,
     struct eski_member_draft *namesake;
     enum esk_err err =
         eski_draft_identify(work, call->name, call->attributes[ESK_ATTRIBUTE_INSTANCE], draft);
-    if (eski_draft_identify(work, call->name, esk_slice(NULL, 0), &namesake) == ESK_OK &&
+    if (eski_draft_identify(work, call->name, esk_slice(nullptr, 0), &namesake) == ESK_OK &&
         namesake != *draft) {
         return refuse_call(call, ESK_ERR_INVALID,
                            "the member has another instance id than the one that it joined with; "
@@ -218,18 +218,18 @@ static enum esk_err add_joining_member(struct eski_round_context *work,
         call->group_protocol != ESK_GROUP_PROTOCOL_CLASSIC) {
         return ESK_ERR_INSTANCE_IN_USE;
     }
-    if (work->must_not_grow || (*draft == NULL && work->refuses_new_members)) {
+    if (work->must_not_grow || (*draft == nullptr && work->refuses_new_members)) {
         work->has_refused = true;
         return ESK_ERR_GROUP_FULL;
     }
-    if (*draft == NULL && work->member_count >= ESK_GROUP_MEMBERS_MAX) {
+    if (*draft == nullptr && work->member_count >= ESK_GROUP_MEMBERS_MAX) {
         esk_limit_refuse(ESK_LIMIT_GROUP_MEMBERS);
         return ESK_ERR_GROUP_FULL;
     }
     if (work->member_count == 0) {
         init_group(work, call);
     }
-    if (*draft == NULL) {
+    if (*draft == nullptr) {
         *draft = eski_draft_add_named(work, call->name);
     }
     (*draft)->member_state.name = call->name;
@@ -272,7 +272,7 @@ static bool fits_epoch(struct eski_round_context *work, const struct esk_member_
     }
     struct esk_slice own =
         esk_partition_set_union(member_state->assigned, member_state->revoking, &work->arena);
-    return call->owned.data != NULL && member_state->known_epoch != ESK_EPOCH_JOIN &&
+    return call->owned.data != nullptr && member_state->known_epoch != ESK_EPOCH_JOIN &&
            esk_partition_set_difference(owned_in_member_state(work, member_state, call->owned), own,
                                         &work->arena)
                    .size == 0;
@@ -300,7 +300,7 @@ static enum esk_err find_member(struct eski_round_context *work,
 enum esk_err eski_admit_heartbeat(struct eski_round_context *work,
                                   struct esk_server_assigned_call *call,
                                   struct eski_member_draft **draft) {
-    struct eski_member_draft *own = NULL;
+    struct eski_member_draft *own = nullptr;
     enum esk_err err = check_group_metadata(work, call);
     if (err == ESK_OK) {
         err = call->epoch == ESK_EPOCH_JOIN ? add_joining_member(work, call, &own)
@@ -319,7 +319,7 @@ enum esk_err eski_admit_heartbeat(struct eski_round_context *work,
     } else {
         take_attributes(work, own, call);
         own->named_epoch = call->epoch;
-        own->owned = call->owned.data != NULL
+        own->owned = call->owned.data != nullptr
                          ? owned_in_member_state(work, &own->member_state, call->owned)
                          : own->owned;
         *draft = own;

@@ -78,7 +78,7 @@ static void prefer_holders(const struct eski_round_context *work, struct esk_mem
     for (uint32_t m = 0; m < target->member_count; m++) {
         ESK_PARTITION_SET_EACH(at, work->by_position[m]->member_state.assigned) {
             uint16_t *owner = esk_membership_owner(target, at.topic_partition);
-            if (owner != NULL && *owner == ESK_NO_OWNER) {
+            if (owner != nullptr && *owner == ESK_NO_OWNER) {
                 *owner = (uint16_t)m;
             }
         }
@@ -129,7 +129,7 @@ struct candidate {
 static void assign_standby(struct candidate *candidates, uint32_t count, uint64_t task,
                            uint32_t part) {
     uint64_t standby = task | esk_topic_partition_pack(ESK_TOPIC_STANDBY, 0);
-    struct candidate *best = NULL;
+    struct candidate *best = nullptr;
     int64_t best_offset = ESK_TASK_OFFSET_NONE;
     for (struct candidate *one = candidates; one < candidates + count; one++) {
         if (one->process->last_task == task) {
@@ -142,13 +142,13 @@ static void assign_standby(struct candidate *candidates, uint32_t count, uint64_
         }
         int64_t offset = one->count < part ? esk_task_offsets_find(one->task_offsets, task)
                                            : ESK_TASK_OFFSET_NONE;
-        if (best == NULL || offset > best_offset ||
+        if (best == nullptr || offset > best_offset ||
             (offset == best_offset && one->count < best->count)) {
             best = one;
             best_offset = offset;
         }
     }
-    if (best != NULL) {
+    if (best != nullptr) {
         best->process->last_task = task;
         best->count++;
         esk_partition_set_add(&best->heap, esk_topic_partition_topic(standby),
@@ -185,7 +185,7 @@ void eski_assign_standbys(struct eski_round_context *work) {
         const struct esk_member_state *member_state = &work->by_position[m]->member_state;
         struct candidate *first =
             esk_map_get(&processes, member_state->attributes[ESK_ATTRIBUTE_PROCESS]);
-        candidates[m].process = first != NULL ? first : &candidates[m];
+        candidates[m].process = first != nullptr ? first : &candidates[m];
         candidates[m].task_offsets = work->by_position[m]->task_offsets;
         candidates[m].active = esk_partition_set_first(member_state->assigned);
         candidates[m].standby = esk_partition_set_first(member_state->standby_target);

@@ -24,7 +24,7 @@ static struct esk_slice partitions_of(struct eski_round_context *work,
     while (esk_consumer_topics_next(&topics)) {
         const struct esk_listed_topic *topic =
             esk_map_get(&work->round->directory->by_name, topics.name);
-        for (uint32_t i = 0; topic != NULL && i < topics.partition_count; i++) {
+        for (uint32_t i = 0; topic != nullptr && i < topics.partition_count; i++) {
             esk_partition_set_add(&heap, topic->id, esk_consumer_partition(&topics, i));
         }
     }
@@ -49,7 +49,8 @@ static void fill_attributes(struct eski_round_context *work, struct esk_classic_
     attributes[ESK_ATTRIBUTE_CLASSIC_METADATA] = esk_buffer_move_to_arena(&bytes, &work->arena);
 }
 
-/* Returns the first of `protocols` that all classic members support, or NULL if there is none. */
+/* Returns the first of `protocols` that all classic members support, or nullptr if there is none.
+ */
 static const struct esk_member_protocol *
 common_protocol(const struct eski_round_context *work, const struct esk_member_protocol *protocols,
                 uint32_t count) {
@@ -60,12 +61,13 @@ common_protocol(const struct eski_round_context *work, const struct esk_member_p
             read_row(&draft->member_state, &row);
             for (uint32_t i = 0; i < count; i++) {
                 lacking |=
-                    (uint32_t)(esk_classic_metadata_protocol(&row, protocols[i].name) == NULL) << i;
+                    (uint32_t)(esk_classic_metadata_protocol(&row, protocols[i].name) == nullptr)
+                    << i;
             }
         }
     }
     uint32_t first = (uint32_t)__builtin_ctz(~lacking);
-    return first < count ? &protocols[first] : NULL;
+    return first < count ? &protocols[first] : nullptr;
 }
 
 /* --- conversion from and to a classic group --- */
@@ -111,14 +113,14 @@ struct esk_slice eski_classic_metadata_of_drafts(struct eski_round_context *work
         const struct esk_member_state *member_state = &work->by_position[m]->member_state;
         if (member_state->group_protocol != ESK_GROUP_PROTOCOL_CLASSIC ||
             !esk_member_state_is_reconciled(member_state, (uint64_t)eski_round_epoch(work))) {
-            return esk_slice(NULL, 0);
+            return esk_slice(nullptr, 0);
         }
         read_row(member_state, &row);
     }
     const struct esk_member_protocol *protocol =
         common_protocol(work, row.protocols, row.protocol_count);
-    if (protocol == NULL) { /* The group has no members. */
-        return esk_slice(NULL, 0);
+    if (protocol == nullptr) { /* The group has no members. */
+        return esk_slice(nullptr, 0);
     }
     struct esk_buffer classic_metadata = {0};
     esk_classic_metadata_write_head(
@@ -141,12 +143,12 @@ static enum esk_err check_join(const struct eski_round_context *work,
     struct eski_member_draft *draft;
     if (work->group_metadata.is_streams || !esk_slice_equal(call->protocol_type, CONSUMER) ||
         join->protocol_count > ESK_MEMBER_PROTOCOLS_MAX ||
-        common_protocol(work, join->protocols, join->protocol_count) == NULL ||
+        common_protocol(work, join->protocols, join->protocol_count) == nullptr ||
         !esk_consumer_subscription_is_valid(join->protocols[0].metadata)) {
         return ESK_ERR_GROUP_PROTOCOL;
     }
     /* Issued member ids are not recorded, so any id is accepted. */
-    if (call->member.instance_id.data == NULL) {
+    if (call->member.instance_id.data == nullptr) {
         return call->member.id.size == 0 && join->asks_for_id ? ESK_ERR_MEMBER_ID_REQUIRED : ESK_OK;
     }
     return call->member.id.size == 0
@@ -239,13 +241,13 @@ enum esk_err eski_answer_classic(struct eski_round_context *work, struct esk_cla
     }
     struct esk_classic_member_metadata row;
     read_row(member_state, &row);
-    if (call->protocol.data != NULL &&
-        esk_classic_metadata_protocol(&row, call->protocol) == NULL) {
+    if (call->protocol.data != nullptr &&
+        esk_classic_metadata_protocol(&row, call->protocol) == nullptr) {
         return ESK_ERR_GROUP_PROTOCOL;
     }
     answer->generation = member_state->epoch;
     answer->protocol_type = CONSUMER;
-    answer->protocol = call->protocol.data != NULL
+    answer->protocol = call->protocol.data != nullptr
                            ? call->protocol
                            : esk_arena_copy(&answer->arena, row.protocols[0].name);
     answer->leader = esk_slice_text("");

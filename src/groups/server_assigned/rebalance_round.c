@@ -35,7 +35,7 @@ static void draft_members(struct eski_round_context *work) {
 static enum esk_err admit_http(struct eski_round_context *work, uint64_t member_id, bool fetches,
                                struct eski_member_draft **draft) {
     *draft = eski_draft_with_id(work, member_id);
-    if (*draft == NULL || (*draft)->member_state.group_protocol != ESK_GROUP_PROTOCOL_HTTP) {
+    if (*draft == nullptr || (*draft)->member_state.group_protocol != ESK_GROUP_PROTOCOL_HTTP) {
         return ESK_ERR_UNKNOWN_MEMBER;
     }
     (*draft)->has_called = (*draft)->only_polls = true;
@@ -45,8 +45,8 @@ static enum esk_err admit_http(struct eski_round_context *work, uint64_t member_
 }
 
 static void admit_call(struct eski_round_context *work, struct esk_server_assigned_call *call) {
-    struct eski_member_draft *draft = NULL;
-    call->reason = NULL;
+    struct eski_member_draft *draft = nullptr;
+    call->reason = nullptr;
     if (call->group_protocol == ESK_GROUP_PROTOCOL_HTTP) {
         call->err = admit_http(work, call->member_id, call->fetches, &draft);
         return;
@@ -54,7 +54,7 @@ static void admit_call(struct eski_round_context *work, struct esk_server_assign
     call->err = call->group_protocol == ESK_GROUP_PROTOCOL_CLASSIC
                     ? eski_admit_classic(work, call, &draft)
                     : eski_admit_heartbeat(work, call, &draft);
-    call->member_id = call->err == ESK_OK && draft != NULL ? draft->id : 0;
+    call->member_id = call->err == ESK_OK && draft != nullptr ? draft->id : 0;
 }
 
 /* Removes expired members. This precedes the calls, so that a restarted static member does not take
@@ -63,7 +63,7 @@ static void admit_time_outs(struct eski_round_context *work) {
     for (size_t i = 0; i < work->round->edit_count; i++) {
         const struct esk_group_edit *edit = &work->round->edits[i];
         struct eski_member_draft *draft = eski_draft_with_id(work, edit->member_id);
-        if (edit->forced && edit->err == ESK_OK && draft != NULL) {
+        if (edit->forced && edit->err == ESK_OK && draft != nullptr) {
             eski_draft_remove(work, draft);
         }
     }
@@ -73,7 +73,7 @@ static struct esk_group_edit admit_edit(struct eski_round_context *work,
                                         struct esk_group_edit edit) {
     const struct eski_member_draft *draft = eski_draft_with_id(work, edit.member_id);
     if (!edit.forced &&
-        (draft == NULL || draft->member_state.group_protocol != ESK_GROUP_PROTOCOL_HTTP)) {
+        (draft == nullptr || draft->member_state.group_protocol != ESK_GROUP_PROTOCOL_HTTP)) {
         edit.member_id = 0; /* An HTTP request cannot act for a Kafka member. */
     }
     if (edit.join && (work->must_not_grow || (work->refuses_new_members && edit.member_id == 0))) {
@@ -92,7 +92,7 @@ static void answer_call(struct eski_round_context *work, struct esk_server_assig
         return;
     }
     const struct eski_member_draft *draft = eski_draft_with_id(work, call->member_id);
-    if (draft == NULL) {
+    if (draft == nullptr) {
         call->err = ESK_ERR_UNKNOWN_MEMBER;
     } else if (call->group_protocol == ESK_GROUP_PROTOCOL_CLASSIC) {
         call->err = eski_answer_classic(work, call->classic, draft);
@@ -112,7 +112,7 @@ static bool needs_member_states(const struct eski_round_context *work) {
             return true;
         }
     }
-    return work->target.member_count == 0 && work->round->old->group_metadata != NULL;
+    return work->target.member_count == 0 && work->round->old->group_metadata != nullptr;
 }
 
 static bool has_endpoint(const struct eski_member_draft *draft) {
@@ -133,7 +133,8 @@ static bool pack_member_states(struct eski_round_context *work) {
         const struct eski_member_draft *draft = work->by_position[m];
         struct esk_block **packed = &target->members[m].member_state;
         /* The standby tasks of a streams member also change without its call. */
-        bool is_same = draft->stored != NULL && !draft->has_called && !group_metadata->is_streams;
+        bool is_same =
+            draft->stored != nullptr && !draft->has_called && !group_metadata->is_streams;
         esk_block_release(*packed);
         *packed = is_same ? esk_block_retain(draft->stored)
                           : esk_member_state_pack(&draft->member_state, draft->stored);
@@ -160,7 +161,7 @@ static bool write_entry(struct eski_round_context *work) {
     if (!needs_member_states(work)) {
         round->payload = work->is_new_generation
                              ? esk_offsets_assign_payload(round->group, generation, &work->target)
-                             : NULL;
+                             : nullptr;
         return true;
     }
     bool has_changed = pack_member_states(work);
@@ -225,7 +226,7 @@ static bool try_round(struct esk_rebalance_round *round, enum growth growth) {
         esk_limit_refuse(bytes_max < ESK_MEMBER_STATES_BYTES_MAX ? ESK_LIMIT_ASSIGNMENT_MEMORY
                                                                  : ESK_LIMIT_GROUP_MEMBERS);
     }
-    if (round->payload != NULL) {
+    if (round->payload != nullptr) {
         round->made = work.target;
     } else {
         esk_membership_fini(&work.target);
@@ -235,10 +236,10 @@ static bool try_round(struct esk_rebalance_round *round, enum growth growth) {
 }
 
 void esk_rebalance_round_run(struct esk_rebalance_round *round) {
-    round->payload = NULL;
+    round->payload = nullptr;
     round->made = (struct esk_membership){0};
     round->hit_size_limit = false;
-    if (round->old->group_metadata == NULL && round->call_count == 0 &&
+    if (round->old->group_metadata == nullptr && round->call_count == 0 &&
         round->classic_metadata.size == 0) {
         if (esk_membership_edit(round->old, round->edits, round->edit_count, &round->made)) {
             round->payload =

@@ -41,7 +41,7 @@ esk_group_metadata_assignor(const struct esk_group_metadata *group_metadata) {
 struct esk_server_assigned_call {
     enum esk_group_protocol group_protocol;
     /* The fields from `name` to `shuts_down` are the heartbeat of a consumer or streams member. In
-     * the optional fields, NULL data or a negative number means "unchanged". */
+     * the optional fields, nullptr data or a negative number means "unchanged". */
     struct esk_slice name;
     int32_t epoch; /* The member's epoch, or one of the ESK_EPOCH_ constants. */
     int32_t rebalance_timeout_ms;
@@ -63,7 +63,7 @@ struct esk_server_assigned_call {
     bool assignment_changed; /* The round changed the member's assignment. */
     enum esk_err
         err; /* The call's result; docs/reference/kafka-compatibility.md lists the errors. */
-    const char *reason; /* A static string that explains `err`, or NULL. */
+    const char *reason; /* A static string that explains `err`, or nullptr. */
 };
 
 static inline bool esk_server_assigned_call_joins(const struct esk_server_assigned_call *call) {
@@ -79,7 +79,7 @@ struct esk_rebalance_round {
      * partitions. */
     const struct esk_membership *old;
     /* The task offsets of the members of `old`, in their order. The array and its items may be
-     * NULL. */
+     * nullptr. */
     struct esk_block **task_offsets;
     /* If not empty, the metadata of a classic group that this round converts to a server-assigned
      * group. */
@@ -96,7 +96,7 @@ struct esk_rebalance_round {
     size_t bytes_max, grown_bytes_max;
     uint32_t standby_count;
     int64_t initial_delay_ms;
-    /* Outputs, which the caller owns. They are NULL and empty if nothing changed. */
+    /* Outputs, which the caller owns. They are nullptr and empty if nothing changed. */
     struct esk_block *payload;
     struct esk_membership made;
     bool hit_size_limit; /* The group is full, so the round did not apply changes of the topics. */

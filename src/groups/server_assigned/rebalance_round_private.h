@@ -12,7 +12,7 @@
 struct eski_member_draft {
     uint64_t id;
     struct esk_member_state member_state;
-    /* The member's encoded state from before this round (borrowed), or NULL for a new member. */
+    /* The member's encoded state from before this round (borrowed), or nullptr for a new member. */
     struct esk_block *stored;
     struct esk_slice assigned_before;
     struct esk_slice task_offsets;
@@ -24,7 +24,7 @@ struct eski_member_draft {
     int32_t named_epoch;
     /* The response only indicates whether the member should fetch a new assignment. */
     bool only_polls;
-    /* The partitions that the member reports owning; NULL data if unknown. */
+    /* The partitions that the member reports owning; nullptr data if unknown. */
     struct esk_slice owned;
     /* The member's partitions in the target assignment. Computed only if `moves` or `only_polls` is
      * set. */
@@ -49,7 +49,7 @@ struct eski_round_context {
     struct esk_membership target;
     /* The drafts, indexed like the target's members. In a short round, only callers have one. */
     struct eski_member_draft **by_position;
-    struct esk_slice withheld; /* See reconciliation.c; NULL data until it is needed. */
+    struct esk_slice withheld; /* See reconciliation.c; nullptr data until it is needed. */
     bool is_new_generation;
 };
 
@@ -63,7 +63,7 @@ static inline int32_t eski_round_epoch(const struct eski_round_context *work) {
 
 /* --- admission.c --- */
 
-/* Returns the draft with this id, or NULL if there is none or the member was removed. */
+/* Returns the draft with this id, or nullptr if there is none or the member was removed. */
 struct eski_member_draft *eski_draft_with_id(const struct eski_round_context *work, uint64_t id);
 struct eski_member_draft *eski_draft_add(struct eski_round_context *work, uint64_t id);
 /* Adds a draft for the named member, with an unused numeric id. */

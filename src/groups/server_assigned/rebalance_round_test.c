@@ -142,9 +142,9 @@ static void say_heartbeat(struct model *model, struct client *client) {
     call->attributes[ESK_ATTRIBUTE_TOPICS] = esk_buffer_move_to_arena(&names, &model->arena);
     call->attributes[ESK_ATTRIBUTE_ASSIGNOR] = esk_slice_text(model->wants_ranges ? "range" : "");
     call->attributes[ESK_ATTRIBUTE_INSTANCE] =
-        client->is_static ? esk_slice_text(client->instance) : esk_slice(NULL, 0);
-    call->owned =
-        client->epoch > 0 && strikes(model, 3) ? esk_slice(NULL, 0) : set_of(model, client->holds);
+        client->is_static ? esk_slice_text(client->instance) : esk_slice(nullptr, 0);
+    call->owned = client->epoch > 0 && strikes(model, 3) ? esk_slice(nullptr, 0)
+                                                         : set_of(model, client->holds);
     if (model->is_streams && client->epoch == 0) {
         call->attributes[ESK_ATTRIBUTE_PROCESS] =
             esk_slice(&"wxyz"[(client - model->clients) / 2], 1);
@@ -191,7 +191,7 @@ static void say_http_join(struct model *model, struct client *client) {
     for (unsigned t = 0; t < TOPICS; t++) {
         if (client->topics >> t & 1) {
             topics[client->edit->topic_count++] =
-                (struct esk_group_topic){t + 100, model->partitions[t], NULL};
+                (struct esk_group_topic){t + 100, model->partitions[t], nullptr};
         }
     }
 }
@@ -241,9 +241,9 @@ static void take_assignment(struct client *client, uint64_t told) {
 
 static void receive_answer(struct model *model, struct client *client) {
     const struct esk_membership *stored = &esk_offsets_group(&model->offsets, GROUP)->membership;
-    enum esk_err err = client->edit != NULL ? client->edit->err : client->call.err;
+    enum esk_err err = client->edit != nullptr ? client->edit->err : client->call.err;
     if (err == ESK_ERR_MEMBER_EPOCH) {
-        expect(model, client->call.owned.data == NULL, "a lost answer alone fences nobody");
+        expect(model, client->call.owned.data == nullptr, "a lost answer alone fences nobody");
         client->holds = client->told = 0;
         client->epoch = 0;
         return;
@@ -253,7 +253,7 @@ static void receive_answer(struct model *model, struct client *client) {
         start_process(model, client);
         return;
     }
-    client->id = client->edit != NULL ? client->edit->member_id : client->call.member_id;
+    client->id = client->edit != nullptr ? client->edit->member_id : client->call.member_id;
     client->is_member = true;
     const struct esk_member_state member_state =
         esk_member_state_of(&stored->members[esk_membership_find(stored, client->id)]);
@@ -269,7 +269,7 @@ static void receive_answer(struct model *model, struct client *client) {
         client->epoch = member_state.epoch;
         take_assignment(client, assigned);
     } else if (client->group_protocol == ESK_GROUP_PROTOCOL_HTTP &&
-               (client->edit != NULL || client->call.fetches)) {
+               (client->edit != nullptr || client->call.fetches)) {
         expect(model, member_state.epoch != client->epoch || assigned == client->told,
                "a generation has two assignments");
         client->epoch = member_state.epoch;
@@ -282,7 +282,7 @@ static void receive_answer(struct model *model, struct client *client) {
 static void apply_payload(void *context, struct esk_slice payload) {
     struct esk_offsets *offsets = context;
     const struct esk_entry entry = {.kind = ESK_ENTRY_OFFSETS, .payload = payload};
-    assert_int_equal(offsets->machine.ops->apply(&offsets->machine, &entry, NULL), ESK_OK);
+    assert_int_equal(offsets->machine.ops->apply(&offsets->machine, &entry, nullptr), ESK_OK);
 }
 
 static void start_from_snapshot(struct model *model) {
@@ -297,7 +297,7 @@ static void start_from_snapshot(struct model *model) {
 }
 
 static struct esk_slice bytes_of(const struct esk_block *block) {
-    return block == NULL ? esk_slice("", 0) : esk_slice(block->data, block->size);
+    return block == nullptr ? esk_slice("", 0) : esk_slice(block->data, block->size);
 }
 
 /* Wherever a short round is possible, it must have the results of the full one. */
@@ -315,7 +315,7 @@ static void run_short_and_full(struct model *model) {
     if (!is_short) {
         return;
     }
-    short_entries += other.payload != NULL;
+    short_entries += other.payload != nullptr;
     expect(model, esk_slice_equal(bytes_of(other.payload), bytes_of(round->payload)),
            "a short round writes another entry");
     for (size_t i = 0; i < round->call_count; i++) {
@@ -331,7 +331,7 @@ static void run_short_and_full(struct model *model) {
 static void run_round(struct model *model) {
     const struct esk_consumer_group_state *state = esk_offsets_group(&model->offsets, GROUP);
     struct esk_membership old =
-        state == NULL ? (struct esk_membership){0} : esk_membership_copy(&state->membership);
+        state == nullptr ? (struct esk_membership){0} : esk_membership_copy(&state->membership);
     for (uint32_t t = 0; !model->is_streams && t < old.topic_count; t++) {
         struct esk_group_topic *topic = &old.topics[t];
         topic->owners = esk_realloc(topic->owners, PARTITIONS_MAX * sizeof(*topic->owners));
@@ -340,9 +340,9 @@ static void run_round(struct model *model) {
         }
     }
     model->round.old = &old;
-    model->round.generation = state == NULL ? 0 : state->generation;
+    model->round.generation = state == nullptr ? 0 : state->generation;
     run_short_and_full(model);
-    if (model->round.payload != NULL) {
+    if (model->round.payload != nullptr) {
         apply_payload(&model->offsets,
                       esk_slice(model->round.payload->data, model->round.payload->size));
         model->entries++;
@@ -386,7 +386,7 @@ static void take_step(struct model *model) {
                                                           .name = esk_slice_text(topic_names[t])});
     }
     EACH_CLIENT(client, model) {
-        client->edit = NULL;
+        client->edit = nullptr;
         client->has_called = false;
         if (model->entries == 0 ? client == model->clients : !strikes(model, 2)) {
             say_something(model, client);
@@ -478,5 +478,5 @@ int main(void) {
         cmocka_unit_test(consumers_of_all_protocols_never_share_a_partition_and_converge),
         cmocka_unit_test(streams_members_with_standbys_never_share_a_task_and_converge),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

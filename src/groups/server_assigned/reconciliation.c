@@ -6,7 +6,7 @@
 
 static bool may_hold(const struct eski_member_draft *draft, struct esk_slice partition_set) {
     return partition_set.size > 0 &&
-           (draft->owned.data == NULL || esk_partition_set_overlap(draft->owned, partition_set));
+           (draft->owned.data == nullptr || esk_partition_set_overlap(draft->owned, partition_set));
 }
 
 static void give_up(struct eski_round_context *work, struct eski_member_draft *draft,
@@ -36,7 +36,7 @@ static void add_if_withheld(const struct esk_membership *target, uint32_t holder
                             struct esk_slice held, struct esk_buffer *heap) {
     ESK_PARTITION_SET_EACH(at, held) {
         const uint16_t *owner = esk_membership_owner(target, at.topic_partition);
-        if (owner != NULL && *owner != holder) {
+        if (owner != nullptr && *owner != holder) {
             esk_partition_set_add(heap, esk_topic_partition_topic(at.topic_partition),
                                   esk_topic_partition_index(at.topic_partition));
         }
@@ -46,14 +46,14 @@ static void add_if_withheld(const struct esk_membership *target, uint32_t holder
 /* Returns the partitions that are still held by a member other than their target owner. The set is
  * usually small or empty, and is computed only if a caller lacks partitions. */
 static struct esk_slice withheld_partitions(struct eski_round_context *work) {
-    if (work->withheld.data != NULL) {
+    if (work->withheld.data != nullptr) {
         return work->withheld;
     }
     struct esk_buffer heap = {0};
     struct esk_member_state stored;
     for (uint32_t m = 0; m < work->target.member_count; m++) {
         const struct esk_member_state *member_state = &stored;
-        if (work->by_position[m] != NULL) {
+        if (work->by_position[m] != nullptr) {
             member_state = &work->by_position[m]->member_state;
         } else {
             esk_member_state_holdings(&work->target.members[m], &stored);
@@ -129,7 +129,7 @@ static void take_partitions(struct eski_round_context *work, struct eski_member_
 void eski_reconcile(struct eski_round_context *work) {
     for (uint32_t m = 0; m < work->target.member_count; m++) {
         struct eski_member_draft *draft = work->by_position[m];
-        if (draft == NULL || !(draft->moves || draft->only_polls)) {
+        if (draft == nullptr || !(draft->moves || draft->only_polls)) {
             continue;
         }
         draft->target =

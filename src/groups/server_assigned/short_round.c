@@ -18,7 +18,7 @@ static bool keeps_target(const struct esk_rebalance_round *round) {
     }
     return partitions <= PARTITIONS_MAX && round->call_count <= CALLS_MAX &&
            round->edit_count == 0 && !round->have_topics_changed &&
-           round->classic_metadata.size == 0 && round->old->group_metadata != NULL &&
+           round->classic_metadata.size == 0 && round->old->group_metadata != nullptr &&
            !esk_group_metadata_of(round->old).is_streams;
 }
 
@@ -33,7 +33,7 @@ static bool draft_caller(struct eski_round_context *work,
     if (at == work->target.member_count) {
         return false;
     }
-    if (work->by_position[at] == NULL) {
+    if (work->by_position[at] == nullptr) {
         work->by_position[at] = eski_draft_add_stored(work, at);
     }
     return !eski_call_changes_attributes(&work->by_position[at]->member_state, call);
@@ -48,7 +48,7 @@ static bool write_entry(struct eski_round_context *work) {
     size_t added_bytes = 0, removed_bytes = 0;
     for (uint32_t m = 0; m < work->target.member_count; m++) {
         const struct eski_member_draft *draft = work->by_position[m];
-        if (draft == NULL) {
+        if (draft == nullptr) {
             continue;
         }
         struct esk_block *packed = esk_member_state_pack(&draft->member_state, draft->stored);
@@ -87,14 +87,14 @@ static bool run_stages(struct eski_round_context *work) {
     }
     for (size_t i = 0; i < round->call_count; i++) {
         struct esk_server_assigned_call *call = round->calls[i];
-        call->reason = NULL;
+        call->reason = nullptr;
         call->err = eski_admit_heartbeat(work, call, &callers[i]);
-        call->member_id = callers[i] != NULL ? callers[i]->id : 0;
+        call->member_id = callers[i] != nullptr ? callers[i]->id : 0;
     }
     eski_reconcile(work);
     for (size_t i = 0; i < round->call_count; i++) {
         round->calls[i]->assignment_changed =
-            callers[i] != NULL &&
+            callers[i] != nullptr &&
             !esk_slice_equal(callers[i]->member_state.assigned, callers[i]->assigned_before);
     }
     return write_entry(work);
@@ -106,7 +106,7 @@ bool esk_rebalance_round_try_short(struct esk_rebalance_round *round) {
     }
     struct eski_round_context work = {
         .round = round, .group_metadata = esk_group_metadata_of(round->old), .target = *round->old};
-    round->payload = NULL;
+    round->payload = nullptr;
     round->made = (struct esk_membership){0};
     round->hit_size_limit = false;
     const bool is_done = run_stages(&work);

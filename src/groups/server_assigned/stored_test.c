@@ -20,7 +20,7 @@ static void the_golden_entry_is_read_and_written(void **state) {
                                     .payload = {bytes, fread(bytes, 1, sizeof(bytes), file)}};
     fclose(file);
     esk_offsets_init(&offsets);
-    assert_int_equal(offsets.machine.ops->apply(&offsets.machine, &entry, NULL), ESK_OK);
+    assert_int_equal(offsets.machine.ops->apply(&offsets.machine, &entry, nullptr), ESK_OK);
     const struct esk_membership *stored =
         &esk_offsets_group(&offsets, esk_slice_text("g"))->membership;
     struct esk_topology_row row = {ESK_ROLE_CHANGELOG,
@@ -84,5 +84,5 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_golden_entry_is_read_and_written),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -29,8 +29,8 @@ static void add_if_readable(struct esk_u64_map *found, const struct esk_member_s
                             struct esk_listed_topic *topic) {
     struct esk_slice rules = member_state->attributes[ESK_ATTRIBUTE_READABLE];
     struct esk_slice rule;
-    bool is_readable = rules.data == NULL;
-    while (rules.data != NULL && esk_texts_next(&rules, &rule)) {
+    bool is_readable = rules.data == nullptr;
+    while (rules.data != nullptr && esk_texts_next(&rules, &rule)) {
         enum esk_acl_permission permission = esk_topic_rule_match(rule, topic->name);
         if (permission == ESK_ACL_DENY) {
             return;
@@ -47,7 +47,7 @@ static void add_if_readable(struct esk_u64_map *found, const struct esk_member_s
  * records to an application. */
 static bool may_match(struct esk_slice regex, const struct esk_listed_topic *topic) {
     return !topic->is_internal ||
-           memmem(regex.data, regex.size, topic->name.data, topic->name.size) != NULL;
+           memmem(regex.data, regex.size, topic->name.data, topic->name.size) != nullptr;
 }
 
 static struct reading resolve_subscription(struct eski_round_context *work,
@@ -60,12 +60,12 @@ static struct reading resolve_subscription(struct eski_round_context *work,
     for (struct esk_slice names = member_state->attributes[ESK_ATTRIBUTE_TOPICS];
          esk_texts_next(&names, &name);) {
         value = esk_map_get(by_name, name);
-        if (value != NULL) {
+        if (value != nullptr) {
             add_if_readable(&found, member_state, value);
         }
     }
     if (member_state->attributes[ESK_ATTRIBUTE_PATTERN].size > 0 &&
-        esk_regex_compile(member_state->attributes[ESK_ATTRIBUTE_PATTERN], &pattern, NULL) ==
+        esk_regex_compile(member_state->attributes[ESK_ATTRIBUTE_PATTERN], &pattern, nullptr) ==
             ESK_OK) {
         for (size_t at = 0; esk_map_next(by_name, &at, &name, &value);) {
             if (esk_regex_matches(pattern, name) &&
@@ -78,9 +78,9 @@ static struct reading resolve_subscription(struct eski_round_context *work,
     struct esk_group_topic *topics =
         esk_arena_alloc_array(&work->arena, found.count, sizeof(*topics));
     uint32_t count = 0;
-    for (size_t at = 0; esk_u64_map_next(&found, &at, NULL, &value);) {
+    for (size_t at = 0; esk_u64_map_next(&found, &at, nullptr, &value);) {
         const struct esk_listed_topic *topic = value;
-        topics[count++] = (struct esk_group_topic){topic->id, topic->partition_count, NULL};
+        topics[count++] = (struct esk_group_topic){topic->id, topic->partition_count, nullptr};
     }
     esk_u64_map_fini(&found);
     qsort(topics, count, sizeof(*topics), compare_topics);
@@ -95,11 +95,11 @@ static struct reading reading_of(struct eski_round_context *work,
     struct esk_buffer key = {0};
     esk_texts_add(&key, member_state->attributes[ESK_ATTRIBUTE_TOPICS]);
     esk_texts_add(&key, member_state->attributes[ESK_ATTRIBUTE_PATTERN]);
-    if (member_state->attributes[ESK_ATTRIBUTE_READABLE].data != NULL) {
+    if (member_state->attributes[ESK_ATTRIBUTE_READABLE].data != nullptr) {
         esk_texts_add(&key, member_state->attributes[ESK_ATTRIBUTE_READABLE]);
     }
     struct reading *reading = esk_map_get(known, esk_buffer_slice(&key));
-    if (reading == NULL) {
+    if (reading == nullptr) {
         reading = esk_arena_alloc(&work->arena, sizeof(*reading));
         *reading = resolve_subscription(work, member_state);
         esk_map_put(known, esk_buffer_slice(&key), reading);
@@ -116,7 +116,7 @@ static bool renew_layout(struct eski_round_context *work) {
     struct esk_group_metadata *group_metadata = &work->group_metadata;
     const struct esk_group_metadata before = *group_metadata;
     bool is_starting =
-        before.layout.data == NULL || before.streams_status == ESK_STREAMS_STATUS_DELAY;
+        before.layout.data == nullptr || before.streams_status == ESK_STREAMS_STATUS_DELAY;
     if (!is_starting && (!round->have_topics_changed || work->must_not_grow)) {
         return false;
     }
@@ -143,7 +143,7 @@ static struct reading list_tasks(struct eski_round_context *work, struct esk_mem
          esk_topology_next(&rows, &row);) {
         if (row.role == ESK_ROLE_TASKS && row.partition_count > 0) {
             const struct esk_group_topic topic = {esk_subtopology_id(row.subtopology),
-                                                  row.partition_count, NULL};
+                                                  row.partition_count, nullptr};
             uint32_t at = esk_membership_topic(old, topic.id);
             if (at < old->topic_count && old->topics[at].partition_count != topic.partition_count) {
                 esk_membership_drop_topic(old, topic.id);
@@ -209,17 +209,17 @@ static void assign_target(void *context, struct esk_membership *target) {
         if (draft >= work->drafts + work->round->old->member_count) {
             at = esk_membership_find(target, draft->id); /* New members come in any order. */
         }
-        if (!draft->is_gone && esk_membership_seek(target, &at, draft->id) != NULL) {
+        if (!draft->is_gone && esk_membership_seek(target, &at, draft->id) != nullptr) {
             work->by_position[at] = draft;
         } else if (!draft->is_gone) {
             eski_draft_remove(work, draft);
         }
     }
     for (uint32_t m = 0; m < target->member_count; m++) {
-        if (work->by_position[m] == NULL) {
+        if (work->by_position[m] == nullptr) {
             work->by_position[m] = eski_draft_add(work, target->members[m].id);
         }
-        are_others |= work->by_position[m]->stored == NULL;
+        are_others |= work->by_position[m]->stored == nullptr;
     }
     eski_assign_owners(work, target, are_others);
 }

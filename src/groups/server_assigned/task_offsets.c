@@ -42,8 +42,8 @@ int64_t esk_task_offsets_find(struct esk_slice report, uint64_t task) {
     esk_store_u64(key, task);
     const uint8_t *row = report.size > 0 ? bsearch(key, report.data, report.size / ROW_BYTES,
                                                    ROW_BYTES, compare_tasks)
-                                         : NULL;
-    return row != NULL ? (int64_t)esk_load_u64(row + TASK_BYTES) : ESK_TASK_OFFSET_NONE;
+                                         : nullptr;
+    return row != nullptr ? (int64_t)esk_load_u64(row + TASK_BYTES) : ESK_TASK_OFFSET_NONE;
 }
 
 struct esk_slice esk_task_offsets_update(struct esk_slice before, struct esk_slice report,

@@ -16,7 +16,7 @@ struct esk_task_offset {
 
 /* Adds a row to `heap`, which accepts any order. Ignores a row with a negative offset. */
 void esk_task_offsets_add(struct esk_buffer *heap, struct esk_task_offset row);
-/* Turns `heap` into a report whose data is never NULL, and frees `heap`. */
+/* Turns `heap` into a report whose data is never nullptr, and frees `heap`. */
 struct esk_slice esk_task_offsets_seal(struct esk_buffer *heap, struct esk_arena *arena);
 /* Removes the report's first row and stores it in *row. Returns false at the end. */
 bool esk_task_offsets_next(struct esk_slice *report, struct esk_task_offset *row);

@@ -22,7 +22,7 @@ void esk_topic_directory_add(struct esk_topic_directory *directory, struct esk_l
 }
 
 void esk_topic_directory_release(struct esk_topic_directory *directory) {
-    if (directory != NULL && --directory->references == 0) {
+    if (directory != nullptr && --directory->references == 0) {
         esk_map_fini(&directory->by_name);
         esk_u64_map_fini(&directory->by_id);
         esk_arena_fini(&directory->arena);
@@ -35,15 +35,15 @@ void esk_topic_directory_refresh(struct esk_topic_directory **directory,
                                  const struct esk_listed_topic *internal) {
     const uint64_t fingerprint =
         1 + catalogue->serving_fingerprint +
-        (internal != NULL ? esk_topic_fingerprint(internal->id, internal->partition_count) : 0);
+        (internal != nullptr ? esk_topic_fingerprint(internal->id, internal->partition_count) : 0);
     struct esk_slice name;
     void *value;
-    if (*directory != NULL && (*directory)->fingerprint == fingerprint) {
+    if (*directory != nullptr && (*directory)->fingerprint == fingerprint) {
         return;
     }
     esk_topic_directory_release(*directory);
     *directory = esk_topic_directory_create();
-    if (internal != NULL) {
+    if (internal != nullptr) {
         esk_topic_directory_add(*directory, *internal);
     }
     for (size_t at = 0; esk_map_next(&catalogue->by_name, &at, &name, &value);) {
@@ -65,7 +65,7 @@ struct esk_slice esk_topic_directory_assignment(const struct esk_topic_directory
          at.topic_partition != ESK_PARTITION_SET_END; esk_partition_set_skip_topic(&at)) {
         const struct esk_listed_topic *topic =
             esk_u64_map_get(&directory->by_id, esk_topic_partition_topic(at.topic_partition));
-        if (topic != NULL) {
+        if (topic != nullptr) {
             esk_consumer_assignment_add(&bytes, topic->name, at);
         }
     }

@@ -29,9 +29,9 @@ esk_topic_directory_retain(struct esk_topic_directory *directory) {
     directory->references++;
     return directory;
 }
-void esk_topic_directory_release(struct esk_topic_directory *directory); /* Accepts NULL. */
-/* Rebuilds *directory, which may be NULL, unless it already matches the catalogue's serving
- * topics and `internal`, which is one more topic or NULL. */
+void esk_topic_directory_release(struct esk_topic_directory *directory); /* Accepts nullptr. */
+/* Rebuilds *directory, which may be nullptr, unless it already matches the catalogue's serving
+ * topics and `internal`, which is one more topic or nullptr. */
 void esk_topic_directory_refresh(struct esk_topic_directory **directory,
                                  const struct esk_catalogue *catalogue,
                                  const struct esk_listed_topic *internal);

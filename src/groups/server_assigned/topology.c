@@ -99,13 +99,13 @@ static void set_streams_status(struct layout *layout, enum esk_streams_status st
 static uint32_t existing_count(const struct layout *layout, const struct laid_row *laid) {
     const struct esk_listed_topic *topic =
         esk_map_get(&layout->directory->by_name, laid->row.topic);
-    return topic == NULL ? 0 : topic->partition_count;
+    return topic == nullptr ? 0 : topic->partition_count;
 }
 
 static struct topic_count *count_named(struct esk_map *counts, struct esk_slice name,
                                        struct esk_arena *arena) {
     struct topic_count *count = esk_map_get(counts, name);
-    if (count == NULL) {
+    if (count == nullptr) {
         count = esk_arena_alloc(arena, sizeof(*count));
         *count = (struct topic_count){0};
         esk_map_put(counts, name, count);
@@ -247,8 +247,8 @@ struct esk_slice esk_topology_inputs(struct esk_slice layout, struct esk_slice t
     struct esk_topology_row row;
     while (first.topic_partition != ESK_PARTITION_SET_END && esk_topology_next(&layout, &row)) {
         const struct esk_listed_topic *topic =
-            esk_role_is_input(row.role) ? esk_map_get(&directory->by_name, row.topic) : NULL;
-        if (topic == NULL) {
+            esk_role_is_input(row.role) ? esk_map_get(&directory->by_name, row.topic) : nullptr;
+        if (topic == nullptr) {
             continue;
         }
         uint64_t id = esk_subtopology_id(row.subtopology) | role;

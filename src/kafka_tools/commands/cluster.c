@@ -19,11 +19,11 @@ static void print_versions(const struct esk_kafka_api_versions_response *respons
         const struct esk_kafka_message *known =
             esk_kafka_message_find(ESK_KAFKA_REQUEST, api->api_key, api->max_version);
         printf("%s\n\t%s(%d): %d", api > response->api_keys.items ? "," : "",
-               known != NULL ? known->api_name : "UNKNOWN", api->api_key, api->min_version);
+               known != nullptr ? known->api_name : "UNKNOWN", api->api_key, api->min_version);
         if (api->max_version != api->min_version) {
             printf(" to %d", api->max_version);
         }
-        if (known != NULL) {
+        if (known != nullptr) {
             printf(" [usable: %d]", api->max_version);
         }
     }
@@ -39,7 +39,7 @@ static void run_api_versions(void) {
         const __auto_type response = ESK_CALL(broker->node_id, api_versions, &request, &status);
         printf("%s:%d (id: %d rack: %s isFenced: false) -> ", esk_tool_text(broker->host),
                broker->port, broker->node_id,
-               broker->rack.data != NULL ? esk_tool_text(broker->rack) : "null");
+               broker->rack.data != nullptr ? esk_tool_text(broker->rack) : "null");
         if (status.code != ESK_KAFKA_ERR_NONE) {
             printf("ERROR: %s\n", status.text);
             continue;
@@ -106,7 +106,7 @@ static void run_quorum(void) {
     struct esk_kafka_describe_quorum_request request = {0};
     ESK_ADD(request.topics, {.topic_name = esk_slice_text("__cluster_metadata")});
     ESK_ADD(ESK_LAST(request.topics)->partitions, {.partition_index = 0});
-    const __auto_type response = ESK_ASK(NULL, describe_quorum, &request, NULL);
+    const __auto_type response = ESK_ASK(nullptr, describe_quorum, &request, nullptr);
     printf("ClusterId:              %s\n", esk_tool_text(describe_cluster()->cluster_id));
     ESK_EACH(topic, response->topics) {
         ESK_EACH(quorum, topic->partitions) {

@@ -23,7 +23,7 @@ static char *trim(const char *text) {
 
 struct esk_config_pair esk_config_pair(const char *text) {
     const char *name = trim(esk_tool_split(&text, "="));
-    if (text == NULL) {
+    if (text == nullptr) {
         esk_tool_fail("write each setting as NAME=VALUE, and a list in brackets");
     }
     char *value = trim(text);
@@ -62,7 +62,7 @@ struct esk_topic_configs esk_topic_configs(const char *topic, struct esk_status 
     ESK_ADD(request.resources, {.resource_type = RESOURCE_TOPIC,
                                 .resource_name = esk_slice_text(topic),
                                 .configuration_keys.count = -1});
-    const __auto_type response = ESK_ASK(NULL, describe_configs, &request, status);
+    const __auto_type response = ESK_ASK(nullptr, describe_configs, &request, status);
     struct esk_topic_configs configs = {0};
     ESK_EACH(result, response->results) {
         configs = (struct esk_topic_configs){result->configs.items, result->configs.count};
@@ -91,7 +91,7 @@ static void describe_topic(const char *topic, bool has_all) {
             continue;
         }
         printf("  %s=%s sensitive=%s synonyms={", esk_tool_text(config->name),
-               config->value.data != NULL ? esk_tool_text(config->value) : "null",
+               config->value.data != nullptr ? esk_tool_text(config->value) : "null",
                config->is_sensitive ? "true" : "false");
         ESK_EACH(synonym, config->synonyms) {
             printf("%s%s:%s=%s", synonym > config->synonyms.items ? ", " : "",
@@ -104,11 +104,11 @@ static void describe_topic(const char *topic, bool has_all) {
 
 static void describe_topics(const char *topic) {
     const bool has_all = esk_flag_given("all");
-    if (topic != NULL) {
+    if (topic != nullptr) {
         describe_topic(topic, has_all);
         return;
     }
-    const __auto_type metadata = esk_client_metadata(NULL, false);
+    const __auto_type metadata = esk_client_metadata(nullptr, false);
     ESK_EACH(each, metadata->topics) {
         describe_topic(esk_tool_text(each->name), has_all);
     }
@@ -129,17 +129,18 @@ static void alter_topic(const char *topic, struct esk_texts added, struct esk_te
         ESK_ADD(resource->configs,
                 {.name = esk_slice_text(*name), .config_operation = OPERATION_DELETE});
     }
-    (void)ESK_ASK(NULL, incremental_alter_configs, &request, NULL);
+    (void)ESK_ASK(nullptr, incremental_alter_configs, &request, nullptr);
 }
 
 static void describe_users(const char *user) {
-    struct esk_kafka_describe_user_scram_credentials_request request = {.users.count =
-                                                                            user != NULL ? 0 : -1};
-    if (user != NULL) {
+    struct esk_kafka_describe_user_scram_credentials_request request = {
+        .users.count = user != nullptr ? 0 : -1};
+    if (user != nullptr) {
         ESK_ADD(request.users, {.name = esk_slice_text(user)});
     }
     struct esk_status status;
-    const __auto_type response = ESK_ASK(NULL, describe_user_scram_credentials, &request, &status);
+    const __auto_type response =
+        ESK_ASK(nullptr, describe_user_scram_credentials, &request, &status);
     if (status.code == ESK_KAFKA_ERR_RESOURCE_NOT_FOUND) {
         return;
     }
@@ -174,15 +175,15 @@ static void add_credential(struct esk_kafka_alter_user_scram_credentials_request
     const char *password = pair.value, *iterations = esk_tool_split(&password, "password=");
     const char *rest = iterations, *before = esk_tool_split(&rest, "iterations=");
     const char *number = esk_tool_split(&rest, ",");
-    if (password == NULL || *password == '\0' || *before != '\0' || strchr(password, ',') != NULL ||
-        (rest != NULL && *trim(rest) != '\0')) {
+    if (password == nullptr || *password == '\0' || *before != '\0' ||
+        strchr(password, ',') != nullptr || (rest != nullptr && *trim(rest) != '\0')) {
         esk_tool_fail("write %s=[password=TEXT] or %s=[iterations=N,password=TEXT]", pair.name,
                       pair.name);
     }
     const int32_t count =
-        number == NULL ? ESK_SCRAM_ITERATIONS_MIN
-                       : (int32_t)esk_tool_number(number, "iterations", ESK_SCRAM_ITERATIONS_MIN,
-                                                  ESK_SCRAM_ITERATIONS_MAX);
+        number == nullptr ? ESK_SCRAM_ITERATIONS_MIN
+                          : (int32_t)esk_tool_number(number, "iterations", ESK_SCRAM_ITERATIONS_MIN,
+                                                     ESK_SCRAM_ITERATIONS_MAX);
     const size_t size = esk_scram_digest_bytes((enum esk_scram_hash)(mechanism - 1));
     uint8_t *salted = esk_arena_alloc(esk_tool_arena, size);
     const gnutls_datum_t secret = {(uint8_t *)esk_tool_format("%s", password),
@@ -212,12 +213,12 @@ static void alter_user(const char *user, struct esk_texts added, struct esk_text
     ESK_EACH(upsertion, all.upsertions) {
         const struct esk_kafka_alter_user_scram_credentials_request one = {
             .upsertions = {upsertion, 1}};
-        (void)ESK_ASK(NULL, alter_user_scram_credentials, &one, NULL);
+        (void)ESK_ASK(nullptr, alter_user_scram_credentials, &one, nullptr);
     }
     ESK_EACH(deletion, all.deletions) {
         const struct esk_kafka_alter_user_scram_credentials_request one = {
             .deletions = {deletion, 1}};
-        (void)ESK_ASK(NULL, alter_user_scram_credentials, &one, NULL);
+        (void)ESK_ASK(nullptr, alter_user_scram_credentials, &one, nullptr);
     }
 }
 

@@ -16,7 +16,7 @@ typedef struct esk_kafka_fetch_response_partition_data fetched_partition;
 
 struct consumer {
     struct esk_formatter formatter;
-    struct esk_membership member; /* Its group is NULL with --partition. */
+    struct esk_membership member; /* Its group is nullptr with --partition. */
     bool commits, reads_committed;
     int64_t reset_time; /* Where a partition without a valid offset starts. */
     int64_t count, count_max, timeout_ms, last_record_ms, failing_since_ms;
@@ -41,19 +41,19 @@ static bool is_second(const char *what, const char *text, const char *first, con
 }
 
 static void configure_member(struct consumer *consumer) {
-    const char *of_file = esk_property_value(ESK_OF_CLIENT, "group.id", NULL),
+    const char *of_file = esk_property_value(ESK_OF_CLIENT, "group.id", nullptr),
                *group = esk_flag_value("group") ?: of_file,
                *flag = esk_flag_choice("topic include whitelist", "subscription");
-    if (of_file != NULL && strcmp(group, of_file) != 0) {
+    if (of_file != nullptr && strcmp(group, of_file) != 0) {
         esk_tool_fail("--group and the property group.id differ; remove one of them");
     }
     uint32_t number;
     esk_tool_random(&number, sizeof number);
-    consumer->commits = esk_property_is_true(ESK_OF_CLIENT, "enable.auto.commit", group != NULL);
+    consumer->commits = esk_property_is_true(ESK_OF_CLIENT, "enable.auto.commit", group != nullptr);
     consumer->member = (struct esk_membership){
         .group = group ?: esk_tool_format("console-consumer-%u", number % 100000),
         .topic = esk_flag_value("topic"),
-        .pattern = strcmp(flag, "topic") != 0 ? esk_tool_pattern(esk_flag_value(flag)) : NULL,
+        .pattern = strcmp(flag, "topic") != 0 ? esk_tool_pattern(esk_flag_value(flag)) : nullptr,
         .session_timeout_ms = (int32_t)esk_tool_number(
             esk_property_value(ESK_OF_CLIENT, "session.timeout.ms", "45000"), "session.timeout.ms",
             1, INT32_MAX)};
@@ -76,20 +76,20 @@ static void configure(struct consumer *consumer) {
                           .timeout_ms = esk_flag_number("timeout-ms", -1, -1, INT64_MAX)};
     const char *offset = esk_flag_value("offset");
     const int32_t index = (int32_t)esk_flag_number("partition", -1, 0, INT32_MAX);
-    if (index < 0 && offset != NULL) {
+    if (index < 0 && offset != nullptr) {
         esk_tool_fail("--offset needs --partition");
-    } else if (offset != NULL && esk_flag_given("from-beginning")) {
+    } else if (offset != nullptr && esk_flag_given("from-beginning")) {
         esk_tool_fail("--from-beginning does not go with --offset");
     } else if (index < 0) {
         configure_member(consumer);
         return;
     }
     esk_partitions_add(&consumer->partitions, esk_flag_required("topic"), index);
-    if (offset != NULL && (*offset == 'e' || *offset == 'l')) {
+    if (offset != nullptr && (*offset == 'e' || *offset == 'l')) {
         consumer->reset_time = is_second("--offset", offset, "latest", "earliest")
                                    ? ESK_TIME_EARLIEST
                                    : ESK_TIME_LATEST;
-    } else if (offset != NULL) {
+    } else if (offset != nullptr) {
         consumer->partitions.items->offset = esk_tool_number(offset, "--offset", 0, INT64_MAX);
     }
     const char *topic = consumer->partitions.items->topic;
@@ -105,7 +105,7 @@ static bool fill_offsets(struct esk_partitions partitions, struct esk_partitions
     ESK_EACH(each, partitions) {
         const struct esk_tool_partition *found =
             esk_partitions_find(source, each->topic, each->index);
-        each->offset = each->offset < 0 && found != NULL ? found->offset : each->offset;
+        each->offset = each->offset < 0 && found != nullptr ? found->offset : each->offset;
         has_gap |= each->offset < 0;
     }
     return has_gap;
@@ -122,7 +122,7 @@ static void locate(const struct consumer *consumer) {
 
 static void commit(const struct consumer *consumer) {
     const struct esk_membership *member = &consumer->member;
-    if (consumer->commits && member->id != NULL) {
+    if (consumer->commits && member->id != nullptr) {
         const struct esk_status status =
             esk_offsets_commit(member->group, member->generation, member->id, consumer->partitions);
         if (status.code != ESK_KAFKA_ERR_NONE) {
@@ -167,7 +167,8 @@ static void print_batch(struct consumer *consumer, struct esk_tool_partition *pa
     struct esk_slice records;
     struct esk_record_iterator iterator = {.failed = true};
     if (esk_batch_crc_valid(batch.data, header) &&
-        esk_batch_records(batch, header, INFLATED_BYTES_MAX, &scratch, &records, NULL) == ESK_OK) {
+        esk_batch_records(batch, header, INFLATED_BYTES_MAX, &scratch, &records, nullptr) ==
+            ESK_OK) {
         iterator = esk_record_iterator(records, header->record_count);
         for (struct esk_record record; !is_done(consumer) && esk_record_next(&iterator, &record);) {
             if (header->base_offset + record.offset_delta >= partition->offset) {
@@ -191,7 +192,7 @@ static void print_partition(struct consumer *consumer, struct esk_tool_partition
     struct esk_batch_header header;
     /* The last batch may be cut off. */
     for (struct esk_slice rest = fetched->records;
-         !is_done(consumer) && esk_batch_parse(rest, &header, NULL) == ESK_OK;
+         !is_done(consumer) && esk_batch_parse(rest, &header, nullptr) == ESK_OK;
          rest = esk_slice(rest.data + header.size_bytes, rest.size - header.size_bytes)) {
         if (!is_hidden(fetched, &header, has_ended)) {
             print_batch(consumer, partition, esk_slice(rest.data, header.size_bytes), &header);
@@ -224,16 +225,16 @@ static struct esk_status fetch(struct consumer *consumer, int32_t leader, int32_
     }
     struct esk_status status;
     const __auto_type response = ESK_CALL(leader, fetch, &request, &status);
-    if (response == NULL) {
+    if (response == nullptr) {
         return status;
     }
     ESK_EACH(topic, response->responses) {
         ESK_EACH(fetched, topic->partitions) {
             struct esk_tool_partition *partition = esk_partitions_find(
                 consumer->partitions, esk_tool_text(topic->topic), fetched->partition_index);
-            if (partition != NULL && fetched->error_code == ESK_KAFKA_ERR_OFFSET_OUT_OF_RANGE) {
+            if (partition != nullptr && fetched->error_code == ESK_KAFKA_ERR_OFFSET_OUT_OF_RANGE) {
                 partition->offset = -1;
-            } else if (partition != NULL && fetched->error_code == ESK_KAFKA_ERR_NONE) {
+            } else if (partition != nullptr && fetched->error_code == ESK_KAFKA_ERR_NONE) {
                 print_partition(consumer, partition, fetched);
             }
         }
@@ -266,7 +267,7 @@ static void fetch_all(struct consumer *consumer, bool may_wait) {
         consumer->commits = false;
         esk_tool_client.stop_signal = SIGPIPE;
     } else if (leaders.count == 0) {
-        (void)poll(NULL, 0, FETCH_WAIT_MS);
+        (void)poll(nullptr, 0, FETCH_WAIT_MS);
     } else if (failure.code == ESK_KAFKA_ERR_NONE || is_done(consumer)) {
         consumer->failing_since_ms = 0;
     } else if (failure.code == ESK_KAFKA_ERR_OFFSET_OUT_OF_RANGE ||
@@ -282,11 +283,11 @@ static void run(void) {
     configure(&consumer);
     const struct sigaction stop = {.sa_handler = on_signal,
                                    .sa_flags = (int)(SA_RESETHAND | SA_RESTART)};
-    sigaction(SIGINT, &stop, NULL);
-    sigaction(SIGTERM, &stop, NULL);
+    sigaction(SIGINT, &stop, nullptr);
+    sigaction(SIGTERM, &stop, nullptr);
     (void)signal(SIGPIPE, SIG_IGN);
     esk_tool_arena = &consumer.round;
-    if (consumer.member.group != NULL) {
+    if (consumer.member.group != nullptr) {
         rejoin(&consumer);
     } else {
         locate(&consumer);
@@ -303,7 +304,7 @@ static void run(void) {
             fprintf(stderr, "ERROR No record has come within --timeout-ms (TimeoutException).\n");
             break;
         }
-        if (consumer.member.group != NULL && now_ms - heartbeat_ms >= HEARTBEAT_MS &&
+        if (consumer.member.group != nullptr && now_ms - heartbeat_ms >= HEARTBEAT_MS &&
             !is_done(&consumer)) {
             commit(&consumer);
             if (!esk_membership_heartbeat(&consumer.member)) {

@@ -12,10 +12,10 @@ static size_t read_deserializer(const char *part) {
         size_t size;
     } known[] = {{"String", 0}, {"Short", 2}, {"Integer", 4}, {"Long", 8}};
     const char *of_property =
-        esk_property_value(ESK_OF_FORMAT, esk_tool_format("%s.deserializer", part), NULL);
+        esk_property_value(ESK_OF_FORMAT, esk_tool_format("%s.deserializer", part), nullptr);
     const char *name = esk_flag_value(esk_tool_format("%s-deserializer", part)) ?: of_property;
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
-        if (name == NULL ||
+        if (name == nullptr ||
             strcmp(name, esk_tool_format("org.apache.kafka.common.serialization.%sDeserializer",
                                          known[i].name)) == 0) {
             return known[i].size;
@@ -28,7 +28,7 @@ static size_t read_deserializer(const char *part) {
 
 struct esk_formatter esk_formatter_read(void) {
     const char *name = esk_flag_value("formatter");
-    if (name != NULL && fnmatch("*kafka.tools.*DefaultMessageFormatter", name, 0) != 0) {
+    if (name != nullptr && fnmatch("*kafka.tools.*DefaultMessageFormatter", name, 0) != 0) {
         esk_tool_fail("--formatter must be DefaultMessageFormatter, and not %s", name);
     }
     esk_properties_add(ESK_OF_FORMAT, "formatter-config", "formatter-property property");
@@ -49,7 +49,7 @@ struct esk_formatter esk_formatter_read(void) {
 
 static void print_bytes(const struct esk_formatter *formatter, struct esk_slice bytes,
                         size_t integer_bytes) {
-    if (bytes.data == NULL) {
+    if (bytes.data == nullptr) {
         printf("%s", formatter->null_literal);
     } else if (integer_bytes == 0) {
         (void)fwrite(bytes.data, 1, bytes.size, stdout);

@@ -12,10 +12,10 @@ static struct esk_partitions read_topics(struct esk_texts texts) {
     ESK_EACH(text, texts) {
         const char *indexes = *text, *topic = esk_tool_split(&indexes, ":");
         const struct esk_partitions all = esk_partitions_of_topic(topic, false);
-        for (int32_t i = 0; indexes == NULL && i < all.count; i++) {
+        for (int32_t i = 0; indexes == nullptr && i < all.count; i++) {
             esk_partitions_add(&list, topic, i);
         }
-        while (indexes != NULL) {
+        while (indexes != nullptr) {
             esk_partitions_add(&list, topic,
                                (int32_t)esk_tool_number(esk_tool_split(&indexes, ","),
                                                         "a partition", 0, all.count - 1));
@@ -104,7 +104,7 @@ static struct esk_partitions plan(struct goal goal, struct esk_partitions scope,
         int64_t offset = goal.kind == TO_OFFSET ? goal.number
                          : each->offset >= 0    ? each->offset
                                                 : end;
-        if (goal.kind == SHIFTED && commit != NULL) {
+        if (goal.kind == SHIFTED && commit != nullptr) {
             offset = ESK_MIN(commit->offset, INT64_MAX / 2) + goal.number;
         } else if (goal.kind == SHIFTED && goal.number != 0) {
             esk_tool_fail("%s-%d has no committed offset to shift", each->topic, each->index);

@@ -7,7 +7,7 @@
 typedef struct esk_kafka_list_groups_response_listed_group listed_group;
 
 void esk_table_add(struct esk_texts *cells, const char *const *row) {
-    for (; *row != NULL; row++) {
+    for (; *row != nullptr; row++) {
         char *cell = esk_tool_format("%s", *row); /* Clients choose some of these texts. */
         for (char *at = cell; *at != '\0'; at++) {
             *at = (char)((uint8_t)*at < ' ' ? '?' : *at);
@@ -48,13 +48,14 @@ static int compare_groups(const void *one, const void *other) {
                              ((const listed_group *)other)->group_id);
 }
 
-/* Each broker lists the groups that it coordinates. The filters are lists, and may be NULL. */
+/* Each broker lists the groups that it coordinates. The filters are lists, and may be nullptr. */
 static struct listing list_groups(const char *states, const char *types) {
     struct esk_kafka_list_groups_request request = {0};
-    while (states != NULL && *states != '\0') {
+    while (states != nullptr && *states != '\0') {
         ESK_ADD(request.states_filter, esk_slice_text(esk_tool_split(&states, ",")));
     }
-    for (types = types != NULL && *types != '\0' ? types : "classic,consumer"; types != NULL;) {
+    for (types = types != nullptr && *types != '\0' ? types : "classic,consumer";
+         types != nullptr;) {
         ESK_ADD(request.types_filter, esk_slice_text(esk_tool_split(&types, ",")));
     }
     struct listing listing = {0};
@@ -81,22 +82,23 @@ static struct listing list_groups(const char *states, const char *types) {
 static void list(void) {
     const char *states = esk_flag_value("state"), *types = esk_flag_value("type");
     const struct listing listing = list_groups(states, types);
-    const bool has_both = states != NULL && types != NULL,
-               has_any = states != NULL || types != NULL;
+    const bool has_both = states != nullptr && types != nullptr,
+               has_any = states != nullptr || types != nullptr;
     struct esk_texts cells = {0};
     int width = 15;
     if (has_any) {
-        ESK_TABLE_ROW(cells, "GROUP", types != NULL ? "TYPE" : "STATE", has_both ? "STATE" : NULL);
+        ESK_TABLE_ROW(cells, "GROUP", types != nullptr ? "TYPE" : "STATE",
+                      has_both ? "STATE" : nullptr);
     }
     ESK_EACH(group, listing) {
         char *state = esk_tool_text(group->group_state), *type = esk_tool_text(group->group_type);
         *type = (char)(*type == 'c' ? 'C' : *type);
         width = ESK_MAX(width, (int)group->group_id.size);
         ESK_TABLE_ROW(cells, esk_tool_text(group->group_id),
-                      !has_any        ? NULL
-                      : types != NULL ? type
-                                      : state,
-                      has_both ? state : NULL);
+                      !has_any           ? nullptr
+                      : types != nullptr ? type
+                                         : state,
+                      has_both ? state : nullptr);
     }
     esk_table_print(cells,
                     (int[]){has_any ? width + 10 : 0, has_any ? 20 : -1, has_both ? 20 : -1, -1});
@@ -106,7 +108,7 @@ struct esk_texts esk_groups_chosen(void) {
     if (strcmp(esk_flag_choice("group all-groups", "choice of groups"), "group") == 0) {
         return esk_flag_values("group");
     }
-    const struct listing listing = list_groups(NULL, NULL);
+    const struct listing listing = list_groups(nullptr, nullptr);
     struct esk_texts names = {0};
     ESK_EACH(group, listing) {
         ESK_ADD(names, esk_tool_text(group->group_id));
@@ -131,7 +133,7 @@ partitions_of(const struct esk_kafka_consumer_group_describe_response_assignment
 static struct esk_described_group describe_classic(const char *name) {
     struct esk_kafka_describe_groups_request request = {0};
     ESK_ADD(request.groups, esk_slice_text(name));
-    const __auto_type response = ESK_ASK(name, describe_groups, &request, NULL);
+    const __auto_type response = ESK_ASK(name, describe_groups, &request, nullptr);
     struct esk_described_group group = {.state = "Dead", .assignor = "", .target_epoch = -1};
     ESK_EACH(found, response->groups) {
         group.state = esk_tool_text(found->group_state);
@@ -177,7 +179,7 @@ static void print_offsets(const char *name, const struct esk_described_group *gr
     }
     ESK_EACH(member, group->members) {
         ESK_EACH(each, member->assigned) {
-            if (esk_partitions_find(committed, each->topic, each->index) == NULL) {
+            if (esk_partitions_find(committed, each->topic, each->index) == nullptr) {
                 ESK_ADD(all, *each);
             }
         }
@@ -194,8 +196,9 @@ static void print_offsets(const char *name, const struct esk_described_group *gr
         const struct esk_described_member nobody = {.id = "-", .host = "-", .client = "-"},
                                           *owner = &nobody;
         ESK_EACH(member, group->members) {
-            owner = esk_partitions_find(member->assigned, each->topic, each->index) != NULL ? member
-                                                                                            : owner;
+            owner = esk_partitions_find(member->assigned, each->topic, each->index) != nullptr
+                        ? member
+                        : owner;
         }
         const int64_t end = ends.items[each - all.items].offset;
         ESK_TABLE_ROW(
@@ -228,13 +231,13 @@ static void print_members(const char *name, const struct esk_described_group *gr
                           bool is_verbose) {
     struct esk_texts cells = {0};
     ESK_TABLE_ROW(cells, "GROUP", "CONSUMER-ID", "HOST", "CLIENT-ID", "#PARTITIONS",
-                  is_verbose ? "CURRENT-EPOCH" : "", is_verbose ? "CURRENT-ASSIGNMENT" : NULL,
+                  is_verbose ? "CURRENT-EPOCH" : "", is_verbose ? "CURRENT-ASSIGNMENT" : nullptr,
                   "TARGET-EPOCH", "TARGET-ASSIGNMENT");
     ESK_EACH(member, group->members) {
         ESK_TABLE_ROW(cells, name, member->id, member->host, member->client,
                       esk_table_number(member->assigned.count),
                       is_verbose ? esk_table_number(member->epoch) : "",
-                      is_verbose ? list_assignment(member->assigned) : NULL,
+                      is_verbose ? list_assignment(member->assigned) : nullptr,
                       esk_table_number(group->target_epoch), list_assignment(member->target));
     }
     if (group->members.count > 0) {

@@ -27,8 +27,9 @@ struct esk_texts esk_groups_chosen(void);
 /* Prints cells row by row. `widths` has each column's least width, and ends in -1. A width of 0
  * leaves a column unpadded. */
 void esk_table_print(struct esk_texts cells, const int *widths);
-void esk_table_add(struct esk_texts *cells, const char *const *row); /* NULL ends the row. */
-#define ESK_TABLE_ROW(cells, ...) esk_table_add(&(cells), (const char *const[]){__VA_ARGS__, NULL})
+void esk_table_add(struct esk_texts *cells, const char *const *row); /* nullptr ends the row. */
+#define ESK_TABLE_ROW(cells, ...)                                                                  \
+    esk_table_add(&(cells), (const char *const[]){__VA_ARGS__, nullptr})
 const char *esk_table_number(int64_t number); /* A negative number is shown as missing. */
 
 void esk_groups_reset_offsets(void);

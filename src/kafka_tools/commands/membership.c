@@ -8,16 +8,16 @@
 static int32_t subscribe(const struct esk_membership *member,
                          struct esk_kafka_consumer_protocol_subscription *subscription) {
     const char *name = member->topic;
-    const __auto_type metadata =
-        esk_client_metadata(name != NULL ? &(struct esk_texts){&name, 1} : NULL, name != NULL);
+    const __auto_type metadata = esk_client_metadata(
+        name != nullptr ? &(struct esk_texts){&name, 1} : nullptr, name != nullptr);
     int32_t count = 0;
     ESK_EACH(topic, metadata->topics) {
         const struct esk_kafka_error *error = esk_kafka_error_of(topic->error_code);
-        if (topic->error_code != ESK_KAFKA_ERR_NONE && (error == NULL || !error->retriable)) {
+        if (topic->error_code != ESK_KAFKA_ERR_NONE && (error == nullptr || !error->retriable)) {
             esk_tool_fail("topic %s: %s", esk_tool_text(topic->name),
                           esk_status_of(topic->error_code, esk_slice_text("")).text);
         }
-        if (name != NULL ||
+        if (name != nullptr ||
             (!topic->is_internal && esk_regex_matches(member->pattern, topic->name))) {
             ESK_ADD(subscription->topics, topic->name);
             count += topic->partitions.count;
@@ -37,7 +37,8 @@ struct shares {
 };
 
 static bool is_subscribed(const struct share *share, struct esk_slice topic) {
-    for (int32_t i = 0; share->subscription != NULL && i < share->subscription->topics.count; i++) {
+    for (int32_t i = 0; share->subscription != nullptr && i < share->subscription->topics.count;
+         i++) {
         if (esk_slice_equal(share->subscription->topics.items[i], topic)) {
             return true;
         }
@@ -71,7 +72,7 @@ static void assign(const struct esk_kafka_join_group_response *joined,
                              "ConsumerProtocolSubscription", each->metadata)});
     }
     ESK_SORT(shares, esk_tool_compare_texts);
-    const __auto_type metadata = esk_client_metadata(NULL, false);
+    const __auto_type metadata = esk_client_metadata(nullptr, false);
     ESK_EACH(topic, metadata->topics) {
         assign_topic(shares, topic->name, topic->partitions.count);
     }
@@ -108,7 +109,7 @@ struct esk_partitions esk_membership_join(struct esk_membership *member) {
             free(member->id);
             member->id = status.code != ESK_KAFKA_ERR_UNKNOWN_MEMBER_ID
                              ? esk_text_copy(esk_tool_text(joined->member_id))
-                             : NULL;
+                             : nullptr;
         }
         if (status.code != ESK_KAFKA_ERR_NONE) {
             continue;
@@ -143,7 +144,7 @@ bool esk_membership_heartbeat(const struct esk_membership *member) {
 }
 
 void esk_membership_leave(struct esk_membership *member) {
-    if (member->id != NULL) {
+    if (member->id != nullptr) {
         struct esk_kafka_leave_group_request request = {.group_id = esk_slice_text(member->group)};
         struct esk_status status; /* After a failure, the session's timeout removes the member. */
         ESK_ADD(request.members, {.member_id = esk_slice_text(member->id)});

@@ -11,7 +11,7 @@ struct esk_membership {
     struct esk_regex *pattern; /* or else a pattern. */
     int32_t session_timeout_ms;
 
-    char *id; /* Owned; NULL before the first join. */
+    char *id; /* Owned; nullptr before the first join. */
     int32_t generation;
     int32_t partition_count; /* Of the subscribed topics, at the last join. */
 };

@@ -20,20 +20,20 @@ static int64_t read_index(const char *text, int64_t otherwise) {
 static void add_rule(struct rules *rules, const char *topics, const char *range) {
     const char *first = esk_tool_split(&range, "-");
     const int64_t end =
-        range != NULL ? read_index(range, INT32_MAX) : read_index(first, INT32_MAX) + 1;
+        range != nullptr ? read_index(range, INT32_MAX) : read_index(first, INT32_MAX) + 1;
     ESK_ADD(*rules, {esk_tool_pattern(topics), read_index(first, 0), end});
 }
 
 static struct rules read_rules(void) {
     struct rules rules = {0};
     const char *rest = esk_flag_value("topic-partitions");
-    for (const char *range; (range = esk_tool_split(&rest, ",")) != NULL;) {
+    for (const char *range; (range = esk_tool_split(&rest, ",")) != nullptr;) {
         const char *topics = esk_tool_split(&range, ":");
-        add_rule(&rules, *topics != '\0' ? topics : NULL, range ?: "");
+        add_rule(&rules, *topics != '\0' ? topics : nullptr, range ?: "");
     }
     if (rules.count == 0) {
         const char *topics = esk_flag_value("topic");
-        for (rest = esk_flag_value("partitions") ?: ""; rest != NULL;) {
+        for (rest = esk_flag_value("partitions") ?: ""; rest != nullptr;) {
             add_rule(&rules, topics, esk_tool_split(&rest, ","));
         }
     }
@@ -58,7 +58,7 @@ static void run(void) {
     const int64_t time = read_time();
     const bool has_internal = !esk_flag_given("exclude-internal-topics");
     esk_client_configure("GetOffsetShell", "command-config", "");
-    const __auto_type metadata = esk_client_metadata(NULL, false);
+    const __auto_type metadata = esk_client_metadata(nullptr, false);
     struct esk_partitions wanted = {0};
     ESK_EACH(topic, metadata->topics) {
         const char *name = esk_tool_text(topic->name);

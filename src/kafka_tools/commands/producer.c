@@ -10,7 +10,7 @@
 #define READ_BYTES (64u << 10)
 
 struct target {
-    struct esk_batch_builder batch; /* Its block is NULL while no record waits. */
+    struct esk_batch_builder batch; /* Its block is nullptr while no record waits. */
     int32_t sequence;
 };
 
@@ -21,14 +21,14 @@ struct headers {
 
 struct producer {
     const char *topic;
-    /* The separators are NULL if lines have no key or no headers. */
+    /* The separators are nullptr if lines have no key or no headers. */
     const char *key_separator, *headers_delimiter, *headers_separator, *header_key_separator;
     const char *null_marker;
     bool ignores_errors, is_sync;
     enum esk_codec codec;
     int16_t acks;
     size_t line_bytes_max;
-    const struct esk_kafka_init_producer_id_response *identity; /* NULL without idempotence. */
+    const struct esk_kafka_init_producer_id_response *identity; /* nullptr without idempotence. */
     struct esk_partitions partitions;
     struct target *targets;
     uint32_t turn; /* Chooses the partition of the records without a key. */
@@ -37,7 +37,7 @@ struct producer {
 
 static const char *reader_property(const char *name, const char *otherwise) {
     const char *value = esk_property_value(ESK_OF_FORMAT, name, otherwise);
-    if (value != NULL && *value == '\0' && otherwise != NULL) {
+    if (value != nullptr && *value == '\0' && otherwise != nullptr) {
         esk_tool_fail("%s must not be empty", name);
     }
     return value;
@@ -65,12 +65,12 @@ static struct producer configure(void) {
     return (struct producer){
         .topic = esk_flag_required("topic"),
         .key_separator =
-            esk_property_is_true(ESK_OF_FORMAT, "parse.key", false) ? key_separator : NULL,
+            esk_property_is_true(ESK_OF_FORMAT, "parse.key", false) ? key_separator : nullptr,
         .headers_delimiter =
-            esk_property_is_true(ESK_OF_FORMAT, "parse.headers", false) ? delimiter : NULL,
+            esk_property_is_true(ESK_OF_FORMAT, "parse.headers", false) ? delimiter : nullptr,
         .headers_separator = reader_property("headers.separator", ","),
         .header_key_separator = reader_property("headers.key.separator", ":"),
-        .null_marker = reader_property("null.marker", NULL),
+        .null_marker = reader_property("null.marker", nullptr),
         .ignores_errors = esk_property_is_true(ESK_OF_FORMAT, "ignore.error", false),
         .is_sync = esk_flag_given("sync"),
         .codec = read_codec(),
@@ -98,7 +98,7 @@ static struct esk_status produce(const struct producer *producer,
 
 static void add_record(const struct producer *producer, struct esk_batch_builder *batch,
                        struct esk_slice key, struct esk_slice value, struct headers headers) {
-    if (batch->block == NULL) {
+    if (batch->block == nullptr) {
         esk_batch_builder_begin(batch, esk_tool_wall_ms(), ESK_BATCH_HEADER_BYTES + value.size);
     }
     if (esk_batch_builder_add(batch, key, value, headers.items, headers.count) != ESK_OK) {
@@ -131,7 +131,7 @@ static void send_halves(const struct producer *producer, int32_t index, struct e
 static void send_batch(const struct producer *producer, int32_t index) {
     struct target *target = &producer->targets[index];
     const int32_t count = target->batch.record_count;
-    if (producer->identity != NULL) {
+    if (producer->identity != nullptr) {
         target->batch.producer_id = producer->identity->producer_id;
         target->batch.producer_epoch = producer->identity->producer_epoch;
         target->batch.base_sequence = target->sequence;
@@ -170,7 +170,7 @@ static void send_batch(const struct producer *producer, int32_t index) {
 
 static void flush(struct producer *producer) {
     for (int32_t i = 0; i < producer->partitions.count; i++) {
-        if (producer->targets[i].batch.block != NULL) {
+        if (producer->targets[i].batch.block != nullptr) {
             send_batch(producer, i);
         }
     }
@@ -180,7 +180,7 @@ static void flush(struct producer *producer) {
 /* Takes the bytes before the separator from *rest. Returns null and takes nothing without one. */
 static struct esk_slice take_until(struct esk_slice *rest, const char *separator) {
     const uint8_t *at = memmem(rest->data, rest->size, separator, strlen(separator));
-    if (at == NULL) {
+    if (at == nullptr) {
         return (struct esk_slice){0};
     }
     const struct esk_slice before = esk_slice(rest->data, (size_t)(at - rest->data));
@@ -192,8 +192,8 @@ static struct esk_slice take_until(struct esk_slice *rest, const char *separator
 static struct esk_slice take_part(struct producer *producer, struct esk_slice *rest,
                                   const char *separator, const char *what) {
     const struct esk_slice part =
-        separator != NULL ? take_until(rest, separator) : (struct esk_slice){0};
-    if (separator != NULL && part.data == NULL && !producer->ignores_errors) {
+        separator != nullptr ? take_until(rest, separator) : (struct esk_slice){0};
+    if (separator != nullptr && part.data == nullptr && !producer->ignores_errors) {
         flush(producer);
         esk_tool_fail("No %s found on line number %" PRIu64, what, producer->line_number);
     }
@@ -201,7 +201,7 @@ static struct esk_slice take_part(struct producer *producer, struct esk_slice *r
 }
 
 static struct esk_slice or_null(const struct producer *producer, struct esk_slice bytes) {
-    return producer->null_marker != NULL &&
+    return producer->null_marker != nullptr &&
                    esk_slice_equal(bytes, esk_slice_text(producer->null_marker))
                ? (struct esk_slice){0}
                : bytes;
@@ -217,21 +217,22 @@ static void add_line(struct producer *producer, struct esk_slice line) {
     struct headers headers = {0};
     while (rest.size > 0) {
         struct esk_slice value = take_until(&rest, producer->headers_separator);
-        if (value.data == NULL) {
+        if (value.data == nullptr) {
             value = rest;
             rest.size = 0;
         }
         const struct esk_slice name =
             take_part(producer, &value, producer->header_key_separator, "header key separator");
-        ESK_ADD(headers, name.data != NULL
+        ESK_ADD(headers, name.data != nullptr
                              ? (struct esk_record_header){name, or_null(producer, value)}
                              : (struct esk_record_header){.name = value});
     }
     const int32_t count = producer->partitions.count;
     struct esk_batch_builder *batch =
         &producer
-             ->targets[key.data != NULL ? esk_partition_for_key(ESK_PARTITIONER_MURMUR2, key, count)
-                                        : (int32_t)(producer->turn % (uint32_t)count)]
+             ->targets[key.data != nullptr
+                           ? esk_partition_for_key(ESK_PARTITIONER_MURMUR2, key, count)
+                           : (int32_t)(producer->turn % (uint32_t)count)]
              .batch;
     add_record(producer, batch, key, or_null(producer, line), headers);
     if (producer->is_sync) {
@@ -241,7 +242,7 @@ static void add_line(struct producer *producer, struct esk_slice line) {
 
 /* As in Kafka, the topic is created only for a first record. */
 static void connect_once(struct producer *producer) {
-    if (producer->targets != NULL) {
+    if (producer->targets != nullptr) {
         return;
     }
     producer->partitions = esk_partitions_of_topic(producer->topic, true);
@@ -251,7 +252,7 @@ static void connect_once(struct producer *producer) {
     if (producer->acks < 0) {
         const struct esk_kafka_init_producer_id_request request = {.producer_id = -1,
                                                                    .producer_epoch = -1};
-        producer->identity = ESK_ASK(NULL, init_producer_id, &request, NULL);
+        producer->identity = ESK_ASK(nullptr, init_producer_id, &request, nullptr);
     }
 }
 
@@ -261,11 +262,12 @@ static void send_lines(struct producer *producer, struct esk_buffer *input) {
     struct esk_arena round = {0}, *lasting = esk_tool_arena;
     struct esk_slice rest = esk_buffer_slice(input), line;
     esk_tool_arena = &round;
-    while ((line = take_until(&rest, "\n")).data != NULL && line.size <= producer->line_bytes_max) {
+    while ((line = take_until(&rest, "\n")).data != nullptr &&
+           line.size <= producer->line_bytes_max) {
         add_line(producer, line);
     }
     flush(producer);
-    if (line.data != NULL || rest.size > producer->line_bytes_max) {
+    if (line.data != nullptr || rest.size > producer->line_bytes_max) {
         esk_tool_fail("line %" PRIu64
                       " has more than %zu bytes; raise the property max.request.size",
                       producer->line_number + 1, producer->line_bytes_max);

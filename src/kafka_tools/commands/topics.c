@@ -22,11 +22,11 @@ static int compare_partitions(const void *one, const void *other) {
     return (a > b) - (a < b);
 }
 
-/* Returns the topics that match the pattern, which may be NULL, in the order of their names. */
+/* Returns the topics that match the pattern, which may be nullptr, in the order of their names. */
 static struct topics find_topics(const char *pattern, bool must_exist) {
     const bool has_internal = !esk_flag_given("exclude-internal");
     struct esk_regex *regex = esk_tool_pattern(pattern);
-    const __auto_type metadata = esk_client_metadata(NULL, false);
+    const __auto_type metadata = esk_client_metadata(nullptr, false);
     struct topics found = {0};
     ESK_EACH(topic, metadata->topics) {
         if ((has_internal || !topic->is_internal) && esk_regex_matches(regex, topic->name)) {
@@ -34,7 +34,7 @@ static struct topics find_topics(const char *pattern, bool must_exist) {
         }
     }
     esk_regex_destroy(regex);
-    if (found.count == 0 && pattern != NULL && must_exist) {
+    if (found.count == 0 && pattern != nullptr && must_exist) {
         esk_tool_fail("Topic '%s' does not exist as expected", pattern);
     }
     ESK_SORT(found, compare_topics);
@@ -65,12 +65,12 @@ static void create(void) {
         ESK_ADD(ESK_LAST(request.topics)->configs,
                 {.name = esk_slice_text(pair.name), .value = esk_slice_text(pair.value)});
     }
-    if (strpbrk(name, "._") != NULL) { /* Scripts may count the lines. */
+    if (strpbrk(name, "._") != nullptr) { /* Scripts may count the lines. */
         printf("WARNING: In Kafka, the metrics of topics collide if their names differ only in '.' "
                "and '_'.\n");
     }
     struct esk_status status;
-    (void)ESK_ASK(NULL, create_topics, &request, &status);
+    (void)ESK_ASK(nullptr, create_topics, &request, &status);
     if (status.code != ESK_KAFKA_ERR_TOPIC_ALREADY_EXISTS) {
         esk_client_check(&status);
         printf("Created topic %s.\n", name);
@@ -94,7 +94,7 @@ static void alter(void) {
         ESK_ADD(request.topics, {.name = topic->name, .count = count, .assignments.count = -1});
     }
     if (topics.count > 0) {
-        (void)ESK_ASK(NULL, create_partitions, &request, NULL);
+        (void)ESK_ASK(nullptr, create_partitions, &request, nullptr);
     }
 }
 
@@ -107,7 +107,7 @@ static void delete_topics(void) {
         ESK_ADD(request.topic_names, topic->name);
     }
     if (topics.count > 0) {
-        (void)ESK_ASK(NULL, delete_topics, &request, NULL);
+        (void)ESK_ASK(nullptr, delete_topics, &request, nullptr);
     }
 }
 
@@ -117,11 +117,11 @@ struct filters {
 
 static void describe_topic(const described_topic *topic, const struct filters *only) {
     const char *name = esk_tool_text(topic->name), *overrides = "";
-    const struct esk_topic_configs configs = esk_topic_configs(name, NULL);
+    const struct esk_topic_configs configs = esk_topic_configs(name, nullptr);
     int64_t min_isr = 1;
     ESK_EACH(config, configs) {
         const char *key = esk_tool_text(config->name), *value = esk_tool_text(config->value);
-        min_isr = strcmp(key, "min.insync.replicas") == 0 ? strtoll(value, NULL, 10) : min_isr;
+        min_isr = strcmp(key, "min.insync.replicas") == 0 ? strtoll(value, nullptr, 10) : min_isr;
         if (config->config_source != ESK_SOURCE_DEFAULT) {
             overrides =
                 esk_tool_format("%s%s%s=%s", overrides, *overrides != '\0' ? "," : "", key, value);

@@ -19,7 +19,7 @@ struct eski_cleaning *eski_cleaning_create(void) {
 }
 
 void eski_cleaning_destroy(struct eski_cleaning *cleaning, struct esk_platform *platform) {
-    if (cleaning->compactor != NULL) {
+    if (cleaning->compactor != nullptr) {
         esk_worker_destroy(platform, cleaning->compactor);
     }
     free(cleaning->erasures);
@@ -34,7 +34,7 @@ static void on_checkpoint(struct esk_partition *partition) {
     eski_retention_on_checkpoint(partition);
     eski_compaction_on_checkpoint(partition);
     const struct eski_cleaning *cleaning = partition->shard->cleaning;
-    if (cleaning->tier_scheduler != NULL) {
+    if (cleaning->tier_scheduler != nullptr) {
         cleaning->notify_tier_scheduler(cleaning->tier_scheduler, partition);
     }
 }

@@ -20,8 +20,8 @@ struct eski_cleaning {
     struct eski_passes compaction;
     /* The compaction thread, created by the first pass that has work. */
     struct esk_executor *compactor;
-    struct eski_erasures *erasures; /* One allocation of erasure.c, or NULL before the first. */
-    /* The shard's tier scheduler, or NULL without tiered storage. notify_tier_scheduler reports
+    struct eski_erasures *erasures; /* One allocation of erasure.c, or nullptr before the first. */
+    /* The shard's tier scheduler, or nullptr without tiered storage. notify_tier_scheduler reports
      * each checkpoint to it. */
     struct esk_tier_scheduler *tier_scheduler;
     void (*notify_tier_scheduler)(struct esk_tier_scheduler *tier_scheduler,

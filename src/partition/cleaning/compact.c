@@ -29,12 +29,12 @@ static struct eski_compaction *running(const struct esk_log_shard *shard) {
 
 void eski_compact_partition_done(struct eski_compaction *compaction) {
     struct esk_partition *partition = compaction->partition;
-    if (partition->replica != NULL && !eski_is_removed(partition) &&
+    if (partition->replica != nullptr && !eski_is_removed(partition) &&
         (eski_compact_is_turn_to_report(partition) || compaction->pass.everything)) {
         partition->replica->has_cleaned_news = true;
         eski_partition_mark_ready(partition);
     }
-    compaction->partition = NULL;
+    compaction->partition = nullptr;
     compaction->waiting = false;
     eski_file_lock_release(partition, ESKI_USE_COMPACTION);
     partition->shard->repairer->compaction_ended(partition->shard);
@@ -53,7 +53,7 @@ static void begin_work(struct eski_compaction *compaction) {
         esk_counter_set(skipped, 0);
     }
     compaction->partition->cleaned.has_failed = false;
-    if (compaction->partition->cleaned.history == NULL) {
+    if (compaction->partition->cleaned.history == nullptr) {
         compaction->partition->cleaned.history =
             esk_alloc_zeroed(1, sizeof(struct esk_cleaned_history));
     }
@@ -100,7 +100,7 @@ static void wait_over(struct eski_compaction *compaction) {
 void eski_compaction_on_checkpoint(struct esk_partition *partition) {
     struct eski_compaction *compaction = running(partition->shard);
     eski_compaction_count_backlog(partition);
-    if (compaction == NULL || !compaction->waiting || compaction->partition != partition) {
+    if (compaction == nullptr || !compaction->waiting || compaction->partition != partition) {
         return;
     }
     if (needs_checkpoint(partition) && !eski_is_removed(partition) &&
@@ -147,7 +147,7 @@ static void watch(struct esk_timer *timer) {
 
 void eski_compaction_stop(struct esk_log_shard *shard) {
     struct eski_compaction *compaction = running(shard);
-    if (compaction != NULL) {
+    if (compaction != nullptr) {
         atomic_store_explicit(&compaction->progress.stop, true, memory_order_relaxed);
         esk_timer_start(shard->loop, &compaction->pass.timer, esk_loop_now_ns(shard->loop));
     }
@@ -186,14 +186,14 @@ static bool must_roll_for_space(const struct esk_partition *partition) {
 static bool visit(struct eski_pass *pass, struct esk_partition *partition) {
     eski_summaries_update(partition); /* For an idle partition of an earlier release. */
     eski_compaction_count_backlog(partition);
-    if (partition->machine != NULL || !eski_is_serving(partition) ||
+    if (partition->machine != nullptr || !eski_is_serving(partition) ||
         !eski_file_lock_allows(partition, ESKI_USE_COMPACTION) ||
         (partition->settings.cleanup_policy & ESK_CLEANUP_COMPACT) == 0 ||
         waits_for_senders(partition)) {
         return true;
     }
     if (eski_open_segment_is_due(partition) || must_roll_for_space(partition)) {
-        eski_submit_roll(partition, NULL);
+        eski_submit_roll(partition, nullptr);
     }
     if (needs_checkpoint(partition)) {
         /* This pass may wait for the checkpoint; otherwise the next pass uses it. */

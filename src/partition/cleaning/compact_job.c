@@ -38,7 +38,7 @@ static void remove_files(struct eski_compaction *compaction) {
 
 /* Borrows as much of what the map needs beyond the shard's own memory as no other shard has. */
 static uint64_t borrow_memory(const struct esk_log_shard_options *options, uint64_t needed_bytes) {
-    if (options->spare_key_map_bytes == NULL || needed_bytes <= options->key_map_bytes) {
+    if (options->spare_key_map_bytes == nullptr || needed_bytes <= options->key_map_bytes) {
         return 0;
     }
     uint64_t wanted = needed_bytes - options->key_map_bytes;
@@ -130,7 +130,7 @@ static void work(struct eski_job *job) {
 }
 
 struct esk_executor *eski_compactor_of(struct esk_log_shard *shard) {
-    if (shard->cleaning->compactor == NULL) {
+    if (shard->cleaning->compactor == nullptr) {
         shard->cleaning->compactor = esk_worker_create(shard->platform, "cleaner", 1);
     }
     return shard->cleaning->compactor;

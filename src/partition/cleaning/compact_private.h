@@ -27,9 +27,10 @@ struct eski_compaction {
     struct esk_compaction_progress progress;
 
     /* The state for the current partition. */
-    struct esk_partition *partition; /* The pass holds a reference; NULL between two partitions. */
-    bool waiting;                    /* The pass waits for the partition's next checkpoint. */
-    uint64_t deadline_ns;            /* When the wait for that checkpoint times out. */
+    struct esk_partition
+        *partition;       /* The pass holds a reference; nullptr between two partitions. */
+    bool waiting;         /* The pass waits for the partition's next checkpoint. */
+    uint64_t deadline_ns; /* When the wait for that checkpoint times out. */
     struct esk_compaction_input *inputs;
     size_t input_count;
     /* The index in `inputs` of the first segment being rewritten, and the number of adjacent
@@ -66,7 +67,8 @@ struct eski_compaction {
     uint64_t seed;
     uint64_t cleaned_offset; /* The cleaned offset that the job loaded, or that it is to store. */
     bool store_cleaned;
-    const struct esk_cleaned_history *stored_history; /* What it stores with the offset, or NULL. */
+    const struct esk_cleaned_history
+        *stored_history; /* What it stores with the offset, or nullptr. */
     struct esk_compaction_result result;
     struct eski_compact_file *files; /* The files that the next job deletes first. */
     size_t file_count, file_capacity;

@@ -46,7 +46,7 @@ static void finish_round(struct eski_compaction *compaction, bool complete) {
 static void finish_partition(struct eski_compaction *compaction) {
     struct eski_cleaned_state *cleaned = &compaction->partition->cleaned;
     compaction->stored_history = cleaned->history;
-    if (!cleaned->is_history_unsaved || compaction->stored_history == NULL) {
+    if (!cleaned->is_history_unsaved || compaction->stored_history == nullptr) {
         eski_compact_partition_done(compaction);
         return;
     }
@@ -59,7 +59,7 @@ static void finish_partition(struct eski_compaction *compaction) {
 /* Returns whether records that compaction removed here exist nowhere else. Replicas must first
  * agree on that (replication/cleaned_offsets.c), and remote objects keep their records. */
 static bool is_only_copy(const struct esk_partition *partition) {
-    return partition->replica == NULL && partition->producers.manifest == NULL;
+    return partition->replica == nullptr && partition->producers.manifest == nullptr;
 }
 
 static void round_finished(struct eski_compaction *compaction) {
@@ -348,7 +348,7 @@ struct eski_segment *eski_segments_adopt(struct esk_partition *partition, size_t
     segment->largest_unknown = false;
     eski_segment_take_index(partition->shard, segment, &result->index);
     eski_segment_keep_file(partition->shard, segment, result->file);
-    result->file = NULL;
+    result->file = nullptr;
     return segment;
 }
 

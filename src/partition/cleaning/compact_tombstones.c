@@ -11,7 +11,7 @@
 
 /* Returns the offset up to which the other replicas are compacted. */
 static uint64_t others_cleaned_offset(const struct esk_partition *partition) {
-    bool waits_for_replicas = partition->replica != NULL && !ESK_MUTATED(TOMBSTONE_GOES_EARLY);
+    bool waits_for_replicas = partition->replica != nullptr && !ESK_MUTATED(TOMBSTONE_GOES_EARLY);
     return waits_for_replicas ? partition->replica->all_cleaned_offset : UINT64_MAX;
 }
 

@@ -84,7 +84,7 @@ static uint64_t compaction_end(const struct esk_partition *partition, uint64_t o
 }
 
 static bool has_reached(const struct esk_partition *partition, uint64_t offset) {
-    return partition != NULL && eski_is_serving(partition) && partition->next_offset >= offset;
+    return partition != nullptr && eski_is_serving(partition) && partition->next_offset >= offset;
 }
 
 static bool is_compacted(const struct esk_partition *partition, uint64_t end) {
@@ -108,7 +108,7 @@ static enum esk_erasure_reason request_compaction(struct esk_partition *partitio
     if (!last->sealed) {
         if (eski_partition_takes_entries(partition) &&
             partition->submit.segment_offset <= last->base_offset) {
-            eski_submit_roll(partition, NULL);
+            eski_submit_roll(partition, nullptr);
         }
         return ESK_ERASURE_NOT_SEALED;
     }
@@ -145,7 +145,7 @@ static void end_backoff_for_new_run(const struct call *call) {
     erasures->recent_runs[erasures->run_count++ % ERASURES_MAX] = call->scope->run;
     for (uint32_t i = 0; i < call->scope->groups.count; i++) {
         struct esk_partition *partition = find_replica(call, i);
-        if (partition != NULL) {
+        if (partition != nullptr) {
             partition->cleaned.has_failed = false;
             partition->cleaned.failed_passes = 0;
         }
@@ -159,7 +159,7 @@ static bool compact_replicas(const struct call *call) {
     for (uint32_t i = 0; i < call->scope->groups.count; i++) {
         struct esk_partition *partition = find_replica(call, i);
         const uint64_t offset = call->scope->offsets[i];
-        if (partition == NULL && call->places[i] != ESK_ERASURE_HERE) {
+        if (partition == nullptr && call->places[i] != ESK_ERASURE_HERE) {
             continue;
         }
         if (!has_reached(partition, offset) ||
@@ -190,8 +190,8 @@ static uint64_t hash_of(const struct call *call) {
     for (uint32_t i = 0; i < call->scope->groups.count; i++) {
         const struct esk_partition *partition = find_replica(call, i);
         uint64_t parts[] = {hash, call->scope->groups.first, call->scope->offsets[i], 0, 0, 0};
-        if (partition != NULL) {
-            parts[3] = partition->replica != NULL ? partition->replica->id : 1;
+        if (partition != nullptr) {
+            parts[3] = partition->replica != nullptr ? partition->replica->id : 1;
             parts[4] = partition->recovered.install_index;
             parts[5] = partition->cleaned.start_reached;
         }
@@ -200,20 +200,20 @@ static uint64_t hash_of(const struct call *call) {
     return hash | 1; /* An unused erasure has 0. */
 }
 
-/* Finds or begins the erasure. Returns NULL if all are in use. */
+/* Finds or begins the erasure. Returns nullptr if all are in use. */
 static struct erasure *obtain_erasure(const struct call *call) {
-    struct erasure *all = call->shard->cleaning->erasures->all, *oldest = NULL;
+    struct erasure *all = call->shard->cleaning->erasures->all, *oldest = nullptr;
     const uint64_t hash = hash_of(call), now_ns = esk_loop_now_ns(call->shard->loop);
     for (struct erasure *each = all; each < all + ERASURES_MAX; each++) {
         if (each->hash == hash) {
             each->advanced_ns = now_ns;
             return each;
         }
-        if (!each->is_searching && (oldest == NULL || each->advanced_ns < oldest->advanced_ns)) {
+        if (!each->is_searching && (oldest == nullptr || each->advanced_ns < oldest->advanced_ns)) {
             oldest = each;
         }
     }
-    if (oldest != NULL) {
+    if (oldest != nullptr) {
         *oldest = (struct erasure){
             .hash = hash, .begun_ns = now_ns, .advanced_ns = now_ns, .reason = ESK_ERASURE_FILES};
         oldest->last_journal_file = esk_journal_erase(call->shard->journal, &call->scope->groups);
@@ -265,7 +265,8 @@ static void files_searched(struct eski_job *job) {
     erasure->is_searching = false;
     erasure->is_complete = search->found == ESK_REMAINING_NONE;
     erasure->reason = reasons[search->found];
-    snprintf(erasure->path, sizeof(erasure->path), "%s", search->path != NULL ? search->path : "");
+    snprintf(erasure->path, sizeof(erasure->path), "%s",
+             search->path != nullptr ? search->path : "");
     for (size_t i = 0; i < search->count; i++) {
         free(search->partitions[i].segments);
     }
@@ -285,7 +286,7 @@ static void start_search(const struct call *call, struct erasure *erasure) {
         struct esk_erased_partition *erased = &search->partitions[search->count++];
         erased->group_id = esk_partition_group(groups, i);
         erased->end_offset = call->scope->offsets[i];
-        if (partition == NULL) {
+        if (partition == nullptr) {
             continue;
         }
         erased->segment_count = partition->segment_count;
@@ -308,7 +309,7 @@ static void trim_reused_files(struct esk_log_shard *shard) {
     const uint64_t *group_ids = (const void *)ids.data;
     for (size_t i = 0; i < ids.size / sizeof(*group_ids); i++) {
         struct esk_partition *partition = esk_log_shard_find(shard, group_ids[i]);
-        if (partition != NULL && eski_is_serving(partition)) {
+        if (partition != nullptr && eski_is_serving(partition)) {
             eski_segment_writer_request_checkpoint(partition);
         }
     }
@@ -319,7 +320,7 @@ static void trim_reused_files(struct esk_log_shard *shard) {
 static void report_objects(const struct call *call) {
     for (uint32_t i = 0; i < call->scope->groups.count; i++) {
         const struct esk_partition *partition = find_replica(call, i);
-        if (partition != NULL && partition->producers.manifest != NULL) {
+        if (partition != nullptr && partition->producers.manifest != nullptr) {
             add_partition_wait(call, ESK_ERASURE_TIERED, i);
         }
     }
@@ -333,7 +334,7 @@ void esk_log_shard_erase(struct esk_log_shard *shard, const struct esk_erasure_s
         add_wait(&call, ESK_ERASURE_NODE_STOPPING, "");
         return;
     }
-    if (shard->cleaning->erasures == NULL) {
+    if (shard->cleaning->erasures == nullptr) {
         shard->cleaning->erasures = esk_alloc_zeroed(1, sizeof(struct eski_erasures));
     }
     end_backoff_for_new_run(&call);
@@ -342,7 +343,7 @@ void esk_log_shard_erase(struct esk_log_shard *shard, const struct esk_erasure_s
     }
     trim_reused_files(shard);
     struct erasure *erasure = obtain_erasure(&call);
-    if (erasure == NULL) {
+    if (erasure == nullptr) {
         add_wait(&call, ESK_ERASURE_FILES, "");
     } else if (erasure->is_complete) {
         report_objects(&call);

@@ -63,7 +63,7 @@ static enum esk_err remove_if_obsolete(const struct retry *retry,
     const struct esk_storage *storage = retry->job.shard->options.storage;
     const struct esk_segment_file *current =
         bsearch(file, retry->segments, retry->segment_count, sizeof(*file), compare_base_offsets);
-    if (current == NULL) {
+    if (current == nullptr) {
         return esk_segment_remove(storage, retry->group_id, file->base_offset, file->revision,
                                   error);
     }
@@ -76,9 +76,10 @@ static enum esk_err remove_if_obsolete(const struct retry *retry,
 static void remove_segments(struct eski_job *job) {
     struct retry *retry = ESK_CONTAINER(job, struct retry, job);
     struct esk_log_shard *shard = job->shard;
-    struct esk_segment_file *files = NULL;
+    struct esk_segment_file *files = nullptr;
     size_t count = 0;
-    if (esk_segment_list(shard->options.storage, retry->group_id, &files, &count, NULL) != ESK_OK) {
+    if (esk_segment_list(shard->options.storage, retry->group_id, &files, &count, nullptr) !=
+        ESK_OK) {
         esk_leftovers_add_group(leftovers_of(shard), retry->group_id);
     }
     for (size_t i = 0;

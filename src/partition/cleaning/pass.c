@@ -15,7 +15,7 @@ static void walk(struct eski_job *job) {
     size_t end = pass->next + PARTITIONS_PER_ITERATION;
     while (pass->next < pass->count && pass->next < end && !eski_cleaning_is_stopping(shard)) {
         struct esk_partition *partition = esk_log_shard_find(shard, pass->group_ids[pass->next++]);
-        if (partition != NULL && !pass->passes->kind->visit(pass, partition)) {
+        if (partition != nullptr && !pass->passes->kind->visit(pass, partition)) {
             return;
         }
     }
@@ -51,7 +51,7 @@ static void start_pass(struct eski_passes *passes, struct esk_log_shard *shard) 
                             &partition)) {
         pass->count++;
     }
-    while ((link = esk_list_first(&passes->waiting)) != NULL) {
+    while ((link = esk_list_first(&passes->waiting)) != nullptr) {
         pass->everything |= passes->kind->wants_everything(link);
         esk_list_remove(link);
         esk_list_append(&passes->served, link);
@@ -65,7 +65,7 @@ void eski_pass_request(struct eski_passes *passes, struct esk_log_shard *shard,
                        struct esk_link *asked) {
     eski_assert_in_loop(shard);
     esk_list_append(&passes->waiting, asked);
-    if (passes->running == NULL) {
+    if (passes->running == nullptr) {
         start_pass(passes, shard);
     }
 }
@@ -77,17 +77,17 @@ void eski_pass_finish(struct eski_pass *pass) {
     struct esk_link served;
     struct esk_link *link;
     esk_list_init(&served);
-    while ((link = esk_list_first(&passes->served)) != NULL) {
+    while ((link = esk_list_first(&passes->served)) != nullptr) {
         esk_list_remove(link);
         esk_list_append(&served, link);
     }
-    passes->running = NULL;
+    passes->running = nullptr;
     esk_timer_stop(shard->loop, &pass->timer);
-    while ((link = esk_list_first(&served)) != NULL) {
+    while ((link = esk_list_first(&served)) != nullptr) {
         esk_list_remove(link);
         passes->kind->answer(pass, link);
     }
-    if (!esk_list_empty(&passes->waiting) && passes->running == NULL) {
+    if (!esk_list_empty(&passes->waiting) && passes->running == nullptr) {
         start_pass(passes, shard);
     }
     eski_pass_leave_gate(pass);

@@ -194,7 +194,7 @@ void eski_log_start_applied(struct esk_partition *partition) {
     struct esk_log_shard *shard = partition->shard;
     size_t count = droppable(partition);
     count -= held_for_senders(partition, count);
-    if (count == 0 || shard->journal == NULL ||
+    if (count == 0 || shard->journal == nullptr ||
         !eski_file_lock_allows(partition, ESKI_USE_RETENTION)) {
         /* Recovery deletes leftover files itself, and a repair calls this function again when it
          * ends. */
@@ -219,7 +219,7 @@ void eski_log_start_applied(struct esk_partition *partition) {
     eski_claims_update(partition);
     esk_counter_add(&shard->metrics.cleanup_bytes, bytes);
     struct eski_retention *retention = running(shard);
-    if (retention != NULL) {
+    if (retention != nullptr) {
         deletion->counted = true;
         retention->waiting++;
         retention->segments_deleted += count;
@@ -236,7 +236,7 @@ static bool is_old(const struct esk_partition *partition, const struct eski_segm
 
 static bool may_be_held(const struct esk_partition *partition) {
     return !esk_retention_is_chosen(&partition->settings) &&
-           partition->shard->options.find_holds != NULL;
+           partition->shard->options.find_holds != nullptr;
 }
 
 /* Returns the offset from which on no record may be deleted for its age. */
@@ -244,7 +244,7 @@ static uint64_t held_offset(const struct eski_retention *retention,
                             const struct esk_partition *partition) {
     const struct esk_retention_hold *hold =
         esk_u64_map_get(&retention->answers, partition->group_id);
-    return !may_be_held(partition) ? ESK_NOT_HELD : hold != NULL ? hold->offset : 0;
+    return !may_be_held(partition) ? ESK_NOT_HELD : hold != nullptr ? hold->offset : 0;
 }
 
 uint64_t esk_partition_held_bytes(const struct esk_partition *partition, uint64_t offset) {
@@ -346,7 +346,7 @@ bool eski_open_segment_is_due(const struct esk_partition *partition) {
     bool is_overdue = (settings->cleanup_policy & ESK_CLEANUP_COMPACT) != 0 &&
                       open_ms > settings->max_compaction_lag_ms;
     const struct esk_tier *tier = partition->shard->reads.tier;
-    bool uploads = tier != NULL && settings->tiered && !ESK_MUTATED(TIER_NEVER_SEALED);
+    bool uploads = tier != nullptr && settings->tiered && !ESK_MUTATED(TIER_NEVER_SEALED);
     int64_t usual_ms = uploads ? (int64_t)tier->options.seal_ms : OPEN_MS_MAX;
     return is_overdue || (has_expired && settings->seal_expired) ||
            open_ms > (is_set || has_expired ? settings->segment_ms : usual_ms);
@@ -354,7 +354,7 @@ bool eski_open_segment_is_due(const struct esk_partition *partition) {
 
 /* Returns whether this node applies retention to the partition. */
 static bool is_retained_here(const struct esk_partition *partition) {
-    return partition->machine == NULL &&
+    return partition->machine == nullptr &&
            (partition->settings.cleanup_policy & ESK_CLEANUP_DELETE) != 0 &&
            eski_partition_takes_entries(partition);
 }
@@ -369,7 +369,8 @@ static bool would_drop_open_segment(const struct esk_partition *partition, int64
 }
 
 static void check_partition(struct eski_retention *retention, struct esk_partition *partition) {
-    if (partition->machine != NULL || !(partition->settings.cleanup_policy & ESK_CLEANUP_DELETE)) {
+    if (partition->machine != nullptr ||
+        !(partition->settings.cleanup_policy & ESK_CLEANUP_DELETE)) {
         return;
     }
     if (!eski_partition_takes_entries(partition) && !esk_partition_is_blocked_leader(partition)) {
@@ -424,7 +425,7 @@ static void wait_over(struct esk_timer *timer) {
     struct eski_retention *retention = ESK_CONTAINER(timer, struct eski_retention, pass.timer);
     struct esk_link *link;
     retention->is_late = true;
-    while ((link = esk_list_first(&retention->waits)) != NULL) {
+    while ((link = esk_list_first(&retention->waits)) != nullptr) {
         esk_list_remove(link);
         end_wait(retention);
     }
@@ -433,7 +434,7 @@ static void wait_over(struct esk_timer *timer) {
 
 void eski_retention_stop(struct esk_log_shard *shard) {
     struct eski_retention *retention = running(shard);
-    if (retention != NULL) {
+    if (retention != nullptr) {
         esk_timer_start(shard->loop, &retention->pass.timer, esk_loop_now_ns(shard->loop));
     }
 }
@@ -485,7 +486,7 @@ static void save_timeline(struct esk_partition *partition) {
 
 /* Returns whether this leader would delete records for their age, if no queue held them. */
 static bool needs_hold(const struct esk_partition *partition) {
-    if (!may_be_held(partition) || partition->machine != NULL ||
+    if (!may_be_held(partition) || partition->machine != nullptr ||
         !(partition->settings.cleanup_policy & ESK_CLEANUP_DELETE) ||
         esk_partition_is_mirrored(partition) ||
         (!eski_partition_takes_entries(partition) && !esk_partition_is_blocked_leader(partition))) {
@@ -518,7 +519,7 @@ static void holds_found(struct esk_hold_query *query) {
     struct esk_log_shard *shard = retention->pass.shard;
     for (size_t i = 0; i < query->count && !eski_cleaning_is_stopping(shard); i++) {
         struct esk_partition *partition = esk_log_shard_find(shard, query->holds[i].group_id);
-        if (partition != NULL) {
+        if (partition != nullptr) {
             esk_u64_map_put(&retention->answers, partition->group_id, &query->holds[i]);
             check_partition(retention, partition);
         }
@@ -530,7 +531,7 @@ static void holds_found(struct esk_hold_query *query) {
 static void walked(struct eski_pass *pass) {
     struct eski_retention *retention = (struct eski_retention *)pass;
     const struct esk_log_shard_options *options = &pass->shard->options;
-    if (options->find_holds != NULL && !eski_cleaning_is_stopping(pass->shard)) {
+    if (options->find_holds != nullptr && !eski_cleaning_is_stopping(pass->shard)) {
         retention->query = (struct esk_hold_query){
             (void *)retention->holds.data,
             retention->holds.size / sizeof(struct esk_retention_hold), holds_found};

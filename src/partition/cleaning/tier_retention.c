@@ -35,8 +35,8 @@ static bool is_expired(const struct esk_partition *partition, const struct esk_m
 
 bool eski_remote_expire(const struct esk_partition *partition, uint64_t held, uint64_t *start) {
     const struct esk_manifest *manifest = eski_manifest_of(partition);
-    if (manifest == NULL || (manifest->is_borrowed && !ESK_MUTATED(TIER_BORROWED_EXPIRES))) {
-        return manifest == NULL;
+    if (manifest == nullptr || (manifest->is_borrowed && !ESK_MUTATED(TIER_BORROWED_EXPIRES))) {
+        return manifest == nullptr;
     }
     if (!partition->settings.tiered && partition->settings.remote_log_delete_on_disable) {
         *start = eski_files_start(partition);
@@ -46,21 +46,21 @@ bool eski_remote_expire(const struct esk_partition *partition, uint64_t held, ui
     bytes +=
         local_bytes_from(partition, ESK_MUTATED(TIER_COUNTED_TWICE) ? 0 : manifest->end_offset);
     const struct esk_manifest_item *item;
-    while ((item = esk_manifest_item_at(manifest, *start)) != NULL &&
+    while ((item = esk_manifest_item_at(manifest, *start)) != nullptr &&
            is_expired(partition, item, bytes -= item->batch_bytes, held)) {
         ESK_REACHED(TIER_EXPIRED);
         *start = item->end_offset;
     }
     /* The log start stays before any gap that a restore left. A later one would reset the consumers
      * that have read up to the gap. */
-    return item == NULL;
+    return item == nullptr;
 }
 
 uint64_t eski_remote_expired_bytes(const struct esk_partition *partition, uint64_t *offset) {
     const struct esk_manifest *manifest = eski_manifest_of(partition);
     const struct esk_manifest_item *item;
     uint64_t bytes = 0;
-    while (manifest != NULL && (item = esk_manifest_item_at(manifest, *offset)) != NULL &&
+    while (manifest != nullptr && (item = esk_manifest_item_at(manifest, *offset)) != nullptr &&
            is_old(partition, item)) {
         bytes += item->batch_bytes;
         *offset = item->end_offset;
@@ -85,7 +85,8 @@ static bool may_rely_on_store(const struct esk_partition *partition) {
 uint64_t eski_local_retention_offset(const struct esk_partition *partition) {
     const struct esk_topic_config *settings = &partition->settings;
     const struct esk_manifest *manifest = eski_manifest_of(partition);
-    if (manifest == NULL || partition->shard->reads.tier == NULL || !may_rely_on_store(partition) ||
+    if (manifest == nullptr || partition->shard->reads.tier == nullptr ||
+        !may_rely_on_store(partition) ||
         (!settings->tiered && settings->remote_log_delete_on_disable)) {
         return 0;
     }

@@ -22,19 +22,19 @@ struct save {
 
 static bool may_change_file(const struct esk_partition *partition) {
     const struct esk_log_shard *shard = partition->shard;
-    return partition->machine == NULL && shard->started && !shard->closing && !shard->failed &&
+    return partition->machine == nullptr && shard->started && !shard->closing && !shard->failed &&
            !eski_is_removed(partition) && !(partition->file_lock.held & ESKI_USE_INSTALLATION);
 }
 
-/* Returns the checkpoint's segment if its index may be saved now, or else NULL. A worker reads the
- * index of a segment that it seals. */
+/* Returns the checkpoint's segment if its index may be saved now, or else nullptr. A worker reads
+ * the index of a segment that it seals. */
 static struct eski_segment *savable_segment(const struct esk_partition *partition) {
     if (!may_change_file(partition)) {
-        return NULL;
+        return nullptr;
     }
     struct eski_segment *segment = eski_segment_at(partition, partition->checkpoint.segment_offset);
     bool is_being_sealed = segment->sealed && eski_file_lock_has(partition, ESKI_USE_ANY_FLUSH);
-    return segment->index_ready && !segment->stored && !is_being_sealed ? segment : NULL;
+    return segment->index_ready && !segment->stored && !is_being_sealed ? segment : nullptr;
 }
 
 static void write_block(struct eski_job *job) {
@@ -46,7 +46,7 @@ static void write_block(struct eski_job *job) {
 static void on_written(struct eski_job *job) {
     struct save *save = ESK_CONTAINER(job, struct save, job);
     struct eski_segment *segment = savable_segment(job->partition);
-    if (!save->is_written && segment != NULL && segment->base_offset == save->base_offset) {
+    if (!save->is_written && segment != nullptr && segment->base_offset == save->base_offset) {
         segment->index.saved.file_bytes = 0; /* The next block begins a new file. */
     }
     esk_buffer_fini(&save->bytes);
@@ -57,7 +57,7 @@ static void save_if_lacking(struct esk_partition *partition, uint64_t step_count
     struct esk_log_shard *shard = partition->shard;
     const struct esk_storage *storage = shard->options.storage;
     struct eski_segment *segment = savable_segment(partition);
-    if (segment == NULL || segment->indexed != segment->written) {
+    if (segment == nullptr || segment->indexed != segment->written) {
         return;
     }
     struct esk_index *index = &segment->index;
@@ -97,7 +97,7 @@ void eski_active_index_discard(struct esk_partition *partition) {
         return;
     }
     struct eski_segment *segment = savable_segment(partition);
-    if (segment != NULL) {
+    if (segment != nullptr) {
         segment->index.has_damage = true; /* This keeps it from being saved again. */
     }
     struct eski_job *job = esk_alloc(sizeof(*job));

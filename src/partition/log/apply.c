@@ -36,7 +36,7 @@ static void apply_batch(struct esk_partition *partition, struct eski_entry *entr
         eski_batch_mark_written(partition, segment, &batch, size);
     } else {
         esk_tail_append(&partition->tail, &batch);
-        entry->block = NULL;
+        entry->block = nullptr;
     }
     partition->next_offset = batch.end_offset;
     partition->records_in += batch.record_count;
@@ -88,7 +88,7 @@ static enum esk_err apply_idempotent(struct esk_partition *partition, struct esk
         apply_batch(partition, entry, trailer.used_ms);
     }
     /* A follower creates producer states without a submit, so the limit is enforced here. */
-    if (partition->replica != NULL) {
+    if (partition->replica != nullptr) {
         eski_producer_state_trim(partition->producers.index);
     }
     return err;
@@ -143,8 +143,8 @@ void eski_segment_roll(struct esk_partition *partition, uint64_t index) {
     struct eski_segment *segment = eski_segment_add(partition, partition->next_offset);
     segment->roll_index = index;
     /* During replay (no journal is open), the newest record's time stands in for the clock. */
-    segment->begun_ms =
-        partition->shard->journal == NULL ? partition->newest_ms : esk_partition_time_ms(partition);
+    segment->begun_ms = partition->shard->journal == nullptr ? partition->newest_ms
+                                                             : esk_partition_time_ms(partition);
     eski_claims_add_segment(partition);
     ESK_REACHED(SEGMENT_ROLL);
 }
@@ -172,7 +172,7 @@ static enum esk_err apply_roll(struct esk_partition *partition, const struct esk
 
 void eski_removed_records_report(struct esk_partition *partition, uint64_t first_offset) {
     const struct esk_log_shard_options *options = &partition->shard->options;
-    if (!eski_is_leading(partition) || options->records_removed == NULL) {
+    if (!eski_is_leading(partition) || options->records_removed == nullptr) {
         return;
     }
     eski_timeline_update(partition);
@@ -186,7 +186,7 @@ static enum esk_err apply_log_start(struct esk_partition *partition, const struc
                                     struct esk_error *error) {
     uint64_t offset;
     enum esk_err err = read_offset(entry, &offset, error);
-    if (err == ESK_OK && partition->replica != NULL) {
+    if (err == ESK_OK && partition->replica != nullptr) {
         partition->replica->committed_log_start =
             ESK_MAX(partition->replica->committed_log_start, offset);
     }
@@ -252,9 +252,9 @@ static bool fits(const struct esk_partition *partition, uint8_t kind) {
     case ESK_ENTRY_MIRRORED_BATCH:
     case ESK_ENTRY_KEYED_BATCH:
     case ESK_ENTRY_MIRRORED_STATE:
-        return partition->machine == NULL;
+        return partition->machine == nullptr;
     default:
-        return partition->machine != NULL && partition->machine->entry_kind == kind;
+        return partition->machine != nullptr && partition->machine->entry_kind == kind;
     }
 }
 
@@ -313,7 +313,7 @@ enum esk_err eski_apply(struct esk_partition *partition, struct eski_entry *entr
     ESK_ASSERT(entry->entry.index == partition->applied_index + 1);
     enum esk_err err = apply_kind(partition, entry, error);
     esk_block_release(entry->block);
-    entry->block = NULL;
+    entry->block = nullptr;
     partition->applied_index = entry->entry.index;
     partition->applied_term = entry->entry.term;
     if (err == ESK_OK) {

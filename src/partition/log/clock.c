@@ -74,7 +74,7 @@ void eski_clock_begin(struct esk_partition *partition, const struct esk_raft_gro
         begin_ms = mark->time_ms + passed_ms(mark, wall_ms, uptime_ms);
     }
     partition->downtime = (struct eski_downtime){0};
-    if (mark->time_ms > 0 && partition->shard->options.peers != NULL && uptime_ms < 0 &&
+    if (mark->time_ms > 0 && partition->shard->options.peers != nullptr && uptime_ms < 0 &&
         !ESK_MUTATED(DOWNTIME_BY_OWN_CLOCK)) {
         begin_ms = mark->time_ms + 1; /* This is later than every write before the mark. */
         partition->downtime.is_open = !mark->is_unconfirmed && mark->wall_ms >= PLAUSIBLE_MS;
@@ -92,15 +92,16 @@ int64_t esk_partition_time_ms(const struct esk_partition *partition) {
 struct esk_raft_group_clock eski_clock_mark(const struct esk_partition *partition,
                                             const struct esk_checkpoint *checkpoint) {
     const struct eski_segment *segment =
-        partition->machine == NULL ? eski_segment_at(partition, checkpoint->segment_offset) : NULL;
+        partition->machine == nullptr ? eski_segment_at(partition, checkpoint->segment_offset)
+                                      : nullptr;
     struct esk_raft_group_clock mark = {
         .time_ms = esk_partition_time_ms(partition),
         .wall_ms = esk_wall_ms(partition->shard->platform),
         .monotonic_ms = partition->downtime.is_open ? ESKI_MARK_REBOOTED_MS
                                                     : eski_clock_monotonic_mark(partition),
-        .segment_begun_ms = segment == NULL ? 0 : segment->begun_ms,
+        .segment_begun_ms = segment == nullptr ? 0 : segment->begun_ms,
     };
-    if (partition->shard->options.peers != NULL) {
+    if (partition->shard->options.peers != nullptr) {
         eski_downtime_set_wall_time(partition, &mark);
     }
     return mark;

@@ -56,8 +56,8 @@ void eski_clock_jump(struct esk_partition *partition, int64_t by_ms) {
             segment->written_timestamp_ms = segment->timestamp_ms += by_ms;
         }
     }
-    for (struct esk_link *link = partition->unapplied; link != NULL && link != &partition->pending;
-         link = link->next) {
+    for (struct esk_link *link = partition->unapplied;
+         link != nullptr && link != &partition->pending; link = link->next) {
         struct eski_pending_entry *pending = ESK_CONTAINER(link, struct eski_pending_entry, link);
         shift_if_recent(&pending->entry.timestamp_ms, since_ms, by_ms);
     }
@@ -83,7 +83,7 @@ void eski_downtime_give_up(struct esk_partition *partition) {
 
 void eski_clock_rewind(struct esk_partition *partition, int64_t time_ms) {
     const struct esk_topic_config *settings = &partition->settings;
-    if (time_ms <= 0 || partition->machine != NULL || esk_retention_is_chosen(settings) ||
+    if (time_ms <= 0 || partition->machine != nullptr || esk_retention_is_chosen(settings) ||
         settings->retention_ms < 0 || !(settings->cleanup_policy & ESK_CLEANUP_DELETE)) {
         return;
     }
@@ -132,11 +132,11 @@ void esk_log_shard_set_cluster_time(struct esk_log_shard *shard, struct esk_time
     eski_assert_in_loop(shard);
     shard->cluster_time = offsets;
     shard->knows_cluster_time = true;
-    if (shard->reads.tier != NULL) {
+    if (shard->reads.tier != nullptr) {
         esk_tier_set_cluster_time(shard->reads.tier, offsets.earliest_ms);
     }
     size_t position = 0;
-    for (void *partition; esk_u64_map_next(&shard->partitions, &position, NULL, &partition);) {
+    for (void *partition; esk_u64_map_next(&shard->partitions, &position, nullptr, &partition);) {
         eski_downtime_confirm(partition);
     }
 }
@@ -159,7 +159,7 @@ static void mark_durable(struct esk_journal_append *append) {
 
 void eski_downtime_store_mark(struct esk_partition *partition) {
     if (eski_file_lock_has(partition, ESKI_USE_CHECKPOINT) || eski_is_removed(partition) ||
-        (partition->replica != NULL && partition->replica->install != NULL)) {
+        (partition->replica != nullptr && partition->replica->install != nullptr)) {
         return; /* A newer checkpoint is being stored, and the old one must not overwrite it. */
     }
     struct mark_write *write = eski_state_write_alloc(partition->shard, sizeof *write);
@@ -176,7 +176,7 @@ void eski_downtime_store_mark(struct esk_partition *partition) {
 }
 
 void eski_downtime_prepare_write(struct esk_partition *partition) {
-    if (partition->shard->options.peers == NULL) {
+    if (partition->shard->options.peers == nullptr) {
         return;
     }
     bool was_open = partition->downtime.is_open;

@@ -33,7 +33,7 @@ void eski_gaps_find(const struct esk_partition *partition, struct esk_offset_gap
     }
     const struct esk_manifest *manifest = eski_manifest_of(partition);
     uint64_t at = partition->log_start, local_start = partition->segments[0]->base_offset;
-    for (size_t i = 0; manifest != NULL && i < manifest->items.count; i++) {
+    for (size_t i = 0; manifest != nullptr && i < manifest->items.count; i++) {
         const struct esk_manifest_item *item = &manifest->items.at[i];
         uint64_t first = item->name.base_offset;
         uint64_t end = ESK_MIN(item->end_offset, local_start);

@@ -26,10 +26,10 @@ static void finish_in_loop(struct esk_mail *mail) {
     struct eski_job *job = ESK_CONTAINER(mail, struct eski_job, mail);
     struct esk_log_shard *shard = job->shard;
     struct esk_partition *partition = job->partition;
-    if (job->done != NULL) {
+    if (job->done != nullptr) {
         job->done(job);
     }
-    if (partition != NULL) {
+    if (partition != nullptr) {
         eski_partition_release(partition);
     }
     eski_gate_leave(shard);
@@ -45,7 +45,7 @@ static void run_in_worker(struct esk_mail *mail) {
 static void post(struct eski_job *job, struct esk_executor *to,
                  void (*run)(struct esk_mail *mail)) {
     eski_gate_enter(job->shard);
-    if (job->partition != NULL) {
+    if (job->partition != nullptr) {
         eski_partition_retain(job->partition);
     }
     job->mail.run = run;

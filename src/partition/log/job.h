@@ -23,7 +23,7 @@ typedef void eski_job_step(struct eski_job *job);
 /* A job is embedded in the struct that has its arguments and results. */
 struct eski_job {
     struct esk_log_shard *shard;
-    struct esk_partition *partition; /* NULL if the job needs no partition to stay in memory. */
+    struct esk_partition *partition; /* nullptr if the job needs no partition to stay in memory. */
     /* The other members are internal. */
     struct esk_mail mail;
     eski_job_step *work, *done;
@@ -33,7 +33,7 @@ struct eski_job {
 struct eski_job eski_shard_job(struct esk_log_shard *shard);
 struct eski_job eski_partition_job(struct esk_partition *partition);
 
-/* Runs `work` on `worker`, and then `done`, unless it is NULL, in the shard's loop. `done` runs
+/* Runs `work` on `worker`, and then `done`, unless it is nullptr, in the shard's loop. `done` runs
  * even if the partition was removed or the shard has failed. It may free the job or start it again.
  */
 void eski_job_start(struct eski_job *job, struct esk_executor *worker, eski_job_step *work,

@@ -41,7 +41,7 @@ static inline void eski_assert_in_loop(const struct esk_log_shard *shard) {
 /* Returns whether the partition's files are being sent to another replica. Cleaning then leaves
  * them unchanged, up to a bound. */
 static inline bool eski_partition_is_sending_snapshot(const struct esk_partition *partition) {
-    return partition->replica != NULL && !esk_list_empty(&partition->replica->snapshot_senders);
+    return partition->replica != nullptr && !esk_list_empty(&partition->replica->snapshot_senders);
 }
 
 /* --- partition.c: creating partitions and maintaining their segment lists --- */

@@ -14,10 +14,10 @@ static inline struct eski_partition_name eski_partition_name_in(const struct esk
                                                                 void *context, uint64_t group_id) {
     const struct esk_log_shard_options *options = &shard->options;
     struct eski_partition_name name = {0};
-    if (options->topic_of != NULL) {
+    if (options->topic_of != nullptr) {
         name.topic = options->topic_of(context, group_id, &name.partition);
     }
-    return name.topic != NULL ? name : (struct eski_partition_name){"(unknown)", 0};
+    return name.topic != nullptr ? name : (struct eski_partition_name){"(unknown)", 0};
 }
 
 static inline struct eski_partition_name eski_partition_name(const struct esk_log_shard *shard,
@@ -26,7 +26,7 @@ static inline struct eski_partition_name eski_partition_name(const struct esk_lo
 }
 
 static inline const char *eski_node_name(const struct esk_log_shard *shard, uint32_t node) {
-    return shard->options.node_name_of != NULL
+    return shard->options.node_name_of != nullptr
                ? shard->options.node_name_of(shard->options.peers_context, node)
                : "";
 }

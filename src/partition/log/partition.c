@@ -41,7 +41,7 @@ struct esk_partition *eski_partition_create(struct esk_log_shard *shard,
     esk_list_init(&partition->early.waits);
     eski_producers_init(&partition->producers, &shard->producers, spec->group_id);
     esk_tail_init(&partition->tail);
-    ESK_ASSERT(esk_u64_map_put(&shard->partitions, spec->group_id, partition) == NULL);
+    ESK_ASSERT(esk_u64_map_put(&shard->partitions, spec->group_id, partition) == nullptr);
     return partition;
 }
 
@@ -61,7 +61,7 @@ void eski_partition_set_state(struct esk_partition *partition, enum eski_partiti
 }
 
 static void segment_destroy(struct esk_log_shard *shard, struct eski_segment *segment) {
-    if (segment->file != NULL) {
+    if (segment->file != nullptr) {
         esk_list_remove(&segment->recent);
         shard->files.count--;
         esk_segment_release(segment->file);
@@ -82,7 +82,7 @@ void eski_segments_forget(struct esk_partition *partition, size_t from) {
 /* Frees the entries that were never committed, or that a failed journal never completed. */
 static void forget_pending(struct esk_partition *partition) {
     struct esk_link *link;
-    while ((link = esk_list_first(&partition->pending)) != NULL) {
+    while ((link = esk_list_first(&partition->pending)) != nullptr) {
         struct eski_pending_entry *pending = ESK_CONTAINER(link, struct eski_pending_entry, link);
         esk_list_remove(link);
         eski_tail_bytes_release(partition->shard, pending->applied ? 0 : pending->batch_bytes);
@@ -94,7 +94,7 @@ static void forget_pending(struct esk_partition *partition) {
 
 void eski_partition_destroy(struct esk_partition *partition) {
     struct esk_log_shard *shard = partition->shard;
-    if (partition->replica != NULL) {
+    if (partition->replica != nullptr) {
         eski_replica_destroy(partition);
     }
     esk_list_remove(&partition->leadership.ready);
@@ -106,11 +106,11 @@ void eski_partition_destroy(struct esk_partition *partition) {
     free(partition->cleaned.history);
     esk_timeline_fini(&partition->times.timeline);
     esk_list_remove(&partition->times.search);
-    ESK_ASSERT(partition->recovery == NULL);
+    ESK_ASSERT(partition->recovery == nullptr);
     eski_tail_bytes_release(shard, partition->tail.bytes);
     eski_claims_release(partition);
     esk_tail_fini(&partition->tail);
-    if (partition->group != NULL) {
+    if (partition->group != nullptr) {
         esk_raft_group_destroy(partition->group);
     }
     esk_deadlines_remove(&shard->segment_writer.oldest, &partition->flush.oldest);
@@ -282,7 +282,7 @@ void eski_segments_drop(struct esk_partition *partition, size_t count) {
 static void forget_file(struct esk_log_shard *shard, struct eski_segment *segment) {
     esk_list_remove(&segment->recent);
     esk_segment_release(segment->file);
-    segment->file = NULL;
+    segment->file = nullptr;
     shard->files.count--;
     if (segment->stored) {
         eski_segment_drop_index(shard, segment);
@@ -290,7 +290,7 @@ static void forget_file(struct esk_log_shard *shard, struct eski_segment *segmen
 }
 
 void eski_segment_forget_file(struct esk_log_shard *shard, struct eski_segment *segment) {
-    if (segment->file != NULL) {
+    if (segment->file != nullptr) {
         forget_file(shard, segment);
     }
 }
@@ -317,7 +317,7 @@ struct eski_segment *eski_segments_replace(struct esk_partition *partition, size
 
 void eski_segment_keep_file(struct esk_log_shard *shard, struct eski_segment *segment,
                             struct esk_segment *file) {
-    if (segment->file != NULL) { /* A flush and a read opened the file concurrently. */
+    if (segment->file != nullptr) { /* A flush and a read opened the file concurrently. */
         esk_segment_release(file);
         return;
     }
@@ -331,7 +331,7 @@ void eski_segment_keep_file(struct esk_log_shard *shard, struct eski_segment *se
 }
 
 void eski_partition_check_end(const struct esk_partition *partition) {
-    if (partition->machine != NULL) {
+    if (partition->machine != nullptr) {
         return;
     }
     const struct eski_segment *open = eski_active_segment(partition);
@@ -420,21 +420,21 @@ void esk_partition_stats(const struct esk_partition *partition, struct esk_parti
 
 bool esk_log_shard_has_space(const struct esk_log_shard *shard) {
     enum esk_err err;
-    return shard->journal == NULL || esk_journal_has_room(shard->journal, &err) ||
+    return shard->journal == nullptr || esk_journal_has_room(shard->journal, &err) ||
            err != ESK_ERR_NO_SPACE;
 }
 
 bool esk_log_shard_has_level(const struct esk_log_shard *shard, enum esk_feature_level level) {
     const atomic_uint *current = shard->options.feature_level;
-    return current == NULL || atomic_load(current) >= (uint32_t)level;
+    return current == nullptr || atomic_load(current) >= (uint32_t)level;
 }
 
 bool esk_log_shard_is_open(const struct esk_log_shard *shard) {
-    return shard->journal != NULL;
+    return shard->journal != nullptr;
 }
 
 uint64_t esk_log_shard_unfinished_since_ns(const struct esk_log_shard *shard) {
-    return shard->journal == NULL ? 0 : esk_journal_unfinished_since_ns(shard->journal);
+    return shard->journal == nullptr ? 0 : esk_journal_unfinished_since_ns(shard->journal);
 }
 
 struct esk_partition *esk_log_shard_find(const struct esk_log_shard *shard, uint64_t group_id) {
@@ -444,7 +444,8 @@ struct esk_partition *esk_log_shard_find(const struct esk_log_shard *shard, uint
 struct esk_partition *esk_log_shard_next_partition(const struct esk_log_shard *shard,
                                                    size_t *position) {
     void *partition;
-    return esk_u64_map_next(&shard->partitions, position, NULL, &partition) ? partition : NULL;
+    return esk_u64_map_next(&shard->partitions, position, nullptr, &partition) ? partition
+                                                                               : nullptr;
 }
 
 const struct esk_log_shard_metrics *esk_log_shard_metrics(const struct esk_log_shard *shard) {

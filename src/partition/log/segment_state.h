@@ -50,6 +50,6 @@ struct eski_segment {
      * that can be loaded again. */
     size_t counted_bytes;
     struct esk_link loaded;
-    struct esk_segment *file; /* The open file, or NULL. */
+    struct esk_segment *file; /* The open file, or nullptr. */
     struct esk_link recent;   /* The link in the shard's list of open files. */
 };

@@ -71,7 +71,7 @@ static void emit_payload(void *context, struct esk_slice payload) {
 
 void eski_applied_encode(struct esk_partition *partition, struct esk_buffer *buffer) {
     struct eski_producers *producers = &partition->producers;
-    if (partition->machine != NULL) {
+    if (partition->machine != nullptr) {
         partition->machine->ops->snapshot(partition->machine, emit_payload, buffer);
         return;
     }
@@ -80,12 +80,12 @@ void eski_applied_encode(struct esk_partition *partition, struct esk_buffer *buf
     struct esk_link *state_cursor = producers->state_cursor;
     struct eski_key_window *keys = producers->keys;
     const struct eski_key_cursor key_cursor =
-        keys != NULL ? keys->cursor : (struct eski_key_cursor){0};
+        keys != nullptr ? keys->cursor : (struct eski_key_cursor){0};
     eski_producers_begin_snapshot(producers, buffer);
     ESK_ASSERT(eski_producers_encode(producers, buffer, SIZE_MAX));
     producers->cursor = cursor;
     producers->state_cursor = state_cursor;
-    if (keys != NULL) {
+    if (keys != nullptr) {
         keys->cursor = key_cursor;
     }
 }
@@ -95,8 +95,8 @@ enum esk_err eski_applied_decode(struct esk_partition *partition, uint64_t index
     struct esk_state_machine *machine = partition->machine;
     struct esk_reader reader = esk_reader(bytes);
     enum esk_err err =
-        machine == NULL ? eski_producers_decode(&partition->producers, bytes, error) : ESK_OK;
-    while (machine != NULL && err == ESK_OK && esk_reader_left(&reader) > 0) {
+        machine == nullptr ? eski_producers_decode(&partition->producers, bytes, error) : ESK_OK;
+    while (machine != nullptr && err == ESK_OK && esk_reader_left(&reader) > 0) {
         struct esk_entry entry = {.index = index, .kind = machine->entry_kind};
         entry.payload = esk_read_bytes(&reader, esk_read_u32(&reader));
         err = reader.failed ? esk_fail(error, ESK_ERR_CORRUPT, "it ends within an entry")

@@ -103,7 +103,7 @@ struct esk_partition {
     struct esk_topic_config settings;
     struct esk_state_machine *machine;
     struct esk_raft_group *group;
-    struct eski_replica *replica; /* NULL if this is the group's only replica. */
+    struct eski_replica *replica; /* nullptr if this is the group's only replica. */
     struct eski_leader_state leadership;
 
     int64_t clock_ms;  /* The partition's clock minus the monotonic clock (clock.c). */
@@ -113,7 +113,7 @@ struct esk_partition {
 
     struct eski_submit_state submit;
     struct esk_link pending;
-    struct esk_link *unapplied; /* The first unapplied entry in `pending`; NULL if none. */
+    struct esk_link *unapplied; /* The first unapplied entry in `pending`; nullptr if none. */
     struct esk_link waiting; /* The submits that wait in the shard's queue (write/admission.h). */
     struct eski_direct_write_state direct_write;
     struct eski_early_batches early;
@@ -156,7 +156,7 @@ struct esk_partition {
     struct esk_link reads;   /* The reads that wait at the log end. */
     struct esk_link watches; /* A list of struct esk_watch. */
     struct esk_partition_creation *creation;
-    struct eski_partition_recovery *recovery; /* NULL once the shard has started. */
+    struct eski_partition_recovery *recovery; /* nullptr once the shard has started. */
     bool is_contradicted; /* The group continued without entries that this replica had committed. */
     /* The state found in the journal, but with the latest applied configuration. */
     struct esk_raft_group_state recovered;

@@ -60,7 +60,7 @@ enum esk_err eski_manifest_apply(struct esk_partition *partition, const struct e
                                  struct esk_error *error) {
     struct eski_producers *state = &partition->producers;
     struct esk_manifest_entry change;
-    if (state->manifest == NULL) {
+    if (state->manifest == nullptr) {
         state->manifest = esk_alloc_zeroed(1, sizeof(*state->manifest));
     }
     /* The snapshot may be newer than its checkpoint, and then already includes replayed entries. */
@@ -98,7 +98,7 @@ static bool repeats_restore(const struct esk_partition *partition,
     const struct esk_manifest *manifest = eski_manifest_of(partition);
     struct esk_uploaded_manifest copy;
     struct esk_error error;
-    if (manifest == NULL || manifest->restored_offset == 0 ||
+    if (manifest == nullptr || manifest->restored_offset == 0 ||
         esk_uploaded_manifest_decode(entry->bytes, &copy, &error) != ESK_OK) {
         return false;
     }
@@ -111,7 +111,7 @@ void esk_partition_submit_manifest_entry(struct esk_partition *partition,
                                          struct esk_manifest_entry *entry,
                                          struct esk_submit *submit) {
     eski_assert_in_loop(partition->shard);
-    ESK_ASSERT(partition->machine == NULL);
+    ESK_ASSERT(partition->machine == nullptr);
     *submit = (struct esk_submit){.partition = partition, .done = submit->done};
     if (!takes_entries(partition)) {
         eski_submit_fail(submit, ESK_ERR_NOT_LEADER);
@@ -126,10 +126,11 @@ void esk_partition_submit_manifest_entry(struct esk_partition *partition,
 void esk_partition_forget_remote(struct esk_partition *partition, struct esk_submit *submit) {
     const struct esk_manifest *manifest = eski_manifest_of(partition);
     struct esk_manifest_entry entry = {.verb = ESK_MANIFEST_FORGOTTEN,
-                                       .offset = manifest != NULL ? manifest->released_offset : 0};
+                                       .offset =
+                                           manifest != nullptr ? manifest->released_offset : 0};
     if (takes_entries(partition)) {
         eski_submit_internal(partition, ESK_ENTRY_LOG_START, eski_offset_payload(entry.offset),
-                             NULL);
+                             nullptr);
     }
     esk_partition_submit_manifest_entry(partition, &entry, submit);
 }
@@ -154,14 +155,14 @@ struct esk_tier_stats esk_partition_tier_stats(const struct esk_partition *parti
         .end_offset = partition->next_offset,
         .remote_epoch = -1,
     };
-    if (manifest != NULL && esk_manifest_item_at(manifest, start) != NULL) {
+    if (manifest != nullptr && esk_manifest_item_at(manifest, start) != nullptr) {
         const struct esk_manifest_item *last = &manifest->items.at[manifest->items.count - 1];
         esk_manifest_sum(manifest, start, &stats.remote_bytes, &stats.object_count);
         eski_remote_epochs(partition, last, &(int32_t){0}, &stats.remote_epoch);
         stats.remote_offset = last->end_offset;
     }
     uint64_t pending_offset =
-        manifest != NULL && manifest->has_copy_failed
+        manifest != nullptr && manifest->has_copy_failed
             ? ESK_MAX(esk_manifest_restorable_offset(manifest), eski_files_start(partition))
             : stats.remote_offset;
     for (size_t i = 0; i < partition->segment_count; i++) {
@@ -180,7 +181,7 @@ void esk_partition_encode_manifest(const struct esk_partition *partition, bool w
     struct esk_uploaded_manifest copy = {.start_offset = partition->log_start,
                                          .manifest = eski_manifest_of(partition)};
     struct esk_buffer aborted = {0};
-    if (copy.manifest == NULL) {
+    if (copy.manifest == nullptr) {
         return;
     }
     if (with_aborted) {

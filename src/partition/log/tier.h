@@ -12,14 +12,14 @@
 #include "partition/tier.h"
 #include "tier/cache.h"
 
-/* Returns the manifest, or NULL if the partition has never used tiered storage. */
+/* Returns the manifest, or nullptr if the partition has never used tiered storage. */
 static inline struct esk_manifest *eski_manifest_of(const struct esk_partition *partition) {
     return partition->producers.manifest;
 }
 /* Returns the offset at and above which every replica has the records in local files. */
 static inline uint64_t eski_files_start(const struct esk_partition *partition) {
     const struct esk_manifest *manifest = eski_manifest_of(partition);
-    return manifest != NULL && manifest->released_offset > partition->log_start
+    return manifest != nullptr && manifest->released_offset > partition->log_start
                ? manifest->released_offset
                : partition->log_start;
 }

@@ -44,7 +44,7 @@ static void add_missing(struct esk_partition *partition) {
     for (uint32_t i = 0; i < timeline->count; i++) {
         timeline->spans[i].producer_id = -1; /* The markers may be among the missing offsets. */
     }
-    for (size_t i = 0; manifest != NULL && i < manifest->items.count; i++) {
+    for (size_t i = 0; manifest != nullptr && i < manifest->items.count; i++) {
         const struct esk_manifest_item *item = &manifest->items.at[i];
         if (item->end_offset <= partition->next_offset &&
             eski_is_remote(partition, item->name.base_offset)) {
@@ -80,7 +80,7 @@ void eski_timeline_update(struct esk_partition *partition) {
     timeline->is_end_unsure = partition->producers.transactions.index > 0 ||
                               (partition->settings.cleanup_policy & ESK_CLEANUP_COMPACT) != 0 ||
                               eski_is_remote(partition, partition->next_offset - 1) ||
-                              partition->producers.copy != NULL;
+                              partition->producers.copy != nullptr;
 }
 
 void eski_timeline_compacted(struct esk_partition *partition, uint64_t end_offset) {

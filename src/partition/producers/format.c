@@ -114,9 +114,9 @@ void eski_producers_begin_snapshot(struct eski_producers *producers, struct esk_
 
 bool eski_producers_encode(struct eski_producers *producers, struct esk_buffer *buffer,
                            size_t size) {
-    while (producers->cursor != NULL) {
+    while (producers->cursor != nullptr) {
         if (producers->cursor == &producers->list) {
-            producers->cursor = NULL;
+            producers->cursor = nullptr;
         } else if (buffer->size >= size) {
             return false;
         } else {
@@ -153,7 +153,7 @@ static enum esk_err window_decode(struct eski_producers *producers, struct esk_s
     uint64_t length_max = version == 1 ? ESK_SEQUENCE_WINDOW : SEQUENCE_END;
     if (reader.failed || count == 0 || count > length_max || end == 0 || end > SEQUENCE_END ||
         esk_reader_left(&reader) != count * (size_t)RUN_BYTES ||
-        eski_producer_find(producers, id) != NULL) {
+        eski_producer_find(producers, id) != nullptr) {
         return malformed(error, id);
     }
     struct eski_producer *producer = eski_producer_obtain(producers, id);

@@ -64,7 +64,7 @@ static void rebuild_buckets(struct eski_key_window *window) {
 
 static void count_bytes(struct eski_producer_index *index, uint64_t more, uint64_t less) {
     index->key_bytes = index->key_bytes + more - less;
-    if (index->key_counter != NULL) {
+    if (index->key_counter != nullptr) {
         esk_counter_set(index->key_counter, index->key_bytes);
     }
     eski_producer_bytes_count(index, more, less);
@@ -80,8 +80,8 @@ static bool has_expired(const struct eski_key_window *window, uint64_t number, u
 const struct eski_key *eski_keys_find(const struct eski_producers *producers, uint64_t owner,
                                       const struct esk_idempotency_hash *hash, uint32_t expired_s) {
     const struct eski_key_window *window = producers->keys;
-    if (window == NULL) {
-        return NULL;
+    if (window == nullptr) {
+        return nullptr;
     }
     uint64_t number = window->end;
     uint32_t distance = distance_to(window, *bucket_of(window, owner, hash), number);
@@ -89,11 +89,11 @@ const struct eski_key *eski_keys_find(const struct eski_producers *producers, ui
         number -= distance;
         const struct eski_key *key = eski_key_at(window, number);
         if (esk_idempotency_keys_equal(&key->hash, hash) && key->owner->id == owner) {
-            return has_expired(window, number, expired_s) ? NULL : key;
+            return has_expired(window, number, expired_s) ? nullptr : key;
         }
         distance = key->distance;
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Follows all chains together, one key at a time. */
@@ -102,7 +102,7 @@ void eski_keys_prefetch(const struct eski_producers *producers, uint64_t owner,
     const struct eski_key_window *window = producers->keys;
     const uint32_t *buckets[ESKI_KEYS_PREFETCHED];
     uint64_t numbers[ESKI_KEYS_PREFETCHED];
-    if (window == NULL) {
+    if (window == nullptr) {
         return;
     }
     for (uint32_t i = 0; i < count; i++) {
@@ -126,7 +126,7 @@ void eski_keys_prefetch(const struct eski_producers *producers, uint64_t owner,
 }
 
 static struct eski_key_window *obtain_window(struct eski_producers *producers) {
-    if (producers->keys == NULL) {
+    if (producers->keys == nullptr) {
         struct eski_key_window *window = producers->keys = esk_alloc_zeroed(1, sizeof(*window));
         window->producers = producers;
         window->chunk_capacity = CHUNKS_MIN;
@@ -141,11 +141,11 @@ static struct eski_key_window *obtain_window(struct eski_producers *producers) {
 static struct eski_key_owner *obtain_owner(const struct eski_key_window *window, uint64_t id) {
     struct eski_producer_index *index = window->producers->index;
     struct eski_key_owner *owner =
-        window->first < window->end ? eski_key_at(window, window->end - 1)->owner : NULL;
-    if (owner == NULL || owner->id != id) {
+        window->first < window->end ? eski_key_at(window, window->end - 1)->owner : nullptr;
+    if (owner == nullptr || owner->id != id) {
         owner = esk_u64_map_get(&index->key_owners, id);
     }
-    if (owner == NULL) {
+    if (owner == nullptr) {
         owner = esk_alloc_zeroed(1, sizeof(*owner));
         owner->id = id;
         esk_u64_map_put(&index->key_owners, id, owner);
@@ -193,7 +193,7 @@ void eski_keys_add(struct eski_producers *producers, uint64_t owner,
 bool eski_keys_have_room(const struct eski_producers *producers, uint64_t owner, uint32_t count) {
     const struct eski_producer_index *index = producers->index;
     const struct eski_key_owner *known = esk_u64_map_get(&index->key_owners, owner);
-    uint64_t held = ((known != NULL ? known->key_count : 0) + count) * KEY_BYTES;
+    uint64_t held = ((known != nullptr ? known->key_count : 0) + count) * KEY_BYTES;
     uint64_t used = index->bytes + count * KEY_BYTES;
     return eski_keys_count(producers) + count <= WINDOW_KEYS_MAX &&
            (index->bytes_max == 0 ||
@@ -244,7 +244,7 @@ static void shrink(struct eski_key_window *window) {
         free(*chunk_of(window, window->end));
     }
     count_bytes(window->producers->index, 0, WINDOW_BYTES);
-    window->producers->keys = NULL;
+    window->producers->keys = nullptr;
     esk_list_remove(&window->link);
     free((void *)window->chunks);
     free(window->buckets);
@@ -253,7 +253,7 @@ static void shrink(struct eski_key_window *window) {
 
 void eski_keys_discard(struct eski_producers *producers) {
     struct eski_key_window *window = producers->keys;
-    if (window != NULL) {
+    if (window != nullptr) {
         while (window->end > window->applied_end) {
             drop_last(window);
         }
@@ -264,7 +264,7 @@ void eski_keys_discard(struct eski_producers *producers) {
 size_t eski_keys_expire(struct eski_producers *producers, uint32_t expired_s, size_t most) {
     struct eski_key_window *window = producers->keys;
     size_t count = 0;
-    for (; window != NULL && count < most && has_expired(window, window->first, expired_s);
+    for (; window != nullptr && count < most && has_expired(window, window->first, expired_s);
          count++) {
         drop_first(window);
     }
@@ -277,7 +277,7 @@ size_t eski_keys_expire(struct eski_producers *producers, uint32_t expired_s, si
 bool eski_keys_forget_lost(struct eski_producers *producers, uint64_t first, uint64_t end) {
     struct eski_key_window *window = producers->keys;
     const uint64_t count = eski_keys_count(producers);
-    if (window == NULL) {
+    if (window == nullptr) {
         return false;
     }
     while (window->first < window->end) {
@@ -296,7 +296,7 @@ bool eski_keys_forget_lost(struct eski_producers *producers, uint64_t first, uin
 
 void eski_keys_clear(struct eski_producers *producers) {
     struct eski_key_window *window = producers->keys;
-    if (window != NULL) {
+    if (window != nullptr) {
         while (window->first < window->end) {
             drop_first(window);
         }

@@ -59,7 +59,7 @@ static inline uint32_t eski_key_time_s(int64_t time_ms) {
 
 /* --- key_window.c: the keys in memory --- */
 
-/* Returns the owner's newest key with this hash, or NULL. Applied keys from expired_s or before
+/* Returns the owner's newest key with this hash, or nullptr. Applied keys from expired_s or before
  * count as forgotten. */
 const struct eski_key *eski_keys_find(const struct eski_producers *producers, uint64_t owner,
                                       const struct esk_idempotency_hash *hash, uint32_t expired_s);
@@ -81,7 +81,7 @@ void eski_keys_clear(struct eski_producers *producers);
 bool eski_keys_have_room(const struct eski_producers *producers, uint64_t owner, uint32_t count);
 
 static inline uint64_t eski_keys_count(const struct eski_producers *producers) {
-    return producers->keys != NULL ? producers->keys->end - producers->keys->first : 0;
+    return producers->keys != nullptr ? producers->keys->end - producers->keys->first : 0;
 }
 
 /* --- key_window_format.c: trailers and snapshots --- */

@@ -74,7 +74,7 @@ enum esk_err eski_keys_apply(struct eski_producers *producers, const struct eski
     const size_t size = batch->payload.size - batch->batch_bytes;
     enum esk_err err = check_trailer(trailer, size, batch->record_count, error);
     /* A snapshot that is newer than its checkpoint may include the entry. */
-    if (err != ESK_OK || (producers->keys != NULL && batch->index <= producers->keys->index)) {
+    if (err != ESK_OK || (producers->keys != nullptr && batch->index <= producers->keys->index)) {
         return err;
     }
     const uint64_t owner = esk_load_u64(trailer + 1);
@@ -82,7 +82,7 @@ enum esk_err eski_keys_apply(struct eski_producers *producers, const struct eski
     for (size_t at = ESK_KEY_TRAILER_HEAD_BYTES; at < size; at += ESK_KEY_TRAILER_KEY_BYTES) {
         const uint64_t offset = batch->base_offset + esk_load_u32(trailer + at);
         /* The keys of an entry that was submitted here are in flight already. */
-        if (producers->keys == NULL || producers->keys->applied_end == producers->keys->end) {
+        if (producers->keys == nullptr || producers->keys->applied_end == producers->keys->end) {
             const struct esk_idempotency_hash hash = load_hash(trailer + at + 4);
             eski_keys_add(producers, owner, &hash, offset, time_s);
         }
@@ -98,7 +98,7 @@ enum esk_err eski_keys_apply(struct eski_producers *producers, const struct eski
 
 void eski_keys_begin_snapshot(struct eski_producers *producers) {
     struct eski_key_window *window = producers->keys;
-    if (window != NULL) {
+    if (window != nullptr) {
         window->cursor = (struct eski_key_cursor){0, window->applied_end, window->index};
     }
 }
@@ -132,7 +132,7 @@ static void encode_part(struct eski_key_window *window, struct esk_buffer *buffe
 
 bool eski_keys_encode(struct eski_producers *producers, struct esk_buffer *buffer, size_t size) {
     struct eski_key_window *window = producers->keys;
-    if (window == NULL) {
+    if (window == nullptr) {
         return true;
     }
     window->cursor.next = ESK_MAX(window->cursor.next, window->first);

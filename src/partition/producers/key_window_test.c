@@ -32,7 +32,7 @@ static void end(struct fixture *fixture) {
 }
 
 static struct esk_idempotency_hash hash_of(uint32_t name) {
-    return esk_idempotency_hash(esk_slice(&name, sizeof name), esk_slice(NULL, 0),
+    return esk_idempotency_hash(esk_slice(&name, sizeof name), esk_slice(nullptr, 0),
                                 esk_slice_text("v"));
 }
 
@@ -44,7 +44,7 @@ static void reload(struct eski_producers *producers) {
     }
     eski_keys_clear(producers);
     assert_true(bytes.size == 0 ||
-                eski_producers_decode(producers, esk_buffer_slice(&bytes), NULL) == ESK_OK);
+                eski_producers_decode(producers, esk_buffer_slice(&bytes), nullptr) == ESK_OK);
     esk_buffer_fini(&bytes);
 }
 
@@ -91,7 +91,7 @@ static void a_window_has_exactly_the_keys_that_have_not_left(void **state) {
             const struct eski_key *key = eski_keys_find(producers, owner, &hash, expired_s);
             bool is_known =
                 at > first && (at > applied || expired_s - list[at - 1].time_s > INT32_MAX);
-            assert_int_equal(key != NULL ? key->offset : 1, is_known ? 2 * (at - 1) : 1);
+            assert_int_equal(key != nullptr ? key->offset : 1, is_known ? 2 * (at - 1) : 1);
         }
     }
     end(&fixture);
@@ -128,7 +128,7 @@ static void trailers_and_snapshots_have_their_golden_bytes(void **state) {
          .state = ESK_KEYED_NEW},
         {.state = ESK_KEYED_DUPLICATE},
         {.state = ESK_KEYED_WITHOUT_KEY},
-        {esk_idempotency_hash(esk_slice_text("b"), esk_slice(NULL, 0), esk_slice(NULL, 0)),
+        {esk_idempotency_hash(esk_slice_text("b"), esk_slice(nullptr, 0), esk_slice(nullptr, 0)),
          .state = ESK_KEYED_NEW}};
     struct esk_keyed_records keyed = {items, 4, .new_count = 2};
     struct esk_submit submit = {.block = esk_block_create(100), .keyed = &keyed, .owner = 7};
@@ -141,13 +141,13 @@ static void trailers_and_snapshots_have_their_golden_bytes(void **state) {
     struct eski_sequenced batch = {golden("key-trailer-v1.bin", bytes), .index = 9,
                                    .base_offset = 500, .record_count = 2};
     assert_true(esk_slice_equal(batch.payload, esk_slice(submit.block->data, size)));
-    assert_int_equal(eski_keys_apply(&follower.producers, &batch, NULL), ESK_ERR_CORRUPT);
+    assert_int_equal(eski_keys_apply(&follower.producers, &batch, nullptr), ESK_ERR_CORRUPT);
     batch.record_count = 3;
     for (int replay = 0; replay < 2; replay++) {
-        assert_int_equal(eski_keys_apply(&follower.producers, &batch, NULL), ESK_OK);
+        assert_int_equal(eski_keys_apply(&follower.producers, &batch, nullptr), ESK_OK);
     }
     bytes[0] = 2;
-    assert_int_equal(eski_keys_apply(&follower.producers, &batch, NULL), ESK_ERR_VERSION);
+    assert_int_equal(eski_keys_apply(&follower.producers, &batch, nullptr), ESK_ERR_VERSION);
     eski_producers_begin_snapshot(&follower.producers, &snapshot);
     assert_true(eski_producers_encode(&follower.producers, &snapshot, SIZE_MAX));
     assert_true(esk_slice_equal(esk_buffer_slice(&snapshot), golden("key-window-v1.bin", bytes)));
@@ -163,5 +163,5 @@ int main(void) {
         cmocka_unit_test(the_default_window_fits_the_memory_of_the_chart),
         cmocka_unit_test(trailers_and_snapshots_have_their_golden_bytes),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

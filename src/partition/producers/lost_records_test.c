@@ -22,7 +22,7 @@ static uint64_t offset_of(uint32_t record) {
 }
 
 static struct esk_idempotency_hash hash_of(uint32_t name) {
-    return esk_idempotency_hash(esk_slice(&name, sizeof name), esk_slice(NULL, 0),
+    return esk_idempotency_hash(esk_slice(&name, sizeof name), esk_slice(nullptr, 0),
                                 esk_slice_text("v"));
 }
 
@@ -34,7 +34,7 @@ static void add_key(struct eski_producers *producers, uint32_t name, uint64_t of
 
 static bool has_key(const struct eski_producers *producers, uint32_t name) {
     const struct esk_idempotency_hash hash = hash_of(name);
-    return eski_keys_find(producers, 0, &hash, 0) != NULL;
+    return eski_keys_find(producers, 0, &hash, 0) != nullptr;
 }
 
 /* Each record has its number as its idempotency key and as its sequence. */
@@ -57,8 +57,9 @@ static void reload(struct fixture *fixture) {
     assert_true(eski_producers_encode(&fixture->producers, &bytes, SIZE_MAX));
     eski_producers_fini(&fixture->producers);
     eski_producers_init(&fixture->producers, &fixture->index, 1);
-    assert_true(bytes.size == 0 || eski_producers_decode(&fixture->producers,
-                                                         esk_buffer_slice(&bytes), NULL) == ESK_OK);
+    assert_true(bytes.size == 0 ||
+                eski_producers_decode(&fixture->producers, esk_buffer_slice(&bytes), nullptr) ==
+                    ESK_OK);
     esk_buffer_fini(&bytes);
 }
 
@@ -79,12 +80,13 @@ static void check_loss(uint64_t first, uint64_t end_offset) {
         const bool is_kept = offset_of(i) < first || offset_of(i) >= end_offset;
         uint64_t offset = offset_of(i);
         assert_int_equal(has_key(&fixture.producers, i), is_kept);
-        assert_int_equal(producer != NULL && eski_producer_offset(producer, i, &offset), is_kept);
+        assert_int_equal(producer != nullptr && eski_producer_offset(producer, i, &offset),
+                         is_kept);
         assert_int_equal(offset, offset_of(i));
         kept += is_kept;
     }
     assert_int_equal(has_changed, kept < RECORDS);
-    assert_int_equal(producer != NULL ? producer->next : 0, first == 0 && kept ? RECORDS : kept);
+    assert_int_equal(producer != nullptr ? producer->next : 0, first == 0 && kept ? RECORDS : kept);
     end(&fixture);
 }
 
@@ -113,5 +115,5 @@ int main(void) {
         cmocka_unit_test(exactly_the_lost_records_are_forgotten),
         cmocka_unit_test(keys_that_release_0_10_kept_at_reused_offsets_are_dropped),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -9,7 +9,7 @@
 
 void eski_manifest_encode(const struct eski_producers *producers, struct esk_buffer *buffer) {
     size_t start = buffer->size;
-    if (producers->manifest != NULL && !ESK_MUTATED(TIER_NOT_IN_SNAPSHOT)) {
+    if (producers->manifest != nullptr && !ESK_MUTATED(TIER_NOT_IN_SNAPSHOT)) {
         esk_buffer_u32(buffer, 0);
         esk_buffer_u8(buffer, ESKI_MANIFEST_KIND);
         const uint64_t listed_offset = producers->manifest->listed_offset;

@@ -22,7 +22,7 @@ static void a_part_with_a_listed_offset_has_its_golden_bytes(void **state) {
     struct esk_slice part = esk_slice(bytes + LENGTH_BYTES, size - LENGTH_BYTES);
     struct eski_producers producers = {0};
     struct esk_buffer again = {0};
-    assert_int_equal(eski_manifest_decode(&producers, part, NULL), ESK_OK);
+    assert_int_equal(eski_manifest_decode(&producers, part, nullptr), ESK_OK);
     assert_int_equal(producers.manifest->listed_offset, 4);
     eski_manifest_encode(&producers, &again);
     assert_true(esk_slice_equal(esk_buffer_slice(&again), esk_slice(bytes, size)));
@@ -34,7 +34,7 @@ static void a_part_with_a_listed_offset_has_its_golden_bytes(void **state) {
     assert_int_equal(again.size, size - sizeof(uint64_t));
     esk_buffer_fini(&again);
     while (part.size-- > 0) {
-        assert_int_equal(eski_manifest_decode(&producers, part, NULL), ESK_ERR_CORRUPT);
+        assert_int_equal(eski_manifest_decode(&producers, part, nullptr), ESK_ERR_CORRUPT);
     }
     assert_null(producers.manifest);
 }
@@ -43,5 +43,5 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_part_with_a_listed_offset_has_its_golden_bytes),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

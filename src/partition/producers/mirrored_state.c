@@ -11,7 +11,7 @@
 #define VERSION 1
 
 static struct eski_mirrored *obtain_copy(struct eski_producers *producers) {
-    if (producers->copy == NULL) {
+    if (producers->copy == nullptr) {
         producers->copy = esk_alloc_zeroed(1, sizeof(*producers->copy));
         esk_participants_init(&producers->copy->aborting);
     }
@@ -19,7 +19,7 @@ static struct eski_mirrored *obtain_copy(struct eski_producers *producers) {
 }
 
 void eski_mirrored_destroy(struct eski_mirrored *copy) {
-    if (copy != NULL) {
+    if (copy != nullptr) {
         esk_participants_fini(&copy->aborting);
         free(copy);
     }
@@ -27,7 +27,8 @@ void eski_mirrored_destroy(struct eski_mirrored *copy) {
 
 uint64_t eski_mirrored_stable_offset(const struct eski_mirrored *copy, uint64_t end_offset) {
     const struct esk_participant *oldest = (void *)esk_list_first(&copy->aborting.open);
-    return oldest != NULL && oldest->first_offset < end_offset ? oldest->first_offset : end_offset;
+    return oldest != nullptr && oldest->first_offset < end_offset ? oldest->first_offset
+                                                                  : end_offset;
 }
 
 static enum esk_err check_read(const struct esk_reader *reader, uint8_t version,
@@ -58,13 +59,13 @@ static void apply_role(struct eski_producers *producers, const struct esk_batch_
     uint64_t id = (uint64_t)header->producer_id, offset = (uint64_t)header->base_offset;
     const struct esk_participant *open = esk_participants_find_open(&copy->aborting, id);
     producers->transactions.index = copy->index;
-    if (role == ESK_MIRRORED_ABORTED && open == NULL) {
+    if (role == ESK_MIRRORED_ABORTED && open == nullptr) {
         const struct esk_participant row = {.producer_id = id,
                                             .is_open = true,
                                             .epoch = header->producer_epoch,
                                             .first_offset = offset};
         esk_participants_put(&copy->aborting, &row);
-    } else if (role == ESK_MIRRORED_ABORT_MARKER && open != NULL) {
+    } else if (role == ESK_MIRRORED_ABORT_MARKER && open != nullptr) {
         struct esk_aborted_range range = {
             .producer_id = id, .first_offset = open->first_offset, .marker_offset = offset};
         esk_participants_remove(&copy->aborting, id);
@@ -86,9 +87,9 @@ enum esk_err eski_mirrored_apply_batch(struct eski_producers *producers,
     int32_t source_epoch = esk_read_i32(&reader);
     int64_t complete_ms = esk_read_i64(&reader);
     reader.failed |= role > ESK_MIRRORED_ABORT_MARKER || batch.size < ESK_BATCH_HEADER_BYTES ||
-                     esk_batch_parse_stored(batch.data, UINT32_MAX, &header) != NULL;
+                     esk_batch_parse_stored(batch.data, UINT32_MAX, &header) != nullptr;
     enum esk_err err = check_read(&reader, version, error);
-    if (err != ESK_OK || copy == NULL || entry->index <= copy->index) {
+    if (err != ESK_OK || copy == nullptr || entry->index <= copy->index) {
         return err;
     }
     copy->index = entry->index;
@@ -190,7 +191,7 @@ enum esk_err eski_mirrored_apply_state(struct eski_producers *producers,
 
 void eski_mirrored_encode(const struct eski_mirrored *copy, struct esk_buffer *buffer) {
     size_t start = buffer->size;
-    if (copy == NULL) {
+    if (copy == nullptr) {
         return;
     }
     esk_buffer_u32(buffer, 0);

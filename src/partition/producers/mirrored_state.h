@@ -16,7 +16,7 @@ struct eski_mirrored {
     uint64_t index;                   /* The Raft index of the last entry that was applied here. */
 };
 
-void eski_mirrored_destroy(struct eski_mirrored *copy); /* Does nothing for NULL. */
+void eski_mirrored_destroy(struct eski_mirrored *copy); /* Does nothing for nullptr. */
 uint64_t eski_mirrored_stable_offset(const struct eski_mirrored *copy, uint64_t end_offset);
 
 /* Writes the trailer of an ESK_ENTRY_MIRRORED_BATCH after the batch, which still has the source's
@@ -37,7 +37,7 @@ enum esk_err eski_mirrored_apply_state(struct eski_producers *producers,
                                        const struct esk_entry *entry, uint64_t *end_offset,
                                        struct esk_error *error);
 
-/* Appends the copy's part of a snapshot, unless `copy` is NULL. */
+/* Appends the copy's part of a snapshot, unless `copy` is nullptr. */
 void eski_mirrored_encode(const struct eski_mirrored *copy, struct esk_buffer *buffer);
 enum esk_err eski_mirrored_decode(struct eski_producers *producers, struct esk_slice part,
                                   struct esk_error *error);

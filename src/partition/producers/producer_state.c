@@ -19,7 +19,7 @@ void eski_producer_state_discard(struct eski_producers *producers) {
             ESK_CONTAINER(link, struct eski_producer_state, in_partition);
         link = link->next;
         free(window->in_flight);
-        window->in_flight = NULL;
+        window->in_flight = nullptr;
         if (window->applied.count == 0) {
             eski_producer_state_destroy(window);
         }
@@ -82,15 +82,15 @@ static enum eski_batch_verdict validate_batch(const struct eski_last_batches *la
 
 static const struct eski_last_batches *submitted_batches(const struct eski_producer_state *window) {
     static const struct eski_last_batches none = {0};
-    if (window == NULL) {
+    if (window == nullptr) {
         return &none;
     }
-    return window->in_flight != NULL ? &window->in_flight->submitted : &window->applied;
+    return window->in_flight != nullptr ? &window->in_flight->submitted : &window->applied;
 }
 
 static void add_in_flight(struct eski_producer_state *window, const struct esk_batch_header *header,
                           uint64_t base_offset, bool begins_anew, uint64_t owner) {
-    if (window->in_flight == NULL) {
+    if (window->in_flight == nullptr) {
         window->in_flight = esk_alloc(sizeof(*window->in_flight));
         *window->in_flight = (struct eski_batches_in_flight){.submitted = window->applied};
     }
@@ -113,11 +113,11 @@ static bool reuses_sequence(const struct eski_producer_state *window,
         return false;
     }
     if (verdict == ESKI_BATCH_DUPLICATE) {
-        return open != NULL ? original_offset < open->first_offset
-                            : original_offset <= applied->batches[0].base_offset;
+        return open != nullptr ? original_offset < open->first_offset
+                               : original_offset <= applied->batches[0].base_offset;
     }
     int32_t behind = sequence_after(applied->batches[0].last_sequence, -header->base_sequence);
-    return verdict == ESKI_BATCH_OUT_OF_ORDER && open == NULL && behind < INT32_MAX / 2;
+    return verdict == ESKI_BATCH_OUT_OF_ORDER && open == nullptr && behind < INT32_MAX / 2;
 }
 
 /* Returns whether a transaction's first batch is missing. A producer without a state may normally
@@ -127,8 +127,8 @@ static bool skips_first_batch(const struct eski_producers *producers,
                               struct esk_verification_guard verification_guard) {
     uint64_t id = (uint64_t)header->producer_id;
     return verification_guard.has_own_epoch && header->base_sequence != 0 &&
-           esk_u64_map_get(&producers->states_by_id, id) == NULL &&
-           esk_participants_find_open(&producers->transactions.participants, id) == NULL;
+           esk_u64_map_get(&producers->states_by_id, id) == nullptr &&
+           esk_participants_find_open(&producers->transactions.participants, id) == nullptr;
 }
 
 /* Returns whether the producer id belongs to another owner. The id itself encodes its owner, which
@@ -137,8 +137,8 @@ static bool skips_first_batch(const struct eski_producers *producers,
 static bool has_other_owner(const struct eski_producers *producers, uint64_t id, uint64_t owner) {
     const struct eski_producer_state *window = esk_u64_map_get(&producers->states_by_id, id);
     uint64_t known = 0;
-    if (window != NULL) {
-        known = window->in_flight != NULL ? window->in_flight->owner : window->owner;
+    if (window != nullptr) {
+        known = window->in_flight != nullptr ? window->in_flight->owner : window->owner;
     }
     return owner != 0 && (!esk_producer_id_fits(id, owner) || (known != 0 && known != owner));
 }
@@ -183,13 +183,13 @@ enum eski_batch_verdict eski_producer_state_admit(struct eski_producers *produce
             verification_guard.serial > 0 && reuses_sequence(window, header, verdict, *base_offset);
         return is_reused ? ESKI_BATCH_SEQUENCE_REUSED : verdict;
     }
-    if (window == NULL && !eski_producer_state_has_room(producers->index, submit->client_id)) {
+    if (window == nullptr && !eski_producer_state_has_room(producers->index, submit->client_id)) {
         return ESKI_BATCH_NO_MEMORY;
     }
-    if (window == NULL && submit->has_predecessor) {
+    if (window == nullptr && submit->has_predecessor) {
         return ESKI_BATCH_OVERTAKES;
     }
-    window = window != NULL ? window : eski_producer_state_use(producers, id);
+    window = window != nullptr ? window : eski_producer_state_use(producers, id);
     add_in_flight(window, header, *base_offset, verdict == ESKI_BATCH_BEGINS_ANEW, submit->owner);
     eski_producer_state_touch(window, submit->client_id);
     eski_producer_state_trim(producers->index);
@@ -229,7 +229,7 @@ void eski_producer_state_apply(struct eski_producers *producers,
         /* A marker has no sequence, but lets the state become idle. */
         struct eski_producer_state *ended =
             esk_u64_map_get(&producers->states_by_id, (uint64_t)header->producer_id);
-        if (ended != NULL && ended->client != NULL) {
+        if (ended != nullptr && ended->client != nullptr) {
             eski_producer_state_touch(ended, 0);
         }
         return;
@@ -244,11 +244,12 @@ void eski_producer_state_apply(struct eski_producers *producers,
     window->owner = trailer->owner;
     window->used_ms = trailer->used_ms;
     window->timestamp_ms = header->max_timestamp_ms;
-    if (window->in_flight == NULL) { /* The entry is being replayed, or came from another leader. */
+    if (window->in_flight ==
+        nullptr) { /* The entry is being replayed, or came from another leader. */
         eski_producer_state_touch(window, trailer->owner);
     } else if (--window->in_flight->count == 0) {
         free(window->in_flight);
-        window->in_flight = NULL;
+        window->in_flight = nullptr;
     }
     eski_producers_mark_changed(producers, index);
 }
@@ -262,7 +263,8 @@ uint64_t eski_producer_state_idle_index(const struct eski_producers *producers, 
         const struct eski_producer_state *window =
             ESK_CONTAINER(link, struct eski_producer_state, in_partition);
         if (window->used_ms > since_ms ||
-            esk_participants_find_open(&producers->transactions.participants, window->id) != NULL) {
+            esk_participants_find_open(&producers->transactions.participants, window->id) !=
+                nullptr) {
             break;
         }
         index = ESK_MAX(window->index, index);
@@ -280,7 +282,7 @@ void eski_producer_state_expire(struct eski_producers *producers, uint64_t idle_
             return;
         }
         window->applied.count = 0;
-        if (window->in_flight == NULL) {
+        if (window->in_flight == nullptr) {
             eski_producer_state_destroy(window);
         }
     }
@@ -295,8 +297,8 @@ void eski_producer_state_view(const struct eski_producer_state *window, struct e
         .owner = window->owner,
         .used_ms = window->used_ms,
         .timestamp_ms = window->timestamp_ms,
-        .transaction_offset = last != NULL && last->is_open ? (int64_t)last->first_offset : -1,
-        .ended_serial = last != NULL && last->serial > 0 ? last->serial - last->is_open : 0,
+        .transaction_offset = last != nullptr && last->is_open ? (int64_t)last->first_offset : -1,
+        .ended_serial = last != nullptr && last->serial > 0 ? last->serial - last->is_open : 0,
         .last_sequence = window->applied.batches[0].last_sequence,
         .epoch = window->applied.epoch,
     };

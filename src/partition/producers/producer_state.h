@@ -40,9 +40,9 @@ struct eski_producer_state {
     struct eski_producers *producers;
     uint64_t id;
     struct esk_link in_partition, in_shard;
-    struct eski_state_client *client; /* NULL while the state is idle. */
+    struct eski_state_client *client; /* nullptr while the state is idle. */
     struct eski_last_batches applied;
-    struct eski_batches_in_flight *in_flight; /* NULL if all entries are applied. */
+    struct eski_batches_in_flight *in_flight; /* nullptr if all entries are applied. */
     /* These members describe the producer's last applied entry. */
     uint64_t index;
     uint64_t owner;

@@ -38,7 +38,7 @@ enum esk_err eski_producer_state_entry_read(struct esk_slice payload, size_t bat
                                             struct eski_producer_state_trailer *trailer,
                                             struct esk_error *error) {
     if (batch_bytes < ESK_BATCH_HEADER_BYTES || batch_bytes > payload.size ||
-        esk_batch_parse_stored(payload.data, UINT32_MAX, header) != NULL) {
+        esk_batch_parse_stored(payload.data, UINT32_MAX, header) != nullptr) {
         return esk_fail(error, ESK_ERR_CORRUPT, "an idempotent producer's entry has no batch");
     }
     const uint8_t *at = payload.data + batch_bytes;
@@ -92,14 +92,14 @@ static void encode_window(struct esk_buffer *buffer, const struct eski_producer_
 bool eski_producer_state_encode(struct eski_producers *producers, struct esk_buffer *buffer,
                                 size_t size) {
     struct esk_link *link = producers->state_cursor;
-    for (; link != NULL && link != &producers->states; link = link->next) {
+    for (; link != nullptr && link != &producers->states; link = link->next) {
         if (buffer->size >= size) {
             producers->state_cursor = link;
             return false;
         }
         encode_window(buffer, ESK_CONTAINER(link, struct eski_producer_state, in_partition));
     }
-    producers->state_cursor = NULL;
+    producers->state_cursor = nullptr;
     return true;
 }
 

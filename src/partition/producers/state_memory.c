@@ -37,7 +37,7 @@ static uint64_t address_row_of(uint64_t client_id) {
 
 static struct eski_state_client *count_in(struct eski_producer_index *index, uint64_t id) {
     struct eski_state_client *row = esk_u64_map_get(&index->clients, id);
-    if (row == NULL) {
+    if (row == nullptr) {
         row = esk_alloc_zeroed(1, sizeof(*row));
         row->id = id;
         esk_u64_map_put(&index->clients, id, row);
@@ -54,7 +54,7 @@ static void count_out(struct eski_producer_index *index, uint64_t id) {
 }
 
 static int64_t time_ms(const struct eski_producers *producers) {
-    return producers->index->time_ms != NULL ? producers->index->time_ms(producers) : 0;
+    return producers->index->time_ms != nullptr ? producers->index->time_ms(producers) : 0;
 }
 
 static size_t states_max(const struct eski_producer_index *index) {
@@ -65,20 +65,20 @@ static size_t states_max(const struct eski_producer_index *index) {
 static struct eski_producer_state *first_state(struct eski_producer_index *index,
                                                enum eski_state_list list) {
     struct esk_link *link = esk_list_first(&index->states[list]);
-    return link == NULL ? NULL : ESK_CONTAINER(link, struct eski_producer_state, in_shard);
+    return link == nullptr ? nullptr : ESK_CONTAINER(link, struct eski_producer_state, in_shard);
 }
 
 /* --- Moving states between the shard's lists --- */
 
 static void leave_client(struct eski_producer_state *state) {
     struct eski_producer_index *index = state->producers->index;
-    if (state->client == NULL) {
+    if (state->client == nullptr) {
         return;
     }
     index->used_state_count--;
     count_out(index, address_row_of(state->client->id));
     count_out(index, state->client->id);
-    state->client = NULL;
+    state->client = nullptr;
 }
 
 static void move_to(struct eski_producer_state *state, enum eski_state_list list) {
@@ -92,7 +92,7 @@ static void move_to(struct eski_producer_state *state, enum eski_state_list list
 void eski_producer_state_touch(struct eski_producer_state *state, uint64_t client_id) {
     struct eski_producer_index *index = state->producers->index;
     move_to(state, ESKI_STATES_RECENT);
-    if (state->client != NULL && (client_id == 0 || state->client->id == client_id)) {
+    if (state->client != nullptr && (client_id == 0 || state->client->id == client_id)) {
         return;
     }
     leave_client(state);
@@ -104,12 +104,12 @@ void eski_producer_state_touch(struct eski_producer_state *state, uint64_t clien
 /* Moves a state that is no longer recent to its list. Returns false if the state is recent. */
 static bool age_state(struct eski_producer_state *state) {
     const struct eski_producers *producers = state->producers;
-    if (state->in_flight != NULL ||
+    if (state->in_flight != nullptr ||
         state->used_ms > time_ms(producers) - ESKI_PRODUCER_STATE_KEPT_MS) {
         return false;
     }
     bool is_open =
-        esk_participants_find_open(&producers->transactions.participants, state->id) != NULL;
+        esk_participants_find_open(&producers->transactions.participants, state->id) != nullptr;
     move_to(state, is_open ? ESKI_STATES_IN_TRANSACTION : ESKI_STATES_IDLE);
     return true;
 }
@@ -118,7 +118,7 @@ static void age_states(struct eski_producer_index *index) {
     struct eski_producer_state *state;
     do {
         state = first_state(index, ESKI_STATES_RECENT);
-    } while (state != NULL && age_state(state));
+    } while (state != nullptr && age_state(state));
 }
 
 /* --- Creating and evicting producer states --- */
@@ -144,7 +144,7 @@ void eski_producer_state_destroy(struct eski_producer_state *state) {
 
 struct eski_producer_state *eski_producer_state_use(struct eski_producers *producers, uint64_t id) {
     struct eski_producer_state *state = esk_u64_map_get(&producers->states_by_id, id);
-    if (state == NULL) {
+    if (state == nullptr) {
         state = esk_alloc(sizeof(*state));
         *state = (struct eski_producer_state){.producers = producers, .id = id};
         esk_list_init(&state->in_shard);
@@ -165,7 +165,7 @@ struct eski_producer_state *eski_producer_state_use(struct eski_producers *produ
 
 static void evict_idle(struct eski_producer_index *index, size_t kept) {
     struct eski_producer_state *state;
-    while (index->state_count > kept && (state = first_state(index, ESKI_STATES_IDLE)) != NULL) {
+    while (index->state_count > kept && (state = first_state(index, ESKI_STATES_IDLE)) != nullptr) {
         eski_producer_state_destroy(state);
     }
 }
@@ -223,12 +223,12 @@ struct esk_limit_usage eski_producer_state_usage(struct eski_producer_index *ind
 
 static size_t held_by(const struct eski_producer_index *index, uint64_t client_id) {
     const struct eski_state_client *client = esk_u64_map_get(&index->clients, client_id);
-    return client != NULL ? client->state_count : 0;
+    return client != nullptr ? client->state_count : 0;
 }
 
 static bool has_client_above(const struct eski_producer_index *index, size_t held) {
     size_t position = 0;
-    for (void *row; esk_u64_map_next(&index->clients, &position, NULL, &row);) {
+    for (void *row; esk_u64_map_next(&index->clients, &position, nullptr, &row);) {
         const struct eski_state_client *client = row;
         if (client->id != 0 && client->id != address_row_of(client->id) &&
             client->state_count > held) {

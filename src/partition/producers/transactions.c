@@ -29,7 +29,7 @@ void eski_transactions_fini(struct eski_transactions *transactions) {
 
 void eski_transactions_discard(struct eski_transactions *transactions) {
     size_t position = 0;
-    for (void *marker; esk_u64_map_next(&transactions->closing, &position, NULL, &marker);) {
+    for (void *marker; esk_u64_map_next(&transactions->closing, &position, nullptr, &marker);) {
         free(marker);
     }
     esk_u64_map_fini(&transactions->closing);
@@ -38,21 +38,22 @@ void eski_transactions_discard(struct eski_transactions *transactions) {
 uint64_t eski_transactions_stable_offset(const struct eski_transactions *transactions,
                                          uint64_t end_offset) {
     const struct esk_participant *oldest = (void *)esk_list_first(&transactions->participants.open);
-    return oldest != NULL && oldest->first_offset < end_offset ? oldest->first_offset : end_offset;
+    return oldest != nullptr && oldest->first_offset < end_offset ? oldest->first_offset
+                                                                  : end_offset;
 }
 
 /* --- Checking batches and markers when they are submitted --- */
 
 static uint64_t closing_serial(const struct eski_transactions *transactions, uint64_t producer_id) {
     const struct marker_in_flight *marker = esk_u64_map_get(&transactions->closing, producer_id);
-    return marker != NULL ? marker->serial : 0;
+    return marker != nullptr ? marker->serial : 0;
 }
 
 enum esk_err eski_transactions_check(const struct eski_transactions *transactions,
                                      uint64_t producer_id, uint64_t serial) {
     const struct esk_participants *participants = &transactions->participants;
     if (serial == 0) {
-        return esk_participants_find_open(participants, producer_id) == NULL
+        return esk_participants_find_open(participants, producer_id) == nullptr
                    ? ESK_OK
                    : ESK_ERR_TRANSACTION_STATE;
     }
@@ -70,7 +71,7 @@ enum eski_marker_verdict eski_transactions_close(struct eski_transactions *trans
         return ESKI_MARKER_APPLIED;
     }
     struct marker_in_flight *marker = esk_u64_map_get(&transactions->closing, producer_id);
-    if (marker == NULL) {
+    if (marker == nullptr) {
         marker = esk_alloc(sizeof(*marker));
         esk_u64_map_put(&transactions->closing, producer_id, marker);
     } else if (serial <= marker->serial) {
@@ -95,7 +96,7 @@ static void apply_marker(struct eski_transactions *transactions, const struct es
     const struct esk_participant *open = esk_participants_find_open(participants, row->producer_id);
     struct esk_aborted_range range = {
         .producer_id = row->producer_id,
-        .first_offset = open != NULL ? open->first_offset : row->first_offset,
+        .first_offset = open != nullptr ? open->first_offset : row->first_offset,
         .marker_offset = row->first_offset,
     };
     esk_participants_put(participants, row);
@@ -126,7 +127,8 @@ void eski_transactions_apply(struct eski_transactions *transactions,
     transactions->index = index;
     if (!row.is_open) {
         apply_marker(transactions, &row, trailer->commits);
-    } else if (esk_participants_find_open(&transactions->participants, row.producer_id) == NULL) {
+    } else if (esk_participants_find_open(&transactions->participants, row.producer_id) ==
+               nullptr) {
         esk_participants_put(&transactions->participants, &row);
     }
 }

@@ -57,7 +57,7 @@ static void a_snapshot_has_the_golden_bytes_and_is_read_back(void **state) {
         eski_transactions_init(&transactions);
         assert_int_equal(
             eski_transactions_decode(
-                &transactions, esk_slice(bytes.data + 4, bytes.size - 4 - (size_t)round), NULL),
+                &transactions, esk_slice(bytes.data + 4, bytes.size - 4 - (size_t)round), nullptr),
             round == 0 ? ESK_OK : ESK_ERR_CORRUPT);
         esk_buffer_fini(&bytes);
     }
@@ -133,5 +133,5 @@ int main(void) {
         cmocka_unit_test(a_marker_shuts_batches_out_before_it_is_applied),
         cmocka_unit_test(ended_transactions_expire_and_open_ones_stay),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -61,7 +61,7 @@ struct eski_producer *eski_producer_find(const struct eski_producers *producers,
 
 static void join_siblings(struct eski_producer_index *index, struct eski_producer *producer) {
     struct ring *ring = esk_u64_map_get(&index->rings, producer->id);
-    if (ring == NULL) {
+    if (ring == nullptr) {
         ring = esk_alloc(sizeof(*ring));
         esk_list_init(&ring->producers);
         esk_u64_map_put(&index->rings, producer->id, ring);
@@ -83,7 +83,7 @@ static void leave_siblings(struct eski_producer_index *index, struct eski_produc
 
 struct eski_producer *eski_producer_obtain(struct eski_producers *producers, uint64_t id) {
     struct eski_producer *producer = eski_producer_find(producers, id);
-    if (producer != NULL) {
+    if (producer != nullptr) {
         return producer;
     }
     producer = esk_alloc_zeroed(1, sizeof(*producer));
@@ -114,10 +114,10 @@ static void destroy(struct eski_producer *producer) {
 
 bool eski_producers_reap(struct eski_producers *producers, size_t most) {
     struct esk_link *link;
-    while ((link = esk_list_first(&producers->list)) != NULL && most-- > 0) {
+    while ((link = esk_list_first(&producers->list)) != nullptr && most-- > 0) {
         destroy(ESK_CONTAINER(link, struct eski_producer, link));
     }
-    return link == NULL && eski_producer_state_reap(producers, most);
+    return link == nullptr && eski_producer_state_reap(producers, most);
 }
 
 void eski_producers_fini(struct eski_producers *producers) {
@@ -146,7 +146,7 @@ void eski_producers_trim_aborted(struct eski_producers *producers, uint64_t offs
 }
 
 void eski_producer_release(struct eski_producer *producer) {
-    bool held = producer->holder != NULL || !esk_list_empty(&producer->queue) ||
+    bool held = producer->holder != nullptr || !esk_list_empty(&producer->queue) ||
                 producer->next != producer->applied_next;
     if (!held && (producer->forgotten || !producer->known)) {
         destroy(producer);
@@ -196,8 +196,8 @@ static struct eski_sequence_run *run_add(struct eski_producer *producer) {
 void eski_producer_accept(struct eski_producer *producer, uint64_t first, uint64_t count,
                           uint64_t offset) {
     const struct eski_sequence_run *last =
-        producer->count == 0 ? NULL : &producer->runs[producer->head + producer->count - 1];
-    if (last == NULL || last->offset + (first - last->sequence) != offset ||
+        producer->count == 0 ? nullptr : &producer->runs[producer->head + producer->count - 1];
+    if (last == nullptr || last->offset + (first - last->sequence) != offset ||
         first != producer->next) {
         *run_add(producer) = (struct eski_sequence_run){first, offset};
     }
@@ -248,7 +248,7 @@ enum esk_err eski_producer_apply(struct eski_producers *producers, struct eski_s
         return err;
     }
     /* An entry that was submitted here already refers to its producer. */
-    if (batch->producer == NULL) {
+    if (batch->producer == nullptr) {
         batch->producer = eski_producer_obtain(producers, trailer.producer_id);
     }
     struct eski_producer *producer = batch->producer;
@@ -288,7 +288,7 @@ size_t eski_producer_views(const struct eski_producer_index *index, uint64_t pro
     const struct ring *ring = esk_u64_map_get(&index->rings, producer_id);
     size_t count = 0;
     size_t number = 0;
-    if (ring == NULL) {
+    if (ring == nullptr) {
         return 0;
     }
     for (const struct esk_link *link = ring->producers.next;
@@ -304,7 +304,7 @@ size_t eski_producer_views(const struct eski_producer_index *index, uint64_t pro
 
 bool eski_producer_forget(struct eski_producer_index *index, uint64_t producer_id, size_t *budget) {
     const struct ring *ring;
-    for (; *budget > 0 && (ring = esk_u64_map_get(&index->rings, producer_id)) != NULL;
+    for (; *budget > 0 && (ring = esk_u64_map_get(&index->rings, producer_id)) != nullptr;
          (*budget)--) {
         struct eski_producer *producer =
             ESK_CONTAINER(esk_list_first(&ring->producers), struct eski_producer, sibling);
@@ -313,7 +313,7 @@ bool eski_producer_forget(struct eski_producer_index *index, uint64_t producer_i
         eski_producer_release(producer);
         ESK_REACHED(PRODUCER_FORGOTTEN);
     }
-    return esk_u64_map_get(&index->rings, producer_id) == NULL;
+    return esk_u64_map_get(&index->rings, producer_id) == nullptr;
 }
 
 void eski_producers_forget_unknown(struct eski_producer_index *index,

@@ -40,9 +40,9 @@ struct eski_producer_index {
     struct esk_link key_windows;
     struct esk_u64_map key_owners;
     uint64_t key_bytes;              /* Their part of `bytes`. */
-    struct esk_counter *key_counter; /* Publishes key_bytes; may be NULL. */
+    struct esk_counter *key_counter; /* Publishes key_bytes; may be nullptr. */
     uint64_t key_salt;
-    /* Returns the partition's clock. If NULL, no state becomes idle. */
+    /* Returns the partition's clock. If nullptr, no state becomes idle. */
     int64_t (*time_ms)(const struct eski_producers *producers);
 };
 
@@ -55,15 +55,15 @@ struct eski_producers {
     struct esk_u64_map states_by_id;
     struct esk_link states; /* The least recently used state comes first. */
     struct esk_link *state_cursor;
-    struct eski_mirrored *copy;   /* NULL unless the partition is or was mirrored (copy.h). */
-    struct eski_key_window *keys; /* NULL while the partition has no idempotency keys. */
+    struct eski_mirrored *copy;   /* nullptr unless the partition is or was mirrored (copy.h). */
+    struct eski_key_window *keys; /* nullptr while the partition has no idempotency keys. */
     struct eski_transactions transactions;
     uint64_t aborted_bytes; /* The memory of the aborted transactions, as counted in `index`. */
     /* The first offset from a writer that distinguishes null from empty values; UINT64_MAX if none.
      * At and above this offset, an empty value is not a tombstone. */
     uint64_t empty_stays_from;
-    struct esk_manifest *manifest; /* The manifest of tiered storage, or NULL. */
-    /* The next window to encode for the snapshot in progress; NULL if none. */
+    struct esk_manifest *manifest; /* The manifest of tiered storage, or nullptr. */
+    /* The next window to encode for the snapshot in progress; nullptr if none. */
     struct esk_link *cursor;
     uint64_t applied_index; /* The Raft index of the last applied entry that changed this state. */
     uint32_t resignations;  /* How often this replica has stopped leading. */
@@ -84,7 +84,7 @@ struct eski_producer {
     uint64_t id;
     struct esk_link link;    /* The link in the partition's list. */
     struct esk_link sibling; /* The link in the shard's list of windows with this producer id. */
-    struct esk_sequences *holder; /* The produce that holds the producer lock, or NULL. */
+    struct esk_sequences *holder; /* The produce that holds the producer lock, or nullptr. */
     struct esk_link queue;        /* The produces that wait for the lock. */
     bool known;                   /* At least one sequence was accepted. */
     bool applied;                 /* At least one sequence was applied. */

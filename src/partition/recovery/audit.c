@@ -84,7 +84,7 @@ static void mark_written(struct replica *replica) {
 static void copy_if_wanted(const struct replica *replica, struct esk_slice batch) {
     const struct esk_run *wanted = replica->wanted;
     uint64_t position = replica->audit.end_position;
-    if (wanted == NULL || wanted->segment_offset != replica->audit.end_segment_offset) {
+    if (wanted == nullptr || wanted->segment_offset != replica->audit.end_segment_offset) {
         return;
     }
     uint64_t from = ESK_MAX(position, wanted->position);
@@ -106,7 +106,7 @@ static enum esk_err follow_batch(struct replica *replica, const struct esk_entry
         return err;
     }
     if (is_reference) {
-        ESK_ASSERT(esk_batch_parse_stored(reference.head.data, UINT32_MAX, &header) == NULL);
+        ESK_ASSERT(esk_batch_parse_stored(reference.head.data, UINT32_MAX, &header) == nullptr);
     }
     if ((uint64_t)header.base_offset != audit->end_offset) { /* An empty log was moved. */
         begin_segment(audit, (uint64_t)header.base_offset);
@@ -131,7 +131,7 @@ static enum esk_err follow_entry(void *by_group, uint64_t group_id, const struct
     struct esk_reader reader = esk_reader(entry->payload);
     struct esk_manifest_entry change;
     enum esk_err err = ESK_OK;
-    if (replica == NULL) {
+    if (replica == nullptr) {
         return ESK_OK;
     }
     struct esk_replica_audit *audit = &replica->audit;
@@ -177,7 +177,7 @@ static void read_snapshot_parts(struct esk_replica_audit *audit, struct esk_slic
 static enum esk_err audit_snapshot(struct replica *replica, const struct esk_storage *storage,
                                    bool has_records, struct esk_error *error) {
     uint64_t index = replica->state->checkpoint.snapshot_index;
-    uint8_t *payload = NULL;
+    uint8_t *payload = nullptr;
     size_t size = 0;
     enum esk_err err = index > 0 ? esk_snapshot_load(storage, replica->audit.group_id, index,
                                                      &payload, &size, error)
@@ -247,7 +247,7 @@ enum esk_err esk_journal_audit(const struct esk_journal_audit *request, struct e
     for (size_t i = 0; i < stored_count; i++) {
         const struct esk_raft_group_state *state = esk_journal_recovery_state(recovery, i);
         const char *folder = request->groups_folder_of(request->context, state->group_id);
-        if (folder != NULL) {
+        if (folder != nullptr) {
             replicas[count] = replica_at_checkpoint(recovery, state);
             replicas[count].groups_folder = folder;
             esk_u64_map_put(&by_group, state->group_id, &replicas[count++]);
@@ -276,7 +276,7 @@ static enum esk_err read_from_journal(const struct esk_journal_options *journal,
         return err;
     }
     const struct esk_raft_group_state *state = esk_journal_recovery_find(recovery, group_id);
-    if (state != NULL) {
+    if (state != nullptr) {
         struct replica replica = replica_at_checkpoint(recovery, state);
         struct esk_u64_map by_group;
         replica.wanted = part;
@@ -295,7 +295,7 @@ static enum esk_err read_from_segment(const struct esk_storage *storage, uint64_
                                       const struct esk_run *part, struct esk_buffer *out,
                                       struct esk_error *error) {
     char *path = esk_run_path(storage, group_id, part);
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     size_t got = 0;
     enum esk_err err = esk_file_open(storage->platform, path, ESK_FILE_READ, &file, error);
     if (err == ESK_OK) {

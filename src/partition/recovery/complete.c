@@ -42,8 +42,8 @@ static struct eski_producer_state_trailer derive_trailer(struct esk_partition *p
     const struct eski_producer_state *state =
         esk_u64_map_get(&partition->producers.states_by_id, (uint64_t)header->producer_id);
     trailer.serial = header->attributes & ESK_BATCH_TRANSACTIONAL ? ESK_REBUILT_SERIAL : 0;
-    trailer.begins_anew = state == NULL || state->applied.epoch != header->producer_epoch;
-    trailer.owner = state != NULL ? state->owner : 0;
+    trailer.begins_anew = state == nullptr || state->applied.epoch != header->producer_epoch;
+    trailer.owner = state != nullptr ? state->owner : 0;
     return trailer;
 }
 
@@ -77,7 +77,7 @@ static enum esk_err take_batch(struct esk_partition *partition, struct esk_file 
         return err;
     }
     const char *fault = esk_batch_parse_stored(head, size - *position, &header);
-    if (fault != NULL) {
+    if (fault != nullptr) {
         return esk_fail(error, ESK_ERR_CORRUPT, "it has %s", fault);
     }
     struct esk_block *batch = esk_block_create(header.size_bytes + TRAILER_ROOM_BYTES);
@@ -101,7 +101,7 @@ enum esk_err esk_partition_complete(struct esk_partition *partition, struct esk_
                                     struct esk_error *error) {
     uint8_t head[16];
     uint64_t size = 0, position = sizeof(head);
-    ESK_ASSERT(partition->machine == NULL);
+    ESK_ASSERT(partition->machine == nullptr);
     ESK_ASSERT(esk_raft_group_state_is_alone(&partition->recovered));
     enum esk_err err = esk_file_size(file, &size, error);
     err = err == ESK_OK ? esk_file_read_exactly(file, head, sizeof(head), 0, error) : err;

@@ -39,7 +39,7 @@ enum esk_err eski_direct_write_load(struct esk_partition *partition, struct esk_
     if (err != ESK_OK) {
         return err;
     }
-    ESK_ASSERT(esk_batch_parse_stored(reference.head.data, UINT32_MAX, &header) == NULL);
+    ESK_ASSERT(esk_batch_parse_stored(reference.head.data, UINT32_MAX, &header) == nullptr);
     size_t size = header.size_bytes - reference.edge.size;
     err = esk_segment_read(file, esk_buffer_grow(payload, size), size, reference.position,
                            UINT64_MAX, ESK_READ_FILL_UNREADABLE, &got, error);
@@ -77,7 +77,7 @@ enum esk_err eski_direct_write_resolve(struct esk_partition *partition, struct e
                         (unsigned long long)entry->index, (unsigned long long)reference.position,
                         (unsigned long long)reference.segment_offset);
     }
-    ESK_ASSERT(esk_batch_parse_stored(reference.head.data, UINT32_MAX, header) == NULL);
+    ESK_ASSERT(esk_batch_parse_stored(reference.head.data, UINT32_MAX, header) == nullptr);
     record_edge(partition, &reference, header);
     entry->kind = reference.kind;
     entry->payload = esk_slice(reference.head.data, reference.head.size + reference.trailer.size);
@@ -106,7 +106,7 @@ enum esk_err eski_direct_write_verify(const struct esk_partition *partition,
     enum esk_err err = ESK_OK;
     for (size_t i = 0; err == ESK_OK && i < partition->segment_count; i++) {
         const struct eski_segment *segment = partition->segments[i];
-        struct esk_segment *file = NULL;
+        struct esk_segment *file = nullptr;
         if (segment->direct_end == 0) {
             continue;
         }

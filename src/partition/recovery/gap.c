@@ -17,10 +17,11 @@
 void esk_log_shard_ignore_downtime(struct esk_log_shard *shard) {
     size_t position = 0;
     for (struct esk_partition *partition;
-         (partition = esk_log_shard_next_partition(shard, &position)) != NULL;) {
+         (partition = esk_log_shard_next_partition(shard, &position)) != nullptr;) {
         /* The old cluster may have deleted the expired objects, and reads would then fail until
          * these objects have expired here too. */
-        bool needs_objects = eski_manifest_of(partition) != NULL && partition->segment_count > 0 &&
+        bool needs_objects = eski_manifest_of(partition) != nullptr &&
+                             partition->segment_count > 0 &&
                              eski_is_remote(partition, partition->log_start);
         if (!needs_objects) {
             eski_clock_rewind(partition, partition->recovered.clock.time_ms);
@@ -30,7 +31,7 @@ void esk_log_shard_ignore_downtime(struct esk_log_shard *shard) {
 
 void esk_partition_raise_epoch(struct esk_partition *partition, int32_t seen_epoch) {
     struct esk_raft_group_state *state = &partition->recovered;
-    ESK_ASSERT(partition->group == NULL);
+    ESK_ASSERT(partition->group == nullptr);
     if (seen_epoch > 0 && (uint64_t)seen_epoch > state->term) {
         state->term = (uint64_t)seen_epoch;
     }
@@ -65,7 +66,7 @@ static enum esk_err close_open_segment(struct esk_partition *partition, struct e
     if (summary.bytes == 0) {
         return ESK_OK;
     }
-    struct esk_segment *file = NULL;
+    struct esk_segment *file = nullptr;
     enum esk_err err = esk_segment_open(partition->shard->options.storage, partition->group_id,
                                         summary.base_offset, &file, error);
     err = err ? err : seal_file(partition, file, &summary, error);
@@ -85,7 +86,7 @@ static enum esk_err add_gap_segment(struct esk_partition *partition, uint64_t en
                                           .timestamp_ms = esk_partition_time_ms(partition),
                                           .horizon_ms = ESK_HORIZON_NONE,
                                           .revision = GAP_REVISION};
-    struct esk_segment *file = NULL;
+    struct esk_segment *file = nullptr;
     esk_batch_write_empty(batch, 1);
     esk_batch_patch(batch, (int64_t)end_offset - 1, (int32_t)partition->recovered.term);
     enum esk_err err = esk_segment_create_revision(storage, partition->group_id,
@@ -100,8 +101,8 @@ static enum esk_err add_gap_segment(struct esk_partition *partition, uint64_t en
 
 enum esk_err esk_partition_skip_to(struct esk_partition *partition, uint64_t offset,
                                    struct esk_error *error) {
-    ESK_ASSERT(partition->machine == NULL);
-    ESK_ASSERT(partition->group == NULL);
+    ESK_ASSERT(partition->machine == nullptr);
+    ESK_ASSERT(partition->group == nullptr);
     ESK_ASSERT(offset > partition->next_offset);
     struct esk_raft_group_state checkpointed;
     enum esk_err err = eski_partition_ready(partition, error);

@@ -26,7 +26,7 @@ struct scan {
 static void drop_open_below(struct eski_producers *producers, uint64_t offset) {
     struct esk_participants *participants = &producers->transactions.participants;
     const struct esk_participant *open;
-    while ((open = (const void *)esk_list_first(&participants->open)) != NULL &&
+    while ((open = (const void *)esk_list_first(&participants->open)) != nullptr &&
            open->first_offset < offset) {
         esk_participants_remove(participants, open->producer_id);
     }
@@ -113,7 +113,8 @@ static uint64_t transactions_end(const struct eski_transactions *transactions) {
     const struct esk_aborted *aborted = &transactions->aborted;
     uint64_t end = aborted->count > 0 ? aborted->ranges[aborted->count - 1].marker_offset + 1 : 0;
     size_t position = 0;
-    for (void *row; esk_u64_map_next(&transactions->participants.by_id, &position, NULL, &row);) {
+    for (void *row;
+         esk_u64_map_next(&transactions->participants.by_id, &position, nullptr, &row);) {
         end = ESK_MAX(end, ((const struct esk_participant *)row)->first_offset + 1);
     }
     return end;
@@ -213,7 +214,7 @@ void eski_rebuild_log_start(struct esk_partition *partition) {
         return;
     }
     recovery->has_rebuilt_state = true;
-    if (manifest != NULL && esk_manifest_item_at(manifest, partition->log_start) != NULL) {
+    if (manifest != nullptr && esk_manifest_item_at(manifest, partition->log_start) != nullptr) {
         release_missing(manifest, local_start);
         return;
     }
@@ -248,10 +249,10 @@ static void merge_aborted(struct eski_producers *producers, struct esk_slice sto
 bool esk_partition_lacks_uploads(const struct esk_partition *partition,
                                  const struct esk_uploaded_manifest *stored) {
     const struct esk_manifest *own = eski_manifest_of(partition);
-    if (esk_manifest_item_at(stored->manifest, stored->start_offset) == NULL) {
+    if (esk_manifest_item_at(stored->manifest, stored->start_offset) == nullptr) {
         return false;
     }
-    if (own == NULL) {
+    if (own == nullptr) {
         return partition->recovery->is_salvaged || partition->log_start > stored->start_offset;
     }
     return partition->recovery->is_salvaged && own->index < stored->manifest->index;
@@ -301,7 +302,7 @@ enum esk_err esk_partition_take_uploads(struct esk_partition *partition,
     }
     esk_manifest_destroy(producers->manifest);
     producers->manifest = manifest;
-    stored->manifest = NULL;
+    stored->manifest = nullptr;
     partition->log_start = ESK_MIN(start, partition->next_offset);
     recovery->has_rebuilt_state = true;
     return eski_partition_ready(partition, error);

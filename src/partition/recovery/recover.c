@@ -49,7 +49,7 @@ static enum esk_err recover_sealed(struct esk_partition *partition,
     uint64_t base_offset = files[0].base_offset;
     size_t named = 0;
     enum esk_err err = esk_segment_load(partition->shard->options.storage, partition->group_id,
-                                        base_offset, &summary, NULL, error);
+                                        base_offset, &summary, nullptr, error);
     if (err == ESK_ERR_NOT_FOUND || (partition->recovery->may_lack_files &&
                                      (err == ESK_ERR_CORRUPT || err == ESK_ERR_VERSION))) {
         leave_gap(partition, base_offset);
@@ -107,9 +107,9 @@ static uint64_t end_as_found(const struct esk_partition *partition) {
     size_t size = 1u << 20;
     size_t got = 0;
     if (esk_segment_open(partition->shard->options.storage, partition->group_id,
-                         partition->checkpoint.segment_offset, &file, NULL) == ESK_OK) {
+                         partition->checkpoint.segment_offset, &file, nullptr) == ESK_OK) {
         uint8_t *bytes = esk_alloc_uninitialized(size);
-        esk_segment_read(file, bytes, size, 0, UINT64_MAX, 0, &got, NULL);
+        esk_segment_read(file, bytes, size, 0, UINT64_MAX, 0, &got, nullptr);
         free(bytes);
         esk_segment_release(file);
     }
@@ -156,8 +156,8 @@ static enum esk_err recover_below(struct esk_partition *partition,
     }
     /* Of several revisions, only the index knows the valid one. */
     const struct esk_segment_summary *summary =
-        count == 1 && files[0].has_index ? esk_summaries_find(summaries, &files[0]) : NULL;
-    if (summary == NULL) {
+        count == 1 && files[0].has_index ? esk_summaries_find(summaries, &files[0]) : nullptr;
+    if (summary == nullptr) {
         return recover_sealed(partition, files, count, error);
     }
     check_gap(partition, summary->base_offset);
@@ -201,7 +201,7 @@ static void resume_lost_clock(struct esk_partition *partition) {
 static enum esk_err recover_segments(struct esk_partition *partition, struct esk_error *error) {
     const struct esk_storage *storage = partition->shard->options.storage;
     const struct esk_checkpoint *checkpoint = &partition->checkpoint;
-    struct esk_segment_file *files = NULL;
+    struct esk_segment_file *files = nullptr;
     size_t count = 0;
     bool open_on_disk = false;
     enum esk_err err =
@@ -274,7 +274,7 @@ static enum esk_err drop_if_stray(struct esk_partition *partition,
 /* Removes unreferenced files: those that retention had started to remove, those that compaction had
  * started to write or had replaced, and those created after the checkpoint. */
 static enum esk_err drop_strays(struct esk_partition *partition, struct esk_error *error) {
-    struct esk_segment_file *files = NULL;
+    struct esk_segment_file *files = nullptr;
     size_t count = 0;
     enum esk_err err = esk_segment_list(partition->shard->options.storage, partition->group_id,
                                         &files, &count, error);
@@ -300,9 +300,9 @@ static enum esk_err lower_cleaned_offset(const struct esk_partition *partition,
     const struct esk_storage *storage = partition->shard->options.storage;
     uint64_t sealed_end = eski_active_segment(partition)->base_offset;
     uint64_t cleaned;
-    enum esk_err err = esk_cleaned_load(storage, partition->group_id, &cleaned, NULL, error);
+    enum esk_err err = esk_cleaned_load(storage, partition->group_id, &cleaned, nullptr, error);
     return err == ESK_OK && cleaned > sealed_end
-               ? esk_cleaned_store(storage, partition->group_id, sealed_end, NULL, error)
+               ? esk_cleaned_store(storage, partition->group_id, sealed_end, nullptr, error)
                : err;
 }
 
@@ -316,7 +316,7 @@ enum esk_err eski_partition_ready(struct esk_partition *partition, struct esk_er
     if (partition->recovered.configuration.index == ESKI_INDEX_OF_SURVIVAL) {
         partition->recovered.configuration.index = partition->applied_index;
     }
-    if (partition->machine != NULL) {
+    if (partition->machine != nullptr) {
         return ESK_OK;
     }
     eski_rebuild_forget_lost(partition);
@@ -357,7 +357,7 @@ static enum esk_err recover_snapshot(struct esk_partition *partition, struct esk
     size_t size;
     enum esk_err err = esk_snapshot_load(partition->shard->options.storage, partition->group_id,
                                          index, &payload, &size, error);
-    if (err == ESK_ERR_CORRUPT && partition->shard->options.salvage != NULL) {
+    if (err == ESK_ERR_CORRUPT && partition->shard->options.salvage != nullptr) {
         /* The rebuilt replica may write a snapshot with the same name. */
         enum esk_err moved = esk_unopenable_snapshot_set_aside(partition->shard->options.storage,
                                                                partition->group_id, index, error);
@@ -372,10 +372,10 @@ static enum esk_err recover_snapshot(struct esk_partition *partition, struct esk
     if (err != ESK_OK) {
         return err;
     }
-    if (partition->machine != NULL) {
+    if (partition->machine != nullptr) {
         ESK_REACHED(SNAPSHOT_USED);
     }
-    if (partition->machine == NULL) {
+    if (partition->machine == nullptr) {
         ESK_REACHED(PRODUCERS_SNAPSHOT_USED);
     }
     partition->claims.snapshot_bytes = size;
@@ -404,7 +404,7 @@ static enum esk_err check_state(const struct esk_log_shard *shard,
                                 const struct esk_raft_group_state *state, struct esk_error *error) {
     const struct esk_checkpoint *checkpoint = &state->checkpoint;
     if (esk_replica_node(state->replica) != shard->options.node ||
-        (shard->options.peers == NULL && !esk_raft_group_state_is_alone(state))) {
+        (shard->options.peers == nullptr && !esk_raft_group_state_is_alone(state))) {
         return esk_fail(error, ESK_ERR_VERSION,
                         "group %016llx has replicas on other nodes, which this broker is not set "
                         "up to reach",
@@ -421,10 +421,10 @@ static enum esk_err check_state(const struct esk_log_shard *shard,
 }
 
 void eski_partition_recovery_end(struct esk_partition *partition) {
-    if (partition->recovery != NULL) {
+    if (partition->recovery != nullptr) {
         esk_buffer_fini(&partition->recovery->cut.edge);
         free(partition->recovery);
-        partition->recovery = NULL;
+        partition->recovery = nullptr;
     }
 }
 
@@ -436,14 +436,14 @@ enum esk_err esk_log_shard_recover_partition(struct esk_log_shard *shard,
     struct esk_raft_group_state state = eski_first_state(shard, spec);
     uint64_t replica = state.replica;
     const struct esk_raft_group_state *known =
-        carried != NULL ? carried : esk_journal_recovery_find(shard->recovery, spec->group_id);
-    if (known != NULL) {
+        carried != nullptr ? carried : esk_journal_recovery_find(shard->recovery, spec->group_id);
+    if (known != nullptr) {
         state = *known;
         ESK_REACHED(CHECKPOINT_USED);
     }
     struct esk_partition *made = eski_partition_create(shard, spec);
     made->recovery = esk_alloc_zeroed(1, sizeof(*made->recovery));
-    if (partition != NULL) {
+    if (partition != nullptr) {
         *partition = made;
     }
     enum esk_err err = eski_salvage_state(made, spec, &state, error);
@@ -466,7 +466,7 @@ enum esk_err esk_log_shard_recover_partition(struct esk_log_shard *shard,
         esk_journal_recovery_reference_index(shard->recovery, spec->group_id);
     eski_partition_reset_to(made, &state.checkpoint);
     eski_clock_begin(made, &state.clock);
-    if (spec->machine == NULL) {
+    if (spec->machine == nullptr) {
         err = had_others ? recover_install(made, error) : ESK_OK;
         err = err == ESK_OK ? recover_segments(made, error) : err;
     }

@@ -29,7 +29,7 @@ enum esk_err eski_partition_checkpoint_all(struct esk_partition *partition,
     }
     while (eski_partition_dirty(partition)) {
         struct eski_tail_flush *flush = eski_tail_flush_create(partition, CHECKPOINT_BYTES, true);
-        ESK_ASSERT(flush != NULL);
+        ESK_ASSERT(flush != nullptr);
         bool checkpoint;
         eski_tail_flush_encode(flush, SIZE_MAX);
         eski_tail_flush_execute(flush);
@@ -62,7 +62,7 @@ static enum esk_err flush_tail(struct esk_partition *partition, struct esk_error
 static bool reserve_room(const struct esk_storage *storage, uint32_t size) {
     enum esk_err err = esk_ballast_take(storage->ballast, size);
     if (err == ESK_ERR_AGAIN && !esk_account_is_short(storage->account) &&
-        esk_account_update(storage, size, (struct esk_space){0}, NULL) == ESK_OK) {
+        esk_account_update(storage, size, (struct esk_space){0}, nullptr) == ESK_OK) {
         err = esk_ballast_take(storage->ballast, size);
     }
     return err == ESK_OK;
@@ -73,12 +73,12 @@ static enum esk_err make_room(struct esk_partition *partition, uint32_t size,
                               struct esk_error *error) {
     struct esk_log_shard *shard = partition->shard;
     enum esk_err err = ESK_OK;
-    struct esk_deadline *oldest = NULL;
+    struct esk_deadline *oldest = nullptr;
     /* A salvaged shard must not flush: a flush truncates files, which may hold more than the
      * damaged journal does. */
     while (err == ESK_OK && shard->admission.tail_bytes + size > shard->options.tail_bytes_max &&
            !shard->is_salvaged && shard->admission.no_room_count == 0 &&
-           (oldest = esk_deadlines_min(&shard->segment_writer.oldest)) != NULL) {
+           (oldest = esk_deadlines_min(&shard->segment_writer.oldest)) != nullptr) {
         ESK_REACHED(REPLAY_MOVES);
         err = flush_tail(ESK_CONTAINER(oldest, struct esk_partition, flush.oldest), error);
         esk_deadlines_remove(&shard->segment_writer.oldest, oldest);
@@ -146,12 +146,12 @@ static enum esk_err keep_pending(struct esk_partition *partition, const struct e
                            ? eski_direct_write_load(partition, &whole, &payload, error)
                            : ESK_OK;
     struct eski_pending_entry *pending =
-        err == ESK_OK ? eski_pending_copy(partition, &whole) : NULL;
+        err == ESK_OK ? eski_pending_copy(partition, &whole) : nullptr;
     esk_buffer_fini(&payload);
     if (err != ESK_OK) {
         return err;
     }
-    if (pending == NULL) {
+    if (pending == nullptr) {
         return esk_fail(error, ESK_ERR_CORRUPT, "entry %llu has no batch",
                         (unsigned long long)entry->index);
     }
@@ -169,7 +169,7 @@ enum esk_err eski_replay_entry(void *context, uint64_t group_id, const struct es
                                struct esk_error *error) {
     struct esk_log_shard *shard = context;
     struct esk_partition *partition = esk_log_shard_find(shard, group_id);
-    if (partition == NULL || partition->recovery->has_failed_to_load ||
+    if (partition == nullptr || partition->recovery->has_failed_to_load ||
         entry->index <= partition->durable_index) {
         /* The partition is deleted or failed to load, or an earlier pass replayed the entry. */
         return ESK_OK;
@@ -189,7 +189,7 @@ enum esk_err eski_replay_entry(void *context, uint64_t group_id, const struct es
     } else if (!applies) {
         err = keep_pending(partition, entry, error);
     } else if ((esk_entry_has_batch(entry->kind) || entry->kind == ESK_ENTRY_BATCH_REFERENCE) &&
-               partition->machine == NULL) {
+               partition->machine == nullptr) {
         err = take_batch(partition, &applied, error);
     }
     if (err == ESK_OK && applies) {
@@ -198,7 +198,7 @@ enum esk_err eski_replay_entry(void *context, uint64_t group_id, const struct es
     }
     if (partition->recovery->has_lost_snapshot) { /* The entries are changes to a lost manifest. */
         esk_manifest_destroy(partition->producers.manifest);
-        partition->producers.manifest = NULL;
+        partition->producers.manifest = nullptr;
     }
     if (err != ESK_OK) {
         esk_wrap(error, "replay group %016llx", (unsigned long long)group_id);
@@ -236,7 +236,7 @@ static enum esk_err verify(struct esk_partition *partition, struct esk_error *er
     const struct esk_log_shard *shard = partition->shard;
     uint64_t snapshot_index = 0;
     enum esk_err err = ESK_OK;
-    if (partition->machine != NULL) {
+    if (partition->machine != nullptr) {
         err = esk_snapshot_newest(shard->options.storage, partition->group_id, &snapshot_index,
                                   error);
     }
@@ -318,10 +318,10 @@ void esk_log_shard_pack_open_entries(const struct esk_log_shard *shard,
                                      struct esk_buffer *entries) {
     const struct esk_partition *partition;
     size_t position = 0;
-    while ((partition = esk_log_shard_next_partition(shard, &position)) != NULL &&
+    while ((partition = esk_log_shard_next_partition(shard, &position)) != nullptr &&
            !ESK_MUTATED(LAYOUT_DROPS_OPEN_ENTRIES)) {
         for (struct eski_pending_entry *pending = eski_pending_at(partition, partition->unapplied);
-             pending != NULL; pending = eski_pending_at(partition, pending->link.next)) {
+             pending != nullptr; pending = eski_pending_at(partition, pending->link.next)) {
             const struct packed_entry packed = {partition->group_id,
                                                 partition->recovery->cut.reference_index,
                                                 pending->entry.entry};
@@ -340,7 +340,7 @@ enum esk_err esk_log_shard_unpack_open_entries(struct esk_log_shard *shard,
         packed.entry.payload.data = entries.data + at + sizeof(packed);
         at += sizeof(packed) + packed.entry.payload.size;
         struct esk_partition *partition = esk_log_shard_find(shard, packed.group_id);
-        if (partition != NULL) {
+        if (partition != nullptr) {
             partition->recovery->cut.reference_index = packed.reference_index;
             esk_journal_recovery_add(shard->recovery, packed.group_id, &packed.entry);
             err = eski_replay_entry(shard, packed.group_id, &packed.entry, error);

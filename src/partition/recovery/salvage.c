@@ -46,11 +46,11 @@ static bool is_damage(const struct esk_partition *partition, enum esk_err err) {
 static enum source next_source(const struct esk_partition *partition) {
     const struct esk_salvage *salvage = partition->shard->options.salvage;
     enum source source = source_of(salvage, partition->group_id);
-    if (source == FROM_JOURNAL && partition->machine == NULL && !partition->recovery->is_salvaged &&
-        !salvage->accepts_loss) {
+    if (source == FROM_JOURNAL && partition->machine == nullptr &&
+        !partition->recovery->is_salvaged && !salvage->accepts_loss) {
         return FROM_PADDED_SEGMENTS;
     }
-    if (source == FROM_JOURNAL && partition->machine == NULL && salvage->accepts_loss &&
+    if (source == FROM_JOURNAL && partition->machine == nullptr && salvage->accepts_loss &&
         !partition->recovery->is_from_files) {
         return FROM_REMAINING_FILES;
     }
@@ -60,7 +60,7 @@ static enum source next_source(const struct esk_partition *partition) {
 enum esk_err eski_salvage_record_failure(struct esk_partition *partition, enum esk_err err,
                                          const struct esk_error *error) {
     struct esk_salvage *salvage = partition->shard->options.salvage;
-    if (salvage == NULL || !is_damage(partition, err) ||
+    if (salvage == nullptr || !is_damage(partition, err) ||
         source_of(salvage, partition->group_id) == FROM_NOTHING) {
         return err;
     }
@@ -86,11 +86,11 @@ enum esk_err eski_journal_load(struct esk_log_shard *shard, struct esk_error *er
     enum esk_err err = esk_journal_recover(&options->journal, &shard->recovery, error);
     if (err == ESK_OK && options->has_journal && esk_journal_recovery_is_new(shard->recovery)) {
         esk_journal_recovery_destroy(shard->recovery);
-        shard->recovery = NULL;
+        shard->recovery = nullptr;
         err =
             esk_fail(error, ESK_ERR_CORRUPT, "%s: the journal is missing", options->journal.folder);
     }
-    if (err != ESK_ERR_CORRUPT || options->salvage == NULL) {
+    if (err != ESK_ERR_CORRUPT || options->salvage == nullptr) {
         return err;
     }
     ESK_REACHED(JOURNAL_SALVAGED);
@@ -109,7 +109,7 @@ bool esk_log_shard_is_salvaged(const struct esk_log_shard *shard) {
 
 bool esk_log_shard_stores_lost(const struct esk_log_shard *shard, uint64_t group_id) {
     const struct esk_raft_group_state *state = esk_journal_recovery_find(shard->recovery, group_id);
-    return state != NULL && state->voted_for == ESK_VOTE_LOST;
+    return state != nullptr && state->voted_for == ESK_VOTE_LOST;
 }
 
 bool esk_log_shard_stored_group(const struct esk_log_shard *shard, size_t index,
@@ -125,7 +125,8 @@ bool esk_log_shard_drops_entries(const struct esk_log_shard *shard) {
     bool drops_entries = shard->is_salvaged;
     size_t position = 0;
     for (struct esk_partition *partition;
-         !drops_entries && (partition = esk_log_shard_next_partition(shard, &position)) != NULL;) {
+         !drops_entries &&
+         (partition = esk_log_shard_next_partition(shard, &position)) != nullptr;) {
         drops_entries = partition->recovery->is_from_files;
     }
     return drops_entries;
@@ -151,14 +152,14 @@ enum esk_err eski_segment_pad(const struct esk_partition *partition, uint64_t ba
 static enum esk_err pad_segments(const struct esk_partition *partition,
                                  const struct esk_checkpoint *checkpoint, struct esk_error *error) {
     const struct esk_storage *storage = partition->shard->options.storage;
-    struct esk_segment_file *files = NULL;
+    struct esk_segment_file *files = nullptr;
     size_t count = 0;
     enum esk_err err = esk_segment_list(storage, partition->group_id, &files, &count, error);
     for (size_t i = 0; err == ESK_OK && i < count; i++) {
         struct esk_segment_summary summary;
         if (files[i].lone_index && files[i].base_offset < checkpoint->segment_offset) {
             err = esk_segment_load(storage, partition->group_id, files[i].base_offset, &summary,
-                                   NULL, error);
+                                   nullptr, error);
             err = err != ESK_OK ? err
                                 : eski_segment_pad(partition, summary.base_offset, summary.revision,
                                                    summary.bytes, error);
@@ -187,7 +188,7 @@ static enum esk_err find_compacted_end(const struct esk_partition *partition, ui
     const struct esk_storage *storage = partition->shard->options.storage;
     struct esk_segment_summary summary;
     enum esk_err err =
-        esk_segment_load(storage, partition->group_id, base_offset, &summary, NULL, error);
+        esk_segment_load(storage, partition->group_id, base_offset, &summary, nullptr, error);
     if (err != ESK_OK) {
         return err;
     }
@@ -200,7 +201,7 @@ static enum esk_err find_compacted_end(const struct esk_partition *partition, ui
 static enum esk_err find_files_end(const struct esk_partition *partition, uint64_t *base_offset,
                                    struct esk_segment_end *end, struct esk_error *error) {
     const struct esk_storage *storage = partition->shard->options.storage;
-    struct esk_segment_file *files = NULL;
+    struct esk_segment_file *files = nullptr;
     size_t count = 0;
     *base_offset = 0;
     *end = (struct esk_segment_end){0};
@@ -223,14 +224,14 @@ static enum esk_err find_files_end(const struct esk_partition *partition, uint64
 static enum esk_err find_snapshot(struct esk_partition *partition, uint64_t *index,
                                   struct esk_error *error) {
     const struct esk_storage *storage = partition->shard->options.storage;
-    uint8_t *payload = NULL;
+    uint8_t *payload = nullptr;
     size_t size;
     enum esk_err err = esk_snapshot_newest(storage, partition->group_id, index, error);
     if (err == ESK_OK && *index > 0) {
         err = esk_snapshot_load(storage, partition->group_id, *index, &payload, &size, error);
     }
     free(payload);
-    if (partition->machine == NULL && is_damage(partition, err)) {
+    if (partition->machine == nullptr && is_damage(partition, err)) {
         partition->recovery->has_lost_snapshot = *index > 0;
         *index = 0; /* The producer state is rebuilt from the records. */
         return ESK_OK;
@@ -256,7 +257,7 @@ static enum esk_err derive_state(struct esk_partition *partition, enum source so
     } else {
         err = find_snapshot(partition, &checkpoint.snapshot_index, error);
     }
-    if (err == ESK_OK && source == FROM_FILES && partition->machine == NULL) {
+    if (err == ESK_OK && source == FROM_FILES && partition->machine == nullptr) {
         err = find_files_end(partition, &checkpoint.segment_offset, &end, error);
     }
     ESK_REACHED(REPLICA_FROM_FILES);
@@ -289,7 +290,7 @@ enum esk_err eski_salvage_state(struct esk_partition *partition,
                                 struct esk_raft_group_state *state, struct esk_error *error) {
     const struct esk_log_shard *shard = partition->shard;
     const struct esk_salvage *salvage = shard->options.salvage;
-    if (salvage == NULL) {
+    if (salvage == nullptr) {
         return ESK_OK;
     }
     enum source source = source_of(salvage, partition->group_id);
@@ -308,7 +309,7 @@ enum esk_err eski_salvage_state(struct esk_partition *partition,
     }
     source = source == FROM_JOURNAL && is_unknown ? FROM_FILES : source;
     partition->recovery->is_salvaged = true;
-    partition->recovery->may_lack_files = source != FROM_JOURNAL && partition->machine == NULL;
+    partition->recovery->may_lack_files = source != FROM_JOURNAL && partition->machine == nullptr;
     enum esk_err err =
         source >= FROM_FILES ? derive_state(partition, source, state, error) : ESK_OK;
     if (salvage->accepts_loss) {
@@ -324,7 +325,7 @@ enum esk_err eski_salvage_state(struct esk_partition *partition,
 
 enum esk_err eski_salvage_check_files(struct esk_partition *partition, struct esk_error *error) {
     const struct eski_cut *cut = &partition->recovery->cut;
-    if (partition->shard->options.salvage == NULL || partition->machine != NULL) {
+    if (partition->shard->options.salvage == nullptr || partition->machine != nullptr) {
         return ESK_OK;
     }
     if (partition->recovery->is_from_files || partition->recovery->has_lost_snapshot) {
@@ -336,7 +337,7 @@ enum esk_err eski_salvage_check_files(struct esk_partition *partition, struct es
     if (!cut->due) {
         return ESK_OK;
     }
-    struct esk_segment *file = NULL;
+    struct esk_segment *file = nullptr;
     enum esk_err err = esk_segment_open(partition->shard->options.storage, partition->group_id,
                                         cut->segment_offset, &file, error);
     err = err == ESK_OK ? esk_segment_check_range_end(file, cut->bytes, error) : err;
@@ -346,13 +347,13 @@ enum esk_err eski_salvage_check_files(struct esk_partition *partition, struct es
 
 enum esk_err eski_salvage_check_replay(struct esk_partition *partition, struct esk_error *error) {
     const struct esk_log_shard *shard = partition->shard;
-    if (shard->options.salvage == NULL) {
+    if (shard->options.salvage == nullptr) {
         return ESK_OK;
     }
     if (partition->recovery->may_lack_files) {
         eski_rebuild_log_start(partition);
     }
-    if (partition->machine == NULL &&
+    if (partition->machine == nullptr &&
         partition->segments[0]->base_offset > eski_files_start(partition)) {
         return esk_fail(error, ESK_ERR_CORRUPT, "a segment below offset %llu is missing",
                         (unsigned long long)partition->segments[0]->base_offset);
@@ -362,7 +363,7 @@ enum esk_err eski_salvage_check_replay(struct esk_partition *partition, struct e
     }
     uint64_t base_offset, snapshot_index = 0;
     struct esk_segment_end end = {0};
-    enum esk_err err = partition->machine == NULL
+    enum esk_err err = partition->machine == nullptr
                            ? find_files_end(partition, &base_offset, &end, error)
                            : esk_snapshot_newest(shard->options.storage, partition->group_id,
                                                  &snapshot_index, error);

@@ -64,7 +64,7 @@ static enum esk_err close_files(struct eski_repair_attempt *attempt) {
         eski_mention_set_aside(attempt);
     }
     esk_rewriter_destroy(attempt->rewriter);
-    if (attempt->io != NULL) {
+    if (attempt->io != nullptr) {
         eski_segment_read_destroy(attempt->io);
     }
     return ESK_OK;
@@ -75,7 +75,7 @@ static enum esk_err close_files(struct eski_repair_attempt *attempt) {
 static void forget_damaged_state(struct eski_repair_attempt *attempt) {
     struct esk_partition *partition = attempt->partition;
     struct eski_segment *segment = eski_segment_named(partition, attempt->file);
-    if (segment == NULL) {
+    if (segment == nullptr) {
         return;
     }
     eski_segment_forget_file(partition->shard, segment);
@@ -94,9 +94,9 @@ static void destroy_attempt(struct eski_repair_attempt *attempt) {
         forget_damaged_state(attempt);
     }
     eski_file_lock_release(partition, ESKI_USE_REPAIR);
-    shard->repairs->attempt = NULL;
+    shard->repairs->attempt = nullptr;
     eski_damage_complete(shard, attempt->damage, attempt->outcome, attempt->error.text);
-    if (partition->machine == NULL && eski_is_serving(partition) &&
+    if (partition->machine == nullptr && eski_is_serving(partition) &&
         !eski_cleaning_is_stopping(shard)) {
         shard->cleaner->log_start_applied(partition);
     }
@@ -184,9 +184,9 @@ static enum esk_err verify(struct eski_repair_attempt *attempt) {
 /* Skips unrepairable damage by seeking to the next index entry. */
 static enum esk_err skip_damage(struct eski_repair_attempt *attempt) {
     struct eski_segment_read *io = attempt->io;
-    if (!io->indexed && io->file != NULL) {
+    if (!io->indexed && io->file != nullptr) {
         io->indexed =
-            esk_index_build(io->file, io->end_offset, io->bytes_end, &io->index, NULL) == ESK_OK;
+            esk_index_build(io->file, io->end_offset, io->bytes_end, &io->index, nullptr) == ESK_OK;
     }
     size_t next = esk_index_count_up_to(&io->index, io->offset - io->base_offset);
     attempt->is_at_end = next == io->index.count;
@@ -207,7 +207,7 @@ static enum esk_err patch(struct eski_repair_attempt *attempt) {
  * has compacted a segment that is still active on a replica that is up to date. */
 static bool holds_uncompacted_copy(const struct eski_segment_read *io) {
     struct esk_partition *partition = io->partition;
-    return partition->producers.copy != NULL &&
+    return partition->producers.copy != nullptr &&
            eski_active_segment(partition)->base_offset == io->base_offset &&
            (eski_is_leading(partition) || esk_partition_admit_follower_read(partition));
 }
@@ -222,7 +222,7 @@ static size_t original_bytes(const struct eski_segment_read *io, const struct es
     size_t size = 0;
     for (; size < batches->size; size += header.size_bytes) {
         ESK_ASSERT(esk_batch_parse_stored(batches->data + size, batches->size - size, &header) ==
-                   NULL);
+                   nullptr);
         bool is_original = (uint64_t)header.base_offset == offset &&
                            (is_copy || (header.record_count - 1 == header.last_offset_delta &&
                                         (header.attributes & ESK_BATCH_DELETE_HORIZON) == 0));
@@ -240,7 +240,7 @@ static void verified(struct eski_repair_attempt *attempt);
 /* Returns whether the read has stopped at a damaged batch that this attempt has not overwritten. */
 static bool can_patch(const struct eski_repair_attempt *attempt) {
     const struct eski_segment_read *io = attempt->io;
-    return io->file != NULL && !io->load_index &&
+    return io->file != nullptr && !io->load_index &&
            !(attempt->has_patched && attempt->patched_position == io->position);
 }
 
@@ -328,8 +328,8 @@ static enum esk_err open_segment(struct eski_repair_attempt *attempt) {
             attempt->storage, file->group_id, file->number, file->revision, &attempt->error));
     }
     if (attempt->has_other_copy) {
-        (void)esk_cleaned_load(attempt->storage, file->group_id, &attempt->cleaned_offset, NULL,
-                               NULL);
+        (void)esk_cleaned_load(attempt->storage, file->group_id, &attempt->cleaned_offset, nullptr,
+                               nullptr);
         err = esk_segment_patch_header(attempt->storage, file->group_id, file->number,
                                        file->revision, &attempt->had_bad_header, &attempt->error);
     }

@@ -23,7 +23,7 @@ static struct eski_damage *damage_at(struct esk_link *link) {
 
 static void schedule(struct esk_log_shard *shard) {
     struct eski_repairs *repairs = shard->repairs;
-    if (repairs->attempt == NULL && !eski_cleaning_is_stopping(shard)) {
+    if (repairs->attempt == nullptr && !eski_cleaning_is_stopping(shard)) {
         esk_timer_start(shard->loop, &repairs->timer, esk_loop_now_ns(shard->loop));
     }
 }
@@ -41,7 +41,7 @@ struct eski_segment *eski_segment_named(const struct esk_partition *partition,
                    segment->on_disk && (segment->written > 0 || segment->revision > 0) &&
                    eski_file_has_retained_records(partition, segment)
                ? segment
-               : NULL;
+               : nullptr;
 }
 
 struct eski_damage *eski_damage_find(const struct esk_log_shard *shard,
@@ -54,15 +54,15 @@ struct eski_damage *eski_damage_find(const struct esk_log_shard *shard,
             return damage_at(link);
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 struct eski_damage *eski_damage_report(struct esk_log_shard *shard, struct eski_file_name file) {
     if (eski_cleaning_is_stopping(shard)) {
-        return NULL;
+        return nullptr;
     }
     struct eski_damage *damage = eski_damage_find(shard, file);
-    if (damage == NULL) {
+    if (damage == nullptr) {
         damage = esk_alloc_zeroed(1, sizeof(*damage));
         damage->file = file;
         esk_list_append(&shard->repairs->damages, &damage->link);
@@ -137,9 +137,9 @@ void eski_damage_complete(struct esk_log_shard *shard, struct eski_damage *damag
 }
 
 static bool is_gone(const struct esk_partition *partition, struct eski_file_name file) {
-    return partition == NULL ||
+    return partition == nullptr ||
            (file.is_snapshot ? partition->checkpoint.snapshot_index != file.number
-                             : eski_segment_named(partition, file) == NULL);
+                             : eski_segment_named(partition, file) == nullptr);
 }
 
 /* Returns true if an attempt is pointless: the damage is confirmed and no other copy is
@@ -159,7 +159,7 @@ static void begin_due(struct esk_timer *timer) {
         struct eski_damage *damage = damage_at(link);
         struct esk_partition *partition = esk_log_shard_find(shard, damage->file.group_id);
         if (is_gone(partition, damage->file)) {
-            eski_damage_complete(shard, damage, ESKI_REPAIR_NOT_NEEDED, NULL);
+            eski_damage_complete(shard, damage, ESKI_REPAIR_NOT_NEEDED, nullptr);
             return;
         }
         /* An attempt that waited for a compaction would hold up those of other partitions. So the
@@ -225,7 +225,7 @@ void eski_repairs_init(struct esk_log_shard *shard) {
 
 void eski_repairs_fini(struct esk_log_shard *shard) {
     struct esk_link *link;
-    while ((link = esk_list_first(&shard->repairs->damages)) != NULL) {
+    while ((link = esk_list_first(&shard->repairs->damages)) != nullptr) {
         esk_list_remove(link);
         free(damage_at(link));
     }

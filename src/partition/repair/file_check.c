@@ -52,7 +52,7 @@ struct check {
 static bool is_segment_loadable(const struct esk_storage *storage,
                                 const struct checked_file *file) {
     const struct eski_file_name *name = &file->name;
-    struct esk_segment *segment = NULL;
+    struct esk_segment *segment = nullptr;
     struct esk_error error;
     uint8_t last_byte;
     size_t got = 1;
@@ -146,7 +146,7 @@ static void list_files(struct check *check, const struct esk_partition *partitio
                                                    .is_snapshot = true}};
         esk_buffer_append(files, &file, sizeof(file));
     }
-    for (size_t i = 0; partition->machine == NULL && i < partition->segment_count; i++) {
+    for (size_t i = 0; partition->machine == nullptr && i < partition->segment_count; i++) {
         const struct eski_segment *segment = partition->segments[i];
         const struct checked_file file = {.name = {.group_id = partition->group_id,
                                                    .number = segment->base_offset,
@@ -155,7 +155,7 @@ static void list_files(struct check *check, const struct esk_partition *partitio
                                           .end_offset = segment->end_offset,
                                           .has_index = segment->stored,
                                           .is_read = check->segment_count < READ_SEGMENTS_MAX};
-        if (eski_segment_named(partition, file.name) != NULL) {
+        if (eski_segment_named(partition, file.name) != nullptr) {
             check->segment_count++;
             esk_buffer_append(files, &file, sizeof(file));
         }

@@ -28,12 +28,13 @@ static bool match_batches(void *context, struct esk_slice copy) {
     struct esk_batch_cursor cursor = eski_segment_read_cursor(io);
     uint8_t *local = esk_alloc_zeroed(copy.size + 1, 1);
     size_t got, proven = 0;
-    (void)esk_segment_read(io->file, local, copy.size, io->position, io->bytes_end, 0, &got, NULL);
+    (void)esk_segment_read(io->file, local, copy.size, io->position, io->bytes_end, 0, &got,
+                           nullptr);
     for (size_t at = 0; copy.size - at >= ESK_BATCH_HEADER_BYTES; at += cursor.header.size_bytes) {
         const uint8_t *batch = copy.data + at;
-        if (esk_batch_cursor_peek(&cursor, batch) != NULL ||
+        if (esk_batch_cursor_peek(&cursor, batch) != nullptr ||
             cursor.header.size_bytes > copy.size - at ||
-            esk_batch_cursor_take(&cursor, batch) != NULL) {
+            esk_batch_cursor_take(&cursor, batch) != nullptr) {
             break;
         }
         bool is_same = is_same_batch(local + at, batch, cursor.header.size_bytes);
@@ -56,7 +57,7 @@ enum esk_err eski_match_set_aside(struct eski_repair_attempt *attempt) {
 
 void eski_mention_set_aside(struct eski_repair_attempt *attempt) {
     char *pattern = esk_set_aside_pattern(attempt->storage, attempt->file.group_id);
-    if (pattern != NULL) {
+    if (pattern != nullptr) {
         const struct esk_error cause = attempt->error;
         esk_fail(&attempt->error, cause.code,
                  "%s; the records may be among those that were set aside: esk admin read-segment "

@@ -100,7 +100,7 @@ enum eski_repair_outcome {
     ESKI_REPAIR_FAILED, /* The repair is retried later. */
 };
 
-/* Lists `file` as suspect and returns its list entry, or NULL if the shard is stopping. */
+/* Lists `file` as suspect and returns its list entry, or nullptr if the shard is stopping. */
 struct eski_damage *eski_damage_report(struct esk_log_shard *shard, struct eski_file_name file);
 struct eski_damage *eski_damage_find(const struct esk_log_shard *shard, struct eski_file_name file);
 /* Schedules an immediate attempt, whose outcome is reported to the scrubber. */
@@ -110,7 +110,7 @@ void eski_damage_confirm(struct esk_log_shard *shard, struct eski_damage *damage
 /* Records the end of an attempt. `detail` is the reason for a failure. May free `damage`. */
 void eski_damage_complete(struct esk_log_shard *shard, struct eski_damage *damage,
                           enum eski_repair_outcome outcome, const char *detail);
-/* Returns the segment that `file` identifies, or NULL if retention, compaction or a snapshot
+/* Returns the segment that `file` identifies, or nullptr if retention, compaction or a snapshot
  * installation has removed or replaced it. */
 struct eski_segment *eski_segment_named(const struct esk_partition *partition,
                                         struct eski_file_name file);

@@ -28,7 +28,7 @@ static uint32_t list_replicas(const struct esk_partition *partition, uint64_t on
     const struct eski_replica *replica = partition->replica;
     uint32_t count = 0;
     /* A lost replica may have different records at these offsets than the rest of its group. */
-    if (replica == NULL || esk_raft_group_is_lost(partition->group)) {
+    if (replica == nullptr || esk_raft_group_is_lost(partition->group)) {
         return 0;
     }
     for (uint32_t i = 0; i < replica->peer_count; i++) {
@@ -43,7 +43,7 @@ static uint32_t list_replicas(const struct esk_partition *partition, uint64_t on
 
 static bool is_in_tier(const struct esk_partition *partition, uint64_t offset) {
     const struct esk_manifest *manifest = eski_manifest_of(partition);
-    if (manifest == NULL || partition->shard->reads.tier == NULL) {
+    if (manifest == nullptr || partition->shard->reads.tier == nullptr) {
         return false;
     }
     size_t item = esk_manifest_items_find(&manifest->items, offset);
@@ -76,7 +76,7 @@ static bool take_batches(struct eski_repair_read *read, struct esk_slice bytes, 
     uint64_t next_offset = gap_end;
     size_t from = 0, at = 0;
     for (; at < bytes.size; at = cursor.position) {
-        if (esk_batch_cursor_peek(&cursor, bytes.data + at) != NULL) {
+        if (esk_batch_cursor_peek(&cursor, bytes.data + at) != nullptr) {
             return false;
         }
         next_offset = esk_batch_end_offset(&cursor.header);
@@ -85,7 +85,7 @@ static bool take_batches(struct eski_repair_read *read, struct esk_slice bytes, 
             break;
         }
         if (next_offset > read->end_offset ||
-            esk_batch_cursor_take(&cursor, bytes.data + at) != NULL) {
+            esk_batch_cursor_take(&cursor, bytes.data + at) != nullptr) {
             return false;
         }
         from = next_offset <= read->offset ? cursor.position : from;
@@ -121,20 +121,20 @@ static enum esk_err read_remote(struct eski_repair_read *read) {
     }
     struct esk_tier_cache_lookup lookup = {
         .location = {shard->reads.tier, manifest->owner, shard->options.storage,
-                     partition->group_id, NULL},
+                     partition->group_id, nullptr},
         .manifest = manifest,
         .offset = read->offset,
         .end_offset = manifest->end_offset,
     };
-    enum esk_err err = esk_tier_cache_find(shard->reads.tier_cache, &lookup, NULL);
+    enum esk_err err = esk_tier_cache_find(shard->reads.tier_cache, &lookup, nullptr);
     if (err == ESK_ERR_AGAIN) {
         esk_list_append(&lookup.waiters->watches, &read->remote_watch.link);
     }
     if (err != ESK_OK) {
         return err;
     }
-    struct esk_slice bytes = lookup.block == NULL
-                                 ? esk_slice(NULL, 0)
+    struct esk_slice bytes = lookup.block == nullptr
+                                 ? esk_slice(nullptr, 0)
                                  : esk_slice(lookup.block->data, lookup.block->size);
     return take_batches(read, bytes, lookup.offset) ? ESK_OK : ESK_ERR_NOT_FOUND;
 }
@@ -146,7 +146,7 @@ static void send_request(const struct eski_repair_read *read, uint64_t replica) 
                                            .session = read->id,
                                            .offset = read->offset,
                                            .cleaned_offset = read->cleaned_offset_min};
-    eski_replica_message_send(read->partition, replica, &request, NULL);
+    eski_replica_message_send(read->partition, replica, &request, nullptr);
 }
 
 /* Resends the request to all replicas that have not refused, since messages can be lost. Returns
@@ -188,7 +188,7 @@ static void try_next_source(struct esk_timer *timer) {
 
 void eski_repair_read_begin(struct eski_repair_read *read) {
     struct eski_repairs *repairs = read->partition->shard->repairs;
-    read->batches = NULL;
+    read->batches = nullptr;
     read->source = 0;
     read->id = ++repairs->last_request_id;
     read->deadline_ns = eski_now_ns(read->partition) + TIMEOUT_NS + extra_wait_ns(read->partition);

@@ -49,7 +49,7 @@ static enum esk_err commit(struct eski_repair_attempt *attempt) {
     ESK_ASSERT(attempt->cursor >= attempt->input.end_offset || ESK_MUTATED(REPAIR_DROPS_RECORDS));
     enum esk_err err = esk_rewriter_commit(attempt->rewriter, &attempt->result, &attempt->error);
     esk_rewriter_destroy(attempt->rewriter);
-    attempt->rewriter = NULL;
+    attempt->rewriter = nullptr;
     return err;
 }
 
@@ -108,7 +108,7 @@ static enum esk_err copy_local(struct eski_repair_attempt *attempt) {
         return err;
     }
     attempt->bytes = io->to > io->from ? esk_slice(io->block->data + io->from, io->to - io->from)
-                                       : esk_slice(NULL, 0);
+                                       : esk_slice(nullptr, 0);
     return append_batches(attempt, io->next_offset);
 }
 

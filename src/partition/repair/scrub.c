@@ -26,7 +26,7 @@ struct scrub {
     struct eski_file_name file;
     uint64_t next_offset;         /* Segments that end at or below this offset are done. */
     uint64_t end_offset;          /* The partition's end offset when its scrub began. */
-    struct eski_segment_read *io; /* NULL between segments. */
+    struct eski_segment_read *io; /* nullptr between segments. */
     bool is_first_chunk, bypasses_cache;
     const struct eski_damage *awaited;
     /* The results of the last job. */
@@ -50,9 +50,9 @@ static uint64_t rate_of(const struct scrub *scrub) {
 }
 
 static void close_segment(struct scrub *scrub) {
-    if (scrub->io != NULL) {
+    if (scrub->io != nullptr) {
         eski_segment_read_destroy(scrub->io);
-        scrub->io = NULL;
+        scrub->io = nullptr;
     }
 }
 
@@ -84,7 +84,7 @@ static enum esk_err check_chunk(struct scrub *scrub) {
     scrub->bytes = io->to - io->from;
     scrub->is_file_done = err != ESK_OK || scrub->bytes == 0 || !eski_segment_read_advance(io);
     scrub->lacks_checksums = eski_lacks_header_checksums(io);
-    if (scrub->is_file_done && scrub->bypasses_cache && io->file != NULL) {
+    if (scrub->is_file_done && scrub->bypasses_cache && io->file != nullptr) {
         esk_segment_drop_cache(io->file);
     }
     return err;
@@ -118,7 +118,7 @@ static bool is_cut_short(const struct scrub *scrub) {
 static void job_returned(struct eski_job *job) {
     struct scrub *scrub = ESK_CONTAINER(job, struct scrub, pass.job);
     struct esk_log_shard *shard = scrub->pass.shard;
-    struct eski_damage *damage = NULL;
+    struct eski_damage *damage = nullptr;
     scrub->is_job_out = false;
     scrub->totals.files_checked += scrub->is_file_done;
     scrub->totals.bytes_checked += scrub->bytes;
@@ -134,7 +134,7 @@ static void job_returned(struct eski_job *job) {
     uint64_t cost = ESK_MAX(scrub->bytes, ESKI_SEGMENT_READ_BYTES_MIN);
     if (is_cut_short(scrub)) {
         continue_after(scrub, 0);
-    } else if (damage != NULL) {
+    } else if (damage != nullptr) {
         scrub->awaited = damage;
         eski_damage_await(shard, damage);
     } else {
@@ -150,8 +150,8 @@ static void start_job(struct scrub *scrub) {
 void eski_scrub_record_outcome(struct esk_log_shard *shard, const struct eski_damage *damage,
                                enum eski_repair_outcome outcome) {
     struct scrub *scrub = running(shard);
-    if (scrub != NULL && scrub->awaited == damage) {
-        scrub->awaited = NULL;
+    if (scrub != nullptr && scrub->awaited == damage) {
+        scrub->awaited = nullptr;
         scrub->totals.files_repaired += outcome == ESKI_REPAIR_DONE;
         scrub->totals.files_damaged += outcome == ESKI_REPAIR_FAILED && damage->is_confirmed;
         continue_after(scrub, 0);
@@ -160,19 +160,19 @@ void eski_scrub_record_outcome(struct esk_log_shard *shard, const struct eski_da
 
 /* Starts reading the partition's next segment. Returns false if there is none. */
 static bool open_next_segment(struct scrub *scrub, struct esk_partition *partition) {
-    while (partition->machine == NULL && scrub->next_offset < scrub->end_offset) {
+    while (partition->machine == nullptr && scrub->next_offset < scrub->end_offset) {
         uint64_t start = ESK_MAX(scrub->next_offset, partition->log_start);
         const struct eski_segment *segment = eski_segment_at(partition, start);
         scrub->next_offset = segment->sealed ? segment->end_offset : UINT64_MAX;
         scrub->file = (struct eski_file_name){.group_id = partition->group_id,
                                               .number = segment->base_offset,
                                               .revision = segment->revision};
-        if (eski_segment_named(partition, scrub->file) != NULL) {
+        if (eski_segment_named(partition, scrub->file) != nullptr) {
             scrub->io =
                 eski_segment_read_create(partition, segment, ESK_MAX(start, segment->base_offset));
             scrub->is_first_chunk = true;
             scrub->bypasses_cache = segment->synced == segment->written &&
-                                    (segment->file == NULL || partition->bytes_out == 0);
+                                    (segment->file == nullptr || partition->bytes_out == 0);
             return true;
         }
     }
@@ -182,16 +182,16 @@ static bool open_next_segment(struct scrub *scrub, struct esk_partition *partiti
 static void take_step(struct esk_timer *timer) {
     struct scrub *scrub = ESK_CONTAINER(timer, struct scrub, pass.timer);
     struct esk_partition *partition = esk_log_shard_find(scrub->pass.shard, scrub->file.group_id);
-    scrub->awaited = NULL;
+    scrub->awaited = nullptr;
     if (is_cut_short(scrub)) {
         scrub->pass.next = scrub->pass.count;
-        partition = NULL;
+        partition = nullptr;
     }
-    if (partition == NULL ||
-        (scrub->io != NULL && eski_segment_named(partition, scrub->file) == NULL)) {
+    if (partition == nullptr ||
+        (scrub->io != nullptr && eski_segment_named(partition, scrub->file) == nullptr)) {
         close_segment(scrub);
     }
-    if (partition == NULL || (scrub->io == NULL && !open_next_segment(scrub, partition))) {
+    if (partition == nullptr || (scrub->io == nullptr && !open_next_segment(scrub, partition))) {
         scrub->is_visiting = false;
         eski_pass_walk_on(&scrub->pass);
         return;
@@ -283,7 +283,7 @@ static const struct eski_pass_kind scrub_kind = {
 /* Wakes a pass that must end early from its pause or from its wait for a repair. */
 static void wake_if_cut_short(const struct esk_log_shard *shard) {
     struct scrub *scrub = running(shard);
-    if (scrub != NULL && scrub->is_visiting && !scrub->is_job_out && is_cut_short(scrub)) {
+    if (scrub != nullptr && scrub->is_visiting && !scrub->is_job_out && is_cut_short(scrub)) {
         continue_after(scrub, 0);
     }
 }

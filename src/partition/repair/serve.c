@@ -22,18 +22,20 @@ struct served_read {
     uint64_t to, id;
 };
 
-/* Sends the response to a repair read. A next_offset of 0 is a refusal. `batches` may be NULL. */
+/* Sends the response to a repair read. A next_offset of 0 is a refusal. `batches` may be nullptr.
+ */
 static void respond(struct esk_partition *partition, uint64_t to, uint64_t id, uint64_t next_offset,
                     struct esk_block *batches) {
     struct eski_replica_message response = {
         .kind = ESKI_REPLICA_READ_RESPONSE, .session = id, .offset = next_offset};
-    const struct esk_frame_part part = {batches, 0, batches != NULL ? batches->size : 0};
-    if (!eski_is_removed(partition) && partition->replica != NULL && !partition->shard->stopping) {
-        eski_replica_message_send(partition, to, &response, batches != NULL ? &part : NULL);
+    const struct esk_frame_part part = {batches, 0, batches != nullptr ? batches->size : 0};
+    if (!eski_is_removed(partition) && partition->replica != nullptr &&
+        !partition->shard->stopping) {
+        eski_replica_message_send(partition, to, &response, batches != nullptr ? &part : nullptr);
     }
 }
 
-/* Copies the read's parts into one owned block. Returns NULL if the read found only an offset
+/* Copies the read's parts into one owned block. Returns nullptr if the read found only an offset
  * gap. */
 static struct esk_block *join_parts(const struct esk_read *read) {
     uint32_t count = 0;
@@ -42,7 +44,7 @@ static struct esk_block *join_parts(const struct esk_read *read) {
            (count == 0 || size + read->parts[count].size <= RESPONSE_BYTES_MAX)) {
         size += read->parts[count++].size;
     }
-    struct esk_block *block = count > 0 ? esk_block_create(size) : NULL;
+    struct esk_block *block = count > 0 ? esk_block_create(size) : nullptr;
     for (uint32_t i = 0; i < count; i++) {
         const struct esk_read_part *part = &read->parts[i];
         memcpy(block->data + block->size, part->block->data + part->position, part->size);
@@ -56,7 +58,7 @@ static void read_done(struct esk_read *read, enum esk_err err) {
     struct esk_partition *partition = read->partition;
     bool has_offset =
         err == ESK_OK && read->start_offset <= read->offset && read->next_offset > read->offset;
-    struct esk_block *batches = has_offset ? join_parts(read) : NULL;
+    struct esk_block *batches = has_offset ? join_parts(read) : nullptr;
     respond(partition, served->to, served->id, has_offset ? read->next_offset : 0, batches);
     partition->records_out -= read->records; /* Repair reads do not count as consumer traffic. */
     partition->bytes_out -= read->bytes;
@@ -68,7 +70,7 @@ static void read_done(struct esk_read *read, enum esk_err err) {
 }
 
 static void compacted(struct esk_compaction_pass *pass) {
-    pass->done = NULL;
+    pass->done = nullptr;
 }
 
 /* Returns true if this replica has compacted as far as the request demands. Otherwise it may still
@@ -86,7 +88,7 @@ static bool is_compacted_enough(struct esk_partition *partition,
     if (request->cleaned_offset > partition->cleaned.offset_wanted) {
         partition->cleaned.offset_wanted = request->cleaned_offset;
     }
-    if (pass->done == NULL) {
+    if (pass->done == nullptr) {
         pass->done = compacted;
         esk_log_shard_run_compaction(partition->shard, pass);
     }
@@ -99,9 +101,9 @@ void eski_serve_read(struct esk_partition *partition, const struct eski_replica_
     if (repairs->served_reads == SERVED_READS_MAX) {
         return;
     }
-    if (partition->machine != NULL || eski_cleaning_is_stopping(partition->shard) ||
+    if (partition->machine != nullptr || eski_cleaning_is_stopping(partition->shard) ||
         esk_raft_group_is_lost(partition->group) || !is_compacted_enough(partition, request)) {
-        respond(partition, from, request->session, 0, NULL);
+        respond(partition, from, request->session, 0, nullptr);
         return;
     }
     struct served_read *served = esk_alloc_zeroed(1, sizeof(*served));

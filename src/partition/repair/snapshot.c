@@ -10,7 +10,7 @@
 
 enum esk_err eski_snapshot_verify(const struct esk_storage *storage, struct eski_file_name file,
                                   uint64_t *bytes, struct esk_error *error) {
-    uint8_t *payload = NULL;
+    uint8_t *payload = nullptr;
     size_t size = 0;
     enum esk_err err =
         esk_snapshot_load(storage, file.group_id, file.number, &payload, &size, error);
@@ -53,7 +53,7 @@ static void file_verified(struct eski_repair_attempt *attempt) {
     }
     eski_damage_confirm(partition->shard, attempt->damage, attempt->error.text);
     bool has_changed =
-        partition->machine != NULL ? partition->machine_changed : partition->producers.changed;
+        partition->machine != nullptr ? partition->machine_changed : partition->producers.changed;
     if (has_changed || eski_file_lock_has(partition, ESKI_USE_ANY_FLUSH | ESKI_USE_CHECKPOINT)) {
         eski_segment_writer_request_checkpoint(partition);
         eski_attempt_fail(attempt, "the next checkpoint replaces the snapshot");

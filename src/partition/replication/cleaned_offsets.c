@@ -18,10 +18,10 @@
 #include "base/mutation.h"
 
 static struct eski_cleaned_report own_report(const struct esk_partition *partition) {
-    bool is_known = partition->cleaned.is_known && partition->replica->install == NULL;
+    bool is_known = partition->cleaned.is_known && partition->replica->install == nullptr;
     return (struct eski_cleaned_report){.offset = is_known ? partition->cleaned.offset : 0,
                                         .has_remote_objects =
-                                            partition->producers.manifest != NULL};
+                                            partition->producers.manifest != nullptr};
 }
 
 static void send_cleaned(struct esk_partition *partition, uint64_t to,
@@ -34,7 +34,7 @@ static void send_cleaned(struct esk_partition *partition, uint64_t to,
                                            .has_remote_objects = report.has_remote_objects};
     bool has_news = report.offset > 0 || partition->cleaned.offset_wanted > 0;
     if (to != 0 && to != partition->replica->id && has_news) {
-        eski_replica_message_send(partition, to, &message, NULL);
+        eski_replica_message_send(partition, to, &message, nullptr);
     }
 }
 
@@ -89,7 +89,7 @@ void eski_cleaned_receive(struct esk_partition *partition,
                           const struct eski_replica_message *message) {
     const struct esk_raft_message *raft = &message->raft;
     struct eski_replica_peer *peer = eski_replica_peer_find(partition->replica, raft->from);
-    if (peer == NULL || raft->term != esk_raft_group_term(partition->group)) {
+    if (peer == nullptr || raft->term != esk_raft_group_term(partition->group)) {
         return;
     }
     const struct eski_cleaned_report report = {raft->term, message->applied_index,

@@ -31,8 +31,8 @@
 static uint64_t voters_ahead(const struct esk_partition *partition, uint64_t last) {
     const struct eski_replica *replica = partition->replica;
     const struct eski_replica_peer *known = eski_replica_peer_find(replica, last);
-    uint64_t first = known != NULL ? (uint64_t)(known - replica->peers) + 1
-                                   : partition->group_id + esk_raft_group_term(partition->group);
+    uint64_t first = known != nullptr ? (uint64_t)(known - replica->peers) + 1
+                                      : partition->group_id + esk_raft_group_term(partition->group);
     uint64_t count = 0;
     for (uint32_t i = 0; i < replica->peer_count; i++) {
         const struct eski_replica_peer *peer = &replica->peers[(first + i) % replica->peer_count];
@@ -55,7 +55,7 @@ static void plan_campaign(struct esk_partition *partition, uint64_t wait_ns, uin
 
 static void request_heartbeat(struct esk_partition *partition, uint64_t to) {
     eski_replica_message_send(
-        partition, to, &(struct eski_replica_message){.kind = ESKI_REPLICA_LEADER_QUERY}, NULL);
+        partition, to, &(struct eski_replica_message){.kind = ESKI_REPLICA_LEADER_QUERY}, nullptr);
 }
 
 static void query_leader(struct esk_partition *partition) {
@@ -122,14 +122,14 @@ static void start_campaign(struct esk_partition *partition) {
     replica->pace.cause = ESKI_CAUSE_FIRST_RANK; /* Repeating a pre-vote disrupts nothing. */
     replica->campaigns += replica->campaigns < DOUBLINGS;
     replica->is_first_candidate = false;
-    if (self == NULL || !self->votes || partition->shard->replicas.is_leaving ||
+    if (self == nullptr || !self->votes || partition->shard->replicas.is_leaving ||
         esk_raft_group_is_lost(partition->group)) {
         query_leader(partition);
         eski_pacing_yield(partition);
     } else {
         replica->pace.saw_campaign = true;
         esk_raft_group_campaign(partition->group);
-        eski_partition_advance(partition, NULL);
+        eski_partition_advance(partition, nullptr);
     }
 }
 
@@ -186,7 +186,7 @@ bool eski_election_tick(struct esk_partition *partition) {
                eski_now_ns(partition) >= replica->leader_suspected_ns + SUSPICION_NS) {
         eski_election_drop_leader(partition);
     } else if (replica->leader_suspected_ns != 0 ||
-               (!replica->had_heartbeat && partition->unapplied != NULL)) {
+               (!replica->had_heartbeat && partition->unapplied != nullptr)) {
         request_heartbeat(partition, leader);
     }
     if (replica->campaign_ns != 0 && eski_now_ns(partition) >= replica->campaign_ns &&

@@ -90,7 +90,7 @@ static bool is_deferred(const struct esk_partition *partition) {
     struct eski_election_pacer *pacer = pacer_of(partition);
     const struct eski_replica *replica = partition->replica;
     enum eski_campaign_cause cause = replica->pace.cause;
-    if (cause == ESKI_CAUSE_FIRST_RANK || partition->machine != NULL ||
+    if (cause == ESKI_CAUSE_FIRST_RANK || partition->machine != nullptr ||
         ESK_MUTATED(CAMPAIGNS_NEVER_DEFERRED)) {
         return false;
     }
@@ -145,7 +145,7 @@ void eski_pacing_end(struct esk_partition *partition) {
 
 bool eski_pacing_admit(struct esk_partition *partition) {
     struct eski_campaign_pace *pace = &partition->replica->pace;
-    if (partition->machine != NULL) {
+    if (partition->machine != nullptr) {
         return true;
     }
     if (pace->slot == ESKI_SLOT_RUNNING) { /* The previous campaign has timed out. */
@@ -171,5 +171,6 @@ bool eski_pacing_holds_back(const struct esk_partition *partition) {
 }
 
 uint64_t eski_pacing_retry_ns(const struct esk_partition *partition) {
-    return partition->machine != NULL ? 0 : scaled_ns(pacer_of(partition), RETRY_NS, RETRY_NS_MAX);
+    return partition->machine != nullptr ? 0
+                                         : scaled_ns(pacer_of(partition), RETRY_NS, RETRY_NS_MAX);
 }

@@ -31,7 +31,7 @@ struct eski_entry_sender {
 
 static struct eski_entry_sender *find_sender(const struct eski_replica *replica, uint64_t to) {
     struct eski_entry_sender *sender = replica->entry_senders;
-    while (sender != NULL && sender->cursor.to != to) {
+    while (sender != nullptr && sender->cursor.to != to) {
         sender = sender->next;
     }
     return sender;
@@ -48,13 +48,13 @@ static void end_sender(struct eski_entry_sender *sender) {
 }
 
 void eski_entry_senders_end(struct eski_replica *replica) {
-    while (replica->entry_senders != NULL) {
+    while (replica->entry_senders != nullptr) {
         end_sender(replica->entry_senders);
     }
 }
 
 void eski_entry_senders_destroy(struct eski_replica *replica) {
-    for (struct eski_entry_sender *sender; (sender = replica->entry_senders) != NULL;
+    for (struct eski_entry_sender *sender; (sender = replica->entry_senders) != nullptr;
          free(sender)) {
         replica->entry_senders = sender->next;
     }
@@ -69,7 +69,8 @@ static bool is_awaited(const struct esk_partition *partition,
     if (partition->applies_durably || replica->transferee == peer->replica) {
         return true;
     }
-    if (!peer->votes || (partition->unapplied == NULL && esk_list_empty(&replica->in_sync_waits))) {
+    if (!peer->votes ||
+        (partition->unapplied == nullptr && esk_list_empty(&replica->in_sync_waits))) {
         return false;
     }
     struct eski_members members;
@@ -81,7 +82,7 @@ static bool is_awaited(const struct esk_partition *partition,
         others += member->voter && member->id != peer->replica &&
                   eski_member_is_in_sync(partition, member) &&
                   !eski_replica_peer_find(replica, member->id)->is_full &&
-                  find_sender(replica, member->id) == NULL;
+                  find_sender(replica, member->id) == nullptr;
     }
     return 2 * others <= voters || others < esk_partition_min_in_sync(partition);
 }
@@ -102,7 +103,7 @@ static uint32_t count_fitting(const struct eski_backlog *backlog, uint64_t index
     uint32_t count = 0;
     for (*bytes = 0; index + count < last_index && count < ESK_RAFT_ENTRIES_MAX; count++) {
         const struct eski_backlog_entry *entry = eski_backlog_at(backlog, index + count + 1);
-        if (entry == NULL || *bytes + entry->size > bytes_max) {
+        if (entry == nullptr || *bytes + entry->size > bytes_max) {
             break;
         }
         *bytes += entry->size;
@@ -154,7 +155,7 @@ static bool is_current(const struct eski_entry_sender *sender) {
     const struct esk_partition *partition = sender->partition;
     return eski_is_elected(partition) &&
            esk_raft_group_term(partition->group) == sender->cursor.term &&
-           eski_replica_peer_find(partition->replica, sender->cursor.to) != NULL;
+           eski_replica_peer_find(partition->replica, sender->cursor.to) != nullptr;
 }
 
 static void send_pieces(struct eski_entry_sender *sender) {
@@ -184,7 +185,7 @@ static void abort_sender(struct eski_entry_sender *sender) {
 }
 
 void eski_entry_senders_process_ready(struct eski_replica *replica) {
-    for (struct eski_entry_sender *sender = replica->entry_senders, *next; sender != NULL;
+    for (struct eski_entry_sender *sender = replica->entry_senders, *next; sender != nullptr;
          sender = next) {
         struct eski_replica_peer *peer = eski_replica_peer_find(replica, sender->cursor.to);
         next = sender->next;
@@ -215,12 +216,12 @@ static bool needs_sender(const struct esk_partition *partition,
 bool eski_entry_sender_take(struct esk_partition *partition, const struct eski_replica_peer *peer,
                             const struct esk_raft_message *append) {
     struct eski_entry_sender *sender = find_sender(partition->replica, peer->replica);
-    if (sender != NULL &&
+    if (sender != nullptr &&
         (sender->cursor.term != append->term || append->index > sender->last_index)) {
         end_sender(sender);
-        sender = NULL;
+        sender = nullptr;
     }
-    if (sender == NULL) {
+    if (sender == nullptr) {
         if (!needs_sender(partition, peer, append)) {
             return false;
         }
@@ -240,7 +241,7 @@ bool eski_entry_sender_take(struct esk_partition *partition, const struct eski_r
 void eski_entry_sender_on_response(struct esk_partition *partition,
                                    const struct esk_raft_message *response) {
     struct eski_entry_sender *sender = find_sender(partition->replica, response->from);
-    if (sender == NULL || response->term != sender->cursor.term) {
+    if (sender == nullptr || response->term != sender->cursor.term) {
         return;
     }
     if (!response->rejects) {

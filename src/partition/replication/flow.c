@@ -29,15 +29,15 @@ struct esk_node_links {
 
 struct esk_node_links *esk_node_links_create(void) {
     struct esk_node_links *links = esk_alloc_zeroed(1, sizeof(*links));
-    pthread_mutex_init(&links->mutex, NULL);
+    pthread_mutex_init(&links->mutex, nullptr);
     return links;
 }
 
 void esk_node_links_destroy(struct esk_node_links *links) {
-    if (links == NULL) {
+    if (links == nullptr) {
         return;
     }
-    for (struct eski_node_link *link; (link = links->first) != NULL; free(link)) {
+    for (struct eski_node_link *link; (link = links->first) != nullptr; free(link)) {
         links->first = link->next;
     }
     pthread_mutex_destroy(&links->mutex);
@@ -54,14 +54,14 @@ static void unlock(const struct esk_log_shard *shard) {
     pthread_mutex_unlock(&shard->options.links->mutex);
 }
 
-/* Returns the link's first waiting flow if its piece fits, or else NULL. Needs the mutex. */
+/* Returns the link's first waiting flow if its piece fits, or else nullptr. Needs the mutex. */
 static struct eski_flow *due_flow(const struct eski_node_link *link) {
     if (esk_list_empty(&link->waiting)) {
-        return NULL;
+        return nullptr;
     }
     struct eski_flow *flow = ESK_CONTAINER(link->waiting.next, struct eski_flow, waiting);
     bool fits = eski_link_window_admits(&link->window, link->flight_bytes, flow->wanted_bytes);
-    return fits ? flow : NULL;
+    return fits ? flow : nullptr;
 }
 
 static void run_turns(struct esk_mail *mail);
@@ -74,23 +74,24 @@ static void post_turns(struct esk_log_shard *shard) {
 static void unlock_and_wake(const struct eski_flow *flow) {
     const struct eski_flow *due = due_flow(flow->link);
     struct esk_log_shard *woken =
-        due != NULL && !atomic_exchange(&due->shard->replicas.has_turns, true) ? due->shard : NULL;
+        due != nullptr && !atomic_exchange(&due->shard->replicas.has_turns, true) ? due->shard
+                                                                                  : nullptr;
     unlock(flow->shard);
-    if (woken != NULL) {
+    if (woken != nullptr) {
         post_turns(woken);
     }
 }
 
-/* Returns a due flow of the shard. After a result of NULL, the shard needs a new mail. */
+/* Returns a due flow of the shard. After a result of nullptr, the shard needs a new mail. */
 static struct eski_flow *next_turn(struct esk_log_shard *shard) {
-    struct eski_flow *found = NULL;
+    struct eski_flow *found = nullptr;
     lock(shard);
     for (const struct eski_node_link *link = shard->options.links->first;
-         link != NULL && found == NULL; link = link->next) {
+         link != nullptr && found == nullptr; link = link->next) {
         struct eski_flow *due = due_flow(link);
-        found = due != NULL && due->shard == shard ? due : NULL;
+        found = due != nullptr && due->shard == shard ? due : nullptr;
     }
-    atomic_store(&shard->replicas.has_turns, found != NULL);
+    atomic_store(&shard->replicas.has_turns, found != nullptr);
     unlock(shard);
     return found;
 }
@@ -99,7 +100,7 @@ static void run_turns(struct esk_mail *mail) {
     struct esk_log_shard *shard = ESK_CONTAINER(mail, struct esk_log_shard, replicas.turns_mail);
     for (unsigned i = 0; i < TURNS_PER_ITERATION; i++) {
         struct eski_flow *flow = next_turn(shard);
-        if (flow == NULL) {
+        if (flow == nullptr) {
             eski_shard_step_stop(shard);
             return;
         }
@@ -137,10 +138,10 @@ void eski_flow_open(struct eski_flow *flow, struct esk_log_shard *shard, uint32_
     uint64_t now_ns = esk_loop_now_ns(shard->loop);
     lock(shard);
     struct eski_node_link *link = links->first;
-    while (link != NULL && (link->node != node || link->direction != direction)) {
+    while (link != nullptr && (link->node != node || link->direction != direction)) {
         link = link->next;
     }
-    if (link == NULL) {
+    if (link == nullptr) {
         link = esk_alloc(sizeof(*link));
         *link = (struct eski_node_link){.next = links->first, .node = node, .direction = direction};
         esk_list_init(&link->waiting);
@@ -156,10 +157,10 @@ void eski_flow_open(struct eski_flow *flow, struct esk_log_shard *shard, uint32_
 }
 
 void eski_flow_close(struct eski_flow *flow) {
-    if (flow->link != NULL) {
+    if (flow->link != nullptr) {
         esk_timer_stop(flow->shard->loop, &flow->overdue_timer);
         leave_window(flow);
-        flow->link = NULL;
+        flow->link = nullptr;
     }
 }
 

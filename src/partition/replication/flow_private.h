@@ -21,7 +21,7 @@ enum eski_flow_direction { ESKI_FLOW_OUTBOUND, ESKI_FLOW_INBOUND };
 
 struct eski_flow {
     struct esk_log_shard *shard;
-    struct eski_node_link *link; /* NULL if the flow is closed. */
+    struct eski_node_link *link; /* nullptr if the flow is closed. */
     void (*resume)(struct eski_flow *flow);
     /* The flow's place in the link's queue, and the size of the piece that waits. The mutex of the
      * links guards both. */

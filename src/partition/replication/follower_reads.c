@@ -22,7 +22,7 @@
 
 static bool is_being_rebuilt(const struct esk_partition *partition) {
     return esk_raft_group_is_lost(partition->group) || eski_awaits_snapshot(partition) ||
-           partition->replica->install != NULL || !esk_list_empty(&partition->replica->offered);
+           partition->replica->install != nullptr || !esk_list_empty(&partition->replica->offered);
 }
 
 static bool keeps_up(const struct esk_partition *partition) {
@@ -36,7 +36,7 @@ static bool keeps_up(const struct esk_partition *partition) {
 bool esk_partition_admit_follower_read(struct esk_partition *partition) {
     eski_assert_in_loop(partition->shard);
     struct eski_replica *replica = partition->replica;
-    if (replica == NULL || !eski_is_serving(partition) || is_being_rebuilt(partition)) {
+    if (replica == nullptr || !eski_is_serving(partition) || is_being_rebuilt(partition)) {
         return false;
     }
     uint64_t leader = esk_raft_group_leader_replica(partition->group);
@@ -48,13 +48,13 @@ bool esk_partition_admit_follower_read(struct esk_partition *partition) {
         replica->resubscribe_ns = eski_now_ns(partition) + RENEWAL_NS;
         eski_replica_message_send(
             partition, leader,
-            &(struct eski_replica_message){.kind = ESKI_REPLICA_COMMIT_SUBSCRIPTION}, NULL);
+            &(struct eski_replica_message){.kind = ESKI_REPLICA_COMMIT_SUBSCRIPTION}, nullptr);
     }
     return true;
 }
 
 void eski_follower_reads_interrupt(struct esk_partition *partition) {
-    if (partition->replica != NULL && partition->replica->resubscribe_ns != 0) {
+    if (partition->replica != nullptr && partition->replica->resubscribe_ns != 0) {
         partition->replica->resubscribe_ns = 0;
         eski_reads_wake(partition);
     }
@@ -80,7 +80,7 @@ void eski_follower_subscribe(struct esk_partition *partition, struct eski_replic
 bool esk_partition_delegate_read(struct esk_partition *partition, uint32_t node) {
     eski_assert_in_loop(partition->shard);
     struct eski_replica *replica = partition->replica;
-    if (replica == NULL || !eski_is_leading(partition) || !eski_majority_lives(partition)) {
+    if (replica == nullptr || !eski_is_leading(partition) || !eski_majority_lives(partition)) {
         return false;
     }
     struct eski_members members;

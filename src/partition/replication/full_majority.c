@@ -54,7 +54,7 @@ static bool is_blocked_for(const struct esk_partition *partition, uint64_t durat
 }
 
 bool esk_partition_is_stalled(const struct esk_partition *partition) {
-    return partition->machine == NULL && esk_partition_is_blocked_leader(partition) &&
+    return partition->machine == nullptr && esk_partition_is_blocked_leader(partition) &&
            is_blocked_for(partition, eski_majority_lacks_room(partition) ? BLOCKED_NS : STALLED_NS);
 }
 
@@ -70,7 +70,7 @@ static bool is_close_behind(const struct esk_partition *partition, uint64_t vote
     /* A new leader may not know the voter's log yet, but sends it only entries of its backlog. */
     for (uint64_t at = partition->commit_index; at > index && bytes <= ESKI_OPEN_BYTES_MAX; at--) {
         const struct eski_backlog_entry *entry = eski_backlog_at(&partition->replica->backlog, at);
-        if (entry == NULL) {
+        if (entry == nullptr) {
             break;
         }
         bytes += entry->size;
@@ -100,21 +100,21 @@ void eski_full_majority_receive(struct esk_partition *partition,
         if (from == esk_raft_group_leader_replica(partition->group)) {
             partition->replica->overdraw_index = message->last_index;
         }
-    } else if (eski_is_elected(partition) && peer != NULL && peer->votes &&
+    } else if (eski_is_elected(partition) && peer != nullptr && peer->votes &&
                is_blocked_for(partition, BLOCKED_NS) && eski_majority_lacks_room(partition) &&
                is_close_behind(partition, from)) {
         struct eski_replica_message request = {
             .kind = ESKI_REPLICA_OVERDRAW,
             .last_index = esk_raft_group_last_index(partition->group),
         };
-        eski_replica_message_send(partition, from, &request, NULL);
+        eski_replica_message_send(partition, from, &request, nullptr);
     }
 }
 
 static void raise_log_start(struct esk_partition *partition) {
     const uint64_t offset = partition->replica->wanted_log_start;
     /* The log start of a tiered partition must follow its manifest, so it needs the entry. */
-    if (eski_manifest_of(partition) != NULL) {
+    if (eski_manifest_of(partition) != nullptr) {
         return;
     }
     if (offset > partition->log_start && offset > partition->replica->raised_log_start) {
@@ -131,7 +131,7 @@ static void raise_log_start(struct esk_partition *partition) {
  * another voter in each term. */
 static uint64_t choose_full_successor(const struct esk_partition *partition) {
     const struct eski_replica *replica = partition->replica;
-    const struct esk_raft_member *best = NULL;
+    const struct esk_raft_member *best = nullptr;
     struct eski_members members;
     uint32_t places = 0;
     eski_members_get(partition, &members);
@@ -145,11 +145,11 @@ static uint64_t choose_full_successor(const struct esk_partition *partition) {
             continue;
         }
         places |= UINT32_C(1) << (peer - replica->peers);
-        if (!member->is_behind && (best == NULL || member->match_index > best->match_index)) {
+        if (!member->is_behind && (best == nullptr || member->match_index > best->match_index)) {
             best = member;
         }
     }
-    return best != NULL && eski_peers_are_majority(replica, places) ? best->id : 0;
+    return best != nullptr && eski_peers_are_majority(replica, places) ? best->id : 0;
 }
 
 /* A leader never removes its own entries, but a successor that lacks them does. The election is an
@@ -160,7 +160,7 @@ static void give_up_blocked_entries(struct esk_partition *partition) {
         struct eski_replica_message request = {.kind = ESKI_REPLICA_RAFT,
                                                .raft.kind = ESK_RAFT_TIMEOUT_NOW,
                                                .log_start = eski_log_start_to_report(partition)};
-        eski_replica_message_send(partition, successor, &request, NULL);
+        eski_replica_message_send(partition, successor, &request, nullptr);
         partition->replica->blocked_since_ns = eski_now_ns(partition);
     }
 }
@@ -181,7 +181,7 @@ bool eski_full_majority_tick(struct esk_partition *partition) {
     } else if (is_blocked_for(partition, BLOCKED_NS)) {
         note_stalled_members(partition);
         raise_log_start(partition);
-        if (partition->machine == NULL && is_blocked_for(partition, STALLED_NS)) {
+        if (partition->machine == nullptr && is_blocked_for(partition, STALLED_NS)) {
             give_up_blocked_entries(partition);
         }
     }

@@ -100,13 +100,13 @@ static void release_memory(struct eski_install_snapshot *install) {
 
 void eski_install_snapshot_destroy(struct eski_install_snapshot *install) {
     struct eski_replication *replicas = &install->partition->shard->replicas;
-    ESK_ASSERT(install->partition->machine != NULL || replicas->installs > 0);
-    replicas->installs -= install->partition->machine == NULL;
-    if (replicas->installs == 0 && replicas->stage != NULL) {
+    ESK_ASSERT(install->partition->machine != nullptr || replicas->installs > 0);
+    replicas->installs -= install->partition->machine == nullptr;
+    if (replicas->installs == 0 && replicas->stage != nullptr) {
         esk_huge_page_destroy(replicas->stage);
-        replicas->stage = NULL;
+        replicas->stage = nullptr;
     }
-    install->partition->replica->install = NULL;
+    install->partition->replica->install = nullptr;
     eski_snapshot_writer_fini(&install->writer);
     esk_buffer_fini(&install->description);
     release_memory(install);
@@ -172,8 +172,8 @@ static void start_concurrent_job(struct eski_install_snapshot *install,
                                                       struct esk_error *error),
                                  void (*done)(struct eski_install_snapshot *install)) {
     struct esk_partition *partition = install->partition;
-    if (partition->shard->replicas.installs <= 1 || partition->machine != NULL ||
-        install->writer.stage != NULL ||
+    if (partition->shard->replicas.installs <= 1 || partition->machine != nullptr ||
+        install->writer.stage != nullptr ||
         !eski_file_lock_allows(partition, ESKI_USE_CONCURRENT_FLUSH)) {
         start_job(install, WRITING, work, done);
         return;
@@ -213,7 +213,7 @@ static void abort_install(struct eski_install_snapshot *install) {
 
 void eski_install_snapshot_abort_if_stale(struct esk_partition *partition) {
     struct eski_install_snapshot *install = partition->replica->install;
-    if (install != NULL && install->phase <= PULLING && is_outdated(install)) {
+    if (install != nullptr && install->phase <= PULLING && is_outdated(install)) {
         abort_install(install);
     }
 }
@@ -244,7 +244,7 @@ static void adopt_snapshot(struct eski_install_snapshot *install) {
     partition->replica->needs_replacement = false;
     if (!eski_is_removed(partition)) {
         esk_raft_group_state_stored(partition->group);
-        eski_partition_advance(partition, NULL);
+        eski_partition_advance(partition, nullptr);
         shard->cleaner->on_checkpoint(partition);
         /* The repair restores the damaged records from the copies in lost/. Other replicas can then
          * repair their files from this replica. */
@@ -308,7 +308,7 @@ static void finish_writing(struct eski_install_snapshot *install) {
     if (counts) {
         record_install(install);
     }
-    eski_partition_advance(partition, NULL);
+    eski_partition_advance(partition, nullptr);
     if (!counts) {
         abort_install(install);
     }
@@ -344,7 +344,7 @@ static bool would_fit_in_place(const struct eski_install_snapshot *install) {
 /* Returns true if the last chunk revealed damage at offsets that the sealed segments cover. */
 static bool damage_overlaps_sealed_segments(const struct eski_install_snapshot *install) {
     const struct eski_snapshot_writer *writer = &install->writer;
-    return writer->damage != NULL &&
+    return writer->damage != nullptr &&
            writer->damage_offset < install->partition->checkpoint.segment_offset;
 }
 
@@ -433,7 +433,7 @@ static void refuse_snapshot(struct eski_install_snapshot *install, uint64_t paus
     partition->replica->install_after_ns = eski_now_ns(partition) + pause_ns;
     eski_replica_message_send(partition, install->leader,
                               &(struct eski_replica_message){.kind = ESKI_REPLICA_SNAPSHOT_DAMAGED},
-                              NULL);
+                              nullptr);
     abort_install(install);
 }
 
@@ -476,7 +476,7 @@ static void snapshot_synced(struct eski_install_snapshot *install) {
 static void sync_snapshot(struct eski_install_snapshot *install) {
     release_memory(install);
     begin_offered(install->partition->shard);
-    install->writer.stage = NULL;
+    install->writer.stage = nullptr;
     start_concurrent_job(install, eski_snapshot_writer_sync, snapshot_synced);
 }
 
@@ -509,10 +509,10 @@ static void chunk_written(struct eski_install_snapshot *install) {
         refuse_snapshot(install, may_find_intact_copy(install) ? REFUSAL_NS : FAILURE_NS);
         return;
     }
-    if (install->writer.damage != NULL) {
+    if (install->writer.damage != nullptr) {
         log_damage(install, may_find_intact_copy(install));
     }
-    if (install->writer.damage != NULL && may_find_intact_copy(install)) {
+    if (install->writer.damage != nullptr && may_find_intact_copy(install)) {
         refuse_snapshot(install, REFUSAL_NS);
     } else if (install->err == ESK_ERR_NO_SPACE && would_fit_in_place(install)) {
         install->writer.is_dry_run = true;
@@ -529,14 +529,14 @@ static void chunk_written(struct eski_install_snapshot *install) {
     }
 }
 
-/* Returns the buffer for writing a chunk past the page cache, or NULL for a cached write. Caching
- * old records would evict pages that readers need and cost most of the copy's CPU time. The writer
- * thread handles one chunk at a time, so a shard's installations share one buffer. */
+/* Returns the buffer for writing a chunk past the page cache, or nullptr for a cached write.
+ * Caching old records would evict pages that readers need and cost most of the copy's CPU time. The
+ * writer thread handles one chunk at a time, so a shard's installations share one buffer. */
 static uint8_t *stage_for(struct esk_log_shard *shard, size_t chunk_bytes) {
     if (shard->options.range_bytes_min == 0 || chunk_bytes < shard->options.range_bytes_min) {
-        return NULL;
+        return nullptr;
     }
-    if (shard->replicas.stage == NULL) {
+    if (shard->replicas.stage == nullptr) {
         shard->replicas.stage = esk_huge_page_create();
     }
     return shard->replicas.stage;
@@ -636,8 +636,8 @@ static void quiesce_partition(struct eski_file_waiter *waiter) {
         return;
     }
     struct eski_segment *active =
-        partition->machine == NULL ? eski_active_segment(partition) : NULL;
-    if (active != NULL && active->direct_end > active->bytes && !install->has_relocated &&
+        partition->machine == nullptr ? eski_active_segment(partition) : nullptr;
+    if (active != nullptr && active->direct_end > active->bytes && !install->has_relocated &&
         !ESK_MUTATED(INSTALL_OVER_RANGE)) {
         install->has_relocated = eski_pending_relocate(partition);
         eski_commit_store(partition, UINT64_MAX);
@@ -645,7 +645,7 @@ static void quiesce_partition(struct eski_file_waiter *waiter) {
             abort_install(install);
         }
     } else if (eski_file_lock_take(waiter)) {
-        if (active != NULL) {
+        if (active != nullptr) {
             active->direct_end = active->bytes;
         }
         esk_timer_stop(partition->shard->loop, &install->timer);
@@ -686,13 +686,13 @@ static void begin_install_snapshot(struct esk_partition *partition) {
         .timed_out = pull_failed,
     };
     install->timer.run = quiesce_timed_out;
-    ESK_ASSERT(replica->install == NULL);
+    ESK_ASSERT(replica->install == nullptr);
     replica->install = install;
     eski_follower_reads_interrupt(partition);
     eski_partition_set_state(partition, ESKI_PARTITION_INSTALLING);
     eski_direct_writer_drain(partition);
-    shard->replicas.installs += partition->machine == NULL;
-    install->has_memory = partition->machine == NULL;
+    shard->replicas.installs += partition->machine == nullptr;
+    install->has_memory = partition->machine == nullptr;
     shard->replicas.pulling_installs += install->has_memory;
     eski_partition_retain(partition);
     esk_timer_start(shard->loop, &install->timer, now_ns + QUIESCE_NS);
@@ -703,7 +703,7 @@ static void begin_offered(struct esk_log_shard *shard) {
     struct esk_link *link;
     while (shard->replicas.pulling_installs < ESKI_PULLERS_MAX &&
            shard->replicas.installs < INSTALLS_MAX && !shard->stopping &&
-           (link = esk_list_first(&shard->replicas.offered)) != NULL) {
+           (link = esk_list_first(&shard->replicas.offered)) != nullptr) {
         esk_list_remove(link);
         begin_install_snapshot(ESK_CONTAINER(link, struct eski_replica, offered)->partition);
     }
@@ -717,7 +717,7 @@ static void take_offer(struct esk_partition *partition, const struct eski_replic
         eski_now_ns(partition) < replica->install_after_ns) {
         return;
     }
-    if (partition->machine != NULL) {
+    if (partition->machine != nullptr) {
         begin_install_snapshot(partition);
         return;
     }
@@ -741,7 +741,7 @@ void eski_install_snapshot_receive(struct esk_partition *partition,
     }
     if (message->kind == ESKI_REPLICA_SNAPSHOT_OFFER) {
         take_offer(partition, message);
-    } else if (install == NULL || (install->phase != PULLING && install->phase != WRITING) ||
+    } else if (install == nullptr || (install->phase != PULLING && install->phase != WRITING) ||
                message->session != install->puller.session) {
         return;
     } else if (message->kind != ESKI_REPLICA_SNAPSHOT_CHUNK ||

@@ -61,7 +61,7 @@ void eski_leader_receive(struct esk_partition *partition,
                          const struct eski_replica_message *message) {
     const struct esk_raft_message *raft = &message->raft;
     struct eski_replica_peer *peer = eski_replica_peer_find(partition->replica, raft->from);
-    if (peer == NULL) {
+    if (peer == nullptr) {
         return;
     }
     if (message->kind == ESKI_REPLICA_RAFT) {
@@ -116,7 +116,7 @@ static void offer_snapshot(struct esk_partition *partition, struct eski_replica_
         .shared_index = eski_forgotten_index(partition),
     };
     peer->is_offered = true;
-    eski_replica_message_send(partition, peer->replica, &offer, NULL);
+    eski_replica_message_send(partition, peer->replica, &offer, nullptr);
 }
 
 /* Returns the index up to which (inclusive) `member` needs no entries from the backlog. */
@@ -183,7 +183,7 @@ static bool remind_member(struct esk_partition *partition, const struct esk_raft
     struct eski_replica *replica = partition->replica;
     struct eski_replica_peer *peer = eski_replica_peer_find(replica, member->id);
     bool is_current =
-        member->is_current || (ESK_MUTATED(RESTS_TOO_EARLY) && partition->unapplied == NULL);
+        member->is_current || (ESK_MUTATED(RESTS_TOO_EARLY) && partition->unapplied == nullptr);
     if (!eski_replica_health(partition->shard, member->id).is_alive ||
         (is_current && esk_list_empty(&replica->read_barriers))) {
         peer->remind_ns = 0;

@@ -36,34 +36,34 @@ static bool can_be_transferee(const struct esk_partition *partition,
  * are broken by group id, to spread leaderships. Returns 0 if there is no such voter. */
 static uint64_t choose_transferee(const struct esk_partition *partition, uint32_t node) {
     const struct esk_configuration *wanted = partition->leadership.wanted;
-    const struct esk_raft_member *best = NULL;
+    const struct esk_raft_member *best = nullptr;
     struct eski_members members;
     eski_members_get(partition, &members);
     for (size_t i = 0; i < members.count; i++) {
         const struct esk_raft_member *member =
             &members.all[(i + partition->group_id / members.count) % members.count];
-        bool stays = wanted == NULL || esk_configuration_has_voter(wanted, member->id);
+        bool stays = wanted == nullptr || esk_configuration_has_voter(wanted, member->id);
         if ((node == 0 ? stays || partition->shard->replicas.is_leaving : member->node == node) &&
             can_be_transferee(partition, eski_replica_peer_find(partition->replica, member->id)) &&
             eski_member_is_in_sync(partition, member) &&
-            (best == NULL || is_better(partition, member, best))) {
+            (best == nullptr || is_better(partition, member, best))) {
             best = member;
         }
     }
-    return best == NULL ? 0 : best->id;
+    return best == nullptr ? 0 : best->id;
 }
 
 /* Returns true if this leader's journal is stalled, so that it cannot apply its pending entries,
  * possibly not even its term's first entry. */
 static bool is_stalled(const struct esk_partition *partition) {
-    return eski_is_elected(partition) && partition->unapplied != NULL &&
+    return eski_is_elected(partition) && partition->unapplied != nullptr &&
            eski_journal_is_stalled(partition->shard) && !ESK_MUTATED(WEDGED_LEADER_STAYS);
 }
 
 bool esk_partition_transfer_leadership(struct esk_partition *partition, uint32_t node) {
     eski_assert_in_loop(partition->shard);
     struct eski_replica *replica = partition->replica;
-    if (replica == NULL || !(eski_is_leading(partition) || is_stalled(partition))) {
+    if (replica == nullptr || !(eski_is_leading(partition) || is_stalled(partition))) {
         return false;
     }
     if (replica->transferee == 0 &&
@@ -102,7 +102,7 @@ void eski_leadership_transfer_advance(struct esk_partition *partition) {
      * removed the transferee. Submits would then wait for the whole timeout. */
     const struct eski_replica_peer *peer = eski_replica_peer_find(replica, replica->transferee);
     if ((leader != 0 && leader != replica->id) ||
-        eski_now_ns(partition) >= replica->transfer_deadline_ns || peer == NULL ||
+        eski_now_ns(partition) >= replica->transfer_deadline_ns || peer == nullptr ||
         !can_be_transferee(partition, peer)) {
         replica->transferee = 0;
         esk_raft_group_transfer_leadership(partition->group, replica->id);
@@ -115,7 +115,7 @@ void eski_leadership_transfer_advance(struct esk_partition *partition) {
         }
     } else if (is_stalled(partition) || has_drained_too_long(partition)) {
         esk_raft_group_transfer_leadership(partition->group, replica->transferee);
-    } else if (partition->unapplied == NULL && esk_raft_group_can_submit(partition->group)) {
+    } else if (partition->unapplied == nullptr && esk_raft_group_can_submit(partition->group)) {
         ESK_REACHED(HAND_OVER);
         esk_raft_group_transfer_leadership(partition->group, replica->transferee);
     }
@@ -125,14 +125,14 @@ void eski_leadership_transfer_advance(struct esk_partition *partition) {
  * until then, because a leader change would abort the new members' snapshot installations. */
 static bool is_replaced(const struct esk_partition *partition) {
     const struct esk_configuration *wanted = partition->leadership.wanted;
-    if (wanted == NULL || esk_configuration_has_voter(wanted, partition->replica->id)) {
+    if (wanted == nullptr || esk_configuration_has_voter(wanted, partition->replica->id)) {
         return false;
     }
     for (uint32_t i = 0; i < wanted->count; i++) {
         const struct eski_replica_peer *peer =
             eski_replica_peer_find(partition->replica, wanted->replicas[i]);
         if (esk_configuration_has_voter(wanted, wanted->replicas[i]) &&
-            (peer == NULL || !peer->votes)) {
+            (peer == nullptr || !peer->votes)) {
             return false;
         }
     }

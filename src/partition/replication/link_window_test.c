@@ -123,5 +123,5 @@ int main(void) {
         cmocka_unit_test(a_longer_route_does_not_starve_the_copy),
         cmocka_unit_test(windows_that_share_a_link_keep_its_queue_short),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

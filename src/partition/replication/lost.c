@@ -9,8 +9,8 @@
 #include "partition/log/name.h"
 
 bool esk_partition_is_lost(const struct esk_partition *partition) {
-    return partition->group != NULL ? esk_raft_group_is_lost(partition->group)
-                                    : partition->recovered.voted_for == ESK_VOTE_LOST;
+    return partition->group != nullptr ? esk_raft_group_is_lost(partition->group)
+                                       : partition->recovered.voted_for == ESK_VOTE_LOST;
 }
 
 void esk_partition_mark_lost(struct esk_partition *partition) {
@@ -21,10 +21,10 @@ void esk_partition_mark_lost(struct esk_partition *partition) {
     eski_partition_retain(partition);
     esk_raft_group_mark_lost(partition->group,
                              !partition->applies_durably && !ESK_MUTATED(LOSS_DROPS_UNCOMMITTED));
-    if (partition->replica == NULL) {
+    if (partition->replica == nullptr) {
         eski_replica_create(partition);
     }
-    eski_partition_advance(partition, NULL);
+    eski_partition_advance(partition, nullptr);
     /* The only member of a group starts serving when it becomes leader. A lost replica never will,
      * so it starts serving here. */
     if (partition->state == ESKI_PARTITION_STARTING) {
@@ -59,19 +59,19 @@ bool esk_partition_is_contradicted(const struct esk_partition *partition) {
 
 void esk_partition_step_down(struct esk_partition *partition) {
     eski_assert_in_loop(partition->shard);
-    if (partition->replica != NULL && eski_is_elected(partition)) {
+    if (partition->replica != nullptr && eski_is_elected(partition)) {
         eski_election_drop_leader(partition);
     }
 }
 
 bool esk_partition_is_idle(const struct esk_partition *partition) {
-    return partition->references == 0 && partition->unapplied == NULL;
+    return partition->references == 0 && partition->unapplied == nullptr;
 }
 
 bool esk_log_shard_has_stored_losses(const struct esk_log_shard *shard) {
     size_t position = 0;
     for (struct esk_partition *partition;
-         (partition = esk_log_shard_next_partition(shard, &position)) != NULL;) {
+         (partition = esk_log_shard_next_partition(shard, &position)) != nullptr;) {
         if (esk_partition_is_lost(partition) && !esk_partition_is_idle(partition)) {
             return false;
         }
@@ -80,8 +80,8 @@ bool esk_log_shard_has_stored_losses(const struct esk_log_shard *shard) {
 }
 
 bool esk_partition_flush(struct esk_partition *partition) {
-    if (partition->machine != NULL || esk_counter_get(&partition->shard->metrics.is_full) != 0 ||
-        (partition->unapplied == NULL &&
+    if (partition->machine != nullptr || esk_counter_get(&partition->shard->metrics.is_full) != 0 ||
+        (partition->unapplied == nullptr &&
          partition->applied_index == partition->checkpoint.applied_index)) {
         return true;
     }
@@ -90,13 +90,13 @@ bool esk_partition_flush(struct esk_partition *partition) {
 }
 
 uint64_t esk_partition_stored_end(const struct esk_partition *partition) {
-    if (partition->machine != NULL) {
+    if (partition->machine != nullptr) {
         return esk_raft_group_last_index(partition->group);
     }
     uint64_t end = partition->next_offset;
     for (const struct eski_pending_entry *pending =
              eski_pending_at(partition, partition->unapplied);
-         pending != NULL; pending = eski_pending_at(partition, pending->link.next)) {
+         pending != nullptr; pending = eski_pending_at(partition, pending->link.next)) {
         end += pending->batch_bytes > 0 ? pending->entry.record_count : 0;
     }
     return end;
@@ -106,8 +106,9 @@ void esk_log_shard_set_muted(struct esk_log_shard *shard, bool is_muted) {
     size_t position = 0;
     shard->replicas.is_muted = is_muted;
     for (struct esk_partition *partition;
-         shard->started && (partition = esk_log_shard_next_partition(shard, &position)) != NULL;) {
-        if (partition->replica != NULL) {
+         shard->started &&
+         (partition = esk_log_shard_next_partition(shard, &position)) != nullptr;) {
+        if (partition->replica != nullptr) {
             eski_partition_mark_ready(partition);
         }
     }
@@ -165,7 +166,7 @@ bool eski_contradiction_receive(struct esk_partition *partition,
         !ESK_MUTATED(SHORTER_LOG_UNNOTICED)) {
         eski_replica_message_send(partition, raft->from,
                                   &(struct eski_replica_message){.kind = ESKI_REPLICA_CONTRADICTED},
-                                  NULL);
+                                  nullptr);
         return true;
     }
     return false;

@@ -20,13 +20,13 @@ static uint64_t lag_bytes(const struct esk_partition *partition,
     const struct eski_backlog *backlog = &partition->replica->backlog;
     const struct eski_backlog_entry *first = eski_backlog_at(backlog, member->match_index + 1);
     const struct eski_backlog_entry *last = eski_backlog_at(backlog, partition->applied_index);
-    return first != NULL && last != NULL ? last->position - first->position : UINT64_MAX;
+    return first != nullptr && last != nullptr ? last->position - first->position : UINT64_MAX;
 }
 
 bool eski_member_is_in_sync(const struct esk_partition *partition,
                             const struct esk_raft_member *member) {
     const struct eski_replica *replica = partition->replica;
-    if (replica == NULL || member->id == replica->id) {
+    if (replica == nullptr || member->id == replica->id) {
         return true;
     }
     if (!eski_replica_health(partition->shard, member->id).is_alive || member->is_behind) {
@@ -42,8 +42,8 @@ size_t esk_partition_progress(const struct esk_partition *partition,
     for (size_t i = 0; i < members.count; i++) {
         const struct esk_raft_member *member = &members.all[i];
         struct eski_snapshot_progress copy = {0};
-        const struct eski_replica_peer *peer = NULL;
-        if (partition->replica != NULL) {
+        const struct eski_replica_peer *peer = nullptr;
+        if (partition->replica != nullptr) {
             peer = eski_replica_peer_find(partition->replica, member->id);
             copy = eski_snapshot_sender_progress(partition->replica, member->id);
             uint64_t lag = lag_bytes(partition, member);
@@ -55,8 +55,8 @@ size_t esk_partition_progress(const struct esk_partition *partition,
             .replica = member->id,
             .node = member->node,
             .votes = member->voter,
-            .votes_in_old = peer != NULL ? peer->votes_in_old : member->voter,
-            .votes_in_new = peer != NULL ? peer->votes_in_new : member->voter,
+            .votes_in_old = peer != nullptr ? peer->votes_in_old : member->voter,
+            .votes_in_new = peer != nullptr ? peer->votes_in_new : member->voter,
             .is_in_sync = eski_member_is_in_sync(partition, member),
             .needs_snapshot = member->is_behind,
             .match_index = member->match_index,
@@ -74,7 +74,7 @@ size_t esk_partition_progress(const struct esk_partition *partition,
  * such a node. */
 static void probe_peers(struct esk_partition *partition, bool anew) {
     struct eski_replica *replica = partition->replica;
-    for (uint32_t i = 0; replica != NULL && i < replica->peer_count; i++) {
+    for (uint32_t i = 0; replica != nullptr && i < replica->peer_count; i++) {
         struct eski_replica_peer *peer = &replica->peers[i];
         peer->has_answered &= !anew;
         if (!peer->has_answered && peer->replica != replica->id &&
@@ -89,15 +89,15 @@ void esk_partition_change_membership(struct esk_partition *partition,
                                      const struct esk_configuration *wanted) {
     eski_assert_in_loop(partition->shard);
     struct eski_leader_state *leadership = &partition->leadership;
-    if (wanted != NULL && leadership->wanted != NULL &&
+    if (wanted != nullptr && leadership->wanted != nullptr &&
         memcmp(wanted, leadership->wanted, sizeof(*wanted)) == 0) {
         /* Keeps membership_changed from firing again if its handler repeats the same request. */
         return;
     }
     free(leadership->wanted);
-    leadership->wanted = NULL;
+    leadership->wanted = nullptr;
     leadership->notified_membership = false;
-    if (wanted != NULL) {
+    if (wanted != nullptr) {
         ESK_ASSERT(esk_configuration_voter_count(wanted) > 0);
         leadership->wanted = esk_alloc(sizeof(*wanted));
         *leadership->wanted = *wanted;
@@ -108,13 +108,13 @@ void esk_partition_change_membership(struct esk_partition *partition,
 
 bool esk_partition_has_membership(const struct esk_partition *partition) {
     const struct eski_leader_state *leadership = &partition->leadership;
-    return eski_is_leading(partition) && leadership->wanted != NULL &&
+    return eski_is_leading(partition) && leadership->wanted != nullptr &&
            esk_raft_group_has_membership(partition->group, leadership->wanted);
 }
 
 static bool is_changing_membership(const struct esk_partition *partition) {
     const struct eski_leader_state *leadership = &partition->leadership;
-    return eski_is_leading(partition) && leadership->wanted != NULL &&
+    return eski_is_leading(partition) && leadership->wanted != nullptr &&
            !leadership->notified_membership && !esk_partition_has_membership(partition);
 }
 
@@ -145,10 +145,10 @@ static void step_membership(struct esk_partition *partition) {
 
 void eski_members_process_ready(struct esk_partition *partition) {
     bool moves = is_changing_membership(partition);
-    if (partition->replica == NULL && moves) {
+    if (partition->replica == nullptr && moves) {
         eski_replica_create(partition);
     }
-    if (partition->replica == NULL) {
+    if (partition->replica == nullptr) {
         return;
     }
     if (partition->replica->transferee != 0) {

@@ -30,7 +30,7 @@ static struct voter_counts count_voters(const struct esk_partition *partition, u
 }
 
 uint32_t esk_partition_min_in_sync(const struct esk_partition *partition) {
-    if (partition->settings.min_insync_replicas <= 1 || partition->replica == NULL) {
+    if (partition->settings.min_insync_replicas <= 1 || partition->replica == nullptr) {
         return 0;
     }
     const struct esk_configuration configuration = esk_raft_group_configuration(partition->group);
@@ -54,7 +54,7 @@ bool eski_writes_await_catch_up(const struct esk_partition *partition) {
 void esk_partition_await_in_sync(struct esk_partition *partition, struct esk_in_sync_wait *wait) {
     eski_assert_in_loop(partition->shard);
     esk_list_init(&wait->call.link);
-    if (!eski_is_leading(partition) || partition->replica == NULL) {
+    if (!eski_is_leading(partition) || partition->replica == nullptr) {
         eski_read_barrier_complete(partition, &wait->call, ESK_ERR_OUTCOME_UNKNOWN);
         return;
     }
@@ -66,7 +66,7 @@ void esk_partition_await_in_sync(struct esk_partition *partition, struct esk_in_
 
 bool eski_in_sync_waits_poll(struct esk_partition *partition) {
     for (struct esk_link *link;
-         (link = esk_list_first(&partition->replica->in_sync_waits)) != NULL;) {
+         (link = esk_list_first(&partition->replica->in_sync_waits)) != nullptr;) {
         struct esk_in_sync_wait *wait = ESK_CONTAINER(link, struct esk_in_sync_wait, call.link);
         const struct voter_counts counts = count_voters(partition, wait->index);
         uint32_t required = esk_partition_min_in_sync(partition);

@@ -47,7 +47,7 @@ bool eski_own_records_collect(struct eski_snapshot_writer *writer,
     uint64_t end_offset = partition->next_offset;
     for (const struct eski_pending_entry *pending =
              eski_pending_at(partition, partition->unapplied);
-         pending != NULL; pending = eski_pending_at(partition, pending->link.next)) {
+         pending != nullptr; pending = eski_pending_at(partition, pending->link.next)) {
         if (pending->batch_bytes == 0) {
             continue;
         }

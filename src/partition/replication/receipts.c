@@ -22,21 +22,21 @@ void eski_receipt_send(struct esk_partition *partition, const struct esk_raft_me
     const uint64_t index = append->index + append->count;
     if (!eski_partition_caches_writes(partition) || index <= append->commit_index ||
         append->term != esk_raft_group_term(partition->group) ||
-        partition->replica->install != NULL || esk_raft_group_is_lost(partition->group) ||
+        partition->replica->install != nullptr || esk_raft_group_is_lost(partition->group) ||
         !has_reserved_space(partition)) {
         return;
     }
     struct eski_replica_message receipt = {.kind = ESKI_REPLICA_RECEIPT,
                                            .last_index = index,
                                            .session = partition->shard->options.start};
-    eski_replica_message_send(partition, append->from, &receipt, NULL);
+    eski_replica_message_send(partition, append->from, &receipt, nullptr);
 }
 
 void eski_receipt_receive(struct esk_partition *partition,
                           const struct eski_replica_message *message) {
     struct eski_replica_peer *peer = eski_replica_peer_find(partition->replica, message->raft.from);
     const uint64_t term = esk_raft_group_term(partition->group);
-    if (peer == NULL || !eski_is_leading(partition) ||
+    if (peer == nullptr || !eski_is_leading(partition) ||
         (message->raft.term != term && !ESK_MUTATED(RECEIPT_OUTLIVES_TERM)) ||
         (message->session != eski_replica_health(partition->shard, peer->replica).start &&
          !ESK_MUTATED(RECEIPT_OUTLIVES_RESTART))) {
@@ -48,8 +48,8 @@ void eski_receipt_receive(struct esk_partition *partition,
                                                 .to = message->raft.to,
                                                 .term = term,
                                                 .index = message->last_index};
-        esk_raft_group_receive(partition->group, &stored, NULL);
-        eski_partition_advance(partition, NULL);
+        esk_raft_group_receive(partition->group, &stored, nullptr);
+        eski_partition_advance(partition, nullptr);
         return;
     }
     const uint64_t lapse_count = eski_receipt_lapse_count(partition->shard, peer);

@@ -19,7 +19,7 @@ void eski_catch_up_expect_more(struct esk_log_shard *shard) {
 static bool has_entry(const struct esk_partition *partition, const struct esk_entry *entry) {
     const struct eski_backlog_entry *own =
         eski_backlog_at(&partition->replica->backlog, entry->index);
-    return entry->index <= partition->applied_index || (own != NULL && own->term == entry->term);
+    return entry->index <= partition->applied_index || (own != nullptr && own->term == entry->term);
 }
 
 /* Copies the append's new entries into `arrived` and reserves space for each. If an entry cannot be
@@ -42,9 +42,9 @@ static enum esk_err admit_entries(struct esk_partition *partition, struct esk_ra
     }
     for (; i < raft->count; i++) {
         struct eski_pending_entry *pending = eski_pending_copy(partition, &entries[i]);
-        enum esk_err err = pending == NULL ? ESK_ERR_CORRUPT : eski_admit_arrived(pending);
+        enum esk_err err = pending == nullptr ? ESK_ERR_CORRUPT : eski_admit_arrived(pending);
         if (err != ESK_OK) {
-            if (pending != NULL) {
+            if (pending != nullptr) {
                 pending->batch_bytes = 0; /* No space was reserved, so none must be released. */
                 eski_pending_destroy(pending);
             }
@@ -52,7 +52,7 @@ static enum esk_err admit_entries(struct esk_partition *partition, struct esk_ra
             return err;
         }
         if (pending->batch_bytes > 0 ||
-            (partition->machine != NULL && entries[i].kind != ESK_ENTRY_TERM)) {
+            (partition->machine != nullptr && entries[i].kind != ESK_ENTRY_TERM)) {
             eski_downtime_prepare_write(partition);
         }
         esk_list_append(arrived, &pending->link);
@@ -83,7 +83,7 @@ static void adopt_log_start(struct esk_partition *partition,
 static bool shows_matching_log(const struct esk_partition *partition,
                                const struct esk_raft_message *raft) {
     if (raft->term != esk_raft_group_term(partition->group) ||
-        eski_replica_peer_find(partition->replica, raft->from) == NULL) {
+        eski_replica_peer_find(partition->replica, raft->from) == nullptr) {
         return false;
     }
     return raft->from == esk_raft_group_leader_replica(partition->group) ||
@@ -114,7 +114,7 @@ static void receive_raft_message(struct esk_partition *partition,
         eski_awaits_snapshot(partition) && !ESK_MUTATED(DISCARDED_LOG_APPENDS)) {
         eski_replica_message_send(
             partition, raft->from,
-            &(struct eski_replica_message){.kind = ESKI_REPLICA_SNAPSHOT_REQUEST}, NULL);
+            &(struct eski_replica_message){.kind = ESKI_REPLICA_SNAPSHOT_REQUEST}, nullptr);
         return;
     }
     eski_term_end_fit(partition, raft);
@@ -126,7 +126,7 @@ static void receive_raft_message(struct esk_partition *partition,
             err == ESK_ERR_NO_SPACE && eski_trimmed_records_follow(partition, message->log_start);
         struct eski_replica_message refusal = {.kind = skips ? ESKI_REPLICA_SNAPSHOT_REQUEST
                                                              : ESKI_REPLICA_DISK_FULL};
-        eski_replica_message_send(partition, raft->from, &refusal, NULL);
+        eski_replica_message_send(partition, raft->from, &refusal, nullptr);
         return;
     }
     if (raft->count > 0 && raft->index + raft->count < raft->commit_index) {
@@ -143,7 +143,7 @@ static void receive_raft_message(struct esk_partition *partition,
         }
     }
     adopt_log_start(partition, message);
-    while ((link = esk_list_first(&arrived)) != NULL) {
+    while ((link = esk_list_first(&arrived)) != nullptr) {
         esk_list_remove(link);
         eski_pending_destroy(ESK_CONTAINER(link, struct eski_pending_entry, link));
     }
@@ -162,7 +162,7 @@ static void poll_held_append(struct esk_timer *timer) {
     esk_log_shard_receive(shard, node, held->group_id,
                           esk_slice(held->message->data, held->message->size));
     esk_block_release(held->message);
-    held->message = NULL;
+    held->message = nullptr;
 }
 
 /* A large batch rarely finds room at once, because the ballast must grow first. A refusal would
@@ -171,10 +171,10 @@ static void poll_held_append(struct esk_timer *timer) {
 static bool hold_append(struct esk_partition *partition, uint32_t node, struct esk_slice bytes) {
     struct esk_log_shard *shard = partition->shard;
     struct eski_held_append *held = &shard->replicas.held;
-    if (held->message != NULL) {
+    if (held->message != nullptr) {
         return held->group_id == partition->group_id && held->node == node;
     }
-    if (bytes.size <= ESK_LARGE_ENTRY_BYTES || partition->machine != NULL ||
+    if (bytes.size <= ESK_LARGE_ENTRY_BYTES || partition->machine != nullptr ||
         eski_admission_prepare(shard, bytes.size)) {
         return false;
     }
@@ -196,7 +196,7 @@ void esk_log_shard_receive(struct esk_log_shard *shard, uint32_t node, uint64_t 
     struct esk_partition *partition = esk_log_shard_find(shard, group_id);
     struct esk_entry *entries = eski_message_scratch_obtain(shard)->arrived;
     struct eski_replica_message message;
-    if (partition == NULL || partition->replica == NULL ||
+    if (partition == nullptr || partition->replica == nullptr ||
         !eski_replica_message_read(bytes, &message, entries) ||
         message.raft.to != partition->replica->id || esk_replica_node(message.raft.from) != node ||
         !eski_replica_health(shard, message.raft.from).is_alive) {

@@ -154,5 +154,5 @@ int main(void) {
         cmocka_unit_test(repair_messages_have_their_golden_bytes),
         cmocka_unit_test(a_snapshot_continues_at_the_pulled_position),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

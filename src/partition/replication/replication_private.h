@@ -46,7 +46,8 @@ static inline uint64_t eski_forgotten_index(const struct esk_partition *partitio
 /* --- send.c: sending replica messages --- */
 
 struct eski_message_scratch *eski_message_scratch_obtain(struct esk_log_shard *shard);
-/* Sends `message` after filling in its sender, receiver and term. `part` is a payload or NULL. */
+/* Sends `message` after filling in its sender, receiver and term. `part` is a payload or nullptr.
+ */
 void eski_replica_message_send(struct esk_partition *partition, uint64_t to,
                                struct eski_replica_message *message,
                                const struct esk_frame_part *part);

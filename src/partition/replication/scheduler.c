@@ -39,7 +39,7 @@ static void wake_replica(struct eski_replica *replica) {
         return;
     }
     /* State machines stay at the front, so they never miss a tick. */
-    if (replica->partition->machine != NULL) {
+    if (replica->partition->machine != nullptr) {
         esk_list_prepend(&shard->replicas.awake, &replica->awake);
     } else {
         esk_list_append(&shard->replicas.awake, &replica->awake);
@@ -115,20 +115,20 @@ static void process_replica(struct esk_partition *partition) {
 /* Does a ready partition's work. Any step that applies entries or runs callbacks may remove the
  * partition, hence the repeated checks. */
 static void process_partition(struct esk_partition *partition) {
-    if (partition->replica != NULL) {
-        eski_partition_advance(partition, NULL);
+    if (partition->replica != nullptr) {
+        eski_partition_advance(partition, nullptr);
     }
-    if (partition->replica != NULL && !has_ended(partition)) {
+    if (partition->replica != nullptr && !has_ended(partition)) {
         eski_election_process_ready(partition);
     }
     if (has_ended(partition)) {
         return;
     }
     eski_members_process_ready(partition);
-    if (partition->replica != NULL) {
+    if (partition->replica != nullptr) {
         process_replica(partition);
     }
-    if (partition->shard->options.peers != NULL) {
+    if (partition->shard->options.peers != nullptr) {
         notify_cluster(partition);
     }
 }
@@ -160,7 +160,7 @@ static void process_ready(struct esk_mail *mail) {
 /* Relocates uncommitted entries, so that waiting for a quorum does not block journal recycling. */
 static void relocate_open_entries(struct esk_partition *partition) {
     struct esk_journal *journal = partition->shard->journal;
-    if (partition->unapplied != NULL && !ESK_MUTATED(OPEN_ENTRIES_HOLD_JOURNAL) &&
+    if (partition->unapplied != nullptr && !ESK_MUTATED(OPEN_ENTRIES_HOLD_JOURNAL) &&
         esk_journal_should_relocate(journal, partition->group_id, partition->applied_index + 1)) {
         (void)eski_pending_relocate(partition);
     }
@@ -170,7 +170,7 @@ static void relocate_open_entries(struct esk_partition *partition) {
  * coordinator answers its group members' heartbeats without writing, so no write times out. It must
  * still step down, or those members would never look for the new coordinator. */
 static bool coordinates_without_majority(const struct esk_partition *partition) {
-    return partition->machine != NULL && eski_is_leading(partition) &&
+    return partition->machine != nullptr && eski_is_leading(partition) &&
            !eski_majority_lives(partition) && !ESK_MUTATED(IDLE_LEADER_STAYS);
 }
 
@@ -178,7 +178,7 @@ static bool coordinates_without_majority(const struct esk_partition *partition) 
  * notifications to process_ready. */
 static bool tick_replica(struct esk_partition *partition) {
     struct eski_replica *replica = partition->replica;
-    bool is_awake = partition->unapplied != NULL || !esk_list_empty(&replica->queue) ||
+    bool is_awake = partition->unapplied != nullptr || !esk_list_empty(&replica->queue) ||
                     !esk_list_empty(&replica->read_barriers) ||
                     coordinates_without_majority(partition);
     if (!is_awake || replica->stuck_since_ns == 0) {
@@ -205,7 +205,7 @@ static bool tick_replica(struct esk_partition *partition) {
 /* Returns how many replicas to tick. A late timer means that the loop is short of CPU, which is
  * then better spent on messages. */
 static size_t tick_budget(const struct esk_log_shard *shard, uint64_t late_ns) {
-    if (shard->replicas.left != NULL) {
+    if (shard->replicas.left != nullptr) {
         return SIZE_MAX;
     }
     return late_ns > TICK_NS / 2 ? REPLICAS_PER_TICK / 8 : REPLICAS_PER_TICK;
@@ -226,13 +226,13 @@ static void tick_awake_replicas(struct esk_timer *timer) {
          budget--) {
         struct eski_replica *replica = ESK_CONTAINER(link, struct eski_replica, awake);
         bool is_handing_over =
-            replicas->left != NULL && eski_leadership_transfer_is_pending(replica->partition);
+            replicas->left != nullptr && eski_leadership_transfer_is_pending(replica->partition);
         link = link->next;
         still_leads |= is_handing_over;
         if (!tick_replica(replica->partition) && !is_handing_over) {
             esk_list_remove(&replica->awake);
             esk_raft_group_shrink(replica->partition->group);
-        } else if (replica->partition->machine == NULL) {
+        } else if (replica->partition->machine == nullptr) {
             esk_list_remove(&replica->awake);
             esk_list_append(&replicas->awake, &replica->awake);
         }
@@ -241,22 +241,22 @@ static void tick_awake_replicas(struct esk_timer *timer) {
     if (!esk_list_empty(&replicas->awake) && !shard->failed) {
         schedule_tick(shard);
     }
-    if (replicas->left != NULL &&
+    if (replicas->left != nullptr &&
         (!still_leads || esk_loop_now_ns(shard->loop) >= replicas->leave_ns)) {
         void (*left)(void *context) = replicas->left;
-        replicas->left = NULL;
+        replicas->left = nullptr;
         left(replicas->left_context);
     }
 }
 
 /* --- Reacting to changes in the health of other nodes --- */
 
-/* Returns the shard's next replicated partition, or NULL. Start with *position at 0. */
+/* Returns the shard's next replicated partition, or nullptr. Start with *position at 0. */
 static struct esk_partition *next_replicated(const struct esk_log_shard *shard, size_t *position) {
     struct esk_partition *partition;
     do {
         partition = esk_log_shard_next_partition(shard, position);
-    } while (partition != NULL && partition->replica == NULL);
+    } while (partition != nullptr && partition->replica == nullptr);
     return partition;
 }
 
@@ -276,7 +276,7 @@ static struct esk_node_health *obtain_health(struct eski_replication *replicas, 
 void esk_log_shard_set_node_health(struct esk_log_shard *shard, uint32_t node,
                                    struct esk_node_health health) {
     eski_assert_in_loop(shard);
-    ESK_ASSERT(shard->options.peers != NULL);
+    ESK_ASSERT(shard->options.peers != nullptr);
     ESK_ASSERT(node != shard->options.node);
     struct esk_node_health *known = obtain_health(&shard->replicas, node);
     health.can_lead &= health.is_alive;
@@ -291,7 +291,7 @@ void esk_log_shard_set_node_health(struct esk_log_shard *shard, uint32_t node,
         esk_log_shard_void_receipts(shard, node);
     }
     while (has_changed && shard->started && !shard->stopping &&
-           (partition = next_replicated(shard, &position)) != NULL) {
+           (partition = next_replicated(shard, &position)) != nullptr) {
         uint32_t leader = esk_raft_group_leader(partition->group);
         eski_proposals_recount(partition->replica);
         if (health.is_alive && eski_is_elected(partition)) {
@@ -310,7 +310,7 @@ void esk_log_shard_set_slow(struct esk_log_shard *shard, bool is_slow) {
     struct esk_partition *partition;
     size_t position = 0;
     shard->replicas.is_slow = is_slow;
-    while (is_slow && (partition = next_replicated(shard, &position)) != NULL) {
+    while (is_slow && (partition = next_replicated(shard, &position)) != nullptr) {
         if (eski_is_elected(partition)) {
             eski_partition_mark_ready(partition);
         }
@@ -327,7 +327,7 @@ void esk_log_shard_transfer_leaderships(struct esk_log_shard *shard, void (*done
     shard->replicas.leave_ns = esk_loop_now_ns(shard->loop) + LEAVE_NS;
     shard->replicas.left = done;
     shard->replicas.left_context = context;
-    while ((partition = next_replicated(shard, &position)) != NULL) {
+    while ((partition = next_replicated(shard, &position)) != nullptr) {
         if (eski_is_elected(partition)) {
             eski_partition_mark_ready(partition);
             wake_replica(partition->replica);
@@ -352,7 +352,7 @@ void eski_replication_init(struct esk_log_shard *shard) {
 void eski_replication_end(struct esk_partition *partition) {
     struct eski_replica *replica = partition->replica;
     esk_list_remove(&partition->leadership.ready);
-    if (replica == NULL) {
+    if (replica == nullptr) {
         ESK_ASSERT(eski_is_removed(partition));
         return;
     }
@@ -379,7 +379,7 @@ void eski_replication_stop(struct esk_log_shard *shard) {
     size_t position = 0;
     esk_timer_stop(shard->loop, &shard->replicas.timer);
     esk_timer_stop(shard->loop, &shard->replicas.held.timer);
-    while ((partition = next_replicated(shard, &position)) != NULL) {
+    while ((partition = next_replicated(shard, &position)) != nullptr) {
         eski_replication_end(partition);
     }
 }
@@ -387,14 +387,14 @@ void eski_replication_stop(struct esk_log_shard *shard) {
 void eski_replication_fini(struct esk_log_shard *shard) {
     struct esk_partition *partition;
     size_t position = 0;
-    while ((partition = next_replicated(shard, &position)) != NULL) {
+    while ((partition = next_replicated(shard, &position)) != nullptr) {
         eski_snapshot_senders_sweep(partition, true);
         eski_entry_senders_destroy(partition->replica);
-        if (partition->replica->install != NULL) {
+        if (partition->replica->install != nullptr) {
             eski_install_snapshot_destroy(partition->replica->install);
         }
     }
-    if (shard->replicas.scratch != NULL) {
+    if (shard->replicas.scratch != nullptr) {
         esk_buffer_fini(&shard->replicas.scratch->head);
     }
     free(shard->replicas.scratch);

@@ -12,7 +12,7 @@
 #define RESEND_NS (1000 * ESK_NS_PER_MS)
 
 struct eski_message_scratch *eski_message_scratch_obtain(struct esk_log_shard *shard) {
-    if (shard->replicas.scratch == NULL) {
+    if (shard->replicas.scratch == nullptr) {
         shard->replicas.scratch = esk_alloc_zeroed(1, sizeof(struct eski_message_scratch));
     }
     return shard->replicas.scratch;
@@ -39,7 +39,7 @@ void eski_replica_message_send(struct esk_partition *partition, uint64_t to,
     message->raft.from = partition->replica->id;
     message->raft.to = to;
     message->raft.term = esk_raft_group_term(partition->group);
-    (void)post_message(partition, message, part, part != NULL);
+    (void)post_message(partition, message, part, part != nullptr);
 }
 
 /* What was sent to one replica in this event loop iteration. */
@@ -72,7 +72,7 @@ static void send_append(struct esk_partition *partition, struct eski_replica_mes
     for (; count < raft->count && outflow->bytes < bytes_max; count++) {
         const struct eski_backlog_entry *entry =
             eski_backlog_at(&partition->replica->backlog, raft->index + 1 + count);
-        if (entry == NULL) {
+        if (entry == nullptr) {
             break;
         }
         if (entry->size > ESK_LARGE_ENTRY_BYTES) {
@@ -128,8 +128,8 @@ void eski_peer_cover(const struct eski_replica *replica, struct eski_replica_pee
  * committed. raft-rs takes a commit index from any response, but puts one only in rejections. */
 static void add_commit_to_vote(const struct esk_partition *partition,
                                struct esk_raft_message *raft) {
-    if (raft->kind == ESK_RAFT_PRE_VOTE_RESPONSE && !raft->rejects && partition->machine == NULL &&
-        partition->applied_term <= raft->term) {
+    if (raft->kind == ESK_RAFT_PRE_VOTE_RESPONSE && !raft->rejects &&
+        partition->machine == nullptr && partition->applied_term <= raft->term) {
         raft->commit_index = partition->applied_index;
         raft->commit_term = partition->applied_term;
     }
@@ -143,13 +143,13 @@ void eski_raft_messages_send(struct esk_partition *partition) {
     while (esk_raft_group_next_message(partition->group, &message.raft)) {
         struct eski_replica_peer *peer = eski_replica_peer_find(replica, raft->to);
         if (raft->kind == ESK_RAFT_APPEND) {
-            if (peer != NULL && !outflows[peer - replica->peers].is_broken &&
+            if (peer != nullptr && !outflows[peer - replica->peers].is_broken &&
                 !eski_entry_sender_take(partition, peer, raft)) {
                 send_append(partition, &message, peer, &outflows[peer - replica->peers]);
             }
-        } else if (raft->kind != ESK_RAFT_HEARTBEAT || (peer != NULL && peer->wants_heartbeat)) {
+        } else if (raft->kind != ESK_RAFT_HEARTBEAT || (peer != nullptr && peer->wants_heartbeat)) {
             add_commit_to_vote(partition, &message.raft);
-            (void)post_message(partition, &message, NULL, 0);
+            (void)post_message(partition, &message, nullptr, 0);
         }
     }
     eski_entry_senders_process_ready(replica);

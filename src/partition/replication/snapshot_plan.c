@@ -70,7 +70,7 @@ const struct eski_segment *eski_snapshot_plan(const struct esk_partition *partit
     list_all(partition, snapshot);
     if (lacks_room(partition, pull) &&
         eski_follower_may_lack_release(partition, pull->applied_index)) {
-        return NULL;
+        return nullptr;
     }
     bool accepts_compacted =
         pull->kind == ESKI_REPLICA_SNAPSHOT_PULL_FROM &&
@@ -86,19 +86,19 @@ const struct eski_segment *eski_snapshot_plan(const struct esk_partition *partit
     }
     if (extends) {
         continue_at(snapshot, at, pull->segment_bytes);
-        return NULL;
+        return nullptr;
     }
     segment = &snapshot->segments[find_segment(snapshot, pull->offset)];
     if (!accepts_compacted || pull->segment_offset > pull->offset ||
         (pull->segment_offset == pull->offset) != (pull->segment_bytes == 0)) {
-        return NULL;
+        return nullptr;
     }
     if (segment->base_offset == pull->offset) {
         eski_snapshot_plan_continuation(pull, 0, snapshot);
     }
     return segment->base_offset < pull->offset && snapshot->replaces && segment->revision > 0
                ? eski_segment_at(partition, pull->offset)
-               : NULL;
+               : nullptr;
 }
 
 /* Equal segments let later snapshots continue a log, so they are given up only for a follower that
@@ -111,8 +111,8 @@ eski_snapshot_plan_trimmed(const struct esk_partition *partition,
         eski_segment_at(partition, snapshot->segments[0].base_offset);
     bool is_trimmed = pull->kind == ESKI_REPLICA_SNAPSHOT_PULL && snapshot->held_bytes == 0 &&
                       first->base_offset < snapshot->log_start && first->written > 0 &&
-                      !eski_segment_is_gap(first) && eski_manifest_of(partition) == NULL;
-    return is_trimmed && !ESK_MUTATED(SNAPSHOT_HAS_TRIMMED) ? first : NULL;
+                      !eski_segment_is_gap(first) && eski_manifest_of(partition) == nullptr;
+    return is_trimmed && !ESK_MUTATED(SNAPSHOT_HAS_TRIMMED) ? first : nullptr;
 }
 
 void eski_snapshot_plan_rest(uint64_t offset, uint64_t position,

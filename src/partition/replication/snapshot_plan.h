@@ -5,7 +5,7 @@
 
 #include "partition/replication/replication_private.h"
 
-/* Fills in the snapshot's segments for a follower's first pull. Returns NULL if they are final.
+/* Fills in the snapshot's segments for a follower's first pull. Returns nullptr if they are final.
  * Otherwise the snapshot replaces the follower's files, and the result is the compacted segment
  * that holds pull->offset. The caller may then look that offset up, and call the next function. */
 const struct eski_segment *eski_snapshot_plan(const struct esk_partition *partition,
@@ -18,7 +18,7 @@ void eski_snapshot_plan_continuation(const struct eski_replica_message *pull, ui
                                      struct eski_partition_snapshot *snapshot);
 
 /* Returns the first segment of a planned snapshot if its batches below the log start should be left
- * out, and otherwise NULL. */
+ * out, and otherwise nullptr. */
 const struct eski_segment *
 eski_snapshot_plan_trimmed(const struct esk_partition *partition,
                            const struct eski_replica_message *pull,

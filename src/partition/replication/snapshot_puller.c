@@ -31,7 +31,7 @@ static uint64_t chunk_bytes(const struct eski_snapshot_puller *puller) {
 /* Returns whether compacted segments may continue the log (snapshot_plan.c). The first of them
  * could not take the place of an active segment whose file exists but is empty. */
 static bool accepts_compacted(const struct esk_partition *partition) {
-    if (partition->machine != NULL) {
+    if (partition->machine != nullptr) {
         return false;
     }
     const struct eski_segment *open = eski_active_segment(partition);
@@ -55,7 +55,7 @@ static void send_pull(const struct eski_snapshot_puller *puller, uint64_t size) 
         .segment_bytes = partition->checkpoint.segment_bytes,
         .offset = partition->checkpoint.next_offset,
     };
-    eski_replica_message_send(partition, puller->leader, &pull, NULL);
+    eski_replica_message_send(partition, puller->leader, &pull, nullptr);
 }
 
 static void send_request(const struct eski_snapshot_puller *puller) {
@@ -70,7 +70,7 @@ static void send_request(const struct eski_snapshot_puller *puller) {
         .size = chunk_bytes(puller),
         .end_position = puller->requested,
     };
-    eski_replica_message_send(puller->partition, puller->leader, &window, NULL);
+    eski_replica_message_send(puller->partition, puller->leader, &window, nullptr);
 }
 
 static void await_chunk(struct eski_snapshot_puller *puller) {
@@ -252,7 +252,7 @@ void eski_puller_stop(struct eski_snapshot_puller *puller) {
 
 void eski_puller_finish(struct eski_snapshot_puller *puller) {
     struct esk_log_shard *shard = puller->partition->shard;
-    if (puller->flow.link != NULL) {
+    if (puller->flow.link != nullptr) {
         eski_flow_acknowledge(&puller->flow, UINT64_MAX, is_paced(puller));
     }
     if (puller->is_unthrottled && !esk_list_empty(&shard->replicas.offered)) {

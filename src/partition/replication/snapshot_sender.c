@@ -36,7 +36,7 @@ struct eski_snapshot_sender {
     struct esk_buffer description;
     uint64_t bytes; /* The total size of the description and the batches. */
     unsigned failed_reads;
-    /* The lookup of cut_offset, which the first pull waits for, or NULL. */
+    /* The lookup of cut_offset, which the first pull waits for, or nullptr. */
     struct eski_segment_read *lookup;
     struct eski_replica_message first_pull;
     struct esk_buffer state; /* The encoded applied state, until the description is written. */
@@ -61,7 +61,7 @@ struct eski_snapshot_sender {
 
     /* The following members describe the chunk that was begun last. */
     uint64_t chunk_position;
-    struct esk_block *chunk; /* Not NULL while the chunk is being read from its file. */
+    struct esk_block *chunk; /* Not nullptr while the chunk is being read from its file. */
     const struct esk_segment_summary *segment;
     uint64_t file_offset, segment_position; /* The base offset of its file, and the position. */
     struct eski_job job;
@@ -71,7 +71,7 @@ struct eski_snapshot_sender {
 
 bool eski_node_is_busy(const struct esk_log_shard *shard) {
     uint64_t active_ns = shard->segment_writer.active_ns;
-    if (shard->options.active_ns != NULL) {
+    if (shard->options.active_ns != nullptr) {
         active_ns = atomic_load_explicit(shard->options.active_ns, memory_order_relaxed);
     }
     return esk_loop_now_ns(shard->loop) < active_ns + BUSY_NS;
@@ -80,7 +80,7 @@ bool eski_node_is_busy(const struct esk_log_shard *shard) {
 bool eski_throttle_ask(const struct esk_partition *partition, bool is_leader, uint32_t bytes,
                        struct esk_copy_grant *grant) {
     const struct esk_log_shard_options *options = &partition->shard->options;
-    return options->peers->throttle != NULL &&
+    return options->peers->throttle != nullptr &&
            options->peers->throttle(options->peers_context, partition->group_id, is_leader, bytes,
                                     grant);
 }
@@ -94,7 +94,7 @@ static struct eski_snapshot_sender *find_sender(const struct eski_replica *repli
             return sender;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void end_sender(struct eski_snapshot_sender *sender) {
@@ -103,7 +103,7 @@ static void end_sender(struct eski_snapshot_sender *sender) {
         sender->awaits_grant = false;
         esk_timer_stop(sender->partition->shard->loop, &sender->timer);
     }
-    if (sender->chunk == NULL && sender->lookup == NULL) {
+    if (sender->chunk == nullptr && sender->lookup == nullptr) {
         esk_buffer_fini(&sender->state);
         free(sender->snapshot.segments);
         esk_header_check_fini(&sender->headers);
@@ -167,7 +167,7 @@ void eski_snapshot_senders_sweep(struct esk_partition *partition, bool all) {
         if (all || eski_now_ns(partition) >= sender->pulled_ns + ABANDONED_NS ||
             !lacks_entry(partition, sender->to, sender->snapshot.metadata.index)) {
             end_sender(sender);
-        } else if (partition->machine == NULL) {
+        } else if (partition->machine == nullptr) {
             uint64_t offset = file_offset_of(sender, first_unwritten(sender));
             *unsent_offset = ESK_MIN(offset, *unsent_offset);
         }
@@ -177,14 +177,14 @@ void eski_snapshot_senders_sweep(struct esk_partition *partition, bool all) {
 struct eski_snapshot_progress eski_snapshot_sender_progress(const struct eski_replica *replica,
                                                             uint64_t to) {
     const struct eski_snapshot_sender *sender = find_sender(replica, to);
-    return sender == NULL ? (struct eski_snapshot_progress){0}
-                          : (struct eski_snapshot_progress){sender->snapshot.metadata.index,
-                                                            sender->position, sender->bytes};
+    return sender == nullptr ? (struct eski_snapshot_progress){0}
+                             : (struct eski_snapshot_progress){sender->snapshot.metadata.index,
+                                                               sender->position, sender->bytes};
 }
 
 void eski_snapshot_sender_on_damage(struct esk_partition *partition, uint64_t to) {
     const struct eski_snapshot_sender *sender = find_sender(partition->replica, to);
-    if (sender == NULL || sender->segment == NULL) {
+    if (sender == nullptr || sender->segment == nullptr) {
         return;
     }
     for (const struct esk_segment_summary *segment = first_unwritten(sender);
@@ -221,7 +221,7 @@ static void looked_up(struct eski_job *job) {
     struct esk_partition *partition = sender->partition;
     struct eski_segment_read *io = sender->lookup;
     const struct eski_replica_message pull = sender->first_pull;
-    sender->lookup = NULL;
+    sender->lookup = nullptr;
     if (sender->err == ESK_OK) {
         uint64_t found = io->to > io->from ? esk_load_u64(io->block->data + io->from) : UINT64_MAX;
         if (sender->cuts_trimmed || found >= sender->cut_offset) {
@@ -248,12 +248,12 @@ static void plan_segments(struct eski_snapshot_sender *sender) {
     const struct eski_replica_message *pull = &sender->first_pull;
     const struct eski_segment *to_cut = eski_snapshot_plan(partition, pull, &sender->snapshot);
     sender->cut_offset = pull->offset;
-    if (to_cut == NULL) {
+    if (to_cut == nullptr) {
         to_cut = eski_snapshot_plan_trimmed(partition, pull, &sender->snapshot);
-        sender->cuts_trimmed = to_cut != NULL;
+        sender->cuts_trimmed = to_cut != nullptr;
         sender->cut_offset = partition->log_start;
     }
-    if (to_cut == NULL) {
+    if (to_cut == nullptr) {
         return;
     }
     sender->cut_base_offset = to_cut->base_offset;
@@ -273,7 +273,7 @@ static struct eski_snapshot_sender *create_sender(struct esk_partition *partitio
         !lacks_entry(partition, pull->raft.from, eski_forgotten_index(partition)) ||
         !esk_raft_snapshot_metadata(partition->group, partition->applied_index,
                                     partition->applied_term, &snapshot.metadata)) {
-        return NULL;
+        return nullptr;
     }
     struct eski_snapshot_sender *sender = esk_alloc_zeroed(1, sizeof(*sender));
     sender->partition = partition;
@@ -284,13 +284,13 @@ static struct eski_snapshot_sender *create_sender(struct esk_partition *partitio
     sender->made_ns = sender->pulled_ns = eski_now_ns(partition);
     sender->snapshot = snapshot;
     partition->replica->sent_snapshot_index = snapshot.metadata.index;
-    if (partition->machine != NULL || !ESK_MUTATED(INSTALL_WITHOUT_WINDOWS)) {
+    if (partition->machine != nullptr || !ESK_MUTATED(INSTALL_WITHOUT_WINDOWS)) {
         eski_applied_encode(partition, &sender->state);
     }
-    if (partition->machine == NULL) {
+    if (partition->machine == nullptr) {
         plan_segments(sender);
     }
-    if (sender->lookup == NULL) {
+    if (sender->lookup == nullptr) {
         describe(sender);
     }
     esk_list_append(&partition->replica->snapshot_senders, &sender->link);
@@ -302,7 +302,7 @@ static struct eski_snapshot_sender *create_sender(struct esk_partition *partitio
 
 static void send_gone(struct esk_partition *partition, uint64_t to, uint64_t session) {
     struct eski_replica_message gone = {.kind = ESKI_REPLICA_SNAPSHOT_GONE, .session = session};
-    eski_replica_message_send(partition, to, &gone, NULL);
+    eski_replica_message_send(partition, to, &gone, nullptr);
 }
 
 static void withdraw(struct eski_snapshot_sender *sender) {
@@ -338,18 +338,18 @@ static void send_chunk(struct eski_snapshot_sender *sender, struct esk_block *bl
     sender->granted_bytes -= ESK_MIN(block->size, sender->granted_bytes);
     eski_replica_message_send(sender->partition, sender->to, &chunk,
                               block->size > 0 ? &(struct esk_frame_part){block, 0, block->size}
-                                              : NULL);
+                                              : nullptr);
     esk_block_release(block);
 }
 
-/* Returns the partition's segment for the current chunk, or NULL if that segment was deleted or
+/* Returns the partition's segment for the current chunk, or nullptr if that segment was deleted or
  * rewritten since the snapshot was described. */
 static const struct eski_segment *live_segment(const struct eski_snapshot_sender *sender) {
     const struct eski_segment *segment = eski_segment_at(sender->partition, sender->file_offset);
     return segment->base_offset == sender->file_offset &&
                    segment->revision == sender->segment->revision
                ? segment
-               : NULL;
+               : nullptr;
 }
 
 static void send_requested(struct eski_snapshot_sender *sender);
@@ -359,10 +359,10 @@ static void chunk_was_read(struct eski_job *job) {
     struct esk_partition *partition = sender->partition;
     struct esk_log_shard *shard = partition->shard;
     struct esk_block *block = sender->chunk;
-    sender->chunk = NULL;
+    sender->chunk = nullptr;
     if (esk_list_empty(&sender->link)) {
         end_sender(sender);
-    } else if (live_segment(sender) == NULL || !eski_is_elected(partition)) {
+    } else if (live_segment(sender) == nullptr || !eski_is_elected(partition)) {
         withdraw(sender);
     } else if (sender->err != ESK_OK) { /* The follower repeats its pull. */
         sender->position = sender->end_position = sender->chunk_position;
@@ -383,7 +383,7 @@ static void chunk_was_read(struct eski_job *job) {
 static void read_chunk(struct eski_job *job) {
     struct eski_snapshot_sender *sender = ESK_CONTAINER(job, struct eski_snapshot_sender, job);
     const struct esk_log_shard *shard = sender->partition->shard;
-    struct esk_segment *file = NULL;
+    struct esk_segment *file = nullptr;
     size_t got;
     sender->err = esk_segment_open_revision(shard->options.storage, sender->partition->group_id,
                                             sender->file_offset, sender->segment->revision, &file,
@@ -431,7 +431,7 @@ static bool send_batches(struct eski_snapshot_sender *sender, uint32_t size) {
     sender->file_offset = file_offset_of(sender, sender->segment);
     sender->segment_position = position;
     const struct eski_segment *segment = live_segment(sender);
-    if (segment == NULL) {
+    if (segment == nullptr) {
         return false;
     }
     if (position >= segment->written) {
@@ -478,7 +478,7 @@ static uint32_t allowed_bytes(struct eski_snapshot_sender *sender, uint32_t size
 
 /* Sends chunks until one must wait for the disk or the throttle. May free the sender. */
 static void send_requested(struct eski_snapshot_sender *sender) {
-    while (sender->position < sender->end_position && sender->chunk == NULL &&
+    while (sender->position < sender->end_position && sender->chunk == nullptr &&
            !sender->awaits_grant) {
         uint32_t size = lesser(sender->pulled_bytes, sender->end_position - sender->position);
         if (sender->position < sender->description.size) {
@@ -496,7 +496,7 @@ static void send_requested(struct eski_snapshot_sender *sender) {
 }
 
 static void take_pull(struct eski_snapshot_sender *sender, uint64_t position) {
-    if (sender->chunk == NULL || sender->chunk_position != position) {
+    if (sender->chunk == nullptr || sender->chunk_position != position) {
         sender->sends_one = true;
         sender->written = sender->has_window ? sender->written : position;
         sender->position = position;
@@ -514,7 +514,7 @@ static void take_window(struct eski_snapshot_sender *sender,
     sender->position = ESK_MAX(sender->position, sender->written);
     if (window->end_position > sender->end_position) {
         sender->end_position = window->end_position;
-    } else if (sender->chunk == NULL) {
+    } else if (sender->chunk == nullptr) {
         begin_chunk(sender, 0);
         send_chunk(sender, esk_block_create(0));
     }
@@ -526,17 +526,17 @@ void eski_snapshot_sender_on_pull(struct esk_partition *partition,
     bool is_its_leader =
         eski_is_elected(partition) && pull->raft.term == esk_raft_group_term(partition->group);
     if (is_its_leader && pull->position == 0 &&
-        (sender == NULL || sender->session != pull->session)) {
-        if (sender != NULL) {
+        (sender == nullptr || sender->session != pull->session)) {
+        if (sender != nullptr) {
             end_sender(sender);
         }
         sender = create_sender(partition, pull);
     }
-    if (is_its_leader && sender != NULL && sender->session == pull->session &&
-        sender->lookup != NULL) {
+    if (is_its_leader && sender != nullptr && sender->session == pull->session &&
+        sender->lookup != nullptr) {
         return; /* The end of the lookup answers the first pull. */
     }
-    if (!is_its_leader || sender == NULL || sender->session != pull->session ||
+    if (!is_its_leader || sender == nullptr || sender->session != pull->session ||
         pull->position >= sender->bytes || pull->size == 0 || pull->end_position > sender->bytes) {
         send_gone(partition, pull->raft.from, pull->session);
         return;

@@ -34,7 +34,7 @@ bool eski_snapshot_writer_init(struct eski_snapshot_writer *writer,
     struct eski_partition_snapshot *snapshot = &writer->snapshot;
     if (!eski_snapshot_description_read(description, snapshot) ||
         snapshot->metadata.index <= partition->applied_index ||
-        (snapshot->segment_count == 0) != (partition->machine != NULL)) {
+        (snapshot->segment_count == 0) != (partition->machine != nullptr)) {
         return false;
     }
     if (eski_awaits_snapshot(partition) && !snapshot->replaces) {
@@ -48,7 +48,7 @@ bool eski_snapshot_writer_init(struct eski_snapshot_writer *writer,
     writer->group_id = partition->group_id;
     writer->segment_position = snapshot->held_bytes;
     begin_verifier(writer);
-    if (partition->machine != NULL || snapshot->replaces) {
+    if (partition->machine != nullptr || snapshot->replaces) {
         return true;
     }
     const struct eski_segment *open = eski_active_segment(partition);
@@ -61,7 +61,7 @@ bool eski_snapshot_writer_init(struct eski_snapshot_writer *writer,
 
 static void close_file(struct eski_snapshot_writer *writer) {
     esk_segment_release(writer->file);
-    writer->file = NULL;
+    writer->file = nullptr;
 }
 
 static void release_claim(struct eski_snapshot_writer *writer, uint64_t bytes) {
@@ -90,7 +90,7 @@ static bool continues_file(const struct eski_snapshot_writer *writer) {
 
 static enum esk_err obtain_file(struct eski_snapshot_writer *writer, struct esk_error *error) {
     const struct esk_segment_summary *segment = &writer->snapshot.segments[writer->segment];
-    if (writer->file != NULL) {
+    if (writer->file != nullptr) {
         return ESK_OK;
     }
     if (continues_file(writer)) {
@@ -103,7 +103,7 @@ static enum esk_err obtain_file(struct eski_snapshot_writer *writer, struct esk_
 }
 
 static enum esk_err sync_file(struct eski_snapshot_writer *writer, struct esk_error *error) {
-    return writer->file != NULL && !ESK_MUTATED(INSTALL_UNSYNCED)
+    return writer->file != nullptr && !ESK_MUTATED(INSTALL_UNSYNCED)
                ? esk_segment_sync(writer->file, error)
                : ESK_OK;
 }
@@ -148,7 +148,7 @@ static void verify_and_index(struct eski_snapshot_writer *writer, struct esk_sli
     struct esk_batch_stream *stream = &writer->verifier;
     const struct esk_batch_header *header = &stream->cursor.header;
     uint64_t base_offset = writer->snapshot.segments[writer->segment].base_offset;
-    while (bytes.size > 0 && stream->fault == NULL) {
+    while (bytes.size > 0 && stream->fault == nullptr) {
         uint64_t position = stream->cursor.position, offset = stream->cursor.next_offset;
         size_t part_end = stream->fed_bytes < ESK_BATCH_HEADER_BYTES ? ESK_BATCH_HEADER_BYTES
                                                                      : header->size_bytes;
@@ -160,18 +160,18 @@ static void verify_and_index(struct eski_snapshot_writer *writer, struct esk_sli
             writer->is_indexed = (uint64_t)header->base_offset == offset;
         }
     }
-    writer->is_indexed &= stream->fault == NULL;
+    writer->is_indexed &= stream->fault == nullptr;
 }
 
 static enum esk_err write_chunk(struct eski_snapshot_writer *writer, struct esk_error *error) {
     const struct esk_slice bytes = writer->chunk;
     ESK_ASSERT(bytes.size <=
                writer->snapshot.segments[writer->segment].bytes - writer->segment_position);
-    bool was_sound = writer->verifier.fault == NULL;
+    bool was_sound = writer->verifier.fault == nullptr;
     verify_and_index(writer, bytes);
-    writer->damage = was_sound ? writer->verifier.fault : NULL;
+    writer->damage = was_sound ? writer->verifier.fault : nullptr;
     writer->damage_offset = writer->verifier.cursor.next_offset;
-    if (writer->damage != NULL) {
+    if (writer->damage != nullptr) {
         writer->damaged =
             esk_realloc(writer->damaged, (writer->damaged_count + 1) * sizeof(*writer->damaged));
         writer->damaged[writer->damaged_count++] =
@@ -183,7 +183,7 @@ static enum esk_err write_chunk(struct eski_snapshot_writer *writer, struct esk_
     }
     enum esk_err err = obtain_file(writer, error);
     if (err == ESK_OK) {
-        if (writer->stage != NULL && !continues_file(writer)) {
+        if (writer->stage != nullptr && !continues_file(writer)) {
             err = esk_segment_write_range(writer->file, writer->segment_position, &bytes, 1,
                                           writer->stage, error);
         } else {
@@ -241,7 +241,7 @@ enum esk_err eski_snapshot_writer_sync(struct eski_snapshot_writer *writer,
                                        struct esk_error *error) {
     const struct eski_partition_snapshot *snapshot = &writer->snapshot;
     enum esk_err err = sync_file(writer, error);
-    if (err == ESK_OK && writer->file != NULL && snapshot->segment_count == 1 &&
+    if (err == ESK_OK && writer->file != nullptr && snapshot->segment_count == 1 &&
         writer->has_first_file) {
         const struct esk_segment_summary *active = snapshot->segments;
         writer->is_indexed = esk_index_try_resume(
@@ -329,7 +329,7 @@ enum esk_err eski_snapshot_writer_adopt(struct eski_snapshot_writer *writer,
     const struct esk_checkpoint checkpoint = eski_snapshot_writer_checkpoint(writer);
     eski_partition_reset_to(partition, &checkpoint);
     eski_downtime_give_up(partition);
-    if (machine != NULL) {
+    if (machine != nullptr) {
         machine->ops->clear(machine);
     } else {
         adopt_segments(&writer->snapshot, partition);
@@ -342,7 +342,7 @@ enum esk_err eski_snapshot_writer_adopt(struct eski_snapshot_writer *writer,
     }
     enum esk_err err =
         eski_applied_decode(partition, checkpoint.applied_index, writer->snapshot.state, error);
-    if (err == ESK_OK && machine != NULL && machine->ops->restored != NULL) {
+    if (err == ESK_OK && machine != nullptr && machine->ops->restored != nullptr) {
         machine->ops->restored(machine);
     }
     eski_claims_update(partition);

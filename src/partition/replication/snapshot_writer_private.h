@@ -30,11 +30,12 @@ struct eski_snapshot_writer {
     uint64_t segment_position;
     struct esk_segment *file;
     struct esk_slice chunk; /* The borrowed bytes to write next, all of the current segment. */
-    uint8_t *stage;         /* A borrowed buffer for writes that bypass the page cache, or NULL. */
+    uint8_t *stage; /* A borrowed buffer for writes that bypass the page cache, or nullptr. */
     struct esk_batch_stream verifier; /* Verifies the segment being written. */
     struct esk_index index;           /* Of that segment, and at the end of the last one. */
     bool is_indexed;                  /* `index` has all the segment's batches so far. */
-    const char *damage; /* The fault that the last chunk revealed in the leader's files, or NULL. */
+    const char
+        *damage; /* The fault that the last chunk revealed in the leader's files, or nullptr. */
     uint64_t damage_offset;             /* The offset at which that damage starts. */
     struct eski_damaged_range *damaged; /* One range for each damaged segment so far. */
     size_t damaged_count;

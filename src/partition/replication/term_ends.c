@@ -37,7 +37,7 @@ void eski_term_end_fit(const struct esk_partition *partition, struct esk_raft_me
     uint64_t index = ESK_MIN(append->index, esk_raft_group_last_index(partition->group));
     for (; index > esk_raft_group_commit_index(partition->group); index--) {
         const struct eski_backlog_entry *own = eski_backlog_at(&partition->replica->backlog, index);
-        if (own != NULL && own->term == append->log_term) {
+        if (own != nullptr && own->term == append->log_term) {
             append->index = index;
             return;
         }

@@ -62,7 +62,7 @@ static void store_state(struct esk_partition *partition) {
 
 /* The state has the partition's checkpoint, so no newer one may be on its way. */
 static bool is_at_rest(const struct esk_partition *partition) {
-    return eski_is_serving(partition) && partition->replica->install == NULL &&
+    return eski_is_serving(partition) && partition->replica->install == nullptr &&
            !partition->replica->prepares_seal &&
            eski_file_lock_allows(partition, ESKI_USE_CHECKPOINT) &&
            !eski_file_lock_has(partition, ESKI_USE_REPAIR) &&
@@ -80,7 +80,7 @@ static void roll_alone(struct esk_partition *partition) {
 
 static void seal(struct esk_partition *partition) {
     const struct eski_segment *active = eski_active_segment(partition);
-    if (active->bytes == 0 || eski_manifest_of(partition) != NULL || !is_at_rest(partition)) {
+    if (active->bytes == 0 || eski_manifest_of(partition) != nullptr || !is_at_rest(partition)) {
         return;
     }
     if (active->direct_end <= active->bytes) {
@@ -91,8 +91,8 @@ static void seal(struct esk_partition *partition) {
 }
 
 bool eski_trimmed_records_follow(const struct esk_partition *partition, uint64_t log_start) {
-    return log_start > esk_partition_stored_end(partition) && eski_manifest_of(partition) == NULL &&
-           !ESK_MUTATED(TRIMMED_SEGMENT_KEPT);
+    return log_start > esk_partition_stored_end(partition) &&
+           eski_manifest_of(partition) == nullptr && !ESK_MUTATED(TRIMMED_SEGMENT_KEPT);
 }
 
 bool eski_follower_may_lack_release(const struct esk_partition *partition, uint64_t index) {
@@ -101,7 +101,7 @@ bool eski_follower_may_lack_release(const struct esk_partition *partition, uint6
 }
 
 void eski_trimmed_records_drop(struct esk_partition *partition, uint64_t log_start) {
-    if (partition->machine != NULL) {
+    if (partition->machine != nullptr) {
         return;
     }
     partition->replica->needs_replacement |= eski_trimmed_records_follow(partition, log_start);

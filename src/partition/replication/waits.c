@@ -54,13 +54,13 @@ static void log_stuck_leader(const struct esk_partition *partition, bool awaits_
             esk_field_text("cause", cause));
 }
 
-/* `next` is the entry that has waited since the last tick, or NULL. */
+/* `next` is the entry that has waited since the last tick, or nullptr. */
 static void count_waits(struct esk_partition *partition, const struct eski_pending_entry *next) {
     struct esk_log_shard_metrics *metrics = &partition->shard->metrics;
     struct eski_entry_wait *wait = &partition->replica->wait;
-    bool awaits_disk = next != NULL && !next->durable;
+    bool awaits_disk = next != nullptr && !next->durable;
     (void)count_wait(&wait->disk_ticks, awaits_disk, DISK_TICKS, &metrics->replicas_awaiting_disk);
-    if (count_wait(&wait->commit_ticks, next != NULL && should_commit(partition), COMMIT_TICKS,
+    if (count_wait(&wait->commit_ticks, next != nullptr && should_commit(partition), COMMIT_TICKS,
                    &metrics->stuck_leaders)) {
         log_stuck_leader(partition, awaits_disk);
     }
@@ -69,9 +69,10 @@ static void count_waits(struct esk_partition *partition, const struct eski_pendi
 
 void eski_waits_tick(struct esk_partition *partition) {
     bool has_advanced = partition->applied_index != partition->replica->wait.applied_index;
-    count_waits(partition, has_advanced ? NULL : eski_pending_at(partition, partition->unapplied));
+    count_waits(partition,
+                has_advanced ? nullptr : eski_pending_at(partition, partition->unapplied));
 }
 
 void eski_waits_end(struct esk_partition *partition) {
-    count_waits(partition, NULL);
+    count_waits(partition, nullptr);
 }

@@ -94,7 +94,7 @@ static void narrow_by_list(struct eski_search_job *job) {
     int32_t first, last;
     range->low = partition->log_start;
     while (range->low < range->high && eski_is_remote(partition, range->low) &&
-           (item = esk_manifest_item_at(eski_manifest_of(partition), range->low)) != NULL) {
+           (item = esk_manifest_item_at(eski_manifest_of(partition), range->low)) != nullptr) {
         eski_remote_epochs(partition, item, &first, &last);
         if (first > search->value) {
             range->high = range->low; /* A gap in the offsets may precede the object. */
@@ -132,7 +132,7 @@ void eski_search_by_epoch(struct esk_partition *partition, struct esk_search *se
         search->offset = partition->epoch_start;
         range->high = search->value < current - 1 ? partition->epoch_start : 0;
     }
-    if (search->value > 0 && copy != NULL) {
+    if (search->value > 0 && copy != nullptr) {
         range->least = ESK_MIN(copy->state.end_offset, partition->next_offset);
     }
     eski_search_begin(&range->job, partition, search, begin_narrowing);

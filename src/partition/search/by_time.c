@@ -49,7 +49,7 @@ static void load_index(struct eski_search_job *job) {
     uint64_t group_id = job->partition->group_id;
     struct esk_error *error = &job->search->error;
     struct esk_segment_summary summary;
-    struct esk_segment *file = NULL;
+    struct esk_segment *file = nullptr;
     struct esk_index index;
     esk_index_init(&index);
     if (!unloaded->stored ||
@@ -187,7 +187,8 @@ static void scan_read(struct eski_search_job *job) {
     }
 }
 
-/* Moves the cursor to the next segment that may hold a match, and returns that segment or NULL. */
+/* Moves the cursor to the next segment that may hold a match, and returns that segment or nullptr.
+ */
 static const struct eski_segment *skip_earlier_segments(struct time_job *timed) {
     const struct esk_partition *partition = timed->job.partition;
     timed->cursor = ESK_MAX(timed->cursor, partition->log_start);
@@ -199,7 +200,7 @@ static const struct eski_segment *skip_earlier_segments(struct time_job *timed) 
         }
         timed->cursor = segment->end_offset;
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Restarts the search, for the largest timestamp of the segments and objects that begin at `from`
@@ -210,7 +211,7 @@ static void want_largest(struct time_job *timed, uint64_t from) {
     timed->cursor = timed->narrowed_end = 0;
     timed->end_offset = partition->next_offset;
     const struct esk_manifest *manifest = eski_manifest_of(partition);
-    for (size_t i = 0; manifest != NULL && i < manifest->items.count; i++) {
+    for (size_t i = 0; manifest != nullptr && i < manifest->items.count; i++) {
         const struct esk_manifest_item *item = &manifest->items.at[i];
         if (item->name.base_offset >= from && item->end_offset > partition->log_start) {
             timed->wanted_ms = esk_tier_later_ms(timed->wanted_ms, item->largest_ms);
@@ -226,16 +227,17 @@ static void want_largest(struct time_job *timed, uint64_t from) {
 
 static void seek_time(struct eski_search_job *job) {
     struct time_job *timed = (struct time_job *)job;
-    const struct eski_segment *segment = is_answered(timed) ? NULL : skip_earlier_segments(timed);
-    if (segment == NULL && job->search->kind == ESK_SEARCH_LARGEST_TIME && !job->search->is_found &&
-        !timed->takes_later) {
+    const struct eski_segment *segment =
+        is_answered(timed) ? nullptr : skip_earlier_segments(timed);
+    if (segment == nullptr && job->search->kind == ESK_SEARCH_LARGEST_TIME &&
+        !job->search->is_found && !timed->takes_later) {
         /* The record with the largest timestamp lies below the log start, so the rest of the first
          * segment must be scanned. */
         timed->takes_later = true;
         want_largest(timed, job->partition->log_start);
         segment = skip_earlier_segments(timed);
     }
-    if (segment == NULL) {
+    if (segment == nullptr) {
         eski_search_finish(job);
         return;
     }

@@ -79,7 +79,7 @@ bool eski_read_walk_next(struct eski_read_walk *walk, const struct esk_read *rea
     }
     const struct esk_read_part *part = &read->parts[walk->part];
     const uint8_t *at = part->block->data + part->position + walk->position;
-    ESK_ASSERT(esk_batch_parse_stored(at, part->size - walk->position, &walk->header) == NULL);
+    ESK_ASSERT(esk_batch_parse_stored(at, part->size - walk->position, &walk->header) == nullptr);
     walk->batch = esk_slice(at, walk->header.size_bytes);
     walk->end_offset = esk_batch_end_offset(&walk->header);
     walk->position += walk->header.size_bytes;

@@ -89,7 +89,7 @@ static bool needs_search(const struct esk_partition *partition) {
 static void search_next(struct esk_log_shard *shard) {
     struct esk_link *link;
     while (!shard->is_searching_last_record &&
-           (link = esk_list_first(&shard->last_record_searches)) != NULL) {
+           (link = esk_list_first(&shard->last_record_searches)) != nullptr) {
         struct esk_partition *partition = ESK_CONTAINER(link, struct esk_partition, times.search);
         if (!needs_search(partition)) {
             esk_list_remove(link);

@@ -4,7 +4,7 @@
 
 void esk_partition_search(struct esk_partition *partition, struct esk_search *search) {
     eski_assert_in_loop(partition->shard);
-    ESK_ASSERT(partition->machine == NULL);
+    ESK_ASSERT(partition->machine == nullptr);
     search->is_found = false;
     search->offset = partition->next_offset;
     search->timestamp_ms = -1;

@@ -37,7 +37,7 @@ static uint64_t uncached_writes(const struct world *world) {
     uint64_t count = 0;
     for (size_t i = 0; i < world->fake.disk.count; i++) {
         const struct fake_node *node = world->fake.disk.nodes[i];
-        count += node->path != NULL && strstr(node->path, "/groups/") ? node->direct_writes : 0;
+        count += node->path != nullptr && strstr(node->path, "/groups/") ? node->direct_writes : 0;
     }
     return count;
 }
@@ -162,5 +162,5 @@ int main(void) {
         TEST_BOTH(the_cache_and_the_tails_share_one_limit),
         TEST_BOTH(writes_use_the_page_cache_only_while_a_consumer_lags),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

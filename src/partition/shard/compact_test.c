@@ -30,11 +30,11 @@ static void write_with_key(struct world *world, uint8_t key, uint64_t number, si
     struct esk_batch_builder builder;
     esk_store_u64(value, number);
     esk_batch_builder_begin(&builder, 1700000000000, 64);
-    assert_int_equal(
-        esk_batch_builder_add(&builder, esk_slice(&key, 1),
-                              value_size == 0 ? esk_slice(NULL, 0) : esk_slice(value, value_size),
-                              NULL, 0),
-        ESK_OK);
+    assert_int_equal(esk_batch_builder_add(&builder, esk_slice(&key, 1),
+                                           value_size == 0 ? esk_slice(nullptr, 0)
+                                                           : esk_slice(value, value_size),
+                                           nullptr, 0),
+                     ESK_OK);
     struct write write = {.submit = {.kind = ESK_ENTRY_BATCH,
                                      .block = esk_batch_builder_finish(&builder),
                                      .record_count = 1,
@@ -66,7 +66,7 @@ static size_t take_offsets(struct reading *reading, uint64_t from, uint64_t *off
         struct esk_slice bytes = esk_slice(part->block->data + part->position, part->size);
         while (bytes.size > 0) {
             struct esk_batch_header header;
-            assert_int_equal(esk_batch_parse(bytes, &header, NULL), ESK_OK);
+            assert_int_equal(esk_batch_parse(bytes, &header, nullptr), ESK_OK);
             assert_true(esk_batch_crc_valid(bytes.data, &header));
             struct esk_record_iterator iterator =
                 esk_record_iterator(esk_slice(bytes.data + ESK_BATCH_HEADER_BYTES,
@@ -199,7 +199,8 @@ static void expect_files(struct world *world) {
     const struct esk_partition *partition = world->partitions[0];
     struct esk_segment_file *files;
     size_t count;
-    assert_int_equal(esk_segment_list(&world->storage, FIRST_GROUP, &files, &count, NULL), ESK_OK);
+    assert_int_equal(esk_segment_list(&world->storage, FIRST_GROUP, &files, &count, nullptr),
+                     ESK_OK);
     size_t expected = 0;
     for (size_t i = 0; i < partition->segment_count; i++) {
         const struct eski_segment *segment = partition->segments[i];
@@ -292,7 +293,7 @@ static void a_small_map_takes_several_rounds(void **state) {
         struct esk_batch_builder builder;
         esk_batch_builder_begin(&builder, 1700000000000, 64);
         assert_int_equal(esk_batch_builder_add(&builder, esk_slice(&key, sizeof(key)),
-                                               esk_slice(value, sizeof(value)), NULL, 0),
+                                               esk_slice(value, sizeof(value)), nullptr, 0),
                          ESK_OK);
         struct write write = {.submit = {.kind = ESK_ENTRY_BATCH,
                                          .block = esk_batch_builder_finish(&builder),
@@ -339,7 +340,7 @@ static void a_crash_at_any_call_loses_nothing_and_leaves_nothing(void **state) {
 
 /* Fills the disk, after using up the ballast and the file pool. */
 static void fill_disk(struct world *world, uint64_t free_bytes) {
-    assert_int_equal(esk_ballast_spend(world->storage.ballast, NULL), ESK_OK);
+    assert_int_equal(esk_ballast_spend(world->storage.ballast, nullptr), ESK_OK);
     esk_pool_empty(world->storage.pool);
     world->fake.disk.capacity = world->fake.disk.used + free_bytes;
 }
@@ -452,7 +453,7 @@ static void a_compaction_that_keeps_failing_is_retried_less_often(void **state) 
 }
 
 static void retained(struct esk_retention_pass *pass) {
-    pass->link.next = NULL;
+    pass->link.next = nullptr;
 }
 
 static void retention_waits_for_a_running_rewrite(void **state) {
@@ -578,7 +579,7 @@ static void reads_go_on_over_a_segment_that_is_replaced(void **state) {
         executor_clear(helper);
         run_all(world);
         assert_int_equal(pass.done, 1);
-        for (struct esk_mail *next; queued != NULL; queued = next) {
+        for (struct esk_mail *next; queued != nullptr; queued = next) {
             next = queued->next;
             esk_post(world->options.helpers, queued);
         }
@@ -659,5 +660,5 @@ int main(void) {
         TEST(nothing_is_removed_between_skipped_aborted_records_and_their_marker),
         TEST(tombstones_go_when_their_time_is_over),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

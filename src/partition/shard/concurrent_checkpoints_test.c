@@ -33,7 +33,7 @@ static void expect_all_checkpointed(struct world *world) {
     assert_int_equal(waiting.done, 1);
     for (size_t i = 0; i < world->fake.disk.count; i++) { /* An active index is never synced. */
         const char *path = world->fake.disk.nodes[i]->path;
-        assert_false(path != NULL && strstr(path, ".segment") != NULL &&
+        assert_false(path != nullptr && strstr(path, ".segment") != nullptr &&
                      world->fake.disk.nodes[i]->dirty);
     }
     for (unsigned i = 0; i < PARTITIONS_MAX; i++) {
@@ -70,7 +70,7 @@ static void a_failed_sync_fails_the_shard(void **state) {
 }
 
 static void removed(struct esk_partition_removal *removal) {
-    removal->done = NULL;
+    removal->done = nullptr;
 }
 
 static void a_removal_waits_for_the_checkpoint_that_creates_its_files(void **state) {
@@ -96,5 +96,5 @@ int main(void) {
         TEST(a_failed_sync_fails_the_shard),
         TEST(a_removal_waits_for_the_checkpoint_that_creates_its_files),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -62,14 +62,14 @@ static void bootstrap_replica(struct esk_log_shard *shard, const struct esk_part
     eski_partition_set_state(partition, ESKI_PARTITION_STARTING);
     eski_clock_begin(partition, &partition->recovered.clock);
     partition->checkpoint = partition->recovered.checkpoint;
-    if (spec->machine == NULL) {
+    if (spec->machine == nullptr) {
         eski_segment_add(partition, 0)->begun_ms = esk_partition_time_ms(partition);
     }
     struct bootstrap *bootstrap = esk_alloc_zeroed(1, sizeof(*bootstrap));
     eski_partition_create_raft_group(partition, &bootstrap->state);
     store_bootstrap(partition, bootstrap);
     eski_claims_update(partition);
-    if (partition->replica != NULL) {
+    if (partition->replica != nullptr) {
         eski_replication_bootstrap(partition, spec->campaigns_first);
     }
 }
@@ -171,7 +171,7 @@ static void remove_files(struct eski_job *job) {
             break;
         }
         enum esk_err err = ESK_ERR_NOT_FOUND;
-        if (request->sets_aside != NULL && request->sets_aside[i]) {
+        if (request->sets_aside != nullptr && request->sets_aside[i]) {
             err = esk_raft_group_files_set_aside(shard->options.storage, request->group_ids[i],
                                                  &error);
         }
@@ -181,7 +181,7 @@ static void remove_files(struct eski_job *job) {
             err =
                 esk_raft_group_files_remove(shard->options.storage, request->group_ids[i], &error);
         }
-        if (err == ESK_OK && shard->options.peers != NULL) {
+        if (err == ESK_OK && shard->options.peers != nullptr) {
             err = esk_incoming_discard(shard->options.storage, request->group_ids[i], &error);
         }
         if (err != ESK_OK) {
@@ -223,9 +223,9 @@ static void drop(struct esk_log_shard *shard, struct esk_partition *partition) {
     esk_journal_forget(shard->journal, partition->group_id);
     eski_reads_end(partition, ESK_ERR_NOT_FOUND);
     eski_sequences_end(partition);
-    if (partition->creation != NULL) { /* The partition was deleted before it began to serve. */
+    if (partition->creation != nullptr) { /* The partition was deleted before it began to serve. */
         struct esk_partition_creation *creation = partition->creation;
-        partition->creation = NULL;
+        partition->creation = nullptr;
         if (--creation->waiting == 0) {
             creation->done(creation);
         }
@@ -275,7 +275,7 @@ void esk_log_shard_remove_partitions(struct esk_log_shard *shard,
     eski_gate_enter(shard);
     for (size_t i = 0; i < removal->count; i++) {
         struct esk_partition *partition = esk_log_shard_find(shard, removal->group_ids[i]);
-        if (partition != NULL) {
+        if (partition != nullptr) {
             drop_for_removal(state, partition);
         }
     }
@@ -287,7 +287,7 @@ void esk_log_shard_remove_partitions(struct esk_log_shard *shard,
 void esk_log_shard_replace_partition(struct esk_log_shard *shard,
                                      struct esk_partition_creation *creation) {
     ESK_ASSERT(creation->count == 1);
-    ESK_ASSERT(creation->specs[0].machine != NULL);
+    ESK_ASSERT(creation->specs[0].machine != nullptr);
     drop(shard, esk_log_shard_find(shard, creation->specs[0].group_id));
     esk_log_shard_create_partitions(shard, creation);
 }

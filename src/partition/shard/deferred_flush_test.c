@@ -135,5 +135,5 @@ int main(void) {
         TEST(a_new_watch_a_barrier_and_a_stop_start_the_flush),
         TEST(a_watch_or_a_read_counts_however_long_it_has_waited),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -73,7 +73,7 @@ static void a_waiter_is_woken_when_its_reference_is_the_last(void **state) {
 }
 
 static void removed(struct esk_partition_removal *removal) {
-    removal->done = NULL;
+    removal->done = nullptr;
 }
 
 static void a_stop_waits_for_a_removal_that_waits_for_the_files(void **state) {
@@ -92,7 +92,7 @@ static void a_stop_waits_for_a_removal_that_waits_for_the_files(void **state) {
     assert_null(removal.done);
     assert_int_equal(world->stopped, 1);
     esk_log_shard_destroy(world->shard);
-    world->shard = NULL;
+    world->shard = nullptr;
 }
 
 static void work(struct eski_job *job) {
@@ -121,7 +121,7 @@ static void a_job_keeps_its_removed_partition_and_delays_the_stop(void **state) 
     assert_int_equal(dones, 3);
     assert_int_equal(world->stopped, 1);
     esk_log_shard_destroy(world->shard);
-    world->shard = NULL;
+    world->shard = nullptr;
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -134,5 +134,5 @@ int main(void) {
         TEST(a_stop_waits_for_a_removal_that_waits_for_the_files),
         TEST(a_job_keeps_its_removed_partition_and_delays_the_stop),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

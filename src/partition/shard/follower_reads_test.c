@@ -90,5 +90,5 @@ int main(void) {
         ON_THREE(a_follower_that_is_cut_off_gets_no_consumers),
         ON_THREE(a_lost_replica_gets_no_consumers),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -77,7 +77,7 @@ static void write_keyed(struct world *world, uint64_t offset) {
     struct esk_batch_builder builder;
     esk_batch_builder_begin(&builder, fake_wall_ms(&world->fake), VALUE_BYTES);
     assert_int_equal(esk_batch_builder_add(&builder, esk_slice(&key, sizeof key),
-                                           esk_slice(value, sizeof value), NULL, 0),
+                                           esk_slice(value, sizeof value), nullptr, 0),
                      ESK_OK);
     struct write write = {.submit = {.kind = ESK_ENTRY_BATCH,
                                      .block = esk_batch_builder_finish(&builder),
@@ -89,7 +89,7 @@ static void write_keyed(struct world *world, uint64_t offset) {
 }
 
 static void on_compacted(struct esk_compaction_pass *pass) {
-    pass->done = NULL;
+    pass->done = nullptr;
 }
 
 /* Checks the batches of one read, and returns whether it loaded an index. */
@@ -107,7 +107,7 @@ static bool read_loads_index(struct world *world, uint64_t offset, uint64_t byte
         for (uint32_t at = 0; at < part->size; at += head.size_bytes) {
             struct esk_slice rest =
                 esk_slice(part->block->data + part->position + at, part->size - at);
-            assert_int_equal(esk_batch_parse(rest, &head, NULL), ESK_OK);
+            assert_int_equal(esk_batch_parse(rest, &head, nullptr), ESK_OK);
             if (head.record_count > 0) {
                 offset += world->compaction && is_superseded(offset);
                 assert_int_equal(head.base_offset, offset++);
@@ -131,10 +131,10 @@ static void check_replay(bool is_compacted) {
     advance(world, 5 * ESK_NS_PER_S);
     struct esk_compaction_pass pass = {.done = on_compacted, .everything = true};
     esk_log_shard_run_compaction(world->shard, &pass);
-    for (int i = 0; i < 100 && pass.done != NULL; i++) {
+    for (int i = 0; i < 100 && pass.done != nullptr; i++) {
         advance(world, ESK_NS_PER_S);
     }
-    assert_true(pass.done == NULL);
+    assert_true(pass.done == nullptr);
     world->options.index_bytes_max = 7000; /* One index, and a few excerpts. */
     world_stop(world);
     assert_int_equal(world_start(world), ESK_OK);
@@ -169,5 +169,5 @@ int main(void) {
         cmocka_unit_test(a_replay_loads_an_index_once_for_each_excerpt),
         cmocka_unit_test(an_excerpt_of_a_compacted_segment_keeps_its_checksums),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

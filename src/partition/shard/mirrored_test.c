@@ -36,7 +36,7 @@ static struct esk_block *sparse_batch(int64_t producer_id, uint32_t count) {
     for (uint32_t i = 0; i < count; i++) {
         builder.skipped_offsets += (int32_t)below(3);
         assert_int_equal(esk_batch_builder_add(&builder, esk_slice_text("key"),
-                                               esk_slice(value, below(sizeof(value))), NULL, 0),
+                                               esk_slice(value, below(sizeof(value))), nullptr, 0),
                          ESK_OK);
     }
     struct esk_block *block = esk_batch_builder_finish(&builder);
@@ -76,7 +76,7 @@ struct fetch {
 
 static void on_written(struct esk_mirrored_write *write, enum esk_err err) {
     (void)err;
-    write->done = NULL;
+    write->done = nullptr;
 }
 
 static void begin_fetch(struct fetch *fetch, struct esk_partition *partition) {
@@ -129,7 +129,7 @@ static void fetch_with_fault(void) {
     } else if (fault == 3) {
         pass_ms(2500); /* The tails are flushed, so a dead replica will need a snapshot. */
     }
-    for (uint64_t deadline_ms = net.now_ms + 60000; fetch.write.done != NULL;) {
+    for (uint64_t deadline_ms = net.now_ms + 60000; fetch.write.done != nullptr;) {
         assert_true(net.now_ms < deadline_ms);
         pass_ms(STEP_MS);
     }
@@ -158,7 +158,7 @@ static size_t next_shown(size_t i, bool committed_only) {
 
 static void on_read(struct esk_read *read, enum esk_err err) {
     assert_int_equal(err, ESK_OK);
-    read->done = NULL;
+    read->done = nullptr;
 }
 
 static void expect_source(struct esk_partition *partition, bool committed_only) {
@@ -172,7 +172,7 @@ static void expect_source(struct esk_partition *partition, bool committed_only) 
                                 .done = on_read};
         esk_partition_read(partition, &read);
         pass_ms(0);
-        assert_true(read.done == NULL && read.next_offset > offset);
+        assert_true(read.done == nullptr && read.next_offset > offset);
         for (uint32_t p = 0; p < read.part_count; p++) {
             struct esk_batch_header header;
             for (uint32_t at = 0; at < read.parts[p].size; at += header.size_bytes) {
@@ -248,14 +248,15 @@ static void run_seed(uint64_t seed) {
     for (size_t i = 0; i < BATCHES; i++) {
         esk_block_release(source.batches[i].block);
     }
-    stop_nodes(NULL);
+    stop_nodes(nullptr);
 }
 
 static void faults_neither_repeat_nor_skip_a_batch(void **state) {
     const char *count = getenv("ESKER_SEEDS");
     unsigned chunks = 0;
     (void)state;
-    for (uint64_t seed = 1; seed <= (count != NULL ? strtoull(count, NULL, 10) : SEEDS); seed++) {
+    for (uint64_t seed = 1; seed <= (count != nullptr ? strtoull(count, nullptr, 10) : SEEDS);
+         seed++) {
         print_message("seed %llu\n", (unsigned long long)seed);
         run_seed(seed);
         chunks += net.chunks;
@@ -282,16 +283,17 @@ static void the_entries_and_the_snapshot_have_their_golden_bytes(void **state) {
     eski_producers_init(&loaded, &index, 2);
     struct esk_entry entry = {.index = 4,
                               .payload = esk_read_bytes(&reader, esk_read_u32(&reader))};
-    assert_int_equal(eski_mirrored_apply_state(&applied, &entry, &end_offset, NULL), ESK_OK);
+    assert_int_equal(eski_mirrored_apply_state(&applied, &entry, &end_offset, nullptr), ESK_OK);
     entry =
         (struct esk_entry){.index = 5, .payload = esk_read_bytes(&reader, esk_read_u32(&reader))};
-    assert_int_equal(eski_mirrored_apply_batch(
-                         &applied, &entry, entry.payload.size - ESK_MIRRORED_TRAILER_BYTES, NULL),
+    assert_int_equal(eski_mirrored_apply_batch(&applied, &entry,
+                                               entry.payload.size - ESK_MIRRORED_TRAILER_BYTES,
+                                               nullptr),
                      ESK_OK);
     eski_mirrored_encode(applied.copy, &snapshot);
     assert_int_equal(snapshot.size, esk_reader_left(&reader));
     assert_memory_equal(snapshot.data, reader.at, snapshot.size);
-    assert_int_equal(eski_producers_decode(&loaded, esk_buffer_slice(&snapshot), NULL), ESK_OK);
+    assert_int_equal(eski_producers_decode(&loaded, esk_buffer_slice(&snapshot), nullptr), ESK_OK);
     assert_int_equal(loaded.copy->state.end_offset, 102);
     assert_int_equal(loaded.copy->state.last.source_epoch, 6);
     assert_int_equal(eski_mirrored_stable_offset(loaded.copy, 102), 100);
@@ -306,5 +308,5 @@ int main(void) {
         cmocka_unit_test(the_entries_and_the_snapshot_have_their_golden_bytes),
         cmocka_unit_test(faults_neither_repeat_nor_skip_a_batch),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

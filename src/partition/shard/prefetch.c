@@ -14,7 +14,7 @@ void esk_log_shard_prefetch(const struct esk_log_shard *shard, const uint64_t *g
     ESK_ASSERT(count <= ESK_PREFETCH_PARTITIONS_MAX);
     for (size_t i = 0; i < count; i++) {
         const struct esk_partition *partition = esk_log_shard_find(shard, group_ids[i]);
-        if (partition != NULL) {
+        if (partition != nullptr) {
             __builtin_prefetch(&partition->shard);
             __builtin_prefetch(&partition->group);
             __builtin_prefetch(&partition->next_offset);

@@ -28,7 +28,8 @@ static struct esk_block *batch_of(int64_t id, int32_t sequence) {
     builder.producer_epoch = 3;
     builder.base_sequence = sequence;
     assert_int_equal(
-        esk_batch_builder_add(&builder, esk_slice(NULL, 0), esk_slice_text("v"), NULL, 0), ESK_OK);
+        esk_batch_builder_add(&builder, esk_slice(nullptr, 0), esk_slice_text("v"), nullptr, 0),
+        ESK_OK);
     return esk_batch_builder_finish(&builder);
 }
 
@@ -84,7 +85,7 @@ static void a_full_disk_during_a_replay_leaves_the_snapshot_that_the_journal_nee
             assert_int_equal(send_one(world, 0, i), i);
         }
         world_kill(world);
-        assert_int_equal(esk_ballast_spend(world->storage.ballast, NULL), ESK_OK);
+        assert_int_equal(esk_ballast_spend(world->storage.ballast, nullptr), ESK_OK);
         disk->capacity = disk->used + free_bytes;
         world->options.tail_bytes_max = 1;
         assert_int_equal(world_recover(world), ESK_OK);
@@ -302,7 +303,8 @@ static void a_snapshot_misses_no_window_that_is_used_meanwhile(void **state) {
         bench_apply(&bench, used, 2);
         assert_true(eski_producers_encode(&bench.producers, &bench.bytes, SIZE_MAX));
         assert_int_equal(
-            eski_producers_decode(&loaded.producers, esk_buffer_slice(&bench.bytes), NULL), ESK_OK);
+            eski_producers_decode(&loaded.producers, esk_buffer_slice(&bench.bytes), nullptr),
+            ESK_OK);
         assert_int_equal(loaded.index.state_count, 3);
         assert_int_equal(eski_producer_state_use(&loaded.producers, (uint64_t)used)->applied.count,
                          2);
@@ -330,5 +332,5 @@ int main(void) {
         cmocka_unit_test(trailers_and_snapshots_have_the_golden_bytes),
         cmocka_unit_test(a_snapshot_misses_no_window_that_is_used_meanwhile),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -144,7 +144,7 @@ static void a_partition_and_its_shard_may_end_while_a_read_is_away(void **state)
     esk_read_release(&first.read);
     esk_read_release(&second.read);
     esk_log_shard_destroy(world->shard);
-    world->shard = NULL;
+    world->shard = nullptr;
 }
 
 static void after_a_restart_files_and_indexes_are_opened_by_need(void **state) {
@@ -323,5 +323,5 @@ int main(void) {
         TEST_AWAY(cached_reads_complete_in_the_readers_loop),
         TEST_AWAY(a_partition_and_its_shard_may_end_while_a_read_is_away),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

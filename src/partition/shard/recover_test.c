@@ -25,13 +25,14 @@ static void remove_file(struct world *world, uint64_t base_offset, const char *s
     char path[100];
     snprintf(path, sizeof(path), GROUP_FOLDER "/%020llu%s", (unsigned long long)base_offset,
              suffix);
-    assert_int_equal(esk_path_remove(&world->fake.disk.platform, path, NULL), ESK_OK);
+    assert_int_equal(esk_path_remove(&world->fake.disk.platform, path, nullptr), ESK_OK);
 }
 
 static uint64_t base_of(struct world *world, size_t segment) {
     struct esk_segment_file *files;
     size_t count;
-    assert_int_equal(esk_segment_list(&world->storage, FIRST_GROUP, &files, &count, NULL), ESK_OK);
+    assert_int_equal(esk_segment_list(&world->storage, FIRST_GROUP, &files, &count, nullptr),
+                     ESK_OK);
     assert_true(segment + 1 < count);
     uint64_t base = files[segment].base_offset;
     free(files);
@@ -99,7 +100,7 @@ static void an_index_is_not_made_from_a_damaged_segment(void **state) {
 }
 
 static void pass_done(struct esk_retention_pass *pass) {
-    pass->link.next = NULL;
+    pass->link.next = nullptr;
 }
 
 /* After a power cut during retention, any subset of the files below the log start may remain. */
@@ -145,15 +146,16 @@ static void segments_of_a_group_that_the_journal_does_not_know_stay(void **state
     struct fake_disk *disk = &world->fake.disk;
     for (size_t i = 0; i < disk->count; i++) { /* Deletes the journal. */
         const char *path = disk->nodes[i]->path;
-        if (path != NULL && strncmp(path, JOURNAL "/", strlen(JOURNAL "/")) == 0) {
-            assert_int_equal(esk_path_remove(&disk->platform, path, NULL), ESK_OK);
+        if (path != nullptr && strncmp(path, JOURNAL "/", strlen(JOURNAL "/")) == 0) {
+            assert_int_equal(esk_path_remove(&disk->platform, path, nullptr), ESK_OK);
             i = 0;
         }
     }
     expect_refused(world, "journal has no state");
     struct esk_segment_file *files;
     size_t count;
-    assert_int_equal(esk_segment_list(&world->storage, FIRST_GROUP, &files, &count, NULL), ESK_OK);
+    assert_int_equal(esk_segment_list(&world->storage, FIRST_GROUP, &files, &count, nullptr),
+                     ESK_OK);
     assert_true(count > 5);
     free(files);
 }
@@ -162,12 +164,12 @@ static void a_journal_that_lost_its_end_is_noticed_and_nothing_cut(void **state)
     struct world *world = *state;
     struct fake_disk *disk = &world->fake.disk;
     assert_int_equal(world_start(world), ESK_OK);
-    char *kept = NULL;
-    struct fake_node *journal = NULL;
+    char *kept = nullptr;
+    struct fake_node *journal = nullptr;
     for (size_t i = 0; i < disk->count; i++) { /* Saves a copy of the newest journal file. */
         char *path = disk->nodes[i]->path;
-        if (path != NULL && strstr(path, ".journal") != NULL &&
-            (kept == NULL || strcmp(path, kept) > 0)) {
+        if (path != nullptr && strstr(path, ".journal") != nullptr &&
+            (kept == nullptr || strcmp(path, kept) > 0)) {
             kept = path;
             journal = disk->nodes[i];
         }
@@ -247,5 +249,5 @@ int main(void) {
         TEST(a_journal_that_lost_its_end_is_noticed_and_nothing_cut),
         TEST(names_are_durable_before_a_checkpoint_that_writes_nothing_itself),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

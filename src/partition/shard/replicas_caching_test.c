@@ -63,7 +63,7 @@ static void deliver_receipt(uint32_t node, uint64_t term, uint64_t start) {
         .last_index = esk_raft_group_last_index(records_at(1)->group),
         .session = start};
     struct esk_buffer bytes = {0};
-    eski_replica_message_write(&bytes, &receipt, NULL);
+    eski_replica_message_write(&bytes, &receipt, nullptr);
     esk_log_shard_receive(on_node(1)->shard, node, FIRST_GROUP + RECORDS, esk_buffer_slice(&bytes));
     esk_buffer_fini(&bytes);
     run_loops();
@@ -280,5 +280,5 @@ int main(void) {
         CACHING(a_former_leader_reports_no_end_before_its_early_batches),
         CACHING(a_wait_fails_when_the_commit_is_overdue),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -37,7 +37,7 @@ static void expect_copied_once(uint64_t log_start) {
 }
 
 static void compacted(struct esk_compaction_pass *pass) {
-    pass->done = NULL;
+    pass->done = nullptr;
 }
 
 static uint64_t cleaned_offset_after_pass(void) {
@@ -154,5 +154,5 @@ int main(void) {
         ON_THREE(beyond_the_bound_the_copy_continues_from_the_log_start),
         ON_THREE(compaction_waits_for_a_stuck_follower_until_the_log_has_doubled),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -214,5 +214,5 @@ int main(void) {
         ON_THREE(a_segment_that_was_sealed_early_does_not_extend_a_longer_one),
         ON_THREE(a_follower_that_started_below_level_2_has_its_files_replaced),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

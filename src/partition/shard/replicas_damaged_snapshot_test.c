@@ -148,7 +148,7 @@ static enum esk_err find_in_lost(void *context, const char *name, bool is_folder
 /* Node 3 compacts the segment when the others ask it for the record, so its copy is revision 1. */
 static void a_damaged_full_snapshot_leaves_the_replaced_segment_in_lost(void **state) {
     (void)state;
-    const struct fake_node *copy = NULL;
+    const struct fake_node *copy = nullptr;
     damage_all_but_follower(17);
     size_t size = (size_t)(stored_batch(3, REPLACED) - stored_batch(3, 16));
     uint8_t *batches = esk_alloc(size);
@@ -157,9 +157,9 @@ static void a_damaged_full_snapshot_leaves_the_replaced_segment_in_lost(void **s
     pass_ms(20000);
     assert_int_equal(records_at(3)->next_offset, COUNT + 19);
     crash(3);
-    assert_int_equal(
-        esk_folder_list(&on_node(3)->fake.disk.platform, "/data/lost", find_in_lost, &copy, NULL),
-        ESK_OK);
+    assert_int_equal(esk_folder_list(&on_node(3)->fake.disk.platform, "/data/lost", find_in_lost,
+                                     &copy, nullptr),
+                     ESK_OK);
     assert_non_null(copy);
     assert_true(copy->size > ESK_SEGMENT_HEADER_BYTES + size);
     assert_memory_equal(copy->bytes + ESK_SEGMENT_HEADER_BYTES, batches, size);
@@ -190,7 +190,7 @@ int main(void) {
         ON_THREE(a_damaged_full_snapshot_leaves_the_replaced_segment_in_lost),
         ON_THREE(a_segment_that_a_damaged_full_snapshot_replaced_repairs_all_replicas),
     };
-    int failed = cmocka_run_group_tests_name("through the journal", tests, NULL, NULL);
+    int failed = cmocka_run_group_tests_name("through the journal", tests, nullptr, nullptr);
     return failed + cmocka_run_group_tests_name("written once", tests, enable_direct_writes,
                                                 disable_direct_writes);
 }

@@ -168,9 +168,9 @@ static void change_layout(struct world *world) {
     assert_int_equal(esk_log_shard_recover(&world->options, &world->shard, &world->error), ESK_OK);
     for (size_t i = 0; i < count; i++) {
         const struct esk_partition_spec spec = {.group_id = states[i].group_id};
-        assert_int_equal(
-            esk_log_shard_recover_partition(world->shard, &spec, &states[i], NULL, &world->error),
-            ESK_OK);
+        assert_int_equal(esk_log_shard_recover_partition(world->shard, &spec, &states[i], nullptr,
+                                                         &world->error),
+                         ESK_OK);
     }
     assert_int_equal(
         esk_log_shard_unpack_open_entries(world->shard, esk_buffer_slice(&entries), &world->error),
@@ -199,7 +199,8 @@ static void write_keyed(uint8_t key, size_t size) {
     struct esk_batch_builder builder;
     esk_batch_builder_begin(&builder, fake_wall_ms(&on_node(NODES)->fake), 64);
     assert_int_equal(esk_batch_builder_add(&builder, esk_slice(&key, 1),
-                                           esk_slice(size == 0 ? NULL : value, size), NULL, 0),
+                                           esk_slice(size == 0 ? nullptr : value, size), nullptr,
+                                           0),
                      ESK_OK);
     struct write write = {.submit = {.kind = ESK_ENTRY_BATCH,
                                      .block = esk_batch_builder_finish(&builder),
@@ -210,7 +211,7 @@ static void write_keyed(uint8_t key, size_t size) {
 }
 
 static void compacted(struct esk_compaction_pass *pass) {
-    pass->done = NULL;
+    pass->done = nullptr;
 }
 
 static uint64_t first_offset_at(uint32_t node) {
@@ -267,7 +268,7 @@ int main(void) {
         ON_THREE(a_change_of_layout_keeps_what_a_follower_confirmed),
         ON_THREE(a_follower_that_missed_a_tombstone_loses_the_record_too),
     };
-    int failed = cmocka_run_group_tests_name("through the journal", tests, NULL, NULL);
+    int failed = cmocka_run_group_tests_name("through the journal", tests, nullptr, nullptr);
     return failed + cmocka_run_group_tests_name("written once", tests, enable_direct_writes,
                                                 disable_direct_writes);
 }

@@ -6,7 +6,7 @@
 #define FIRST_OF_MANY 10000
 
 static void record_created(struct esk_partition_creation *creation) {
-    creation->specs = NULL;
+    creation->specs = nullptr;
 }
 
 /* Runs all nodes without delivering messages. */
@@ -115,5 +115,5 @@ int main(void) {
         ON_THREE(many_groups_replace_a_dead_leader_without_a_wait),
         ON_THREE(an_idle_coordinator_without_a_majority_resigns),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

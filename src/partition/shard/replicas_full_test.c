@@ -78,7 +78,7 @@ static void a_leader_refuses_what_a_majority_cannot_store(void **state) {
 }
 
 static void retained(struct esk_retention_pass *pass) {
-    pass->done = NULL;
+    pass->done = nullptr;
 }
 
 static void retention_frees_a_full_follower_beside_a_dead_one(void **state) {
@@ -301,7 +301,7 @@ static void a_follower_refuses_a_blocked_batch_that_it_could_not_flush(void **st
     (void)esk_account_measure(&on_node(2)->storage);
     write_begin(on_node(1), RECORDS, &blocked, 3 * WRITTEN, 24000);
     pass_ms(3000); /* Node 2 frees what it can, and another program then takes that. */
-    assert_int_equal(esk_ballast_spend(on_node(2)->storage.ballast, NULL), ESK_OK);
+    assert_int_equal(esk_ballast_spend(on_node(2)->storage.ballast, nullptr), ESK_OK);
     on_node(2)->fake.disk.capacity = on_node(2)->fake.disk.used + 20000;
     esk_account_release(on_node(2)->storage.account, (struct esk_space){8u << 20, 0});
     pass_ms(500);
@@ -452,7 +452,7 @@ static void a_joint_configuration_ends_although_the_old_majority_is_full(void **
     net.is_full[2] = net.is_full[3] = false;
     notify_health();
     esk_partition_change_membership(records_at(1), &alone);
-    while (records_at(1)->unapplied == NULL) {
+    while (records_at(1)->unapplied == nullptr) {
         if (!happen()) {
             step_clocks();
         }
@@ -486,7 +486,7 @@ int main(void) {
         ON_THREE(one_of_two_full_followers_suffices_for_the_last_batch),
         ON_THREE(a_joint_configuration_ends_although_the_old_majority_is_full),
     };
-    int failed = cmocka_run_group_tests_name("through the journal", tests, NULL, NULL);
+    int failed = cmocka_run_group_tests_name("through the journal", tests, nullptr, nullptr);
     return failed + cmocka_run_group_tests_name("written once", tests, enable_direct_writes,
                                                 disable_direct_writes);
 }

@@ -169,5 +169,5 @@ int main(void) {
         ON_THREE(a_group_without_a_majority_leaves_the_limit_to_the_others),
         ON_THREE(a_group_with_a_backlog_takes_turns_with_one_that_waits_for_the_limit),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

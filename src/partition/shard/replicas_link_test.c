@@ -126,7 +126,7 @@ static void a_lag_does_not_grow_while_the_window_is_taken(void **state) {
     (void)state;
     struct eski_flow other;
     return_after_writes(ENTRIES_FIT_BYTES);
-    eski_flow_open(&other, on_node(1)->shard, 3, ESKI_FLOW_OUTBOUND, NULL);
+    eski_flow_open(&other, on_node(1)->shard, 3, ESKI_FLOW_OUTBOUND, nullptr);
     assert_true(eski_flow_begin_piece(&other, ESKI_WINDOW_BYTES_MAX, 1));
     for (unsigned i = 0; i < 20; i++) {
         write_next(RECORDS);
@@ -175,7 +175,7 @@ static void shards_take_turns_in_one_window(void **state) {
         eski_flow_open(&flows[i], on_node(1 + i)->shard, 3, ESKI_FLOW_INBOUND, begin_one_piece);
     }
     begin_one_piece(&flows[0]);
-    eski_flow_open(&elsewhere, on_node(1)->shard, 4, ESKI_FLOW_INBOUND, NULL);
+    eski_flow_open(&elsewhere, on_node(1)->shard, 4, ESKI_FLOW_INBOUND, nullptr);
     begin_one_piece(&elsewhere);
     eski_flow_close(&elsewhere);
     assert_false(eski_flow_begin_piece(&flows[1], ESKI_WINDOW_BYTES_MAX, 1));
@@ -204,5 +204,5 @@ int main(void) {
         ON_THREE(a_distant_follower_ends_its_catch_up_under_steady_writes),
         ON_THREE(shards_take_turns_in_one_window),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -90,5 +90,5 @@ int main(void) {
         ON_THREE(a_replica_is_told_that_it_has_committed_beyond_the_leaders_log),
         ON_THREE(an_accepted_loss_keeps_all_stored_records_and_reuses_no_epoch),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

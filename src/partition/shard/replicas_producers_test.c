@@ -9,7 +9,8 @@ static void send_begin(struct write *write, int32_t sequence) {
     builder.producer_epoch = 0;
     builder.base_sequence = sequence;
     assert_int_equal(
-        esk_batch_builder_add(&builder, esk_slice(NULL, 0), esk_slice_text("v"), NULL, 0), ESK_OK);
+        esk_batch_builder_add(&builder, esk_slice(nullptr, 0), esk_slice_text("v"), nullptr, 0),
+        ESK_OK);
     *write = (struct write){.submit = {.kind = ESK_ENTRY_BATCH,
                                        .block = esk_batch_builder_finish(&builder),
                                        .record_count = 1,
@@ -48,5 +49,5 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_batch_that_was_overwritten_is_no_duplicate, start_three,
                                         stop_nodes),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -48,7 +48,7 @@ static void do_harm(uint32_t node, uint64_t offset, enum harm harm) {
         fake_resize(disk, file,
                     harm == CUT ? (uint64_t)(stored_batch(node, offset) - file->bytes) : 1);
     } else if (harm == MISSING) {
-        assert_int_equal(esk_path_remove(&disk->platform, segment_path(node, offset), NULL),
+        assert_int_equal(esk_path_remove(&disk->platform, segment_path(node, offset), nullptr),
                          ESK_OK);
     } else {
         memcpy(file->bytes, segment_file(node, 0)->bytes, ESK_SEGMENT_HEADER_BYTES);
@@ -269,7 +269,7 @@ static void compaction_does_not_copy_a_moved_batch_and_has_it_repaired(void **st
 /* Runs one of the node's timers without advancing its clock. Returns false if none is due. */
 static bool run_due_timer(uint32_t node) {
     struct esk_deadline *due = esk_deadlines_min(&on_node(node)->fake.timers);
-    if (due == NULL || due->due_ns > on_node(node)->fake.now_ns) {
+    if (due == nullptr || due->due_ns > on_node(node)->fake.now_ns) {
         return false;
     }
     struct esk_timer *timer = ESK_CONTAINER(due, struct esk_timer, deadline);
@@ -450,7 +450,7 @@ static void interrupt_repairs(void (*interrupt)(void)) {
             return;
         }
         interrupt();
-        stop_nodes(NULL);
+        stop_nodes(nullptr);
         start_nodes(true);
     }
 }
@@ -469,7 +469,7 @@ static void a_crash_during_a_repair_loses_nothing(void **state) {
 }
 
 static void removed(struct esk_partition_removal *removal) {
-    removal->done = NULL;
+    removal->done = nullptr;
 }
 
 static void remove_partition(void) {
@@ -596,7 +596,7 @@ int main(void) {
         ON_THREE(a_crash_during_a_repair_loses_nothing),
         ON_THREE(a_partition_can_be_removed_during_a_repair),
     };
-    int failed = cmocka_run_group_tests_name("through the journal", tests, NULL, NULL);
+    int failed = cmocka_run_group_tests_name("through the journal", tests, nullptr, nullptr);
     failed += cmocka_run_group_tests_name("written once", tests, enable_direct_writes,
                                           disable_direct_writes);
 #ifndef ESK_MUTATIONS /* These tests are the slowest, and no mutation depends on them. */

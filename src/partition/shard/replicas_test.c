@@ -214,7 +214,7 @@ static void a_deposed_leader_calls_no_offset_out_of_range(void **state) {
 }
 
 static void created(struct esk_partition_creation *creation) {
-    creation->specs = NULL;
+    creation->specs = nullptr;
 }
 
 static void a_new_group_does_not_wait_for_a_dead_first_leader(void **state) {
@@ -236,7 +236,7 @@ static void a_new_group_does_not_wait_for_a_dead_first_leader(void **state) {
 }
 
 static void confirmed(struct esk_read_barrier *read_barrier, enum esk_err err) {
-    read_barrier->done = NULL;
+    read_barrier->done = nullptr;
     assert_int_equal(read_barrier->err, err);
 }
 
@@ -348,12 +348,12 @@ static bool crash_within_install(uint64_t log_start, unsigned events) {
             step_clocks();
         }
     }
-    bool was_within = records_at(3)->replica->install != NULL;
+    bool was_within = records_at(3)->replica->install != nullptr;
     crash(3);
     write_numbers(50, 60);
     expect_everywhere(log_start, 60);
     assert_null(fake_find(&on_node(3)->fake.disk, "/data/groups/0000000000000065.incoming"));
-    stop_nodes(NULL);
+    stop_nodes(nullptr);
     return was_within;
 }
 
@@ -423,7 +423,7 @@ static bool lose_node_while_three_become_one(uint32_t victim, unsigned events) {
     write_numbers(0, 2);
     pass_ms(500);
     assert_true(esk_partition_has_membership(records_at(1)));
-    stop_nodes(NULL);
+    stop_nodes(nullptr);
     return was_changing;
 }
 
@@ -450,7 +450,7 @@ static bool transfer_to_leaving_voter(unsigned events, unsigned *cancelled) {
     assert_int_equal(write.done, 1);
     assert_int_equal(write.err, leader_of(RECORDS) == 1 ? ESK_OK : ESK_ERR_NOT_LEADER);
     *cancelled += has_begun && leader_of(RECORDS) == 1;
-    stop_nodes(NULL);
+    stop_nodes(nullptr);
     return has_begun;
 }
 
@@ -536,7 +536,7 @@ int main(void) {
         cmocka_unit_test(a_group_grows_from_one_voter_and_shrinks_to_another),
         ON_THREE(a_machine_that_others_act_on_never_goes_back),
     };
-    int failed = cmocka_run_group_tests_name("through the journal", tests, NULL, NULL);
+    int failed = cmocka_run_group_tests_name("through the journal", tests, nullptr, nullptr);
     return failed + cmocka_run_group_tests_name("written once", tests, enable_direct_writes,
                                                 disable_direct_writes);
 }

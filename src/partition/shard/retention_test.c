@@ -26,7 +26,7 @@ static void sleep_ms(struct world *world, int64_t ms) {
 }
 
 static void pass_done(struct esk_retention_pass *pass) {
-    pass->link.next = NULL;
+    pass->link.next = nullptr;
 }
 
 /* Runs one retention pass and returns the number of segments that it deleted. */
@@ -312,5 +312,5 @@ int main(void) {
         cmocka_unit_test_setup_teardown(with_relaxed_flushes_the_next_pass_drops_it_too, setup,
                                         teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -32,7 +32,7 @@ static void write_keys(struct world *world, const char *keys) {
         struct esk_batch_builder builder;
         esk_batch_builder_begin(&builder, -1, 64);
         assert_int_equal(
-            esk_batch_builder_add(&builder, esk_slice(keys, 1), esk_slice_text("v"), NULL, 0),
+            esk_batch_builder_add(&builder, esk_slice(keys, 1), esk_slice_text("v"), nullptr, 0),
             ESK_OK);
         struct write write = {.submit = {.kind = ESK_ENTRY_BATCH,
                                          .block = esk_batch_builder_finish(&builder),
@@ -159,5 +159,5 @@ int main(void) {
         cmocka_unit_test_setup_teardown(records_without_timestamps_age_from_their_writing, setup,
                                         teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -304,7 +304,7 @@ static void check_log(struct world *world, const struct model *model) {
                 struct esk_record record;
                 struct esk_slice batch =
                     esk_slice(part->block->data + part->position + position, part->size - position);
-                assert_int_equal(esk_batch_parse(batch, &header, NULL), ESK_OK);
+                assert_int_equal(esk_batch_parse(batch, &header, nullptr), ESK_OK);
                 assert_true(esk_batch_crc_valid(batch.data, &header));
                 struct esk_record_iterator iterator =
                     esk_record_iterator(esk_slice(batch.data + ESK_BATCH_HEADER_BYTES,
@@ -419,5 +419,5 @@ int main(void) {
         cmocka_unit_test_setup_teardown(windows_may_be_later_than_their_checkpoint, setup_world,
                                         teardown_world),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -80,12 +80,12 @@ enum esk_err esk_log_shard_recover(const struct esk_log_shard_options *options,
 }
 
 bool esk_log_shard_knows(const struct esk_log_shard *shard, uint64_t group_id) {
-    return esk_journal_recovery_find(shard->recovery, group_id) != NULL;
+    return esk_journal_recovery_find(shard->recovery, group_id) != nullptr;
 }
 
 uint64_t esk_log_shard_stored_replica(const struct esk_log_shard *shard, uint64_t group_id) {
     const struct esk_raft_group_state *state = esk_journal_recovery_find(shard->recovery, group_id);
-    return state == NULL ? 0 : state->replica;
+    return state == nullptr ? 0 : state->replica;
 }
 
 struct esk_journal_recovery *esk_log_shard_journal_recovery(const struct esk_log_shard *shard) {
@@ -104,17 +104,17 @@ void esk_log_shard_destroy(struct esk_log_shard *shard) {
         eski_partition_destroy(partition);
     }
     esk_account_release(shard->options.storage->account, shard->admission.claims.space);
-    if (shard->recovery != NULL) {
+    if (shard->recovery != nullptr) {
         esk_journal_recovery_destroy(shard->recovery);
     }
-    if (shard->direct_writer.workers != NULL) {
+    if (shard->direct_writer.workers != nullptr) {
         esk_worker_destroy(shard->platform, shard->direct_writer.workers);
     }
     eski_direct_writer_fini(&shard->direct_writer);
-    if (shard->segment_writer.syncers != NULL) {
+    if (shard->segment_writer.syncers != nullptr) {
         esk_worker_destroy(shard->platform, shard->segment_writer.syncers);
     }
-    if (shard->writer != NULL) {
+    if (shard->writer != nullptr) {
         esk_worker_destroy(shard->platform, shard->writer);
     }
     eski_cleaning_destroy(shard->cleaning, shard->platform);
@@ -153,7 +153,7 @@ enum esk_err esk_log_shard_open(struct esk_log_shard *shard, struct esk_error *e
         esk_wrap(error, "open the journal of shard %u", shard->options.journal.shard);
         return err;
     }
-    shard->options.salvage = NULL;
+    shard->options.salvage = nullptr;
     esk_account_measure(shard->options.storage);
     eski_producer_state_sort_and_trim(&shard->producers);
     shard->writer = esk_worker_create(shard->platform, "writer", 1);
@@ -161,7 +161,7 @@ enum esk_err esk_log_shard_open(struct esk_log_shard *shard, struct esk_error *e
 }
 
 static void repair_padded_segments(struct esk_partition *partition) {
-    bool is_padded = partition->recovery != NULL && partition->recovery->is_padded;
+    bool is_padded = partition->recovery != nullptr && partition->recovery->is_padded;
     for (size_t i = 0; is_padded && i < partition->segment_count; i++) {
         partition->shard->repairer->suspect(partition, partition->segments[i]->base_offset);
     }
@@ -184,7 +184,7 @@ static void start_run(struct esk_mail *mail) {
         eski_segment_writer_track_tail(partition);
         repair_padded_segments(partition);
         eski_partition_recovery_end(partition);
-        if (partition->machine == NULL) {
+        if (partition->machine == nullptr) {
             /* Deletes expired files that the previous run left. */
             shard->cleaner->log_start_applied(partition);
             eski_summaries_update(partition);

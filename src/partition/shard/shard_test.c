@@ -178,7 +178,7 @@ static void the_ballast_is_made_after_the_first_response_and_shrinks_when_idle(v
     assert_false(fake_disk_has(disk, "/data/reserve"));
     assert_int_equal(write_number(world, 0, 0, 10), ESK_OK);
     assert_int_equal(fake_find(disk, "/data/reserve")->size, 64u << 10);
-    esk_ballast_grow(world->storage.ballast, 200u << 10, NULL);
+    esk_ballast_grow(world->storage.ballast, 200u << 10, nullptr);
     assert_int_equal(fake_find(disk, "/data/reserve")->size, 256u << 10);
     for (int i = 0; i < 2; i++) { /* The first check still sees recent writes. */
         eski_ballast_shrink_if_idle(world->shard);
@@ -242,7 +242,7 @@ static void relaxed_tails_at_their_bound_are_made_durable_and_flushed(void **sta
 }
 
 static void pass_done(struct esk_retention_pass *pass) {
-    pass->link.next = NULL;
+    pass->link.next = nullptr;
 }
 
 static void files_are_deleted_only_once_the_log_start_is_durable(void **state) {
@@ -323,7 +323,7 @@ static void a_stop_leaves_what_takes_too_long_to_the_next_start(void **state) {
         assert_false(fake_disk_has(&world->fake.disk, path));
     }
     esk_log_shard_destroy(world->shard);
-    world->shard = NULL;
+    world->shard = nullptr;
     assert_int_equal(world_start(world), ESK_OK);
     for (unsigned p = 0; p < PARTITIONS_MAX; p++) {
         expect_numbers(world, p, 0, 20);
@@ -402,8 +402,8 @@ static bool move_was_made;
 static void move_when_done(struct esk_submit *submit, enum esk_err err) {
     write_done(submit, err);
     struct eski_tail_flush *flush = eski_tail_flush_create(moving_world->partitions[0], 1, true);
-    move_was_made = flush != NULL;
-    if (flush != NULL) {
+    move_was_made = flush != nullptr;
+    if (flush != nullptr) {
         eski_tail_flush_destroy(flush);
     }
 }
@@ -455,7 +455,7 @@ static void checkpointing_keeps_the_snapshot_that_the_journal_names(void **state
              (unsigned long long)named);
     assert_true(fake_disk_has(&world->fake.disk, path));
     esk_log_shard_destroy(world->shard);
-    world->shard = NULL;
+    world->shard = nullptr;
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -484,5 +484,5 @@ int main(void) {
         MACHINE(a_snapshot_is_never_named_by_an_earlier_index),
         MACHINE(checkpointing_keeps_the_snapshot_that_the_journal_names),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

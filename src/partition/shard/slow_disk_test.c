@@ -162,7 +162,7 @@ static void batches_of_other_leaders_do_not_hold_back_a_producer(void **state) {
     } while (deliver_one());
     uint64_t held_bytes = 0;
     for (const struct esk_link *link = records_at(2)->direct_write.held;
-         link != NULL && link != &records_at(2)->pending; link = link->next) {
+         link != nullptr && link != &records_at(2)->pending; link = link->next) {
         held_bytes += ESK_CONTAINER(link, struct eski_pending_entry, link)->batch_bytes;
     }
     assert_true(held_bytes > 1000);
@@ -217,5 +217,5 @@ int main(void) {
         cmocka_unit_test(batches_of_other_leaders_do_not_hold_back_a_producer),
         cmocka_unit_test(a_flood_of_another_leader_does_not_starve_a_producer),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

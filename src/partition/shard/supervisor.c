@@ -29,7 +29,7 @@ static void fail_shard(struct esk_log_shard *shard, const struct esk_error *erro
 static void stopped(void *context) {
     struct esk_log_shard *shard = context;
     esk_timer_stop(shard->loop, &shard->admission.stall_timer);
-    shard->journal = NULL;
+    shard->journal = nullptr;
     shard->done(shard->done_context);
 }
 
@@ -38,7 +38,7 @@ static bool save_timelines(struct esk_log_shard *shard) {
     size_t position = 0;
     void *partition;
     while (shard->started && !atomic_load(&shard->files_stay) &&
-           esk_u64_map_next(&shard->partitions, &position, NULL, &partition)) {
+           esk_u64_map_next(&shard->partitions, &position, nullptr, &partition)) {
         eski_timeline_save(partition);
     }
     return shard->gate_count > 0;
@@ -127,7 +127,7 @@ void esk_log_shard_stop(struct esk_log_shard *shard, void (*done)(void *context)
     eski_replication_stop(shard);
     size_t position = 0;
     void *partition;
-    while (esk_u64_map_next(&shard->partitions, &position, NULL, &partition)) {
+    while (esk_u64_map_next(&shard->partitions, &position, nullptr, &partition)) {
         eski_direct_writer_drain(partition);
         eski_early_batches_end(partition, ESK_ERR_UNAVAILABLE);
     }

@@ -53,10 +53,10 @@ static void settle_and_crash(struct world *world) {
 
 static void a_large_request_is_known_when_it_comes_again(void **state) {
     struct world *world = *state;
-    void (*const ends[])(struct world *) = {NULL, crash, restart, settle_and_crash};
+    void (*const ends[])(struct world *) = {nullptr, crash, restart, settle_and_crash};
     expect_range(world, 0, 129, 0);
     for (size_t i = 0; i < sizeof(ends) / sizeof(*ends); i++) {
-        if (ends[i] != NULL) {
+        if (ends[i] != nullptr) {
             ends[i](world);
         }
         int64_t next = 129 + (int64_t)i * 300;
@@ -81,7 +81,7 @@ static void a_large_request_is_known_when_it_comes_again(void **state) {
  * sequence. */
 static void a_large_retry_that_brings_more_is_known_too(void **state) {
     struct world *world = *state;
-    void (*const ends[])(struct world *) = {NULL, crash, restart, settle_and_crash};
+    void (*const ends[])(struct world *) = {nullptr, crash, restart, settle_and_crash};
     struct produce first, retry, more, again;
     begin_range(world, &first, 0, 200);
     begin_range(world, &retry, 0, 200);
@@ -93,7 +93,7 @@ static void a_large_retry_that_brings_more_is_known_too(void **state) {
     check_range(&more, 200, 0);
     check_range(&again, 250, 0);
     for (size_t i = 0; i < sizeof(ends) / sizeof(*ends); i++) {
-        if (ends[i] != NULL) {
+        if (ends[i] != nullptr) {
             ends[i](world);
         }
         int64_t end = 250 + (int64_t)i * 20;
@@ -129,7 +129,7 @@ static size_t golden(const char *path, const char *name, uint8_t bytes[512]) {
     size_t size = 0;
     FILE *file = fopen(path, "r");
     assert_non_null(file);
-    while (size == 0 && fgets(line, sizeof(line), file) != NULL) {
+    while (size == 0 && fgets(line, sizeof(line), file) != nullptr) {
         size_t length = strlen(name);
         unsigned byte;
         if (strncmp(line, name, length) == 0 && line[length] == ' ') {
@@ -192,7 +192,7 @@ static void long_windows_have_their_golden_bytes(void **state) {
     assert_int_equal(eski_sequence_trailer_write(block, &trailer, 100), size);
     assert_memory_equal(block->data, bytes, size);
     esk_block_release(block);
-    assert_int_equal(eski_sequence_trailer_read(esk_slice(bytes, size), 0, 100, &read, NULL),
+    assert_int_equal(eski_sequence_trailer_read(esk_slice(bytes, size), 0, 100, &read, nullptr),
                      ESK_OK);
     assert_memory_equal(&read, &trailer, sizeof(read));
     size = golden(GOLDEN_2, "windows", bytes);
@@ -239,32 +239,33 @@ static void malformed_bytes_are_refused(void **state) {
         }
     }
     size = golden(GOLDEN_1, "trailer", bytes);
-    assert_int_equal(eski_sequence_trailer_read(esk_slice(bytes, size), 0, 1, &trailer, NULL),
+    assert_int_equal(eski_sequence_trailer_read(esk_slice(bytes, size), 0, 1, &trailer, nullptr),
                      ESK_OK);
     for (size_t shorter = 0; shorter < size; shorter++) {
         assert_int_equal(
-            eski_sequence_trailer_read(esk_slice(bytes, shorter), 0, 1, &trailer, NULL),
+            eski_sequence_trailer_read(esk_slice(bytes, shorter), 0, 1, &trailer, nullptr),
             ESK_ERR_CORRUPT);
     }
-    assert_int_equal(eski_sequence_trailer_read(esk_slice(bytes, size + 1), 0, 1, &trailer, NULL),
-                     ESK_ERR_CORRUPT);
+    assert_int_equal(
+        eski_sequence_trailer_read(esk_slice(bytes, size + 1), 0, 1, &trailer, nullptr),
+        ESK_ERR_CORRUPT);
     memset(bytes + 9, 0x7f, 1);
     memset(bytes + 10, 0xff, 7);
-    assert_int_equal(eski_sequence_trailer_read(esk_slice(bytes, size), 0, 1, &trailer, NULL),
+    assert_int_equal(eski_sequence_trailer_read(esk_slice(bytes, size), 0, 1, &trailer, nullptr),
                      ESK_OK);
-    assert_int_equal(eski_sequence_trailer_read(esk_slice(bytes, size), 0, 2, &trailer, NULL),
+    assert_int_equal(eski_sequence_trailer_read(esk_slice(bytes, size), 0, 2, &trailer, nullptr),
                      ESK_ERR_CORRUPT); /* The second record's sequence would overflow. */
     bytes[0] = 3;
-    assert_int_equal(eski_sequence_trailer_read(esk_slice(bytes, size), 0, 1, &trailer, NULL),
+    assert_int_equal(eski_sequence_trailer_read(esk_slice(bytes, size), 0, 1, &trailer, nullptr),
                      ESK_ERR_VERSION);
     size = golden(GOLDEN_2, "trailer", bytes);
     for (size_t shorter = 0; shorter < size; shorter++) {
         assert_int_equal(
-            eski_sequence_trailer_read(esk_slice(bytes, shorter), 0, 1, &trailer, NULL),
+            eski_sequence_trailer_read(esk_slice(bytes, shorter), 0, 1, &trailer, nullptr),
             ESK_ERR_CORRUPT);
     }
     memset(bytes + 17, 0x7f, 1); /* Makes `low` greater than the first sequence. */
-    assert_int_equal(eski_sequence_trailer_read(esk_slice(bytes, size), 0, 1, &trailer, NULL),
+    assert_int_equal(eski_sequence_trailer_read(esk_slice(bytes, size), 0, 1, &trailer, nullptr),
                      ESK_ERR_CORRUPT);
     size = golden(GOLDEN_2, "windows", bytes);
     bytes[5] = 1; /* The window is too long for version 1. */
@@ -287,5 +288,5 @@ int main(void) {
                                         teardown_world),
         cmocka_unit_test_setup_teardown(malformed_bytes_are_refused, setup_world, teardown_world),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -47,12 +47,12 @@ static const struct {
 static struct esk_partition *partition_of(const struct eski_archiver *archiver) {
     struct esk_partition *partition =
         esk_log_shard_find(archiver->tier_scheduler->shard, archiver->group_id);
-    return partition != NULL && eski_is_serving(partition) ? partition : NULL;
+    return partition != nullptr && eski_is_serving(partition) ? partition : nullptr;
 }
 
 static void begin_due_task(struct eski_archiver *archiver) {
     struct esk_partition *partition = partition_of(archiver);
-    if (partition == NULL || esk_tier_is_closing(archiver->tier)) {
+    if (partition == nullptr || esk_tier_is_closing(archiver->tier)) {
         return;
     }
     if (archiver->term != esk_raft_group_term(partition->group)) {
@@ -72,7 +72,7 @@ static void begin_due_task(struct eski_archiver *archiver) {
                      tasks[task].begin != eski_archiver_task_check_store;
         if (archiver->retry_ns[task] <= esk_loop_now_ns(partition->shard->loop) &&
             ((may_write && !waits) || !tasks[task].writes) &&
-            (eski_manifest_of(partition) != NULL || !tasks[task].needs_manifest)) {
+            (eski_manifest_of(partition) != nullptr || !tasks[task].needs_manifest)) {
             tasks[task].begin(archiver, partition);
             bool awaits_claim = atomic_load(&archiver->tier->claimed_ns) < archiver->claim_asked_ns;
             if (archiver->out == 0 && !awaits_claim) {
@@ -131,14 +131,15 @@ static void complete_job(struct eski_job *base) {
     struct eski_archiver *archiver = job->archiver;
     struct esk_partition *partition = partition_of(archiver);
     enum esk_err err = job->err;
-    if (err != ESK_OK && partition != NULL) {
+    if (err != ESK_OK && partition != nullptr) {
         esk_tier_report_failure(archiver->tier, &job->error);
         archiver->has_job_failed |= tasks[archiver->task].writes;
     }
-    bool is_same = partition != NULL && esk_raft_group_term(partition->group) == archiver->term &&
-                   (eski_manifest_of(partition) != NULL ||
+    bool is_same = partition != nullptr &&
+                   esk_raft_group_term(partition->group) == archiver->term &&
+                   (eski_manifest_of(partition) != nullptr ||
                     tasks[archiver->task].begin == eski_archiver_task_check_store);
-    job->complete(job, is_same ? partition : NULL);
+    job->complete(job, is_same ? partition : nullptr);
     end_step(archiver, err);
 }
 
@@ -159,7 +160,7 @@ void eski_archiver_start_job(struct eski_archiver *archiver, struct eski_archive
                                                  archiver->group_id, &archiver->is_removed};
     job->base = eski_shard_job(archiver->tier_scheduler->shard);
     begin_step(archiver);
-    eski_job_start(&job->base, worker != NULL ? worker : archiver->tier->uploaders, run_job,
+    eski_job_start(&job->base, worker != nullptr ? worker : archiver->tier->uploaders, run_job,
                    complete_job);
 }
 
@@ -171,7 +172,7 @@ struct archiver_entry {
 
 static void complete_entry(struct esk_mail *mail) {
     struct archiver_entry *entry = ESK_CONTAINER(mail, struct archiver_entry, submit.mail);
-    if (entry->submit.err == ESK_OK && entry->then != NULL) {
+    if (entry->submit.err == ESK_OK && entry->then != nullptr) {
         entry->then(entry->archiver);
     }
     end_step(entry->archiver, entry->submit.err);
@@ -206,7 +207,7 @@ static void add_stats(struct eski_archiver *archiver, const struct esk_partition
     struct esk_tier_stats *sums = &archiver->tier_scheduler->sums;
     uint64_t version = partition->log_start + eski_active_segment(partition)->base_offset +
                        eski_partition_uploads(partition) +
-                       (manifest != NULL ? 2 * manifest->index : 0);
+                       (manifest != nullptr ? 2 * manifest->index : 0);
     if (archiver->stats_version != version) {
         archiver->stats_version = version;
         archiver->stats = esk_partition_tier_stats(partition);
@@ -218,7 +219,7 @@ static void add_stats(struct eski_archiver *archiver, const struct esk_partition
 
 static bool keeps_failing(const struct eski_archiver *archiver,
                           const struct esk_manifest *manifest) {
-    bool fails = manifest != NULL &&
+    bool fails = manifest != nullptr &&
                  (manifest->has_copy_failed || archiver->passed_offset > manifest->gone_offset);
     for (size_t task = 0; task < ESKI_ARCHIVER_TASKS; task++) {
         fails |= archiver->job_failures[task] >= ESK_TIER_FAILURES_MIN;
@@ -232,7 +233,7 @@ void esk_tier_scheduler_poll(struct esk_tier_scheduler *tier_scheduler,
     struct eski_archiver *archiver =
         esk_u64_map_get(&tier_scheduler->by_group, partition->group_id);
     eski_assert_in_loop(tier_scheduler->shard);
-    if (archiver == NULL) {
+    if (archiver == nullptr) {
         archiver = esk_alloc(sizeof(*archiver));
         *archiver = (struct eski_archiver){.tier_scheduler = tier_scheduler,
                                            .tier = tier_scheduler->options.tier,
@@ -259,7 +260,7 @@ static void checkpointed(struct esk_tier_scheduler *tier_scheduler,
                          struct esk_partition *partition) {
     struct eski_archiver *archiver =
         esk_u64_map_get(&tier_scheduler->by_group, partition->group_id);
-    if (archiver != NULL &&
+    if (archiver != nullptr &&
         partition->settings.segment_bytes > archiver->tier->options.object_bytes / 2) {
         enqueue(archiver, 1);
     }
@@ -281,7 +282,7 @@ static void drop_unpolled(struct esk_tier_scheduler *tier_scheduler) {
             esk_manifest_items_fini(&archiver->mirrored);
             free(archiver->topic_name);
             free(archiver);
-        } else if (partition_of(archiver) == NULL) {
+        } else if (partition_of(archiver) == nullptr) {
             atomic_store(&archiver->is_removed, true);
         }
     }
@@ -317,10 +318,10 @@ esk_tier_scheduler_create(struct esk_log_shard *shard,
     esk_u64_map_init(&tier_scheduler->by_group);
     esk_list_init(&tier_scheduler->archivers);
     esk_list_init(&tier_scheduler->queue);
-    esk_metrics_add(options->metrics, ESK_METRIC_TIER_OBJECTS, NULL, &tier_scheduler->objects);
-    esk_metrics_add(options->metrics, ESK_METRIC_TIER_STORED_BYTES, NULL,
+    esk_metrics_add(options->metrics, ESK_METRIC_TIER_OBJECTS, nullptr, &tier_scheduler->objects);
+    esk_metrics_add(options->metrics, ESK_METRIC_TIER_STORED_BYTES, nullptr,
                     &tier_scheduler->stored_bytes);
-    esk_metrics_add(options->metrics, ESK_METRIC_TIER_LAG_BYTES, NULL,
+    esk_metrics_add(options->metrics, ESK_METRIC_TIER_LAG_BYTES, nullptr,
                     &tier_scheduler->pending_bytes);
     shard->cleaning->tier_scheduler = tier_scheduler;
     shard->cleaning->notify_tier_scheduler = checkpointed;

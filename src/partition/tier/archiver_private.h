@@ -17,7 +17,7 @@ struct eski_archiver_job {
     struct eski_archiver *archiver;
     struct esk_remote_location location;
     enum esk_err (*work)(struct eski_archiver_job *job); /* Runs in a worker. */
-    /* Runs in the shard's loop after `work`, and may free the job. `partition` is NULL if the
+    /* Runs in the shard's loop after `work`, and may free the job. `partition` is nullptr if the
      * partition was removed or its term changed. */
     void (*complete)(struct eski_archiver_job *job, struct esk_partition *partition);
     enum esk_err err;
@@ -78,10 +78,10 @@ struct eski_archiver {
 
 /* --- archiver.c: a task lasts until all of its jobs and entries have completed --- */
 
-/* Starts a job on `worker`, or on one of the uploader threads if `worker` is NULL. */
+/* Starts a job on `worker`, or on one of the uploader threads if `worker` is nullptr. */
 void eski_archiver_start_job(struct eski_archiver *archiver, struct eski_archiver_job *job,
                              struct esk_executor *worker);
-/* Submits a manifest entry. Calls `then`, unless it is NULL, after the entry is applied. */
+/* Submits a manifest entry. Calls `then`, unless it is nullptr, after the entry is applied. */
 void eski_archiver_submit(struct eski_archiver *archiver, struct esk_partition *partition,
                           struct esk_manifest_entry entry,
                           void (*then)(struct eski_archiver *archiver));

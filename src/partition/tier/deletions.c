@@ -29,7 +29,7 @@ struct deleting {
 void eski_archiver_task_adopt(struct eski_archiver *archiver, struct esk_partition *partition) {
     if (eski_manifest_of(partition)->is_borrowed && archiver->config.is_adopted) {
         eski_archiver_submit(archiver, partition,
-                             (struct esk_manifest_entry){.verb = ESK_MANIFEST_ADOPTED}, NULL);
+                             (struct esk_manifest_entry){.verb = ESK_MANIFEST_ADOPTED}, nullptr);
     }
 }
 
@@ -44,7 +44,7 @@ void eski_archiver_task_mark(struct eski_archiver *archiver, struct esk_partitio
         const struct esk_manifest_entry copied = {.verb = ESK_MANIFEST_COPIED,
                                                   .offset = start,
                                                   .time_ms = esk_tier_stamp_ms(archiver->tier)};
-        eski_archiver_submit(archiver, partition, copied, NULL);
+        eski_archiver_submit(archiver, partition, copied, nullptr);
     }
 }
 
@@ -91,9 +91,9 @@ static enum esk_err delete_named(struct eski_archiver_job *job,
 /* Submits the entry if has_progressed, and frees the job. */
 static void end_deleting(struct deleting *deleting, struct esk_partition *partition,
                          bool has_progressed) {
-    if (partition != NULL && has_progressed) {
+    if (partition != nullptr && has_progressed) {
         deleting->entry.time_ms = esk_tier_stamp_ms(deleting->job.location.tier);
-        eski_archiver_submit(deleting->job.archiver, partition, deleting->entry, NULL);
+        eski_archiver_submit(deleting->job.archiver, partition, deleting->entry, nullptr);
     }
     esk_manifest_items_fini(&deleting->items);
     free(deleting);
@@ -110,7 +110,7 @@ static enum esk_err delete_dropped(struct eski_archiver_job *job) {
         const struct esk_manifest_item head = items->at[0];
         deleting->tried_offset = ESK_MIN(head.end_offset, deleting->due_offset);
         esk_manifest_items_fini(items);
-        err = esk_remote_get_page(&job->location, &head, items, NULL, &job->error);
+        err = esk_remote_get_page(&job->location, &head, items, nullptr, &job->error);
         if (err == ESK_ERR_NOT_FOUND && head.end_offset <= deleting->due_offset) {
             /* The cluster from which this one was restored has deleted the manifest page. */
             *gone_offset = head.end_offset;
@@ -136,9 +136,9 @@ static enum esk_err delete_dropped(struct eski_archiver_job *job) {
 static void complete_dropped(struct eski_archiver_job *job, struct esk_partition *partition) {
     struct deleting *deleting = (struct deleting *)job;
     bool is_first =
-        partition != NULL && deleting->start_offset == eski_manifest_of(partition)->gone_offset;
+        partition != nullptr && deleting->start_offset == eski_manifest_of(partition)->gone_offset;
     uint64_t offset = job->err == ESK_OK ? deleting->entry.offset : deleting->tried_offset;
-    if (partition != NULL && (job->err != ESK_OK || !is_first)) {
+    if (partition != nullptr && (job->err != ESK_OK || !is_first)) {
         job->archiver->passed_offset = ESK_MAX(job->archiver->passed_offset, offset);
     }
     end_deleting(deleting, partition, is_first && deleting->entry.offset > deleting->start_offset);
@@ -152,7 +152,7 @@ static uint64_t next_deletion_offset(struct eski_archiver *archiver,
     if (archiver->passed_offset <= manifest->gone_offset) {
         archiver->passed_since_ns = now_ns;
     } else if (archiver->passed_offset < due_offset &&
-               esk_manifest_item_at(manifest, archiver->passed_offset) != NULL) {
+               esk_manifest_item_at(manifest, archiver->passed_offset) != nullptr) {
         return archiver->passed_offset;
     } else if ((now_ns - archiver->passed_since_ns) / ESK_NS_PER_MS >
                archiver->tier->options.delete_delay_ms) {
@@ -190,7 +190,7 @@ void eski_archiver_task_delete(struct eski_archiver *archiver, struct esk_partit
     };
     esk_manifest_items_append(&deleting->items, manifest->items.at + first,
                               ESK_MIN(manifest->items.count - first, DELETIONS_MAX));
-    eski_archiver_start_job(archiver, &deleting->job, NULL);
+    eski_archiver_start_job(archiver, &deleting->job, nullptr);
 }
 
 /* --- Deleting orphans, the objects of abandoned uploads --- */
@@ -242,6 +242,6 @@ void eski_archiver_task_sweep(struct eski_archiver *archiver, struct esk_partiti
         struct deleting *deleting = esk_alloc(sizeof(*deleting));
         *deleting = (struct deleting){.job = {.work = delete_orphans, .complete = complete_orphans},
                                       .entry = swept};
-        eski_archiver_start_job(archiver, &deleting->job, NULL);
+        eski_archiver_start_job(archiver, &deleting->job, nullptr);
     }
 }

@@ -37,14 +37,14 @@ static bool replicate_listed_offset(struct eski_archiver *archiver,
     }
     const struct esk_manifest_entry listed = {.verb = ESK_MANIFEST_LISTED,
                                               .offset = manifest->copied_offset};
-    eski_archiver_submit(archiver, partition, listed, NULL);
+    eski_archiver_submit(archiver, partition, listed, nullptr);
     return true;
 }
 
 static void complete_copy(struct eski_archiver_job *job, struct esk_partition *partition) {
     struct copying *copying = (struct copying *)job;
     struct eski_archiver *archiver = job->archiver;
-    if (partition != NULL) {
+    if (partition != nullptr) {
         struct esk_manifest *manifest = eski_manifest_of(partition);
         archiver->copy_changed_ns = esk_loop_now_ns(partition->shard->loop);
         archiver->stats_version = 0;
@@ -94,7 +94,7 @@ void eski_archiver_task_copy(struct eski_archiver *archiver, struct esk_partitio
     };
     const bool with_aborted = true;
     esk_partition_encode_manifest(partition, with_aborted, &copying->bytes);
-    eski_archiver_start_job(archiver, &copying->job, NULL);
+    eski_archiver_start_job(archiver, &copying->job, nullptr);
 }
 
 /* --- Loading manifest pages and keeping them in local files --- */
@@ -112,7 +112,7 @@ static void begin_paging(struct eski_archiver *archiver, const struct esk_manife
                                           struct esk_partition *partition)) {
     struct paging *paging = esk_alloc(sizeof(*paging));
     *paging = (struct paging){.job = {.work = work, .complete = complete}, .head = *head};
-    eski_archiver_start_job(archiver, &paging->job, NULL);
+    eski_archiver_start_job(archiver, &paging->job, nullptr);
 }
 
 static void end_paging(struct eski_archiver_job *job, struct esk_partition *partition) {
@@ -131,9 +131,9 @@ static enum esk_err load_page(struct eski_archiver_job *job) {
 
 static void keep_open(struct eski_archiver_job *job, struct esk_partition *partition) {
     struct paging *paging = (struct paging *)job;
-    struct esk_manifest *manifest = partition != NULL ? eski_manifest_of(partition) : NULL;
+    struct esk_manifest *manifest = partition != nullptr ? eski_manifest_of(partition) : nullptr;
     /* An empty manifest means that the remote data was given up meanwhile. */
-    if (job->err == ESK_OK && manifest != NULL && manifest->items.count > 0) {
+    if (job->err == ESK_OK && manifest != nullptr && manifest->items.count > 0) {
         esk_manifest_items_fini(&manifest->open_page);
         manifest->open_page = paging->objects;
         paging->objects = (struct esk_manifest_items){0};
@@ -145,16 +145,16 @@ static void keep_open(struct eski_archiver_job *job, struct esk_partition *parti
 void eski_archiver_task_open_page(struct eski_archiver *archiver, struct esk_partition *partition) {
     const struct esk_manifest_item *first =
         esk_manifest_item_at(eski_manifest_of(partition), partition->log_start);
-    if (first != NULL && first->name.is_page && esk_partition_leads(partition)) {
+    if (first != nullptr && first->name.is_page && esk_partition_leads(partition)) {
         begin_paging(archiver, first, load_page, keep_open);
     }
 }
 
 static enum esk_err load_unless_here(struct eski_archiver_job *job) {
     char *path = esk_manifest_page_file(&job->location, ((struct paging *)job)->head.name.id);
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     enum esk_err err =
-        esk_file_open(job->location.storage->platform, path, ESK_FILE_READ, &file, NULL);
+        esk_file_open(job->location.storage->platform, path, ESK_FILE_READ, &file, nullptr);
     esk_file_close(file);
     free(path);
     return err == ESK_OK ? ESK_OK : load_page(job);
@@ -173,7 +173,7 @@ static enum esk_err write_page_file(struct eski_archiver_job *job) {
 
 static enum esk_err remove_page_file(struct eski_archiver_job *job) {
     char *path = esk_manifest_page_file(&job->location, ((struct paging *)job)->head.name.id);
-    (void)esk_path_remove(job->location.storage->platform, path, NULL);
+    (void)esk_path_remove(job->location.storage->platform, path, nullptr);
     free(path);
     return ESK_OK;
 }
@@ -182,12 +182,12 @@ static enum esk_err remove_page_file(struct eski_archiver_job *job) {
  * removes the partition's folder. */
 static void complete_mirror(struct eski_archiver_job *job, struct esk_partition *partition) {
     struct paging *paging = (struct paging *)job;
-    if (job->err == ESK_OK && partition != NULL && paging->fetched.size > 0) {
+    if (job->err == ESK_OK && partition != nullptr && paging->fetched.size > 0) {
         job->work = write_page_file;
         eski_archiver_start_job(job->archiver, job, partition->shard->writer);
         return;
     }
-    if (job->err == ESK_OK && partition != NULL) {
+    if (job->err == ESK_OK && partition != nullptr) {
         esk_manifest_items_append(&job->archiver->mirrored, &paging->head, 1);
     }
     end_paging(job, partition);

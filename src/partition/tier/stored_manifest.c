@@ -31,7 +31,7 @@ static void mark_checked(struct eski_archiver *archiver) {
 static void forget_pending_uploads(struct eski_archiver *archiver,
                                    struct esk_partition *partition) {
     const struct esk_manifest *own = eski_manifest_of(partition);
-    if (own == NULL || own->begun_count == 0) {
+    if (own == nullptr || own->begun_count == 0) {
         mark_checked(archiver);
         return;
     }
@@ -42,8 +42,8 @@ static void forget_pending_uploads(struct eski_archiver *archiver,
     eski_archiver_submit(
         archiver, partition,
         (struct esk_manifest_entry){.verb = ESK_MANIFEST_BEGIN, .owner = archiver->config.owner},
-        NULL);
-    eski_archiver_submit(archiver, partition, swept, NULL);
+        nullptr);
+    eski_archiver_submit(archiver, partition, swept, nullptr);
     eski_archiver_submit(archiver, partition, swept, mark_checked);
 }
 
@@ -55,7 +55,7 @@ static enum esk_err save_copy(struct eski_archiver_job *job) {
 
 static void complete_saving(struct eski_archiver_job *job, struct esk_partition *partition) {
     struct check *check = (struct check *)job;
-    if (job->err == ESK_OK && partition != NULL) {
+    if (job->err == ESK_OK && partition != nullptr) {
         ESK_LOG(job->location.tier->log, ESK_LOG_WARN, "tier-manifest-saved",
                 "the object store has records that this recovered partition lacks; their manifest "
                 "is saved, and they are neither served nor deleted",
@@ -76,7 +76,7 @@ static enum esk_err fetch_copy(struct eski_archiver_job *job) {
                                              &job->error);
     if (err == ESK_ERR_NOT_FOUND || err == ESK_ERR_CORRUPT) { /* There is nothing to save. */
         esk_manifest_destroy(check->stored.manifest);
-        check->stored.manifest = NULL;
+        check->stored.manifest = nullptr;
         return ESK_OK;
     }
     return err;
@@ -84,10 +84,10 @@ static enum esk_err fetch_copy(struct eski_archiver_job *job) {
 
 static void complete_fetching(struct eski_archiver_job *job, struct esk_partition *partition) {
     struct check *check = (struct check *)job;
-    if (job->err != ESK_OK || partition == NULL) {
+    if (job->err != ESK_OK || partition == nullptr) {
         end_check(check);
-    } else if (check->stored.manifest == NULL ||
-               esk_manifest_first_unknown(&check->stored, eski_manifest_of(partition)) == NULL) {
+    } else if (check->stored.manifest == nullptr ||
+               esk_manifest_first_unknown(&check->stored, eski_manifest_of(partition)) == nullptr) {
         mark_checked(job->archiver);
         end_check(check);
     } else {
@@ -95,7 +95,7 @@ static void complete_fetching(struct eski_archiver_job *job, struct esk_partitio
                                check->stored.manifest->end_offset, check->serial);
         job->work = save_copy;
         job->complete = complete_saving;
-        eski_archiver_start_job(job->archiver, job, NULL);
+        eski_archiver_start_job(job->archiver, job, nullptr);
     }
 }
 
@@ -113,6 +113,6 @@ void eski_archiver_task_check_store(struct eski_archiver *archiver,
             .job = {.work = fetch_copy, .complete = complete_fetching},
             .path = esk_remote_manifest_path(archiver->config.cluster, &archiver->config.owner),
         };
-        eski_archiver_start_job(archiver, &check->job, NULL);
+        eski_archiver_start_job(archiver, &check->job, nullptr);
     }
 }

@@ -56,21 +56,22 @@ static enum esk_err send_upload(struct eski_archiver_job *job) {
 static void submit_done(struct eski_pending_upload *pending, struct esk_partition *partition) {
     const struct esk_manifest_entry done = {.verb = ESK_MANIFEST_DONE,
                                             .item = pending->upload.item};
-    eski_archiver_submit(pending->job.archiver, partition, done, NULL);
+    eski_archiver_submit(pending->job.archiver, partition, done, nullptr);
 }
 
 static void complete_upload(struct eski_archiver_job *job, struct esk_partition *partition) {
     struct eski_archiver *archiver = job->archiver;
-    ((struct eski_pending_upload *)job)->has_arrived = job->err == ESK_OK && partition != NULL;
+    ((struct eski_pending_upload *)job)->has_arrived = job->err == ESK_OK && partition != nullptr;
     const struct esk_remote_upload *upload = &((struct eski_pending_upload *)job)->upload;
-    for (size_t i = 0; partition != NULL && job->err == ESK_ERR_CORRUPT && i < upload->source_count;
-         i++) {
+    for (size_t i = 0;
+         partition != nullptr && job->err == ESK_ERR_CORRUPT && i < upload->source_count; i++) {
         partition->shard->repairer->suspect(partition, upload->sources[i].base_offset);
     }
     if (ESK_MUTATED(TIER_DONE_ANYWHERE) && ((struct eski_pending_upload *)job)->has_arrived) {
         submit_done((struct eski_pending_upload *)job, partition);
     }
-    while (partition != NULL && archiver->upload_count > 0 && archiver->uploads[0]->has_arrived) {
+    while (partition != nullptr && archiver->upload_count > 0 &&
+           archiver->uploads[0]->has_arrived) {
         submit_done(archiver->uploads[0], partition);
         eski_pending_uploads_drop(archiver, 1);
     }
@@ -79,7 +80,7 @@ static void complete_upload(struct eski_archiver_job *job, struct esk_partition 
 static void send_missing(struct eski_archiver *archiver) {
     for (size_t i = 0; i < archiver->upload_count; i++) {
         if (!archiver->uploads[i]->has_arrived) {
-            eski_archiver_start_job(archiver, &archiver->uploads[i]->job, NULL);
+            eski_archiver_start_job(archiver, &archiver->uploads[i]->job, nullptr);
         }
     }
 }
@@ -102,7 +103,7 @@ static struct eski_pending_upload *add_upload(struct eski_archiver *archiver,
 
 static void plan_page(struct eski_archiver *archiver, const struct esk_manifest *manifest) {
     size_t count = archiver->tier->options.page_items;
-    if (manifest != NULL && manifest->items.count >= count &&
+    if (manifest != nullptr && manifest->items.count >= count &&
         !manifest->items.at[manifest->items.count - count].name.is_page &&
         !ESK_MUTATED(TIER_NO_PAGES)) {
         struct esk_manifest_items objects = {manifest->items.at + esk_manifest_page_count(manifest),
@@ -113,13 +114,13 @@ static void plan_page(struct eski_archiver *archiver, const struct esk_manifest 
     }
 }
 
-/* Returns the segment that holds `offset` if it can be uploaded, and NULL otherwise. */
+/* Returns the segment that holds `offset` if it can be uploaded, and nullptr otherwise. */
 static const struct eski_segment *ready_segment(const struct esk_partition *partition,
                                                 uint64_t offset) {
     const struct eski_segment *segment = eski_segment_at(partition, offset);
     bool is_ready = eski_segment_is_checkpointed(partition, segment) && !segment->compacting &&
                     segment->end_offset <= esk_partition_stable_offset(partition);
-    return is_ready ? segment : NULL;
+    return is_ready ? segment : nullptr;
 }
 
 /* Plans one object of the segments from offset `from` on. Returns the offset after the object's
@@ -132,7 +133,7 @@ static uint64_t plan_object(struct eski_archiver *archiver, const struct esk_par
     uint64_t bytes = 0;
     item->end_offset = from;
     while (upload->source_count < SOURCES_MAX &&
-           (segment = ready_segment(partition, item->end_offset)) != NULL &&
+           (segment = ready_segment(partition, item->end_offset)) != nullptr &&
            (bytes == 0 || bytes + segment->bytes <= archiver->tier->options.object_bytes)) {
         /* A gap gets an object of its own, so that the manifest shows its position. */
         if (upload->source_count > 0 && segment->end_offset - from >= ESK_RESTORE_GAP) {
@@ -165,13 +166,13 @@ static uint64_t plan_object(struct eski_archiver *archiver, const struct esk_par
 static uint64_t next_remote_offset(const struct esk_partition *partition) {
     const struct esk_manifest *manifest = eski_manifest_of(partition);
     uint64_t first = eski_segment_at(partition, partition->log_start)->base_offset;
-    return manifest != NULL && manifest->end_offset > first ? manifest->end_offset : first;
+    return manifest != nullptr && manifest->end_offset > first ? manifest->end_offset : first;
 }
 
 /* Returns whether the remaining uploads of the last BEGIN entry are still valid. */
 static bool can_go_on(const struct eski_archiver *archiver, const struct esk_partition *partition) {
     const struct esk_manifest *manifest = eski_manifest_of(partition);
-    if (manifest == NULL || archiver->upload_count == 0 ||
+    if (manifest == nullptr || archiver->upload_count == 0 ||
         manifest->begun_count != archiver->upload_count) {
         return false;
     }
@@ -214,7 +215,7 @@ void eski_archiver_task_upload(struct eski_archiver *archiver, struct esk_partit
     for (; begin.name_count < archiver->upload_count; begin.name_count++) {
         begin.names[begin.name_count] = archiver->uploads[begin.name_count]->upload.item.name;
     }
-    if (begin.name_count > 0 || (manifest != NULL && manifest->begun_count > 0)) {
+    if (begin.name_count > 0 || (manifest != nullptr && manifest->begun_count > 0)) {
         eski_archiver_submit(archiver, partition, begin, send_missing);
     }
 }

@@ -30,7 +30,7 @@ static void write_type(struct canonical *canonical, const struct eski_avro *type
                        struct esk_slice space);
 
 static bool is_one_of(struct esk_slice key, const char *const *names) {
-    for (; *names != NULL; names++) {
+    for (; *names != nullptr; names++) {
         if (esk_slice_equal(key, esk_slice_text(*names))) {
             return true;
         }
@@ -99,7 +99,8 @@ static void write_names(struct canonical *canonical, const char *key,
 
 static void write_field(struct canonical *canonical, const struct eski_avro_field *field,
                         struct esk_slice space) {
-    static const char *const known[] = {"name", "type", "doc", "order", "aliases", "default", NULL};
+    static const char *const known[] = {"name",    "type",    "doc",  "order",
+                                        "aliases", "default", nullptr};
     struct esk_json_writer *writer = &canonical->writer;
     size_t count;
     struct attribute *attributes = read_attributes(&field->source, known, &count);
@@ -160,10 +161,10 @@ static void write_object(struct canonical *canonical, const struct eski_avro *ty
                          struct esk_slice space) {
     static const char *const known[] = {"type",    "name",   "namespace", "doc",
                                         "aliases", "fields", "symbols",   "size",
-                                        "items",   "values", "default",   NULL};
+                                        "items",   "values", "default",   nullptr};
     static const char *const known_and_scale[] = {
         "type", "name",  "namespace", "doc",     "aliases", "fields", "symbols",
-        "size", "items", "values",    "default", "scale",   NULL};
+        "size", "items", "values",    "default", "scale",   nullptr};
     struct esk_json_writer *writer = &canonical->writer;
     struct esk_json_value kind, doc;
     size_t count;
@@ -203,7 +204,7 @@ static void write_type(struct canonical *canonical, const struct eski_avro *type
     } else if (type->source.type != ESK_JSON_OBJECT) {
         esk_json_write_string(writer, esk_slice_text(eski_avro_kind_names[type->kind]));
     } else if (type->full_name.size > 0 &&
-               esk_map_put(&canonical->written, type->full_name, canonical) != NULL) {
+               esk_map_put(&canonical->written, type->full_name, canonical) != nullptr) {
         esk_json_write_string(writer, type->full_name);
     } else if (canonical->depth == DEPTH_MAX) {
         canonical->is_too_deep = true;
@@ -221,12 +222,12 @@ static enum esk_err write_schema(const struct eski_avro_schema *schema,
     struct canonical state = {.has_details = has_details};
     struct eski_forms forms = {0};
     esk_map_init(&state.written);
-    for (size_t i = 0; apart != NULL && i < apart->reference_count; i++) {
+    for (size_t i = 0; apart != nullptr && i < apart->reference_count; i++) {
         state.writer = esk_json_writer(eski_forms_add(&forms, apart->references[i].name));
-        write_type(&state, schema->roots[i], esk_slice(NULL, 0));
+        write_type(&state, schema->roots[i], esk_slice(nullptr, 0));
     }
     state.writer = esk_json_writer(out);
-    write_type(&state, schema->root, esk_slice(NULL, 0));
+    write_type(&state, schema->root, esk_slice(nullptr, 0));
     eski_forms_append(&forms, out);
     esk_map_fini(&state.written);
     eski_forms_fini(&forms);
@@ -249,7 +250,7 @@ enum esk_err esk_schema_avro_resolved(struct esk_schema_source source, struct es
                                       struct esk_error *error) {
     struct eski_avro_schema schema;
     enum esk_err err = eski_avro_init(&schema, &source, true, error);
-    err = err ? err : write_schema(&schema, NULL, true, out, error);
+    err = err ? err : write_schema(&schema, nullptr, true, out, error);
     eski_avro_fini(&schema);
     return err;
 }

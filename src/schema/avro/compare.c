@@ -146,7 +146,7 @@ static bool names_match(const struct eski_avro *reader, const struct eski_avro *
 static const struct eski_avro_field *find_field(const struct esk_map *names,
                                                 const struct eski_avro_field *field) {
     const struct eski_avro_field *found = esk_map_get(names, field->name);
-    for (size_t i = 0; found == NULL && i < field->aliases.count; i++) {
+    for (size_t i = 0; found == nullptr && i < field->aliases.count; i++) {
         found = esk_map_get(names, field->aliases.names[i]);
     }
     return found;
@@ -163,7 +163,7 @@ static bool readable_record(struct comparison *comparison, const struct eski_avr
     for (size_t i = 0; result && i < reader->field_count; i++) {
         const struct eski_avro_field *field = &reader->fields[i];
         const struct eski_avro_field *written = find_field(&names, field);
-        if (written != NULL) {
+        if (written != nullptr) {
             result = readable_below(comparison, field->name, field->type, written->type);
         } else if (!field->has_default) {
             struct esk_slice name = field->name;
@@ -193,7 +193,7 @@ static bool readable_enum(struct comparison *comparison, const struct eski_avro 
         esk_map_put(&symbols, reader->symbols.names[i], &symbols);
     }
     for (size_t i = 0; result && i < writer->symbols.count; i++) {
-        if (esk_map_get(&symbols, writer->symbols.names[i]) == NULL) {
+        if (esk_map_get(&symbols, writer->symbols.names[i]) == nullptr) {
             result = about(comparison, "new schema removes the enum symbol '%.*s'",
                            writer->symbols.names[i]);
         }
@@ -208,7 +208,7 @@ static bool readable_named(struct comparison *comparison, const struct eski_avro
     if (!names_match(reader, writer)) {
         return changed(comparison, reader, writer);
     }
-    if (esk_map_put(&comparison->seen, esk_slice(pair, sizeof pair), comparison) != NULL) {
+    if (esk_map_put(&comparison->seen, esk_slice(pair, sizeof pair), comparison) != nullptr) {
         return true;
     }
     if (reader->kind == ESKI_AVRO_RECORD) {
@@ -221,7 +221,7 @@ static bool readable_named(struct comparison *comparison, const struct eski_avro
            about(comparison, "fixed '%.*s' changes its size", writer->full_name);
 }
 
-/* Returns the branch of the reader's union that matches the writer's type, or NULL. */
+/* Returns the branch of the reader's union that matches the writer's type, or nullptr. */
 static const struct eski_avro *find_branch(struct comparison *comparison,
                                            const struct eski_avro *reader,
                                            const struct eski_avro *writer) {
@@ -236,14 +236,14 @@ static const struct eski_avro *find_branch(struct comparison *comparison,
         const struct eski_avro *branch = reader->branches[i];
         comparison->steps += 1 + branch->aliases.count;
         if (comparison->steps > STEPS_MAX) {
-            return NULL; /* The next call of readable() reports the exceeded limit. */
+            return nullptr; /* The next call of readable() reports the exceeded limit. */
         }
         if (branch->kind == writer->kind ? names_match(branch, writer)
                                          : promotes(writer->kind, branch->kind)) {
             return branch;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool readable_union(struct comparison *comparison, const struct eski_avro *reader,
@@ -257,7 +257,7 @@ static bool readable_union(struct comparison *comparison, const struct eski_avro
         return true;
     }
     const struct eski_avro *branch = find_branch(comparison, reader, writer);
-    if (branch == NULL && comparison->steps <= STEPS_MAX) {
+    if (branch == nullptr && comparison->steps <= STEPS_MAX) {
         return not_taken(comparison, writer);
     }
     return readable(comparison, branch, writer);
@@ -315,7 +315,7 @@ enum esk_err eski_avro_backward(const struct esk_schema_source *newer,
     struct eski_avro_schema writer;
     struct comparison comparison = {.error = error};
     enum esk_err err = eski_avro_init(&reader, newer, true, error);
-    enum esk_err older_err = eski_avro_init(&writer, older, true, err ? NULL : error);
+    enum esk_err older_err = eski_avro_init(&writer, older, true, err ? nullptr : error);
     err = err ? err : older_err;
     esk_map_init(&comparison.seen);
     esk_buffer_init(&comparison.path);

@@ -31,7 +31,7 @@ bool eski_avro_put_decimal(struct eski_conversion *conversion, struct esk_slice 
     if (unscaled.size > BYTES_MAX || scale > DIGITS_MAX || scale < -DIGITS_MAX) {
         return ESKI_REFUSE(conversion, "the decimal has more than %d digits", DIGITS_MAX);
     }
-    if (conversion->out == NULL) {
+    if (conversion->out == nullptr) {
         return true;
     }
     bool is_negative = unscaled.size > 0 && unscaled.data[0] >= 0x80;
@@ -85,9 +85,9 @@ static void index_numbers(struct eski_conversion *conversion) {
     struct esk_slice number;
     for (size_t position = 0; esk_json_next_number(json, &position, &number);) {
         const char *text = (const char *)number.data;
-        uint64_t bits = bits_of(strtod(text, NULL));
+        uint64_t bits = bits_of(strtod(text, nullptr));
         const char *other = esk_u64_map_get(&conversion->numbers, bits);
-        if (other != NULL && !esk_slice_equal(number_at(other), number) &&
+        if (other != nullptr && !esk_slice_equal(number_at(other), number) &&
             (*other == '\0' || number.size > SHORT_BYTES_MAX ||
              number_at(other).size > SHORT_BYTES_MAX)) {
             text = "";
@@ -106,14 +106,14 @@ static bool find_text(struct eski_conversion *conversion, const struct esk_json_
         *text = esk_slice(integer, (size_t)snprintf(integer, 24, "%" PRIu64, value->uint64));
     } else if (value->type != ESK_JSON_REAL) {
         return eski_refuse_type(conversion, "a decimal number, or a string with one", value);
-    } else if (value->digits != NULL) {
+    } else if (value->digits != nullptr) {
         *text = esk_slice(value->digits, strnlen(value->digits, (size_t)2 * DIGITS_MAX));
     } else {
         if (conversion->numbers.count == 0) {
             index_numbers(conversion);
         }
         const char *found = esk_u64_map_get(&conversion->numbers, bits_of(value->real));
-        *text = number_at(found != NULL ? found : "");
+        *text = number_at(found != nullptr ? found : "");
         return text->size > 0 ||
                ESKI_REFUSE(conversion, "has too many digits for a number; write it as a string");
     }

@@ -173,7 +173,7 @@ static bool decode_payload(const void *state, struct eski_conversion *conversion
     }
     /* The names of branches add levels of nesting that have not been counted. */
     const struct esk_buffer *out = conversion->out;
-    return out == NULL || !conversion->has_named_branch ||
+    return out == nullptr || !conversion->has_named_branch ||
            eski_check_depth(conversion, esk_slice(out->data + start, out->size - start));
 }
 

@@ -107,7 +107,7 @@ static bool fits(struct check *check, const struct eski_avro *type,
 enum esk_err eski_avro_check_defaults(const struct eski_avro_schema *schema,
                                       struct esk_error *error) {
     struct check check = {0};
-    for (const struct eski_avro_field *field = schema->defaults; field != NULL;
+    for (const struct eski_avro_field *field = schema->defaults; field != nullptr;
          field = field->next_default) {
         if (!fits(&check, field->type, &field->default_value)) {
             return esk_fail(error, ESK_ERR_INVALID,

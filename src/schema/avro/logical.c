@@ -37,11 +37,11 @@ static const struct time_type *time_type_of(const struct eski_avro *type) {
             return &time_types[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 bool eski_avro_has_text_form(const struct eski_avro *type) {
-    return time_type_of(type) != NULL || is_logical(type, "decimal") ||
+    return time_type_of(type) != nullptr || is_logical(type, "decimal") ||
            is_logical(type, "big-decimal") || is_logical(type, "uuid");
 }
 
@@ -49,17 +49,17 @@ bool eski_avro_has_text_form(const struct eski_avro *type) {
 
 void eski_avro_put_number(struct eski_conversion *conversion, const struct eski_avro *type,
                           int64_t number) {
-    const struct time_type *unit = conversion->out != NULL ? time_type_of(type) : NULL;
+    const struct time_type *unit = conversion->out != nullptr ? time_type_of(type) : nullptr;
     struct eski_time time = {0};
-    if (unit != NULL && unit->per_second == 0) {
+    if (unit != nullptr && unit->per_second == 0) {
         time.seconds = number * DAY_SECONDS; /* A date is an int. */
-    } else if (unit != NULL) {
+    } else if (unit != nullptr) {
         int64_t rest = number % unit->per_second;
         time.seconds = number / unit->per_second - (rest < 0);
         time.nanos =
             (uint32_t)((rest < 0 ? rest + unit->per_second : rest) * (NANOS / unit->per_second));
     }
-    if (unit == NULL || !eski_put_time(conversion, unit->parts, time)) {
+    if (unit == nullptr || !eski_put_time(conversion, unit->parts, time)) {
         eski_put_int64(conversion, number);
     }
 }
@@ -77,11 +77,11 @@ static bool units_of(const struct time_type *unit, struct eski_time time, int64_
 
 bool eski_avro_read_number(struct eski_conversion *conversion, const struct eski_avro *type,
                            const struct esk_json_value *value, int64_t *number) {
-    const struct time_type *unit = value->type == ESK_JSON_STRING ? time_type_of(type) : NULL;
+    const struct time_type *unit = value->type == ESK_JSON_STRING ? time_type_of(type) : nullptr;
     bool is_int = type->kind == ESKI_AVRO_INT;
     struct eski_time time;
     uint64_t bits;
-    if (unit != NULL) {
+    if (unit != nullptr) {
         return (eski_parse_time(value->string, unit->parts, &time) &&
                 units_of(unit, time, number)) ||
                ESKI_REFUSE(conversion, "must be a %s such as \"%s\"", unit->name, unit->example);
@@ -147,7 +147,7 @@ bool eski_avro_put_bytes(struct eski_conversion *conversion, const struct eski_a
     if (is_logical(type, "duration")) {
         return put_duration(conversion, bytes);
     }
-    if (!is_logical(type, "uuid") || conversion->out == NULL) {
+    if (!is_logical(type, "uuid") || conversion->out == nullptr) {
         eski_put_base64(conversion, bytes);
         return true;
     }

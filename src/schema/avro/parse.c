@@ -39,7 +39,7 @@ static enum esk_err refuse_schema(const struct parser *parser, const char *what,
  * size, which is below the arena's limit. */
 static void *allocate(struct parser *parser, size_t count, size_t size) {
     void *memory = esk_arena_alloc_array(&parser->schema->arena, count ? count : 1, size);
-    if (memory == NULL) {
+    if (memory == nullptr) {
         (void)esk_fail(parser->error, ESK_ERR_TOO_LARGE,
                        "schema: it is too large; use fewer types and fields");
     }
@@ -85,7 +85,7 @@ static enum esk_err full_name(struct parser *parser, struct esk_slice name, stru
         return ESK_OK;
     }
     uint8_t *bytes = allocate(parser, space.size + 1 + name.size, 1);
-    if (bytes == NULL) {
+    if (bytes == nullptr) {
         return ESK_ERR_TOO_LARGE;
     }
     memcpy(bytes, space.data, space.size);
@@ -95,7 +95,7 @@ static enum esk_err full_name(struct parser *parser, struct esk_slice name, stru
     return ESK_OK;
 }
 
-/* Parses an array of names and qualifies each with *space, unless `space` is NULL. */
+/* Parses an array of names and qualifies each with *space, unless `space` is nullptr. */
 static enum esk_err read_names(struct parser *parser, const struct esk_json_value *value,
                                const char *what, const struct esk_slice *space,
                                struct eski_avro_names *names) {
@@ -106,7 +106,7 @@ static enum esk_err read_names(struct parser *parser, const struct esk_json_valu
                         what);
     }
     names->names = allocate(parser, esk_json_count(value), sizeof(struct esk_slice));
-    if (names->names == NULL) {
+    if (names->names == nullptr) {
         return ESK_ERR_TOO_LARGE;
     }
     while (esk_json_next_element(&iterator, &element)) {
@@ -117,7 +117,8 @@ static enum esk_err read_names(struct parser *parser, const struct esk_json_valu
         }
         struct esk_slice *name = &names->names[names->count++];
         *name = element.string;
-        enum esk_err err = space != NULL ? full_name(parser, element.string, *space, name) : ESK_OK;
+        enum esk_err err =
+            space != nullptr ? full_name(parser, element.string, *space, name) : ESK_OK;
         if (err) {
             return err;
         }
@@ -177,14 +178,14 @@ static enum esk_err find_named(struct parser *parser, struct esk_slice name, str
         return err;
     }
     *type = esk_map_get(&parser->schema->named, full);
-    if (*type == NULL) {
+    if (*type == nullptr) {
         *type = esk_map_get(&parser->schema->named, name);
     }
-    if (*type != NULL) {
+    if (*type != nullptr) {
         return ESK_OK;
     }
     struct eski_avro *undefined = allocate(parser, 1, sizeof *undefined);
-    if (undefined == NULL) {
+    if (undefined == nullptr) {
         return ESK_ERR_TOO_LARGE;
     }
     *undefined = (struct eski_avro){.kind = ESKI_AVRO_RECORD, .full_name = full, .name = name};
@@ -200,8 +201,8 @@ static bool is_defined(const struct eski_avro *named) {
 
 static enum esk_err check_all_defined(const struct parser *parser) {
     void *type;
-    for (size_t at = 0;
-         parser->undefined_count > 0 && esk_map_next(&parser->schema->named, &at, NULL, &type);) {
+    for (size_t at = 0; parser->undefined_count > 0 &&
+                        esk_map_next(&parser->schema->named, &at, nullptr, &type);) {
         if (!is_defined(type)) {
             return refuse_schema(parser, "unknown type", ((const struct eski_avro *)type)->name);
         }
@@ -227,7 +228,7 @@ static enum esk_err parse_field(struct parser *parser, const struct esk_json_val
     }
     enum esk_err err = parse(parser, &value, space, &field->type);
     if (err == ESK_OK && esk_json_find(object, "aliases", &value)) {
-        err = read_names(parser, &value, "aliases", NULL, &field->aliases);
+        err = read_names(parser, &value, "aliases", nullptr, &field->aliases);
     }
     if (err == ESK_OK && esk_json_find(object, "default", &field->default_value)) {
         field->has_default = true;
@@ -244,7 +245,7 @@ static enum esk_err parse_record(struct parser *parser, const struct esk_json_va
         return refuse_schema(parser, "the array 'fields' is missing in record", record->full_name);
     }
     record->fields = allocate(parser, esk_json_count(&list), sizeof *record->fields);
-    if (record->fields == NULL) {
+    if (record->fields == nullptr) {
         return ESK_ERR_TOO_LARGE;
     }
     struct esk_map names;
@@ -255,7 +256,7 @@ static enum esk_err parse_record(struct parser *parser, const struct esk_json_va
     while (err == ESK_OK && esk_json_next_element(&iterator, &element)) {
         struct eski_avro_field *field = &record->fields[record->field_count++];
         err = parse_field(parser, &element, space_of(record->full_name), field);
-        if (err == ESK_OK && esk_map_put(&names, field->name, field) != NULL) {
+        if (err == ESK_OK && esk_map_put(&names, field->name, field) != nullptr) {
             err = refuse_schema(parser, "a record has two fields named", field->name);
         }
     }
@@ -269,17 +270,17 @@ static enum esk_err parse_enum(struct parser *parser, const struct esk_json_valu
     if (!esk_json_find(object, "symbols", &value)) {
         return refuse_schema(parser, "'symbols' is missing in enum", type->full_name);
     }
-    enum esk_err err = read_names(parser, &value, "symbols", NULL, &type->symbols);
+    enum esk_err err = read_names(parser, &value, "symbols", nullptr, &type->symbols);
     struct esk_map seen;
     esk_map_init(&seen);
     for (size_t i = 0; err == ESK_OK && i < type->symbols.count; i++) {
-        if (esk_map_put(&seen, type->symbols.names[i], type) != NULL) {
+        if (esk_map_put(&seen, type->symbols.names[i], type) != nullptr) {
             err = refuse_schema(parser, "an enum repeats the symbol", type->symbols.names[i]);
         }
     }
     if (err == ESK_OK && esk_json_find(object, "default", &value) &&
         value.type == ESK_JSON_STRING) {
-        if (esk_map_get(&seen, value.string) == NULL) {
+        if (esk_map_get(&seen, value.string) == nullptr) {
             err = refuse_schema(parser, "the default is not a symbol of enum", type->full_name);
         } else {
             type->default_symbol = value.string;
@@ -297,12 +298,12 @@ static enum esk_err parse_union(struct parser *parser, const struct esk_json_val
     enum esk_err err = ESK_OK;
     type->kind = ESKI_AVRO_UNION;
     type->branches = allocate(parser, esk_json_count(list), sizeof *type->branches);
-    if (type->branches == NULL) {
+    if (type->branches == nullptr) {
         return ESK_ERR_TOO_LARGE;
     }
     esk_map_init(&seen);
     while (err == ESK_OK && esk_json_next_element(&iterator, &element)) {
-        const struct eski_avro *branch = NULL;
+        const struct eski_avro *branch = nullptr;
         err = parse(parser, &element, space, &branch);
         if (err) {
             break;
@@ -311,7 +312,7 @@ static enum esk_err parse_union(struct parser *parser, const struct esk_json_val
         if (branch->kind == ESKI_AVRO_UNION) {
             err = esk_fail(parser->error, ESK_ERR_INVALID,
                            "schema: a union must not hold another directly");
-        } else if (esk_map_put(&seen, name, type) != NULL) {
+        } else if (esk_map_put(&seen, name, type) != nullptr) {
             err = refuse_schema(parser, "a union repeats the type", name);
         }
         type->branches[type->branch_count++] = branch;
@@ -382,8 +383,8 @@ static bool is_same_definition(const struct eski_avro *one, const struct eski_av
 /* All uses of a name lead to its first definition, so named types are compared by address. */
 static bool is_same_type(const struct eski_avro *one, const struct eski_avro *other) {
     return one == other ||
-           (one != NULL && other != NULL && one->full_name.size + other->full_name.size == 0 &&
-            is_same_definition(one, other));
+           (one != nullptr && other != nullptr &&
+            one->full_name.size + other->full_name.size == 0 && is_same_definition(one, other));
 }
 
 static bool is_same_definition(const struct eski_avro *one, const struct eski_avro *other) {
@@ -417,7 +418,7 @@ static enum esk_err parse_named(struct parser *parser, struct esk_slice space,
     }
     type->text_number = parser->schema->text_count;
     struct eski_avro *first = esk_map_get(&parser->schema->named, type->full_name);
-    if (first == NULL) {
+    if (first == nullptr) {
         first = type;
         esk_map_put(&parser->schema->named, type->full_name, type);
     } else if (!is_defined(first)) {
@@ -472,7 +473,7 @@ static enum esk_err parse_object(struct parser *parser, const struct esk_json_va
         return find_named(parser, value.string, space, found);
     }
     struct eski_avro *type = allocate(parser, 1, sizeof *type);
-    if (type == NULL) {
+    if (type == nullptr) {
         return ESK_ERR_TOO_LARGE;
     }
     type->kind = kind;
@@ -507,7 +508,7 @@ static enum esk_err parse(struct parser *parser, const struct esk_json_value *va
     }
     struct eski_avro *found = allocate(parser, 1, sizeof *found);
     *type = found;
-    return found == NULL ? ESK_ERR_TOO_LARGE : parse_union(parser, value, space, found);
+    return found == nullptr ? ESK_ERR_TOO_LARGE : parse_union(parser, value, space, found);
 }
 
 static enum esk_err parse_text(struct parser *parser, const struct esk_schema_source *source,
@@ -518,7 +519,7 @@ static enum esk_err parse_text(struct parser *parser, const struct esk_schema_so
     parser->schema->text_count = index + 1;
     enum esk_err err = eski_json_text_init(text, bytes, parser->error);
     if (err == ESK_OK) {
-        err = parse(parser, &text->root, esk_slice(NULL, 0), &parser->schema->roots[index]);
+        err = parse(parser, &text->root, esk_slice(nullptr, 0), &parser->schema->roots[index]);
     }
     err = err ? err : check_all_defined(parser);
     return eski_wrap_reference(source, index, parser->error, err);

@@ -68,10 +68,10 @@ static bool yields_number(const struct eski_conversion *conversion, const struct
         eski_avro_decode_value(&trial, branch, esk_slice(out->data + start, out->size - start));
     esk_buffer_u8(&json, '\0');
     const char *text = (const char *)json.data;
-    bool is_real = strpbrk(text, ".eE") != NULL;
-    is_same =
-        is_same && text[0] != '"' &&
-        (number->type == ESK_JSON_REAL ? is_real && strtod(text, NULL) == number->real : !is_real);
+    bool is_real = strpbrk(text, ".eE") != nullptr;
+    is_same = is_same && text[0] != '"' &&
+              (number->type == ESK_JSON_REAL ? is_real && strtod(text, nullptr) == number->real
+                                             : !is_real);
     esk_buffer_fini(&json);
     return is_same;
 }
@@ -96,7 +96,7 @@ static bool find_rival(struct eski_conversion *conversion, const struct eski_avr
         }
         bool fits = eski_avro_encode_value(conversion, branch, value, false) &&
                     (!is_number || yields_number(conversion, branch, size, value));
-        conversion->rivals[0] = fits ? eski_avro_name_of(chosen) : esk_slice(NULL, 0);
+        conversion->rivals[0] = fits ? eski_avro_name_of(chosen) : esk_slice(nullptr, 0);
         conversion->rivals[1] = eski_avro_name_of(branch);
         conversion->out->size = size;
     }
@@ -159,12 +159,12 @@ bool eski_avro_encode_union(struct eski_conversion *conversion, const struct esk
 static bool may_look_named(struct eski_conversion *conversion, const struct eski_avro *type,
                            struct esk_slice json) {
     const uint8_t *end =
-        json.size > 2 && json.data[0] == '{' ? memchr(json.data + 2, '"', json.size - 2) : NULL;
-    if (end == NULL) {
+        json.size > 2 && json.data[0] == '{' ? memchr(json.data + 2, '"', json.size - 2) : nullptr;
+    if (end == nullptr) {
         return false;
     }
     struct esk_slice key = esk_slice(json.data + 2, (size_t)(end - json.data) - 2);
-    return memchr(key.data, '\\', key.size) != NULL ||
+    return memchr(key.data, '\\', key.size) != nullptr ||
            find_branch(conversion, type, key) < type->branch_count;
 }
 
@@ -203,7 +203,7 @@ static bool needs_name(struct eski_conversion *conversion, const struct eski_avr
 void eski_avro_name_branch(struct eski_conversion *conversion, const struct eski_avro *type,
                            size_t index, size_t start) {
     struct esk_buffer *out = conversion->out;
-    if (out == NULL || conversion->workspace->unions != ESK_UNIONS_NAMED) {
+    if (out == nullptr || conversion->workspace->unions != ESK_UNIONS_NAMED) {
         return;
     }
     struct esk_slice json = esk_slice(out->data + start, out->size - start);

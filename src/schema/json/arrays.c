@@ -53,7 +53,7 @@ static bool read_elements(const struct eski_json_check *check, struct old_elemen
     }
     elements->at =
         esk_arena_alloc_array(&comparison->arena, elements->count + 1, sizeof *elements->at);
-    if (elements->at == NULL) {
+    if (elements->at == nullptr) {
         return false;
     }
     memset(elements->at, 0, (elements->count + 1) * sizeof *elements->at);

@@ -154,12 +154,12 @@ static uint64_t split_decimal(const struct esk_json_value *value, long *exponent
         int precision = 13;
         do {
             (void)snprintf(text, sizeof text, "%.*e", ++precision, real);
-        } while (precision < 16 && strtod(text, NULL) != real);
+        } while (precision < 16 && strtod(text, nullptr) != real);
         const char *at = text;
         for (digits = 0; *at != 'e'; at++) {
             digits = *at >= '0' ? digits * 10 + (uint64_t)(*at - '0') : digits;
         }
-        *exponent = strtol(at + 1, NULL, 10) - precision;
+        *exponent = strtol(at + 1, nullptr, 10) - precision;
     }
     for (; digits > 0 && digits % 10 == 0; digits /= 10) {
         ++*exponent;
@@ -236,7 +236,7 @@ static bool check_type(struct eski_conversion *conversion, const struct eski_jso
     char wanted[80] = "";
     /* From draft 6 on, 1.0 is an integer. Doubles of 2^52 and above have no fraction. */
     if (type == ESK_JSON_REAL &&
-        (node->resource->draft > ESKI_JSON_DRAFT_4 || value->digits != NULL) &&
+        (node->resource->draft > ESKI_JSON_DRAFT_4 || value->digits != nullptr) &&
         (value->real >= 0x1p52 || value->real <= -0x1p52 ||
          value->real == (double)(int64_t)value->real)) {
         type = ESK_JSON_INT64;

@@ -51,7 +51,7 @@ struct eski_json_pattern;
 struct eski_json_child {
     struct esk_slice name;
     struct esk_json_value value;
-    const struct eski_json_node *node; /* NULL if `value` is not a schema. */
+    const struct eski_json_node *node; /* nullptr if `value` is not a schema. */
     const struct eski_json_pattern *pattern;
 };
 

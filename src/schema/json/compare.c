@@ -78,7 +78,7 @@ void eski_json_add_subschema(struct eski_json_comparison *comparison,
         size_t capacity = subschemas->capacity ? 2 * subschemas->capacity : 2;
         struct eski_json_subschema *items =
             esk_arena_alloc_array(&comparison->arena, capacity, sizeof *items);
-        if (items == NULL) {
+        if (items == nullptr) {
             /* Out of memory: exhaust the work limit, so that add_pair fails. */
             comparison->work = ESKI_JSON_WORK_MAX;
             return;
@@ -118,7 +118,7 @@ static bool flatten(struct eski_json_comparison *comparison, struct eski_json_su
         comparison->work >= ESKI_JSON_WORK_MAX) {
         return false;
     }
-    bool is_alone = link != NULL && link->from->draft <= ESKI_JSON_DRAFT_7;
+    bool is_alone = link != nullptr && link->from->draft <= ESKI_JSON_DRAFT_7;
     if (!is_alone || !link->is_known) {
         unsigned flags = subschema.flags;
         eski_json_add_subschema(comparison, flat, &subschema, &subschema.value);
@@ -129,7 +129,7 @@ static bool flatten(struct eski_json_comparison *comparison, struct eski_json_su
     if ((subschema.flags & ESKI_JSON_FLAT) != 0) {
         return true;
     }
-    for (const struct eski_json_link *each = link; each != NULL; each = each->other) {
+    for (const struct eski_json_link *each = link; each != nullptr; each = each->other) {
         struct eski_json_subschema target = {subschema.schema, each->target, each->draft,
                                              subschema.flags};
         if (each->is_known && !flatten(comparison, flat, target, depth + 1)) {
@@ -236,8 +236,8 @@ enum esk_err eski_json_require(const struct eski_json_check *check, struct esk_s
         reader = eski_json_simplify(check->comparison, newer);
         list = eski_json_simplify(check->comparison, &list);
     }
-    return path.data != NULL ? add_pair(check->comparison, path, &reader, &list)
-                             : eski_json_too_complex(check->comparison);
+    return path.data != nullptr ? add_pair(check->comparison, path, &reader, &list)
+                                : eski_json_too_complex(check->comparison);
 }
 
 /* --- Checking anyOf and oneOf ("sums") branch by branch --- */
@@ -321,7 +321,7 @@ static enum esk_err is_exclusive(struct eski_json_comparison *comparison, const 
         const struct eski_json_subschemas both =
             with_branch(comparison, older, &newer->branches.items[i], 0, SIZE_MAX);
         *result = false;
-        for (size_t j = 0; older_sum != NULL && older_sum->flag == ESKI_JSON_NO_ONE_OF &&
+        for (size_t j = 0; older_sum != nullptr && older_sum->flag == ESKI_JSON_NO_ONE_OF &&
                            !*result && err == ESK_OK && j < older_sum->branches.count;
              j++) {
             size_t at = (i + j) % older_sum->branches.count; /* Try the same index first. */
@@ -406,7 +406,7 @@ static enum esk_err check_alternatives(struct eski_json_check *check, const stru
         }
     }
     if (err == ESK_OK && !found) {
-        err = find_branch(check, newer, &check->older, NULL, 0, &found);
+        err = find_branch(check, newer, &check->older, nullptr, 0, &found);
         if (err == ESK_OK && found && !comparison->is_strict) {
             err = eski_json_check_kept(check, &found);
         }
@@ -648,7 +648,7 @@ enum esk_err eski_json_schema_backward(const struct esk_schema_source *newer,
                                        struct esk_error *error) {
     struct eski_json_schema schemas[2];
     enum esk_err err = eski_json_schema_init(&schemas[0], newer, true, error);
-    enum esk_err older_err = eski_json_schema_init(&schemas[1], older, true, err ? NULL : error);
+    enum esk_err older_err = eski_json_schema_init(&schemas[1], older, true, err ? nullptr : error);
     err = err ? err : older_err;
     err = err ? err : compare(schemas, error);
     eski_json_schema_fini(&schemas[0]);

@@ -85,7 +85,7 @@ static bool is_subset(struct comparison *comparison, json part, json whole) {
     for (struct esk_json_iterator each = esk_json_each(&part);
          has_all && esk_json_next_element(&each, &value);) {
         add_value(comparison, &value, &text);
-        has_all = esk_map_get(&known, esk_buffer_slice(&text)) != NULL;
+        has_all = esk_map_get(&known, esk_buffer_slice(&text)) != nullptr;
     }
     esk_map_fini(&known);
     esk_buffer_fini(&text);
@@ -229,7 +229,7 @@ static bool required_widens(const struct pair *pair, const json properties[2]) {
             bool is_described = find(pair, side, properties[side], name.string, &schema);
             if (is_described && side == OLDER) {
                 esk_map_put(&before, name.string, &before);
-            } else if (is_described && esk_map_get(&before, name.string) == NULL) {
+            } else if (is_described && esk_map_get(&before, name.string) == nullptr) {
                 fits = find(pair, side, schema, esk_slice_text("default"), &found);
             }
         }

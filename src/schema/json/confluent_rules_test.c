@@ -51,7 +51,7 @@ static bool accepts(const char *older, const char *newer) {
     char *texts[] = {esk_text_format("{%s}", older), esk_text_format("{%s}", newer)};
     struct esk_schema_source sources[2];
     for (size_t i = 0; i < 2; i++) {
-        for (char *at = texts[i]; (at = strchr(at, '\'')) != NULL;) {
+        for (char *at = texts[i]; (at = strchr(at, '\'')) != nullptr;) {
             *at = '"';
         }
         sources[i] = esk_schema_standalone(esk_slice_text(texts[i]));
@@ -84,5 +84,5 @@ int main(void) {
         cmocka_unit_test(a_schema_may_widen_but_not_narrow),
         cmocka_unit_test(a_format_and_a_required_property_with_a_default_may_be_added),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

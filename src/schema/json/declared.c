@@ -46,7 +46,7 @@ void eski_json_add_branches(struct eski_json_comparison *comparison,
 }
 
 /* Appends the subschema's dependent and conditional schemas. Omits `if` and `then` if the condition
- * cannot hold together with `certain`, which may be NULL. */
+ * cannot hold together with `certain`, which may be nullptr. */
 static void add_conditional(struct eski_json_comparison *comparison,
                             struct eski_json_subschemas *list,
                             const struct eski_json_subschema *subschema,
@@ -59,7 +59,7 @@ static void add_conditional(struct eski_json_comparison *comparison,
     }
     add_keyword(comparison, list, subschema, "else", false);
     add_keyword(comparison, &condition, subschema, "if", false);
-    if (condition.count == 0 || certain == NULL ||
+    if (condition.count == 0 || certain == nullptr ||
         !eski_json_prove_disjoint(comparison, &condition, certain)) {
         add_keyword(comparison, list, subschema, "if", false);
         add_keyword(comparison, list, subschema, "then", false);
@@ -77,13 +77,13 @@ static struct eski_json_subschemas expand(struct eski_json_comparison *compariso
     for (size_t i = 0; i < queue.count && comparison->work < ESKI_JSON_WORK_MAX; i++) {
         const struct eski_json_subschema subschema = queue.items[i];
         if (subschema.value.type != ESK_JSON_OBJECT ||
-            esk_map_put(&seen, eski_json_identity(&subschema.value), &seen) != NULL) {
+            esk_map_put(&seen, eski_json_identity(&subschema.value), &seen) != nullptr) {
             continue;
         }
         comparison->work += 8 * esk_json_count(&subschema.value);
         eski_json_add_subschema(comparison, &all, &subschema, &subschema.value);
         const struct eski_json_link *link = eski_json_link_of(subschema.schema, &subschema.value);
-        for (; link != NULL; link = link->other) {
+        for (; link != nullptr; link = link->other) {
             if (link->is_known) {
                 const struct eski_json_subschema target = {subschema.schema, link->target,
                                                            link->draft, 0};
@@ -92,7 +92,7 @@ static struct eski_json_subschemas expand(struct eski_json_comparison *compariso
         }
         add_keyword(comparison, &queue, &subschema, "allOf", false);
         eski_json_add_branches(comparison, &queue, &subschema);
-        add_conditional(comparison, &queue, &subschema, NULL);
+        add_conditional(comparison, &queue, &subschema, nullptr);
     }
     esk_map_fini(&seen);
     return all;
@@ -171,7 +171,7 @@ static enum esk_err check_names(const struct eski_json_check *check,
         struct esk_slice name;
         while (err == ESK_OK && *are_kept && esk_json_next_field(&iterator, &name, &value)) {
             if ((value.type == ESK_JSON_BOOL && !value.boolean) ||
-                esk_map_put(&seen, name, &seen) != NULL) {
+                esk_map_put(&seen, name, &seen) != nullptr) {
                 continue;
             }
             struct eski_json_subschemas now =

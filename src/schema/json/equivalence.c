@@ -74,7 +74,7 @@ static bool match_links(struct match *match, const struct esk_json_value *one,
                         const struct esk_json_value *other) {
     const struct eski_json_link *links[2] = {eski_json_link_of(match->schemas[0], one),
                                              eski_json_link_of(match->schemas[1], other)};
-    while (links[0] != NULL && links[1] != NULL) {
+    while (links[0] != nullptr && links[1] != nullptr) {
         if (links[0]->kind != links[1]->kind || links[0]->is_known != links[1]->is_known ||
             !(links[0]->is_known ? match_schemas(match, &links[0]->target, &links[1]->target)
                                  : esk_slice_equal(links[0]->uri, links[1]->uri))) {
@@ -102,7 +102,7 @@ static size_t count_rules(const struct esk_json_value *object) {
 static struct eski_json_subschema follow_references(struct eski_json_subschema subschema) {
     for (unsigned step = 0; step < REFERENCE_STEPS_MAX; step++) {
         const struct eski_json_link *link = eski_json_link_of(subschema.schema, &subschema.value);
-        if (link == NULL || !link->is_known || link->other != NULL ||
+        if (link == nullptr || !link->is_known || link->other != nullptr ||
             count_rules(&subschema.value) > 0) {
             break;
         }
@@ -119,8 +119,9 @@ struct eski_json_subschemas eski_json_simplify(struct eski_json_comparison *comp
     esk_map_init(&seen);
     for (size_t i = 0; i < subschemas->count; i++) {
         const struct eski_json_subschema subschema = follow_references(subschemas->items[i]);
-        bool is_repeated = subschemas->count > 1 && subschema.value.type == ESK_JSON_OBJECT &&
-                           esk_map_put(&seen, eski_json_identity(&subschema.value), &seen) != NULL;
+        bool is_repeated =
+            subschemas->count > 1 && subschema.value.type == ESK_JSON_OBJECT &&
+            esk_map_put(&seen, eski_json_identity(&subschema.value), &seen) != nullptr;
         size_t at = result.count;
         if (!is_repeated || (subschema.flags & ESKI_JSON_POSSIBLE) == 0) {
             eski_json_add_subschema(comparison, &result, &subschema, &subschema.value);
@@ -174,7 +175,7 @@ static bool match_schemas(struct match *match, const struct esk_json_value *one,
     struct esk_map *verdicts = &match->comparison->same;
     const struct esk_slice identity = esk_slice(key, sizeof key);
     const char *verdict = esk_map_get(verdicts, identity);
-    if (verdict != NULL) { /* A pair still being compared maps to open[its depth]. */
+    if (verdict != nullptr) { /* A pair still being compared maps to open[its depth]. */
         size_t depth = verdict == &yes || verdict == &no ? SIZE_MAX
                        : verdict == &maybe               ? 0
                                                          : (size_t)(verdict - open);

@@ -87,8 +87,8 @@ static unsigned types_of_object(struct eski_json_comparison *comparison,
     const struct eski_json_link *link =
         (subschema->flags & ESKI_JSON_FLAT) == 0 && depth < DEPTH_MAX
             ? eski_json_link_of(subschema->schema, &subschema->value)
-            : NULL;
-    if (link != NULL && link->is_known) {
+            : nullptr;
+    if (link != nullptr && link->is_known) {
         struct eski_json_subschema target = {subschema->schema, link->target, link->draft, 0};
         types = types_within(comparison, &target, depth + 1);
         if (link->from->draft <= ESKI_JSON_DRAFT_7) {
@@ -175,7 +175,7 @@ bool eski_json_values(struct eski_json_comparison *comparison,
             continue;
         }
         for (size_t position = 0; found && esk_map_next(values, &position, &text, &ignored);) {
-            if (esk_map_get(&own, text) != NULL) {
+            if (esk_map_get(&own, text) != nullptr) {
                 esk_map_put(&common, text, comparison);
             }
         }
@@ -201,7 +201,7 @@ static bool has_none_in_common(struct eski_json_comparison *comparison,
     struct esk_slice text;
     void *ignored;
     while (result && esk_map_next(&values[0], &position, &text, &ignored)) {
-        result = esk_map_get(&values[1], text) == NULL;
+        result = esk_map_get(&values[1], text) == nullptr;
     }
     esk_map_fini(&values[0]);
     esk_map_fini(&values[1]);

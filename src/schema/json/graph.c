@@ -60,16 +60,16 @@ static void *allocate(struct eski_json_graph *graph, size_t count, size_t size) 
     return esk_arena_alloc_array(&graph->arena, count + !count, size);
 }
 
-/* Returns the node of a schema, and queues it if it is new. Returns NULL for any other value. */
+/* Returns the node of a schema, and queues it if it is new. Returns nullptr for any other value. */
 static const struct eski_json_node *node_of(struct eski_json_graph *graph,
                                             const struct esk_json_value *value) {
     if (value->type != ESK_JSON_OBJECT) {
-        return value->type == ESK_JSON_BOOL ? &graph->constants[value->boolean] : NULL;
+        return value->type == ESK_JSON_BOOL ? &graph->constants[value->boolean] : nullptr;
     }
     struct eski_json_node *node = esk_map_get(&graph->nodes, eski_json_identity(value));
     const struct eski_json_resource *resource =
         esk_map_get(&graph->schema.walked, eski_json_identity(value));
-    if (node == NULL && resource != NULL) {
+    if (node == nullptr && resource != nullptr) {
         node = allocate(graph, 1, sizeof *node);
         node->value = *value;
         node->resource = resource;
@@ -103,7 +103,7 @@ static bool has_shape(const struct esk_json_value *value, enum shape shape) {
 static void add_child(struct eski_json_graph *graph, struct eski_json_rule *rule,
                       struct esk_slice name, const struct esk_json_value *value) {
     rule->children[rule->child_count++] =
-        (struct eski_json_child){name, *value, node_of(graph, value), NULL};
+        (struct eski_json_child){name, *value, node_of(graph, value), nullptr};
 }
 
 static void add_children(struct eski_json_graph *graph, struct eski_json_rule *rule,
@@ -177,7 +177,7 @@ static void complete_rule(struct eski_json_graph *graph, struct eski_json_node *
     for (size_t i = 0; keyword == ESKI_KEY_IF && i < 2; i++) {
         struct esk_json_value value = {.type = ESK_JSON_NULL};
         value.type = esk_json_find(&node->value, branches[i], &value) ? value.type : ESK_JSON_NULL;
-        add_child(graph, rule, esk_slice(NULL, 0), &value);
+        add_child(graph, rule, esk_slice(nullptr, 0), &value);
     }
     for (size_t i = 0; i < rule->child_count; i++) {
         struct eski_json_child *child = &rule->children[i];
@@ -212,16 +212,16 @@ static struct eski_json_rule *reference_rule(struct eski_json_graph *graph,
 static void compile(struct eski_json_graph *graph, struct eski_json_node *node) {
     enum eski_json_draft draft = node->resource->draft;
     struct eski_json_rule **end = &node->rules;
-    const struct eski_json_rule *previous = NULL;
+    const struct eski_json_rule *previous = nullptr;
     struct esk_json_value value;
     for (const struct eski_json_link *link = eski_json_link_of(&graph->schema, &node->value);
-         link != NULL; link = link->other) {
+         link != nullptr; link = link->other) {
         if (link->kind == ESKI_JSON_REF || draft >= ESKI_JSON_DRAFT_2019) {
             *end = reference_rule(graph, link);
             end = &(*end)->next;
         }
     }
-    if (node->rules != NULL && draft <= ESKI_JSON_DRAFT_7) {
+    if (node->rules != nullptr && draft <= ESKI_JSON_DRAFT_7) {
         return; /* These drafts ignore the keywords next to a reference. */
     }
     bool has_tuple = esk_json_find(&node->value, "items", &value) && value.type == ESK_JSON_ARRAY;
@@ -260,10 +260,10 @@ static enum esk_err create(const struct esk_schema_source *source, void **state,
     }
     graph->root = node_of(graph, &graph->schema.root);
     /* A dynamic reference may lead to any anchor, or to the root of any resource. */
-    for (size_t at = 0; esk_map_next(&graph->schema.anchors, &at, NULL, &found);) {
+    for (size_t at = 0; esk_map_next(&graph->schema.anchors, &at, nullptr, &found);) {
         (void)node_of(graph, found);
     }
-    for (struct eski_json_node *node = graph->first; node != NULL; node = node->next) {
+    for (struct eski_json_node *node = graph->first; node != nullptr; node = node->next) {
         (void)node_of(graph, &node->resource->root);
         compile(graph, node);
     }
@@ -272,7 +272,7 @@ static enum esk_err create(const struct esk_schema_source *source, void **state,
 
 static void destroy(void *state) {
     struct eski_json_graph *graph = state;
-    for (struct eski_json_node *node = graph->first; node != NULL; node = node->next) {
+    for (struct eski_json_node *node = graph->first; node != nullptr; node = node->next) {
         esk_map_fini(&node->properties);
     }
     eski_json_patterns_destroy(graph->patterns);
@@ -295,8 +295,8 @@ static bool decode(const void *state, struct eski_conversion *conversion,
                    struct esk_slice payload) {
     struct esk_json_value value;
     return eski_parse_json(conversion, payload, &value) &&
-           (conversion->out != NULL ? append_compact(conversion, payload)
-                                    : eski_json_validate(state, conversion, &value));
+           (conversion->out != nullptr ? append_compact(conversion, payload)
+                                       : eski_json_validate(state, conversion, &value));
 }
 
 static bool encode(const void *state, struct eski_conversion *conversion,

@@ -15,8 +15,9 @@ static const struct pair pairs[] = {
      "new schema adds required field 'phone'"},
     {OBJECT("\"id\":" TEXT ",\"phone\":" TEXT, ""), OBJECT("\"id\":" TEXT, ""),
      "new schema removes property 'phone'"},
-    {OBJECT("\"id\":" TEXT, "\"id\""), OBJECT("\"id\":" TEXT ",\"phone\":" TEXT, "\"id\""), NULL},
-    {OBJECT("\"id\":" TEXT, "\"id\""), OBJECT("\"id\":" TEXT, ""), NULL},
+    {OBJECT("\"id\":" TEXT, "\"id\""), OBJECT("\"id\":" TEXT ",\"phone\":" TEXT, "\"id\""),
+     nullptr},
+    {OBJECT("\"id\":" TEXT, "\"id\""), OBJECT("\"id\":" TEXT, ""), nullptr},
     {OBJECT("\"id\":" TEXT, ""), OBJECT("\"id\":" TEXT, "\"id\""),
      "new schema adds required field 'id'"},
     /* below the root */
@@ -43,9 +44,9 @@ static const struct pair pairs[] = {
          "\"w\"") "},\"properties\":{\"a\":{\"$ref\":\"#/definitions/x~1y\"}}}",
      "new schema adds required field 'a.w'"},
     {"{\"properties\":{\"next\":{\"$ref\":\"#\"},\"v\":" TEXT "}}",
-     "{\"properties\":{\"next\":{\"$ref\":\"#\"},\"v\":" TEXT ",\"w\":" TEXT "}}", NULL},
+     "{\"properties\":{\"next\":{\"$ref\":\"#\"},\"v\":" TEXT ",\"w\":" TEXT "}}", nullptr},
     /* An allOf is equivalent to its members combined. */
-    {"{\"allOf\":[" OBJECT("\"a\":" TEXT, "\"a\"") "]}", OBJECT("\"a\":" TEXT, "\"a\""), NULL},
+    {"{\"allOf\":[" OBJECT("\"a\":" TEXT, "\"a\"") "]}", OBJECT("\"a\":" TEXT, "\"a\""), nullptr},
     {OBJECT("\"a\":" TEXT, ""), "{\"allOf\":[" OBJECT("\"a\":" TEXT ",\"b\":" TEXT, "\"b\"") "]}",
      "new schema adds required field 'b'"},
     {"true", OBJECT("\"a\":" TEXT, "\"a\""), "new schema adds required field 'a'"},
@@ -153,5 +154,5 @@ int main(void) {
         cmocka_unit_test(shared_references_are_compared_once),
         cmocka_unit_test(long_chains_of_references_are_followed),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

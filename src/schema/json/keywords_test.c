@@ -9,63 +9,63 @@
 
 static const struct pair values[] = {
     /* types */
-    {A("{\"type\":\"integer\"}"), A("{\"type\":\"number\"}"), NULL},
+    {A("{\"type\":\"integer\"}"), A("{\"type\":\"number\"}"), nullptr},
     {A("{\"type\":\"number\"}"), A("{\"type\":\"integer\"}"), "'a' no longer takes numbers"},
-    {A(TEXT), A("{\"type\":[\"string\",\"null\"]}"), NULL},
+    {A(TEXT), A("{\"type\":[\"string\",\"null\"]}"), nullptr},
     {A("{\"type\":[\"string\",\"null\"]}"), A(TEXT), "'a' no longer takes null"},
-    {A("{\"enum\":[\"x\",\"y\"]}"), A(TEXT), NULL},
+    {A("{\"enum\":[\"x\",\"y\"]}"), A(TEXT), nullptr},
     {TEXT, "{\"type\":\"object\"}", "the schema no longer takes string"},
     /* A keyword for another type has no effect. */
-    {A(TEXT), A("{\"type\":[\"string\",\"object\"],\"required\":[\"b\"],\"maximum\":3}"), NULL},
+    {A(TEXT), A("{\"type\":[\"string\",\"object\"],\"required\":[\"b\"],\"maximum\":3}"), nullptr},
     /* values */
-    {A("{\"enum\":[\"x\",\"y\"]}"), A("{\"enum\":[\"y\",\"x\",\"z\"]}"), NULL},
+    {A("{\"enum\":[\"x\",\"y\"]}"), A("{\"enum\":[\"y\",\"x\",\"z\"]}"), nullptr},
     {A("{\"enum\":[\"x\",\"y\"]}"), A("{\"const\":\"x\"}"), "'a' no longer takes the value \"y\""},
-    {A("{\"const\":{\"k\":1,\"l\":2}}"), A("{\"enum\":[{\"l\":2.0,\"k\":1}]}"), NULL},
+    {A("{\"const\":{\"k\":1,\"l\":2}}"), A("{\"enum\":[{\"l\":2.0,\"k\":1}]}"), nullptr},
     {A(TEXT), A("{\"enum\":[\"x\"]}"), "new schema narrows 'enum' of 'a'"},
-    {A("{\"type\":\"boolean\"}"), A("{\"enum\":[true,false]}"), NULL},
+    {A("{\"type\":\"boolean\"}"), A("{\"enum\":[true,false]}"), nullptr},
     /* numbers */
-    {A("{\"maximum\":3}"), A("{\"maximum\":4}"), NULL},
+    {A("{\"maximum\":3}"), A("{\"maximum\":4}"), nullptr},
     {A("{\"maximum\":4}"), A("{\"maximum\":3}"), "new schema narrows 'maximum' of 'a'"},
     {A("{}"), A("{\"minimum\":0}"), "new schema narrows 'minimum' of 'a'"},
-    {A("{\"exclusiveMaximum\":4}"), A("{\"maximum\":4}"), NULL},
+    {A("{\"exclusiveMaximum\":4}"), A("{\"maximum\":4}"), nullptr},
     {A("{\"maximum\":4}"), A("{\"exclusiveMaximum\":4}"), "new schema narrows 'maximum' of 'a'"},
-    {A("{\"maximum\":4,\"exclusiveMaximum\":true}"), A("{\"exclusiveMaximum\":4}"), NULL},
+    {A("{\"maximum\":4,\"exclusiveMaximum\":true}"), A("{\"exclusiveMaximum\":4}"), nullptr},
     {A("{\"maximum\":9007199254740993}"), A("{\"maximum\":9007199254740992}"),
      "new schema narrows 'maximum' of 'a'"},
-    {A("{\"multipleOf\":4}"), A("{\"multipleOf\":2}"), NULL},
+    {A("{\"multipleOf\":4}"), A("{\"multipleOf\":2}"), nullptr},
     {A("{\"multipleOf\":2}"), A("{\"multipleOf\":4}"), "new schema narrows 'multipleOf' of 'a'"},
-    {A("{\"multipleOf\":0.3}"), A("{\"multipleOf\":0.1}"), NULL},
+    {A("{\"multipleOf\":0.3}"), A("{\"multipleOf\":0.1}"), nullptr},
     /* strings */
-    {A("{\"minLength\":2,\"maxLength\":3}"), A("{\"minLength\":1,\"maxLength\":4}"), NULL},
+    {A("{\"minLength\":2,\"maxLength\":3}"), A("{\"minLength\":1,\"maxLength\":4}"), nullptr},
     {A("{\"maxLength\":3}"), A("{\"maxLength\":2}"), "new schema narrows 'maxLength' of 'a'"},
-    {A("{\"pattern\":\"^x\"}"), A("{}"), NULL},
+    {A("{\"pattern\":\"^x\"}"), A("{}"), nullptr},
     {A("{\"pattern\":\"^x\"}"), A("{\"pattern\":\"^y\"}"), "new schema narrows 'pattern' of 'a'"},
     {"{" DRAFT7 "\"type\":\"string\"}", "{" DRAFT7 "\"type\":\"string\",\"format\":\"date\"}",
      "new schema narrows 'format' of the schema"},
     /* An annotation since 2019-09. */
-    {A(TEXT), A("{\"type\":\"string\",\"format\":\"date\"}"), NULL},
+    {A(TEXT), A("{\"type\":\"string\",\"format\":\"date\"}"), nullptr},
     /* `not` and conditions */
-    {A("{\"not\":{\"type\":[\"null\",\"object\"]}}"), A("{\"not\":{\"type\":\"null\"}}"), NULL},
+    {A("{\"not\":{\"type\":[\"null\",\"object\"]}}"), A("{\"not\":{\"type\":\"null\"}}"), nullptr},
     {A("{}"), A("{\"not\":{\"type\":\"null\"}}"), "new schema narrows 'not' of 'a'"},
-    {A(TEXT), A("{\"not\":{\"type\":\"null\"}}"), NULL},
-    {A("{\"if\":{\"minLength\":2},\"then\":{\"pattern\":\"x\"}}"), A("{}"), NULL},
+    {A(TEXT), A("{\"not\":{\"type\":\"null\"}}"), nullptr},
+    {A("{\"if\":{\"minLength\":2},\"then\":{\"pattern\":\"x\"}}"), A("{}"), nullptr},
     {A("{\"if\":{\"minLength\":2},\"then\":{\"pattern\":\"x\"}}"),
      A("{\"title\":\"t\",\"if\":{\"minLength\":2},\"then\":{\"pattern\":\"x\",\"title\":\"t\"}}"),
-     NULL},
+     nullptr},
     {A("{\"if\":{\"minLength\":2},\"then\":{\"pattern\":\"x\"}}"),
      A("{\"if\":{\"minLength\":3},\"then\":{\"pattern\":\"x\"}}"),
      "the change of 'if' in 'a' cannot be judged"},
     {A("{\"if\":{\"minLength\":2},\"then\":{\"maxLength\":5}}"),
-     A("{\"if\":{\"minLength\":2},\"then\":{\"maxLength\":6}}"), NULL},
+     A("{\"if\":{\"minLength\":2},\"then\":{\"maxLength\":6}}"), nullptr},
     {A("{\"if\":{\"minLength\":2},\"then\":{\"maxLength\":5}}"),
      A("{\"if\":{\"minLength\":2},\"then\":{\"maxLength\":4}}"),
      "new schema narrows 'maxLength' of 'a'"},
     /* boolean schemas, and unknown keywords as annotations */
-    {A("false"), A(TEXT), NULL},
-    {A("true"), A("{}"), NULL},
+    {A("false"), A(TEXT), nullptr},
+    {A("true"), A("{}"), nullptr},
     {A(TEXT), A("false"), "new schema no longer takes 'a'"},
     {A("{\"type\":\"string\",\"javaType\":\"X\"}"), A("{\"type\":\"string\",\"javaType\":\"Y\"}"),
-     NULL},
+     nullptr},
 };
 
 #define OBJECT(rest) "{\"type\":\"object\",\"properties\":{\"a\":" TEXT "}" rest "}"
@@ -83,11 +83,11 @@ static const struct pair members[] = {
     {OBJECT(""), OBJECT(",\"additionalProperties\":false"),
      "new schema narrows 'additionalProperties' of the schema"},
     {OBJECT(",\"additionalProperties\":false"),
-     "{\"properties\":{\"a\":" TEXT ",\"b\":" TEXT "},\"additionalProperties\":false}", NULL},
+     "{\"properties\":{\"a\":" TEXT ",\"b\":" TEXT "},\"additionalProperties\":false}", nullptr},
     {OBJECT(",\"additionalProperties\":{\"type\":\"integer\"}"),
      "{\"properties\":{\"a\":" TEXT ",\"b\":" TEXT "}}", "'b' no longer takes integers"},
     {OBJECT(",\"additionalProperties\":true"), "{\"properties\":{\"a\":" TEXT ",\"b\":" TEXT "}}",
-     NULL},
+     nullptr},
     {"{\"properties\":{\"a\":" TEXT ",\"b\":" TEXT "},\"additionalProperties\":false}",
      "{\"properties\":{\"a\":" TEXT ",\"b\":" TEXT "},\"allOf\":[{\"properties\":{\"a\":true},"
      "\"additionalProperties\":false}]}",
@@ -96,36 +96,38 @@ static const struct pair members[] = {
      OBJECT(",\"patternProperties\":{\"^x\":{\"type\":\"null\"}}"), "'^x' no longer takes string"},
     {OBJECT(",\"additionalProperties\":false"),
      OBJECT(",\"additionalProperties\":false,\"patternProperties\":{\"^x-\":{\"type\":\"null\"}}"),
-     NULL},
+     nullptr},
     {OBJECT(""), OBJECT(",\"maxProperties\":3"),
      "new schema narrows 'maxProperties' of the schema"},
     {OBJECT(""), OBJECT(",\"dependentRequired\":{\"a\":[\"b\"]}"),
      "new schema adds required field 'b'"},
-    {OBJECT(",\"required\":[\"b\"]"), OBJECT(",\"dependencies\":{\"a\":[\"b\"]}"), NULL},
+    {OBJECT(",\"required\":[\"b\"]"), OBJECT(",\"dependencies\":{\"a\":[\"b\"]}"), nullptr},
     {OBJECT(""), OBJECT(",\"propertyNames\":{\"maxLength\":3}"),
      "new schema narrows 'propertyNames' of the schema"},
-    {OBJECT(",\"additionalProperties\":false"), OBJECT(",\"unevaluatedProperties\":false"), NULL},
+    {OBJECT(",\"additionalProperties\":false"), OBJECT(",\"unevaluatedProperties\":false"),
+     nullptr},
     /* arrays */
     {ITEMS(",\"prefixItems\":[{\"type\":\"integer\"}," TEXT "]"),
-     ITEMS(",\"prefixItems\":[{\"type\":\"number\"}," TEXT "]"), NULL},
+     ITEMS(",\"prefixItems\":[{\"type\":\"number\"}," TEXT "]"), nullptr},
     {ITEMS(",\"prefixItems\":[{\"type\":\"number\"}," TEXT "]"),
      ITEMS(",\"prefixItems\":[{\"type\":\"number\"},{\"type\":\"null\"}]"),
      "'[1]' no longer takes string"},
     {ITEMS(",\"prefixItems\":[" TEXT "],\"items\":false"),
-     ITEMS(",\"prefixItems\":[" TEXT "," TEXT "],\"items\":false"), NULL},
+     ITEMS(",\"prefixItems\":[" TEXT "," TEXT "],\"items\":false"), nullptr},
     {"{" DRAFT7 "\"items\":[" TEXT "],\"additionalItems\":{\"type\":\"null\"}}",
      "{" DRAFT7 "\"items\":[" TEXT "],\"additionalItems\":" TEXT "}", "'[]' no longer takes null"},
     {ITEMS(""), ITEMS(",\"uniqueItems\":true"), "new schema narrows 'uniqueItems' of the schema"},
-    {ITEMS(",\"contains\":{\"const\":1}"), ITEMS(",\"contains\":{\"type\":\"integer\"}"), NULL},
+    {ITEMS(",\"contains\":{\"const\":1}"), ITEMS(",\"contains\":{\"type\":\"integer\"}"), nullptr},
     {ITEMS(",\"minItems\":1"), ITEMS(",\"contains\":{\"type\":\"integer\"}"),
      "new schema narrows 'contains' of the schema"},
     /* branches */
     {A("{\"anyOf\":[" TEXT ",{\"type\":\"null\"}]}"),
-     A("{\"anyOf\":[{\"type\":\"null\"},{\"type\":\"integer\"}," TEXT "]}"), NULL},
+     A("{\"anyOf\":[{\"type\":\"null\"},{\"type\":\"integer\"}," TEXT "]}"), nullptr},
     {A("{\"anyOf\":[" TEXT ",{\"type\":\"null\"}]}"), A("{\"anyOf\":[" TEXT "]}"),
      "'anyOf' of 'a' no longer takes exactly what it did"},
-    {A("{\"anyOf\":[" TEXT ",{\"type\":\"null\"}]}"), A("{\"type\":[\"string\",\"null\"]}"), NULL},
-    {A(TEXT), A("{\"oneOf\":[{\"type\":\"null\"}," TEXT "]}"), NULL},
+    {A("{\"anyOf\":[" TEXT ",{\"type\":\"null\"}]}"), A("{\"type\":[\"string\",\"null\"]}"),
+     nullptr},
+    {A(TEXT), A("{\"oneOf\":[{\"type\":\"null\"}," TEXT "]}"), nullptr},
     {A("{\"oneOf\":[" TEXT ",{\"type\":\"integer\"}]}"),
      A("{\"oneOf\":[" TEXT ",{\"type\":\"integer\"},{\"type\":\"number\"}]}"),
      "'oneOf' of 'a' no longer takes exactly what it did"},
@@ -136,22 +138,22 @@ static const struct pair members[] = {
      "{\"properties\":{\"a\":" TEXT
      ",\"b\":true},\"dependentSchemas\":{\"a\":{\"required\":[\"b\"],"
      "\"title\":\"t\"}}}",
-     NULL},
+     nullptr},
     {"{\"allOf\":[{\"anyOf\":[" OBJECT(
          "") ",{\"type\":\"null\"}]},{\"anyOf\":[{\"properties\":{\"b\":"
              "true}},{\"required\":[\"c\"]}]}]}",
      "{\"allOf\":[{\"anyOf\":[{\"properties\":{\"a\":" TEXT ",\"n\":true}},{\"type\":\"null\"}]},"
      "{\"anyOf\":[{\"properties\":{\"b\":true,\"n\":true}},{\"required\":[\"c\"]}]}]}",
-     NULL},
-    {OVERLAP(""), OVERLAP(",\"x\":{}"), NULL},
+     nullptr},
+    {OVERLAP(""), OVERLAP(",\"x\":{}"), nullptr},
     {"{\"oneOf\":[" CLOSED("\"tag\"", "") "," CLOSED("\"digest\"", "") "]}",
      "{\"oneOf\":[" CLOSED("\"tag\"", ",\"x\":true") "," CLOSED("\"digest\"", ",\"x\":true") "]}",
-     NULL},
+     nullptr},
     {"{\"oneOf\":[{\"required\":[\"k\"],\"type\":\"object\",\"properties\":{\"k\":{\"const\":1}}}]"
      "}",
      "{\"oneOf\":[{\"required\":[\"k\"],\"type\":\"object\",\"properties\":{\"k\":{\"const\":1}}},"
      "{\"required\":[\"k\"],\"type\":\"object\",\"properties\":{\"k\":{\"const\":2}}}]}",
-     NULL},
+     nullptr},
 };
 
 #define TREE(schema, anchor, reference, more)                                                      \
@@ -166,7 +168,7 @@ static const struct pair references[] = {
     {"{" DRAFT7 "\"definitions\":{\"n\":{\"type\":\"integer\"}},\"$ref\":\"#/definitions/n\"}",
      "{" DRAFT7 "\"definitions\":{\"n\":{\"type\":\"integer\"}},\"$ref\":\"#/definitions/n\","
      "\"maximum\":3}",
-     NULL},
+     nullptr},
     /* anchors, embedded schemas with a URI, the text's own URI */
     {A("{\"$ref\":\"#n\"},\"b\":{\"$anchor\":\"n\",\"type\":\"string\"}"),
      A("{\"$ref\":\"#n\"},\"b\":{\"$anchor\":\"n\",\"type\":\"null\"}"),
@@ -194,7 +196,7 @@ static const struct pair references[] = {
     {A("{\"$ref\":\"https://x.example/y\"}"),
      "{\"type\":\"object\",\"properties\":{\"a\":{\"$ref\":\"https://x.example/y\"},\"b\":" TEXT
      "}}",
-     NULL},
+     nullptr},
     {A("{\"$ref\":\"https://x.example/y\"}"), A("{\"$ref\":\"https://x.example/z\"}"),
      "the change cannot be judged: 'https://x.example/z' is not known"},
     {"{\"$schema\":\"https://x.example/dialect\",\"type\":\"string\"}",
@@ -215,7 +217,7 @@ static const struct pair declared[] = {
     {"{\"oneOf\":[" AMOUNT("string") "]}", "{\"oneOf\":[" AMOUNT("number") "]}", NOT_STRING},
     {"{\"anyOf\":[" AMOUNT("string") "]}", "{\"anyOf\":[" AMOUNT("number") "]}", NOT_STRING},
     {BEHIND_REF("string"), BEHIND_REF("number"), NOT_STRING},
-    {"{\"anyOf\":[" AMOUNT("integer") "]}", "{\"anyOf\":[" AMOUNT("number") "]}", NULL},
+    {"{\"anyOf\":[" AMOUNT("integer") "]}", "{\"anyOf\":[" AMOUNT("number") "]}", nullptr},
     {"{\"anyOf\":[" AMOUNT("string") "]}", "{\"anyOf\":[{\"type\":\"object\"}]}",
      "new schema removes property 'amount'"},
     {"{\"anyOf\":[" AMOUNT("string") "]}",
@@ -224,10 +226,10 @@ static const struct pair declared[] = {
     {"{\"allOf\":[" AMOUNT("string") "],\"if\":" KIND("1") ",\"then\":{}}",
      "{\"allOf\":[" AMOUNT("string") "],\"if\":" KIND("1") ",\"then\":" AMOUNT("number") "}",
      NOT_STRING},
-    {BY_KIND("{}"), BY_KIND(AMOUNT("number")), NULL},
+    {BY_KIND("{}"), BY_KIND(AMOUNT("number")), nullptr},
     {"{\"type\":\"object\",\"patternProperties\":{\"^am\":" TEXT "}}", AMOUNT("number"),
      NOT_STRING},
-    {"{\"type\":\"object\",\"patternProperties\":{\"_id$\":" TEXT "}}", AMOUNT("number"), NULL},
+    {"{\"type\":\"object\",\"patternProperties\":{\"_id$\":" TEXT "}}", AMOUNT("number"), nullptr},
     {"{\"const\":1}", "{\"const\":1,\"enum\":[2]}", "the schema no longer takes the value 1"},
 };
 
@@ -263,7 +265,7 @@ static void a_large_recursive_union_takes_an_optional_property(void **state) {
     for (unsigned has_conditions = 0; has_conditions < 2; has_conditions++) {
         write_tree(&older, has_conditions, "");
         write_tree(&newer, has_conditions, ",\"x\":" TEXT);
-        const struct pair pair = {(const char *)older.data, (const char *)newer.data, NULL};
+        const struct pair pair = {(const char *)older.data, (const char *)newer.data, nullptr};
         check_pairs(ESK_SCHEMA_JSON, &pair, 1);
     }
     esk_buffer_fini(&older);
@@ -345,5 +347,5 @@ int main(void) {
         cmocka_unit_test(references_lead_where_the_drafts_say),
         cmocka_unit_test(thousands_of_definitions_take_no_time),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

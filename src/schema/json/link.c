@@ -46,14 +46,14 @@ bool eski_json_schema_field(struct eski_json_schema *schema, const struct esk_js
         return eski_json_find(object, key, value);
     }
     struct table *table = esk_map_get(&schema->tables, eski_json_identity(object));
-    if (table == NULL) {
+    if (table == nullptr) {
         table = make_table(schema, object);
     }
     const struct esk_json_value *found = esk_map_get(&table->fields, key);
-    if (found != NULL) {
+    if (found != nullptr) {
         *value = *found;
     }
-    return found != NULL;
+    return found != nullptr;
 }
 
 /* --- Following JSON pointers --- */
@@ -157,9 +157,9 @@ static struct eski_json_resource *find_resource(struct eski_json_schema *schema,
     struct esk_slice uri = eski_uri_resolve(bytes, link->from->uri, document);
     schema->work += uri.size + document.size;
     struct eski_json_resource *found =
-        uri.data != NULL ? esk_map_get(&schema->resources, uri) : NULL;
-    found = found != NULL ? found : esk_map_get(&schema->resources, document);
-    return found != NULL && found->inner != NULL ? found->inner : found;
+        uri.data != nullptr ? esk_map_get(&schema->resources, uri) : nullptr;
+    found = found != nullptr ? found : esk_map_get(&schema->resources, document);
+    return found != nullptr && found->inner != nullptr ? found->inner : found;
 }
 
 const struct esk_json_value *eski_json_schema_anchor(const struct eski_json_schema *schema,
@@ -177,10 +177,10 @@ const struct esk_json_value *eski_json_schema_anchor(const struct eski_json_sche
 static bool find_anchor(const struct eski_json_schema *schema, struct eski_json_resource *resource,
                         struct esk_slice name, struct esk_json_value *target) {
     const struct esk_json_value *found = eski_json_schema_anchor(schema, resource, name);
-    if (found != NULL) {
+    if (found != nullptr) {
         *target = *found;
     }
-    return found != NULL;
+    return found != nullptr;
 }
 
 /* Resolves a dynamic reference. Its target is the outermost schema with that anchor on the
@@ -190,7 +190,7 @@ static void follow_dynamic(struct eski_json_schema *schema, struct eski_json_lin
                            struct esk_slice name) {
     const struct eski_json_dynamic *dynamic = esk_map_get(&schema->dynamic, name);
     struct esk_json_value value;
-    if (dynamic == NULL) {
+    if (dynamic == nullptr) {
         return;
     }
     bool is_dynamic = link->kind == ESKI_JSON_RECURSIVE_REF
@@ -209,7 +209,7 @@ static void follow_dynamic(struct eski_json_schema *schema, struct eski_json_lin
 static enum esk_err follow(struct eski_json_schema *schema, struct eski_json_link *link) {
     struct eski_json_resource *resource = find_resource(schema, link);
     struct esk_slice fragment = eski_uri_fragment(link->uri);
-    if (resource == NULL) {
+    if (resource == nullptr) {
         return ESK_OK;
     }
     uint8_t *scratch = esk_alloc(fragment.size + 1);
@@ -237,7 +237,7 @@ static enum esk_err follow(struct eski_json_schema *schema, struct eski_json_lin
             follow_dynamic(schema, link, place);
         }
         if (is_pointer && link->target.type == ESK_JSON_OBJECT &&
-            esk_map_get(&schema->walked, eski_json_identity(&link->target)) == NULL) {
+            esk_map_get(&schema->walked, eski_json_identity(&link->target)) == nullptr) {
             err = eski_json_schema_walk(schema, &link->target, resource, "$ref");
         }
     }
@@ -253,11 +253,11 @@ static bool is_fetchable(struct esk_slice uri) {
 enum esk_err eski_json_schema_link(struct eski_json_schema *schema) {
     enum esk_err err = ESK_OK;
     bool is_main = false;
-    for (struct eski_json_link *link = schema->waiting; err == ESK_OK && link != NULL;
+    for (struct eski_json_link *link = schema->waiting; err == ESK_OK && link != nullptr;
          link = link->next) {
         is_main |= link == *schema->main_links;
         err = follow(schema, link);
-        if (is_main && !link->is_known && find_resource(schema, link) == NULL &&
+        if (is_main && !link->is_known && find_resource(schema, link) == nullptr &&
             !is_fetchable(link->uri)) {
             schema->missing_uri = link->uri;
         }
@@ -268,7 +268,7 @@ enum esk_err eski_json_schema_link(struct eski_json_schema *schema) {
 void eski_json_schema_tables_fini(struct eski_json_schema *schema) {
     size_t position = 0;
     void *value;
-    while (esk_map_next(&schema->tables, &position, NULL, &value)) {
+    while (esk_map_next(&schema->tables, &position, nullptr, &value)) {
         struct table *table = value;
         esk_map_fini(&table->fields);
         free(table->values);

@@ -71,7 +71,7 @@ each_property(const struct eski_json_check *check, const struct eski_json_subsch
         }
         struct esk_json_iterator iterator = esk_json_each(&properties);
         while (err == ESK_OK && esk_json_next_field(&iterator, &name, &value)) {
-            if (subschemas->count == 1 || esk_map_put(&seen, name, &seen) == NULL) {
+            if (subschemas->count == 1 || esk_map_put(&seen, name, &seen) == nullptr) {
                 err = visit(check, name);
             }
         }
@@ -149,7 +149,7 @@ static enum esk_err check_required(const struct eski_json_check *check) {
                 comparison->work++;
                 if (side == 0) {
                     esk_map_put(&needed, name.string, comparison);
-                } else if (esk_map_get(&needed, name.string) == NULL) {
+                } else if (esk_map_get(&needed, name.string) == nullptr) {
                     err = refuse_field(check, "adds required field", name.string);
                 }
             }
@@ -196,7 +196,7 @@ static struct eski_json_subschemas others_of(const struct eski_json_check *check
     return eski_json_collect(check->comparison, &check->older, "additionalProperties");
 }
 
-/* Checks the schema of a new pattern, or of additionalProperties if `pattern` is NULL, against
+/* Checks the schema of a new pattern, or of additionalProperties if `pattern` is nullptr, against
  * every older property that it may cover: declared, matched by a pattern, or additional. */
 static enum esk_err check_rest(const struct eski_json_check *check,
                                const struct eski_json_subschema *subschema,
@@ -219,7 +219,7 @@ static enum esk_err check_rest(const struct eski_json_check *check,
         struct esk_json_iterator iterator = esk_json_each(&value);
         while (err == ESK_OK && esk_json_next_field(&iterator, &name, &value)) {
             comparison->work++;
-            bool is_meant = pattern != NULL
+            bool is_meant = pattern != nullptr
                                 ? eski_json_may_match(*pattern, name)
                                 : (!has_own || !eski_json_schema_field(subschema->schema, &own,
                                                                        name, &value)) &&
@@ -239,7 +239,7 @@ static enum esk_err check_rest(const struct eski_json_check *check,
         struct esk_slice key;
         while (err == ESK_OK && esk_json_next_field(&iterator, &key, &value)) {
             struct esk_json_value found;
-            if (pattern == NULL && has_patterns &&
+            if (pattern == nullptr && has_patterns &&
                 eski_json_schema_field(subschema->schema, &patterns, key, &found)) {
                 continue;
             }
@@ -253,8 +253,8 @@ static enum esk_err check_rest(const struct eski_json_check *check,
         return err;
     }
     return is_forbidden(&newer)
-               ? eski_json_narrows(check,
-                                   pattern != NULL ? "patternProperties" : "additionalProperties")
+               ? eski_json_narrows(check, pattern != nullptr ? "patternProperties"
+                                                             : "additionalProperties")
                : eski_json_require(check, esk_slice_text("*"), "", &newer, &others);
 }
 
@@ -410,7 +410,7 @@ static enum esk_err check_subschema(const struct eski_json_check *check,
     enum esk_err err = check_patterns(check, subschema);
     if (err == ESK_OK && esk_json_find(&subschema->value, "additionalProperties", &value) &&
         !(value.type == ESK_JSON_BOOL && value.boolean)) {
-        err = check_rest(check, subschema, &value, NULL);
+        err = check_rest(check, subschema, &value, nullptr);
     }
     for (size_t i = 0; err == ESK_OK && i < 2; i++) {
         if (esk_json_find(&subschema->value, counts[i], &value)) {

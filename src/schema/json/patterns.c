@@ -11,7 +11,7 @@ static bool is_plain(uint8_t c) {
  * "^". */
 bool eski_json_may_match(struct esk_slice pattern, struct esk_slice name) {
     if (pattern.size == 0 || pattern.data[0] != '^' ||
-        memchr(pattern.data, '|', pattern.size) != NULL) {
+        memchr(pattern.data, '|', pattern.size) != nullptr) {
         return true;
     }
     for (size_t i = 1; i < pattern.size; i++) {
@@ -49,7 +49,7 @@ bool eski_json_must_match(struct esk_slice pattern, struct esk_slice name) {
     }
     size_t last = name.size - word.size;
     if (start == 0 && !is_at_end) {
-        return memmem(name.data, name.size, word.data, word.size) != NULL;
+        return memmem(name.data, name.size, word.data, word.size) != nullptr;
     }
     return (start == 0 || !is_at_end || last == 0) &&
            esk_slice_equal(word, esk_slice(name.data + (is_at_end ? last : 0), word.size));

@@ -99,8 +99,8 @@ static struct node *draw_node(unsigned depth) {
 }
 
 static struct node *copy_node(const struct node *node) {
-    struct node *copy = node != NULL ? add_node(*node) : NULL;
-    for (unsigned slot = 0; copy != NULL && slot < SLOT_COUNT; slot++) {
+    struct node *copy = node != nullptr ? add_node(*node) : nullptr;
+    for (unsigned slot = 0; copy != nullptr && slot < SLOT_COUNT; slot++) {
         copy->slots[slot] = copy_node(node->slots[slot]);
     }
     return copy;
@@ -114,7 +114,7 @@ static void change_node(struct node *node) {
     } else if (how < 5) {
         node->slots[draw(NAMES)] = draw_node(draw(2));
     } else if (how == 5) {
-        node->slots[slot] = node->slots[slot] != NULL ? NULL : draw_node(draw(2));
+        node->slots[slot] = node->slots[slot] != nullptr ? nullptr : draw_node(draw(2));
     } else if (how == 6) { /* Move the schema into a branch or a reference's target. */
         struct node *inner = add_node(*node);
         *node = (struct node){.kinds = ALL_KINDS, .constant = -1, .maximum = -1};
@@ -186,7 +186,7 @@ static void write_node(struct esk_buffer *out, const struct node *node) {
     for (size_t i = 0; i < sizeof keywords / sizeof keywords[0]; i++) {
         bool is_open = false;
         for (unsigned at = 0; at < keywords[i].count; at++) {
-            if (node->slots[keywords[i].slot + at] != NULL) {
+            if (node->slots[keywords[i].slot + at] != nullptr) {
                 esk_buffer_format(out, ",%s", is_open ? "" : keywords[i].open);
                 if (keywords[i].slot == PROPERTY) {
                     esk_buffer_format(out, "\"p%u\":", at);
@@ -208,29 +208,29 @@ static bool has_valid_members(const struct node *node, const struct value *value
     struct node *const *slots = node->slots;
     const struct value *first = value->members[0];
     if (value->kind == ARRAY) {
-        return first != NULL ? is_valid(slots[ITEMS], first) && is_valid(slots[CONTAINS], first)
-                             : slots[CONTAINS] == NULL;
+        return first != nullptr ? is_valid(slots[ITEMS], first) && is_valid(slots[CONTAINS], first)
+                                : slots[CONTAINS] == nullptr;
     }
     for (unsigned i = 0; value->kind == OBJECT && i < NAMES; i++) {
-        if (value->members[i] == NULL
+        if (value->members[i] == nullptr
                 ? (node->required >> i & 1) != 0
                 : !is_valid(slots[slots[i] ? i : ADDITIONAL], value->members[i])) {
             return false;
         }
     }
-    return value->kind != OBJECT || first == NULL || is_valid(slots[DEPENDENT], value);
+    return value->kind != OBJECT || first == nullptr || is_valid(slots[DEPENDENT], value);
 }
 
 /* Returns how many schemas of a list accept the value, or 1 if the list is absent. */
 static unsigned count_valid(struct node *const list[2], const struct value *value) {
-    return list[0] == NULL && list[1] == NULL
+    return list[0] == nullptr && list[1] == nullptr
                ? 1
-               : (list[0] != NULL && is_valid(list[0], value) ? 1u : 0u) +
-                     (list[1] != NULL && is_valid(list[1], value) ? 1u : 0u);
+               : (list[0] != nullptr && is_valid(list[0], value) ? 1u : 0u) +
+                     (list[1] != nullptr && is_valid(list[1], value) ? 1u : 0u);
 }
 
 static bool is_valid(const struct node *node, const struct value *value) {
-    if (node == NULL) {
+    if (node == nullptr) {
         return true;
     }
     struct node *const *slots = node->slots;
@@ -241,8 +241,8 @@ static bool is_valid(const struct node *node, const struct value *value) {
            (node->maximum < 0 || !(is_integer || is_fraction) ||
             value->number + is_fraction <= node->maximum) &&
            has_valid_members(node, value) && is_valid(slots[REFERENCE], value) &&
-           (slots[NOT] == NULL || !is_valid(slots[NOT], value)) &&
-           (slots[IF] == NULL ||
+           (slots[NOT] == nullptr || !is_valid(slots[NOT], value)) &&
+           (slots[IF] == nullptr ||
             is_valid(slots[is_valid(slots[IF], value) ? THEN : ELSE], value)) &&
            is_valid(slots[ALL_OF], value) && is_valid(slots[ALL_OF + 1], value) &&
            count_valid(&slots[ANY_OF], value) > 0 && count_valid(&slots[ONE_OF], value) == 1;
@@ -263,7 +263,7 @@ struct applied {
 
 static void apply(struct applied *applied, const struct node *parent, enum slot slot,
                   const struct node *node) {
-    if (node == NULL) {
+    if (node == nullptr) {
         return;
     }
     assert_true(applied->count < APPLIED_MAX);
@@ -274,7 +274,7 @@ static void apply(struct applied *applied, const struct node *parent, enum slot 
                                 ONE_OF + draw(2), THEN + draw(2), DEPENDENT};
     for (size_t i = 0; i < sizeof chosen / sizeof chosen[0]; i++) {
         bool is_conditional = chosen[i] == THEN || chosen[i] == ELSE;
-        if (is_conditional ? node->slots[IF] != NULL : chosen[i] != DEPENDENT || draw(2) == 0) {
+        if (is_conditional ? node->slots[IF] != nullptr : chosen[i] != DEPENDENT || draw(2) == 0) {
             apply(applied, node, chosen[i], node->slots[chosen[i]]);
         }
     }
@@ -285,7 +285,7 @@ static bool fits_all(const struct applied *applied, const struct value *value) {
     for (size_t i = 0; i < applied->count; i++) {
         enum slot slot = applied->items[i].slot;
         if (!is_valid(applied->items[i].node, value) ||
-            (slot == DEPENDENT && (value->kind != OBJECT || value->members[0] == NULL)) ||
+            (slot == DEPENDENT && (value->kind != OBJECT || value->members[0] == nullptr)) ||
             ((slot == THEN || slot == ELSE) &&
              is_valid(applied->items[i].parent->slots[IF], value) != (slot == THEN))) {
             return false;
@@ -294,7 +294,7 @@ static bool fits_all(const struct applied *applied, const struct value *value) {
     return true;
 }
 
-/* Generates a value whose members are all declared by an applied schema. Returns NULL if the
+/* Generates a value whose members are all declared by an applied schema. Returns nullptr if the
  * attempt fails. */
 static struct value *draw_value(const struct applied *applied) {
     unsigned kinds = ALL_KINDS;
@@ -313,11 +313,11 @@ static struct value *draw_value(const struct applied *applied) {
         for (size_t j = 0; j < applied->count; j++) {
             const struct node *node = applied->items[j].node;
             apply(&below, node, PROPERTY, node->slots[value->kind == ARRAY ? ITEMS : i]);
-            apply(&below, node, PROPERTY, value->kind == ARRAY ? node->slots[CONTAINS] : NULL);
+            apply(&below, node, PROPERTY, value->kind == ARRAY ? node->slots[CONTAINS] : nullptr);
         }
-        value->members[i] = below.count > 0 && draw(4) > 0 ? draw_value(&below) : NULL;
+        value->members[i] = below.count > 0 && draw(4) > 0 ? draw_value(&below) : nullptr;
     }
-    return fits_all(applied, value) ? value : NULL;
+    return fits_all(applied, value) ? value : nullptr;
 }
 
 /* --- The test cases --- */
@@ -338,7 +338,7 @@ static bool is_accepted(const struct node *older, const struct node *newer,
 
 static struct node *begin_round(unsigned round) {
     const char *seed = getenv("ESK_SEED");
-    random_state = (seed != NULL ? strtoull(seed, NULL, 10) : 0) * ROUNDS + round;
+    random_state = (seed != nullptr ? strtoull(seed, nullptr, 10) : 0) * ROUNDS + round;
     random_state *= UINT64_C(0x9e3779b97f4a7c15);
     node_count = 0;
     return draw_node(1 + draw(3));
@@ -354,16 +354,16 @@ static void an_accepted_change_keeps_declared_values_valid(void **state) {
         for (unsigned changes = 1 + draw(2); changes > 0; changes--) {
             change_node(newer + draw((unsigned)(&nodes[node_count] - newer)));
         }
-        bool is_compatible = is_accepted(older, newer, texts, NULL);
+        bool is_compatible = is_accepted(older, newer, texts, nullptr);
         accepted_count += is_compatible;
         for (unsigned i = 0; is_compatible && i < VALUES_PER_ROUND; i++) {
             struct applied applied;
             applied.count = 0;
-            apply(&applied, NULL, PROPERTY, older);
+            apply(&applied, nullptr, PROPERTY, older);
             value_count = 0;
             const struct value *value = draw_value(&applied);
-            checked_count += value != NULL;
-            if (value != NULL && !is_valid(newer, value)) {
+            checked_count += value != nullptr;
+            if (value != nullptr && !is_valid(newer, value)) {
                 fprintf(stderr, "old: %s\nnew: %s\n", texts[0].data, texts[1].data);
                 fail_msg("round %u: the change is accepted, but an old value is invalid", round);
             }
@@ -412,5 +412,5 @@ int main(void) {
         cmocka_unit_test(an_accepted_change_keeps_declared_values_valid),
         cmocka_unit_test(adding_an_optional_property_is_accepted),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -18,7 +18,7 @@
 struct eski_json_pattern {
     struct eski_json_pattern *next;
     struct esk_slice text;
-    pcre2_code *code; /* NULL if the pattern is invalid or too large. */
+    pcre2_code *code; /* nullptr if the pattern is invalid or too large. */
     /* The most characters that one item may examine and then fail, which no callout would see. */
     size_t unseen_max;
     /* PCRE2 searches a class item by item for a character outside of ASCII, and for any character
@@ -92,8 +92,8 @@ const struct eski_json_pattern *eski_json_pattern_add(struct eski_json_graph *gr
         int code;
         (void)esk_buffer_grow(&translated, text.size + 1);
         eski_json_pattern_translate(text, &translated);
-        pcre2_compile_context *context = pcre2_compile_context_create(NULL);
-        if (context != NULL) {
+        pcre2_compile_context *context = pcre2_compile_context_create(nullptr);
+        if (context != nullptr) {
             (void)pcre2_set_compile_extra_options(context, PCRE2_EXTRA_ALT_BSUX |
                                                                PCRE2_EXTRA_ALLOW_SURROGATE_ESCAPES);
         }
@@ -108,7 +108,7 @@ const struct eski_json_pattern *eski_json_pattern_add(struct eski_json_graph *gr
 }
 
 void eski_json_patterns_destroy(struct eski_json_pattern *first) {
-    for (struct eski_json_pattern *pattern; (pattern = first) != NULL; free(pattern)) {
+    for (struct eski_json_pattern *pattern; (pattern = first) != nullptr; free(pattern)) {
         first = pattern->next;
         pcre2_code_free(pattern->code);
     }
@@ -126,11 +126,11 @@ static int charge(pcre2_callout_block *block, void *context) {
 }
 
 static struct eski_json_matcher *matcher_of(struct esk_schema_workspace *workspace) {
-    if (workspace->matcher == NULL) {
+    if (workspace->matcher == nullptr) {
         struct eski_json_matcher *matcher = workspace->matcher = esk_alloc(sizeof *matcher);
-        matcher->data = pcre2_match_data_create(1, NULL);
-        matcher->context = pcre2_match_context_create(NULL);
-        if (matcher->context != NULL) {
+        matcher->data = pcre2_match_data_create(1, nullptr);
+        matcher->context = pcre2_match_context_create(nullptr);
+        if (matcher->context != nullptr) {
             (void)pcre2_set_callout(matcher->context, charge, matcher);
             (void)pcre2_set_heap_limit(matcher->context, HEAP_KIB_MAX);
         }
@@ -139,7 +139,7 @@ static struct eski_json_matcher *matcher_of(struct esk_schema_workspace *workspa
 }
 
 void eski_json_matcher_destroy(struct eski_json_matcher *matcher) {
-    if (matcher != NULL) {
+    if (matcher != nullptr) {
         pcre2_match_data_free(matcher->data);
         pcre2_match_context_free(matcher->context);
         free(matcher);
@@ -149,7 +149,7 @@ void eski_json_matcher_destroy(struct eski_json_matcher *matcher) {
 bool eski_json_pattern_matches(struct eski_conversion *conversion,
                                const struct eski_json_pattern *pattern, struct esk_slice text) {
     struct eski_json_matcher *matcher = matcher_of(conversion->workspace);
-    if (pattern->code == NULL) {
+    if (pattern->code == nullptr) {
         return ESKI_ABORT(conversion, "the schema's pattern '%.*s' is invalid or too large",
                           ESKI_SHOWN(pattern->text));
     }
@@ -162,7 +162,7 @@ bool eski_json_pattern_matches(struct eski_conversion *conversion,
     matcher->conversion = conversion;
     matcher->position = 0;
     matcher->unseen_max = pattern->unseen_max;
-    int result = matcher->context == NULL || matcher->data == NULL
+    int result = matcher->context == nullptr || matcher->data == nullptr
                      ? PCRE2_ERROR_NOMEMORY
                      : pcre2_match(pattern->code, text.data, text.size, 0, PCRE2_NO_UTF_CHECK,
                                    matcher->data, matcher->context);

@@ -32,7 +32,7 @@ static void copy_through(struct translation *translation, const char *end) {
 /* Returns whether an escape for a set of characters, such as \w, comes next. */
 static bool is_at_set(const struct esk_reader *in) {
     return esk_reader_left(in) > 1 && in->at[0] == '\\' && isalpha(in->at[1]) &&
-           strchr("dswhvp", tolower(in->at[1])) != NULL;
+           strchr("dswhvp", tolower(in->at[1])) != nullptr;
 }
 
 /* Translates a property after its opening brace. */
@@ -81,7 +81,7 @@ static bool take_surrogate(struct esk_reader *in, unsigned long first, unsigned 
     }
     memcpy(digits, in->at, 4);
     in->at += 4;
-    *bits = strtoul(digits, NULL, 16) - first;
+    *bits = strtoul(digits, nullptr, 16) - first;
     return *bits < 0x400;
 }
 

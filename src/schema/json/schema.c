@@ -9,7 +9,7 @@
 
 void *eski_json_schema_alloc(struct eski_json_schema *schema, size_t size) {
     void *memory = esk_arena_alloc(&schema->arena, size);
-    if (memory == NULL) {
+    if (memory == nullptr) {
         (void)esk_fail(schema->error, ESK_ERR_TOO_LARGE,
                        "schema: it is too large; use fewer types and fields");
     }
@@ -19,9 +19,9 @@ void *eski_json_schema_alloc(struct eski_json_schema *schema, size_t size) {
 enum esk_err eski_json_schema_add_dynamic(struct eski_json_schema *schema, struct esk_slice name,
                                           const struct esk_json_value *object) {
     struct eski_json_dynamic *dynamic = esk_map_get(&schema->dynamic, name);
-    if (dynamic == NULL) {
+    if (dynamic == nullptr) {
         dynamic = eski_json_schema_alloc(schema, sizeof *dynamic);
-        if (dynamic == NULL) {
+        if (dynamic == nullptr) {
             return ESK_ERR_TOO_LARGE;
         }
         esk_map_put(&schema->dynamic, name, dynamic);
@@ -39,7 +39,7 @@ static enum esk_err add_document(struct eski_json_schema *schema,
                                  struct esk_slice base) {
     uint8_t bytes[ESKI_URI_ROOM];
     struct eski_json_resource *resource = eski_json_schema_alloc(schema, sizeof *resource);
-    if (resource == NULL) {
+    if (resource == nullptr) {
         return ESK_ERR_TOO_LARGE;
     }
     *resource = (struct eski_json_resource){
@@ -49,11 +49,11 @@ static enum esk_err add_document(struct eski_json_schema *schema,
         struct esk_slice uri = eski_uri_resolve(bytes, base, name);
         resource->uri = name;
         esk_map_put(&schema->resources, name, resource);
-        if (uri.data != NULL) {
+        if (uri.data != nullptr) {
             esk_map_put(&schema->resources, uri, resource);
         }
     }
-    enum esk_err err = eski_json_schema_walk(schema, &resource->root, resource, NULL);
+    enum esk_err err = eski_json_schema_walk(schema, &resource->root, resource, nullptr);
     schema->draft = resource->draft; /* The main text is added last, so its draft remains. */
     return err;
 }

@@ -20,13 +20,13 @@ struct eski_json_resource {
     struct esk_slice uri; /* Has no fragment, and is as absolute as the text allows. */
     struct esk_json_value root;
     enum eski_json_draft draft;
-    struct eski_json_resource *inner; /* The resource created by an id on the root, or NULL. */
+    struct eski_json_resource *inner; /* The resource created by an id on the root, or nullptr. */
 };
 
 /* A reference in a schema object, and the reference's target. */
 struct eski_json_link {
     struct eski_json_link *next;  /* The next link in the queue to be resolved. */
-    struct eski_json_link *other; /* The next reference of the same object, or NULL. */
+    struct eski_json_link *other; /* The next reference of the same object, or nullptr. */
     struct eski_json_resource *from;
     struct esk_json_value object;
     struct esk_slice uri; /* The URI as written. */
@@ -88,16 +88,16 @@ static inline struct esk_slice eski_json_identity(const struct esk_json_value *o
     return esk_slice(object->container, sizeof object->container);
 }
 
-/* Returns the first of an object's references, or NULL. */
+/* Returns the first of an object's references, or nullptr. */
 static inline const struct eski_json_link *eski_json_link_of(const struct eski_json_schema *schema,
                                                              const struct esk_json_value *object) {
     return object->type == ESK_JSON_OBJECT ? (const struct eski_json_link *)esk_map_get(
                                                  &schema->links, eski_json_identity(object))
-                                           : NULL;
+                                           : nullptr;
 }
 
 /* Allocates zeroed memory in the schema's arena. At the arena's limit, sets the error and returns
- * NULL. */
+ * nullptr. */
 void *eski_json_schema_alloc(struct eski_json_schema *schema, size_t size);
 /* Registers a dynamic anchor. The name is "" for $recursiveAnchor. */
 enum esk_err eski_json_schema_add_dynamic(struct eski_json_schema *schema, struct esk_slice name,
@@ -109,7 +109,7 @@ enum esk_err eski_json_schema_walk(struct eski_json_schema *schema,
                                    struct eski_json_resource *resource, const char *keyword);
 /* Resolves the references that eski_json_schema_walk has found. */
 enum esk_err eski_json_schema_link(struct eski_json_schema *schema);
-/* Returns the schema that has an anchor with this name in the resource, or NULL. */
+/* Returns the schema that has an anchor with this name in the resource, or nullptr. */
 const struct esk_json_value *eski_json_schema_anchor(const struct eski_json_schema *schema,
                                                      const struct eski_json_resource *resource,
                                                      struct esk_slice name);
@@ -121,7 +121,7 @@ bool eski_json_schema_field(struct eski_json_schema *schema, const struct esk_js
 #define ESKI_URI_BYTES_MAX 4096
 #define ESKI_URI_ROOM (2 * ESKI_URI_BYTES_MAX + 2)
 /* Resolves a reference against a base URI and drops the fragment (RFC 3986, 5.2). The result points
- * into `bytes` or is the base. Its `data` is NULL if either URI is too long. */
+ * into `bytes` or is the base. Its `data` is nullptr if either URI is too long. */
 struct esk_slice eski_uri_resolve(uint8_t bytes[ESKI_URI_ROOM], struct esk_slice base,
                                   struct esk_slice reference);
 /* These return the part before the '#' and the part after it. */

@@ -12,9 +12,9 @@ static const struct {
     const char *type;
     const char *keywords[11];
 } kinds[] = {
-    {ESKI_SHAPE_NULL, "null", {NULL}},
-    {ESKI_SHAPE_BOOLEAN, "boolean", {NULL}},
-    {ESKI_SHAPE_NUMBER, "integer", {NULL}},
+    {ESKI_SHAPE_NULL, "null", {nullptr}},
+    {ESKI_SHAPE_BOOLEAN, "boolean", {nullptr}},
+    {ESKI_SHAPE_NUMBER, "integer", {nullptr}},
     {ESKI_SHAPE_NUMBER,
      "number",
      {"minimum", "maximum", "exclusiveMinimum", "exclusiveMaximum", "multipleOf"}},
@@ -28,13 +28,13 @@ static const struct {
      {"properties", "patternProperties", "additionalProperties", "unevaluatedProperties",
       "required", "minProperties", "maxProperties", "dependencies", "dependentRequired",
       "dependentSchemas"}},
-    {ESKI_SHAPE_CONST, NULL, {"const"}},
-    {ESKI_SHAPE_ENUM, NULL, {"enum"}},
-    {ESKI_SHAPE_NOT, NULL, {"not"}},
-    {ESKI_SHAPE_CONDITION, NULL, {"if", "then", "else"}},
-    {ESKI_SHAPE_ALL_OF, NULL, {"allOf"}},
-    {ESKI_SHAPE_ANY_OF, NULL, {"anyOf"}},
-    {ESKI_SHAPE_ONE_OF, NULL, {"oneOf"}},
+    {ESKI_SHAPE_CONST, nullptr, {"const"}},
+    {ESKI_SHAPE_ENUM, nullptr, {"enum"}},
+    {ESKI_SHAPE_NOT, nullptr, {"not"}},
+    {ESKI_SHAPE_CONDITION, nullptr, {"if", "then", "else"}},
+    {ESKI_SHAPE_ALL_OF, nullptr, {"allOf"}},
+    {ESKI_SHAPE_ANY_OF, nullptr, {"anyOf"}},
+    {ESKI_SHAPE_ONE_OF, nullptr, {"oneOf"}},
 };
 #define KIND_COUNT (sizeof kinds / sizeof kinds[0])
 
@@ -60,7 +60,7 @@ static struct eski_shape *make(struct eski_shapes *shapes, enum eski_shape_kind 
                                const struct esk_json_value *keywords, size_t capacity) {
     struct eski_shape *shape =
         esk_arena_alloc(&shapes->schema->arena, sizeof *shape + capacity * sizeof(void *));
-    if (shape == NULL) {
+    if (shape == nullptr) {
         return &shapes->constants[ESKI_SHAPE_UNKNOWN];
     }
     *shape = (struct eski_shape){
@@ -77,7 +77,7 @@ static void add_member(struct eski_shape *shape, struct eski_shape *member) {
 static struct eski_shape *of_type_name(struct eski_shapes *shapes,
                                        const struct esk_json_value *object,
                                        const struct esk_json_value *name, unsigned *declared) {
-    for (size_t i = 0; name->type == ESK_JSON_STRING && kinds[i].type != NULL; i++) {
+    for (size_t i = 0; name->type == ESK_JSON_STRING && kinds[i].type != nullptr; i++) {
         if (esk_slice_equal(name->string, esk_slice_text(kinds[i].type))) {
             struct eski_shape *shape = make(shapes, kinds[i].kind, object, 0);
             shape->is_integer = strcmp(kinds[i].type, "integer") == 0;
@@ -122,7 +122,7 @@ static struct eski_shape *divide(struct eski_shapes *shapes, const struct esk_js
     struct esk_json_value value;
     size_t count = 0;
     unsigned declared = 0;
-    if (link != NULL) {
+    if (link != nullptr) {
         parts[count++] = link->is_known ? eski_shape_of(shapes, &link->target)
                                         : &shapes->constants[ESKI_SHAPE_UNKNOWN];
         if (!shapes->is_modern) {
@@ -134,10 +134,10 @@ static struct eski_shape *divide(struct eski_shapes *shapes, const struct esk_js
     }
     for (size_t i = 0; i < KIND_COUNT; i++) {
         const char *const *keyword = kinds[i].keywords;
-        while (*keyword != NULL && !esk_json_find(object, *keyword, &value)) {
+        while (*keyword != nullptr && !esk_json_find(object, *keyword, &value)) {
             keyword++;
         }
-        if (*keyword != NULL && (declared & 1u << kinds[i].kind) == 0) {
+        if (*keyword != nullptr && (declared & 1u << kinds[i].kind) == 0) {
             parts[count++] = of_keyword(shapes, kinds[i].kind, object, &value);
         }
     }
@@ -160,7 +160,7 @@ struct eski_shape *eski_shape_of(struct eski_shapes *shapes, const struct esk_js
         return unknown;
     }
     struct eski_shape *shape = esk_map_get(&shapes->known, eski_json_identity(value));
-    if (shape == NULL) {
+    if (shape == nullptr) {
         esk_map_put(&shapes->known, eski_json_identity(value), unknown);
         shapes->depth++;
         shape = divide(shapes, value);

@@ -15,8 +15,8 @@ struct parts {
 };
 
 struct esk_slice eski_uri_document(struct esk_slice uri) {
-    const uint8_t *hash = uri.size > 0 ? memchr(uri.data, '#', uri.size) : NULL;
-    return hash != NULL ? esk_slice(uri.data, (size_t)(hash - uri.data)) : uri;
+    const uint8_t *hash = uri.size > 0 ? memchr(uri.data, '#', uri.size) : nullptr;
+    return hash != nullptr ? esk_slice(uri.data, (size_t)(hash - uri.data)) : uri;
 }
 
 struct esk_slice eski_uri_fragment(struct esk_slice uri) {
@@ -33,7 +33,8 @@ static struct esk_slice take_prefix(struct esk_slice *uri, size_t size) {
 }
 
 static size_t find_sign(struct esk_slice text, size_t from, const char *signs) {
-    while (from < text.size && (text.data[from] == 0 || strchr(signs, text.data[from]) == NULL)) {
+    while (from < text.size &&
+           (text.data[from] == 0 || strchr(signs, text.data[from]) == nullptr)) {
         from++;
     }
     return from;
@@ -90,10 +91,10 @@ struct esk_slice eski_uri_resolve(uint8_t bytes[ESKI_URI_ROOM], struct esk_slice
     base = eski_uri_document(base);
     reference = eski_uri_document(reference);
     if (base.size > ESKI_URI_BYTES_MAX || reference.size > ESKI_URI_BYTES_MAX) {
-        return esk_slice(NULL, 0);
+        return esk_slice(nullptr, 0);
     }
     if (reference.size == 0) {
-        return base.data != NULL ? base : esk_slice("", 0);
+        return base.data != nullptr ? base : esk_slice("", 0);
     }
     struct parts from = split(base);
     struct parts to = split(reference);

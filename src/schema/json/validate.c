@@ -19,7 +19,7 @@ struct application {
     struct eski_conversion *conversion;
     const struct eski_json_node *node;
     const struct esk_json_value *value;
-    bool *evaluated; /* One mark for each member of the value; NULL if no keyword needs them. */
+    bool *evaluated; /* One mark for each member of the value; nullptr if no keyword needs them. */
     unsigned depth;
 };
 
@@ -31,18 +31,18 @@ static bool apply_in_place(const struct application *at, const struct eski_json_
 }
 
 static void mark(const struct application *at, size_t index) {
-    if (at->evaluated != NULL && index < esk_json_count(at->value)) {
+    if (at->evaluated != nullptr && index < esk_json_count(at->value)) {
         at->evaluated[index] = true;
     }
 }
 
 static bool is_marked(const struct application *at, size_t index) {
-    return at->evaluated != NULL && index < esk_json_count(at->value) && at->evaluated[index];
+    return at->evaluated != nullptr && index < esk_json_count(at->value) && at->evaluated[index];
 }
 
 /* --- References --- */
 
-/* Returns the schema in the resource that a dynamic reference would lead to, or NULL. */
+/* Returns the schema in the resource that a dynamic reference would lead to, or nullptr. */
 static const struct eski_json_node *find_dynamic(const struct application *at,
                                                  const struct eski_json_resource *resource,
                                                  const struct eski_json_link *link) {
@@ -59,28 +59,28 @@ static const struct eski_json_node *find_dynamic(const struct application *at,
         at->conversion->steps += link->uri.size / 64;
         target = eski_json_schema_anchor(&graph->schema, resource, name);
         is_found =
-            target != NULL &&
+            target != nullptr &&
             eski_json_member(at->conversion, target, esk_slice_text("$dynamicAnchor"), &anchor) &&
             anchor.type == ESK_JSON_STRING && esk_slice_equal(anchor.string, name);
     }
-    return is_found ? esk_map_get(&graph->nodes, eski_json_identity(target)) : NULL;
+    return is_found ? esk_map_get(&graph->nodes, eski_json_identity(target)) : nullptr;
 }
 
 static bool apply_reference(const struct application *at, const struct eski_json_rule *rule) {
-    const struct eski_json_resource *searched = NULL;
+    const struct eski_json_resource *searched = nullptr;
     if (rule->child_count == 0) {
         return ESKI_ABORT(at->conversion, "the schema refers to '%.*s', which is not registered",
                           ESKI_SHOWN(rule->link->uri));
     }
     const struct eski_json_node *target = rule->children[0].node;
     /* The outermost resource with a matching anchor wins. */
-    for (const struct application *scope = at; rule->is_dynamic && scope->node != NULL;
+    for (const struct application *scope = at; rule->is_dynamic && scope->node != nullptr;
          scope = scope->outer) {
         at->conversion->steps++;
         if (scope->node->resource != searched) {
             searched = scope->node->resource;
             const struct eski_json_node *found = find_dynamic(at, searched, rule->link);
-            target = found != NULL ? found : target;
+            target = found != nullptr ? found : target;
         }
     }
     return apply_in_place(at, target);
@@ -90,10 +90,10 @@ static bool apply_reference(const struct application *at, const struct eski_json
 
 /* Returns whether `properties` or `patternProperties` of the same schema covers the name. */
 static bool is_declared(const struct application *at, struct esk_slice name) {
-    if (esk_map_get(&at->node->properties, name) != NULL) {
+    if (esk_map_get(&at->node->properties, name) != nullptr) {
         return true;
     }
-    for (const struct eski_json_rule *rule = at->node->rules; rule != NULL; rule = rule->next) {
+    for (const struct eski_json_rule *rule = at->node->rules; rule != nullptr; rule = rule->next) {
         for (size_t i = 0; rule->keyword == ESKI_KEY_PATTERN_PROPERTIES && i < rule->child_count &&
                            !at->conversion->is_aborted;
              i++) {
@@ -108,7 +108,7 @@ static bool is_declared(const struct application *at, struct esk_slice name) {
 static bool apply_to_member(const struct application *at, const struct eski_json_node *node,
                             size_t index, const struct esk_json_value *member) {
     mark(at, index);
-    return apply(at, node, member, NULL);
+    return apply(at, node, member, nullptr);
 }
 
 static bool check_property(const struct application *at, const struct eski_json_rule *rule,
@@ -120,7 +120,7 @@ static bool check_property(const struct application *at, const struct eski_json_
     switch (rule->keyword) {
     case ESKI_KEY_PROPERTIES:
         child = esk_map_get(&at->node->properties, name);
-        return child == NULL || apply_to_member(at, child->node, index, member);
+        return child == nullptr || apply_to_member(at, child->node, index, member);
     case ESKI_KEY_PATTERN_PROPERTIES:
         for (; fits && child < rule->children + rule->child_count; child++) {
             fits = eski_json_pattern_matches(at->conversion, child->pattern, name)
@@ -131,7 +131,7 @@ static bool check_property(const struct application *at, const struct eski_json_
     case ESKI_KEY_ADDITIONAL_PROPERTIES:
         return is_declared(at, name) || apply_to_member(at, child->node, index, member);
     case ESKI_KEY_PROPERTY_NAMES:
-        return apply(at, child->node, &key, NULL);
+        return apply(at, child->node, &key, nullptr);
     default:
         return is_marked(at, index) || apply_to_member(at, child->node, index, member);
     }
@@ -156,7 +156,7 @@ static bool check_dependencies(const struct application *at, const struct eski_j
         const struct eski_json_child *child = &rule->children[i];
         struct esk_json_value member;
         if (eski_json_member(at->conversion, at->value, child->name, &member)) {
-            fits = child->node != NULL
+            fits = child->node != nullptr
                        ? apply_in_place(at, child->node)
                        : eski_json_has_all(at->conversion, at->value, &child->value);
         }
@@ -188,7 +188,7 @@ static bool check_contains(const struct application *at, const struct eski_json_
     uint64_t count = 0;
     for (size_t i = 0; !at->conversion->is_aborted && esk_json_next_element(&iterator, &item);
          i++) {
-        if (apply(at, rule->children[0].node, &item, NULL)) {
+        if (apply(at, rule->children[0].node, &item, nullptr)) {
             count++;
             if (at->node->resource->draft >= ESKI_JSON_DRAFT_2020) {
                 mark(at, i);
@@ -218,7 +218,7 @@ static bool check_choice(const struct application *at, const struct eski_json_ru
         } else if (conversion->refusal.path_size > deepest.path_size) {
             deepest = conversion->refusal;
         }
-        if (is_any && count > 0 && at->evaluated == NULL) {
+        if (is_any && count > 0 && at->evaluated == nullptr) {
             break;
         }
     }
@@ -260,7 +260,7 @@ static bool check_rule(const struct application *at, const struct eski_json_rule
     case ESKI_KEY_ONE_OF:
         return check_choice(at, rule);
     case ESKI_KEY_NOT:
-        return !apply(at, children[0].node, at->value, NULL) ||
+        return !apply(at, children[0].node, at->value, nullptr) ||
                ESKI_REFUSE(at->conversion, "must not fit the schema in 'not'");
     case ESKI_KEY_IF:
         return apply_in_place(at, children[apply_in_place(at, children[0].node) ? 1 : 2].node);
@@ -269,32 +269,34 @@ static bool check_rule(const struct application *at, const struct eski_json_rule
     }
 }
 
-/* A NULL node accepts every value. */
+/* A nullptr node accepts every value. */
 static bool apply(const struct application *outer, const struct eski_json_node *node,
                   const struct esk_json_value *value, bool *evaluated) {
     struct eski_conversion *conversion = outer->conversion;
-    struct application at = {outer, outer->graph, conversion, node, value, NULL, outer->depth + 1};
+    struct application at = {outer, outer->graph, conversion,      node,
+                             value, nullptr,      outer->depth + 1};
     if (conversion->is_aborted || !eski_spend(conversion, 1)) {
         return false;
     }
-    if (node == NULL || node->value.type == ESK_JSON_BOOL) {
-        return node == NULL || node->value.boolean ||
+    if (node == nullptr || node->value.type == ESK_JSON_BOOL) {
+        return node == nullptr || node->value.boolean ||
                ESKI_REFUSE(conversion, "is not allowed by the schema");
     }
     if (at.depth > APPLICATIONS_MAX) {
         return ESKI_ABORT(conversion, "the schema nests more than %d subschemas here",
                           APPLICATIONS_MAX);
     }
-    size_t count = evaluated != NULL || node->has_unevaluated ? esk_json_count(value) : 0;
+    size_t count = evaluated != nullptr || node->has_unevaluated ? esk_json_count(value) : 0;
     bool fits = eski_spend(conversion, count);
     if (fits && count > 0) {
         at.evaluated = esk_alloc_zeroed(count, sizeof *at.evaluated);
     }
-    for (const struct eski_json_rule *rule = node->rules; fits && rule != NULL; rule = rule->next) {
+    for (const struct eski_json_rule *rule = node->rules; fits && rule != nullptr;
+         rule = rule->next) {
         /* `not` and `if` must not mistake an exceeded limit for a value that does not fit. */
         fits = eski_spend(conversion, 1) && check_rule(&at, rule) && !conversion->is_aborted;
     }
-    for (size_t i = 0; fits && evaluated != NULL && i < count; i++) {
+    for (size_t i = 0; fits && evaluated != nullptr && i < count; i++) {
         evaluated[i] |= at.evaluated[i];
     }
     free(at.evaluated);
@@ -304,5 +306,5 @@ static bool apply(const struct application *outer, const struct eski_json_node *
 bool eski_json_validate(const struct eski_json_graph *graph, struct eski_conversion *conversion,
                         const struct esk_json_value *value) {
     const struct application start = {.graph = graph, .conversion = conversion};
-    return apply(&start, graph->root, value, NULL);
+    return apply(&start, graph->root, value, nullptr);
 }

@@ -70,7 +70,7 @@ static enum esk_err check_enum(const struct eski_json_check *check,
         err = is_counted ? ESK_OK : eski_json_narrows(check, keyword);
     }
     while (err == ESK_OK && esk_map_next(&older, &position, &text, &ignored)) {
-        if (esk_map_get(&newer, text) == NULL) {
+        if (esk_map_get(&newer, text) == nullptr) {
             err = eski_json_refuse(check, "%s no longer takes the value %.*s",
                                    eski_json_path_text(check, place),
                                    text.size > 100 ? 100 : (int)text.size, (const char *)text.data);
@@ -272,7 +272,7 @@ static enum esk_err check_unknown(const struct eski_json_check *check,
     for (size_t i = 0; i < check->older.count; i++) {
         const struct eski_json_subschema *older = &check->older.items[i];
         const struct eski_json_link *other = eski_json_link_of(older->schema, &older->value);
-        for (; other != NULL; other = other->other) {
+        for (; other != nullptr; other = other->other) {
             if (!other->is_known && esk_slice_equal(other->uri, link->uri)) {
                 return ESK_OK;
             }
@@ -319,7 +319,7 @@ static enum esk_err check_subschema(const struct eski_json_check *check,
     struct esk_json_value value;
     enum esk_err err = ESK_OK;
     const struct eski_json_link *link = eski_json_link_of(subschema->schema, &subschema->value);
-    for (; err == ESK_OK && link != NULL; link = link->other) {
+    for (; err == ESK_OK && link != nullptr; link = link->other) {
         if (!link->is_known) {
             err = check_unknown(check, link);
             if (link->from->draft <= ESKI_JSON_DRAFT_7) {

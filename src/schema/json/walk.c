@@ -158,9 +158,9 @@ static enum eski_json_draft draft_of(struct eski_json_schema *schema,
         return otherwise;
     }
     for (size_t i = 0; i < sizeof drafts / sizeof drafts[0]; i++) {
-        if (memmem(value.string.data, value.string.size, "json-schema.org/", 16) != NULL &&
+        if (memmem(value.string.data, value.string.size, "json-schema.org/", 16) != nullptr &&
             memmem(value.string.data, value.string.size, drafts[i].mark, strlen(drafts[i].mark)) !=
-                NULL) {
+                nullptr) {
             return drafts[i].draft;
         }
     }
@@ -172,7 +172,7 @@ static enum esk_err add_anchor(struct eski_json_schema *schema, struct eski_json
                                struct esk_slice name, const struct esk_json_value *object) {
     struct esk_json_value *target = eski_json_schema_alloc(schema, sizeof *target);
     struct esk_buffer key;
-    if (target == NULL) {
+    if (target == nullptr) {
         return ESK_ERR_TOO_LARGE;
     }
     *target = *object;
@@ -207,12 +207,12 @@ static enum esk_err enter(struct eski_json_schema *schema, const struct esk_json
         return add_anchor(schema, *resource, fragment, object);
     }
     struct esk_slice uri = eski_uri_resolve(bytes, (*resource)->uri, id.string);
-    if (uri.data == NULL) {
+    if (uri.data == nullptr) {
         return refuse_shape(schema, "$id", "shorter");
     }
     struct eski_json_resource *own = eski_json_schema_alloc(schema, sizeof *own);
-    uint8_t *kept = own != NULL ? eski_json_schema_alloc(schema, uri.size + 1) : NULL;
-    if (kept == NULL) {
+    uint8_t *kept = own != nullptr ? eski_json_schema_alloc(schema, uri.size + 1) : nullptr;
+    if (kept == nullptr) {
         return ESK_ERR_TOO_LARGE;
     }
     memcpy(kept, uri.data, uri.size);
@@ -258,7 +258,7 @@ static enum esk_err read_references(struct eski_json_schema *schema,
             continue;
         }
         struct eski_json_link *link = eski_json_schema_alloc(schema, sizeof *link);
-        if (link == NULL) {
+        if (link == nullptr) {
             return ESK_ERR_TOO_LARGE;
         }
         *link = (struct eski_json_link){
@@ -390,7 +390,7 @@ enum esk_err eski_json_schema_walk(struct eski_json_schema *schema,
                    : esk_fail(schema->error, ESK_ERR_INVALID, "schema must be an object, not %s",
                               esk_json_type_name(value->type));
     }
-    if (esk_map_get(&schema->walked, eski_json_identity(value)) != NULL) {
+    if (esk_map_get(&schema->walked, eski_json_identity(value)) != nullptr) {
         return ESK_OK;
     }
     enum esk_err err = enter(schema, value, &resource);

@@ -18,7 +18,7 @@ static const char *const kind_names[] = {
 #define KIND_COUNT (sizeof kind_names / sizeof kind_names[0])
 
 const char *eski_proto_kind_name(enum eski_proto_kind kind) {
-    return (size_t)kind < KIND_COUNT ? kind_names[kind] : NULL;
+    return (size_t)kind < KIND_COUNT ? kind_names[kind] : nullptr;
 }
 
 bool eski_proto_scalar(struct esk_slice name, enum eski_proto_kind *kind) {
@@ -46,7 +46,7 @@ enum esk_err eski_proto_refuse_if_strict(const struct eski_proto_set *set, const
 
 void *eski_proto_alloc(struct eski_proto_set *set, size_t size) {
     void *memory = esk_arena_alloc(&set->arena, size);
-    if (memory == NULL) {
+    if (memory == nullptr) {
         (void)esk_fail(set->error, ESK_ERR_TOO_LARGE,
                        "schema: it is too large; use fewer types and fields");
     }
@@ -55,10 +55,10 @@ void *eski_proto_alloc(struct eski_proto_set *set, size_t size) {
 
 struct esk_slice eski_proto_copy(struct eski_proto_set *set, struct esk_slice bytes) {
     uint8_t *copy = eski_proto_alloc(set, bytes.size + 1);
-    if (copy != NULL && bytes.size > 0) {
+    if (copy != nullptr && bytes.size > 0) {
         memcpy(copy, bytes.data, bytes.size);
     }
-    return esk_slice(copy, copy != NULL ? bytes.size : 0);
+    return esk_slice(copy, copy != nullptr ? bytes.size : 0);
 }
 
 static void message_init(struct eski_proto_message *message, struct eski_proto_file *file) {
@@ -72,7 +72,7 @@ static void message_init(struct eski_proto_message *message, struct eski_proto_f
 
 struct eski_proto_file *eski_proto_add_file(struct eski_proto_set *set, struct esk_slice name) {
     struct eski_proto_file *file = eski_proto_alloc(set, sizeof *file);
-    if (file != NULL) {
+    if (file != nullptr) {
         file->set = set;
         file->name = name;
         file->edition = ESKI_PROTO_2;
@@ -91,10 +91,10 @@ struct eski_proto_message *eski_proto_add_message(struct eski_proto_message *par
     struct eski_proto_set *set = parent->file->set;
     if (name.size > ESKI_PROTO_NAME_BYTES_MAX) {
         (void)eski_proto_refuse(set, "the name is too long:", name);
-        return NULL;
+        return nullptr;
     }
     struct eski_proto_message *message = eski_proto_alloc(set, sizeof *message);
-    if (message != NULL) {
+    if (message != nullptr) {
         message_init(message, parent->file);
         message->parent = parent;
         message->name = name;
@@ -108,10 +108,10 @@ struct eski_proto_enum *eski_proto_add_enum(struct eski_proto_set *set,
                                             struct eski_proto_enum ***end, struct esk_slice name) {
     if (name.size > ESKI_PROTO_NAME_BYTES_MAX) {
         (void)eski_proto_refuse(set, "the name is too long:", name);
-        return NULL;
+        return nullptr;
     }
     struct eski_proto_enum *type = eski_proto_alloc(set, sizeof *type);
-    if (type != NULL) {
+    if (type != nullptr) {
         type->name = name;
         type->values_end = &type->values;
         **end = type;
@@ -123,7 +123,7 @@ struct eski_proto_enum *eski_proto_add_enum(struct eski_proto_set *set,
 struct eski_proto_value *eski_proto_add_value(struct eski_proto_set *set,
                                               struct eski_proto_enum *type) {
     struct eski_proto_value *value = eski_proto_alloc(set, sizeof *value);
-    if (value != NULL) {
+    if (value != nullptr) {
         *type->values_end = value;
         type->values_end = &value->next;
     }
@@ -133,7 +133,7 @@ struct eski_proto_value *eski_proto_add_value(struct eski_proto_set *set,
 struct eski_proto_field *eski_proto_add_field(struct eski_proto_set *set,
                                               struct eski_proto_field ***end) {
     struct eski_proto_field *field = eski_proto_alloc(set, sizeof *field);
-    if (field != NULL) {
+    if (field != nullptr) {
         field->label = ESKI_PROTO_SINGULAR;
         **end = field;
         *end = &field->next;
@@ -146,10 +146,10 @@ struct eski_proto_oneof *eski_proto_add_oneof(struct eski_proto_message *message
     struct eski_proto_set *set = message->file->set;
     if (message->oneof_count++ == ESKI_PROTO_ONEOFS_MAX) {
         (void)eski_proto_refuse(set, "too many oneofs in message", message->name);
-        return NULL;
+        return nullptr;
     }
     struct eski_proto_oneof *oneof = eski_proto_alloc(set, sizeof *oneof);
-    if (oneof != NULL) {
+    if (oneof != nullptr) {
         oneof->name = name;
         *message->oneofs_end = oneof;
         message->oneofs_end = &oneof->next;
@@ -160,7 +160,7 @@ struct eski_proto_oneof *eski_proto_add_oneof(struct eski_proto_message *message
 struct eski_proto_import *eski_proto_add_import(struct eski_proto_file *file,
                                                 struct esk_slice path) {
     struct eski_proto_import *import = eski_proto_alloc(file->set, sizeof *import);
-    if (import != NULL) {
+    if (import != nullptr) {
         import->path = path;
         *file->imports_end = import;
         file->imports_end = &import->next;
@@ -171,7 +171,7 @@ struct eski_proto_import *eski_proto_add_import(struct eski_proto_file *file,
 enum esk_err eski_proto_reserve(struct eski_proto_set *set, struct eski_proto_reserved **list,
                                 struct eski_proto_reserved reserved) {
     struct eski_proto_reserved *added = eski_proto_alloc(set, sizeof *added);
-    if (added == NULL) {
+    if (added == nullptr) {
         return ESK_ERR_TOO_LARGE;
     }
     *added = reserved;
@@ -192,7 +192,7 @@ enum esk_err eski_proto_reserve_in(struct eski_proto_message *message,
 enum esk_err eski_proto_add_option(struct eski_proto_set *set, struct eski_proto_option **list,
                                    struct esk_slice name, struct esk_slice value) {
     struct eski_proto_option *option = eski_proto_alloc(set, sizeof *option);
-    if (option == NULL) {
+    if (option == nullptr) {
         return ESK_ERR_TOO_LARGE;
     }
     *option = (struct eski_proto_option){.next = *list, .name = name, .value = value};
@@ -202,7 +202,7 @@ enum esk_err eski_proto_add_option(struct eski_proto_set *set, struct eski_proto
 
 struct esk_slice eski_proto_option(const struct eski_proto_option *list, const char *name) {
     struct esk_slice wanted = esk_slice_text(name);
-    for (; list != NULL; list = list->next) {
+    for (; list != nullptr; list = list->next) {
         if (esk_slice_equal(list->name, wanted)) {
             return list->value;
         }
@@ -213,13 +213,13 @@ struct esk_slice eski_proto_option(const struct eski_proto_option *list, const c
 struct esk_buffer eski_proto_options_in_order(const struct eski_proto_option *list) {
     struct esk_buffer all = {0};
     size_t count = 0;
-    for (const struct eski_proto_option *option = list; option != NULL; option = option->next) {
+    for (const struct eski_proto_option *option = list; option != nullptr; option = option->next) {
         count++;
     }
     if (count > 0) {
         struct eski_proto_option *copies = (void *)esk_buffer_grow(&all, count * sizeof *list);
         all.size = count * sizeof *list;
-        for (; list != NULL; list = list->next) {
+        for (; list != nullptr; list = list->next) {
             copies[--count] = *list;
         }
     }

@@ -5,7 +5,7 @@
 
 #include "schema/protobuf/protobuf_private.h"
 
-/* Returns a name such as "double", or NULL for an invalid kind. */
+/* Returns a name such as "double", or nullptr for an invalid kind. */
 const char *eski_proto_kind_name(enum eski_proto_kind kind);
 size_t eski_proto_fixed_size(enum eski_proto_kind kind); /* In bytes; 0 for variable sizes. */
 /* Looks up a scalar type by name. Returns false if the name is not a scalar type. */
@@ -20,7 +20,7 @@ enum esk_err eski_proto_refuse_if_strict(const struct eski_proto_set *set, const
                                          struct esk_slice name);
 
 /* The following functions allocate in the set's arena. At a size limit they set the error and
- * return NULL or the error code. */
+ * return nullptr or the error code. */
 void *eski_proto_alloc(struct eski_proto_set *set, size_t size);
 struct esk_slice eski_proto_copy(struct eski_proto_set *set, struct esk_slice bytes);
 struct eski_proto_file *eski_proto_add_file(struct eski_proto_set *set, struct esk_slice name);
@@ -101,8 +101,8 @@ enum esk_err eski_proto_read_options(struct eski_proto_set *set, enum eski_proto
 /* Returns whether `name` is a feature of a supported edition, such as "features.enum_type". */
 bool eski_proto_is_feature(struct esk_slice name);
 
-/* Returns whether a compiler adds the option by itself. `field` is NULL unless the option belongs
- * to a field. */
+/* Returns whether a compiler adds the option by itself. `field` is nullptr unless the option
+ * belongs to a field. */
 bool eski_proto_option_is_generated(const struct eski_proto_option *option,
                                     const struct eski_proto_field *field);
 
@@ -128,7 +128,7 @@ const struct eski_proto_file *eski_proto_indexed_file(const struct eski_proto_se
 /* Appends the name and index of each message below `scope` that a map's entry precedes. */
 void eski_proto_write_shifted(const struct eski_proto_message *scope, struct esk_buffer *out);
 
-/* Returns the extension with this name, searching from `scope` outwards, or NULL. */
+/* Returns the extension with this name, searching from `scope` outwards, or nullptr. */
 const struct eski_proto_field *eski_proto_extension_called(const struct eski_proto_set *set,
                                                            const struct eski_proto_message *scope,
                                                            struct esk_slice name);

@@ -139,24 +139,25 @@ bool eski_proto_is_descriptor_type(struct esk_slice full_name) {
     const char *name = (const char *)full_name.data + skipped;
     const char *dot = memchr(name, '.', full_name.size - skipped);
     (void)snprintf(definition, sizeof definition, " %.*s {",
-                   dot != NULL ? (int)(dot - name) : (int)(full_name.size - skipped), name);
-    return strstr(descriptor_types, definition) != NULL;
+                   dot != nullptr ? (int)(dot - name) : (int)(full_name.size - skipped), name);
+    return strstr(descriptor_types, definition) != nullptr;
 }
 
 bool eski_proto_is_builtin_type(struct esk_slice full_name) {
     const char *name = (const char *)full_name.data;
     char package[80], definition[80];
-    const char *dot = full_name.size < 64 ? memrchr(name, '.', full_name.size) : NULL;
-    if (dot == NULL) {
+    const char *dot = full_name.size < 64 ? memrchr(name, '.', full_name.size) : nullptr;
+    if (dot == nullptr) {
         return false;
     }
     (void)snprintf(package, sizeof package, "package %.*s;", (int)(dot - name), name);
     (void)snprintf(definition, sizeof definition, " %.*s {", (int)(name + full_name.size - dot - 1),
                    dot + 1);
-    bool is_found = strstr(well_known, package) != NULL && strstr(well_known, definition) != NULL;
+    bool is_found =
+        strstr(well_known, package) != nullptr && strstr(well_known, definition) != nullptr;
     for (size_t i = 0; !is_found && i < sizeof common_types / sizeof common_types[0]; i++) {
         const char *text = (const char *)common_types[i].text.data;
-        is_found = strstr(text, package) != NULL && strstr(text, definition) != NULL;
+        is_found = strstr(text, package) != nullptr && strstr(text, definition) != nullptr;
     }
     return is_found;
 }

@@ -38,7 +38,7 @@ static bool is_usual_json_name(struct esk_slice name, struct esk_slice quoted) {
 
 bool eski_proto_option_is_generated(const struct eski_proto_option *option,
                                     const struct eski_proto_field *field) {
-    if (field != NULL && esk_slice_equal(option->name, esk_slice_text("json_name"))) {
+    if (field != nullptr && esk_slice_equal(option->name, esk_slice_text("json_name"))) {
         return is_usual_json_name(field->name, option->value);
     }
     return esk_slice_equal(option->name, esk_slice_text("map_entry"));
@@ -49,7 +49,7 @@ static bool is_implied(const struct eski_proto_option *option, const struct eski
                        enum eski_proto_edition edition) {
     static const char *const of_the_text[] = {"features.enforce_naming_style",
                                               "features.default_symbol_visibility"};
-    if (field != NULL && esk_slice_equal(option->name, esk_slice_text("packed"))) {
+    if (field != nullptr && esk_slice_equal(option->name, esk_slice_text("packed"))) {
         return esk_slice_equal(option->value,
                                esk_slice_text(edition == ESKI_PROTO_3 ? "true" : "false"));
     }
@@ -64,7 +64,7 @@ static void write_braces(struct esk_buffer *out, struct esk_slice value) {
     for (size_t i = 0; i < value.size; i++) {
         const uint8_t c = value.data[i];
         is_quoted ^= c == '"';
-        if (is_quoted || strchr(" ,;:", c) == NULL) {
+        if (is_quoted || strchr(" ,;:", c) == nullptr) {
             esk_buffer_u8(out, c);
         } else if (out->data[out->size - 1] != ' ') {
             esk_buffer_u8(out, ' ');
@@ -77,7 +77,7 @@ static void write_value(struct esk_buffer *out, const struct eski_proto_option *
                         const struct eski_proto_field *field) {
     char text[400];
     char *end;
-    bool is_real = field != NULL &&
+    bool is_real = field != nullptr &&
                    (field->type.kind == ESKI_PROTO_FLOAT || field->type.kind == ESKI_PROTO_DOUBLE);
     if (option->value.size > 0 && option->value.data[0] == '{') {
         write_braces(out, option->value);
@@ -105,7 +105,7 @@ static int compare_options(const void *a, const void *b) {
 
 static void write_options(struct esk_buffer *out, const struct eski_proto_option *options,
                           const struct eski_proto_field *field, enum eski_proto_edition edition) {
-    if (options == NULL) {
+    if (options == nullptr) {
         return;
     }
     struct esk_buffer all = eski_proto_options_in_order(options);
@@ -155,7 +155,7 @@ static void write_field(struct esk_buffer *out, const struct eski_proto_field *f
         write_type(out, &field->type);
     }
     write_slice(out, " ", field->name);
-    if (field->oneof != NULL) {
+    if (field->oneof != nullptr) {
         write_slice(out, " in ", field->oneof->name);
     }
     write_options(out, field->options, field, edition);
@@ -165,7 +165,7 @@ static void write_field(struct esk_buffer *out, const struct eski_proto_field *f
 static void write_fields(struct esk_buffer *out, const struct eski_proto_field *fields,
                          enum eski_proto_edition edition) {
     struct eski_lines lines = eski_lines_begin();
-    for (; fields != NULL; fields = fields->next) {
+    for (; fields != nullptr; fields = fields->next) {
         write_field(&lines.text, fields, edition);
         eski_lines_end(&lines);
     }
@@ -174,7 +174,7 @@ static void write_fields(struct esk_buffer *out, const struct eski_proto_field *
 
 static void write_reserved(struct esk_buffer *out, const struct eski_proto_reserved *reserved) {
     struct eski_lines lines = eski_lines_begin();
-    for (; reserved != NULL; reserved = reserved->next) {
+    for (; reserved != nullptr; reserved = reserved->next) {
         esk_buffer_append_text(&lines.text,
                                reserved->is_for_extensions ? "extensions " : "reserved ");
         if (reserved->name.size > 0) {
@@ -201,11 +201,11 @@ static void write_head(struct esk_buffer *out, const char *word, struct esk_slic
 
 static void write_enums(struct esk_buffer *out, const struct eski_proto_enum *type, bool is_service,
                         enum eski_proto_edition edition) {
-    for (; type != NULL; type = type->next) {
+    for (; type != nullptr; type = type->next) {
         write_head(out, is_service ? "service " : "enum ", type->visibility, type->name);
-        write_options(out, type->options, NULL, edition);
+        write_options(out, type->options, nullptr, edition);
         esk_buffer_u8(out, '\n');
-        for (const struct eski_proto_value *value = type->values; value != NULL;
+        for (const struct eski_proto_value *value = type->values; value != nullptr;
              value = value->next) {
             write_slice(out, "", value->name);
             if (is_service) {
@@ -214,7 +214,7 @@ static void write_enums(struct esk_buffer *out, const struct eski_proto_enum *ty
             } else {
                 esk_buffer_format(out, " %" PRId64, value->number);
             }
-            write_options(out, value->options, NULL, edition);
+            write_options(out, value->options, nullptr, edition);
             esk_buffer_append_text(out, ";\n");
         }
         write_reserved(out, type->reserved);
@@ -224,20 +224,21 @@ static void write_enums(struct esk_buffer *out, const struct eski_proto_enum *ty
 
 static void write_members(struct esk_buffer *out, const struct eski_proto_message *scope) {
     enum eski_proto_edition edition = scope->file->edition;
-    write_options(out, scope->options, NULL, edition);
+    write_options(out, scope->options, nullptr, edition);
     esk_buffer_u8(out, '\n');
     write_fields(out, scope->fields, edition);
     write_fields(out, scope->extensions, edition);
     write_reserved(out, scope->reserved);
-    for (const struct eski_proto_oneof *oneof = scope->oneofs; oneof != NULL; oneof = oneof->next) {
-        if (oneof->options != NULL) {
+    for (const struct eski_proto_oneof *oneof = scope->oneofs; oneof != nullptr;
+         oneof = oneof->next) {
+        if (oneof->options != nullptr) {
             write_slice(out, "oneof ", oneof->name);
-            write_options(out, oneof->options, NULL, edition);
+            write_options(out, oneof->options, nullptr, edition);
             esk_buffer_append_text(out, ";\n");
         }
     }
     write_enums(out, scope->enums, false, edition);
-    for (const struct eski_proto_message *message = scope->messages; message != NULL;
+    for (const struct eski_proto_message *message = scope->messages; message != nullptr;
          message = message->next) {
         if (!message->is_map_entry) {
             write_head(out, "message ", message->visibility, message->name);
@@ -251,7 +252,7 @@ void eski_proto_write(const struct eski_proto_file *file, struct esk_buffer *out
     esk_buffer_format(out, "edition %d;\n", (int)file->edition);
     write_slice(out, "package ", file->package);
     struct eski_lines lines = eski_lines_begin();
-    for (const struct eski_proto_import *import = file->imports; import != NULL;
+    for (const struct eski_proto_import *import = file->imports; import != nullptr;
          import = import->next) {
         write_slice(&lines.text, "\nimport ", import->modifier);
         esk_buffer_u8(&lines.text, ' ');
@@ -268,10 +269,10 @@ enum esk_err eski_protobuf_identify(const struct esk_schema_source *source, bool
     struct eski_proto_set set;
     struct eski_forms forms = {0};
     struct esk_error own;
-    enum esk_err err = eski_proto_init(&set, source, is_lenient, error != NULL ? error : &own);
+    enum esk_err err = eski_proto_init(&set, source, is_lenient, error != nullptr ? error : &own);
     err = err ? err : eski_proto_normalize_all(&set);
     if (err == ESK_OK) {
-        for (const struct eski_proto_file *file = set.files; file != NULL; file = file->next) {
+        for (const struct eski_proto_file *file = set.files; file != nullptr; file = file->next) {
             if (file != set.main && !file->is_builtin) {
                 eski_proto_write(file, eski_forms_add(&forms, file->name));
             }

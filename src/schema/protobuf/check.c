@@ -9,12 +9,13 @@
 #define SPARE_FIRST 19000
 #define SPARE_LAST 19999
 
-/* Returns the reserved entry or extension range that covers the field's number or name, or NULL. */
+/* Returns the reserved entry or extension range that covers the field's number or name, or nullptr.
+ */
 static const struct eski_proto_reserved *find_reserved(const struct eski_proto_reserved *reserved,
                                                        const struct eski_proto_field *field) {
     /* A range that ends at the maximum also covers the larger field numbers that protobuf's
      * MessageSet allows. */
-    while (reserved != NULL &&
+    while (reserved != nullptr &&
            !(reserved->name.size > 0
                  ? esk_slice_equal(reserved->name, field->name)
                  : field->number >= reserved->first && (field->number <= reserved->last ||
@@ -31,7 +32,7 @@ static enum esk_err check_fields(const struct eski_proto_message *message) {
     enum esk_err err = ESK_OK;
     esk_u64_map_init(&numbers);
     esk_map_init(&names);
-    for (struct eski_proto_field *field = message->fields; err == ESK_OK && field != NULL;
+    for (struct eski_proto_field *field = message->fields; err == ESK_OK && field != nullptr;
          field = field->next) {
         const struct eski_proto_reserved *reserved = find_reserved(message->reserved, field);
         if (field->number < 1 || field->number > ESKI_PROTO_NUMBER_MAX ||
@@ -39,17 +40,17 @@ static enum esk_err check_fields(const struct eski_proto_message *message) {
             err = eski_proto_refuse(
                 set, "the number must be 1 to 536870911, and not 19000 to 19999, in field",
                 field->name);
-        } else if (esk_u64_map_put(&numbers, field->number, field) != NULL) {
+        } else if (esk_u64_map_put(&numbers, field->number, field) != nullptr) {
             err = eski_proto_refuse(set, "a number is given twice, at field", field->name);
-        } else if (esk_map_put(&names, field->name, field) != NULL) {
+        } else if (esk_map_put(&names, field->name, field) != nullptr) {
             err = eski_proto_refuse(set, "two fields are called", field->name);
         } else if (message->file->edition == ESKI_PROTO_3 && field->label == ESKI_PROTO_REQUIRED) {
             err = eski_proto_refuse_if_strict(set, "proto3 has no required fields, such as",
                                               field->name);
-        } else if (reserved != NULL && !reserved->is_for_extensions) {
+        } else if (reserved != nullptr && !reserved->is_for_extensions) {
             err = eski_proto_refuse_if_strict(set, "its number or name is reserved, at field",
                                               field->name);
-        } else if (reserved != NULL) {
+        } else if (reserved != nullptr) {
             err = eski_proto_refuse_if_strict(
                 set, "the number is reserved for extensions, at field", field->name);
         }
@@ -61,7 +62,7 @@ static enum esk_err check_fields(const struct eski_proto_message *message) {
 
 static enum esk_err check_extensions(const struct eski_proto_message *scope) {
     const struct eski_proto_set *set = scope->file->set;
-    for (const struct eski_proto_field *field = scope->extensions; field != NULL;
+    for (const struct eski_proto_field *field = scope->extensions; field != nullptr;
          field = field->next) {
         const struct eski_proto_message *extended = field->extendee.message;
         if (field->extendee.kind == ESKI_PROTO_ENUM) {
@@ -69,8 +70,8 @@ static enum esk_err check_extensions(const struct eski_proto_message *scope) {
                 set, "the message to extend is unknown:", field->extendee.name);
         }
         const struct eski_proto_reserved *reserved =
-            extended != NULL ? find_reserved(extended->reserved, field) : NULL;
-        if (extended != NULL && (reserved == NULL || !reserved->is_for_extensions)) {
+            extended != nullptr ? find_reserved(extended->reserved, field) : nullptr;
+        if (extended != nullptr && (reserved == nullptr || !reserved->is_for_extensions)) {
             return eski_proto_refuse_if_strict(
                 set, "the number is outside the extension ranges, at field", field->name);
         }
@@ -80,10 +81,10 @@ static enum esk_err check_extensions(const struct eski_proto_message *scope) {
 
 static enum esk_err unfold_map(const struct eski_proto_set *set, struct eski_proto_field *field) {
     const struct eski_proto_message *entry = field->type.message;
-    if (entry == NULL || !entry->is_map_entry || field->label != ESKI_PROTO_REPEATED) {
+    if (entry == nullptr || !entry->is_map_entry || field->label != ESKI_PROTO_REPEATED) {
         return ESK_OK;
     }
-    for (const struct eski_proto_field *part = entry->fields; part != NULL; part = part->next) {
+    for (const struct eski_proto_field *part = entry->fields; part != nullptr; part = part->next) {
         *(part->number == 1 ? &field->key : &field->value) = part->type;
     }
     field->entry = entry;
@@ -96,11 +97,11 @@ static enum esk_err unfold_map(const struct eski_proto_set *set, struct eski_pro
 static enum esk_err check_members(struct eski_proto_message *scope) {
     enum esk_err err = check_fields(scope);
     err = err ? err : check_extensions(scope);
-    for (struct eski_proto_field *field = scope->fields; err == ESK_OK && field != NULL;
+    for (struct eski_proto_field *field = scope->fields; err == ESK_OK && field != nullptr;
          field = field->next) {
         err = unfold_map(scope->file->set, field);
     }
-    for (struct eski_proto_message *message = scope->messages; err == ESK_OK && message != NULL;
+    for (struct eski_proto_message *message = scope->messages; err == ESK_OK && message != nullptr;
          message = message->next) {
         err = check_members(message);
     }
@@ -109,7 +110,7 @@ static enum esk_err check_members(struct eski_proto_message *scope) {
 
 enum esk_err eski_proto_check_all(struct eski_proto_set *set) {
     enum esk_err err = ESK_OK;
-    for (struct eski_proto_file *file = set->files; err == ESK_OK && file != NULL;
+    for (struct eski_proto_file *file = set->files; err == ESK_OK && file != nullptr;
          file = file->next) {
         err = check_members(&file->top);
     }

@@ -44,7 +44,7 @@ struct eski_proto_table {
     struct eski_proto_table *next;
     struct esk_slice full_name;
     enum eski_proto_form form;
-    const struct eski_proto_message *message; /* NULL for an enum or a map's entry. */
+    const struct eski_proto_message *message; /* nullptr for an enum or a map's entry. */
     bool is_closed;
     bool is_field_type;                /* Some field has this type. */
     struct eski_proto_member *members; /* Sorted by number. */
@@ -63,10 +63,10 @@ struct eski_proto_tables {
 /* The built-in types (builtin_types.c). The main text has those with JSON forms of their own. */
 struct esk_schema_source eski_proto_builtin_types(bool with_descriptor);
 
-/* Returns the first member with this number, or NULL. */
+/* Returns the first member with this number, or nullptr. */
 const struct eski_proto_member *eski_proto_member_of(const struct eski_proto_table *table,
                                                      int64_t number);
-/* Returns the message that an Any's type URL names, or NULL. */
+/* Returns the message that an Any's type URL names, or nullptr. */
 const struct eski_proto_table *eski_proto_table_of_url(const struct eski_proto_tables *tables,
                                                        struct esk_slice url);
 enum eski_proto_wire eski_proto_wire_of(enum eski_proto_kind kind);

@@ -88,7 +88,7 @@ static bool types_match(const struct eski_proto_type *newer, const struct eski_p
     if (to == NAMED || from == NAMED) { /* The type's file was not supplied. */
         return is_end_of(newer->name, older->name) || is_end_of(older->name, newer->name);
     }
-    if (to == from && newer->message != NULL && older->message != NULL) {
+    if (to == from && newer->message != nullptr && older->message != nullptr) {
         return esk_slice_equal(newer->message->path, older->message->path);
     }
     if (from == MESSAGE && newer->kind == ESKI_PROTO_BYTES) {
@@ -115,7 +115,7 @@ static enum esk_err refuse_change(const struct comparison *comparison, const cha
 }
 
 static void describe(const struct eski_proto_type *type, char text[128]) {
-    struct esk_slice name = type->message != NULL ? type->message->path : type->name;
+    struct esk_slice name = type->message != nullptr ? type->message->path : type->name;
     if (name.size > 0) {
         (void)snprintf(text, 128, "%s%.*s", type->kind == ESKI_PROTO_GROUP ? "group " : "",
                        name.size > 110 ? 110 : (int)name.size, (const char *)name.data);
@@ -127,8 +127,8 @@ static void describe(const struct eski_proto_type *type, char text[128]) {
 static enum esk_err add_pair(struct comparison *comparison, const struct eski_proto_message *newer,
                              const struct eski_proto_message *older) {
     const void *const pair[2] = {newer, older};
-    if (newer == NULL || older == NULL ||
-        esk_map_put(&comparison->seen, esk_slice(pair, sizeof pair), comparison) != NULL) {
+    if (newer == nullptr || older == nullptr ||
+        esk_map_put(&comparison->seen, esk_slice(pair, sizeof pair), comparison) != nullptr) {
         return ESK_OK;
     }
     if (comparison->count == PAIRS_MAX) {
@@ -161,7 +161,7 @@ static enum esk_err refuse_type_change(const struct comparison *comparison,
 
 static bool is_reserved(const struct eski_proto_reserved *list, struct esk_slice name,
                         int64_t number) {
-    for (const struct eski_proto_reserved *r = list; r != NULL; r = r->next) {
+    for (const struct eski_proto_reserved *r = list; r != nullptr; r = r->next) {
         bool matches = r->name.size > 0 ? esk_slice_equal(r->name, name)
                                         : number >= r->first && number <= r->last;
         if (matches) {
@@ -179,16 +179,16 @@ static enum esk_err compare_enums(struct comparison *comparison,
     const void *const pair[2] = {newer, older};
     struct esk_u64_map numbers;
     enum esk_err err = ESK_OK;
-    if (esk_map_put(&comparison->seen, esk_slice(pair, sizeof pair), comparison) != NULL) {
+    if (esk_map_put(&comparison->seen, esk_slice(pair, sizeof pair), comparison) != nullptr) {
         return ESK_OK;
     }
     esk_u64_map_init(&numbers);
-    for (struct eski_proto_value *value = newer->values; value != NULL; value = value->next) {
+    for (struct eski_proto_value *value = newer->values; value != nullptr; value = value->next) {
         esk_u64_map_put(&numbers, (uint64_t)value->number, value);
     }
-    for (struct eski_proto_value *value = older->values; err == ESK_OK && value != NULL;
+    for (struct eski_proto_value *value = older->values; err == ESK_OK && value != nullptr;
          value = value->next) {
-        if (esk_u64_map_get(&numbers, (uint64_t)value->number) != NULL) {
+        if (esk_u64_map_get(&numbers, (uint64_t)value->number) != nullptr) {
             continue;
         }
         if (comparison->is_forward && is_reserved(newer->reserved, value->name, value->number)) {
@@ -212,17 +212,17 @@ static enum esk_err compare_types(struct comparison *comparison,
                                   const struct eski_proto_field *field,
                                   const struct eski_proto_type *newer,
                                   const struct eski_proto_type *older) {
-    bool is_closed = newer->enumeration != NULL && newer->enumeration->is_closed;
+    bool is_closed = newer->enumeration != nullptr && newer->enumeration->is_closed;
     if (!types_match(newer, older) ||
         (is_closed && group_of(older->kind) == VARINT && older->kind != ESKI_PROTO_ENUM)) {
         return refuse_type_change(comparison, field, newer, older);
     }
-    if (comparison->has_confluent_rules && newer->message != NULL && older->message != NULL &&
+    if (comparison->has_confluent_rules && newer->message != nullptr && older->message != nullptr &&
         !esk_slice_equal(newer->message->full_name, older->message->full_name)) {
         return refuse_change(comparison, "the type of field '%.*s' moves to another package",
                              field->name);
     }
-    if (is_closed && older->enumeration != NULL) {
+    if (is_closed && older->enumeration != nullptr) {
         return compare_enums(comparison, newer->enumeration, older->enumeration);
     }
     return add_pair(comparison, newer->message, older->message);
@@ -263,28 +263,28 @@ static enum esk_err compare_oneofs(const struct comparison *comparison, const st
     enum esk_err err = ESK_OK;
     esk_u64_map_init(&first);
     esk_u64_map_init(&kept);
-    for (const struct eski_proto_field *field = pair->newer->fields; err == ESK_OK && field != NULL;
-         field = field->next) {
+    for (const struct eski_proto_field *field = pair->newer->fields;
+         err == ESK_OK && field != nullptr; field = field->next) {
         struct eski_proto_field *before = esk_u64_map_get(older, field->number);
-        if (field->oneof == NULL || before == NULL) {
+        if (field->oneof == nullptr || before == nullptr) {
             continue;
         }
-        if (before->oneof != NULL) {
+        if (before->oneof != nullptr) {
             esk_u64_map_put(&kept, (uint64_t)(uintptr_t)before->oneof, before);
         }
         uint64_t key = (uint64_t)(uintptr_t)field->oneof;
         const struct eski_proto_field *other = esk_u64_map_get(&first, key);
-        if (other == NULL) {
+        if (other == nullptr) {
             esk_u64_map_put(&first, key, before);
-        } else if (before->oneof == NULL || before->oneof != other->oneof) {
+        } else if (before->oneof == nullptr || before->oneof != other->oneof) {
             err = refuse_change(comparison, "several older fields move into oneof '%.*s'",
                                 field->oneof->name);
         }
     }
-    for (const struct eski_proto_field *field = pair->older->fields; err == ESK_OK && field != NULL;
-         field = field->next) {
-        if (field->oneof != NULL && esk_u64_map_get(newer, field->number) == NULL &&
-            esk_u64_map_get(&kept, (uint64_t)(uintptr_t)field->oneof) != NULL) {
+    for (const struct eski_proto_field *field = pair->older->fields;
+         err == ESK_OK && field != nullptr; field = field->next) {
+        if (field->oneof != nullptr && esk_u64_map_get(newer, field->number) == nullptr &&
+            esk_u64_map_get(&kept, (uint64_t)(uintptr_t)field->oneof) != nullptr) {
             err =
                 refuse_change(comparison, "new schema removes '%.*s' from its oneof", field->name);
         }
@@ -296,7 +296,7 @@ static enum esk_err compare_oneofs(const struct comparison *comparison, const st
 
 static void read_numbers(struct esk_u64_map *numbers, const struct eski_proto_message *message) {
     esk_u64_map_init(numbers);
-    for (struct eski_proto_field *field = message->fields; field != NULL; field = field->next) {
+    for (struct eski_proto_field *field = message->fields; field != nullptr; field = field->next) {
         esk_u64_map_put(numbers, field->number, field);
     }
 }
@@ -311,7 +311,7 @@ static enum esk_err refuse_reuse(const struct comparison *comparison,
  * A reuse alone passes, because the earlier version skips that field. */
 static enum esk_err check_forward_reuse(const struct comparison *comparison,
                                         const struct pair *pair) {
-    for (const struct eski_proto_field *field = pair->older->fields; field != NULL;
+    for (const struct eski_proto_field *field = pair->older->fields; field != nullptr;
          field = field->next) {
         if (is_reserved(pair->newer->reserved, field->name, field->number)) {
             return refuse_reuse(comparison, field);
@@ -326,14 +326,14 @@ static enum esk_err compare_fields(struct comparison *comparison, const struct p
                                    const struct esk_u64_map *newer) {
     enum esk_err err = ESK_OK;
     bool has_reserved = false;
-    for (const struct eski_proto_field *field = pair->newer->fields; err == ESK_OK && field != NULL;
-         field = field->next) {
+    for (const struct eski_proto_field *field = pair->newer->fields;
+         err == ESK_OK && field != nullptr; field = field->next) {
         const struct eski_proto_field *before = esk_u64_map_get(older, field->number);
-        if (before == NULL) {
+        if (before == nullptr) {
             before =
                 eski_proto_extension(comparison->sets[1], pair->older->full_name, field->number);
         }
-        if (before != NULL) {
+        if (before != nullptr) {
             err = compare_field(comparison, field, before);
         } else if (field->label == ESKI_PROTO_REQUIRED) {
             err = refuse_change(comparison, "new schema adds required field '%.*s'", field->name);
@@ -346,17 +346,18 @@ static enum esk_err compare_fields(struct comparison *comparison, const struct p
             err = check_forward_reuse(comparison, pair);
         }
     }
-    for (const struct eski_proto_field *field = pair->older->fields; err == ESK_OK && field != NULL;
-         field = field->next) {
+    for (const struct eski_proto_field *field = pair->older->fields;
+         err == ESK_OK && field != nullptr; field = field->next) {
         const struct eski_proto_field *extension =
-            esk_u64_map_get(newer, field->number) == NULL
+            esk_u64_map_get(newer, field->number) == nullptr
                 ? eski_proto_extension(comparison->sets[0], pair->newer->full_name, field->number)
-                : NULL;
-        if (extension != NULL) {
+                : nullptr;
+        if (extension != nullptr) {
             err = compare_field(comparison, extension, field);
         }
         if (err == ESK_OK && comparison->has_confluent_rules &&
-            field->label == ESKI_PROTO_REQUIRED && esk_u64_map_get(newer, field->number) == NULL) {
+            field->label == ESKI_PROTO_REQUIRED &&
+            esk_u64_map_get(newer, field->number) == nullptr) {
             err =
                 refuse_change(comparison, "new schema removes required field '%.*s'", field->name);
         }
@@ -378,12 +379,12 @@ static enum esk_err compare_messages(struct comparison *comparison, const struct
 }
 
 /* Returns the newer message with the same path, in the newer file's package or else in the older
- * package, or NULL. */
+ * package, or nullptr. */
 static const struct eski_proto_message *find_match(const struct comparison *comparison,
                                                    const struct eski_proto_message *older) {
     const struct eski_proto_message *match =
         eski_proto_message_of(comparison->sets[0], comparison->sets[0]->main->package, older->path);
-    return match != NULL
+    return match != nullptr
                ? match
                : eski_proto_message_of(comparison->sets[0], older->file->package, older->path);
 }
@@ -391,16 +392,16 @@ static const struct eski_proto_message *find_match(const struct comparison *comp
 static enum esk_err compare_extensions(struct comparison *comparison,
                                        const struct eski_proto_message *scope) {
     enum esk_err err = ESK_OK;
-    for (const struct eski_proto_field *older = scope->extensions; err == ESK_OK && older != NULL;
-         older = older->next) {
+    for (const struct eski_proto_field *older = scope->extensions;
+         err == ESK_OK && older != nullptr; older = older->next) {
         const struct eski_proto_message *extended = older->extendee.message;
         const struct eski_proto_message *match =
-            extended != NULL ? find_match(comparison, extended) : NULL;
-        struct esk_slice name = match != NULL ? match->full_name : older->extendee.name;
+            extended != nullptr ? find_match(comparison, extended) : nullptr;
+        struct esk_slice name = match != nullptr ? match->full_name : older->extendee.name;
         const struct eski_proto_field *newer =
             eski_proto_extension(comparison->sets[0], name, older->number);
-        comparison->path = match != NULL ? match->path : name;
-        err = newer != NULL ? compare_field(comparison, newer, older) : ESK_OK;
+        comparison->path = match != nullptr ? match->path : name;
+        err = newer != nullptr ? compare_field(comparison, newer, older) : ESK_OK;
     }
     return err;
 }
@@ -409,12 +410,12 @@ static enum esk_err add_messages(struct comparison *comparison,
                                  const struct eski_proto_message *scope) {
     enum esk_err err = compare_extensions(comparison, scope);
     for (const struct eski_proto_message *message = scope->messages;
-         err == ESK_OK && message != NULL; message = message->next) {
+         err == ESK_OK && message != nullptr; message = message->next) {
         if (message->is_map_entry) {
             continue; /* A map entry is compared through its map field. */
         }
         const struct eski_proto_message *match = find_match(comparison, message);
-        err = match != NULL
+        err = match != nullptr
                   ? add_pair(comparison, match, message)
                   : eski_incompatible(comparison->error, "new schema removes message '%.*s'",
                                       message->path.size > 300 ? 300 : (int)message->path.size,
@@ -443,9 +444,9 @@ static enum esk_err compare_files(const struct esk_schema_source *newer,
     struct esk_error own[2];
     const bool is_lenient = true;
     enum esk_err err =
-        eski_proto_init(&sets[0], newer, is_lenient, error != NULL ? error : &own[0]);
+        eski_proto_init(&sets[0], newer, is_lenient, error != nullptr ? error : &own[0]);
     enum esk_err older_err = eski_proto_init(&sets[1], older, is_lenient,
-                                             error != NULL && err == ESK_OK ? error : &own[1]);
+                                             error != nullptr && err == ESK_OK ? error : &own[1]);
     if (err == ESK_OK) {
         err = older_err;
     }

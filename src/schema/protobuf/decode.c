@@ -44,9 +44,9 @@ static bool put_enum(struct eski_conversion *conversion, const struct eski_proto
     const struct eski_proto_member *value = eski_proto_member_of(table, number);
     if (table->form == ESKI_FORM_NULL) {
         eski_put_text(conversion, "null");
-    } else if (value != NULL) {
+    } else if (value != nullptr) {
         return eski_put_string(conversion, value->name);
-    } else if (table->is_closed && conversion->out == NULL) {
+    } else if (table->is_closed && conversion->out == nullptr) {
         return ESKI_REFUSE(conversion, "the enum %.*s has no value %d",
                            ESKI_SHOWN(table->full_name), number);
     } else {
@@ -167,7 +167,7 @@ static bool put_map(const struct decoder *decoder, const struct eski_proto_table
     struct eski_conversion *conversion = decoder->conversion;
     const struct eski_proto_member *key = &entry->members[0], *value = &entry->members[1];
     if (key->kind != ESKI_PROTO_STRING &&
-        (eski_proto_wire_of(key->kind) == ESKI_WIRE_SIZED || key->type != NULL ||
+        (eski_proto_wire_of(key->kind) == ESKI_WIRE_SIZED || key->type != nullptr ||
          key->kind == ESKI_PROTO_FLOAT || key->kind == ESKI_PROTO_DOUBLE)) {
         return ESKI_REFUSE(conversion, "the keys of a map must be strings, integers or booleans");
     }
@@ -298,7 +298,7 @@ static bool put_any(const struct decoder *decoder, struct esk_slice url, struct 
     if (!eski_put_string(conversion, url)) {
         return false;
     }
-    if (table == NULL) { /* The standard mapping has no form for this, and would fail. */
+    if (table == nullptr) { /* The standard mapping has no form for this, and would fail. */
         eski_put_key(conversion, esk_slice_text("@value"));
         eski_put_base64(conversion, bytes);
     } else if (table->form != ESKI_FORM_PLAIN) {
@@ -357,39 +357,39 @@ static bool put_message(const struct decoder *decoder, const struct eski_proto_t
 }
 
 /* Reads a count and that many indexes, which lead from the file to a nested message. The count 0
- * stands for the first message. Returns NULL if there is no such message. */
+ * stands for the first message. Returns nullptr if there is no such message. */
 static const struct eski_proto_message *read_indexes(const struct eski_proto_tables *tables,
                                                      struct esk_reader *reader, uint64_t *steps) {
     const struct eski_proto_message *message = &eski_proto_indexed_file(&tables->own)->top;
     int64_t count = esk_read_varint(reader);
-    for (int64_t level = 0; message != NULL && level < (count > 0 ? count : 1); level++) {
+    for (int64_t level = 0; message != nullptr && level < (count > 0 ? count : 1); level++) {
         int64_t index = count > 0 ? esk_read_varint(reader) : 0;
         reader->failed |= count < 0 || index < 0;
-        for (message = message->messages; message != NULL && index > 0; index--) {
+        for (message = message->messages; message != nullptr && index > 0; index--) {
             *steps += index % 16 == 0;
             message = message->next;
         }
     }
-    return reader->failed ? NULL : message;
+    return reader->failed ? nullptr : message;
 }
 
 struct esk_slice eski_proto_record_name(const void *state, const struct esk_schema_frame *frame,
                                         uint64_t *steps) {
     struct esk_reader reader =
-        esk_reader(frame->indexes.data != NULL ? frame->indexes : frame->payload);
+        esk_reader(frame->indexes.data != nullptr ? frame->indexes : frame->payload);
     const struct eski_proto_message *message = read_indexes(state, &reader, steps);
-    return message != NULL ? message->full_name : esk_slice("", 0);
+    return message != nullptr ? message->full_name : esk_slice("", 0);
 }
 
 bool eski_proto_decode(const void *state, struct eski_conversion *conversion,
                        struct esk_slice payload) {
     const struct decoder decoder = {conversion, state};
-    bool has_header = conversion->indexes.data != NULL;
+    bool has_header = conversion->indexes.data != nullptr;
     struct esk_reader reader = esk_reader(has_header ? conversion->indexes : payload);
     const struct eski_proto_message *message = read_indexes(state, &reader, &conversion->steps);
     const struct eski_proto_table *table =
-        message != NULL ? esk_map_get(&decoder.tables->by_name, message->full_name) : NULL;
-    if (table == NULL || table->message == NULL) {
+        message != nullptr ? esk_map_get(&decoder.tables->by_name, message->full_name) : nullptr;
+    if (table == nullptr || table->message == nullptr) {
         return ESKI_REFUSE(conversion, "the message indexes name no message of the schema");
     }
     if (message != message->file->top.messages) {

@@ -60,7 +60,7 @@ static void put_visibility(struct esk_buffer *out, unsigned number, struct esk_s
 
 static void put_reserved(struct esk_buffer *out, const struct eski_proto_message *scope,
                          const struct eski_proto_reserved *reserved, bool is_enum) {
-    for (; reserved != NULL; reserved = reserved->next) {
+    for (; reserved != nullptr; reserved = reserved->next) {
         if (reserved->name.size > 0) {
             eski_proto_put_bytes(out, is_enum ? 5 : 10, reserved->name);
             continue;
@@ -169,7 +169,7 @@ static void put_map_entry(struct esk_buffer *out, const struct eski_proto_messag
 static unsigned index_of(const struct eski_proto_message *scope,
                          const struct eski_proto_oneof *oneof) {
     unsigned index = 0;
-    for (const struct eski_proto_oneof *at = scope->oneofs; at != NULL && at != oneof;
+    for (const struct eski_proto_oneof *at = scope->oneofs; at != nullptr && at != oneof;
          at = at->next) {
         index += !at->is_synthetic;
     }
@@ -208,11 +208,11 @@ static void put_field(struct esk_buffer *out, unsigned number,
     } else {
         put_type(&part, &field->type, edition);
     }
-    if (field->oneof != NULL) {
+    if (field->oneof != nullptr) {
         put_number(&part, 9, index_of(scope, field->oneof));
     } else if (field->is_optional && edition == ESKI_PROTO_3) {
         if (field->extendee.name.size == 0) {
-            put_number(&part, 9, index_of(scope, NULL) + (*optionals)++);
+            put_number(&part, 9, index_of(scope, nullptr) + (*optionals)++);
         }
         put_number(&part, 17, true);
     }
@@ -224,10 +224,10 @@ static void put_field(struct esk_buffer *out, unsigned number,
 
 static void put_enums(struct esk_buffer *out, unsigned number,
                       const struct eski_proto_message *scope) {
-    for (const struct eski_proto_enum *type = scope->enums; type != NULL; type = type->next) {
+    for (const struct eski_proto_enum *type = scope->enums; type != nullptr; type = type->next) {
         struct esk_buffer part = begin_part();
         eski_proto_put_bytes(&part, 1, type->name);
-        for (const struct eski_proto_value *at = type->values; at != NULL; at = at->next) {
+        for (const struct eski_proto_value *at = type->values; at != nullptr; at = at->next) {
             struct esk_buffer value = begin_part();
             eski_proto_put_bytes(&value, 1, at->name);
             put_number(&value, 2, (uint64_t)at->number);
@@ -242,11 +242,11 @@ static void put_enums(struct esk_buffer *out, unsigned number,
 }
 
 static void put_services(struct esk_buffer *out, const struct eski_proto_file *file) {
-    for (const struct eski_proto_enum *service = file->services; service != NULL;
+    for (const struct eski_proto_enum *service = file->services; service != nullptr;
          service = service->next) {
         struct esk_buffer part = begin_part();
         eski_proto_put_bytes(&part, 1, service->name);
-        for (const struct eski_proto_value *at = service->values; at != NULL; at = at->next) {
+        for (const struct eski_proto_value *at = service->values; at != nullptr; at = at->next) {
             struct esk_buffer method = begin_part();
             eski_proto_put_bytes(&method, 1, at->name);
             put_full_name(&method, 2, at->input);
@@ -271,21 +271,21 @@ static void put_nested(struct esk_buffer *out, const struct eski_proto_message *
     struct esk_buffer name = begin_part();
     struct esk_map maps; /* entry name -> map field whose entry is not written yet */
     esk_map_init(&maps);
-    for (struct eski_proto_field *at = message->fields; at != NULL; at = at->next) {
+    for (struct eski_proto_field *at = message->fields; at != nullptr; at = at->next) {
         if (at->type.kind == ESKI_PROTO_MAP) {
             esk_map_put(&maps, entry_name(at, &name), at);
         }
     }
-    for (const struct eski_proto_message *at = message->messages; at != NULL; at = at->next) {
+    for (const struct eski_proto_message *at = message->messages; at != nullptr; at = at->next) {
         const struct eski_proto_field *map =
-            at->is_map_entry ? esk_map_remove(&maps, at->name) : NULL;
-        if (map != NULL) {
+            at->is_map_entry ? esk_map_remove(&maps, at->name) : nullptr;
+        if (map != nullptr) {
             put_map_entry(out, message, map, at->name);
         } else {
             put_message(out, 3, at);
         }
     }
-    for (const struct eski_proto_field *at = message->fields; at != NULL; at = at->next) {
+    for (const struct eski_proto_field *at = message->fields; at != nullptr; at = at->next) {
         if (at->type.kind == ESKI_PROTO_MAP && esk_map_remove(&maps, entry_name(at, &name))) {
             put_map_entry(out, message, at, esk_buffer_slice(&name));
         }
@@ -299,13 +299,13 @@ static void put_message(struct esk_buffer *out, unsigned number,
     struct esk_buffer part = begin_part();
     unsigned optionals = 0;
     eski_proto_put_bytes(&part, 1, message->name);
-    for (const struct eski_proto_field *at = message->fields; at != NULL; at = at->next) {
+    for (const struct eski_proto_field *at = message->fields; at != nullptr; at = at->next) {
         put_field(&part, 2, message, at, &optionals);
     }
-    for (const struct eski_proto_field *at = message->extensions; at != NULL; at = at->next) {
+    for (const struct eski_proto_field *at = message->extensions; at != nullptr; at = at->next) {
         put_field(&part, 6, message, at, &optionals);
     }
-    for (const struct eski_proto_oneof *at = message->oneofs; at != NULL; at = at->next) {
+    for (const struct eski_proto_oneof *at = message->oneofs; at != nullptr; at = at->next) {
         if (at->is_synthetic) {
             continue; /* It is written below. */
         }
@@ -314,9 +314,9 @@ static void put_message(struct esk_buffer *out, unsigned number,
         put_options(&oneof, 2, message, ESKI_PROTO_OF_ONEOF, at->options);
         put_part(&part, 8, &oneof);
     }
-    for (const struct eski_proto_field *at = message->fields; at != NULL && optionals > 0;
+    for (const struct eski_proto_field *at = message->fields; at != nullptr && optionals > 0;
          at = at->next) {
-        if (at->is_optional && at->oneof == NULL) {
+        if (at->is_optional && at->oneof == nullptr) {
             struct esk_buffer oneof = begin_part();
             struct esk_buffer name = begin_part();
             esk_buffer_u8(&name, '_');
@@ -335,7 +335,7 @@ static void put_message(struct esk_buffer *out, unsigned number,
 
 static void put_imports(struct esk_buffer *out, const struct eski_proto_import *import) {
     unsigned index = 0;
-    for (; import != NULL; import = import->next) {
+    for (; import != nullptr; import = import->next) {
         if (esk_slice_equal(import->modifier, esk_slice_text("option"))) {
             continue; /* It is written last, because it has no index. */
         }
@@ -355,12 +355,12 @@ static void put_file(struct esk_buffer *out, const struct eski_proto_file *file)
         eski_proto_put_bytes(out, 2, file->package);
     }
     put_imports(out, file->imports);
-    for (const struct eski_proto_message *at = file->top.messages; at != NULL; at = at->next) {
+    for (const struct eski_proto_message *at = file->top.messages; at != nullptr; at = at->next) {
         put_message(out, 4, at);
     }
     put_enums(out, 5, &file->top);
     put_services(out, file);
-    for (const struct eski_proto_field *at = file->top.extensions; at != NULL; at = at->next) {
+    for (const struct eski_proto_field *at = file->top.extensions; at != nullptr; at = at->next) {
         put_field(out, 7, &file->top, at, &optionals);
     }
     put_options(out, 8, &file->top, ESKI_PROTO_OF_FILE, file->top.options);
@@ -370,7 +370,7 @@ static void put_file(struct esk_buffer *out, const struct eski_proto_file *file)
         eski_proto_put_bytes(out, 12, esk_slice_text("editions"));
         put_number(out, SYNTAX_EDITIONS, file->edition);
     }
-    for (const struct eski_proto_import *at = file->imports; at != NULL; at = at->next) {
+    for (const struct eski_proto_import *at = file->imports; at != nullptr; at = at->next) {
         if (esk_slice_equal(at->modifier, esk_slice_text("option"))) {
             eski_proto_put_bytes(out, 15, at->path);
         }

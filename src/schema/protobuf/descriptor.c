@@ -98,7 +98,7 @@ static bool is_dotted(struct esk_slice name) {
 static struct esk_slice text_of(struct esk_slice bytes, uint64_t wanted) {
     struct esk_reader reader = esk_reader(bytes);
     struct eski_proto_item item;
-    struct esk_slice found = esk_slice(NULL, 0);
+    struct esk_slice found = esk_slice(nullptr, 0);
     while (eski_proto_next_item(&reader, &item)) {
         if (item.number == wanted) {
             found = item.bytes;
@@ -113,11 +113,11 @@ static struct esk_slice visibility_of(uint64_t value) {
 
 /* --- Parsing fields --- */
 
-/* Returns the oneof at a zero-based index in declaration order, or NULL. */
+/* Returns the oneof at a zero-based index in declaration order, or nullptr. */
 static const struct eski_proto_oneof *nth_oneof(const struct eski_proto_message *message,
                                                 uint64_t index) {
     const struct eski_proto_oneof *oneof = message->oneofs;
-    while (oneof != NULL && index-- > 0) {
+    while (oneof != nullptr && index-- > 0) {
         oneof = oneof->next;
     }
     return oneof;
@@ -135,7 +135,7 @@ static enum esk_err add_text_option(struct eski_proto_set *set, struct eski_prot
     esk_buffer_fini(&bytes);
     struct esk_slice copy = eski_proto_copy(set, esk_buffer_slice(&text));
     esk_buffer_fini(&text);
-    return copy.data != NULL
+    return copy.data != nullptr
                ? eski_proto_add_option(set, &field->options, esk_slice_text(name), copy)
                : ESK_ERR_TOO_LARGE;
 }
@@ -198,15 +198,15 @@ static enum esk_err parse_field(struct eski_proto_message *message, struct eski_
     struct eski_proto_field *field = eski_proto_add_field(set, end);
     struct esk_reader reader = esk_reader(bytes);
     struct eski_proto_item item;
-    if (field == NULL) {
+    if (field == nullptr) {
         return ESK_ERR_TOO_LARGE;
     }
     while (eski_proto_next_item(&reader, &item)) {
         read_item(message, field, &item);
     }
-    if (field->is_optional && field->oneof != NULL) {
+    if (field->is_optional && field->oneof != nullptr) {
         ((struct eski_proto_oneof *)field->oneof)->is_synthetic = true;
-        field->oneof = NULL;
+        field->oneof = nullptr;
     }
     if (field->type.kind == 0 && field->type.name.size > 0) {
         field->type.kind = ESKI_PROTO_MESSAGE;
@@ -214,7 +214,7 @@ static enum esk_err parse_field(struct eski_proto_message *message, struct eski_
     bool is_named = field->type.kind == ESKI_PROTO_MESSAGE || field->type.kind == ESKI_PROTO_ENUM ||
                     field->type.kind == ESKI_PROTO_GROUP;
     if (!is_named) {
-        field->type.name = esk_slice(NULL, 0);
+        field->type.name = esk_slice(nullptr, 0);
     }
     return reader.failed || !is_name(field->name) || field->type.kind == 0 ||
                    (is_named && field->type.name.size == 0) || !is_dotted(field->type.name) ||
@@ -257,7 +257,7 @@ static enum esk_err parse_value(struct eski_proto_set *set, struct eski_proto_en
     struct esk_reader reader = esk_reader(bytes);
     struct eski_proto_item item;
     enum esk_err err = ESK_OK;
-    if (value == NULL) {
+    if (value == nullptr) {
         return ESK_ERR_TOO_LARGE;
     }
     while (err == ESK_OK && eski_proto_next_item(&reader, &item)) {
@@ -288,7 +288,7 @@ static enum esk_err parse_enum(struct eski_proto_set *set, struct eski_proto_enu
         return malformed(set);
     }
     struct eski_proto_enum *type = eski_proto_add_enum(set, end, name);
-    if (type == NULL) {
+    if (type == nullptr) {
         return set->error->code;
     }
     while (err == ESK_OK && eski_proto_next_item(&reader, &item)) {
@@ -357,7 +357,7 @@ static enum esk_err parse_oneof(struct eski_proto_message *message, struct esk_s
         return malformed(set);
     }
     struct eski_proto_oneof *oneof = eski_proto_add_oneof(message, name);
-    return oneof == NULL
+    return oneof == nullptr
                ? set->error->code
                : eski_proto_read_options(set, ESKI_PROTO_OF_ONEOF, options, &oneof->options);
 }
@@ -372,7 +372,7 @@ static enum esk_err parse_message(struct eski_proto_message *parent, struct esk_
         return malformed(set);
     }
     struct eski_proto_message *message = eski_proto_add_message(parent, name);
-    if (message == NULL) {
+    if (message == nullptr) {
         return set->error->code;
     }
     struct esk_reader reader = esk_reader(bytes);
@@ -398,7 +398,7 @@ static enum esk_err parse_imports(struct eski_proto_file *file, struct esk_slice
     while (eski_proto_next_item(&reader, &item)) {
         if (item.number == 3 || item.number == 15) {
             import = eski_proto_add_import(file, item.bytes);
-            if (import == NULL) {
+            if (import == nullptr) {
                 return ESK_ERR_TOO_LARGE;
             }
             import->modifier = esk_slice_text(item.number == 15 ? "option" : "");
@@ -410,11 +410,11 @@ static enum esk_err parse_imports(struct eski_proto_file *file, struct esk_slice
             uint64_t left = item.value;
             import = file->imports;
             file->set->work += ESK_MIN(left, IMPORTS_MAX);
-            while (import != NULL && left > 0 && file->set->work < IMPORTS_MAX) {
+            while (import != nullptr && left > 0 && file->set->work < IMPORTS_MAX) {
                 left--;
                 import = import->next;
             }
-            if (import == NULL || left > 0) {
+            if (import == nullptr || left > 0) {
                 return malformed(file->set);
             }
             import->modifier = esk_slice_text(item.number == 10 ? "public" : "weak");

@@ -31,13 +31,13 @@ static bool read_enum(struct eski_conversion *conversion, const struct eski_prot
     }
     if (value->type == ESK_JSON_STRING) {
         const struct eski_proto_member *named = esk_map_get(&table->by_name, value->string);
-        *bits = named != NULL ? (uint64_t)named->number : 0;
-        return named != NULL ||
+        *bits = named != nullptr ? (uint64_t)named->number : 0;
+        return named != nullptr ||
                ESKI_REFUSE(conversion, "'%.*s' is not a value of the enum %.*s",
                            ESKI_SHOWN(value->string), ESKI_SHOWN(table->full_name));
     }
     return eski_read_integer(conversion, value, INT32_MIN, INT32_MAX, bits) &&
-           (!table->is_closed || eski_proto_member_of(table, (int64_t)*bits) != NULL ||
+           (!table->is_closed || eski_proto_member_of(table, (int64_t)*bits) != nullptr ||
             ESKI_REFUSE(conversion, "the enum %.*s has no value %d", ESKI_SHOWN(table->full_name),
                         (int32_t)*bits));
 }
@@ -209,17 +209,18 @@ static bool collect(struct eski_conversion *conversion, const struct eski_proto_
     struct given given;
     while (esk_json_next_field(&iterator, &given.key, &given.value)) {
         given.field = esk_map_get(&table->by_name, given.key);
-        if (given.field == NULL && is_in_any && is_text(given.key, "@type")) {
+        if (given.field == nullptr && is_in_any && is_text(given.key, "@type")) {
             continue;
         }
-        if (given.field == NULL) {
+        if (given.field == nullptr) {
             eski_set_reason(conversion, "the message %.*s has no such field",
                             ESKI_SHOWN(table->full_name));
             return eski_in_field(conversion, given.key);
         }
-        const struct eski_proto_table *type = given.field->is_repeated ? NULL : given.field->type;
+        const struct eski_proto_table *type =
+            given.field->is_repeated ? nullptr : given.field->type;
         if (given.value.type != ESK_JSON_NULL ||
-            (type != NULL && (type->form == ESKI_FORM_VALUE || type->form == ESKI_FORM_NULL))) {
+            (type != nullptr && (type->form == ESKI_FORM_VALUE || type->form == ESKI_FORM_NULL))) {
             esk_buffer_append(list, &given, sizeof given);
         }
     }
@@ -338,7 +339,7 @@ static bool encode_any(const struct encoder *encoder, const struct eski_proto_ta
     const struct eski_proto_table *table = eski_proto_table_of_url(encoder->tables, url.string);
     bool is_pair = esk_json_count(object) == 2;
     bool fits = encode_tagged(encoder, &any->members[0], &url);
-    if (table == NULL) {
+    if (table == nullptr) {
         return is_pair && esk_json_find(object, "@value", &inner)
                    ? fits && encode_tagged(encoder, &any->members[1], &inner)
                    : ESKI_REFUSE(conversion, "the schema has no message for '%.*s'",
@@ -394,7 +395,7 @@ static bool encode_message(const struct encoder *encoder, const struct eski_prot
 static void put_indexes(const struct encoder *encoder, const struct eski_proto_message *message,
                         int64_t count) {
     int64_t index = 0;
-    if (message->parent == NULL) {
+    if (message->parent == nullptr) {
         esk_buffer_varint(encoder->out, count);
         return;
     }
@@ -412,8 +413,8 @@ static bool check_no_rival(const struct encoder *encoder, const struct eski_prot
                            const struct esk_json_value *value) {
     size_t size = encoder->out->size;
     for (const struct eski_proto_table *at = encoder->tables->first;
-         at != NULL && eski_spend(encoder->conversion, 1); at = at->next) {
-        if (at != first && !at->is_field_type && at->message != NULL &&
+         at != nullptr && eski_spend(encoder->conversion, 1); at = at->next) {
+        if (at != first && !at->is_field_type && at->message != nullptr &&
             !at->message->is_map_entry && at->message->file == first->message->file &&
             at->message->file->set == &encoder->tables->own && encode_message(encoder, at, value)) {
             return ESKI_REFUSE(
@@ -435,11 +436,11 @@ bool eski_proto_encode(const void *state, struct eski_conversion *conversion,
     struct esk_slice name = conversion->message;
     if (name.size > 0) {
         message = eski_proto_message_of(set, file->package, name);
-        message = message != NULL ? message : eski_proto_message_of(set, esk_slice("", 0), name);
+        message = message != nullptr ? message : eski_proto_message_of(set, esk_slice("", 0), name);
     }
     const struct eski_proto_table *table =
-        message != NULL ? esk_map_get(&encoder.tables->by_name, message->full_name) : NULL;
-    if (table == NULL || table->message == NULL || message->file != file) {
+        message != nullptr ? esk_map_get(&encoder.tables->by_name, message->full_name) : nullptr;
+    if (table == nullptr || table->message == nullptr || message->file != file) {
         return name.size > 0
                    ? ESKI_REFUSE(conversion, "the schema has no message '%.*s'", ESKI_SHOWN(name))
                    : ESKI_REFUSE(conversion, "the schema has no message");

@@ -68,8 +68,8 @@ static bool parse_word(struct encoder *encoder, const struct eski_proto_type *ty
         }
     }
     for (const struct eski_proto_value *value = type->enumeration ? type->enumeration->values
-                                                                  : NULL;
-         value != NULL && eski_proto_spend(encoder->set, 1); value = value->next) {
+                                                                  : nullptr;
+         value != nullptr && eski_proto_spend(encoder->set, 1); value = value->next) {
         if (esk_slice_equal(value->name, encoder->parser.token)) {
             *bits = (uint64_t)value->number;
             return true;
@@ -136,7 +136,7 @@ static bool put_entry(struct encoder *encoder, const struct eski_proto_message *
     }
     const struct eski_proto_field *field =
         eski_proto_field_by_name(encoder->scope, message, name, is_extension);
-    if (field == NULL) {
+    if (field == nullptr) {
         return false;
     }
     (void)take_sign(encoder, ":");
@@ -175,7 +175,7 @@ struct esk_slice eski_proto_take_name_part(struct esk_slice *name, bool *is_exte
     }
     const struct esk_slice part = esk_slice(name->data, end);
     *name = end < name->size ? esk_slice(name->data + end + 1, name->size - end - 1)
-                             : esk_slice(NULL, 0);
+                             : esk_slice(nullptr, 0);
     *is_extension = end > 2 && part.data[0] == '(' && part.data[end - 1] == ')';
     return *is_extension ? esk_slice(part.data + 1, end - 2) : part;
 }
@@ -187,10 +187,10 @@ static bool put_path(struct encoder *encoder, const struct eski_proto_message *m
     const struct esk_slice part = eski_proto_take_name_part(&name, &is_extension);
     const struct eski_proto_field *field =
         eski_proto_field_by_name(encoder->scope, message, part, is_extension);
-    if (field == NULL || (depth == 0 && field->number == ESKI_UNINTERPRETED_OPTION)) {
+    if (field == nullptr || (depth == 0 && field->number == ESKI_UNINTERPRETED_OPTION)) {
         return false;
     }
-    if (name.data == NULL) {
+    if (name.data == nullptr) {
         return put_value(encoder, field, depth, out) && encoder->parser.kind == ESKI_TOKEN_END;
     }
     struct eski_proto_map_entry entry;

@@ -7,8 +7,8 @@
 /* For Confluent's serializers, a file that consists of one public import stands for that import. */
 const struct eski_proto_file *eski_proto_indexed_file(const struct eski_proto_set *set) {
     const struct eski_proto_import *import = set->main->imports;
-    bool is_wrapper = set->main->top.messages == NULL && import != NULL && import->next == NULL &&
-                      import->file != NULL &&
+    bool is_wrapper = set->main->top.messages == nullptr && import != nullptr &&
+                      import->next == nullptr && import->file != nullptr &&
                       esk_slice_equal(import->modifier, esk_slice_text("public"));
     return is_wrapper ? import->file : set->main;
 }
@@ -16,7 +16,7 @@ const struct eski_proto_file *eski_proto_indexed_file(const struct eski_proto_se
 void eski_proto_write_shifted(const struct eski_proto_message *scope, struct esk_buffer *out) {
     bool is_shifted = false;
     size_t index = 0;
-    for (const struct eski_proto_message *at = scope->messages; at != NULL;
+    for (const struct eski_proto_message *at = scope->messages; at != nullptr;
          at = at->next, index++) {
         is_shifted |= at->is_map_entry;
         if (is_shifted && !at->is_map_entry) {
@@ -31,7 +31,7 @@ void eski_proto_write_shifted(const struct eski_proto_message *scope, struct esk
 static void copy_entries_last(const struct eski_proto_message *scope, struct esk_slice text,
                               struct esk_buffer *out) {
     const uint8_t *copied = text.data;
-    for (const struct eski_proto_message *at = scope->messages; at != NULL; at = at->next) {
+    for (const struct eski_proto_message *at = scope->messages; at != nullptr; at = at->next) {
         esk_buffer_append(out, copied, (size_t)(at->source.data - copied));
         copied = at->source.data + at->source.size;
         if (!at->is_map_entry) {
@@ -40,7 +40,7 @@ static void copy_entries_last(const struct eski_proto_message *scope, struct esk
         }
     }
     esk_buffer_append(out, copied, (size_t)(text.data + text.size - copied));
-    for (const struct eski_proto_message *at = scope->messages; at != NULL; at = at->next) {
+    for (const struct eski_proto_message *at = scope->messages; at != nullptr; at = at->next) {
         if (at->is_map_entry) {
             esk_buffer_u8(out, '\n');
             eski_append(out, at->source);

@@ -21,7 +21,7 @@ static bool add_options(void *context, const struct eski_proto_field *field,
         /* Each option has its own copy of the name, so that the arena bounds the printed size. */
         const struct esk_slice own = eski_proto_copy(adder->set, esk_buffer_slice(&name));
         const struct esk_slice value = eski_proto_copy(adder->set, values[i]);
-        adder->err = own.data != NULL && value.data != NULL
+        adder->err = own.data != nullptr && value.data != nullptr
                          ? eski_proto_add_option(adder->set, adder->list, own, value)
                          : ESK_ERR_TOO_LARGE;
     }
@@ -32,7 +32,7 @@ static bool add_options(void *context, const struct eski_proto_field *field,
 /* Also reserves the room that add_options needs for the further values of a packed option. */
 static bool is_option(void *set, const struct eski_proto_field *field,
                       const struct esk_slice *values, size_t count) {
-    const size_t scope_size = field->scope != NULL ? field->scope->full_name.size : 0;
+    const size_t scope_size = field->scope != nullptr ? field->scope->full_name.size : 0;
     uint64_t repeated = 0;
     for (size_t i = 1; i < count; i++) {
         repeated += scope_size + field->name.size + values[i].size + ESKI_PROTO_OPTION_BYTES;
@@ -57,7 +57,7 @@ static bool collect(const struct eski_proto_message *scope, enum eski_proto_opti
         eski_proto_field_by_name(scope, type, esk_slice_text("features"), false);
     struct esk_reader reader = esk_reader(bytes);
     struct eski_proto_item item;
-    const bool is_feature = is_known && field != NULL && eski_proto_next_item(&reader, &item) &&
+    const bool is_feature = is_known && field != nullptr && eski_proto_next_item(&reader, &item) &&
                             item.number == field->number;
     if (is_feature && item.bytes.size > 0) {
         eski_append(features, item.bytes);
@@ -71,7 +71,7 @@ static enum esk_err normalize(const struct eski_proto_message *scope, enum eski_
     struct eski_proto_set *set = scope->file->set;
     struct esk_buffer all = eski_proto_options_in_order(*list), encoded = {0}, features = {0};
     const struct eski_proto_option *options = (const void *)all.data;
-    struct eski_proto_option *normal = NULL;
+    struct eski_proto_option *normal = nullptr;
     struct adder adder = {.set = set, .list = &normal, .prefix = ""};
     for (size_t i = 0; adder.err == ESK_OK && i < all.size / sizeof *options; i++) {
         if (eski_proto_option_is_pseudo(of, &options[i]) ||
@@ -100,10 +100,10 @@ static enum esk_err normalize(const struct eski_proto_message *scope, enum eski_
 static enum esk_err normalize_enums(const struct eski_proto_message *scope,
                                     struct eski_proto_enum *type, bool is_service) {
     enum esk_err err = ESK_OK;
-    for (; err == ESK_OK && type != NULL; type = type->next) {
+    for (; err == ESK_OK && type != nullptr; type = type->next) {
         err = normalize(scope, is_service ? ESKI_PROTO_OF_SERVICE : ESKI_PROTO_OF_ENUM,
                         &type->options);
-        for (struct eski_proto_value *value = type->values; err == ESK_OK && value != NULL;
+        for (struct eski_proto_value *value = type->values; err == ESK_OK && value != nullptr;
              value = value->next) {
             err = normalize(scope, is_service ? ESKI_PROTO_OF_METHOD : ESKI_PROTO_OF_VALUE,
                             &value->options);
@@ -114,24 +114,25 @@ static enum esk_err normalize_enums(const struct eski_proto_message *scope,
 
 static enum esk_err normalize_members(struct eski_proto_message *scope) {
     struct eski_proto_field *lists[2] = {scope->fields, scope->extensions};
-    enum esk_err err = normalize(
-        scope, scope->parent == NULL ? ESKI_PROTO_OF_FILE : ESKI_PROTO_OF_MESSAGE, &scope->options);
+    enum esk_err err =
+        normalize(scope, scope->parent == nullptr ? ESKI_PROTO_OF_FILE : ESKI_PROTO_OF_MESSAGE,
+                  &scope->options);
     for (size_t i = 0; i < 2; i++) {
-        for (struct eski_proto_field *field = lists[i]; err == ESK_OK && field != NULL;
+        for (struct eski_proto_field *field = lists[i]; err == ESK_OK && field != nullptr;
              field = field->next) {
             err = normalize(scope, ESKI_PROTO_OF_FIELD, &field->options);
         }
     }
-    for (struct eski_proto_oneof *oneof = scope->oneofs; err == ESK_OK && oneof != NULL;
+    for (struct eski_proto_oneof *oneof = scope->oneofs; err == ESK_OK && oneof != nullptr;
          oneof = oneof->next) {
         err = normalize(scope, ESKI_PROTO_OF_ONEOF, &oneof->options);
     }
-    for (struct eski_proto_reserved *range = scope->reserved; err == ESK_OK && range != NULL;
+    for (struct eski_proto_reserved *range = scope->reserved; err == ESK_OK && range != nullptr;
          range = range->next) {
         err = normalize(scope, ESKI_PROTO_OF_RANGE, &range->options);
     }
     err = err ? err : normalize_enums(scope, scope->enums, false);
-    for (struct eski_proto_message *message = scope->messages; err == ESK_OK && message != NULL;
+    for (struct eski_proto_message *message = scope->messages; err == ESK_OK && message != nullptr;
          message = message->next) {
         err = normalize_members(message);
     }
@@ -140,7 +141,7 @@ static enum esk_err normalize_members(struct eski_proto_message *scope) {
 
 enum esk_err eski_proto_normalize_all(struct eski_proto_set *set) {
     enum esk_err err = ESK_OK;
-    for (struct eski_proto_file *file = set->files; err == ESK_OK && file != NULL;
+    for (struct eski_proto_file *file = set->files; err == ESK_OK && file != nullptr;
          file = file->next) {
         err = normalize_members(&file->top);
         err = err ? err : normalize_enums(&file->top, file->services, true);

@@ -7,13 +7,13 @@
 #include "base/assert.h"
 
 static const struct eski_proto_set *known_of(struct eski_proto_set *set) {
-    if (set->known == NULL) {
+    if (set->known == nullptr) {
         const struct esk_schema_source source = eski_proto_builtin_options();
         struct esk_error error;
         set->known = esk_alloc(sizeof *set->known);
         enum esk_err err = eski_proto_init(set->known, &source, true, &error);
         ESK_ASSERT(err == ESK_OK);
-        set->known->error = NULL;
+        set->known->error = nullptr;
     }
     return set->known;
 }
@@ -54,7 +54,7 @@ struct eski_proto_type eski_proto_value_type(struct eski_proto_set *set,
     /* The well-known files of the schema's own set are stubs. */
     if (type.kind == ESKI_PROTO_NAMED ||
         (type.kind == ESKI_PROTO_MESSAGE && type.message->file->is_builtin) ||
-        (type.kind == ESKI_PROTO_ENUM && type.enumeration->values == NULL)) {
+        (type.kind == ESKI_PROTO_ENUM && type.enumeration->values == nullptr)) {
         eski_proto_find_type(known_of(set), &type);
     }
     type.kind = type.kind == ESKI_PROTO_NAMED ? ESKI_PROTO_GROUP : type.kind;
@@ -70,12 +70,12 @@ const struct eski_proto_field *eski_proto_field_by_number(struct eski_proto_set 
                                                           const struct eski_proto_message *message,
                                                           uint64_t number) {
     const struct eski_proto_field *field = message->fields;
-    for (; field != NULL && field->number != number; field = field->next) {
+    for (; field != nullptr && field->number != number; field = field->next) {
         if (!eski_proto_spend(set, 1)) {
-            return NULL;
+            return nullptr;
         }
     }
-    if (field != NULL || number > ESKI_PROTO_NUMBER_MAX) {
+    if (field != nullptr || number > ESKI_PROTO_NUMBER_MAX) {
         return field;
     }
     return eski_proto_extension(set, message->full_name, (uint32_t)number)
@@ -90,11 +90,12 @@ const struct eski_proto_field *eski_proto_field_by_name(const struct eski_proto_
     if (is_extension) {
         field = eski_proto_extension_called(set, scope, name)
                     ?: eski_proto_extension_called(known_of(set), scope, name);
-        return field != NULL && esk_slice_equal(field->extendee.name, message->full_name) ? field
-                                                                                          : NULL;
+        return field != nullptr && esk_slice_equal(field->extendee.name, message->full_name)
+                   ? field
+                   : nullptr;
     }
-    while (field != NULL && !esk_slice_equal(field->name, name)) {
-        field = eski_proto_spend(set, 1) ? field->next : NULL;
+    while (field != nullptr && !esk_slice_equal(field->name, name)) {
+        field = eski_proto_spend(set, 1) ? field->next : nullptr;
     }
     return field;
 }

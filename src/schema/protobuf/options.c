@@ -30,7 +30,7 @@ enum form {
 
 /* The value names of each enum form, indexed by value. */
 static const char *const words[][11] = {
-    [SPEEDS] = {NULL, "SPEED", "CODE_SIZE", "LITE_RUNTIME"},
+    [SPEEDS] = {nullptr, "SPEED", "CODE_SIZE", "LITE_RUNTIME"},
     [STRINGS] = {"STRING", "CORD", "STRING_PIECE"},
     [SCRIPTS] = {"JS_NORMAL", "JS_STRING", "JS_NUMBER"},
     [RETENTIONS] = {"RETENTION_UNKNOWN", "RETENTION_RUNTIME", "RETENTION_SOURCE"},
@@ -39,14 +39,14 @@ static const char *const words[][11] = {
                  "TARGET_TYPE_ENUM", "TARGET_TYPE_ENUM_ENTRY", "TARGET_TYPE_SERVICE",
                  "TARGET_TYPE_METHOD"},
     [EFFECTS] = {"IDEMPOTENCY_UNKNOWN", "NO_SIDE_EFFECTS", "IDEMPOTENT"},
-    [CARDINALITIES] = {NULL, "EXPLICIT", "IMPLICIT", "LEGACY_REQUIRED"},
-    [ENUMS] = {NULL, "OPEN", "CLOSED"},
-    [REPEATS] = {NULL, "PACKED", "EXPANDED"},
-    [CHECKS] = {NULL, NULL, "VERIFY", "NONE"},
-    [ENCODINGS] = {NULL, "LENGTH_PREFIXED", "DELIMITED"},
-    [JSONS] = {NULL, "ALLOW", "LEGACY_BEST_EFFORT"},
-    [STYLES] = {NULL, "STYLE2024", "STYLE_LEGACY", "STYLE2026"},
-    [VISIBILITIES] = {NULL, "EXPORT_ALL", "EXPORT_TOP_LEVEL", "LOCAL_ALL", "STRICT"},
+    [CARDINALITIES] = {nullptr, "EXPLICIT", "IMPLICIT", "LEGACY_REQUIRED"},
+    [ENUMS] = {nullptr, "OPEN", "CLOSED"},
+    [REPEATS] = {nullptr, "PACKED", "EXPANDED"},
+    [CHECKS] = {nullptr, nullptr, "VERIFY", "NONE"},
+    [ENCODINGS] = {nullptr, "LENGTH_PREFIXED", "DELIMITED"},
+    [JSONS] = {nullptr, "ALLOW", "LEGACY_BEST_EFFORT"},
+    [STYLES] = {nullptr, "STYLE2024", "STYLE_LEGACY", "STYLE2026"},
+    [VISIBILITIES] = {nullptr, "EXPORT_ALL", "EXPORT_TOP_LEVEL", "LOCAL_ALL", "STRICT"},
 };
 
 struct row {
@@ -77,7 +77,7 @@ static const struct row of_file[] = {
     {44, TEXT, "php_metadata_namespace"},
     {45, TEXT, "ruby_package"},
     {50, FEATURES, "features"},
-    {0, 0, NULL},
+    {0, 0, nullptr},
 };
 static const struct row of_message[] = {
     {1, TRUTH, "message_set_wire_format"},
@@ -86,7 +86,7 @@ static const struct row of_message[] = {
     {7, TRUTH, "map_entry"},
     {11, TRUTH, "deprecated_legacy_json_field_conflicts"},
     {12, FEATURES, "features"},
-    {0, 0, NULL},
+    {0, 0, nullptr},
 };
 static const struct row of_field[] = {
     {1, STRINGS, "ctype"},          {2, TRUTH, "packed"},
@@ -94,25 +94,27 @@ static const struct row of_field[] = {
     {6, SCRIPTS, "jstype"},         {10, TRUTH, "weak"},
     {15, TRUTH, "unverified_lazy"}, {16, TRUTH, "debug_redact"},
     {17, RETENTIONS, "retention"},  {19, TARGETS, "targets"},
-    {21, FEATURES, "features"},     {0, 0, NULL},
+    {21, FEATURES, "features"},     {0, 0, nullptr},
 };
-static const struct row of_oneof[] = {{1, FEATURES, "features"}, {0, 0, NULL}};
+static const struct row of_oneof[] = {{1, FEATURES, "features"}, {0, 0, nullptr}};
 static const struct row of_enum[] = {
     {2, TRUTH, "allow_alias"},
     {3, TRUTH, "deprecated"},
     {6, TRUTH, "deprecated_legacy_json_field_conflicts"},
     {7, FEATURES, "features"},
-    {0, 0, NULL},
+    {0, 0, nullptr},
 };
-static const struct row of_value[] = {
-    {1, TRUTH, "deprecated"}, {2, FEATURES, "features"}, {3, TRUTH, "debug_redact"}, {0, 0, NULL}};
+static const struct row of_value[] = {{1, TRUTH, "deprecated"},
+                                      {2, FEATURES, "features"},
+                                      {3, TRUTH, "debug_redact"},
+                                      {0, 0, nullptr}};
 static const struct row of_service[] = {
-    {33, TRUTH, "deprecated"}, {34, FEATURES, "features"}, {0, 0, NULL}};
+    {33, TRUTH, "deprecated"}, {34, FEATURES, "features"}, {0, 0, nullptr}};
 static const struct row of_method[] = {{33, TRUTH, "deprecated"},
                                        {34, EFFECTS, "idempotency_level"},
                                        {35, FEATURES, "features"},
-                                       {0, 0, NULL}};
-static const struct row of_range[] = {{50, FEATURES, "features"}, {0, 0, NULL}};
+                                       {0, 0, nullptr}};
+static const struct row of_range[] = {{50, FEATURES, "features"}, {0, 0, nullptr}};
 static const struct row features[] = {
     {1, CARDINALITIES, "features.field_presence"},
     {2, ENUMS, "features.enum_type"},
@@ -122,7 +124,7 @@ static const struct row features[] = {
     {6, JSONS, "features.json_format"},
     {7, STYLES, "features.enforce_naming_style"},
     {8, VISIBILITIES, "features.default_symbol_visibility"},
-    {0, 0, NULL},
+    {0, 0, nullptr},
 };
 static const struct row *const tables[] = {
     [ESKI_PROTO_OF_FILE] = of_file,       [ESKI_PROTO_OF_MESSAGE] = of_message,
@@ -133,7 +135,7 @@ static const struct row *const tables[] = {
 };
 
 bool eski_proto_is_feature(struct esk_slice name) {
-    for (const struct row *row = features; row->name != NULL; row++) {
+    for (const struct row *row = features; row->name != nullptr; row++) {
         if (esk_slice_equal(name, esk_slice_text(row->name))) {
             return true;
         }
@@ -151,12 +153,12 @@ static void write_unknown(struct esk_buffer *value, const struct eski_proto_item
 
 static void write_value(struct esk_buffer *value, enum form form,
                         const struct eski_proto_item *item) {
-    const char *word = form >= WORDS && item->value < 11 ? words[form][item->value] : NULL;
+    const char *word = form >= WORDS && item->value < 11 ? words[form][item->value] : nullptr;
     if (form == TEXT) {
         eski_proto_quote(value, item->bytes);
     } else if (form == TRUTH) {
         esk_buffer_append_text(value, item->value != 0 ? "true" : "false");
-    } else if (word != NULL) {
+    } else if (word != nullptr) {
         esk_buffer_append_text(value, word);
     } else {
         write_unknown(value, item);
@@ -168,20 +170,20 @@ static enum esk_err add_option(struct eski_proto_set *set, const struct row *row
                                const struct eski_proto_item *item, struct esk_slice encoded,
                                struct eski_proto_option **list) {
     struct esk_buffer text = {0};
-    if (row->name != NULL) {
+    if (row->name != nullptr) {
         esk_buffer_append_text(&text, row->name);
     } else {
         esk_buffer_format(&text, "%s#%" PRIu64, is_feature ? "features." : "", item->number);
     }
     size_t size = text.size;
-    if (row->name != NULL) {
+    if (row->name != nullptr) {
         write_value(&text, row->form, item);
     } else {
         write_unknown(&text, item);
     }
     struct esk_slice copy = eski_proto_copy(set, esk_buffer_slice(&text));
     esk_buffer_fini(&text);
-    enum esk_err err = copy.data != NULL && encoded.data != NULL
+    enum esk_err err = copy.data != nullptr && encoded.data != nullptr
                            ? eski_proto_add_option(set, list, esk_slice(copy.data, size),
                                                    esk_slice(copy.data + size, copy.size - size))
                            : ESK_ERR_TOO_LARGE;
@@ -191,7 +193,7 @@ static enum esk_err add_option(struct eski_proto_set *set, const struct row *row
     return err;
 }
 
-/* `outer` is the field that holds these features, or NULL if `bytes` is an options message. */
+/* `outer` is the field that holds these features, or nullptr if `bytes` is an options message. */
 static enum esk_err read_rows(struct eski_proto_set *set, const struct row *rows,
                               const struct row *outer, struct esk_slice bytes,
                               struct eski_proto_option **list) {
@@ -203,19 +205,19 @@ static enum esk_err read_rows(struct eski_proto_set *set, const struct row *rows
          start = reader.at) {
         struct esk_slice encoded = esk_slice(start, (size_t)(reader.at - start));
         const struct row *row = rows;
-        while (row->name != NULL && row->number != item.number) {
+        while (row->name != nullptr && row->number != item.number) {
             row++;
         }
-        if (outer != NULL) {
+        if (outer != nullptr) {
             wrapped.size = 0;
             eski_proto_put_bytes(&wrapped, outer->number, encoded);
             encoded = eski_proto_copy(set, esk_buffer_slice(&wrapped));
         }
-        if (row->name != NULL && row->form == FEATURES) {
+        if (row->name != nullptr && row->form == FEATURES) {
             err = read_rows(set, features, row, item.bytes, list);
-        } else if (outer != NULL || item.number != ESKI_UNINTERPRETED_OPTION ||
+        } else if (outer != nullptr || item.number != ESKI_UNINTERPRETED_OPTION ||
                    !eski_proto_read_uninterpreted(set, item.bytes, list)) {
-            err = add_option(set, row, outer != NULL, &item, encoded, list);
+            err = add_option(set, row, outer != nullptr, &item, encoded, list);
         }
     }
     esk_buffer_fini(&wrapped);
@@ -224,5 +226,5 @@ static enum esk_err read_rows(struct eski_proto_set *set, const struct row *rows
 
 enum esk_err eski_proto_read_options(struct eski_proto_set *set, enum eski_proto_options of,
                                      struct esk_slice bytes, struct eski_proto_option **list) {
-    return read_rows(set, tables[of], NULL, bytes, list);
+    return read_rows(set, tables[of], nullptr, bytes, list);
 }

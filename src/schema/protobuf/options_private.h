@@ -28,8 +28,8 @@ const struct eski_proto_message *eski_proto_options_type(struct eski_proto_set *
 struct eski_proto_type eski_proto_value_type(struct eski_proto_set *set,
                                              const struct eski_proto_field *field,
                                              struct eski_proto_map_entry *entry);
-/* These two return a field or an extension of the message, or NULL. An extension's name is looked
- * up from `scope` outwards. */
+/* These two return a field or an extension of the message, or nullptr. An extension's name is
+ * looked up from `scope` outwards. */
 const struct eski_proto_field *eski_proto_field_by_number(struct eski_proto_set *set,
                                                           const struct eski_proto_message *message,
                                                           uint64_t number);
@@ -53,7 +53,7 @@ bool eski_proto_encode_option(const struct eski_proto_message *scope, enum eski_
 bool eski_proto_option_is_pseudo(enum eski_proto_options of,
                                  const struct eski_proto_option *option);
 /* Removes the first component of an option's name, such as "(a.b)" of "(a.b).c", and returns it
- * without parentheses. After the last component, name->data is NULL. */
+ * without parentheses. After the last component, name->data is nullptr. */
 struct esk_slice eski_proto_take_name_part(struct esk_slice *name, bool *is_extension);
 
 /* --- uninterpreted.c --- */

@@ -48,7 +48,7 @@ static bool has_symbol(const struct printer *printer, struct esk_slice scope,
                        struct esk_slice name) {
     char *full_name =
         esk_text_format("%.*s%s%.*s", TEXT(scope), scope.size > 0 ? "." : "", TEXT(name));
-    bool is_there = esk_map_get(&printer->set->symbols, esk_slice_text(full_name)) != NULL;
+    bool is_there = esk_map_get(&printer->set->symbols, esk_slice_text(full_name)) != nullptr;
     free(full_name);
     return is_there;
 }
@@ -105,18 +105,18 @@ static void print_type(const struct printer *printer, const struct eski_proto_me
     if (type->name.size > 0) {
         print_name(printer, scope, type->name);
     } else {
-        esk_buffer_append_text(printer->out, scalar != NULL ? scalar : "?");
+        esk_buffer_append_text(printer->out, scalar != nullptr ? scalar : "?");
     }
 }
 
 /* --- Printing options --- */
 
-/* `field` is NULL unless the option belongs to a field. */
+/* `field` is nullptr unless the option belongs to a field. */
 static void print_option(struct esk_buffer *out, const struct eski_proto_option *option,
                          const struct eski_proto_field *field) {
     const struct esk_slice value = option->value;
     esk_buffer_format(out, "%.*s = ", TEXT(option->name));
-    if (field != NULL && field->type.kind != ESKI_PROTO_BYTES && value.size >= 2 &&
+    if (field != nullptr && field->type.kind != ESKI_PROTO_BYTES && value.size >= 2 &&
         value.data[0] == '"' && eski_proto_option_is_pseudo(ESKI_PROTO_OF_FIELD, option)) {
         struct esk_buffer text = {0};
         eski_proto_unescape(&text, esk_slice(value.data + 1, value.size - 2));
@@ -169,11 +169,11 @@ static void print_members(struct printer *printer, const struct eski_proto_messa
 /* Returns whether the field is a proto2 group, whose message is printed as the field's body. */
 static bool is_group(const struct eski_proto_message *scope, const struct eski_proto_field *field) {
     return scope->file->edition == ESKI_PROTO_2 && field->type.kind == ESKI_PROTO_GROUP &&
-           field->type.message != NULL && field->type.message->parent == scope;
+           field->type.message != nullptr && field->type.message->parent == scope;
 }
 
 static const char *label_of(const struct eski_proto_field *field, enum eski_proto_edition edition) {
-    if (field->type.kind == ESKI_PROTO_MAP || field->oneof != NULL) {
+    if (field->type.kind == ESKI_PROTO_MAP || field->oneof != nullptr) {
         return "";
     }
     if (field->label == ESKI_PROTO_REPEATED) {
@@ -191,10 +191,10 @@ static void print_field(struct printer *printer, const struct eski_proto_message
                         const struct eski_proto_field *field, struct esk_u64_map *groups) {
     struct esk_buffer *out = printer->out;
     bool has_body = is_group(scope, field) &&
-                    esk_u64_map_put(groups, (uintptr_t)field->type.message, groups) == NULL;
+                    esk_u64_map_put(groups, (uintptr_t)field->type.message, groups) == nullptr;
     begin_line(printer);
     esk_buffer_append_text(out, label_of(field, scope->file->edition));
-    if (field->entry != NULL && printer->declares_entries) {
+    if (field->entry != nullptr && printer->declares_entries) {
         esk_buffer_append_text(out, "repeated ");
         print_name(printer, scope, field->entry->full_name);
     } else if (field->type.kind == ESKI_PROTO_MAP) {
@@ -222,12 +222,13 @@ static void print_field(struct printer *printer, const struct eski_proto_message
 /* Prints fields and extensions. A oneof is printed at the position of its first field. */
 static void print_fields(struct printer *printer, const struct eski_proto_message *scope,
                          struct esk_u64_map *printed) {
-    for (const struct eski_proto_field *field = scope->fields; field != NULL; field = field->next) {
-        if (field->oneof == NULL) {
+    for (const struct eski_proto_field *field = scope->fields; field != nullptr;
+         field = field->next) {
+        if (field->oneof == nullptr) {
             print_field(printer, scope, field, printed);
-        } else if (esk_u64_map_put(printed, (uintptr_t)field->oneof, printed) == NULL) {
+        } else if (esk_u64_map_put(printed, (uintptr_t)field->oneof, printed) == nullptr) {
             open_block(printer, esk_slice("", 0), "oneof", field->oneof->name);
-            print_options(printer, field->oneof->options, NULL, false);
+            print_options(printer, field->oneof->options, nullptr, false);
             for (const struct eski_proto_field *member = field; member; member = member->next) {
                 if (member->oneof == field->oneof) {
                     print_field(printer, scope, member, printed);
@@ -251,7 +252,7 @@ static void print_fields(struct printer *printer, const struct eski_proto_messag
 static void print_reserved(const struct printer *printer, const struct eski_proto_reserved *ranges,
                            int64_t number_max) {
     struct esk_buffer list = {0}, *out = printer->out;
-    for (; ranges != NULL; ranges = ranges->next) { /* The list is in reverse order. */
+    for (; ranges != nullptr; ranges = ranges->next) { /* The list is in reverse order. */
         esk_buffer_append(&list, ranges, sizeof *ranges);
     }
     for (size_t i = list.size / sizeof *ranges; i-- > 0;) {
@@ -269,7 +270,7 @@ static void print_reserved(const struct printer *printer, const struct eski_prot
         } else {
             esk_buffer_format(out, "%" PRId64 " to %" PRId64, range->first, range->last);
         }
-        print_options(printer, range->options, NULL, true);
+        print_options(printer, range->options, nullptr, true);
         esk_buffer_append_text(out, ";\n");
     }
     esk_buffer_fini(&list);
@@ -277,11 +278,12 @@ static void print_reserved(const struct printer *printer, const struct eski_prot
 
 static void print_enum(struct printer *printer, const struct eski_proto_enum *type) {
     open_block(printer, type->visibility, "enum", type->name);
-    print_options(printer, type->options, NULL, false);
-    for (const struct eski_proto_value *value = type->values; value != NULL; value = value->next) {
+    print_options(printer, type->options, nullptr, false);
+    for (const struct eski_proto_value *value = type->values; value != nullptr;
+         value = value->next) {
         begin_line(printer);
         esk_buffer_format(printer->out, "%.*s = %" PRId64, TEXT(value->name), value->number);
-        print_options(printer, value->options, NULL, true);
+        print_options(printer, value->options, nullptr, true);
         esk_buffer_append_text(printer->out, ";\n");
     }
     print_reserved(printer, type->reserved, INT32_MAX);
@@ -291,12 +293,12 @@ static void print_enum(struct printer *printer, const struct eski_proto_enum *ty
 static void print_members(struct printer *printer, const struct eski_proto_message *scope) {
     struct esk_u64_map printed; /* The oneofs and group messages already printed. */
     esk_u64_map_init(&printed);
-    print_options(printer, scope->options, NULL, false);
+    print_options(printer, scope->options, nullptr, false);
     print_fields(printer, scope, &printed);
     print_reserved(printer, scope->reserved, ESKI_PROTO_NUMBER_MAX);
     for (const struct eski_proto_message *inner = scope->messages; inner; inner = inner->next) {
         if ((!inner->is_map_entry || printer->declares_entries) &&
-            esk_u64_map_get(&printed, (uintptr_t)inner) == NULL) {
+            esk_u64_map_get(&printed, (uintptr_t)inner) == nullptr) {
             open_block(printer, inner->visibility, "message", inner->name);
             if (inner->is_map_entry) {
                 begin_line(printer);
@@ -306,7 +308,7 @@ static void print_members(struct printer *printer, const struct eski_proto_messa
             close_block(printer);
         }
     }
-    for (const struct eski_proto_enum *type = scope->enums; type != NULL; type = type->next) {
+    for (const struct eski_proto_enum *type = scope->enums; type != nullptr; type = type->next) {
         print_enum(printer, type);
     }
     esk_u64_map_fini(&printed);
@@ -315,7 +317,7 @@ static void print_members(struct printer *printer, const struct eski_proto_messa
 static void print_service(struct printer *printer, const struct eski_proto_enum *service) {
     struct esk_buffer *out = printer->out;
     open_block(printer, esk_slice("", 0), "service", service->name);
-    print_options(printer, service->options, NULL, false);
+    print_options(printer, service->options, nullptr, false);
     for (const struct eski_proto_value *method = service->values; method; method = method->next) {
         begin_line(printer);
         esk_buffer_format(out, "rpc %.*s(%s", TEXT(method->name),
@@ -323,10 +325,10 @@ static void print_service(struct printer *printer, const struct eski_proto_enum 
         print_name(printer, &printer->set->main->top, method->input);
         esk_buffer_format(out, ") returns (%s", method->streams_out ? "stream " : "");
         print_name(printer, &printer->set->main->top, method->output);
-        esk_buffer_append_text(out, method->options != NULL ? ") {\n" : ");\n");
-        if (method->options != NULL) {
+        esk_buffer_append_text(out, method->options != nullptr ? ") {\n" : ");\n");
+        if (method->options != nullptr) {
             printer->depth++;
-            print_options(printer, method->options, NULL, false);
+            print_options(printer, method->options, nullptr, false);
             close_block(printer);
         }
     }
@@ -371,7 +373,7 @@ static enum esk_err print_source(struct esk_schema_source source, bool keeps_ind
         eski_append(out, source.text);
         return ESK_OK;
     }
-    enum esk_err err = eski_proto_init(&set, &source, true, error != NULL ? error : &own);
+    enum esk_err err = eski_proto_init(&set, &source, true, error != nullptr ? error : &own);
     err = err ? err : eski_proto_normalize_all(&set);
     if (err == ESK_OK) {
         eski_proto_write_shifted(&set.main->top, &shifted);

@@ -68,7 +68,7 @@ static void print_real(struct esk_buffer *out, bool is_float, uint64_t bits) {
     real = is_float ? (double)single : real;
     for (int digits = 6; digits <= 17; digits++) {
         (void)snprintf(text, sizeof text, "%.*g", digits, real);
-        if ((is_float ? (double)strtof(text, NULL) : strtod(text, NULL)) == real) {
+        if ((is_float ? (double)strtof(text, nullptr) : strtod(text, nullptr)) == real) {
             break;
         }
     }
@@ -77,11 +77,11 @@ static void print_real(struct esk_buffer *out, bool is_float, uint64_t bits) {
 
 static void print_number(struct eski_proto_set *set, const struct eski_proto_type *type,
                          uint64_t bits, struct esk_buffer *out) {
-    const struct eski_proto_value *value = type->enumeration ? type->enumeration->values : NULL;
-    while (value != NULL && value->number != (int32_t)bits) {
-        value = eski_proto_spend(set, 1) ? value->next : NULL;
+    const struct eski_proto_value *value = type->enumeration ? type->enumeration->values : nullptr;
+    while (value != nullptr && value->number != (int32_t)bits) {
+        value = eski_proto_spend(set, 1) ? value->next : nullptr;
     }
-    if (value != NULL && eski_proto_spend(set, NAME_STEPS * value->name.size)) {
+    if (value != nullptr && eski_proto_spend(set, NAME_STEPS * value->name.size)) {
         eski_append(out, value->name);
         return;
     }
@@ -156,7 +156,7 @@ static bool print_message(const struct printer *printer, const struct eski_proto
     struct eski_proto_map_entry unused;
     bool fits = inner.depth < ESKI_OPTION_DEPTH_MAX;
     for (const struct eski_proto_field *part = message->fields;
-         field->type.kind == ESKI_PROTO_MAP && part != NULL; part = part->next) {
+         field->type.kind == ESKI_PROTO_MAP && part != nullptr; part = part->next) {
         const unsigned wire =
             eski_proto_wire_of(eski_proto_value_type(inner.set, part, &unused).kind);
         const bool is_fixed = wire == ESKI_WIRE_FIXED32 || wire == ESKI_WIRE_FIXED64;
@@ -164,7 +164,7 @@ static bool print_message(const struct printer *printer, const struct eski_proto
         if (is_fixed || wire == ESKI_WIRE_VARINT) {
             eski_proto_put_number(&bytes, part->number, wire, 0);
         } else {
-            eski_proto_put_bytes(&bytes, part->number, esk_slice(NULL, 0));
+            eski_proto_put_bytes(&bytes, part->number, esk_slice(nullptr, 0));
         }
     }
     for (size_t i = 0; i < count; i++) {
@@ -230,7 +230,7 @@ static bool visit_field(const struct printer *printer, const struct eski_proto_f
                         const struct occurrence *all, size_t count, eski_proto_field_visitor *visit,
                         void *context) {
     struct eski_lines lines = eski_lines_begin();
-    const size_t scope_size = field->scope != NULL ? field->scope->full_name.size : 0;
+    const size_t scope_size = field->scope != nullptr ? field->scope->full_name.size : 0;
     bool fits = print_values(printer, field, all, count, &lines) &&
                 eski_proto_spend(printer->set, NAME_STEPS * (scope_size + field->name.size));
     if (fits && lines.count > 0) {
@@ -277,8 +277,8 @@ static bool visit_fields(const struct printer *printer, const struct eski_proto_
         }
         const struct eski_proto_field *field =
             eski_proto_field_by_number(printer->set, message, all[first].item.number);
-        fits =
-            field != NULL && visit_field(printer, field, all + first, end - first, visit, context);
+        fits = field != nullptr &&
+               visit_field(printer, field, all + first, end - first, visit, context);
     }
     esk_buffer_fini(&list);
     return fits;

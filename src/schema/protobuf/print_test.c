@@ -93,5 +93,5 @@ int main(void) {
         cmocka_unit_test(proto2_comes_back),
         cmocka_unit_test(editions_come_back),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

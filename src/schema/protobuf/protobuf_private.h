@@ -68,7 +68,7 @@ struct eski_proto_option {
 struct eski_proto_type {
     enum eski_proto_kind kind;
     struct esk_slice name;                    /* As written, or the full name once resolved. */
-    const struct eski_proto_message *message; /* NULL if not a message or not supplied. */
+    const struct eski_proto_message *message; /* nullptr if not a message or not supplied. */
     const struct eski_proto_enum *enumeration;
 };
 
@@ -81,7 +81,7 @@ struct eski_proto_field {
     bool is_implicit; /* Has implicit presence: a zero value is not encoded. */
     struct eski_proto_type type;
     struct eski_proto_type key, value;      /* Only for a map. */
-    const struct eski_proto_message *entry; /* The entry message that a map declared, or NULL. */
+    const struct eski_proto_message *entry; /* The entry message that a map declared, or nullptr. */
     struct eski_proto_type extendee;        /* Only for an extension. */
     const struct eski_proto_message *scope; /* The scope in which an extension is defined. */
     const struct eski_proto_oneof *oneof;
@@ -148,7 +148,7 @@ struct eski_proto_import {
     struct eski_proto_import *next;
     struct esk_slice path;
     struct esk_slice modifier;    /* "public", "weak", "option" or empty */
-    struct eski_proto_file *file; /* NULL if the file was not supplied. */
+    struct eski_proto_file *file; /* nullptr if the file was not supplied. */
 };
 
 struct eski_proto_file {
@@ -193,14 +193,14 @@ enum esk_err eski_proto_init(struct eski_proto_set *set, const struct esk_schema
                              bool is_lenient, struct esk_error *error);
 void eski_proto_fini(struct eski_proto_set *set);
 
-/* Returns the message with this path in a package, or NULL. */
+/* Returns the message with this path in a package, or nullptr. */
 const struct eski_proto_message *eski_proto_message_of(const struct eski_proto_set *set,
                                                        struct esk_slice package,
                                                        struct esk_slice path);
 /* Resolves the type by its full name, whichever file defines it. Leaves an unknown type as it is.
  */
 void eski_proto_find_type(const struct eski_proto_set *set, struct eski_proto_type *type);
-/* Returns the extension of the message `full_name` with this field number, or NULL. */
+/* Returns the extension of the message `full_name` with this field number, or nullptr. */
 const struct eski_proto_field *eski_proto_extension(const struct eski_proto_set *set,
                                                     struct esk_slice full_name, uint32_t number);
 /* Appends the canonical form of one file. */

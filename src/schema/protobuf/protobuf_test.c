@@ -11,19 +11,19 @@
 
 static const struct pair pairs[] = {
     /* fields by number */
-    {M("string a = 1;"), M("string a = 1; int32 b = 2;"), NULL},
-    {M("string a = 1; int32 b = 2;"), M("string a = 1;"), NULL},
-    {M("string a = 1;"), M("string renamed = 1;"), NULL},
+    {M("string a = 1;"), M("string a = 1; int32 b = 2;"), nullptr},
+    {M("string a = 1; int32 b = 2;"), M("string a = 1;"), nullptr},
+    {M("string a = 1;"), M("string renamed = 1;"), nullptr},
     {M("int32 a = 1;"), M("string a = 1;"), "type of 'M.a' changes from int32 to string"},
     /* types with compatible wire encodings */
-    {M("int32 a = 1;"), M("uint64 a = 1;"), NULL},
-    {M("bool a = 1;"), M("enum E { Z = 0; } E a = 1;"), NULL},
+    {M("int32 a = 1;"), M("uint64 a = 1;"), nullptr},
+    {M("bool a = 1;"), M("enum E { Z = 0; } E a = 1;"), nullptr},
     {M("int32 a = 1;"), M("sint32 a = 1;"), "type of 'M.a' changes from int32 to sint32"},
-    {M("fixed32 a = 1;"), M("sfixed32 a = 1;"), NULL},
+    {M("fixed32 a = 1;"), M("sfixed32 a = 1;"), nullptr},
     {M("fixed32 a = 1;"), M("fixed64 a = 1;"), "type of 'M.a' changes from fixed32 to fixed64"},
     {M("float a = 1;"), M("double a = 1;"), "type of 'M.a' changes from float to double"},
-    {M("bytes a = 1;"), M("string a = 1;"), NULL},
-    {M("message N {} N a = 1;"), M("message N {} bytes a = 1;"), NULL},
+    {M("bytes a = 1;"), M("string a = 1;"), nullptr},
+    {M("message N {} N a = 1;"), M("message N {} bytes a = 1;"), nullptr},
     {M("message N {} bytes a = 1;"), M("message N {} N a = 1;"),
      "type of 'M.a' changes from bytes to M.N"},
     {M("message N {} N a = 1;"), M("message N {} message O {} O a = 1;"),
@@ -32,33 +32,34 @@ static const struct pair pairs[] = {
     {M("repeated int32 a = 1;"), M("int32 a = 1;"),
      "field 'a' is no longer repeated in message 'M'"},
     {M("int32 a = 1;"), M("repeated int32 a = 1;"), "field 'a' becomes repeated in message 'M'"},
-    {M("string a = 1;"), M("repeated string a = 1;"), NULL},
+    {M("string a = 1;"), M("repeated string a = 1;"), nullptr},
     {M2("optional int32 a = 1;"), M2("required int32 a = 1;"),
      "field 'a' becomes required in message 'M'"},
-    {M2("required int32 a = 1;"), M2("optional int32 a = 1;"), NULL},
+    {M2("required int32 a = 1;"), M2("optional int32 a = 1;"), nullptr},
     {M2("required int32 a = 1;"), M2("required int32 a = 1; required int32 b = 2;"),
      "new schema adds required field 'b' in message 'M'"},
-    {M2("required int32 a = 1;"), M2(""), NULL},
+    {M2("required int32 a = 1;"), M2(""), nullptr},
     /* Reserved numbers and names must not be reused. */
     {M("reserved 2, 5 to 7; reserved \"old\";"), M("int32 b = 6;"),
      "field 'b' takes a number or name that was reserved in message 'M'"},
     {M("reserved 2, 5 to 7; reserved \"old\";"), M("int32 old = 8;"),
      "field 'old' takes a number or name that was reserved in message 'M'"},
-    {M("reserved 100 to max;"), M("int32 b = 99;"), NULL},
+    {M("reserved 100 to max;"), M("int32 b = 99;"), nullptr},
     /* oneofs */
     {M("int32 a = 1; int32 b = 2;"), M("oneof o { int32 a = 1; int32 b = 2; }"),
      "several older fields move into oneof 'o' in message 'M'"},
-    {M("int32 a = 1;"), M("oneof o { int32 a = 1; string b = 2; }"), NULL},
-    {M("oneof o { int32 a = 1; int32 b = 2; }"), M("oneof p { int32 a = 1; int32 b = 2; }"), NULL},
+    {M("int32 a = 1;"), M("oneof o { int32 a = 1; string b = 2; }"), nullptr},
+    {M("oneof o { int32 a = 1; int32 b = 2; }"), M("oneof p { int32 a = 1; int32 b = 2; }"),
+     nullptr},
     {M("oneof o { int32 a = 1; } int32 b = 2;"), M("oneof o { int32 a = 1; int32 b = 2; }"),
      "several older fields move into oneof 'o' in message 'M'"},
     /* maps, messages, packages */
-    {M("map<string, int32> m = 1;"), M("map<string, int64> m = 1;"), NULL},
+    {M("map<string, int32> m = 1;"), M("map<string, int64> m = 1;"), nullptr},
     {M("map<string, int32> m = 1;"), M("map<string, string> m = 1;"),
      "type of 'M.m' changes from int32 to string"},
     {M("message N {}"), M(""), "new schema removes message 'M.N'"},
     {PROTO3 "package a; message M { .a.N n = 1; } message N {}",
-     PROTO3 "package b.c; message M { N n = 1; } message N {}", NULL},
+     PROTO3 "package b.c; message M { N n = 1; } message N {}", nullptr},
     {PROTO3 "import \"x.proto\"; message M { x.T t = 1; }",
      PROTO3 "import \"y.proto\"; message M { y.T t = 1; }",
      "type of 'M.t' changes from x.T to y.T"},
@@ -67,7 +68,7 @@ static const struct pair pairs[] = {
      "option java_package = \"a;}\"; // {\nmessage M { option (x) = { a: [1, 2] b { c: 1 } };"
      " /* } */ int32 a = 0x1 [deprecated = true, (y).z = \"]\"]; }\n"
      "service S { rpc F (M) returns (stream M) { option (g) = { get: \"/v1\" }; } }",
-     M("int32 a = 1;"), NULL},
+     M("int32 a = 1;"), nullptr},
     {M2("optional group G = 1 { optional int32 a = 1; } extensions 100 to 199; extend M { optional "
         "int32 e = 100; }"),
      M2("optional group G = 1 { optional string a = 1; }"),
@@ -152,8 +153,8 @@ static void a_descriptor_is_the_same_as_its_text(void **state) {
     (void)state;
 #define PM(body) PROTO3 "package p; message M {" body "}"
     const struct pair both[] = {
-        {descriptor, PM("string a = 1; map<string, int32> m = 2; optional int32 o = 3;"), NULL},
-        {PM("string a = 1; map<string, int32> m = 2; optional int32 o = 3;"), descriptor, NULL},
+        {descriptor, PM("string a = 1; map<string, int32> m = 2; optional int32 o = 3;"), nullptr},
+        {PM("string a = 1; map<string, int32> m = 2; optional int32 o = 3;"), descriptor, nullptr},
         {descriptor, PM("int32 a = 1;"), "type of 'M.a' changes from string to int32"},
         {descriptor, PM("map<string, string> m = 2;"),
          "type of 'M.m' changes from int32 to string"},
@@ -217,7 +218,7 @@ static const struct pair editions[] = {
      EDITION "message M { int32 a = 1 [features.field_presence = LEGACY_REQUIRED]; }",
      "field 'a' becomes required in message 'M'"},
     {M2("required int32 a = 1;"),
-     EDITION "message M { int32 a = 1 [features.field_presence = LEGACY_REQUIRED]; }", NULL},
+     EDITION "message M { int32 a = 1 [features.field_presence = LEGACY_REQUIRED]; }", nullptr},
     {EDITION "message M { M m = 1; }",
      EDITION "option features.message_encoding = DELIMITED; message M { M m = 1; }",
      "type of 'M.m' changes from M to group M"},
@@ -227,18 +228,18 @@ static const struct pair editions[] = {
     {M2("optional group G = 1 { optional int32 a = 1; }"),
      EDITION "message M { message G { int32 a = 1; } G g = 1 [features.message_encoding = "
              "DELIMITED]; }",
-     NULL},
+     nullptr},
     {EDITION "message M { repeated int32 a = 1; }",
      EDITION "message M { repeated int32 a = 1 [features.repeated_field_encoding = EXPANDED]; }",
-     NULL},
+     nullptr},
     {EDITION "enum E { Z = 0; Y = 1; } message M { E e = 1; }",
-     EDITION "enum E { Z = 0; } message M { E e = 1; }", NULL},
+     EDITION "enum E { Z = 0; } message M { E e = 1; }", nullptr},
     {EDITION "enum E { Z = 0; Y = 1; } message M { E e = 1; }",
      EDITION "enum E { option features.enum_type = CLOSED; Z = 0; } message M { E e = 1; }",
      "new schema removes value 'Y' of the closed enum 'E'"},
     {"edition = \"2024\"; export message M { local message N {} N n = 1; local l = 2; } "
      "local enum local { Z = 0; }",
-     "edition = \"2024\"; message M { message N {} N n = 1; }", NULL},
+     "edition = \"2024\"; message M { message N {} N n = 1; }", nullptr},
 };
 
 /* A name is resolved by its first component, from the innermost scope outwards. */
@@ -250,7 +251,7 @@ static const struct pair names[] = {
      PROTO3 "package a; message M { message a { message N {} } .a.N n = 1; } message N {}",
      "type of 'M.n' changes from M.a.N to N"},
     {PROTO3 "package a; message M { a\n.\nN n = 1; } message N {}",
-     PROTO3 "package a; message M { N n = 1; } message N {}", NULL},
+     PROTO3 "package a; message M { N n = 1; } message N {}", nullptr},
     /* Extensions are compared like fields. */
     {"message M { extensions 100 to max; } extend M { optional int32 e = 100; }",
      "message M { extensions 100 to max; } message N { extend M { optional string e = 100; } }",
@@ -258,12 +259,13 @@ static const struct pair names[] = {
     {"message M { extensions 100 to max; } extend M { optional int32 e = 100; }",
      "message M { optional string e = 100; }", "type of 'M.e' changes from int32 to string"},
     {"message M { extensions 100 to max; } extend M { optional int32 e = 100; }",
-     "message M { extensions 100 to max; }", NULL},
+     "message M { extensions 100 to max; }", nullptr},
     /* members of a oneof */
     {M("oneof o { int32 a = 1; int32 b = 2; }"), M("oneof o { int32 a = 1; }"),
      "new schema removes 'b' from its oneof in message 'M'"},
-    {M("oneof o { int32 a = 1; int32 b = 2; }"), M("oneof o { int32 a = 1; } int32 b = 2;"), NULL},
-    {M("oneof o { int32 a = 1; int32 b = 2; }"), M(""), NULL},
+    {M("oneof o { int32 a = 1; int32 b = 2; }"), M("oneof o { int32 a = 1; } int32 b = 2;"),
+     nullptr},
+    {M("oneof o { int32 a = 1; int32 b = 2; }"), M(""), nullptr},
 };
 
 static void editions_and_their_features_count(void **state) {
@@ -314,5 +316,5 @@ int main(void) {
         cmocka_unit_test(names_are_found_as_protoc_finds_them),
         cmocka_unit_test(what_would_take_long_is_refused),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

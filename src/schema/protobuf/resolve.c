@@ -29,8 +29,8 @@ static struct esk_slice join(struct eski_proto_set *set, struct esk_slice outer,
         return inner;
     }
     uint8_t *bytes = eski_proto_alloc(set, outer.size + 1 + inner.size);
-    if (bytes == NULL) {
-        return esk_slice(NULL, 0);
+    if (bytes == nullptr) {
+        return esk_slice(nullptr, 0);
     }
     memcpy(bytes, outer.data, outer.size);
     bytes[outer.size] = '.';
@@ -46,12 +46,12 @@ static struct esk_slice without_package(const struct eski_proto_file *file,
 
 static enum esk_err add_symbol(struct eski_proto_set *set, struct symbol added) {
     struct symbol *symbol = eski_proto_alloc(set, sizeof *symbol);
-    if (symbol == NULL) {
+    if (symbol == nullptr) {
         return ESK_ERR_TOO_LARGE;
     }
     *symbol = added;
     symbol->next = esk_map_get(&set->symbols, added.full_name);
-    if (symbol->next != NULL && symbol->next->file == added.file) {
+    if (symbol->next != nullptr && symbol->next->file == added.file) {
         return added.kind == PACKAGE
                    ? ESK_OK
                    : eski_proto_refuse(
@@ -64,9 +64,9 @@ static enum esk_err add_symbol(struct eski_proto_set *set, struct symbol added) 
 static enum esk_err name_enums(struct eski_proto_file *file, struct eski_proto_enum *type,
                                struct esk_slice outer, bool is_service) {
     enum esk_err err = ESK_OK;
-    for (; err == ESK_OK && type != NULL; type = type->next) {
+    for (; err == ESK_OK && type != nullptr; type = type->next) {
         type->full_name = join(file->set, outer, type->name);
-        err = type->full_name.data == NULL
+        err = type->full_name.data == nullptr
                   ? ESK_ERR_TOO_LARGE
                   : add_symbol(file->set, (struct symbol){.kind = is_service ? SERVICE : ENUM,
                                                           .enumeration = type,
@@ -79,10 +79,10 @@ static enum esk_err name_enums(struct eski_proto_file *file, struct eski_proto_e
 static enum esk_err name_members(struct eski_proto_message *scope) {
     struct eski_proto_file *file = scope->file;
     enum esk_err err = name_enums(file, scope->enums, scope->full_name, false);
-    for (struct eski_proto_message *message = scope->messages; err == ESK_OK && message != NULL;
+    for (struct eski_proto_message *message = scope->messages; err == ESK_OK && message != nullptr;
          message = message->next) {
         message->full_name = join(file->set, scope->full_name, message->name);
-        if (message->full_name.data == NULL) {
+        if (message->full_name.data == nullptr) {
             return ESK_ERR_TOO_LARGE;
         }
         message->path = without_package(file, message->full_name);
@@ -97,7 +97,7 @@ static enum esk_err name_members(struct eski_proto_message *scope) {
 
 enum esk_err eski_proto_name_all(struct eski_proto_set *set) {
     enum esk_err err = ESK_OK;
-    for (struct eski_proto_file *file = set->files; err == ESK_OK && file != NULL;
+    for (struct eski_proto_file *file = set->files; err == ESK_OK && file != nullptr;
          file = file->next) {
         file->top.full_name = file->package;
         for (size_t i = 0; err == ESK_OK && i < file->package.size; i++) {
@@ -128,16 +128,16 @@ static enum esk_err make_visible(struct eski_proto_file *from, struct eski_proto
     if (depth == IMPORT_DEPTH_MAX || ++set->work > WORK_MAX / 100) {
         return eski_proto_refuse(set, "its imports are too complex, at", to->name);
     }
-    if (esk_u64_map_put(&set->visibility_map, visibility_key(from, to), to) != NULL) {
+    if (esk_u64_map_put(&set->visibility_map, visibility_key(from, to), to) != nullptr) {
         return ESK_OK;
     }
-    for (struct eski_proto_import *import = to->imports; err == ESK_OK && import != NULL;
+    for (struct eski_proto_import *import = to->imports; err == ESK_OK && import != nullptr;
          import = import->next) {
         if (from != to && !esk_slice_equal(import->modifier, esk_slice_text("public"))) {
             continue;
         }
-        from->lacks_imports |= import->file == NULL;
-        err = import->file != NULL ? make_visible(from, import->file, depth + 1) : ESK_OK;
+        from->lacks_imports |= import->file == nullptr;
+        err = import->file != nullptr ? make_visible(from, import->file, depth + 1) : ESK_OK;
     }
     return err;
 }
@@ -148,8 +148,8 @@ static const struct symbol *find_name(const struct eski_proto_file *file,
                                       struct esk_slice full_name) {
     struct eski_proto_set *set = file->set;
     const struct symbol *symbol = esk_map_get(&set->symbols, full_name);
-    while (symbol != NULL &&
-           esk_u64_map_get(&set->visibility_map, visibility_key(file, symbol->file)) == NULL) {
+    while (symbol != nullptr &&
+           esk_u64_map_get(&set->visibility_map, visibility_key(file, symbol->file)) == nullptr) {
         set->work += 100;
         symbol = symbol->next;
     }
@@ -158,14 +158,14 @@ static const struct symbol *find_name(const struct eski_proto_file *file,
 }
 
 static bool is_type(const struct symbol *symbol) {
-    return symbol != NULL && (symbol->kind == MESSAGE || symbol->kind == ENUM);
+    return symbol != nullptr && (symbol->kind == MESSAGE || symbol->kind == ENUM);
 }
 
 static const struct symbol *look_up(const struct eski_proto_file *file, struct esk_slice scope,
                                     struct esk_slice name) {
     struct esk_buffer *path = &file->set->scratch;
     const uint8_t *dot = memchr(name.data, '.', name.size);
-    size_t first = dot != NULL ? (size_t)(dot - name.data) : name.size;
+    size_t first = dot != nullptr ? (size_t)(dot - name.data) : name.size;
     while (file->set->work < WORK_MAX) {
         path->size = 0;
         if (scope.size > 0) {
@@ -174,24 +174,24 @@ static const struct symbol *look_up(const struct eski_proto_file *file, struct e
         }
         esk_buffer_append(path, name.data, first);
         const struct symbol *symbol = find_name(file, esk_buffer_slice(path));
-        if (symbol != NULL && dot != NULL) {
+        if (symbol != nullptr && dot != nullptr) {
             esk_buffer_append(path, dot, name.size - first);
             symbol = find_name(file, esk_buffer_slice(path));
-            return is_type(symbol) ? symbol : NULL;
+            return is_type(symbol) ? symbol : nullptr;
         }
         if (is_type(symbol) || scope.size == 0) {
-            return is_type(symbol) ? symbol : NULL;
+            return is_type(symbol) ? symbol : nullptr;
         }
         while (scope.size > 0 && scope.data[scope.size - 1] != '.') {
             scope.size--;
         }
         scope.size -= scope.size > 0;
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Returns the full name of the built-in type that `name` denotes in the file's package or in an
- * enclosing package, or else `name`. The data is NULL if the set's memory is used up. */
+ * enclosing package, or else `name`. The data is nullptr if the set's memory is used up. */
 static struct esk_slice qualify_builtin(const struct eski_proto_file *file, struct esk_slice name) {
     struct esk_buffer *path = &file->set->scratch;
     for (size_t size = ESK_MIN(file->package.size, BUILTIN_PACKAGE_BYTES_MAX); size > 0; size--) {
@@ -238,7 +238,7 @@ static enum esk_err resolve(const struct eski_proto_message *scope, struct eski_
     }
     /* The type is unknown. It may be a message or an enum in a file that was not supplied. */
     name = is_absolute ? name : qualify_builtin(file, name);
-    if (name.data == NULL) {
+    if (name.data == nullptr) {
         return ESK_ERR_TOO_LARGE;
     }
     type->name = name;
@@ -263,7 +263,7 @@ struct features {
 static enum esk_err read_features(struct eski_proto_set *set,
                                   const struct eski_proto_option *options,
                                   struct features *features) {
-    for (; options != NULL; options = options->next) {
+    for (; options != nullptr; options = options->next) {
         if (options->name.size <= 9 || memcmp(options->name.data, "features.", 9) != 0) {
             continue;
         }
@@ -301,7 +301,7 @@ static enum esk_err resolve_field(struct eski_proto_message *scope, struct eski_
     err = err ? err : resolve(scope, &field->extendee);
     err = err ? err : read_features(set, field->options, &features);
     field->is_implicit = features.is_implicit && field->label == ESKI_PROTO_SINGULAR &&
-                         !field->is_optional && field->oneof == NULL &&
+                         !field->is_optional && field->oneof == nullptr &&
                          field->extendee.name.size == 0;
     if (err || scope->file->edition < ESKI_PROTO_2023) {
         return err;
@@ -312,12 +312,12 @@ static enum esk_err resolve_field(struct eski_proto_message *scope, struct eski_
             "editions have features.field_presence instead of 'required' and 'optional', at field",
             field->name);
     }
-    if (features.is_required && field->label == ESKI_PROTO_SINGULAR && field->oneof == NULL &&
+    if (features.is_required && field->label == ESKI_PROTO_SINGULAR && field->oneof == nullptr &&
         field->extendee.name.size == 0) {
         field->label = ESKI_PROTO_REQUIRED;
     }
     if (features.is_delimited && field->type.kind == ESKI_PROTO_MESSAGE && !scope->is_map_entry &&
-        (field->type.message == NULL || !field->type.message->is_map_entry)) {
+        (field->type.message == nullptr || !field->type.message->is_map_entry)) {
         field->type.kind = ESKI_PROTO_GROUP;
     }
     return ESK_OK;
@@ -344,22 +344,22 @@ static enum esk_err add_extension(const struct eski_proto_message *scope,
 static enum esk_err resolve_members(struct eski_proto_message *scope, struct features features) {
     struct eski_proto_set *set = scope->file->set;
     enum esk_err err = read_features(set, scope->options, &features);
-    for (struct eski_proto_field *field = scope->fields; err == ESK_OK && field != NULL;
+    for (struct eski_proto_field *field = scope->fields; err == ESK_OK && field != nullptr;
          field = field->next) {
         err = resolve_field(scope, field, features);
     }
-    for (struct eski_proto_field *field = scope->extensions; err == ESK_OK && field != NULL;
+    for (struct eski_proto_field *field = scope->extensions; err == ESK_OK && field != nullptr;
          field = field->next) {
         err = resolve_field(scope, field, features);
         err = err ? err : add_extension(scope, field);
     }
-    for (struct eski_proto_enum *type = scope->enums; err == ESK_OK && type != NULL;
+    for (struct eski_proto_enum *type = scope->enums; err == ESK_OK && type != nullptr;
          type = type->next) {
         struct features own = features;
         err = read_features(set, type->options, &own);
         type->is_closed = own.is_closed;
     }
-    for (struct eski_proto_message *message = scope->messages; err == ESK_OK && message != NULL;
+    for (struct eski_proto_message *message = scope->messages; err == ESK_OK && message != nullptr;
          message = message->next) {
         err = resolve_members(message, features);
     }
@@ -368,7 +368,7 @@ static enum esk_err resolve_members(struct eski_proto_message *scope, struct fea
 
 enum esk_err eski_proto_resolve_all(struct eski_proto_set *set) {
     enum esk_err err = ESK_OK;
-    for (struct eski_proto_file *file = set->files; err == ESK_OK && file != NULL;
+    for (struct eski_proto_file *file = set->files; err == ESK_OK && file != nullptr;
          file = file->next) {
         err = make_visible(file, file, 0);
         err =
@@ -376,10 +376,10 @@ enum esk_err eski_proto_resolve_all(struct eski_proto_set *set) {
                 : resolve_members(&file->top,
                                   (struct features){.is_closed = file->edition == ESKI_PROTO_2,
                                                     .is_implicit = file->edition == ESKI_PROTO_3});
-        for (struct eski_proto_enum *service = file->services; err == ESK_OK && service != NULL;
+        for (struct eski_proto_enum *service = file->services; err == ESK_OK && service != nullptr;
              service = service->next) {
-            for (struct eski_proto_value *method = service->values; err == ESK_OK && method != NULL;
-                 method = method->next) {
+            for (struct eski_proto_value *method = service->values;
+                 err == ESK_OK && method != nullptr; method = method->next) {
                 struct eski_proto_type sides[2] = {{.name = method->input},
                                                    {.name = method->output}};
                 err = resolve(&file->top, &sides[0]);
@@ -406,14 +406,14 @@ const struct eski_proto_field *eski_proto_extension(const struct eski_proto_set 
 const struct eski_proto_field *eski_proto_extension_called(const struct eski_proto_set *set,
                                                            const struct eski_proto_message *scope,
                                                            struct esk_slice name) {
-    const struct eski_proto_field *found = NULL;
+    const struct eski_proto_field *found = nullptr;
     struct esk_slice outer = scope->full_name;
     struct esk_buffer key;
     if (name.size > 0 && name.data[0] == '.') {
         return esk_map_get(&set->extension_names, esk_slice(name.data + 1, name.size - 1));
     }
     esk_buffer_init(&key);
-    for (bool is_last = false; found == NULL && !is_last;) {
+    for (bool is_last = false; found == nullptr && !is_last;) {
         is_last = outer.size == 0;
         key.size = 0;
         if (!is_last) {
@@ -451,9 +451,9 @@ const struct eski_proto_message *eski_proto_message_of(const struct eski_proto_s
     }
     eski_append(&key, path);
     const struct symbol *symbol = esk_map_get(&set->symbols, esk_buffer_slice(&key));
-    while (symbol != NULL && symbol->message == NULL) {
+    while (symbol != nullptr && symbol->message == nullptr) {
         symbol = symbol->next;
     }
     esk_buffer_fini(&key);
-    return symbol != NULL ? symbol->message : NULL;
+    return symbol != nullptr ? symbol->message : nullptr;
 }

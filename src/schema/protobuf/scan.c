@@ -44,8 +44,8 @@ static uint64_t read_field(struct eski_conversion *conversion, struct esk_reader
 
 static bool is_for_extensions(struct eski_conversion *conversion,
                               const struct eski_proto_table *table, uint64_t number) {
-    const struct eski_proto_reserved *range = table->message ? table->message->reserved : NULL;
-    for (; range != NULL; range = range->next) {
+    const struct eski_proto_reserved *range = table->message ? table->message->reserved : nullptr;
+    for (; range != nullptr; range = range->next) {
         conversion->steps++;
         if (range->is_for_extensions && range->first <= (int64_t)number &&
             (int64_t)number <= range->last) {
@@ -75,7 +75,7 @@ static void add(struct eski_proto_scan *scan, struct eski_proto_occurrence item)
     if (scan->count == scan->capacity) {
         bool is_first = scan->items == scan->first;
         scan->capacity *= 4;
-        scan->items = esk_realloc(is_first ? NULL : scan->items, scan->capacity * sizeof item);
+        scan->items = esk_realloc(is_first ? nullptr : scan->items, scan->capacity * sizeof item);
         if (is_first) {
             memcpy(scan->items, scan->first, sizeof scan->first);
         }
@@ -128,8 +128,8 @@ bool eski_proto_scan_init(struct eski_proto_scan *scan, struct eski_conversion *
             return ESKI_REFUSE(conversion, "the payload is truncated or malformed");
         }
         item.field = eski_proto_member_of(table, (int64_t)number);
-        if (item.field == NULL) {
-            if (conversion->out == NULL && !is_for_extensions(conversion, table, number)) {
+        if (item.field == nullptr) {
+            if (conversion->out == nullptr && !is_for_extensions(conversion, table, number)) {
                 return ESKI_REFUSE(conversion, "%.*s has no field with the number %" PRIu64,
                                    ESKI_SHOWN(table->full_name), number);
             }

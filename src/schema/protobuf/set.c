@@ -47,19 +47,19 @@ bool eski_proto_is_base64(struct esk_slice text) {
     return true;
 }
 
-/* Returns a copy of the text without line breaks, or NULL if the text is not base64. */
+/* Returns a copy of the text without line breaks, or nullptr if the text is not base64. */
 static const uint8_t *find_base64(struct eski_proto_set *set, struct esk_slice text, size_t *size) {
     if (!eski_proto_is_base64(text)) {
-        return NULL;
+        return nullptr;
     }
-    uint8_t *joined = text.size > 0 ? eski_proto_alloc(set, text.size + 1) : NULL;
+    uint8_t *joined = text.size > 0 ? eski_proto_alloc(set, text.size + 1) : nullptr;
     *size = 0;
-    for (size_t i = 0; joined != NULL && i < text.size; i++) {
+    for (size_t i = 0; joined != nullptr && i < text.size; i++) {
         if (text.data[i] != '\r' && text.data[i] != '\n') {
             joined[(*size)++] = text.data[i];
         }
     }
-    return *size > 0 ? joined : NULL;
+    return *size > 0 ? joined : nullptr;
 }
 
 /* Distinguishes a FileDescriptorSet from a FileDescriptorProto. Field 1 holds files in a set but
@@ -99,13 +99,13 @@ static enum esk_err add_descriptor_set(struct eski_proto_set *set, struct esk_sl
     while (err == ESK_OK && eski_proto_next_item(&reader, &item)) {
         bool is_last = esk_reader_left(&reader) == 0;
         *file = eski_proto_add_file(set, is_last ? name : name_of(item.bytes));
-        if (*file == NULL) {
+        if (*file == nullptr) {
             return ESK_ERR_TOO_LARGE;
         }
         (*file)->is_builtin = !is_last && (*file)->name.size > 16 &&
                               memcmp((*file)->name.data, "google/protobuf/", 16) == 0;
         err = eski_proto_parse_descriptor(*file, item.bytes);
-        if (err == ESK_OK && !is_last && esk_map_get(&set->by_name, (*file)->name) == NULL) {
+        if (err == ESK_OK && !is_last && esk_map_get(&set->by_name, (*file)->name) == nullptr) {
             esk_map_put(&set->by_name, (*file)->name, *file);
         }
     }
@@ -117,12 +117,12 @@ static enum esk_err add_text(struct eski_proto_set *set, struct esk_slice name,
     size_t size = 0;
     text = esk_text_without_bom(text);
     const uint8_t *base64 = find_base64(set, text, &size);
-    if (base64 == NULL) {
+    if (base64 == nullptr) {
         *file = eski_proto_add_file(set, name);
-        return *file != NULL ? eski_proto_parse_text(*file, text) : ESK_ERR_TOO_LARGE;
+        return *file != nullptr ? eski_proto_parse_text(*file, text) : ESK_ERR_TOO_LARGE;
     }
     uint8_t *bytes = eski_proto_alloc(set, esk_base64_decoded_max(size) + 1);
-    if (bytes == NULL) {
+    if (bytes == nullptr) {
         return ESK_ERR_TOO_LARGE;
     }
     if (!esk_base64_decode(esk_slice(base64, size), bytes, &size)) {
@@ -132,8 +132,8 @@ static enum esk_err add_text(struct eski_proto_set *set, struct esk_slice name,
         return add_descriptor_set(set, name, esk_slice(bytes, size), file);
     }
     *file = eski_proto_add_file(set, name);
-    return *file != NULL ? eski_proto_parse_descriptor(*file, esk_slice(bytes, size))
-                         : ESK_ERR_TOO_LARGE;
+    return *file != nullptr ? eski_proto_parse_descriptor(*file, esk_slice(bytes, size))
+                            : ESK_ERR_TOO_LARGE;
 }
 
 /* --- Resolving imports --- */
@@ -141,7 +141,7 @@ static enum esk_err add_text(struct eski_proto_set *set, struct esk_slice name,
 static enum esk_err find_import(struct eski_proto_set *set, struct eski_proto_import *import) {
     import->file = esk_map_get(&set->by_name, import->path);
     enum esk_err err = ESK_OK;
-    for (size_t i = 0; import->file == NULL && i < sizeof builtin / sizeof builtin[0]; i++) {
+    for (size_t i = 0; import->file == nullptr && i < sizeof builtin / sizeof builtin[0]; i++) {
         if (esk_slice_equal(import->path, esk_slice_text(builtin[i].name))) {
             err = add_text(set, import->path, esk_slice_text(builtin[i].text), &import->file);
             if (err == ESK_OK) {
@@ -158,7 +158,7 @@ static enum esk_err load(struct eski_proto_set *set, const struct esk_schema_sou
     enum esk_err err = ESK_OK;
     for (size_t i = 0; err == ESK_OK && i <= source->reference_count; i++) {
         bool is_main = i == source->reference_count;
-        struct eski_proto_file *file = NULL;
+        struct eski_proto_file *file = nullptr;
         struct esk_slice name = is_main ? esk_slice("", 0) : source->references[i].name;
         err = add_text(set, name, is_main ? source->text : source->references[i].text, &file);
         err = eski_wrap_reference(source, i, set->error, err);
@@ -168,9 +168,9 @@ static enum esk_err load(struct eski_proto_set *set, const struct esk_schema_sou
             esk_map_put(&set->by_name, name, file);
         }
     }
-    for (struct eski_proto_file *file = set->files; err == ESK_OK && file != NULL;
+    for (struct eski_proto_file *file = set->files; err == ESK_OK && file != nullptr;
          file = file->next) {
-        for (struct eski_proto_import *import = file->imports; err == ESK_OK && import != NULL;
+        for (struct eski_proto_import *import = file->imports; err == ESK_OK && import != nullptr;
              import = import->next) {
             err = find_import(set, import);
         }
@@ -204,7 +204,7 @@ enum esk_err eski_proto_init(struct eski_proto_set *set, const struct esk_schema
 }
 
 void eski_proto_fini(struct eski_proto_set *set) {
-    if (set->known != NULL) {
+    if (set->known != nullptr) {
         eski_proto_fini(set->known);
         free(set->known);
     }

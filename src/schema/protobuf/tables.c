@@ -99,13 +99,13 @@ static struct eski_proto_member *add_field(struct eski_proto_tables *tables,
     member->is_required = field->label == ESKI_PROTO_REQUIRED;
     member->is_packed = is_packed(table->message->file, field);
     /* The model records implicit presence only for editions. */
-    member->is_implicit =
-        field->is_implicit || (table->message->file->edition == ESKI_PROTO_3 &&
-                               !field->is_optional && field->oneof == NULL && field->scope == NULL);
+    member->is_implicit = field->is_implicit ||
+                          (table->message->file->edition == ESKI_PROTO_3 && !field->is_optional &&
+                           field->oneof == nullptr && field->scope == nullptr);
     table->required_count += member->is_required;
     unsigned number = 1;
     for (const struct eski_proto_oneof *oneof = table->message->oneofs;
-         field->oneof != NULL && oneof != NULL; oneof = oneof->next, number++) {
+         field->oneof != nullptr && oneof != nullptr; oneof = oneof->next, number++) {
         member->oneof = oneof == field->oneof ? number : member->oneof;
     }
     if (member->kind == ESKI_PROTO_MAP) {
@@ -120,20 +120,21 @@ static struct eski_proto_member *add_field(struct eski_proto_tables *tables,
 /* Adds the types in a scope. They replace earlier types with the same full name. */
 static void add_scope(struct eski_proto_tables *tables, const struct eski_proto_message *scope) {
     bool is_well_known = scope->file == tables->known.main;
-    for (const struct eski_proto_enum *type = scope->enums; type != NULL; type = type->next) {
+    for (const struct eski_proto_enum *type = scope->enums; type != nullptr; type = type->next) {
         struct eski_proto_table *table = add_table(tables, type->full_name);
         table->is_closed = type->is_closed;
         table->form = is_well_known ? form_of(type->name) : ESKI_FORM_PLAIN;
-        for (const struct eski_proto_value *at = type->values; at != NULL; at = at->next) {
+        for (const struct eski_proto_value *at = type->values; at != nullptr; at = at->next) {
             (void)add_member(table, at->name, at->number);
         }
         esk_map_put(&tables->by_name, table->full_name, table);
     }
-    for (const struct eski_proto_message *type = scope->messages; type != NULL; type = type->next) {
+    for (const struct eski_proto_message *type = scope->messages; type != nullptr;
+         type = type->next) {
         struct eski_proto_table *table = add_table(tables, type->full_name);
         table->message = type;
         table->form = is_well_known ? form_of(type->name) : ESKI_FORM_PLAIN;
-        for (const struct eski_proto_field *at = type->fields; at != NULL; at = at->next) {
+        for (const struct eski_proto_field *at = type->fields; at != nullptr; at = at->next) {
             (void)add_field(tables, table, at);
         }
         esk_map_put(&tables->by_name, table->full_name, table);
@@ -147,7 +148,7 @@ static void add_extensions(struct eski_proto_tables *tables) {
     for (size_t at = 0; esk_map_next(&tables->own.extension_names, &at, &name, &value);) {
         const struct eski_proto_field *field = value;
         struct eski_proto_table *table = esk_map_get(&tables->by_name, field->extendee.name);
-        if (table == NULL || table->message == NULL || table->form != ESKI_FORM_PLAIN) {
+        if (table == nullptr || table->message == nullptr || table->form != ESKI_FORM_PLAIN) {
             continue;
         }
         struct eski_proto_member *member = add_field(tables, table, field);
@@ -173,12 +174,12 @@ static void link_member(const struct eski_proto_tables *tables, struct eski_prot
         return;
     }
     struct eski_proto_table *type = esk_map_get(&tables->by_name, member->type_name);
-    if (type != NULL) {
+    if (type != nullptr) {
         type->is_field_type = true;
     }
     member->type = type;
-    member->kind = member->type == NULL               ? ESKI_PROTO_NAMED
-                   : member->type->message == NULL    ? ESKI_PROTO_ENUM
+    member->kind = member->type == nullptr            ? ESKI_PROTO_NAMED
+                   : member->type->message == nullptr ? ESKI_PROTO_ENUM
                    : member->kind == ESKI_PROTO_GROUP ? ESKI_PROTO_GROUP
                                                       : ESKI_PROTO_MESSAGE;
 }
@@ -191,13 +192,13 @@ static void finish_table(const struct eski_proto_tables *tables, struct eski_pro
     for (size_t i = 0; i < table->count; i++) {
         struct eski_proto_member *member = &table->members[i];
         link_member(tables, member);
-        has_clash |= esk_map_put(&table->by_name, member->json_name, member) != NULL;
+        has_clash |= esk_map_put(&table->by_name, member->json_name, member) != nullptr;
     }
     /* proto2 allows two fields with one JSON name. Such a message uses the declared names. */
     for (size_t i = 0; i < table->count; i++) {
         struct eski_proto_member *member = &table->members[i];
         member->json_name = has_clash ? member->name : member->json_name;
-        if (has_clash || esk_map_get(&table->by_name, member->name) == NULL) {
+        if (has_clash || esk_map_get(&table->by_name, member->name) == nullptr) {
             esk_map_put(&table->by_name, member->name, member);
         }
     }
@@ -218,12 +219,13 @@ static enum esk_err create(const struct esk_schema_source *source, void **state,
          file = file->next) {
         add_scope(tables, &file->top);
     }
-    for (const struct eski_proto_file *file = tables->own.files; file != NULL; file = file->next) {
+    for (const struct eski_proto_file *file = tables->own.files; file != nullptr;
+         file = file->next) {
         add_scope(tables, &file->top);
     }
     add_scope(tables, &tables->known.main->top);
     add_extensions(tables);
-    for (struct eski_proto_table *table = tables->first; table != NULL; table = table->next) {
+    for (struct eski_proto_table *table = tables->first; table != nullptr; table = table->next) {
         finish_table(tables, table);
     }
     return ESK_OK;
@@ -231,7 +233,7 @@ static enum esk_err create(const struct esk_schema_source *source, void **state,
 
 static void destroy(void *state) {
     struct eski_proto_tables *tables = state;
-    for (struct eski_proto_table *table; (table = tables->first) != NULL; free(table)) {
+    for (struct eski_proto_table *table; (table = tables->first) != nullptr; free(table)) {
         tables->first = table->next;
         esk_map_fini(&table->by_name);
         free(table->members);
@@ -259,18 +261,19 @@ const struct eski_proto_member *eski_proto_member_of(const struct eski_proto_tab
             high = middle;
         }
     }
-    return low < table->count && table->members[low].number == number ? &table->members[low] : NULL;
+    return low < table->count && table->members[low].number == number ? &table->members[low]
+                                                                      : nullptr;
 }
 
 const struct eski_proto_table *eski_proto_table_of_url(const struct eski_proto_tables *tables,
                                                        struct esk_slice url) {
-    const uint8_t *slash = url.size > 0 ? memrchr(url.data, '/', url.size) : NULL;
+    const uint8_t *slash = url.size > 0 ? memrchr(url.data, '/', url.size) : nullptr;
     const struct eski_proto_table *table =
-        slash == NULL
-            ? NULL
+        slash == nullptr
+            ? nullptr
             : esk_map_get(&tables->by_name,
                           esk_slice(slash + 1, (size_t)(url.data + url.size - slash - 1)));
-    return table != NULL && table->message != NULL ? table : NULL;
+    return table != nullptr && table->message != nullptr ? table : nullptr;
 }
 
 enum eski_proto_wire eski_proto_wire_of(enum eski_proto_kind kind) {

@@ -72,12 +72,13 @@ static enum esk_err finish_field(struct eski_proto_parser *parser, struct eski_p
         field->type.name = field->name;
         struct eski_proto_message *group = eski_proto_add_message(scope, field->name);
         struct esk_slice lower = eski_proto_copy(set_of(parser), field->name);
-        for (size_t i = 0; lower.data != NULL && i < lower.size; i++) {
+        for (size_t i = 0; lower.data != nullptr && i < lower.size; i++) {
             uint8_t *c = (uint8_t *)(uintptr_t)lower.data + i;
             *c = *c >= 'A' && *c <= 'Z' ? *c | 0x20 : *c;
         }
         field->name = lower; /* A descriptor has a group's field name in lower case. */
-        return group == NULL || lower.data == NULL ? code_of(parser) : parse_body(parser, group);
+        return group == nullptr || lower.data == nullptr ? code_of(parser)
+                                                         : parse_body(parser, group);
     }
     return err ? err : eski_token_expect(parser, ";");
 }
@@ -89,11 +90,11 @@ static enum esk_err parse_field(struct eski_proto_parser *parser, struct eski_pr
                                 const struct eski_proto_type *extendee) {
     struct eski_proto_field *field = eski_proto_add_field(set_of(parser), end);
     enum esk_err err = ESK_OK;
-    if (field == NULL) {
+    if (field == nullptr) {
         return ESK_ERR_TOO_LARGE;
     }
     field->oneof = oneof;
-    if (extendee != NULL) {
+    if (extendee != nullptr) {
         field->extendee = *extendee;
     }
     if (eski_token_is(parser, "optional")) {
@@ -133,7 +134,7 @@ static enum esk_err parse_extend(struct eski_proto_parser *parser,
     while (err == ESK_OK && !eski_token_is(parser, "}")) {
         err = eski_token_is(parser, ";")
                   ? eski_token_advance(parser)
-                  : parse_field(parser, scope, &scope->extensions_end, NULL, &extendee);
+                  : parse_field(parser, scope, &scope->extensions_end, nullptr, &extendee);
     }
     return err ? err : eski_token_advance(parser);
 }
@@ -152,7 +153,7 @@ static enum esk_err parse_oneof(struct eski_proto_parser *parser,
         return err;
     }
     struct eski_proto_oneof *oneof = eski_proto_add_oneof(message, name);
-    if (oneof == NULL) {
+    if (oneof == nullptr) {
         return code_of(parser);
     }
     while (err == ESK_OK && !eski_token_is(parser, "}")) {
@@ -161,7 +162,7 @@ static enum esk_err parse_oneof(struct eski_proto_parser *parser,
         } else if (eski_token_is(parser, ";")) {
             err = eski_token_advance(parser);
         } else {
-            err = parse_field(parser, message, &message->fields_end, oneof, NULL);
+            err = parse_field(parser, message, &message->fields_end, oneof, nullptr);
         }
     }
     return err ? err : eski_token_advance(parser);
@@ -185,15 +186,16 @@ static enum esk_err take_bound(struct eski_proto_parser *parser, int64_t max, in
 }
 
 /* Parses `reserved 2, 9 to 11, 40 to max;`, `reserved "a", "b";`, `reserved a, b;` or `extensions
- * 100 to 199;`. The statement belongs to `message`, or to the enum `type` if `message` is NULL. */
+ * 100 to 199;`. The statement belongs to `message`, or to the enum `type` if `message` is nullptr.
+ */
 static enum esk_err parse_reserved(struct eski_proto_parser *parser,
                                    struct eski_proto_message *message,
                                    struct eski_proto_enum *type) {
     bool is_for_extensions = eski_token_is(parser, "extensions");
-    const struct eski_proto_reserved *earlier = message != NULL ? message->reserved : NULL;
-    struct eski_proto_option *options = NULL;
-    int64_t min = message != NULL ? 1 : INT32_MIN;
-    int64_t max = message != NULL ? ESKI_PROTO_NUMBER_MAX : INT32_MAX;
+    const struct eski_proto_reserved *earlier = message != nullptr ? message->reserved : nullptr;
+    struct eski_proto_option *options = nullptr;
+    int64_t min = message != nullptr ? 1 : INT32_MIN;
+    int64_t max = message != nullptr ? ESKI_PROTO_NUMBER_MAX : INT32_MAX;
     enum esk_err err;
     do {
         struct eski_proto_reserved reserved = {.is_for_extensions = is_for_extensions};
@@ -215,21 +217,22 @@ static enum esk_err parse_reserved(struct eski_proto_parser *parser,
             }
         }
         if (err == ESK_OK) {
-            err = message != NULL ? eski_proto_reserve_in(message, reserved)
-                                  : eski_proto_reserve(set_of(parser), &type->reserved, reserved);
+            err = message != nullptr
+                      ? eski_proto_reserve_in(message, reserved)
+                      : eski_proto_reserve(set_of(parser), &type->reserved, reserved);
         }
     } while (err == ESK_OK && eski_token_is(parser, ","));
     /* Each range of the statement gets its own copy of the options, if there is room for all. The
      * shortest option, "a=1,", has four bytes. */
     const struct eski_proto_parser at_options = *parser;
     err = err ? err : eski_token_take_options(parser, &options);
-    struct eski_proto_reserved *newest = message != NULL ? message->reserved : NULL;
+    struct eski_proto_reserved *newest = message != nullptr ? message->reserved : nullptr;
     uint64_t repeated = 0;
     for (const struct eski_proto_reserved *range = newest;
          range != earlier && range->next != earlier; range = range->next) {
         repeated += (uint64_t)(parser->at - at_options.at) * (ESKI_PROTO_OPTION_BYTES / 4);
     }
-    const bool keeps_options = err == ESK_OK && is_for_extensions && options != NULL &&
+    const bool keeps_options = err == ESK_OK && is_for_extensions && options != nullptr &&
                                eski_proto_may_repeat(set_of(parser), repeated);
     for (struct eski_proto_reserved *range = newest;
          err == ESK_OK && keeps_options && range != earlier; range = range->next) {
@@ -243,7 +246,7 @@ static enum esk_err parse_reserved(struct eski_proto_parser *parser,
 
 static enum esk_err parse_value(struct eski_proto_parser *parser, struct eski_proto_enum *type) {
     struct eski_proto_value *value = eski_proto_add_value(set_of(parser), type);
-    if (value == NULL) {
+    if (value == nullptr) {
         return ESK_ERR_TOO_LARGE;
     }
     enum esk_err err = eski_token_take_name(parser, "a value's name", &value->name);
@@ -270,7 +273,7 @@ static enum esk_err parse_enum(struct eski_proto_parser *parser, struct eski_pro
         return err;
     }
     struct eski_proto_enum *type = eski_proto_add_enum(set_of(parser), &parent->enums_end, name);
-    if (type == NULL) {
+    if (type == nullptr) {
         return code_of(parser);
     }
     type->visibility = visibility;
@@ -281,7 +284,7 @@ static enum esk_err parse_enum(struct eski_proto_parser *parser, struct eski_pro
         } else if (eski_token_is(parser, "option")) {
             err = take_option_statement(parser, &type->options);
         } else if (eski_token_is(parser, "reserved")) {
-            err = parse_reserved(parser, NULL, type);
+            err = parse_reserved(parser, nullptr, type);
         } else {
             err = parse_value(parser, type);
         }
@@ -304,7 +307,7 @@ static enum esk_err take_side(struct eski_proto_parser *parser, struct esk_slice
 static enum esk_err parse_method(struct eski_proto_parser *parser,
                                  struct eski_proto_enum *service) {
     struct eski_proto_value *method = eski_proto_add_value(set_of(parser), service);
-    if (method == NULL) {
+    if (method == nullptr) {
         return ESK_ERR_TOO_LARGE;
     }
     enum esk_err err = eski_token_expect(parser, "rpc");
@@ -343,7 +346,7 @@ static enum esk_err parse_service(struct eski_proto_parser *parser) {
     }
     struct eski_proto_enum *service =
         eski_proto_add_enum(set_of(parser), &parser->file->services_end, name);
-    if (service == NULL) {
+    if (service == nullptr) {
         return code_of(parser);
     }
     err = eski_token_expect(parser, "{");
@@ -367,7 +370,7 @@ static enum esk_err parse_message(struct eski_proto_parser *parser,
         return err;
     }
     struct eski_proto_message *message = eski_proto_add_message(parent, name);
-    if (message == NULL) {
+    if (message == nullptr) {
         return code_of(parser);
     }
     message->visibility = visibility;
@@ -417,7 +420,7 @@ static enum esk_err parse_member(struct eski_proto_parser *parser,
         return parse_oneof(parser, message);
     }
     if (eski_token_is(parser, "reserved") || eski_token_is(parser, "extensions")) {
-        return parse_reserved(parser, message, NULL);
+        return parse_reserved(parser, message, nullptr);
     }
     if (eski_token_is(parser, "extend")) {
         return parse_extend(parser, message);
@@ -425,7 +428,7 @@ static enum esk_err parse_member(struct eski_proto_parser *parser,
     if (eski_token_is(parser, "option")) {
         return take_option_statement(parser, &message->options);
     }
-    return parse_field(parser, message, &message->fields_end, NULL, NULL);
+    return parse_field(parser, message, &message->fields_end, nullptr, nullptr);
 }
 
 static enum esk_err parse_body(struct eski_proto_parser *parser,
@@ -433,7 +436,8 @@ static enum esk_err parse_body(struct eski_proto_parser *parser,
     if (parser->depth == ESKI_PROTO_DEPTH_MAX) {
         return eski_token_refuse(parser, "messages nest more than %d deep", ESKI_PROTO_DEPTH_MAX);
     }
-    const uint8_t *start = message->source.data != NULL ? message->source.data : parser->token.data;
+    const uint8_t *start =
+        message->source.data != nullptr ? message->source.data : parser->token.data;
     parser->depth++;
     enum esk_err err = eski_token_expect(parser, "{");
     while (err == ESK_OK && !eski_token_is(parser, "}")) {
@@ -500,7 +504,7 @@ static enum esk_err parse_import(struct eski_proto_parser *parser) {
         return err;
     }
     struct eski_proto_import *import = eski_proto_add_import(parser->file, path);
-    if (import == NULL) {
+    if (import == nullptr) {
         return ESK_ERR_TOO_LARGE;
     }
     import->modifier = modifier;

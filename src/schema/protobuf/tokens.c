@@ -168,13 +168,13 @@ enum esk_err eski_token_take_word(struct eski_proto_parser *parser, const char *
     }
     *word = eski_proto_copy(parser->file->set, esk_buffer_slice(&whole));
     esk_buffer_fini(&whole);
-    return err == ESK_OK && word->data == NULL ? ESK_ERR_TOO_LARGE : err;
+    return err == ESK_OK && word->data == nullptr ? ESK_ERR_TOO_LARGE : err;
 }
 
 enum esk_err eski_token_take_name(struct eski_proto_parser *parser, const char *wanted,
                                   struct esk_slice *name) {
     if (parser->kind != ESKI_TOKEN_WORD ||
-        memchr(parser->token.data, '.', parser->token.size) != NULL) {
+        memchr(parser->token.data, '.', parser->token.size) != nullptr) {
         return eski_token_unexpected(parser, wanted);
     }
     *name = parser->token;

@@ -53,7 +53,7 @@ static void put_value(struct esk_buffer *out, struct esk_slice value) {
 void eski_proto_encode_uninterpreted(const struct eski_proto_option *option,
                                      struct esk_buffer *out) {
     struct esk_buffer whole = {0}, part = {0};
-    for (struct esk_slice name = option->name; name.data != NULL; part.size = 0) {
+    for (struct esk_slice name = option->name; name.data != nullptr; part.size = 0) {
         bool is_extension;
         eski_proto_put_bytes(&part, PART_TEXT, eski_proto_take_name_part(&name, &is_extension));
         eski_proto_put_number(&part, PART_IS_EXTENSION, ESKI_WIRE_VARINT, is_extension);

@@ -51,13 +51,13 @@ void eski_proto_unescape(struct esk_buffer *out, struct esk_slice text) {
             continue;
         }
         c = text.data[i];
-        const char *letter = c != 0 ? strchr(letters, c) : NULL;
+        const char *letter = c != 0 ? strchr(letters, c) : nullptr;
         if ((unsigned)esk_hex_digit(c) < 8) {
             esk_buffer_u8(out, (uint8_t)take_code(text, &i, 8, 3));
             continue;
         }
         i++;
-        if (letter != NULL) {
+        if (letter != nullptr) {
             esk_buffer_u8(out, (uint8_t)codes[letter - letters]);
         } else if (c == 'x' || c == 'X') {
             esk_buffer_u8(out, (uint8_t)take_code(text, &i, 16, 2));
@@ -74,7 +74,7 @@ static enum esk_err keep_text(struct eski_proto_parser *parser, struct esk_buffe
                               struct esk_slice *bytes) {
     *bytes = eski_proto_copy(parser->file->set, esk_buffer_slice(buffer));
     esk_buffer_fini(buffer);
-    return bytes->data != NULL ? ESK_OK : ESK_ERR_TOO_LARGE;
+    return bytes->data != nullptr ? ESK_OK : ESK_ERR_TOO_LARGE;
 }
 
 enum esk_err eski_token_take_text(struct eski_proto_parser *parser, struct esk_slice *bytes) {
@@ -145,8 +145,8 @@ static enum esk_err take_braces(struct eski_proto_parser *parser, struct esk_buf
             return eski_token_unexpected(parser, "a closing bracket");
         }
         if (parser->kind == ESKI_TOKEN_SIGN) {
-            open += strchr("{[(<", parser->token.data[0]) != NULL;
-            open -= strchr("}])>", parser->token.data[0]) != NULL;
+            open += strchr("{[(<", parser->token.data[0]) != nullptr;
+            open -= strchr("}])>", parser->token.data[0]) != nullptr;
         }
         if (parser->kind == ESKI_TOKEN_TEXT) {
             struct esk_slice bytes;
@@ -266,7 +266,7 @@ static bool take_list(struct eski_proto_parser *parser, struct esk_slice name,
         }
         /* The arena bounds the printed size only if each option has its own copy of the name. */
         const struct esk_slice own = eski_proto_copy(parser->file->set, name);
-        if (own.data == NULL || eski_token_is(&ahead, "[") ||
+        if (own.data == nullptr || eski_token_is(&ahead, "[") ||
             add_value(&ahead, own, &longer) != ESK_OK ||
             (eski_token_is(&ahead, ",") && eski_token_advance(&ahead) != ESK_OK)) {
             return false;
@@ -339,7 +339,7 @@ static enum esk_err unify_quotes(struct eski_proto_file *file, bool is_string,
     }
     *value = changes ? eski_proto_copy(file->set, esk_buffer_slice(&text)) : *value;
     esk_buffer_fini(&text);
-    return value->data != NULL ? ESK_OK : ESK_ERR_TOO_LARGE;
+    return value->data != nullptr ? ESK_OK : ESK_ERR_TOO_LARGE;
 }
 
 enum esk_err eski_proto_unify_pseudo_options(struct eski_proto_file *file,
@@ -349,7 +349,7 @@ enum esk_err eski_proto_unify_pseudo_options(struct eski_proto_file *file,
     bool has_default = false, has_json_name = false;
     enum esk_err err = ESK_OK;
     /* The list begins with the last option. */
-    for (struct eski_proto_option **link = &field->options; err == ESK_OK && *link != NULL;) {
+    for (struct eski_proto_option **link = &field->options; err == ESK_OK && *link != nullptr;) {
         struct eski_proto_option *option = *link;
         const bool is_name = esk_slice_equal(option->name, esk_slice_text("json_name"));
         bool *is_seen = is_name ? &has_json_name : &has_default;

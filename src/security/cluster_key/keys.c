@@ -46,7 +46,7 @@ static bool decode_key(struct esk_slice line, struct esk_cluster_key *key) {
 enum esk_err esk_cluster_keys_parse(struct esk_slice text, struct esk_cluster_keys *keys,
                                     struct esk_error *error) {
     keys->count = 0;
-    if (text.size > 0 && memchr(text.data, 0, text.size) != NULL) {
+    if (text.size > 0 && memchr(text.data, 0, text.size) != nullptr) {
         return esk_fail(error, ESK_ERR_INVALID, "it is UTF-16 or binary: save it as UTF-8");
     }
     text = esk_text_without_bom(text);

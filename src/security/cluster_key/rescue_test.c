@@ -21,5 +21,5 @@ static void a_proof_works_once_and_for_a_minute(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_proof_works_once_and_for_a_minute)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

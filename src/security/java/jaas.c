@@ -26,7 +26,7 @@ static void skip_blanks(struct scanner *scanner) {
         if (strncmp(scanner->at, "//", 2) == 0) {
             scanner->at += strcspn(scanner->at, "\n");
         } else if (strncmp(scanner->at, "/*", 2) == 0 &&
-                   (end = strstr(scanner->at + 2, "*/")) != NULL) {
+                   (end = strstr(scanner->at + 2, "*/")) != nullptr) {
             scanner->at = end + 2;
         } else {
             return;
@@ -41,7 +41,7 @@ static bool take_sign(struct scanner *scanner, char sign) {
     return is_there;
 }
 
-/* Returns the next word or quoted text, or NULL. */
+/* Returns the next word or quoted text, or nullptr. */
 static const char *take_word(struct scanner *scanner) {
     skip_blanks(scanner);
     const char quote = *scanner->at;
@@ -49,17 +49,17 @@ static const char *take_word(struct scanner *scanner) {
         const struct esk_slice word =
             esk_slice(scanner->at, strcspn(scanner->at, BLANKS "{};=\"'/"));
         scanner->at += word.size;
-        return word.size > 0 ? esk_arena_text(&scanner->arena, word) : NULL;
+        return word.size > 0 ? esk_arena_text(&scanner->arena, word) : nullptr;
     }
     struct esk_buffer text = {0};
-    for (scanner->at++; *scanner->at != quote && strchr("\n", *scanner->at) == NULL;
+    for (scanner->at++; *scanner->at != quote && strchr("\n", *scanner->at) == nullptr;
          scanner->at++) {
         scanner->at += *scanner->at == '\\' && scanner->at[1] != '\0';
         esk_buffer_append(&text, scanner->at, 1);
     }
     const char *word =
-        *scanner->at == quote ? esk_arena_text(&scanner->arena, esk_buffer_slice(&text)) : NULL;
-    scanner->at += word != NULL;
+        *scanner->at == quote ? esk_arena_text(&scanner->arena, esk_buffer_slice(&text)) : nullptr;
+    scanner->at += word != nullptr;
     esk_buffer_fini(&text);
     return word;
 }
@@ -77,29 +77,30 @@ static enum esk_err fail_syntax(struct esk_error *error) {
                     "module with a semicolon");
 }
 
-/* Only checks the syntax if `users` is NULL. */
+/* Only checks the syntax if `users` is nullptr. */
 static enum esk_err read_module(struct scanner *scanner, struct esk_buffer *users,
                                 struct esk_error *error) {
     const char *module = take_word(scanner);
-    if (module == NULL || take_word(scanner) == NULL) {
+    if (module == nullptr || take_word(scanner) == nullptr) {
         return fail_syntax(error);
     }
-    if (users != NULL && fnmatch(MODULES "*", module, 0) != 0) {
+    if (users != nullptr && fnmatch(MODULES "*", module, 0) != 0) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "Esker runs no login modules; list the users in " MODULES
                         "plain.PlainLoginModule");
     }
     while (!take_sign(scanner, ';')) {
         const char *name = take_word(scanner);
-        const char *value = name != NULL && take_sign(scanner, '=') ? take_word(scanner) : NULL;
-        if (value == NULL) {
+        const char *value =
+            name != nullptr && take_sign(scanner, '=') ? take_word(scanner) : nullptr;
+        if (value == nullptr) {
             return fail_syntax(error);
         }
-        if (users != NULL && scanner->is_of_client) {
+        if (users != nullptr && scanner->is_of_client) {
             esk_jaas_add_user(users, name, value);
             continue;
         }
-        if (users == NULL || strcmp(module, MODULES "plain.PlainLoginModule") != 0 ||
+        if (users == nullptr || strcmp(module, MODULES "plain.PlainLoginModule") != 0 ||
             fnmatch(USER_PREFIX "*", name, 0) != 0) {
             continue;
         }
@@ -120,18 +121,18 @@ static enum esk_err read_module(struct scanner *scanner, struct esk_buffer *user
 static enum esk_err read_text(struct scanner scanner, const char *section, struct esk_buffer *users,
                               struct esk_error *error) {
     enum esk_err err = ESK_OK;
-    bool is_found = section == NULL;
+    bool is_found = section == nullptr;
     while (err == ESK_OK && !take_sign(&scanner, '\0')) {
-        const char *name = section != NULL ? take_word(&scanner) : NULL;
-        if (section == NULL) {
+        const char *name = section != nullptr ? take_word(&scanner) : nullptr;
+        if (section == nullptr) {
             err = read_module(&scanner, users, error);
-        } else if (name == NULL || !take_sign(&scanner, '{')) {
+        } else if (name == nullptr || !take_sign(&scanner, '{')) {
             err = fail_syntax(error);
         } else {
             bool is_wanted = strcmp(name, section) == 0;
             is_found |= is_wanted;
             while (err == ESK_OK && !take_sign(&scanner, '}')) {
-                err = read_module(&scanner, is_wanted ? users : NULL, error);
+                err = read_module(&scanner, is_wanted ? users : nullptr, error);
             }
             (void)take_sign(&scanner, ';');
         }
@@ -153,14 +154,14 @@ enum esk_err esk_jaas_read_options(const char *text, const char *section,
 }
 
 const char *esk_jaas_file_named(struct esk_arena *arena, const char *java_options) {
-    const char *path = NULL;
-    while ((java_options = strstr(java_options, FILE_OPTION)) != NULL) { /* The last one wins. */
+    const char *path = nullptr;
+    while ((java_options = strstr(java_options, FILE_OPTION)) != nullptr) { /* The last one wins. */
         path = java_options += strlen(FILE_OPTION);
     }
-    if (path == NULL) {
-        return NULL;
+    if (path == nullptr) {
+        return nullptr;
     }
     path += strspn(path, FILE_SEPARATORS);
     return *path != '\0' ? esk_arena_text(arena, esk_slice(path, strcspn(path, FILE_SEPARATORS)))
-                         : NULL;
+                         : nullptr;
 }

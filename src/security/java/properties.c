@@ -32,7 +32,7 @@ static char *to_utf8_lines(struct esk_arena *arena, struct esk_slice bytes) {
 enum esk_err esk_java_text_load(struct esk_arena *arena, const char *path, char **text,
                                 struct esk_error *error) {
     FILE *file = fopen(path, "re");
-    if (file == NULL) {
+    if (file == nullptr) {
         return esk_fail_errno(error, ESK_ERR_INVALID, errno, "%.200s", path);
     }
     uint8_t *room = esk_alloc_uninitialized(FILE_BYTES_MAX + 1);
@@ -42,7 +42,7 @@ enum esk_err esk_java_text_load(struct esk_arena *arena, const char *path, char 
         err = esk_fail_errno(error, ESK_ERR_INVALID, errno, "%.200s", path);
     } else if (bytes.size > FILE_BYTES_MAX) {
         err = esk_fail(error, ESK_ERR_INVALID, "%.200s: the file is larger than 1 MiB", path);
-    } else if (memchr(room, '\0', bytes.size) != NULL) {
+    } else if (memchr(room, '\0', bytes.size) != nullptr) {
         err = esk_fail(error, ESK_ERR_INVALID, "%.200s: the file is %s; save it as UTF-8", path,
                        esk_looks_like_utf16(bytes) ? "UTF-16" : "not text");
     } else {
@@ -90,7 +90,7 @@ static bool read_escape(const char **at, struct esk_buffer *out) {
     static const char letters[] = "tnrf", controls[] = "\t\n\r\f";
     if ((*at)[1] != 'u') {
         const char *letter = strchr(letters, (*at)[1]);
-        esk_buffer_append(out, letter != NULL ? &controls[letter - letters] : *at + 1, 1);
+        esk_buffer_append(out, letter != nullptr ? &controls[letter - letters] : *at + 1, 1);
         *at += 2;
         return true;
     }
@@ -103,13 +103,13 @@ static bool read_escape(const char **at, struct esk_buffer *out) {
     return point != 0 && point >> 10 != 0xdc00 >> 10;
 }
 
-/* Decodes the text up to a character of `ends`, without its final blanks. Returns NULL if an escape
- * is malformed. */
+/* Decodes the text up to a character of `ends`, without its final blanks. Returns nullptr if an
+ * escape is malformed. */
 static char *read_until(struct esk_arena *arena, const char **at, const char *ends) {
     struct esk_buffer out = {0};
     size_t kept = 0;
     bool is_valid = true;
-    while (is_valid && strchr(ends, *(*at = skip_continuations(*at))) == NULL) {
+    while (is_valid && strchr(ends, *(*at = skip_continuations(*at))) == nullptr) {
         size_t blanks = **at == '\n' ? 1 : (size_t)(skip_blanks(*at) - *at);
         if (**at == '\\') {
             is_valid = read_escape(at, &out);
@@ -120,7 +120,7 @@ static char *read_until(struct esk_arena *arena, const char **at, const char *en
         }
         kept = blanks > 0 ? kept : out.size;
     }
-    char *text = is_valid ? esk_arena_text(arena, esk_slice(out.data, kept)) : NULL;
+    char *text = is_valid ? esk_arena_text(arena, esk_slice(out.data, kept)) : nullptr;
     esk_buffer_fini(&out);
     return text;
 }
@@ -132,7 +132,7 @@ char *esk_property_decode(struct esk_arena *arena, const char *text) {
 
 void esk_property_encode(struct esk_buffer *out, const char *text) {
     for (; *text != '\0'; text++) {
-        if ((uint8_t)*text <= ' ' || strchr("\\=:#!", *text) != NULL) {
+        if ((uint8_t)*text <= ' ' || strchr("\\=:#!", *text) != nullptr) {
             esk_buffer_format(out, "\\u%04x", (unsigned)*text);
         } else {
             esk_buffer_append(out, text, 1);
@@ -143,9 +143,9 @@ void esk_property_encode(struct esk_buffer *out, const char *text) {
 enum esk_err esk_properties_parse(struct esk_arena *arena, const char *text,
                                   struct esk_property **first, struct esk_error *error) {
     unsigned number = 1;
-    *first = NULL;
+    *first = nullptr;
     for (const char *at = text; *(at = skip_continuations(skip_blanks(at))) != '\0';) {
-        if (strchr("#!\n", *at) != NULL) {
+        if (strchr("#!\n", *at) != nullptr) {
             at += *at == '\n' ? 1 : strcspn(at, "\n");
             continue;
         }
@@ -156,7 +156,7 @@ enum esk_err esk_properties_parse(struct esk_arena *arena, const char *text,
         at = skip_continuations(skip_blanks(at));
         at = skip_blanks(at + (*at == '=' || *at == ':'));
         char *value = read_until(arena, &at, "\n");
-        if (name == NULL || value == NULL) {
+        if (name == nullptr || value == nullptr) {
             return esk_fail(error, ESK_ERR_INVALID,
                             "line %u: \\u needs the four hexadecimal digits of a character; write "
                             "a backslash as \\\\",
@@ -171,9 +171,9 @@ enum esk_err esk_properties_parse(struct esk_arena *arena, const char *text,
 
 enum esk_err esk_properties_load(struct esk_arena *arena, const char *path,
                                  struct esk_property **first, struct esk_error *error) {
-    char *text = NULL;
+    char *text = nullptr;
     enum esk_err err = esk_java_text_load(arena, path, &text, error);
-    if (text != NULL && (err = esk_properties_parse(arena, text, first, error)) != ESK_OK) {
+    if (text != nullptr && (err = esk_properties_parse(arena, text, first, error)) != ESK_OK) {
         esk_wrap(error, "%.200s", path);
     }
     return err;

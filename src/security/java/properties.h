@@ -21,7 +21,7 @@ enum esk_err esk_properties_parse(struct esk_arena *arena, const char *text,
                                   struct esk_property **first, struct esk_error *error);
 enum esk_err esk_properties_load(struct esk_arena *arena, const char *path,
                                  struct esk_property **first, struct esk_error *error);
-/* Decodes a value, which may have several lines. Returns NULL if an escape is malformed. */
+/* Decodes a value, which may have several lines. Returns nullptr if an escape is malformed. */
 char *esk_property_decode(struct esk_arena *arena, const char *text);
 /* Appends a name or a value, with the escapes that it needs. */
 void esk_property_encode(struct esk_buffer *out, const char *text);

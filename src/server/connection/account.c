@@ -13,12 +13,12 @@
 #define AGENT_BYTES 64
 
 static const char *or_empty(const char *text) {
-    return text != NULL ? text : "";
+    return text != nullptr ? text : "";
 }
 
 /* HTTP has no client id, so the product in User-Agent, such as "curl", takes its place. */
 static const char *id_of(const struct esk_connection *connection, char agent[AGENT_BYTES]) {
-    if (connection->client_id != NULL || connection->software == NULL ||
+    if (connection->client_id != nullptr || connection->software == nullptr ||
         strcmp(or_empty(connection->listener->protocol_name), "http") != 0) {
         return or_empty(connection->client_id);
     }
@@ -32,24 +32,24 @@ static void open_account(struct esk_connection *connection, uint64_t now_ns) {
     char address[ESK_PEER_TEXT_BYTES], agent[AGENT_BYTES];
     esk_peer_format(&connection->peer, address);
     const struct esk_clients_identity identity = {
-        .user = connection->claimed_user != NULL ? connection->claimed_user
-                                                 : or_empty(connection->user),
+        .user = connection->claimed_user != nullptr ? connection->claimed_user
+                                                    : or_empty(connection->user),
         .client_id = id_of(connection, agent),
         .software = or_empty(connection->software),
         .address = address,
         .protocol = or_empty(connection->listener->protocol_name),
-        .is_unserved =
-            connection->meter.totals[ESK_TRAFFIC_REQUESTS] == 0 && connection->claimed_user == NULL,
+        .is_unserved = connection->meter.totals[ESK_TRAFFIC_REQUESTS] == 0 &&
+                       connection->claimed_user == nullptr,
     };
     connection->account =
         esk_clients_table_open(connection->shard->source.clients, &identity, now_ns);
 }
 
-/* Returns NULL if the server has no broker. */
+/* Returns nullptr if the server has no broker. */
 static inline struct esk_client_account *account_of(struct esk_connection *connection,
                                                     uint64_t now_ns) {
     if (!esk_clients_handle_is_valid(&connection->account) &&
-        connection->shard->source.clients != NULL) {
+        connection->shard->source.clients != nullptr) {
         open_account(connection, now_ns);
     }
     return connection->account.account;
@@ -61,10 +61,10 @@ void eski_account_settle(struct esk_connection *connection, uint64_t now_ns) {
         any |= amounts[t] = connection->meter.totals[t] - connection->settled[t];
     }
     bool is_known =
-        connection->account.account != NULL ||
-        (connection->user != NULL && connection->meter.totals[ESK_TRAFFIC_REQUESTS] > 0);
-    struct esk_client_account *account = any && is_known ? account_of(connection, now_ns) : NULL;
-    if (account != NULL) {
+        connection->account.account != nullptr ||
+        (connection->user != nullptr && connection->meter.totals[ESK_TRAFFIC_REQUESTS] > 0);
+    struct esk_client_account *account = any && is_known ? account_of(connection, now_ns) : nullptr;
+    if (account != nullptr) {
         memcpy(connection->settled, connection->meter.totals, sizeof connection->settled);
         connection->settled_ns = now_ns;
         esk_clients_count_traffic(account, amounts, now_ns);
@@ -85,7 +85,7 @@ void esk_connection_count_topic(struct esk_connection *connection, struct esk_sl
                                 enum esk_clients_flow flow, uint64_t bytes) {
     uint64_t now_ns = esk_loop_now_ns(connection->shard->loop);
     struct esk_client_account *account = account_of(connection, now_ns);
-    if (account == NULL) {
+    if (account == nullptr) {
         return;
     }
     esk_clients_count_topic(account, topic, flow, bytes, now_ns);
@@ -98,7 +98,7 @@ void esk_connection_count_throttle(struct esk_connection *connection, uint64_t d
                                    const char *reason) {
     uint64_t now_ns = esk_loop_now_ns(connection->shard->loop);
     struct esk_client_account *account = account_of(connection, now_ns);
-    if (account != NULL) {
+    if (account != nullptr) {
         esk_clients_count_throttle(account, delay_ms, reason, now_ns);
     }
 }
@@ -108,7 +108,7 @@ void esk_connection_count_error(struct esk_connection *connection,
     uint64_t now_ns = esk_loop_now_ns(connection->shard->loop);
     struct esk_client_account *account = account_of(connection, now_ns);
     char agent[AGENT_BYTES];
-    if (account != NULL) {
+    if (account != nullptr) {
         esk_clients_count_error(account, id_of(connection, agent), error, now_ns);
     }
 }
@@ -119,7 +119,7 @@ struct esk_clients_error esk_clients_error_of(enum esk_err err, const char *oper
     return (struct esk_clients_error){
         .kind = kind,
         .operation = operation,
-        .text = esk_slice_text(text != NULL && *text != '\0' ? text : esk_err_meaning(err)),
+        .text = esk_slice_text(text != nullptr && *text != '\0' ? text : esk_err_meaning(err)),
         .is_transient = esk_clients_error_is_transient(kind, esk_err_retriable(err)),
     };
 }

@@ -11,7 +11,7 @@ struct esk_connection;
 /* Names the user of a failed login, or none if `name` is empty. It counts as the client's user
  * until the next esk_connection_set_user. */
 void esk_connection_claim_user(struct esk_connection *connection, struct esk_slice name);
-/* Returns that name, or NULL. It is valid until the user is next claimed or set. */
+/* Returns that name, or nullptr. It is valid until the user is next claimed or set. */
 const char *esk_connection_claimed_user(const struct esk_connection *connection);
 
 void esk_connection_count_topic(struct esk_connection *connection, struct esk_slice topic,

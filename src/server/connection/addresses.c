@@ -50,7 +50,7 @@ struct esk_addresses *esk_addresses_create(uint32_t connections_max, enum esk_li
     addresses->limit = limit;
     publish_usage(addresses);
     esk_map_init(&addresses->counts);
-    pthread_mutex_init(&addresses->mutex, NULL);
+    pthread_mutex_init(&addresses->mutex, nullptr);
     return addresses;
 }
 

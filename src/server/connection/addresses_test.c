@@ -30,5 +30,5 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_address_has_a_bound_of_its_own),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -6,8 +6,9 @@
 
 struct esk_connection;
 
-/* Returns NULL unless the connection's TLS handshake has succeeded on a listener where certificates
- * name users. The result lives as long as the connection. Call it in the connection's loop. */
+/* Returns nullptr unless the connection's TLS handshake has succeeded on a listener where
+ * certificates name users. The result lives as long as the connection. Call it in the connection's
+ * loop. */
 const struct esk_client_certificate *
 esk_connection_certificate(const struct esk_connection *connection);
 /* Makes the connection end with the TLS alert access_denied, for a protocol that has no response

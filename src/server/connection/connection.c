@@ -41,13 +41,13 @@ static void close_now(struct esk_connection *connection) {
     close(connection->fd);
     connection->fd = -1;
     eski_tls_destroy(connection->tls);
-    connection->tls = NULL;
+    connection->tls = nullptr;
     esk_list_remove(&connection->link);
     esk_list_remove(&connection->ready_link);
     eski_deadlines_remove(connection);
     eski_output_drop(connection);
     eski_input_release(connection);
-    connection->input = esk_slice(NULL, 0);
+    connection->input = esk_slice(nullptr, 0);
     atomic_fetch_sub_explicit(&connection->protocol->connections, 1, memory_order_relaxed);
     connection->protocol->ops->closed(connection);
     eski_listener_descriptor_freed(connection->shard->server);
@@ -140,13 +140,13 @@ static void flush(struct esk_connection *connection) {
         }
         return;
     }
-    if (connection->reload != NULL) {
+    if (connection->reload != nullptr) {
         return; /* The reload continues the connection. */
     }
     if (!connection->writable) {
         eski_send_buffer_note_full(connection);
         eski_spill_note_blocked(connection);
-        if (connection->protocol->blocked != NULL) {
+        if (connection->protocol->blocked != nullptr) {
             connection->protocol->blocked(connection);
         }
     }
@@ -286,10 +286,11 @@ static bool may_go_on_pausing(struct esk_connection *connection) {
     const struct esk_server_options *options = &connection->shard->server->options;
     return connection->output_bytes > 0 && !connection->is_overflow &&
            !has_unread_input(connection) && connection->stall_count < PAUSE_TIMES &&
-           options->read_memory != NULL && !esk_read_memory_is_short(options->read_memory) &&
+           options->read_memory != nullptr && !esk_read_memory_is_short(options->read_memory) &&
            /* A response may keep a deleted segment or a spill file on the disk. */
-           (options->storage == NULL || !esk_account_is_short(options->storage->account)) &&
-           connection->protocol->may_pause != NULL && connection->protocol->may_pause(connection);
+           (options->storage == nullptr || !esk_account_is_short(options->storage->account)) &&
+           connection->protocol->may_pause != nullptr &&
+           connection->protocol->may_pause(connection);
 }
 
 static void expire_if_due(struct esk_connection *connection) {

@@ -45,18 +45,19 @@ struct esk_protocol_server {
     const struct esk_protocol_ops *ops;
     void *context; /* For the protocol server's use. */
     /* Called when there is no memory to keep the input that `serve` left unconsumed, so that input
-     * is lost. The callback should answer what it can and finish the connection. If it is NULL, the
-     * input counts as memory of the connection, so a request needs no budget in order to wait. */
+     * is lost. The callback should answer what it can and finish the connection. If it is nullptr,
+     * the input counts as memory of the connection, so a request needs no budget in order to wait.
+     */
     void (*overloaded)(struct esk_connection *connection);
-    /* Called whenever the socket is full and output is left. May be NULL. */
+    /* Called whenever the socket is full and output is left. May be nullptr. */
     void (*blocked)(struct esk_connection *connection);
     /* Returns the esk_reservation_awaited_bytes of the responses that wait for the client. While
-     * that is not 0, the output is spilled to a file. May be NULL. */
+     * that is not 0, the output is spilled to a file. May be nullptr. */
     uint64_t (*awaited_bytes)(struct esk_connection *connection);
     /* Returns whether a client that reads nothing may stay for up to ten times stall_ms, as long as
-     * read memory and disk space are not short. May be NULL. */
+     * read memory and disk space are not short. May be nullptr. */
     bool (*may_pause)(struct esk_connection *connection);
-    /* The next three members apply to TLS. Each may be NULL. */
+    /* The next three members apply to TLS. Each may be nullptr. */
     void (*handshake_ended)(struct esk_connection *connection, bool succeeded);
     const char *alpn;               /* The ALPN protocol name (RFC 7301). */
     const char *answer_without_tls; /* Sent in plain text to a client that does not use TLS. */
@@ -66,7 +67,7 @@ struct esk_protocol_server {
     atomic_uint connections; /* The number of open connections on all shards. */
 };
 
-/* Returns the pointer stored by esk_connection_set_data, initially NULL. */
+/* Returns the pointer stored by esk_connection_set_data, initially nullptr. */
 void *esk_connection_data(const struct esk_connection *connection);
 void esk_connection_set_data(struct esk_connection *connection, void *data);
 struct esk_protocol_server *esk_connection_protocol(const struct esk_connection *connection);
@@ -116,7 +117,7 @@ uint8_t *esk_connection_reserve(struct esk_connection *connection, size_t size);
 void esk_connection_commit(struct esk_connection *connection, size_t size);
 void esk_connection_write(struct esk_connection *connection, const void *bytes, size_t size);
 /* Queues `size` bytes of the block from `position`. Takes over the caller's reference and sets
- * *block to NULL. */
+ * *block to nullptr. */
 void esk_connection_write_block(struct esk_connection *connection, struct esk_block **block,
                                 uint32_t position, uint32_t size);
 /* Queues bytes without copying them. The caller must keep them unchanged until

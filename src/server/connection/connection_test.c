@@ -20,7 +20,7 @@ static void an_address_is_the_same_on_either_kind_of_listener(void **state) {
     const char *const wheres[] = {"127.0.0.1:0", "[::]:0"};
     for (size_t i = 0; i < 2; i++) {
         struct esk_protocol_server protocol = {.ops = &echo_ops};
-        start(&protocol, wheres[i], NULL);
+        start(&protocol, wheres[i], nullptr);
         int fd = dial();
         shutdown(fd, SHUT_WR);
         wait_for_closed(1);
@@ -58,7 +58,7 @@ static const struct esk_protocol_ops flood_ops = {echo_opened, flood_serve, echo
 static size_t flooded(size_t bound, bool waits, int *result) {
     output_bound = bound;
     struct esk_protocol_server protocol = {.ops = &flood_ops};
-    start(&protocol, "127.0.0.1:0", NULL);
+    start(&protocol, "127.0.0.1:0", nullptr);
     int fd = dial();
     int small = 16384;
     (void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &small, sizeof small);
@@ -120,7 +120,7 @@ static void collect_serve(struct esk_connection *connection) {
         }
         esk_connection_write(connection, room, room_bytes);
         free(room);
-        room = NULL;
+        room = nullptr;
         input = esk_connection_input(connection);
     }
     if (esk_connection_input_ended(connection)) {
@@ -146,7 +146,7 @@ static void large_messages_are_read_directly_into_the_given_buffer(void **state)
         esk_buffer_append(&expected, sent.data + sent.size - sizes[i], sizes[i]);
     }
     struct esk_protocol_server protocol = {.ops = &collect_ops};
-    start(&protocol, "127.0.0.1:0", NULL);
+    start(&protocol, "127.0.0.1:0", nullptr);
     int fd = dial();
     int result;
     char *got = esk_alloc(expected.size + 1);
@@ -227,7 +227,7 @@ static void borrowed_bytes_are_sent_in_order_and_serve_runs_until_all_are_sent(v
         lent[i] = (uint8_t)(i * 2654435761u >> 16);
     }
     struct esk_protocol_server protocol = {.ops = &lend_ops};
-    start(&protocol, "127.0.0.1:0", NULL);
+    start(&protocol, "127.0.0.1:0", nullptr);
     int fd = dial();
     int small = 16384;
     (void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &small, sizeof small);
@@ -274,7 +274,7 @@ static int dial_and_echo(void) {
 static void a_closed_connection_leaves_the_epoll_set_while_a_child_holds_its_socket(void **state) {
     (void)state;
     struct esk_protocol_server protocol = {.ops = &echo_ops};
-    start(&protocol, "127.0.0.1:0", NULL);
+    start(&protocol, "127.0.0.1:0", nullptr);
     int fd = dial_and_echo();
     unsigned before = watched_descriptors();
     int exit_signal[2];
@@ -290,7 +290,7 @@ static void a_closed_connection_leaves_the_epoll_set_while_a_child_holds_its_soc
     unsigned after = watched_descriptors();
     close(exit_signal[0]);
     close(exit_signal[1]);
-    assert_int_equal(waitpid(child, NULL, 0), child);
+    assert_int_equal(waitpid(child, nullptr, 0), child);
     close(fd);
     stop();
     assert_int_equal(after, before - 1);
@@ -324,7 +324,7 @@ static void input_that_waits_unread_is_served_before_the_deadline_expires(void *
     (void)state;
     static const struct esk_protocol_ops ops = {echo_opened, busy_serve, echo_expired, echo_closed};
     struct esk_protocol_server protocol = {.ops = &ops};
-    start(&protocol, "127.0.0.1:0", NULL);
+    start(&protocol, "127.0.0.1:0", nullptr);
     punctual_client = dial();
     send_all(punctual_client, "a", 1);
     char echo[4] = {0};
@@ -380,5 +380,5 @@ int main(void) {
         cmocka_unit_test(a_closed_connection_leaves_the_epoll_set_while_a_child_holds_its_socket),
         cmocka_unit_test(input_that_waits_unread_is_served_before_the_deadline_expires),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -148,5 +148,5 @@ int main(void) {
         cmocka_unit_test(deadlines_move_and_stop),
         cmocka_unit_test(the_timer_stops_without_connections),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -15,7 +15,7 @@
 #define CLIENT_TEXT_BYTES_MAX 255
 
 bool esk_connection_is_tls(const struct esk_connection *connection) {
-    return connection->tls != NULL;
+    return connection->tls != nullptr;
 }
 
 void eski_connection_count(struct esk_connection *connection, enum esk_traffic traffic,
@@ -35,18 +35,18 @@ bool esk_connection_count_request(struct esk_connection *connection) {
 static void set_text(struct esk_connection *connection, char **kept, struct esk_slice text,
                      size_t bytes_max) {
     text.size = text.size > 0 ? strnlen((const char *)text.data, ESK_MIN(text.size, bytes_max)) : 0;
-    if (!esk_slice_equal(text, esk_slice_text(*kept != NULL ? *kept : ""))) {
+    if (!esk_slice_equal(text, esk_slice_text(*kept != nullptr ? *kept : ""))) {
         connection->account = (struct esk_clients_handle){0};
         free(*kept);
-        *kept =
-            text.size > 0 ? esk_text_format("%.*s", (int)text.size, (const char *)text.data) : NULL;
+        *kept = text.size > 0 ? esk_text_format("%.*s", (int)text.size, (const char *)text.data)
+                              : nullptr;
     }
 }
 
 void esk_connection_set_user(struct esk_connection *connection, struct esk_slice name) {
-    if (connection->claimed_user != NULL) {
+    if (connection->claimed_user != nullptr) {
         free(connection->claimed_user);
-        connection->claimed_user = NULL;
+        connection->claimed_user = nullptr;
         connection->account = (struct esk_clients_handle){0};
     }
     set_text(connection, &connection->user, name, ESK_PRINCIPAL_NAME_BYTES_MAX);
@@ -74,7 +74,7 @@ void eski_description_free(struct esk_connection *connection) {
 }
 
 static const char *or_empty(const char *text) {
-    return text != NULL ? text : "";
+    return text != nullptr ? text : "";
 }
 
 void esk_connection_note_request(const struct esk_connection *connection, const char *operation) {
@@ -99,7 +99,7 @@ void eski_description_list(struct esk_connection_source *source, struct esk_aren
                       [ESK_CONNECTION_PROTOCOL] = or_empty(connection->listener->protocol_name),
                       [ESK_CONNECTION_LISTENER] = connection->listener->name},
             .port = connection->peer_port,
-            .is_tls = connection->tls != NULL,
+            .is_tls = connection->tls != nullptr,
         };
         eski_meter_read(&connection->meter, esk_loop_now_ns(shard->loop), &row);
         esk_buffer_append(rows, &row, sizeof row);

@@ -139,7 +139,7 @@ enum esk_err esk_endpoint_look_up(const char *where, struct addrinfo **found,
     if (result != 0 && strcasecmp(host, "localhost") == 0) {
         /* Minimal systems have no hosts file, but RFC 6761 reserves this name for loopback. */
         hints.ai_flags = AI_NUMERICSERV;
-        result = getaddrinfo(NULL, port, &hints, found);
+        result = getaddrinfo(nullptr, port, &hints, found);
     }
     return result == 0 ? ESK_OK
                        : esk_fail(error, ESK_ERR_INVALID, "'%s' is not an address: %s", where,
@@ -158,7 +158,7 @@ static const char *any_host(void) {
 
 enum esk_err esk_endpoint_listen(const char *where, struct esk_server_addresses *addresses,
                                  struct esk_sockets *sockets, struct esk_error *error) {
-    struct addrinfo *found = NULL;
+    struct addrinfo *found = nullptr;
     char *whole = esk_text_format("%s%s", *where == ':' ? any_host() : "", where);
     enum esk_err err = esk_endpoint_look_up(whole, &found, error);
     free(whole);

@@ -16,7 +16,7 @@
 #define HEAD_BYTES 4096
 
 static bool charges_input(const struct esk_connection *connection) {
-    return connection->shard->broker != NULL && connection->protocol->overloaded != NULL;
+    return connection->shard->broker != nullptr && connection->protocol->overloaded != nullptr;
 }
 
 void eski_input_release(struct esk_connection *connection) {
@@ -25,7 +25,7 @@ void eski_input_release(struct esk_connection *connection) {
             esk_broker_memory_release(connection->shard->broker, connection->kept_bytes);
         }
         free(connection->kept);
-        connection->kept = NULL;
+        connection->kept = nullptr;
     }
 }
 
@@ -102,7 +102,7 @@ void eski_input_keep(struct esk_connection *connection) {
     struct esk_slice left = connection->input;
     if (left.size == 0 || connection->is_finishing) {
         eski_input_release(connection);
-        connection->input = esk_slice(NULL, 0);
+        connection->input = esk_slice(nullptr, 0);
         return;
     }
     if (connection->kept && left.data >= connection->kept &&
@@ -112,7 +112,7 @@ void eski_input_keep(struct esk_connection *connection) {
     size_t bytes = left.size + ESK_CONNECTION_PADDING_BYTES;
     eski_input_release(connection);
     if (charges_input(connection) && !esk_broker_memory_acquire(connection->shard->broker, bytes)) {
-        connection->input = esk_slice(NULL, 0);
+        connection->input = esk_slice(nullptr, 0);
         discard_input(connection);
         return;
     }

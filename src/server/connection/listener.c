@@ -41,18 +41,18 @@ static void pause_listener(struct eski_listener *listener) {
     eski_deadlines_start(&listener->server->shards[0]);
 }
 
-/* Logs once when connections begin to be refused (`error` is not NULL), and once more when their
+/* Logs once when connections begin to be refused (`error` is not nullptr), and once more when their
  * number has fallen by a sixteenth. */
 static void log_capacity(struct esk_server *server, const char *error) {
     uint32_t open = atomic_load(&server->sockets);
-    if (error != NULL && server->full_at == 0) {
+    if (error != nullptr && server->full_at == 0) {
         server->full_at = open > 0 ? open : 1;
         ESK_LOG(server->options.log, ESK_LOG_WARN, "accept-paused",
                 "the connection limit is reached; only a few connections for health checks and "
                 "administration are accepted",
                 esk_field_text("error", error), esk_field_u64("connections", open),
                 esk_field_u64("connections_max", server->connections_max));
-    } else if (error == NULL && open <= server->full_at - (server->full_at + 15) / 16) {
+    } else if (error == nullptr && open <= server->full_at - (server->full_at + 15) / 16) {
         server->full_at = 0;
         ESK_LOG(server->options.log, ESK_LOG_INFO, "accept-resumed",
                 "there is room for new connections again", esk_field_u64("connections", open));
@@ -92,7 +92,7 @@ static void accept_clients(struct eski_listener *listener) {
                 esk_limit_refuse(ESK_LIMIT_CONNECTIONS);
                 log_capacity(server, "the connection limit is reached");
             } else if (server->full_at > 0) {
-                log_capacity(server, NULL);
+                log_capacity(server, nullptr);
             }
             hand_over(listener, fd, &address);
         } else if (errno == EAGAIN) {

@@ -22,15 +22,15 @@ struct esk_listener {
     struct esk_protocol_server *protocol;
     const char *protocol_name; /* "http", "binary" or "kafka". */
     const char *bind;          /* "ADDR:PORT", "[ADDR]:PORT", "NAME:PORT" or ":PORT". */
-    /* "HOST:PORT" for clients; NULL advertises the address that each client connected to. */
+    /* "HOST:PORT" for clients; nullptr advertises the address that each client connected to. */
     const char *advertised;
     /* The listener stands for its protocol where a node has only one address for each protocol. */
     bool is_main;
     /* A client without credentials acts as User:ANONYMOUS, although the broker requires
      * authentication. */
     bool allows_anonymous;
-    const struct esk_file_user *users; /* See security/file_users.h; may be NULL. */
-    const char *mechanisms;            /* The SASL mechanisms, separated by "+"; NULL offers all. */
+    const struct esk_file_user *users; /* See security/file_users.h; may be nullptr. */
+    const char *mechanisms; /* The SASL mechanisms, separated by "+"; nullptr offers all. */
     enum esk_stored_passwords stored_passwords;
 
     /* esk_server_listen sets the remaining members in its copy. */

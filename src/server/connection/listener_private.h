@@ -10,7 +10,8 @@ struct eski_listener {
     struct eski_listener *next;
     struct esk_server *server;
     struct esk_listener settings;
-    struct esk_certificates *certificates; /* A reference, for new connections; NULL without TLS. */
+    struct esk_certificates
+        *certificates; /* A reference, for new connections; nullptr without TLS. */
     int fd;
     struct esk_poll poll;
     /* Removed from the epoll set, because descriptors ran out or the connection limit was

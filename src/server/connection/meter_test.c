@@ -56,5 +56,5 @@ int main(void) {
         cmocka_unit_test(a_steady_rate_is_reported_at_any_time),
         cmocka_unit_test(a_burst_counts_for_at_most_two_periods),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -64,7 +64,7 @@ static struct esk_block *pool_take(struct eski_block_pool *pool) {
 static void give_back(struct eski_shard *shard, struct esk_block *block) {
     struct eski_block_pool *pool = block->capacity == ESKI_BLOCK_BYTES_SMALL       ? &shard->small
                                    : block->capacity == ESK_CONNECTION_BLOCK_BYTES ? &shard->large
-                                                                                   : NULL;
+                                                                                   : nullptr;
     if (pool && pool->count < pool->count_max &&
         atomic_load_explicit(&block->references, memory_order_acquire) == 1) {
         pool->blocks[pool->count++] = block;
@@ -112,9 +112,10 @@ static void append(struct esk_connection *connection, const uint8_t *data, size_
     if (connection->slice_count == connection->slice_capacity) {
         grow(connection);
     }
-    *slice_at(connection, connection->slice_count++) = (struct eski_slice){data, size, block, NULL};
+    *slice_at(connection, connection->slice_count++) =
+        (struct eski_slice){data, size, block, nullptr};
     connection->output_bytes += size;
-    connection->open_block = NULL;
+    connection->open_block = nullptr;
 }
 
 static void drop_first(struct esk_connection *connection) {
@@ -141,7 +142,7 @@ static void shrink(struct esk_connection *connection) {
 }
 
 void eski_output_drop(struct esk_connection *connection) {
-    if (connection->reload != NULL) {
+    if (connection->reload != nullptr) {
         eski_reload_abandon(connection);
     }
     while (connection->slice_count) {
@@ -152,15 +153,15 @@ void eski_output_drop(struct esk_connection *connection) {
     shrink(connection);
 }
 
-/* Returns the last slice if `size` bytes can be appended to its block, or else NULL. */
+/* Returns the last slice if `size` bytes can be appended to its block, or else nullptr. */
 static struct eski_slice *open_tail(struct esk_connection *connection, size_t size) {
     if (connection->slice_count == 0) {
-        return NULL;
+        return nullptr;
     }
     struct eski_slice *tail = slice_at(connection, connection->slice_count - 1);
     const struct esk_block *block = tail->block;
     bool fits = block && block == connection->open_block && block->capacity - block->size >= size;
-    return fits ? tail : NULL;
+    return fits ? tail : nullptr;
 }
 
 uint8_t *esk_connection_reserve(struct esk_connection *connection, size_t size) {
@@ -198,15 +199,15 @@ void esk_connection_write_block(struct esk_connection *connection, struct esk_bl
                                 uint32_t position, uint32_t size) {
     ESK_ASSERT(position <= (*block)->size && size <= (*block)->size - position);
     append(connection, (*block)->data + position, size, *block);
-    *block = NULL;
+    *block = nullptr;
 }
 
 void esk_connection_write_borrowed(struct esk_connection *connection, struct esk_slice bytes) {
-    append(connection, bytes.data, bytes.size, NULL);
+    append(connection, bytes.data, bytes.size, nullptr);
 }
 
 bool esk_connection_sends_files(const struct esk_connection *connection) {
-    return connection->tls == NULL;
+    return connection->tls == nullptr;
 }
 
 static void set_last_file(struct esk_connection *connection, const struct esk_file_bytes *bytes) {
@@ -219,7 +220,7 @@ void esk_connection_write_file(struct esk_connection *connection,
                                const struct esk_file_bytes *bytes, size_t size) {
     ESK_ASSERT(esk_connection_sends_files(connection));
     ESK_ASSERT(size > 0);
-    append(connection, NULL, size, NULL);
+    append(connection, nullptr, size, nullptr);
     set_last_file(connection, bytes);
 }
 
@@ -234,7 +235,7 @@ static void advance_slice(struct eski_slice *slice, size_t size) {
     if (slice->file) {
         slice->file->bytes.position += size;
     }
-    slice->data = slice->data != NULL ? slice->data + size : NULL;
+    slice->data = slice->data != nullptr ? slice->data + size : nullptr;
     slice->size -= size;
 }
 
@@ -250,11 +251,11 @@ void esk_connection_evict_output(struct esk_connection *connection) {
         *slice_at(connection, 0) = (struct eski_slice){0};
         drop_first(connection);
         connection->output_bytes -= slice.size;
-        if (slice.block != NULL && (slice.file != NULL || copies_all)) {
-            connection->open_block = NULL;
+        if (slice.block != nullptr && (slice.file != nullptr || copies_all)) {
+            connection->open_block = nullptr;
             esk_connection_write(connection, slice.data, copied);
             advance_slice(&slice, copied);
-            if (slice.file != NULL) {
+            if (slice.file != nullptr) {
                 slice.file->crc = esk_crc32c(0, slice.data, slice.size);
             }
             esk_block_release(slice.block);
@@ -266,19 +267,19 @@ void esk_connection_evict_output(struct esk_connection *connection) {
 }
 
 size_t esk_connection_output_bytes(const struct esk_connection *connection) {
-    const size_t least = connection->spill != NULL ? ESK_CONNECTION_OUTPUT_BYTES_MAX : 0;
+    const size_t least = connection->spill != nullptr ? ESK_CONNECTION_OUTPUT_BYTES_MAX : 0;
     return ESK_MAX(connection->output_bytes, least);
 }
 
 /* --- Moving queued output to a spill file --- */
 
 static bool is_in_file(const struct eski_slice *slice) {
-    return slice->file != NULL && slice->block == NULL && slice->size > 0;
+    return slice->file != nullptr && slice->block == nullptr && slice->size > 0;
 }
 
 size_t esk_connection_unspilled_bytes(const struct esk_connection *connection) {
     size_t bytes = connection->output_bytes;
-    for (uint32_t i = 0; connection->spill != NULL && i < connection->slice_count; i++) {
+    for (uint32_t i = 0; connection->spill != nullptr && i < connection->slice_count; i++) {
         bytes -= is_in_file(slice_at(connection, i)) ? slice_at(connection, i)->size : 0;
     }
     return bytes;
@@ -315,7 +316,7 @@ uint32_t eski_output_replace(struct esk_connection *connection, size_t size,
         const size_t part = ESK_MIN(slice_at(connection, 0)->size, size);
         if (part > 0) {
             if (!extends_range) {
-                append(connection, NULL, 0, NULL);
+                append(connection, nullptr, 0, nullptr);
                 set_last_file(connection, &copy);
                 range_count++;
                 extends_range = true;
@@ -377,7 +378,7 @@ static ssize_t write_front(struct esk_connection *connection, size_t most) {
     for (; count < connection->slice_count && count < PIECES_PER_WRITE && size < most; count++) {
         const struct eski_slice *slice = slice_at(connection, count);
         if (is_in_file(slice)) {
-            is_before_file = slice->file->bytes.read == NULL;
+            is_before_file = slice->file->bytes.read == nullptr;
             break;
         }
         size_t piece = ESK_MIN(slice->size, most - size);
@@ -393,9 +394,9 @@ bool eski_output_flush(struct esk_connection *connection) {
     size_t limit = connection->tls ? BYTES_PER_FLUSH_TLS : BYTES_PER_FLUSH;
     size_t total = 0;
     while (connection->output_bytes && connection->writable && total < limit &&
-           connection->reload == NULL) {
+           connection->reload == nullptr) {
         const struct eski_slice *first = slice_at(connection, 0);
-        if (is_in_file(first) && first->file->bytes.read != NULL) {
+        if (is_in_file(first) && first->file->bytes.read != nullptr) {
             eski_reload_start(connection);
             break;
         }

@@ -37,7 +37,7 @@ void esk_connection_report_proxy_header(struct esk_connection *connection, struc
         ESK_LOG(shard->server->options.log, ESK_LOG_WARN, "proxy-header-refused",
                 "a connection began with a PROXY protocol header; turn that protocol off in the "
                 "load balancer",
-                esk_field_text("listener", listener != NULL ? listener : ""),
+                esk_field_text("listener", listener != nullptr ? listener : ""),
                 esk_field_text("client", address));
     }
 }

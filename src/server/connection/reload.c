@@ -21,7 +21,7 @@ struct eski_reload {
     struct eski_file_range *file;      /* Owned once the connection has closed. */
     struct esk_permit permit;
     struct esk_mail mail;
-    uint8_t *piece; /* NULL if the read has failed. */
+    uint8_t *piece; /* nullptr if the read has failed. */
     size_t size;
 };
 
@@ -37,7 +37,7 @@ static struct eski_slice *first_slice(struct esk_connection *connection) {
 static bool send_piece(const struct eski_reload *reload) {
     struct esk_connection *connection = reload->connection;
     struct eski_file_range *file = reload->file;
-    if (reload->piece == NULL ||
+    if (reload->piece == nullptr ||
         (reload->size == first_slice(connection)->size &&
          esk_crc32c(file->sent_crc, reload->piece, reload->size) != file->crc)) {
         return false;
@@ -58,7 +58,7 @@ static bool send_piece(const struct eski_reload *reload) {
 static void end_reload(struct esk_mail *mail) {
     struct eski_reload *reload = ESK_CONTAINER(mail, struct eski_reload, mail);
     struct esk_connection *connection = reload->connection;
-    connection->reload = NULL;
+    connection->reload = nullptr;
     if (connection->is_closed) {
         reload->file->bytes.done(reload->file->bytes.context);
         free(reload->file);
@@ -78,7 +78,7 @@ static void read_piece(struct esk_mail *mail) {
     reload->piece = esk_alloc_uninitialized(reload->size);
     if (!bytes->read(bytes->context, bytes->position, reload->piece, reload->size)) {
         free(reload->piece);
-        reload->piece = NULL;
+        reload->piece = nullptr;
     }
     mail->run = end_reload;
     esk_post(&reload->connection->shard->loop->executor, mail);
@@ -107,5 +107,5 @@ void eski_reload_start(struct esk_connection *connection) {
 }
 
 void eski_reload_abandon(struct esk_connection *connection) {
-    first_slice(connection)->file = NULL;
+    first_slice(connection)->file = nullptr;
 }

@@ -37,7 +37,7 @@ struct esk_resolver {
 struct esk_resolver *esk_resolver_create(esk_look_up_function *look_up) {
     struct esk_resolver *resolver = esk_alloc(sizeof(*resolver));
     *resolver = (struct esk_resolver){.look_up = look_up, .holders = 1};
-    pthread_mutex_init(&resolver->mutex, NULL);
+    pthread_mutex_init(&resolver->mutex, nullptr);
     esk_list_init(&resolver->names);
     return resolver;
 }
@@ -66,7 +66,7 @@ void esk_resolver_release(struct esk_resolver *resolver) {
 /* Copies the addresses out of the list, and frees the list. */
 static struct esk_host_addresses take_addresses(struct addrinfo *list) {
     struct esk_host_addresses found = {0};
-    for (const struct addrinfo *at = list; at != NULL && found.count < ESK_HOST_ADDRESSES_MAX;
+    for (const struct addrinfo *at = list; at != nullptr && found.count < ESK_HOST_ADDRESSES_MAX;
          at = at->ai_next) {
         struct esk_host_address *item = &found.items[found.count];
         if (at->ai_addrlen <= sizeof(item->largest)) {
@@ -82,10 +82,10 @@ static struct esk_host_addresses take_addresses(struct addrinfo *list) {
 static void *run_lookup(void *context) {
     struct name *name = context;
     struct esk_resolver *resolver = name->resolver;
-    struct addrinfo *list = NULL;
+    struct addrinfo *list = nullptr;
     struct esk_host_addresses found = {0};
     pthread_setname_np(pthread_self(), "resolver");
-    if (resolver->look_up(name->address, &list, NULL) == ESK_OK) {
+    if (resolver->look_up(name->address, &list, nullptr) == ESK_OK) {
         found = take_addresses(list);
     }
     pthread_mutex_lock(&resolver->mutex);
@@ -96,12 +96,12 @@ static void *run_lookup(void *context) {
     name->is_running = false;
     pthread_mutex_unlock(&resolver->mutex);
     esk_resolver_release(resolver);
-    return NULL;
+    return nullptr;
 }
 
 /* Finds or creates the name's entry. The mutex must be held. */
 static struct name *obtain_name(struct esk_resolver *resolver, const char *address) {
-    struct name *name = NULL;
+    struct name *name = nullptr;
     for (struct esk_link *link = resolver->names.next; link != &resolver->names;) {
         struct name *known = ESK_CONTAINER(link, struct name, link);
         link = link->next;
@@ -114,7 +114,7 @@ static struct name *obtain_name(struct esk_resolver *resolver, const char *addre
             free_name(known);
         }
     }
-    if (name == NULL) {
+    if (name == nullptr) {
         name = esk_alloc(sizeof(*name));
         *name = (struct name){.resolver = resolver, .address = esk_text_copy(address)};
         resolver->name_count++;
@@ -127,7 +127,7 @@ static struct name *obtain_name(struct esk_resolver *resolver, const char *addre
  * lookup. */
 static void start_lookup(struct name *name) {
     pthread_t thread;
-    name->is_running = pthread_create(&thread, NULL, run_lookup, name) == 0;
+    name->is_running = pthread_create(&thread, nullptr, run_lookup, name) == 0;
     if (name->is_running) {
         name->resolver->holders++;
         pthread_detach(thread);
@@ -138,7 +138,7 @@ static void start_lookup(struct name *name) {
 
 bool esk_resolver_poll(struct esk_resolver *resolver, const char *address, uint64_t *lookup_id,
                        bool takes_stale, struct esk_host_addresses *found) {
-    struct addrinfo *list = NULL;
+    struct addrinfo *list = nullptr;
     if (*lookup_id == 0 && esk_endpoint_parse(address, &list)) {
         *found = take_addresses(list);
         return true;

@@ -95,5 +95,5 @@ int main(void) {
         cmocka_unit_test(a_release_does_not_wait_for_a_lookup),
     };
     sem_init(&may_answer, 0, 0);
-    return cmocka_run_group_tests_name("server.resolver", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("server.resolver", tests, nullptr, nullptr);
 }

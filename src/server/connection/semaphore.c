@@ -26,18 +26,18 @@ bool esk_permit_cancel(struct esk_permit *permit) {
         return false;
     }
     esk_list_remove(&permit->link);
-    permit->semaphore = NULL;
+    permit->semaphore = nullptr;
     return true;
 }
 
 void esk_permit_release(struct esk_permit *permit) {
     struct esk_semaphore *semaphore = permit->semaphore;
-    if (semaphore == NULL) {
+    if (semaphore == nullptr) {
         return;
     }
-    permit->semaphore = NULL;
+    permit->semaphore = nullptr;
     struct esk_link *first = esk_list_first(&semaphore->waiters);
-    if (first == NULL) {
+    if (first == nullptr) {
         semaphore->available++;
         return;
     }

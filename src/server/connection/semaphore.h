@@ -13,7 +13,7 @@ struct esk_semaphore {
 };
 
 struct esk_permit {
-    struct esk_semaphore *semaphore; /* NULL unless the permit is held or awaited. */
+    struct esk_semaphore *semaphore; /* nullptr unless the permit is held or awaited. */
     struct esk_link link;
     struct esk_mail granted;
 };

@@ -35,14 +35,14 @@ static bool holds_little(const struct esk_connection *connection) {
 /* Returns whether the place is free, after taking it from a connection that no longer needs it. */
 static bool vacate(struct eski_large_buffer *place, uint64_t now_ns) {
     struct esk_connection *holder = place->connection;
-    if (holder != NULL && now_ns >= place->kept_until_ns) {
+    if (holder != nullptr && now_ns >= place->kept_until_ns) {
         place->kept_until_ns = now_ns + IDLE_NS;
         if (holder->output_bytes == 0 && holds_little(holder)) {
             eski_send_buffer_limit(holder->fd, holder->shard->server->options.unsent_bytes_max);
             eski_send_buffer_leave(holder);
         }
     }
-    return place->connection == NULL;
+    return place->connection == nullptr;
 }
 
 void eski_send_buffer_note_full(struct esk_connection *connection) {
@@ -56,21 +56,21 @@ void eski_send_buffer_note_full(struct esk_connection *connection) {
     }
     const uint64_t count = ESK_MIN(share / bytes, (uint64_t)ESKI_LARGE_BUFFERS_MAX);
     const uint64_t now_ns = esk_loop_now_ns(shard->loop);
-    for (uint64_t i = 0; i < count && connection->large_buffer == NULL; i++) {
+    for (uint64_t i = 0; i < count && connection->large_buffer == nullptr; i++) {
         if (vacate(&shard->large_buffers[i], now_ns)) {
             connection->large_buffer = &shard->large_buffers[i];
             connection->large_buffer->connection = connection;
             eski_send_buffer_limit(connection->fd, bytes); /* An event reports the new room. */
         }
     }
-    if (connection->large_buffer != NULL) {
+    if (connection->large_buffer != nullptr) {
         connection->large_buffer->kept_until_ns = now_ns + IDLE_NS;
     }
 }
 
 void eski_send_buffer_leave(struct esk_connection *connection) {
-    if (connection->large_buffer != NULL) {
-        connection->large_buffer->connection = NULL;
-        connection->large_buffer = NULL;
+    if (connection->large_buffer != nullptr) {
+        connection->large_buffer->connection = nullptr;
+        connection->large_buffer = nullptr;
     }
 }

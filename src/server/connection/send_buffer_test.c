@@ -47,7 +47,7 @@ static void on_blocked(struct esk_connection *connection) {
 static int limit_after_reading(size_t bytes, int *fd) {
     static char room[MIB];
     pthread_mutex_lock(&world.mutex);
-    watched.connection = NULL;
+    watched.connection = nullptr;
     watched.sent_bytes_min = bytes;
     watched.limit = 0;
     pthread_mutex_unlock(&world.mutex);
@@ -96,5 +96,5 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_few_clients_that_read_get_a_large_limit),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -147,7 +147,7 @@ struct esk_server *esk_server_create(const struct esk_server_options *options) {
     made->connections_max = is_bounded ? options->connections_max : share.connections;
     made->overflow_max = share.administration;
     made->resume.run = run_resume;
-    pthread_mutex_init(&made->mutex, NULL);
+    pthread_mutex_init(&made->mutex, nullptr);
     pthread_condattr_t attributes;
     pthread_condattr_init(&attributes);
     pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
@@ -173,7 +173,7 @@ static void add_listener(struct esk_server *server, const struct esk_listener *s
         .next = server->listeners,
         .server = server,
         .settings = *settings,
-        .certificates = certificates ? esk_certificates_retain(certificates) : NULL,
+        .certificates = certificates ? esk_certificates_retain(certificates) : nullptr,
         .fd = fd,
     };
     server->listeners = listener;
@@ -222,7 +222,7 @@ enum esk_err esk_server_add_ipv6_alias(struct esk_server *server, const char *na
     }
     char *where = esk_text_format("[::1]:%u", settings.port);
     struct esk_sockets sockets = {0};
-    enum esk_err err = esk_endpoint_listen(where, NULL, &sockets, error);
+    enum esk_err err = esk_endpoint_listen(where, nullptr, &sockets, error);
     free(where);
     if (err == ESK_OK) {
         add_listener(server, &settings, original->certificates, sockets.fds[0]);
@@ -237,7 +237,7 @@ enum esk_err esk_server_accept(struct esk_server *server, struct esk_error *erro
 
 void esk_server_replace_certificates(struct esk_server *server, const struct esk_certificates *old,
                                      struct esk_certificates *renewed) {
-    ESK_ASSERT(old != NULL);
+    ESK_ASSERT(old != nullptr);
     server->old_certificates = old;
     server->renewed_certificates = renewed;
     (void)command(server, 1, run_certificates);

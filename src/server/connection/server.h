@@ -16,11 +16,12 @@ struct esk_server_options {
     struct esk_platform *platform;
     struct esk_loop **loops; /* One running src/runtime loop for each shard. */
     uint32_t shard_count;
-    /* Buffered input is charged to its memory budget; NULL for no budget. */
+    /* Buffered input is charged to its memory budget; nullptr for no budget. */
     struct esk_broker *broker;
-    struct esk_compute_pool *compute; /* Runs handshakes. May be NULL if no listener uses TLS. */
-    struct esk_executor *readers; /* Read evicted output again. May be NULL if none is evicted. */
-    /* Output is spilled to the storage while others wait for this memory. Both may be NULL. */
+    struct esk_compute_pool *compute; /* Runs handshakes. May be nullptr if no listener uses TLS. */
+    struct esk_executor
+        *readers; /* Read evicted output again. May be nullptr if none is evicted. */
+    /* Output is spilled to the storage while others wait for this memory. Both may be nullptr. */
     struct esk_read_memory *read_memory;
     const struct esk_storage *storage;
     /* About the most bytes that a socket queues beyond those in flight; 0 for the system's limit.
@@ -57,8 +58,9 @@ bool esk_server_address_is_loopback(const char *address);
 /* Listens at listener->bind. For a name, it binds every resolved address that this machine has.
  * Port 0 picks one free port for all addresses. `addresses` receives the bound addresses. The
  * listener is copied, and what it points to is borrowed until esk_server_stop returns.
- * `certificates` enables TLS and is borrowed during the call; NULL means plain connections. Errors:
- * ESK_ERR_INVALID (no such address), ESK_ERR_CONFLICT (in use), ESK_ERR_PERMISSION, ESK_ERR_IO. */
+ * `certificates` enables TLS and is borrowed during the call; nullptr means plain connections.
+ * Errors: ESK_ERR_INVALID (no such address), ESK_ERR_CONFLICT (in use), ESK_ERR_PERMISSION,
+ * ESK_ERR_IO. */
 enum esk_err esk_server_listen(struct esk_server *server, const struct esk_listener *listener,
                                struct esk_certificates *certificates,
                                struct esk_server_addresses *addresses, struct esk_error *error);

@@ -77,7 +77,7 @@ void eski_shard_init(struct eski_shard *shard, struct esk_server *server, uint32
     shard->number = number;
     shard->loop = server->options.loops[number];
     shard->broker =
-        server->options.broker ? esk_broker_shard(server->options.broker, number) : NULL;
+        server->options.broker ? esk_broker_shard(server->options.broker, number) : nullptr;
     shard->polled.run = on_polled;
     shard->continuation.run = on_continuation;
     esk_list_init(&shard->connections);
@@ -117,7 +117,7 @@ void eski_shard_abort(struct eski_shard *shard) {
 
 void eski_shard_close(struct eski_shard *shard) {
     if (shard->broker) {
-        esk_broker_set_connection_source(shard->broker, NULL);
+        esk_broker_set_connection_source(shard->broker, nullptr);
     }
     esk_timer_stop(shard->loop, &shard->tick);
     esk_timer_stop(shard->loop, &shard->spills.timer);

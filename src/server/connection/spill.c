@@ -27,7 +27,7 @@ struct eski_spill {
     struct esk_spill_file file;
     uint32_t references; /* The ranges in the output queue, and 1 while the connection spills. */
     struct esk_mail mail;
-    uint8_t *piece; /* The bytes that a worker is writing, or NULL. */
+    uint8_t *piece; /* The bytes that a worker is writing, or nullptr. */
     size_t piece_size;
     bool is_written;
 };
@@ -59,7 +59,7 @@ static void close_file(struct esk_mail *mail) {
 static void release_spill(void *context) {
     struct eski_spill *spill = context;
     if (--spill->references == 0) {
-        spill->connection->spill = NULL;
+        spill->connection->spill = nullptr;
         esk_connection_wake(spill->connection);
         to_worker(spill, close_file);
     }
@@ -67,17 +67,17 @@ static void release_spill(void *context) {
 
 static bool read_spill(void *context, uint64_t position, uint8_t *bytes, size_t size) {
     const struct eski_spill *spill = context;
-    return esk_file_read_exactly(spill->file.file, bytes, size, position, NULL) == ESK_OK;
+    return esk_file_read_exactly(spill->file.file, bytes, size, position, nullptr) == ESK_OK;
 }
 
 bool esk_connection_has_spill(const struct esk_connection *connection) {
-    return connection->spill != NULL;
+    return connection->spill != nullptr;
 }
 
 /* --- Choosing the connections that spill --- */
 
 static void begin_spilling(struct esk_connection *connection) {
-    if (connection->spill == NULL) {
+    if (connection->spill == nullptr) {
         connection->spill = esk_alloc_zeroed(1, sizeof *connection->spill);
         connection->spill->connection = connection;
         connection->spill->file.storage = connection->shard->server->options.storage;
@@ -91,7 +91,7 @@ static void begin_spilling(struct esk_connection *connection) {
 
 /* Returns the connection that frees the most, among those that were blocked at the last check. */
 static struct esk_connection *find_largest_holder(struct eski_shard *shard) {
-    struct esk_connection *largest = NULL;
+    struct esk_connection *largest = nullptr;
     uint64_t most = 0;
     for (struct esk_link *link = shard->spills.blocked.next; link != &shard->spills.blocked;
          link = link->next) {
@@ -113,7 +113,7 @@ static bool is_needed(const struct eski_shard *shard) {
 static void choose(struct eski_shard *shard) {
     struct esk_connection *holder;
     while (shard->spills.active_count < ACTIVE_PER_SHARD && is_needed(shard) &&
-           (holder = find_largest_holder(shard)) != NULL) {
+           (holder = find_largest_holder(shard)) != nullptr) {
         begin_spilling(holder);
     }
 }
@@ -150,8 +150,8 @@ void eski_spills_init(struct eski_shard *shard) {
 
 void eski_spill_note_blocked(struct esk_connection *connection) {
     struct eski_shard *shard = connection->shard;
-    if (esk_list_empty(&connection->blocked_link) && shard->server->options.storage != NULL &&
-        connection->protocol->awaited_bytes != NULL) {
+    if (esk_list_empty(&connection->blocked_link) && shard->server->options.storage != nullptr &&
+        connection->protocol->awaited_bytes != nullptr) {
         connection->blocked_at_check = shard->spills.check_count;
         esk_list_append(&shard->spills.blocked, &connection->blocked_link);
         schedule_check(shard);
@@ -164,7 +164,7 @@ static void on_written(struct esk_mail *mail) {
     struct eski_spill *spill = ESK_CONTAINER(mail, struct eski_spill, mail);
     struct esk_connection *connection = spill->connection;
     free(spill->piece);
-    spill->piece = NULL;
+    spill->piece = nullptr;
     esk_connection_wake(connection);
     if (!spill->is_written) {
         connection->shard->spills.retry_ns = esk_loop_now_ns(connection->shard->loop) + RETRY_NS;
@@ -187,7 +187,7 @@ static void write_piece(struct esk_mail *mail) {
 
 void eski_spill_continue(struct esk_connection *connection) {
     struct eski_spill *spill = connection->spill;
-    if (spill->piece != NULL || (connection->reload != NULL && !connection->is_closed)) {
+    if (spill->piece != nullptr || (connection->reload != nullptr && !connection->is_closed)) {
         return; /* The connection is processed again when the worker has finished. */
     }
     const bool is_awaited =

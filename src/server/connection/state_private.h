@@ -40,7 +40,7 @@ struct eski_block_pool {
 
 /* The place for one socket that may queue many unsent bytes; see send_buffer.c. */
 struct eski_large_buffer {
-    struct esk_connection *connection; /* NULL if the place is free. */
+    struct esk_connection *connection; /* nullptr if the place is free. */
     uint64_t kept_until_ns;
 };
 
@@ -48,7 +48,7 @@ struct eski_shard {
     struct esk_server *server;
     uint32_t number;
     struct esk_loop *loop;
-    struct esk_broker_shard *broker;     /* NULL if there is no memory budget. */
+    struct esk_broker_shard *broker;     /* nullptr if there is no memory budget. */
     struct esk_connection_source source; /* Lists the open connections for the broker. */
     /* Processes the ready list after an iteration's events. It is queued while is_polled_posted. */
     struct esk_mail polled;
@@ -82,8 +82,8 @@ struct eski_shard {
     uint8_t *window; /* The input window, which all of the shard's connections read into. */
 
     /* The remaining members are used for TLS. */
-    uint8_t *tls_window;       /* Shared scratch space for TLS records; NULL until it is needed. */
-    uint64_t proxy_log_tick;   /* No PROXY header is logged before this tick. */
+    uint8_t *tls_window;     /* Shared scratch space for TLS records; nullptr until it is needed. */
+    uint64_t proxy_log_tick; /* No PROXY header is logged before this tick. */
     uint64_t failure_log_tick; /* No handshake failure is logged before this tick. */
     uint64_t failures_unlogged;
 };
@@ -124,7 +124,7 @@ struct eski_file_range {
 struct eski_slice {
     const uint8_t *data;
     size_t size;             /* May be 0 in the middle of the queue. */
-    struct esk_block *block; /* Released with the slice; NULL if the bytes are borrowed. */
+    struct esk_block *block; /* Released with the slice; nullptr if the bytes are borrowed. */
     /* An owned file range. Without a block, its bytes are sent instead of `data`. */
     struct eski_file_range *file;
 };
@@ -139,14 +139,14 @@ struct esk_connection {
     int fd; /* -1 once closed. */
     struct esk_peer peer;
     uint16_t peer_port;
-    char *user, *client_id, *software; /* Owned; each is NULL while it is unknown. */
+    char *user, *client_id, *software; /* Owned; each is nullptr while it is unknown. */
     uint64_t login_id;                 /* See esk_connection_change_login. */
     char *claimed_user;                /* Owned; see esk_connection_claim_user. */
     struct eski_meter meter;
     struct esk_clients_handle account; /* Zeroed whenever one of the names changes. */
     /* The part of the meter's totals that accounts have got, and when they last got some. */
     uint64_t settled[ESK_TRAFFIC_COUNT], settled_ns;
-    struct eski_tls *tls; /* NULL without TLS. */
+    struct eski_tls *tls; /* nullptr without TLS. */
     unsigned references;
     struct esk_link link;       /* In shard->connections. */
     struct esk_link ready_link; /* In shard->ready. */
@@ -186,13 +186,14 @@ struct esk_connection {
     /* The last slice's block, if the layer allocated it and may append to it. */
     const struct esk_block *open_block;
     size_t output_bytes;
-    struct eski_reload *reload; /* The read of a piece of the first slice, or NULL; see reload.c. */
-    struct eski_spill *spill;   /* NULL without a spill file. */
+    struct eski_reload
+        *reload; /* The read of a piece of the first slice, or nullptr; see reload.c. */
+    struct eski_spill *spill;     /* nullptr without a spill file. */
     struct esk_link blocked_link; /* In shard->spills.blocked. */
     uint64_t blocked_at_check; /* The shard's check_count when the connection entered that list. */
     bool is_spilling;          /* Output goes to the spill file instead of the socket. */
     uint8_t stall_count;       /* How often stall_ms has passed since the client last read. */
-    struct eski_large_buffer *large_buffer; /* NULL if the socket has the ordinary limit. */
+    struct eski_large_buffer *large_buffer; /* nullptr if the socket has the ordinary limit. */
     /* The client is dropped if its socket is full and more bytes than this are unsent; 0 for no
      * limit. */
     size_t output_bytes_max;

@@ -44,10 +44,10 @@ struct eski_tls *eski_tls_create(struct esk_connection *connection,
 static void free_session(struct eski_tls *tls) {
     if (tls->session) {
         gnutls_deinit(tls->session);
-        tls->session = NULL;
+        tls->session = nullptr;
     }
     free(tls->ahead_kept);
-    tls->ahead_kept = NULL;
+    tls->ahead_kept = nullptr;
     esk_buffer_fini(&tls->backlog);
 }
 
@@ -101,7 +101,7 @@ static void fail_handshake(struct esk_connection *connection, int result) {
 static void refuse_plain(struct esk_connection *connection) {
     log_failure(connection, "the client does not speak TLS, which this listener requires");
     eski_tls_destroy(connection->tls);
-    connection->tls = NULL;
+    connection->tls = nullptr;
     eski_output_drop(connection);
     connection->stall_due_tick = 0;
     connection->is_finishing = true;
@@ -261,7 +261,7 @@ void eski_tls_handshake(struct esk_connection *connection) {
 const struct esk_client_certificate *
 esk_connection_certificate(const struct esk_connection *connection) {
     const struct eski_tls *tls = connection->tls;
-    return tls && tls->state == ESKI_TLS_ESTABLISHED ? tls->client : NULL;
+    return tls && tls->state == ESKI_TLS_ESTABLISHED ? tls->client : nullptr;
 }
 
 void esk_connection_deny_certificate(struct esk_connection *connection) {

@@ -24,13 +24,13 @@ static void count(struct esk_connection *connection, const char *kind, const cha
 
 /* Kafka's first request begins with its small size, and HTTP's with a method and a path. */
 static bool begins_request(const char *protocol, struct esk_slice head) {
-    if (protocol == NULL || head.size < 4) {
+    if (protocol == nullptr || head.size < 4) {
         return false;
     }
     if (strcmp(protocol, "kafka") == 0) {
         return esk_load_u32(head.data) > 0 && head.data[0] == 0;
     }
-    return strcmp(protocol, "http") == 0 ? memmem(head.data, head.size, " /", 2) != NULL
+    return strcmp(protocol, "http") == 0 ? memmem(head.data, head.size, " /", 2) != nullptr
                                          : memcmp(head.data, "ES01", 4) == 0;
 }
 
@@ -38,7 +38,7 @@ void eski_tls_count_plain(struct esk_connection *connection, struct esk_slice he
     if (esk_is_proxy_header(head)) {
         esk_connection_report_proxy_header(connection, head);
     } else if (begins_request(connection->listener->protocol_name, head)) {
-        count(connection, "TLS_REQUIRED", "it sent a request without TLS", NULL);
+        count(connection, "TLS_REQUIRED", "it sent a request without TLS", nullptr);
     }
 }
 
@@ -72,18 +72,19 @@ void eski_tls_count_failure(struct esk_connection *connection) {
         break;
     case GNUTLS_E_NO_CERTIFICATE_FOUND:
     case GNUTLS_E_CERTIFICATE_REQUIRED:
-        count(connection, "TLS_CLIENT_CERTIFICATE_MISSING", "it sent no client certificate", NULL);
+        count(connection, "TLS_CLIENT_CERTIFICATE_MISSING", "it sent no client certificate",
+              nullptr);
         break;
     case GNUTLS_E_CERTIFICATE_ERROR:
     case GNUTLS_E_CERTIFICATE_VERIFICATION_ERROR:
         count(connection, "TLS_CLIENT_CERTIFICATE_INVALID",
-              "its client certificate did not pass verification", NULL);
+              "its client certificate did not pass verification", nullptr);
         break;
     case GNUTLS_E_UNSUPPORTED_VERSION_PACKET:
     case GNUTLS_E_NO_CIPHER_SUITES:
     case GNUTLS_E_UNKNOWN_CIPHER_SUITE:
         count(connection, "TLS_INCOMPATIBLE", "it offered no version or cipher that is allowed",
-              NULL);
+              nullptr);
         break;
     default:
         count(connection, "TLS_FAILED", "GnuTLS reported", gnutls_strerror(tls->result));

@@ -20,10 +20,10 @@ struct eski_tls {
     struct esk_connection *connection;
     /* A reference to the certificates that the session began with. */
     struct esk_certificates *certificates;
-    /* Set by the last handshake step if certificates name users; otherwise NULL. */
+    /* Set by the last handshake step if certificates name users; otherwise nullptr. */
     struct esk_client_certificate *client;
     bool is_denied; /* The last alert is access_denied instead of close_notify. */
-    struct gnutls_session_int *session; /* NULL until the client sends its first byte. */
+    struct gnutls_session_int *session; /* nullptr until the client sends its first byte. */
     struct esk_mail mail;               /* Carries a step to the helper and back. */
     int result;                         /* The GnuTLS result of the last step. */
     int socket_errno;                   /* The errno of the last failed socket call. */
@@ -59,10 +59,11 @@ struct eski_tls {
  */
 struct eski_tls *eski_tls_create(struct esk_connection *connection,
                                  struct esk_certificates *certificates);
-/* Frees the state; accepts NULL. Must not be called during a handshake step. */
+/* Frees the state; accepts nullptr. Must not be called during a handshake step. */
 void eski_tls_destroy(struct eski_tls *tls);
 /* Advances an unfinished handshake without blocking. Afterwards the connection may be aborted, may
- * be finishing (possibly with connection->tls NULL), or may have a step running on the helper. */
+ * be finishing (possibly with connection->tls nullptr), or may have a step running on the helper.
+ */
 void eski_tls_handshake(struct esk_connection *connection);
 
 /* tls_failure.c: both count a failed handshake in the client's account. `head` has the first bytes

@@ -144,7 +144,7 @@ void eski_tls_set_transport(struct eski_tls *tls) {
 static void keep_ahead(struct eski_tls *tls) {
     uint8_t *old = tls->ahead_kept;
     if (tls->ahead_bytes == 0) {
-        tls->ahead = tls->ahead_kept = NULL;
+        tls->ahead = tls->ahead_kept = nullptr;
     } else if (old && tls->ahead >= old && tls->ahead < old + ESKI_TLS_WINDOW_BYTES) {
         return;
     } else {

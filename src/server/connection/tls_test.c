@@ -20,7 +20,7 @@ static int set_up(void **state) {
     make_pair(&server, "localhost", &authority, false);
     make_pair(&renewed, "localhost", &authority, false);
     make_pair(&client_certificate, "guest", &authority, true);
-    make_pair(&stranger, "stranger", NULL, true);
+    make_pair(&stranger, "stranger", nullptr, true);
     test_put_certificate("server.pem", &server);
     test_put_key("server.key", &server);
     test_put_certificate("renewed.pem", &renewed);
@@ -48,7 +48,7 @@ static struct esk_certificates *load(const char *name, const char *authorities) 
     struct esk_certificate_files files = {
         .certificate = test_path(certificate),
         .key = test_path(key),
-        .client_authorities = authorities ? test_path(authorities) : NULL,
+        .client_authorities = authorities ? test_path(authorities) : nullptr,
     };
     struct esk_certificates *loaded;
     struct esk_error error;
@@ -97,10 +97,10 @@ static const char *const kinds[] = {
 
 static void bytes_go_both_ways_at_once(void **state) {
     (void)state;
-    start_tls(NULL, 0);
+    start_tls(nullptr, 0);
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
         struct client client;
-        client_init(&client, kinds[i], NULL);
+        client_init(&client, kinds[i], nullptr);
         int small = 65536;
         (void)setsockopt(client.fd, SOL_SOCKET, SO_RCVBUF, &small, sizeof small);
         (void)setsockopt(client.fd, SOL_SOCKET, SO_SNDBUF, &small, sizeof small);
@@ -115,9 +115,9 @@ static void bytes_go_both_ways_at_once(void **state) {
 
 static void a_handshake_may_come_byte_by_byte(void **state) {
     (void)state;
-    start_tls(NULL, 0);
+    start_tls(nullptr, 0);
     struct client client;
-    client_init(&client, NULL, NULL);
+    client_init(&client, nullptr, nullptr);
     client.dribbles = true;
     check_gnutls(client_handshake(&client));
     client_exchange(&client, 3000);
@@ -129,7 +129,7 @@ static void handshake_messages_may_come_in_several_records(void **state) {
     (void)state;
     start_tls("authority.pem", 0);
     /* With TLS 1.2 the client's certificate is also sent in unencrypted records. */
-    static const char *const versions[] = {NULL, "NORMAL:-VERS-ALL:+VERS-TLS1.2"};
+    static const char *const versions[] = {nullptr, "NORMAL:-VERS-ALL:+VERS-TLS1.2"};
     for (size_t i = 0; i < 2; i++) {
         struct client client;
         client_init(&client, versions[i], &client_certificate);
@@ -145,7 +145,7 @@ static void handshake_messages_may_come_in_several_records(void **state) {
 /* GnuTLS clients update their keys automatically after 2^24 records. */
 static void a_request_after_a_key_update_needs_no_further_event(void **state) {
     (void)state;
-    start_tls(NULL, 0);
+    start_tls(nullptr, 0);
     struct client client;
     client_open(&client);
     for (int i = 0; i < 6; i++) {
@@ -154,7 +154,7 @@ static void a_request_after_a_key_update_needs_no_further_event(void **state) {
         client.holds = &together;
         assert_int_equal(gnutls_session_key_update(client.session, i % 2 ? GNUTLS_KU_PEER : 0), 0);
         assert_int_equal(gnutls_record_send(client.session, "new", 3), 3);
-        client.holds = NULL;
+        client.holds = nullptr;
         send_all(client.fd, together.data, together.size);
         esk_buffer_fini(&together);
         char got[3];
@@ -167,9 +167,9 @@ static void a_request_after_a_key_update_needs_no_further_event(void **state) {
 
 static void a_key_update_with_queued_output_loses_nothing(void **state) {
     (void)state;
-    start_tls(NULL, 0);
+    start_tls(nullptr, 0);
     struct client client;
-    client_init(&client, NULL, NULL);
+    client_init(&client, nullptr, nullptr);
     int small = 4096;
     (void)setsockopt(client.fd, SOL_SOCKET, SO_RCVBUF, &small, sizeof small);
     check_gnutls(client_handshake(&client));
@@ -185,10 +185,10 @@ static void a_key_update_with_queued_output_loses_nothing(void **state) {
  * what the protocol server took in one loop iteration. */
 static void buffered_input_needs_no_further_event(void **state) {
     (void)state;
-    start_tls(NULL, 0);
+    start_tls(nullptr, 0);
     for (int i = 0; i < 20; i++) {
         struct client client;
-        client_init(&client, NULL, NULL);
+        client_init(&client, nullptr, nullptr);
         check_gnutls(client_handshake(&client));
         gnutls_record_cork(client.session);
         char *text = esk_alloc_zeroed(1, 300000);
@@ -209,9 +209,9 @@ static void buffered_input_needs_no_further_event(void **state) {
 
 static void the_protocol_is_agreed_on(void **state) {
     (void)state;
-    start_tls(NULL, 0);
+    start_tls(nullptr, 0);
     struct client client;
-    client_init(&client, NULL, NULL);
+    client_init(&client, nullptr, nullptr);
     gnutls_datum_t names[] = {{(unsigned char *)"h2", 2}, {(unsigned char *)"echo/1", 6}};
     check_gnutls(gnutls_alpn_set_protocols(client.session, names, 2, 0));
     check_gnutls(client_handshake(&client));
@@ -228,7 +228,7 @@ static void the_protocol_is_agreed_on(void **state) {
 
 static void close_notify_works_in_both_directions(void **state) {
     (void)state;
-    start_tls(NULL, 0);
+    start_tls(nullptr, 0);
     struct client client;
     client_open(&client);
     assert_true(client_echoes(&client));
@@ -247,14 +247,14 @@ static void close_notify_works_in_both_directions(void **state) {
 
 static void sessions_are_resumed(void **state) {
     (void)state;
-    start_tls(NULL, 0);
+    start_tls(nullptr, 0);
     struct client client;
     client_open(&client);
     assert_true(client_echoes(&client)); /* The session ticket precedes the echo. */
     gnutls_datum_t ticket;
     check_gnutls(gnutls_session_get_data2(client.session, &ticket));
     client_close(&client);
-    client_init(&client, NULL, NULL);
+    client_init(&client, nullptr, nullptr);
     check_gnutls(gnutls_session_set_data(client.session, ticket.data, ticket.size));
     check_gnutls(client_handshake(&client));
     assert_true(gnutls_session_is_resumed(client.session));
@@ -268,7 +268,7 @@ static void sessions_are_resumed(void **state) {
 
 static void a_plain_text_client_gets_an_error_and_is_closed(void **state) {
     (void)state;
-    start_tls(NULL, 0);
+    start_tls(nullptr, 0);
     int fd = dial();
     send_all(fd, "GET / HTTP/1.1\r\nHost: a\r\n\r\n", 26);
     char got[256];
@@ -284,7 +284,7 @@ static void a_plain_text_client_gets_an_error_and_is_closed(void **state) {
 
 static void nonsense_is_answered_with_an_alert(void **state) {
     (void)state;
-    start_tls(NULL, 0);
+    start_tls(nullptr, 0);
     int fd = dial();
     static const uint8_t nonsense[4096] = {0x16, 3, 1, 8, 0, 99};
     send_all(fd, nonsense, sizeof nonsense);
@@ -297,7 +297,7 @@ static void nonsense_is_answered_with_an_alert(void **state) {
     close(fd);
 
     struct client client; /* This client shares no TLS version with the server. */
-    client_init(&client, "NORMAL:-VERS-ALL:+VERS-TLS1.1", NULL);
+    client_init(&client, "NORMAL:-VERS-ALL:+VERS-TLS1.1", nullptr);
     assert_true(client_handshake(&client) < 0);
     client_close(&client);
     stop();
@@ -306,7 +306,7 @@ static void nonsense_is_answered_with_an_alert(void **state) {
 
 static void a_client_that_does_not_finish_is_dropped(void **state) {
     (void)state;
-    start_tls(NULL, 300);
+    start_tls(nullptr, 300);
     int silent = dial();
     int slow = dial();
     static const uint8_t beginning[] = {0x16, 3, 1, 2, 0, 1};
@@ -331,7 +331,7 @@ static void a_client_that_does_not_finish_is_dropped(void **state) {
 
 static void a_stop_does_not_wait_for_handshakes(void **state) {
     (void)state;
-    start_tls(NULL, 0);
+    start_tls(nullptr, 0);
     int fds[8];
     for (int i = 0; i < 8; i++) {
         fds[i] = dial();
@@ -340,9 +340,9 @@ static void a_stop_does_not_wait_for_handshakes(void **state) {
     }
     struct client client;
     client_open(&client); /* This client stays idle. */
-    time_t began = time(NULL);
+    time_t began = time(nullptr);
     stop();
-    assert_true(time(NULL) - began < 8); /* The handshake and stop timeouts are both 10 s. */
+    assert_true(time(nullptr) - began < 8); /* The handshake and stop timeouts are both 10 s. */
     for (int i = 0; i < 8; i++) {
         close(fds[i]);
     }
@@ -364,11 +364,11 @@ static bool shows(struct client *client, const struct test_certificate *certific
 
 static void a_new_certificate_is_for_new_connections(void **state) {
     (void)state;
-    start_tls(NULL, 0);
+    start_tls(nullptr, 0);
     struct client before;
     client_open(&before);
     assert_true(shows(&before, &server));
-    struct esk_certificates *loaded = load("renewed", NULL);
+    struct esk_certificates *loaded = load("renewed", nullptr);
     esk_server_replace_certificates(world.server, world.certificates, loaded);
     esk_certificates_release(loaded);
     for (int i = 0; i < SHARDS; i++) {
@@ -400,7 +400,7 @@ static void clients_need_a_certificate_where_it_is_asked_for(void **state) {
     start_tls("authority.pem", 0);
     for (size_t i = 0; i < 2; i++) {
         assert_true(is_let_in(kinds[i], &client_certificate));
-        assert_false(is_let_in(kinds[i], NULL));
+        assert_false(is_let_in(kinds[i], nullptr));
         assert_false(is_let_in(kinds[i], &stranger));
         /* Signed by the authority, but not for client authentication. */
         assert_false(is_let_in(kinds[i], &server));

@@ -101,7 +101,7 @@ static void write_piece(struct eski_es01_request *request) {
         return;
     }
     size_t head_bytes = request->is_head_sent ? 0 : ESK_ES01_FRAME_HEAD_BYTES;
-    struct esk_block *block = NULL;
+    struct esk_block *block = nullptr;
     uint8_t *start;
     uint8_t *end;
     if (left <= DIRECT_BYTES_MAX) {
@@ -271,7 +271,7 @@ static void encode_compressed(struct eski_es01_request *request, struct esk_es01
         esk_es01_deflate_more(deflater, esk_slice(start, (size_t)(end - start)), false,
                               &compressed);
     }
-    esk_es01_deflate_more(deflater, esk_slice(NULL, 0), true, &compressed);
+    esk_es01_deflate_more(deflater, esk_slice(nullptr, 0), true, &compressed);
     answer_by_text(request, &compressed);
 }
 

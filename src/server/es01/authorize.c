@@ -12,7 +12,8 @@ struct name {
 
 /* One allocation, which is made when a client first needs it, and is freed with the client. */
 struct eski_es01_access {
-    const struct esk_need *needs[ESKI_ES01_CALL_COUNT]; /* NULL until the opcode is first used. */
+    const struct esk_need
+        *needs[ESKI_ES01_CALL_COUNT]; /* nullptr until the opcode is first used. */
     /* The last check that passed. A frame can be so small that even one lookup of its ACLs would be
      * a noticeable part of its cost. */
     const struct esk_need *permitted_need;
@@ -22,7 +23,7 @@ struct eski_es01_access {
 };
 
 static struct eski_es01_access *access_of(struct eski_es01_client *client) {
-    if (client->access == NULL) {
+    if (client->access == nullptr) {
         client->access = esk_alloc_zeroed(1, sizeof *client->access);
     }
     return client->access;
@@ -30,7 +31,7 @@ static struct eski_es01_access *access_of(struct eski_es01_client *client) {
 
 static const struct esk_need *need_of(struct eski_es01_client *client, uint8_t opcode) {
     const struct esk_need **need = &access_of(client)->needs[eski_es01_call_number(opcode)];
-    if (*need == NULL) {
+    if (*need == nullptr) {
         *need = esk_need_find(ESK_NEED_ES01, eski_es01_call(opcode)->name);
     }
     return *need;
@@ -66,7 +67,7 @@ enum esk_err eski_es01_authorise(struct eski_es01_client *client, uint8_t opcode
         client->subject.topic = esk_slice(access->refused.bytes, access->refused.size);
         return ESK_ERR_FORBIDDEN;
     }
-    access->permitted_need = set_name(&access->permitted_topic, topic) ? need : NULL;
+    access->permitted_need = set_name(&access->permitted_topic, topic) ? need : nullptr;
     access->permitted_acl_version = acl_version;
     return ESK_OK;
 }

@@ -11,7 +11,7 @@ struct eski_es01_client;
  * Errors: ESK_ERR_FORBIDDEN, ESK_ERR_UNAUTHENTICATED. */
 enum esk_err eski_es01_authorise(struct eski_es01_client *client, uint8_t opcode,
                                  struct esk_slice topic, struct esk_error *error);
-/* Decides about the operation that the opcode needs on a group. `error` may be NULL. */
+/* Decides about the operation that the opcode needs on a group. `error` may be nullptr. */
 struct esk_group_access eski_es01_group_access(struct eski_es01_client *client, uint8_t opcode,
                                                struct esk_slice group, struct esk_error *error);
 /* Writes the audit line for a request that failed with ESK_ERR_FORBIDDEN. */

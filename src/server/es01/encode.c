@@ -29,7 +29,7 @@ static uint8_t *encode_text(struct eski_es01_request *request, uint8_t *at, cons
 
 static bool next_run(struct eski_es01_request *request) {
     struct esk_produce *produce = &request->produce;
-    if (produce->records == NULL) {
+    if (produce->records == nullptr) {
         return esk_produce_next_run(produce, &request->run);
     }
     if (request->record_position == produce->record_count) {
@@ -79,7 +79,8 @@ static bool shows_headers(const struct eski_es01_request *request) {
 
 static uint32_t value_length(const struct eski_es01_request *request) {
     const struct esk_slice value = request->walk.record.value;
-    return value.data == NULL && request->shows_nulls ? ESK_ES01_VALUE_NULL : (uint32_t)value.size;
+    return value.data == nullptr && request->shows_nulls ? ESK_ES01_VALUE_NULL
+                                                         : (uint32_t)value.size;
 }
 
 /* Returns the headers of the walk's current record, in their stored encoding. */

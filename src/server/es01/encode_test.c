@@ -21,9 +21,9 @@ static void fill(struct esk_consume *consume, struct esk_read_part *parts) {
         struct esk_batch_builder builder;
         esk_batch_builder_begin(&builder, 1000 + b, 0);
         for (uint32_t i = 0; i < RECORDS; i++) {
-            struct esk_slice key = i % 3 ? esk_slice(bytes, i % 5) : esk_slice(NULL, 0);
+            struct esk_slice key = i % 3 ? esk_slice(bytes, i % 5) : esk_slice(nullptr, 0);
             enum esk_err err = esk_batch_builder_add(
-                &builder, key, esk_slice(bytes, i * i % sizeof bytes), NULL, 0);
+                &builder, key, esk_slice(bytes, i * i % sizeof bytes), nullptr, 0);
             assert_int_equal(err, ESK_OK);
         }
         parts[b].block = esk_batch_builder_finish(&builder);
@@ -59,7 +59,7 @@ static void check_records(struct esk_slice payload) {
     struct esk_es01_fetched fetched;
     struct esk_es01_fetched_record record;
     struct esk_reader r;
-    assert_int_equal(esk_es01_fetched_parse(payload, &fetched, &r, NULL), ESK_OK);
+    assert_int_equal(esk_es01_fetched_parse(payload, &fetched, &r, nullptr), ESK_OK);
     assert_int_equal(fetched.record_count, BATCHES * RECORDS - 5);
     assert_int_equal(fetched.next_offset, BATCHES * RECORDS);
     assert_int_equal(fetched.high_watermark, BATCHES * RECORDS);
@@ -69,7 +69,7 @@ static void check_records(struct esk_slice payload) {
         assert_int_equal(record.partition, 7);
         assert_int_equal(record.offset, i);
         assert_int_equal(record.timestamp_ms, 1000 + i / RECORDS);
-        assert_true((record.key.data == NULL) == (n % 3 == 0));
+        assert_true((record.key.data == nullptr) == (n % 3 == 0));
         assert_int_equal(record.key.size, n % 3 ? n % 5 : 0);
         assert_int_equal(record.value.size, n * n % 4000);
     }
@@ -136,7 +136,7 @@ bool esk_produce_next_run(struct esk_produce *produce, struct esk_produce_run *r
 static void check_results(struct esk_slice payload) {
     struct esk_reader r;
     uint32_t count;
-    assert_int_equal(esk_es01_results_parse(payload, &count, &r, NULL), ESK_OK);
+    assert_int_equal(esk_es01_results_parse(payload, &count, &r, nullptr), ESK_OK);
     assert_int_equal(count, RESULTS);
     uint32_t first = 0;
     for (uint32_t i = 0; i < count; i++) {
@@ -172,5 +172,5 @@ int main(void) {
         cmocka_unit_test(a_damaged_batch_is_found_by_measuring),
         cmocka_unit_test(results_come_out_the_same_in_any_pieces),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

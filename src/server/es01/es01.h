@@ -15,7 +15,7 @@ struct esk_es01_options {
     struct esk_broker *broker; /* Must be started. */
     uint32_t shard_count;      /* The same as the connection layer's. */
     const struct esk_log *log;
-    struct esk_logins *logins; /* Checks passwords and tokens; borrowed, and may be NULL. */
+    struct esk_logins *logins; /* Checks passwords and tokens; borrowed, and may be nullptr. */
     uint64_t body_bytes_max;   /* The limit for a request's payload after decompression. */
     uint32_t connections_per_address_max;
     uint32_t idle_ms;  /* A connection without requests is closed after this time. */

@@ -23,12 +23,12 @@ struct eski_es01_call {
     uint8_t opcode;
     const char *name; /* The label in metrics. */
     bool has_topic;   /* The payload begins with a topic, which is authorized. */
-    /* Handles a complete, authorised frame; NULL for an unknown opcode. The payload is inflated,
+    /* Handles a complete, authorised frame; nullptr for an unknown opcode. The payload is inflated,
      * except for a ping. It is either in request->body or valid only during the call. Takes
-     * ownership of the request, which may be NULL. */
+     * ownership of the request, which may be nullptr. */
     eski_es01_run *run;
     /* Handles a frame that is too large to inflate in the loop: shard->inflated has its beginning,
-     * and request->compressed the rest. NULL if a valid frame of this opcode is never that
+     * and request->compressed the rest. nullptr if a valid frame of this opcode is never that
      * large. */
     void (*run_compressed)(struct eski_es01_request *request);
     void (*run_query)(struct eski_es01_query *query); /* Runs a query after its validation. */

@@ -22,7 +22,7 @@ void eski_es01_frames_end(struct eski_es01_client *client, uint32_t id, enum esk
     eski_es01_answer_error(client, id, 0, err, text);
 }
 
-/* Responds to a frame with an error, and destroys `request` unless it is NULL. */
+/* Responds to a frame with an error, and destroys `request` unless it is nullptr. */
 static void refuse_frame(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
                          struct eski_es01_request *request, bool is_malformed, enum esk_err err,
                          const char *text) {
@@ -54,7 +54,7 @@ static void continue_compressed(struct eski_es01_client *client, uint32_t id, ui
 static enum esk_err check_topic(struct eski_es01_client *client, uint8_t opcode,
                                 struct esk_slice payload, bool *is_malformed,
                                 struct esk_error *error) {
-    struct esk_slice topic = esk_slice(NULL, 0);
+    struct esk_slice topic = esk_slice(nullptr, 0);
     if (eski_es01_call(opcode)->has_topic && esk_es01_topic_parse(payload, &topic) != ESK_OK) {
         *is_malformed = true;
         return esk_fail(error, ESK_ERR_INVALID, "topic_len goes beyond the payload");
@@ -116,9 +116,9 @@ static bool skip(struct eski_es01_client *client) {
 /* Detaches and returns the request being collected, and stops direct reads into its buffer. */
 static struct eski_es01_request *take_incoming(struct eski_es01_client *client) {
     struct eski_es01_request *request = client->incoming;
-    client->incoming = NULL;
+    client->incoming = nullptr;
     request->body.size += esk_connection_read_count(client->connection);
-    esk_connection_read_into(client->connection, NULL, 0);
+    esk_connection_read_into(client->connection, nullptr, 0);
     return request;
 }
 
@@ -281,7 +281,7 @@ static bool begin_frame(struct eski_es01_client *client) {
     }
     if (there >= payload_bytes) {
         whole(client, frame.request_id, frame.opcode,
-              esk_slice(input.data + ESK_ES01_FRAME_HEAD_BYTES, payload_bytes), NULL);
+              esk_slice(input.data + ESK_ES01_FRAME_HEAD_BYTES, payload_bytes), nullptr);
         esk_connection_consume(connection, ESK_ES01_FRAME_HEAD_BYTES + payload_bytes);
         return true;
     }

@@ -32,7 +32,7 @@ void eski_es01_member_commit(struct eski_es01_query *query) {
     const struct esk_es01_query *parsed = &query->parsed;
     struct esk_commit_item *items =
         eski_es01_query_allocate(query, parsed->row_count, sizeof *items);
-    if (items == NULL) {
+    if (items == nullptr) {
         return;
     }
     for (uint32_t i = 0; i < parsed->row_count; i++) {
@@ -150,7 +150,7 @@ static void joined(struct esk_member_operation *member, enum esk_err err) {
 void eski_es01_join(struct eski_es01_query *query) {
     prepare_member(query, joined);
     if (query->member.member_id.size == 0) {
-        query->member.member_id.data = NULL;
+        query->member.member_id.data = nullptr;
     }
     esk_broker_group_join(query->request->shard->broker, &query->member);
 }

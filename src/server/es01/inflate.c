@@ -70,7 +70,7 @@ enum eski_es01_inflated eski_es01_inflate(struct eski_es01_client *client, uint8
     (void)inflater_of(shard);
     enum esk_err err = ESK_OK;
     if (!eski_es01_call(opcode)->has_topic) {
-        topic = esk_slice(NULL, 0);
+        topic = esk_slice(nullptr, 0);
         ended = false;
     } else {
         err = inflate_topic(shard, payload, &topic, &ended, error);
@@ -116,7 +116,7 @@ enum eski_es01_inflated eski_es01_inflate(struct eski_es01_client *client, uint8
 void eski_es01_inflate_hand_off(struct eski_es01_request *request) {
     struct eski_es01_shard *shard = request->shard;
     request->inflater = shard->inflater;
-    shard->inflater = NULL;
+    shard->inflater = nullptr;
     struct esk_buffer empty = request->plain;
     request->plain = shard->inflated;
     shard->inflated = empty;

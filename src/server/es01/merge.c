@@ -118,7 +118,7 @@ static void answer(struct eski_es01_merge *merge, struct esk_produce_run *run) {
         enum esk_err err;
         bool is_known = read_results(merge, frame->record_count, run, &payload, &err);
         struct eski_es01_client *client = frame->client;
-        if (!is_known || client == NULL) {
+        if (!is_known || client == nullptr) {
             continue;
         }
         if (err == ESK_OK) {
@@ -130,7 +130,7 @@ static void answer(struct eski_es01_merge *merge, struct esk_produce_run *run) {
             err = esk_produce_explain(err, payload.size > 4, &error);
             fail_frame(merge, frame, err, error.text);
         }
-        frame->client = NULL;
+        frame->client = nullptr;
         eski_es01_client_done(client);
     }
 }
@@ -187,24 +187,24 @@ static void on_flush(struct esk_mail *mail) {
 
 /* --- Adding frames to a merge --- */
 
-/* Returns the open merge for the topic and the caller's principal, or NULL if there is none. A NULL
- * caller stands for any principal. */
+/* Returns the open merge for the topic and the caller's principal, or nullptr if there is none. A
+ * nullptr caller stands for any principal. */
 static struct eski_es01_merge *find_merge(const struct eski_es01_shard *shard,
                                           struct esk_slice topic, const struct esk_caller *caller) {
     for (struct esk_link *link = shard->merges.next; link != &shard->merges; link = link->next) {
         struct eski_es01_merge *merge = ESK_CONTAINER(link, struct eski_es01_merge, link);
-        bool is_same = caller == NULL ||
+        bool is_same = caller == nullptr ||
                        (merge->caller.key == caller->key && merge->caller.owner == caller->owner);
         if (is_same && esk_slice_equal(merge->produce.topic, topic)) {
             return merge;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 void eski_es01_merge_flush(struct eski_es01_shard *shard, struct esk_slice topic) {
     struct eski_es01_merge *merge;
-    while ((merge = find_merge(shard, topic, NULL))) {
+    while ((merge = find_merge(shard, topic, nullptr))) {
         flush(merge);
     }
 }
@@ -213,7 +213,7 @@ static struct eski_es01_merge *open_merge(struct eski_es01_shard *shard, struct 
                                           const struct esk_caller *caller) {
     struct esk_topic_view view;
     if (!esk_broker_topic_find(shard->broker, topic, &view)) {
-        return NULL;
+        return nullptr;
     }
     if (shard->merge_count == ESKI_ES01_MERGES_MAX) {
         flush(ESK_CONTAINER(esk_list_first(&shard->merges), struct eski_es01_merge, link));
@@ -225,7 +225,7 @@ static struct eski_es01_merge *open_merge(struct eski_es01_shard *shard, struct 
     size_t guess = shard->merged_bytes / view.partition_count;
     if (esk_produce_open(shard->broker, &merge->produce, guess, guess) != ESK_OK) {
         give(merge);
-        return NULL; /* The frame is then handled alone, which reports the error. */
+        return nullptr; /* The frame is then handled alone, which reports the error. */
     }
     merge->caller = esk_caller_retain(caller);
     merge->produce.caller = &merge->caller;
@@ -241,8 +241,8 @@ static struct eski_es01_merge *open_merge(struct eski_es01_shard *shard, struct 
     return merge;
 }
 
-/* Returns a merge of the topic with room for the records, or NULL if the topic does not exist or is
- * mirrored. */
+/* Returns a merge of the topic with room for the records, or nullptr if the topic does not exist or
+ * is mirrored. */
 static struct eski_es01_merge *merge_with_room(struct eski_es01_client *client,
                                                struct esk_slice topic, uint32_t record_count,
                                                size_t bytes) {
@@ -251,7 +251,7 @@ static struct eski_es01_merge *merge_with_room(struct eski_es01_client *client,
     if (merge && (merge->data_bytes + bytes > ESKI_ES01_MERGE_BYTES_MAX ||
                   merge->record_count + record_count > ESKI_ES01_MERGE_RECORDS_MAX)) {
         flush(merge);
-        merge = NULL;
+        merge = nullptr;
     }
     return merge ? merge : open_merge(shard, topic, &client->caller);
 }
@@ -293,7 +293,7 @@ static bool fit(const struct eski_es01_merge *merge, struct esk_slice bytes, uin
         fits &= sent.sequence == ESK_ES01_SEQUENCE_NONE;
         fits &= sent.partition >= ESK_ES01_PARTITION_ANY;
         fits &= sent.partition < 0 || (uint32_t)sent.partition < merge->partition_count;
-        fits &= !merge->may_adopt || sent.key.data == NULL;
+        fits &= !merge->may_adopt || sent.key.data == nullptr;
         fits &= sent.key.size + sent.value.size <= limit;
         fits &=
             !is_validated || esk_produce_passes_validation(&merge->produce, sent.key, sent.value);

@@ -36,7 +36,7 @@ void eski_es01_layout(struct eski_es01_query *query) {
         eski_es01_reply(query,
                         &(struct esk_es01_query){.partitioner = (uint8_t)topic.config.partitioner,
                                                  .partition_count = topic.partition_count});
-        eski_es01_query_end(query, ESK_OK, NULL);
+        eski_es01_query_end(query, ESK_OK, nullptr);
     }
 }
 

@@ -37,7 +37,7 @@ static struct eski_es01_request *first_queued(const struct eski_es01_client *cli
             return request;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void enqueue(struct eski_es01_request *request, enum eski_es01_state state) {
@@ -245,7 +245,7 @@ static enum esk_err read_records(struct eski_es01_request *request, struct esk_s
     }
     for (uint32_t i = 0; i < head.record_count; i++) {
         struct esk_es01_record sent;
-        struct esk_slice headers = esk_slice(NULL, 0);
+        struct esk_slice headers = esk_slice(nullptr, 0);
         struct esk_es01_record_options options = {0};
         esk_es01_record_read(&reader, &sent);
         if (esk_es01_writes_headers(request->opcode)) {
@@ -305,7 +305,7 @@ static void arrange(struct eski_es01_request *request, enum esk_err err) {
 
 static void on_helper(struct esk_mail *mail);
 
-/* Returns the client's oldest other produce that is not inflated yet, or NULL. A connection's
+/* Returns the client's oldest other produce that is not inflated yet, or nullptr. A connection's
  * produces are inflated one at a time. Each is charged as it grows, so concurrent ones would use up
  * the request memory before the first is complete. */
 static struct eski_es01_request *other_compressed(const struct eski_es01_request *request) {
@@ -316,12 +316,12 @@ static struct eski_es01_request *other_compressed(const struct eski_es01_request
             return other;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void on_prepared(struct esk_mail *mail) {
     struct eski_es01_request *request = ESK_CONTAINER(mail, struct eski_es01_request, mail);
-    struct eski_es01_request *next = request->inflater ? other_compressed(request) : NULL;
+    struct eski_es01_request *next = request->inflater ? other_compressed(request) : nullptr;
     if (next) {
         eski_es01_request_to_helper(next, on_helper);
     }

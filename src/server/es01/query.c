@@ -93,7 +93,7 @@ void *eski_es01_query_allocate(struct eski_es01_query *query, size_t count, size
     struct eski_es01_request *request = query->request;
     if (!eski_es01_request_charge(request, count * size)) {
         eski_es01_query_end(query, eski_es01_out_of_memory(&request->error), &request->error);
-        return NULL;
+        return nullptr;
     }
     return esk_arena_alloc_array(&request->arena, count, size);
 }
@@ -113,7 +113,7 @@ bool eski_es01_query_topic(struct eski_es01_query *query, struct esk_topic_view 
 
 struct esk_group_request eski_es01_query_group(const struct eski_es01_query *query) {
     const struct esk_group_access access = eski_es01_group_access(
-        query->request->client, query->parsed.opcode, query->parsed.group, NULL);
+        query->request->client, query->parsed.opcode, query->parsed.group, nullptr);
     return (struct esk_group_request){query->parsed.group, access.owner, .admin = access.admin};
 }
 

@@ -40,7 +40,7 @@ void eski_es01_query_end(struct eski_es01_query *query, enum esk_err err,
                          const struct esk_error *error);
 
 /* Returns zeroed memory that lives as long as the request. If the request memory is used up, ends
- * the query and returns NULL. */
+ * the query and returns nullptr. */
 void *eski_es01_query_allocate(struct eski_es01_query *query, size_t count, size_t size);
 /* Finds the query's first topic, or ends the query and returns false. */
 bool eski_es01_query_topic(struct eski_es01_query *query, struct esk_topic_view *topic);

@@ -26,7 +26,7 @@ static void write_head(const struct esk_queue_take *take, uint64_t lease, struct
 }
 
 static void write_nullable(struct esk_slice bytes, struct esk_buffer *out) {
-    esk_buffer_u32(out, bytes.data != NULL ? (uint32_t)bytes.size : UINT32_MAX);
+    esk_buffer_u32(out, bytes.data != nullptr ? (uint32_t)bytes.size : UINT32_MAX);
     esk_buffer_append(out, bytes.data, bytes.size);
 }
 
@@ -142,7 +142,7 @@ static void on_acknowledged(struct esk_rpc *rpc, enum esk_err err) {
 static enum esk_err check_ack(const struct eski_es01_query *query, struct esk_error *error) {
     const struct esk_es01_query *parsed = &query->parsed;
     const uint8_t action = parsed->action;
-    const char *fault = NULL;
+    const char *fault = nullptr;
     if (parsed->lease == 0 || (parsed->lease & ESK_HOLDER_IS_SESSION)) {
         fault = "lease must be a value from the response to a take request";
     } else if (action < ESK_ES01_ACCEPT || action > ESK_ES01_POSTPONE) {
@@ -161,8 +161,8 @@ static enum esk_err check_ack(const struct eski_es01_query *query, struct esk_er
                esk_lease_check_renewal(query->request->shard->broker, parsed->group, error)) {
         return error->code;
     }
-    return fault != NULL ? esk_fail(error, ESK_ERR_INVALID, "%s", fault)
-                         : check_lease_ms(parsed->lease_ms, error);
+    return fault != nullptr ? esk_fail(error, ESK_ERR_INVALID, "%s", fault)
+                            : check_lease_ms(parsed->lease_ms, error);
 }
 
 void eski_es01_ack(struct eski_es01_query *query) {

@@ -116,7 +116,7 @@ static void on_closed(struct esk_connection *connection) {
     esk_counter_set(&shard->connections, esk_counter_get(&shard->connections) - 1);
     if (client->incoming) {
         eski_es01_request_destroy(client->incoming);
-        client->incoming = NULL;
+        client->incoming = nullptr;
     }
     destroy_all(&client->answers);
     destroy_all(&client->consumes);
@@ -161,7 +161,7 @@ static void log_in(struct eski_es01_client *client, struct esk_slice token) {
                                     .shard = client->shard->broker,
                                     .connection = client->connection,
                                     .secret = token,
-                                    .mechanism = token.size > 0 ? "ES01" : NULL,
+                                    .mechanism = token.size > 0 ? "ES01" : nullptr,
                                     .caller = &client->caller,
                                     .error = &error,
                                     .done = on_logged_in,

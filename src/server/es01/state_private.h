@@ -124,7 +124,7 @@ struct eski_es01_merge {
     uint32_t frame_count;
     uint32_t frame_capacity;
     struct eski_es01_merged {
-        struct eski_es01_client *client; /* NULL once the frame is answered. */
+        struct eski_es01_client *client; /* nullptr once the frame is answered. */
         uint32_t id;
         uint32_t record_count;
         uint32_t bytes;
@@ -150,7 +150,8 @@ struct eski_es01_client {
     uint64_t skip_bytes;       /* Input still to discard, of a frame that was already answered. */
     uint64_t partial_since_ns; /* When the incomplete frame began; 0 if there is none. */
     uint64_t partial_bytes;    /* The payload size of the incomplete frame. */
-    struct eski_es01_request *incoming; /* The request whose frame is being collected, or NULL. */
+    struct eski_es01_request
+        *incoming; /* The request whose frame is being collected, or nullptr. */
     /* Produces that wait, or that later produces must wait for, in order. */
     struct esk_link produces;
     struct esk_link consumes; /* Consumes that wait until read_bytes has fallen enough. */
@@ -158,7 +159,7 @@ struct eski_es01_client {
     struct esk_link waits;    /* Requests that wait for records (wait_private.h). */
     struct esk_link answers;  /* Responses to write, in order. The first may be partly written. */
     struct esk_caller caller; /* Set by a successful handshake. */
-    struct eski_es01_access *access; /* See authorize.c; NULL at first. */
+    struct eski_es01_access *access; /* See authorize.c; nullptr at first. */
     /* What the error that is reported next concerns, where its request does not say so. The names
      * are borrowed until that report, which zeroes the struct. */
     struct eski_es01_subject {
@@ -183,7 +184,7 @@ struct eski_es01_shard {
     uint32_t merged_bytes;
     struct esk_mail flush; /* Posted to this shard to submit the open merges. */
     bool is_flush_posted;
-    struct esk_es01_inflater *inflater; /* NULL after a request took it; created on demand. */
+    struct esk_es01_inflater *inflater; /* nullptr after a request took it; created on demand. */
     struct esk_es01_deflater *deflater;
     struct esk_buffer inflated; /* Scratch space for an inflated payload. */
     struct esk_buffer encoded;  /* Scratch space for an encoded response. */

@@ -99,7 +99,7 @@ static void on_read(struct esk_consume *read, enum esk_err err) {
         return;
     } else {
         waited_partition->end_offset = read->high_watermark;
-        if (!wait->has_read && wait->late != NULL && wait->out_count > 1) {
+        if (!wait->has_read && wait->late != nullptr && wait->out_count > 1) {
             wait->late_timer.run = on_late;
             esk_timer_start(loop, &wait->late_timer, esk_loop_now_ns(loop) + LATE_NS);
         }

@@ -13,11 +13,11 @@
 
 #define DIGITS_BYTES 21 /* Any int64, with the terminating zero. */
 
-/* Returns NULL if the request memory is used up. */
+/* Returns nullptr if the request memory is used up. */
 static void *allocate(struct eski_es01_request *request, size_t size) {
     if (!eski_es01_request_charge(request, size)) {
         (void)eski_es01_out_of_memory(&request->produce.error);
-        return NULL;
+        return nullptr;
     }
     return esk_arena_alloc(&request->arena, size);
 }
@@ -26,7 +26,7 @@ enum esk_err eski_es01_write_begin(struct eski_es01_request *request, uint32_t r
     struct esk_produce *produce = &request->produce;
     produce->records = allocate(request, ((size_t)record_count + 1) * sizeof *produce->records);
     produce->record_count = record_count;
-    return produce->records != NULL ? ESK_OK : ESK_ERR_UNAVAILABLE;
+    return produce->records != nullptr ? ESK_OK : ESK_ERR_UNAVAILABLE;
 }
 
 static const char *fault_of(const struct esk_produce_record *record,
@@ -43,7 +43,7 @@ static const char *fault_of(const struct esk_produce_record *record,
     }
     return options->idempotency_key.size > ESK_IDEMPOTENCY_KEY_BYTES_MAX
                ? "idempotency_key must have at most 200 bytes"
-               : NULL;
+               : nullptr;
 }
 
 /* Copies the array of headers. A delay replaces any header with an earlier time. */
@@ -52,7 +52,7 @@ static bool keep_headers(struct eski_es01_request *request, struct esk_produce_r
     const size_t size = ((size_t)record->header_count + 1) * sizeof *record->headers;
     struct esk_produce_header *headers = allocate(request, size + DIGITS_BYTES);
     uint32_t count = 0;
-    if (headers == NULL) {
+    if (headers == nullptr) {
         return false;
     }
     for (uint32_t i = 0; i < record->header_count; i++) {
@@ -75,21 +75,21 @@ enum esk_err eski_es01_write_add(struct eski_es01_request *request, uint32_t num
                                  struct esk_produce_record record,
                                  const struct esk_es01_record_options *options) {
     const char *fault = fault_of(&record, options);
-    if (fault != NULL) {
+    if (fault != nullptr) {
         return esk_fail(&request->produce.error, ESK_ERR_INVALID, "records[%" PRIu32 "].%s", number,
                         fault);
     }
-    record.value.data = options->is_null ? NULL : record.value.data;
+    record.value.data = options->is_null ? nullptr : record.value.data;
     record.has_timestamp = options->timestamp_ms != ESK_ES01_TIMESTAMP_NONE;
     record.timestamp_ms = record.has_timestamp ? options->timestamp_ms : 0;
     if (record.header_count == 0 && options->delay_ms == 0) {
-        record.headers = NULL;
+        record.headers = nullptr;
     } else if (!keep_headers(request, &record, options->delay_ms)) {
         return ESK_ERR_UNAVAILABLE;
     }
     if (options->idempotency_key.size > 0) {
         struct esk_idempotency_hash *hash = allocate(request, sizeof *hash);
-        if (hash == NULL) {
+        if (hash == nullptr) {
             return ESK_ERR_UNAVAILABLE;
         }
         *hash = esk_idempotency_hash(options->idempotency_key, record.key, record.value);

@@ -137,7 +137,7 @@ static void listed_origins_are_allowed(void **state) {
     };
     EXPECT_ALL(examples);
     stop();
-    adjust = NULL;
+    adjust = nullptr;
 }
 
 static char hosts_path[] = "/tmp/esker-hosts-XXXXXX";
@@ -202,7 +202,7 @@ static void a_rebound_name_is_refused(void **state) {
     listen_at("0.0.0.0:0");
     assert_int_equal(status_of("GET", "/topics", "Host: evil.example:%s\r\n"), 200);
     stop();
-    adjust = NULL;
+    adjust = nullptr;
     (void)unlink(hosts_path);
 }
 
@@ -213,5 +213,5 @@ int main(void) {
         cmocka_unit_test(listed_origins_are_allowed),
         cmocka_unit_test(a_rebound_name_is_refused),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

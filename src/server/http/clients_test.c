@@ -169,7 +169,7 @@ static void a_record_outlives_its_client(void **state) {
         setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
         close(fd);
     }
-    expect("GET", "/healthz", "", 200, NULL);
+    expect("GET", "/healthz", "", 200, nullptr);
     stop();
 }
 
@@ -182,5 +182,5 @@ int main(void) {
         cmocka_unit_test(a_hang_up_ends_a_long_poll),
         cmocka_unit_test(a_record_outlives_its_client),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -41,7 +41,7 @@ static void run_grant(struct esk_mail *mail) {
     pthread_mutex_lock(&fake.mutex);
     struct esk_memory_reservation *reservation = fake.reservation;
     struct esk_broker_shard *shard = fake.claimed_at;
-    fake.reservation = NULL;
+    fake.reservation = nullptr;
     pthread_mutex_unlock(&fake.mutex);
     reservation->is_granted = esk_broker_memory_acquire(shard, reservation->bytes);
     reservation->granted(reservation);
@@ -71,7 +71,7 @@ static void a_body_and_its_parser_wait_for_memory(void **state) {
         int fd = dial();
         send_large(fd, VALUE_BYTES);
         wait_for_reservation(true);
-        expect("GET", "/healthz", "", 200, NULL); /* Other requests do not wait. */
+        expect("GET", "/healthz", "", 200, nullptr); /* Other requests do not wait. */
         hold_back(kind, false);
         grant();
         expect_answer(fd, "HTTP/1.1 200 ");
@@ -102,7 +102,7 @@ static void pass_ms(uint64_t ms) {
     clock_gettime(CLOCK_MONOTONIC, &now);
     uint64_t end_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000 + ms;
     do {
-        expect("GET", "/healthz", "", 200, NULL);
+        expect("GET", "/healthz", "", 200, nullptr);
         clock_gettime(CLOCK_MONOTONIC, &now);
     } while ((uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000 < end_ms);
 }
@@ -123,7 +123,7 @@ static void queue_time_does_not_count_against_the_body_timeout(void **state) {
                                   "7\r\nalue\":\"\r\n%x\r\n%s\r\n",
                                   (unsigned)FIRST, value);
     send_text(fd, first);
-    expect("GET", "/healthz", "", 200, NULL);
+    expect("GET", "/healthz", "", 200, nullptr);
     char *second = esk_text_format("%x\r\n%.*s\r\n", (unsigned)SECOND, (int)SECOND, value);
     send_text(fd, second);
     wait_for_reservation(true);
@@ -214,7 +214,7 @@ static void input_that_cannot_be_kept_is_answered(void **state) {
     send_text(fd, "GET /healthz HTTP/1.1\r\nHo"); /* An incomplete request head. */
     expect_answer(fd, "HTTP/1.1 503 ");
     __atomic_store_n(&fake.refuses_memory, false, __ATOMIC_SEQ_CST);
-    expect("GET", "/healthz", "", 200, NULL);
+    expect("GET", "/healthz", "", 200, nullptr);
     stop();
 }
 
@@ -228,5 +228,5 @@ int main(void) {
         cmocka_unit_test(a_stop_answers_waiting_requests),
         cmocka_unit_test(input_that_cannot_be_kept_is_answered),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

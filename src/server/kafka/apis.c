@@ -117,5 +117,5 @@ const struct esk_kafka_api esk_kafka_apis[] = {
     {"ListPartitionReassignments", 0, 0, ESK_KAFKA_ADMIN, ESK_UNAUDITED,
      esk_kafka_list_partition_reassignments},
 
-    {.name = NULL},
+    {.name = nullptr},
 };

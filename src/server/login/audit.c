@@ -42,7 +42,7 @@ static void write_line(const struct esk_log *log, size_t outcome, struct esk_sli
 /* Returns the name that a client has claimed, unless it has sent a key's secret in its place. */
 static struct esk_slice claimed_name(struct esk_slice user) {
     if (user.size == 0 ||
-        (user.size >= ESK_SECRET_BYTES - 1 && memmem(user.data, user.size, "esk_", 4) != NULL)) {
+        (user.size >= ESK_SECRET_BYTES - 1 && memmem(user.data, user.size, "esk_", 4) != nullptr)) {
         return esk_slice("", 0);
     }
     return esk_slice(user.data, ESK_MIN(user.size, NAME_BYTES_MAX));
@@ -56,15 +56,15 @@ static void encode_values(const struct esk_login *login, enum esk_err err, struc
     char address[ESK_PEER_TEXT_BYTES], key[ESK_KEY_ID_BYTES] = "none";
     char *name = esk_text_format("%.*s", (int)user.size, (const char *)user.data);
     esk_peer_format(&peer, address);
-    if (caller->key != NULL) {
+    if (caller->key != nullptr) {
         esk_key_id_format(caller->key_id, key);
     }
     const char *const values[VALUE_COUNT] = {address,
                                              name,
                                              key,
                                              esk_principal_source_name(caller->source),
-                                             login->mechanism != NULL ? login->mechanism
-                                                                      : "certificate",
+                                             login->mechanism != nullptr ? login->mechanism
+                                                                         : "certificate",
                                              esk_connection_listener(login->connection)->name,
                                              err != ESK_OK ? login->error->text : ""};
     for (size_t i = 0; i < VALUE_COUNT; i++) {
@@ -79,7 +79,7 @@ static void count_line(struct eski_login_audit *audit, size_t outcome, struct es
         values, esk_slice(values.data, strlen((const char *)values.data) + 1), esk_slice("", 1)};
     for (size_t i = 0; i < sizeof forms / sizeof *forms; i++) {
         uint64_t *repeats = esk_map_get(lines, forms[i]);
-        if (repeats != NULL) {
+        if (repeats != nullptr) {
             ++*repeats;
             return;
         }
@@ -131,7 +131,7 @@ void eski_login_audit_flush(struct eski_login_audit *audit, uint64_t now_ns) {
 
 void eski_login_audit_init(struct eski_login_audit *audit, const struct esk_log *log) {
     *audit = (struct eski_login_audit){.log = log};
-    pthread_mutex_init(&audit->lock, NULL);
+    pthread_mutex_init(&audit->lock, nullptr);
 }
 
 void eski_login_audit_fini(struct eski_login_audit *audit) {

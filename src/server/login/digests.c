@@ -6,7 +6,7 @@
 
 void eski_digests_init(struct eski_digests *set, const struct eski_digest *random_key) {
     set->key = *random_key;
-    pthread_mutex_init(&set->lock, NULL);
+    pthread_mutex_init(&set->lock, nullptr);
     esk_map_init(&set->members);
 }
 
@@ -25,7 +25,7 @@ struct eski_digest eski_digest_of(const struct eski_digests *set, struct esk_sli
 
 bool eski_digests_have(struct eski_digests *set, const struct eski_digest *digest) {
     pthread_mutex_lock(&set->lock);
-    bool has = esk_map_get(&set->members, esk_slice(digest, sizeof *digest)) != NULL;
+    bool has = esk_map_get(&set->members, esk_slice(digest, sizeof *digest)) != nullptr;
     pthread_mutex_unlock(&set->lock);
     return has;
 }

@@ -30,18 +30,18 @@ struct esk_logins *esk_logins_create(struct esk_platform *platform, struct esk_o
 }
 
 void esk_logins_tick(struct esk_logins *logins) {
-    if (logins != NULL) {
+    if (logins != nullptr) {
         eski_login_audit_flush(&logins->audit, esk_monotonic_ns(logins->platform));
     }
 }
 
 bool esk_logins_is_token(const struct esk_logins *logins, struct esk_slice secret) {
-    return logins != NULL && logins->oidc != NULL && secret.size >= TOKEN_BYTES_MIN &&
+    return logins != nullptr && logins->oidc != nullptr && secret.size >= TOKEN_BYTES_MIN &&
            esk_jwt_has_shape(secret);
 }
 
 void esk_logins_destroy(struct esk_logins *logins) {
-    if (logins != NULL) {
+    if (logins != nullptr) {
         eski_login_audit_fini(&logins->audit);
         eski_digests_fini(&logins->throttle.known);
         eski_digests_fini(&logins->passwords);
@@ -52,7 +52,7 @@ void esk_logins_destroy(struct esk_logins *logins) {
 
 bool esk_login_has_certificate(const struct esk_connection *connection) {
     const struct esk_client_certificate *certificate = esk_connection_certificate(connection);
-    return certificate != NULL && certificate->subject != NULL;
+    return certificate != nullptr && certificate->subject != nullptr;
 }
 
 bool esk_login_needs_no_secret(const struct esk_connection *connection) {
@@ -76,13 +76,13 @@ enum esk_err eski_login_keyless(const struct esk_login *login, enum esk_principa
 static enum esk_err login_certificate(const struct esk_login *login) {
     const struct esk_client_certificate *certificate =
         esk_connection_certificate(login->connection);
-    if (certificate->user != NULL) {
+    if (certificate->user != nullptr) {
         return eski_login_keyless(login, ESK_PRINCIPAL_CERTIFICATE, certificate->user);
     }
     bool has_subject = *certificate->subject != '\0';
     const char *name =
-        has_subject || certificate->uri == NULL ? certificate->subject : certificate->uri;
-    bool is_printable = esk_principal_name_check(esk_slice_text(name), NULL) == ESK_OK &&
+        has_subject || certificate->uri == nullptr ? certificate->subject : certificate->uri;
+    bool is_printable = esk_principal_name_check(esk_slice_text(name), nullptr) == ESK_OK &&
                         strlen(name) <= ESK_ERROR_TEXT_BYTES / 2;
     return esk_fail(login->error, ESK_ERR_UNAUTHENTICATED,
                     "no rule of --tls-user-rules gives a user name to the certificate%s%s%s",
@@ -104,13 +104,13 @@ static enum esk_err login_cluster_key(const struct esk_login *login) {
 }
 
 static enum esk_err login_secret(const struct esk_login *login) {
-    if (login->rescue != NULL && login->logins != NULL && !login->has_user &&
+    if (login->rescue != nullptr && login->logins != nullptr && !login->has_user &&
         esk_cluster_token_has_shape(login->secret)) {
         return login_cluster_key(login);
     }
     enum esk_err err =
         esk_broker_authenticate(login->shard, login->secret, login->caller, login->error);
-    if (err == ESK_OK || login->logins == NULL || login->secret.size == 0) {
+    if (err == ESK_OK || login->logins == nullptr || login->secret.size == 0) {
         return err;
     }
     if (login->has_user) {
@@ -119,7 +119,7 @@ static enum esk_err login_secret(const struct esk_login *login) {
     if (eski_login_is_session(login->secret)) {
         return eski_login_session(login);
     }
-    bool is_token = login->logins->oidc != NULL && esk_jwt_has_shape(login->secret);
+    bool is_token = login->logins->oidc != nullptr && esk_jwt_has_shape(login->secret);
     return is_token ? eski_login_token(login) : err;
 }
 

@@ -24,22 +24,22 @@ struct esk_rescue;
 
 /* What the logins of one process share. */
 struct esk_logins;
-/* Borrows `oidc`, which is NULL if tokens are not accepted. */
+/* Borrows `oidc`, which is nullptr if tokens are not accepted. */
 struct esk_logins *esk_logins_create(struct esk_platform *platform, struct esk_oidc *oidc,
                                      const struct esk_log *log);
-void esk_logins_destroy(struct esk_logins *logins); /* No login may be waiting. Accepts NULL. */
-/* Logs the counts of repeated logins. Call it every second, from any thread. Accepts NULL. */
+void esk_logins_destroy(struct esk_logins *logins); /* No login may be waiting. Accepts nullptr. */
+/* Logs the counts of repeated logins. Call it every second, from any thread. Accepts nullptr. */
 void esk_logins_tick(struct esk_logins *logins);
-/* Returns whether a secret that may be a password or a token is a token. Accepts NULL. */
+/* Returns whether a secret that may be a password or a token is a token. Accepts nullptr. */
 bool esk_logins_is_token(const struct esk_logins *logins, struct esk_slice secret);
 
 struct esk_login {
-    struct esk_logins *logins;       /* If NULL, neither passwords nor tokens are accepted. */
-    const struct esk_rescue *rescue; /* If NULL, the cluster key's tokens are not accepted. */
+    struct esk_logins *logins;       /* If nullptr, neither passwords nor tokens are accepted. */
+    const struct esk_rescue *rescue; /* If nullptr, the cluster key's tokens are not accepted. */
     struct esk_broker_shard *shard;
     struct esk_connection *connection;
     struct esk_slice secret; /* Empty if the client has sent none. */
-    const char *mechanism;   /* A static name for the audit trail; NULL if there is no secret. */
+    const char *mechanism;   /* A static name for the audit trail; nullptr if there is no secret. */
     bool has_user;
     bool is_refused_token; /* Internal: *error says why, and stays if the password is wrong too. */
     struct esk_slice user;

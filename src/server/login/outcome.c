@@ -66,11 +66,11 @@ static bool count_attempt(const struct esk_login *login, bool is_success) {
 static bool is_audited(const struct esk_login *login, enum esk_err err) {
     const struct esk_caller *caller = login->caller;
     if (err != ESK_OK) {
-        return login->mechanism != NULL || esk_login_has_certificate(login->connection);
+        return login->mechanism != nullptr || esk_login_has_certificate(login->connection);
     }
     return caller->source != ESK_PRINCIPAL_ANONYMOUS &&
            esk_connection_change_login(login->connection,
-                                       caller->key != NULL ? caller->key_id : caller->owner);
+                                       caller->key != nullptr ? caller->key_id : caller->owner);
 }
 
 /* Returns the user that a failed login has named, if that user exists. Any other name may be a
@@ -80,19 +80,20 @@ static struct esk_slice known_user(const struct esk_login *login) {
     if (login->caller->source != ESK_PRINCIPAL_ANONYMOUS) {
         return esk_caller_name(login->caller);
     }
-    bool exists = login->has_user &&
-                  (esk_file_user_find(esk_connection_listener(login->connection)->users,
-                                      login->user) != NULL ||
-                   esk_broker_key_find(login->shard, login->user, &key, NULL) != ESK_ERR_NOT_FOUND);
+    bool exists =
+        login->has_user &&
+        (esk_file_user_find(esk_connection_listener(login->connection)->users, login->user) !=
+             nullptr ||
+         esk_broker_key_find(login->shard, login->user, &key, nullptr) != ESK_ERR_NOT_FOUND);
     return exists ? login->user : esk_slice("", 0);
 }
 
 enum esk_err eski_login_finish(const struct esk_login *login, enum esk_err err) {
     struct esk_logins *logins = login->logins;
-    if (err == ESK_OK && login->caller->key != NULL) {
+    if (err == ESK_OK && login->caller->key != nullptr) {
         err = esk_broker_key_use(login->shard, login->caller->key, login->error);
     }
-    if (logins != NULL && is_audited(login, err)) {
+    if (logins != nullptr && is_audited(login, err)) {
         eski_login_audit_record(&logins->audit, login, err, esk_monotonic_ns(logins->platform));
     }
     if (err == ESK_OK) {
@@ -102,7 +103,7 @@ enum esk_err eski_login_finish(const struct esk_login *login, enum esk_err err) 
     esk_connection_claim_user(login->connection, known_user(login));
     esk_caller_release(login->caller);
     /* Keys and tokens cannot be guessed, so they are always checked, and keep their own error. */
-    bool is_counted_here = logins != NULL && login->mechanism != NULL && !login->has_user;
+    bool is_counted_here = logins != nullptr && login->mechanism != nullptr && !login->has_user;
     bool is_throttled = is_counted_here ? !count_attempt(login, false) : err == ESK_ERR_THROTTLED;
     return is_throttled ? refuse_later(login, err) : err;
 }
@@ -115,7 +116,7 @@ void eski_login_complete(const struct esk_login *login, enum esk_err err) {
 }
 
 enum esk_err esk_login_conclude(const struct esk_login *login, enum esk_err err) {
-    if (login->logins != NULL && login->has_user && !count_attempt(login, err == ESK_OK)) {
+    if (login->logins != nullptr && login->has_user && !count_attempt(login, err == ESK_OK)) {
         esk_caller_release(login->caller);
         err = eski_login_throttled_error(login);
     }

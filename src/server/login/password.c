@@ -59,7 +59,7 @@ static atomic_uint *pending_of(struct esk_logins *logins, const struct eski_logi
     return &logins->pending[source->user_bucket % ESKI_PENDING_SLOTS];
 }
 
-/* A user of the listener's file, or else a key. Both are NULL for an unknown user. */
+/* A user of the listener's file, or else a key. Both are nullptr for an unknown user. */
 struct user {
     const struct esk_file_user *listed;
     struct esk_key *key;
@@ -69,11 +69,11 @@ static const struct esk_scram_verifier *find_user(const struct esk_login *login,
                                                   struct user *user) {
     const struct esk_listener *listener = esk_connection_listener(login->connection);
     *user = (struct user){.listed = esk_file_user_find(listener->users, login->user)};
-    if (user->listed != NULL) {
+    if (user->listed != nullptr) {
         return user->listed->verifiers;
     }
     if (listener->stored_passwords == ESK_STORED_PASSWORDS_NONE ||
-        esk_broker_key_find(login->shard, login->user, &user->key, NULL) != ESK_OK) {
+        esk_broker_key_find(login->shard, login->user, &user->key, nullptr) != ESK_OK) {
         return of_unknown_user;
     }
     for (unsigned hash = 0; hash < ESK_SCRAM_HASHES; hash++) {
@@ -87,7 +87,7 @@ static const struct esk_scram_verifier *find_user(const struct esk_login *login,
 }
 
 static enum esk_err set_caller(const struct esk_login *login, const struct user *user) {
-    if (user->listed != NULL) {
+    if (user->listed != nullptr) {
         return eski_login_keyless(login, ESK_PRINCIPAL_FILE, user->listed->name);
     }
     *login->caller = esk_broker_caller_of(login->shard, user->key);

@@ -46,15 +46,15 @@ struct esk_session_token esk_logins_open_session(const struct esk_logins *logins
     const struct esk_key *key = caller->key;
     const struct esk_file_user *user =
         esk_file_user_find(esk_connection_listener(connection)->users, esk_caller_name(caller));
-    ESK_ASSERT(key != NULL || user != NULL);
+    ESK_ASSERT(key != nullptr || user != nullptr);
     struct esk_session_token token = {PREFIX, esk_wall_ms(logins->platform) + LIFETIME_MS};
-    if (key != NULL && esk_key_has_expired(key, token.expires_ms)) {
+    if (key != nullptr && esk_key_has_expired(key, token.expires_ms)) {
         token.expires_ms = key->about.expires_ms;
     }
     uint8_t fields[FIELDS_BYTES];
-    esk_store_u64(fields + AT_KEY_ID, key != NULL ? key->about.id : user->owner);
+    esk_store_u64(fields + AT_KEY_ID, key != nullptr ? key->about.id : user->owner);
     esk_store_u64(fields + AT_EXPIRY, (uint64_t)token.expires_ms);
-    sign(logins->session_keys[0], fields, key != NULL ? key->about.verifiers : user->verifiers,
+    sign(logins->session_keys[0], fields, key != nullptr ? key->about.verifiers : user->verifiers,
          fields + AT_SIGNATURE);
     esk_base64_encode(esk_slice(fields, sizeof fields), token.text + PREFIX_BYTES);
     return token;
@@ -80,7 +80,7 @@ static bool is_signed(const struct esk_login *login, const uint8_t *fields,
 static bool set_signed_caller(const struct esk_login *login, const uint8_t *fields) {
     const uint64_t id = esk_load_u64(fields + AT_KEY_ID);
     for (const struct esk_file_user *user = esk_connection_listener(login->connection)->users;
-         user != NULL; user = user->next) {
+         user != nullptr; user = user->next) {
         if (user->owner == id && is_signed(login, fields, user->verifiers)) {
             return eski_login_keyless(login, ESK_PRINCIPAL_FILE, user->name) == ESK_OK;
         }
@@ -88,7 +88,7 @@ static bool set_signed_caller(const struct esk_login *login, const uint8_t *fiel
     char text[ESK_KEY_ID_BYTES];
     struct esk_key *key;
     esk_key_id_format(id, text);
-    if (esk_broker_key_find(login->shard, esk_slice_text(text), &key, NULL) != ESK_OK ||
+    if (esk_broker_key_find(login->shard, esk_slice_text(text), &key, nullptr) != ESK_OK ||
         key->about.id != id || !is_signed(login, fields, key->about.verifiers)) {
         return false;
     }

@@ -52,10 +52,10 @@ static void one_name_is_limited_at_one_address_only(void **state) {
 static void many_names_limit_an_address_except_for_its_known_users(void **state) {
     const struct eski_login_source ann = eski_throttle_source(*state, here, esk_slice_text("ann"));
     eski_throttle_record(*state, &ann, true, 0);
-    assert_int_equal(guess(*state, here, NULL, 0), 30);
+    assert_int_equal(guess(*state, here, nullptr, 0), 30);
     assert_int_equal(guess(*state, here, "bob", 0), 0);
     assert_int_equal(guess(*state, here, "ann", 0), 10);
-    assert_int_equal(guess(*state, here, NULL, 1), 5);
+    assert_int_equal(guess(*state, here, nullptr, 1), 5);
 }
 
 static void names_that_keep_failing_leave_room_for_the_others(void **state) {
@@ -67,7 +67,7 @@ static void names_that_keep_failing_leave_room_for_the_others(void **state) {
         }
         assert_true(now_s == 0 || eski_throttle_admits(*state, &ann, now_s * ESK_NS_PER_S));
     }
-    assert_int_equal(admitted + guess(*state, here, NULL, 60), 30 + 60 * 5);
+    assert_int_equal(admitted + guess(*state, here, nullptr, 60), 30 + 60 * 5);
 }
 
 static void an_ipv6_network_is_one_address(void **state) {
@@ -85,5 +85,5 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(an_ipv6_network_is_one_address, setup, teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

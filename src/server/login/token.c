@@ -42,7 +42,7 @@ static enum esk_err admit(const struct esk_login *login, const struct esk_jwt *j
         login->caller->expiry =
             esk_expiry_create(loop, esk_loop_now_ns(loop) + lifetime_ms * ESK_NS_PER_MS);
     }
-    if (err == ESK_OK && jwt->groups != NULL) {
+    if (err == ESK_OK && jwt->groups != nullptr) {
         esk_broker_caller_set_groups(login->shard, login->caller, esk_slice_text(jwt->groups));
     }
     return err;

@@ -89,7 +89,7 @@ static enum esk_err fail_tls(const struct stream *stream, int code, struct esk_e
         const char *alert = gnutls_alert_get_name(gnutls_alert_get(stream->session->gnutls));
         return esk_fail(error, ESK_ERR_UNAUTHENTICATED,
                         "the other side refused TLS (%s); check the client certificate",
-                        alert != NULL ? alert : "unknown alert");
+                        alert != nullptr ? alert : "unknown alert");
     }
     char text[256];
     esk_tls_client_describe(stream->session, code, text, sizeof text);
@@ -157,7 +157,7 @@ static enum esk_err dial(struct stream *stream, struct esk_error *error) {
     }
     esk_timer_stop(stream->loop, &stream->timer);
     stream->base.is_connected = true;
-    stream->state = stream->tls != NULL ? SHAKING_HANDS : OPEN;
+    stream->state = stream->tls != nullptr ? SHAKING_HANDS : OPEN;
     int code =
         stream->tls ? eski_trust_begin(stream->tls, stream->fd, stream->host, &stream->session) : 0;
     return code == 0 ? ESK_OK
@@ -232,8 +232,8 @@ static enum esk_err read_stream(struct esk_stream *base, uint8_t *bytes, size_t 
     if (err != ESK_OK) {
         return err;
     }
-    return stream->session != NULL ? transfer_tls(stream, bytes, size, got, error)
-                                   : transfer_plain(stream, bytes, size, got, error);
+    return stream->session != nullptr ? transfer_tls(stream, bytes, size, got, error)
+                                      : transfer_plain(stream, bytes, size, got, error);
 }
 
 static void write_stream(struct esk_stream *base, struct esk_slice bytes) {
@@ -257,7 +257,7 @@ static struct esk_stream *open_stream(struct esk_dialer *base, struct esk_loop *
         .timer.run = on_timer,
         .tls = *tls,
     };
-    *tls = NULL;
+    *tls = nullptr;
     return &stream->base;
 }
 
@@ -288,7 +288,7 @@ struct esk_dialer *esk_dialer_create(void) {
 }
 
 void esk_dialer_destroy(struct esk_dialer *base) {
-    if (base != NULL) {
+    if (base != nullptr) {
         struct dialer *dialer = ESK_CONTAINER(base, struct dialer, base);
         esk_resolver_release(dialer->resolver);
         free(dialer);

@@ -5,5 +5,5 @@
 #include "platform/stream.h"
 
 struct esk_dialer *esk_dialer_create(void);
-/* Call this after all streams are closed. Does nothing for NULL. */
+/* Call this after all streams are closed. Does nothing for nullptr. */
 void esk_dialer_destroy(struct esk_dialer *dialer);

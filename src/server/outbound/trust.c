@@ -24,7 +24,7 @@ static enum esk_err check_files(const struct esk_stream_tls_settings *settings,
     const char *paths[] = {settings->authorities_path, settings->certificate_path,
                            settings->key_path, settings->keystore_path};
     for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
-        if (paths[i] != NULL && access(paths[i], R_OK) != 0) {
+        if (paths[i] != nullptr && access(paths[i], R_OK) != 0) {
             return esk_fail_errno(error, ESK_ERR_INVALID, errno, "read %s", paths[i]);
         }
     }
@@ -33,8 +33,8 @@ static enum esk_err check_files(const struct esk_stream_tls_settings *settings,
 
 static enum esk_err load_authorities(gnutls_certificate_credentials_t credentials, const char *path,
                                      struct esk_error *error) {
-    path = path != NULL ? path : esk_authorities_fallback();
-    if (path == NULL) {
+    path = path != nullptr ? path : esk_authorities_fallback();
+    if (path == nullptr) {
         return gnutls_certificate_set_x509_system_trust(credentials) > 0
                    ? ESK_OK
                    : esk_fail(error, ESK_ERR_INVALID,
@@ -53,11 +53,11 @@ static enum esk_err load_key(gnutls_certificate_credentials_t credentials,
                              const struct esk_stream_tls_settings *settings,
                              struct esk_error *error) {
     const char *path = settings->keystore_path ? settings->keystore_path : settings->key_path;
-    if (path == NULL) {
+    if (path == nullptr) {
         return ESK_OK;
     }
     int code =
-        settings->keystore_path != NULL
+        settings->keystore_path != nullptr
             ? gnutls_certificate_set_x509_simple_pkcs12_file(credentials, path, GNUTLS_X509_FMT_DER,
                                                              settings->keystore_password)
             : gnutls_certificate_set_x509_key_file2(credentials, settings->certificate_path, path,
@@ -94,7 +94,7 @@ enum esk_err eski_trust_load(const struct esk_stream_tls_settings *settings,
 }
 
 void eski_trust_free(struct esk_stream_tls *tls) {
-    if (tls != NULL) {
+    if (tls != nullptr) {
         gnutls_certificate_free_credentials(tls->credentials);
         free(tls);
     }
@@ -107,7 +107,7 @@ int eski_trust_begin(struct esk_stream_tls *tls, int fd, const char *host,
                                                    .accepts_any_host = tls->accepts_any_host,
                                                    .is_insecure = tls->accepts_any_certificate};
     int code = esk_tls_client_create(fd, &options, session);
-    return code != 0 ? code : gnutls_priority_set_direct((*session)->gnutls, PRIORITIES, NULL);
+    return code != 0 ? code : gnutls_priority_set_direct((*session)->gnutls, PRIORITIES, nullptr);
 }
 
 void eski_trust_shrink(struct esk_stream_tls *tls) {

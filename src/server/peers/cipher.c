@@ -33,7 +33,7 @@ static int give_key(gnutls_session_t session, const char *identity, gnutls_datum
     for (size_t i = 0; i < cipher->keys->count; i++) {
         const struct esk_cluster_key *known = &cipher->keys->items[i];
         if (strcmp(identity, known->identity) == 0 &&
-            (key->data = gnutls_malloc(sizeof known->bytes)) != NULL) {
+            (key->data = gnutls_malloc(sizeof known->bytes)) != nullptr) {
             key->size = sizeof known->bytes;
             memcpy(key->data, known->bytes, key->size);
             return 0;
@@ -45,7 +45,7 @@ static int give_key(gnutls_session_t session, const char *identity, gnutls_datum
 int eski_peers_make_credentials(struct eski_peer_network *peers) {
     struct esk_cluster_key *first = &peers->keys.items[0];
     const gnutls_datum_t key = {first->bytes, sizeof first->bytes};
-    int code = gnutls_priority_init(&peers->priority, PRIORITY, NULL);
+    int code = gnutls_priority_init(&peers->priority, PRIORITY, nullptr);
     code = code ? code : gnutls_psk_allocate_server_credentials(&peers->server);
     code = code ? code : gnutls_psk_allocate_client_credentials(&peers->client);
     if (code != 0) {
@@ -122,7 +122,7 @@ void eski_cipher_fini(struct eski_cipher *cipher) {
         next = link->next;
         drop_piece(ESK_CONTAINER(link, struct piece, link));
     }
-    if (cipher->session != NULL) {
+    if (cipher->session != nullptr) {
         gnutls_deinit(cipher->session);
     }
     esk_buffer_fini(&cipher->sealed);
@@ -141,10 +141,10 @@ static struct piece *add_piece(struct eski_cipher *cipher, struct esk_frame_part
 
 static void queue_copy(struct eski_cipher *cipher, struct esk_slice bytes) {
     struct piece *last = esk_list_empty(&cipher->pieces)
-                             ? NULL
+                             ? nullptr
                              : ESK_CONTAINER(cipher->pieces.previous, struct piece, link);
     while (bytes.size > 0) {
-        if (last == NULL || !last->is_own || last->part.size == RECORD_BYTES) {
+        if (last == nullptr || !last->is_own || last->part.size == RECORD_BYTES) {
             last = add_piece(
                 cipher, (struct esk_frame_part){.block = esk_block_create(RECORD_BYTES)}, true);
         }

@@ -113,7 +113,7 @@ static struct eski_peer_connection *admit_socket(struct eski_peer_port *port, in
     while (port->opening >= OPENING_MAX && link != &port->connections) {
         struct eski_peer_connection *older = ESK_CONTAINER(link, struct eski_peer_connection, link);
         link = link->next;
-        if (older->address == NULL && !older->cipher.is_open) {
+        if (older->address == nullptr && !older->cipher.is_open) {
             eski_peer_connection_close(older);
         }
     }
@@ -176,7 +176,7 @@ static void pause_accepting(struct eski_peer_network *peers) {
 static void on_listener(struct esk_poll *poll, uint32_t events) {
     struct eski_peer_network *peers = ESK_CONTAINER(poll, struct eski_peer_listener, poll)->peers;
     for (int i = 0; i < ACCEPTS_PER_ITERATION; i++) {
-        int fd = accept4(poll->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+        int fd = accept4(poll->fd, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd < 0) {
             if ((events & EPOLLERR) || (errno != EAGAIN && errno != ECONNABORTED)) {
                 pause_accepting(peers);

@@ -40,9 +40,9 @@ void eski_peer_connection_post(struct eski_peer_connection *connection) {
 }
 
 static void end_opening(struct eski_peer_connection *connection) {
-    if (connection->deadline.run != NULL) {
+    if (connection->deadline.run != nullptr) {
         esk_timer_stop(connection->port->loop, &connection->deadline);
-        connection->deadline.run = NULL;
+        connection->deadline.run = nullptr;
         connection->port->opening--;
     }
 }

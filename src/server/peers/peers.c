@@ -36,7 +36,7 @@ static void close_port(struct esk_network *network, struct esk_port *user) {
     if (user->index == 0) {
         eski_peers_stop_accepting(port->peers);
     }
-    while ((link = esk_list_first(&port->connections)) != NULL) {
+    while ((link = esk_list_first(&port->connections)) != nullptr) {
         eski_peer_connection_close(ESK_CONTAINER(link, struct eski_peer_connection, link));
     }
     eski_peer_port_release(port);
@@ -150,23 +150,23 @@ const char *esk_peers_address(const struct esk_network *network) {
 
 void esk_peers_destroy(struct esk_network *network) {
     struct eski_peer_network *peers = (struct eski_peer_network *)network;
-    if (peers == NULL) {
+    if (peers == nullptr) {
         return;
     }
     for (uint32_t i = 0; i < peers->port_count; i++) {
         ESK_ASSERT(peers->ports[i].holds == 0);
         free(peers->ports[i].scratch);
     }
-    if (peers->resolver != NULL) {
+    if (peers->resolver != nullptr) {
         esk_resolver_release(peers->resolver);
     }
-    if (peers->client != NULL) {
+    if (peers->client != nullptr) {
         gnutls_psk_free_client_credentials(peers->client);
     }
-    if (peers->server != NULL) {
+    if (peers->server != nullptr) {
         gnutls_psk_free_server_credentials(peers->server);
     }
-    if (peers->priority != NULL) {
+    if (peers->priority != nullptr) {
         gnutls_priority_deinit(peers->priority);
     }
     esk_sockets_close(&peers->listeners);

@@ -21,7 +21,7 @@ enum esk_err esk_peers_create(const struct esk_peers_options *options, struct es
                               struct esk_error *error);
 /* Returns the listening address as ADDR:PORT. The string is borrowed. */
 const char *esk_peers_address(const struct esk_network *network);
-/* Frees the network. Call it outside any loop, after all ports have closed. Accepts NULL. */
+/* Frees the network. Call it outside any loop, after all ports have closed. Accepts nullptr. */
 void esk_peers_destroy(struct esk_network *network);
 /* Returns the cluster keys, which live as long as the network. */
 const struct esk_cluster_keys *esk_peers_keys(const struct esk_network *network);

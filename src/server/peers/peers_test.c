@@ -94,8 +94,8 @@ static struct esk_network *network_with(const char *keys) {
     close(fd);
     struct esk_loop *loops[] = {trial.loop, trial.loop};
     const struct esk_peers_options options = {trial.platform, loops, 2, "127.0.0.1:0", path};
-    struct esk_network *network = NULL;
-    assert_int_equal(esk_peers_create(&options, &network, NULL), ESK_OK);
+    struct esk_network *network = nullptr;
+    assert_int_equal(esk_peers_create(&options, &network, nullptr), ESK_OK);
     unlink(path);
     return network;
 }
@@ -109,7 +109,7 @@ static int outcome_of(const char *dialler_keys, const char *other_keys, const ch
     }
     trial.networks[0] = network_with(dialler_keys);
     trial.networks[1] = network_with(other_keys);
-    trial.address = address != NULL ? address : esk_peers_address(trial.networks[1]);
+    trial.address = address != nullptr ? address : esk_peers_address(trial.networks[1]);
     struct esk_mail first = {.run = dial};
     esk_post(&trial.loop->executor, &first);
     esk_loop_run(trial.loop);
@@ -123,14 +123,14 @@ static int outcome_of(const char *dialler_keys, const char *other_keys, const ch
 
 static void frames_come_whole_and_in_order_under_either_key(void **state) {
     (void)state;
-    assert_int_equal(outcome_of(OLD, OLD "\n" NEW, NULL), ECHOED);
-    assert_int_equal(outcome_of(NEW "\n", "\xef\xbb\xbf# two\r\n " OLD "\t\r\n\r" NEW "\r", NULL),
-                     ECHOED);
+    assert_int_equal(outcome_of(OLD, OLD "\n" NEW, nullptr), ECHOED);
+    assert_int_equal(
+        outcome_of(NEW "\n", "\xef\xbb\xbf# two\r\n " OLD "\t\r\n\r" NEW "\r", nullptr), ECHOED);
 }
 
 static void a_channel_that_does_not_open_says_why(void **state) {
     (void)state;
-    assert_int_equal(outcome_of(NEW, OLD, NULL), ESK_CHANNEL_DENIED);
+    assert_int_equal(outcome_of(NEW, OLD, nullptr), ESK_CHANNEL_DENIED);
     assert_int_equal(outcome_of(OLD, OLD, "127.0.0.1:0"), ESK_CHANNEL_REFUSED);
     assert_int_equal(outcome_of(OLD, OLD, "no port"), ESK_CHANNEL_BROKEN);
 }
@@ -158,5 +158,5 @@ int main(void) {
         cmocka_unit_test(a_channel_that_does_not_open_says_why),
         cmocka_unit_test(a_bad_key_file_is_named_by_its_line),
     };
-    return cmocka_run_group_tests_name("server.peers", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("server.peers", tests, nullptr, nullptr);
 }

@@ -77,7 +77,7 @@ static void draft_series(void *context, const struct esk_otlp_sample *sample) {
     esk_buffer_append(line, draft->own_labels.data, draft->own_labels.size);
     esk_buffer_append(line, sample->labels.data, sample->labels.size);
     if (draft->seen.count == ESK_TELEMETRY_CLIENT_SERIES_MAX ||
-        esk_map_put(&draft->seen, esk_buffer_slice(line), draft) != NULL) {
+        esk_map_put(&draft->seen, esk_buffer_slice(line), draft) != nullptr) {
         draft->visitor.dropped++;
         return;
     }
@@ -109,7 +109,7 @@ static enum esk_err read_push(const struct esk_telemetry_push *push, struct draf
 /* --- Storing and writing series, under the lock --- */
 
 static void drop_series(struct esk_telemetry *telemetry, struct instance *instance) {
-    while (instance->series != NULL) {
+    while (instance->series != nullptr) {
         struct series *series = instance->series;
         bool is_only = series->link.next == series->link.previous;
         instance->series = series->next;
@@ -124,7 +124,7 @@ static void drop_series(struct esk_telemetry *telemetry, struct instance *instan
 
 static void expire_instances(struct esk_telemetry *telemetry, uint64_t now_ms) {
     struct esk_deadline *expiry;
-    while ((expiry = esk_deadlines_pop(&telemetry->expiries, now_ms)) != NULL) {
+    while ((expiry = esk_deadlines_pop(&telemetry->expiries, now_ms)) != nullptr) {
         struct instance *instance = ESK_CONTAINER(expiry, struct instance, expiry);
         drop_series(telemetry, instance);
         telemetry->bytes -= ITEM_BYTES;
@@ -135,11 +135,11 @@ static void expire_instances(struct esk_telemetry *telemetry, uint64_t now_ms) {
 static void adopt_series(struct esk_telemetry *telemetry, struct instance *instance,
                          struct draft *draft) {
     struct series *series;
-    while ((series = draft->series) != NULL &&
+    while ((series = draft->series) != nullptr &&
            telemetry->bytes + ITEM_BYTES + series->size <= telemetry->bytes_max) {
         struct esk_slice name = esk_slice(series->line, series->name_size);
         struct family *family = esk_map_get(&telemetry->families, name);
-        if (family == NULL) {
+        if (family == nullptr) {
             family = esk_alloc(sizeof *family);
             family->is_counter = series->is_counter;
             esk_list_init(&family->series);
@@ -159,7 +159,7 @@ static enum esk_err store_draft(struct esk_telemetry *telemetry,
                                 const struct esk_telemetry_push *push, struct draft *draft) {
     const struct esk_slice id = esk_slice(push->instance.bytes, ESK_UUID_BYTES);
     struct instance *instance = esk_map_get(&telemetry->instances, id);
-    if (instance == NULL) {
+    if (instance == nullptr) {
         if (telemetry->bytes + ITEM_BYTES > telemetry->bytes_max) {
             return ESK_OK;
         }
@@ -180,7 +180,7 @@ static enum esk_err store_draft(struct esk_telemetry *telemetry,
     instance->has_ended = push->is_last;
     if (push->is_unsubscribed) {
         drop_series(telemetry, instance);
-    } else if (draft->series != NULL || !push->is_last) {
+    } else if (draft->series != nullptr || !push->is_last) {
         drop_series(telemetry, instance);
         adopt_series(telemetry, instance, draft);
     }
@@ -194,7 +194,7 @@ enum esk_err esk_telemetry_put(struct esk_telemetry *telemetry,
     pthread_mutex_lock(&telemetry->lock);
     expire_instances(telemetry, push->now_ms);
     err = err != ESK_OK ? err : store_draft(telemetry, push, &draft);
-    for (struct series *series = draft.series, *next; series != NULL; series = next) {
+    for (struct series *series = draft.series, *next; series != nullptr; series = next) {
         next = series->next;
         draft.visitor.dropped++;
         free(series);
@@ -235,7 +235,7 @@ void esk_telemetry_write(struct esk_telemetry *telemetry, uint64_t now_ms, struc
 struct esk_telemetry *esk_telemetry_create(size_t bytes_max) {
     struct esk_telemetry *telemetry = esk_alloc_zeroed(1, sizeof *telemetry);
     telemetry->bytes_max = bytes_max;
-    pthread_mutex_init(&telemetry->lock, NULL);
+    pthread_mutex_init(&telemetry->lock, nullptr);
     esk_map_init(&telemetry->instances);
     esk_map_init(&telemetry->families);
     esk_deadlines_init(&telemetry->expiries);
@@ -243,7 +243,7 @@ struct esk_telemetry *esk_telemetry_create(size_t bytes_max) {
 }
 
 void esk_telemetry_destroy(struct esk_telemetry *telemetry) {
-    if (telemetry != NULL) {
+    if (telemetry != nullptr) {
         expire_instances(telemetry, UINT64_MAX);
         esk_deadlines_fini(&telemetry->expiries);
         esk_map_fini(&telemetry->families);

@@ -13,7 +13,7 @@
 struct esk_telemetry;
 /* Creates the store. bytes_max limits the memory of all clients and their series. */
 struct esk_telemetry *esk_telemetry_create(size_t bytes_max);
-void esk_telemetry_destroy(struct esk_telemetry *telemetry); /* Accepts NULL. */
+void esk_telemetry_destroy(struct esk_telemetry *telemetry); /* Accepts nullptr. */
 
 struct esk_telemetry_push {
     struct esk_uuid instance;

@@ -14,10 +14,10 @@
 #define HIDDEN "[hidden]"
 
 static const char *const harmless_bytes[] = {"Metadata",         "Assignment", "MemberMetadata",
-                                             "MemberAssignment", "Metrics",    NULL};
+                                             "MemberAssignment", "Metrics",    nullptr};
 /* A config's value is hidden if its name contains one of these words. */
 static const char *const secret_words[] = {"password", "secret",     "jaas",      "key",
-                                           "token",    "credential", "user.info", NULL};
+                                           "token",    "credential", "user.info", nullptr};
 
 static bool is_array(uint8_t kind) {
     return kind == ESK_KAFKA_ARRAY || kind == ESK_KAFKA_COMPACT_ARRAY;
@@ -40,7 +40,7 @@ static const struct esk_kafka_op *ops_end(const struct esk_kafka_layout *layout)
 }
 
 static bool has_secret_word(const struct esk_slice *name) {
-    for (const char *const *word = secret_words; *word != NULL; word++) {
+    for (const char *const *word = secret_words; *word != nullptr; word++) {
         size_t size = strlen(*word);
         for (size_t at = 0; at + size <= name->size; at++) {
             if (strncasecmp((const char *)name->data + at, *word, size) == 0) {
@@ -55,10 +55,10 @@ static bool is_secret(const struct esk_kafka_layout *layout, const struct esk_ka
                       const uint8_t *body) {
     if (is_bytes(op->kind)) {
         const char *const *name = harmless_bytes;
-        while (*name != NULL && strcmp(*name, op->field->name) != 0) {
+        while (*name != nullptr && strcmp(*name, op->field->name) != 0) {
             name++;
         }
-        return *name == NULL;
+        return *name == nullptr;
     }
     /* A config is recognized as a struct that has a "Value" and begins with a string, its name. */
     return is_string(op->kind) && strcmp(op->field->name, "Value") == 0 &&
@@ -123,7 +123,7 @@ static void trim_struct(struct esk_excerpt *excerpt, const struct esk_kafka_layo
             excerpt->hides_secret = true;
         } else if (!(op->flags & ESK_KAFKA_POINTER)) {
             trim_value(excerpt, op, op->kind, member);
-        } else if (*(void **)member != NULL) {
+        } else if (*(void **)member != nullptr) {
             *(void **)member = copy_of(excerpt, *(void **)member, op->layout->struct_bytes);
             trim_struct(excerpt, op->layout, *(void **)member);
         }
@@ -135,7 +135,7 @@ enum esk_err esk_excerpt_encode(struct esk_excerpt *excerpt, const struct esk_ka
     esk_arena_init(&excerpt->arena, 0);
     uint8_t *copy = copy_of(excerpt, body, layout->struct_bytes);
     trim_struct(excerpt, layout, copy);
-    enum esk_err err = esk_kafka_encode(layout, copy, out, NULL);
+    enum esk_err err = esk_kafka_encode(layout, copy, out, nullptr);
     esk_arena_fini(&excerpt->arena);
     return err;
 }
@@ -164,14 +164,14 @@ void esk_excerpt_explain(const struct esk_excerpt *excerpt, char *text, size_t s
 static bool value_names_topic(const struct esk_kafka_op *op, uint8_t kind, const void *value,
                               struct esk_slice name, const uint8_t *uuid) {
     if (kind == ESK_KAFKA_STRUCT) {
-        return value != NULL && esk_message_names_topic(op->layout, value, name, uuid);
+        return value != nullptr && esk_message_names_topic(op->layout, value, name, uuid);
     }
     if (kind == ESK_KAFKA_UUID) {
-        return uuid != NULL && memcmp(value, uuid, sizeof(struct esk_kafka_uuid)) == 0;
+        return uuid != nullptr && memcmp(value, uuid, sizeof(struct esk_kafka_uuid)) == 0;
     }
     const char *entity = op->field->entity_type;
     return is_string(kind) && esk_slice_equal(*(const struct esk_slice *)value, name) &&
-           ((entity != NULL && strcmp(entity, "topicName") == 0) ||
+           ((entity != nullptr && strcmp(entity, "topicName") == 0) ||
             strcmp(op->field->name, "ResourceName") == 0);
 }
 

@@ -31,7 +31,7 @@ enum esk_err esk_excerpt_encode(struct esk_excerpt *excerpt, const struct esk_ka
  * nothing. */
 void esk_excerpt_explain(const struct esk_excerpt *excerpt, char *text, size_t size);
 
-/* Returns whether any field of the message refers to the topic by name or by id. `uuid` is NULL if
- * the topic has no id. */
+/* Returns whether any field of the message refers to the topic by name or by id. `uuid` is nullptr
+ * if the topic has no id. */
 bool esk_message_names_topic(const struct esk_kafka_layout *layout, const void *body,
                              struct esk_slice name, const uint8_t *uuid);

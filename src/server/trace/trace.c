@@ -28,12 +28,12 @@ struct esk_trace {
 
 struct esk_trace *esk_trace_create(void) {
     struct esk_trace *trace = esk_alloc_zeroed(1, sizeof *trace);
-    pthread_mutex_init(&trace->lock, NULL);
+    pthread_mutex_init(&trace->lock, nullptr);
     return trace;
 }
 
 void esk_trace_destroy(struct esk_trace *trace) {
-    if (trace != NULL) {
+    if (trace != nullptr) {
         ESK_ASSERT(!esk_trace_is_watched(trace));
         pthread_mutex_destroy(&trace->lock);
         free(trace);
@@ -41,10 +41,10 @@ void esk_trace_destroy(struct esk_trace *trace) {
 }
 
 bool esk_trace_is_watched(const struct esk_trace *trace) {
-    return trace != NULL && atomic_load_explicit(&trace->open_count, memory_order_relaxed) > 0;
+    return trace != nullptr && atomic_load_explicit(&trace->open_count, memory_order_relaxed) > 0;
 }
 
-/* Takes the lock and returns the tap. The lock is held even if the result is NULL. */
+/* Takes the lock and returns the tap. The lock is held even if the result is nullptr. */
 static struct tap *lock_tap(struct esk_trace *trace, uint64_t id) {
     pthread_mutex_lock(&trace->lock);
     for (struct tap *tap = trace->taps; tap < trace->taps + ESK_TRACE_TAPS_MAX; tap++) {
@@ -52,24 +52,24 @@ static struct tap *lock_tap(struct esk_trace *trace, uint64_t id) {
             return tap;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 bool esk_trace_open(struct esk_trace *trace, struct esk_trace_filter *filter) {
     ESK_ASSERT(filter->rate > 0);
     struct tap *tap = lock_tap(trace, 0);
-    if (tap != NULL) {
+    if (tap != nullptr) {
         filter->tap = ++trace->last_tap;
         *tap = (struct tap){.filter = *filter};
         esk_list_init(&tap->events);
         atomic_fetch_add(&trace->open_count, 1);
     }
     pthread_mutex_unlock(&trace->lock);
-    return tap != NULL;
+    return tap != nullptr;
 }
 
 static size_t event_bytes(const struct esk_trace_event *event) {
-    return sizeof *event + (event->frame != NULL ? event->frame->size : 0);
+    return sizeof *event + (event->frame != nullptr ? event->frame->size : 0);
 }
 
 void esk_trace_event_destroy(struct esk_trace_event *event) {
@@ -79,7 +79,7 @@ void esk_trace_event_destroy(struct esk_trace_event *event) {
 
 void esk_trace_close(struct esk_trace *trace, uint64_t id) {
     struct tap *tap = lock_tap(trace, id);
-    ESK_ASSERT(tap != NULL);
+    ESK_ASSERT(tap != nullptr);
     for (struct esk_link *link = tap->events.next, *next; link != &tap->events; link = next) {
         next = link->next;
         esk_trace_event_destroy(ESK_CONTAINER(link, struct esk_trace_event, link));
@@ -91,8 +91,8 @@ void esk_trace_close(struct esk_trace *trace, uint64_t id) {
 
 struct esk_trace_event *esk_trace_next(struct esk_trace *trace, uint64_t id) {
     struct tap *tap = lock_tap(trace, id);
-    struct esk_trace_event *event = NULL;
-    ESK_ASSERT(tap != NULL);
+    struct esk_trace_event *event = nullptr;
+    ESK_ASSERT(tap != nullptr);
     if (!esk_list_empty(&tap->events)) {
         event = ESK_CONTAINER(tap->events.next, struct esk_trace_event, link);
         esk_list_remove(&event->link);
@@ -104,7 +104,7 @@ struct esk_trace_event *esk_trace_next(struct esk_trace *trace, uint64_t id) {
 
 uint64_t esk_trace_take_skipped(struct esk_trace *trace, uint64_t id) {
     struct tap *tap = lock_tap(trace, id);
-    ESK_ASSERT(tap != NULL);
+    ESK_ASSERT(tap != nullptr);
     uint64_t skipped = tap->skipped;
     tap->skipped = 0;
     pthread_mutex_unlock(&trace->lock);
@@ -123,7 +123,7 @@ void esk_trace_filters(struct esk_trace *trace,
 bool esk_trace_admit(struct esk_trace *trace, uint64_t id, uint64_t now_ns) {
     struct tap *tap = lock_tap(trace, id);
     bool is_admitted = false;
-    if (tap != NULL) {
+    if (tap != nullptr) {
         uint64_t until_ns = ESK_MAX(tap->paid_until_ns, now_ns) + ESK_NS_PER_S / tap->filter.rate;
         /* Half of the capacity is kept for the responses to admitted requests. */
         is_admitted = until_ns <= now_ns + ESK_NS_PER_S && tap->bytes < TAP_BYTES_MAX / 2;
@@ -137,12 +137,12 @@ bool esk_trace_admit(struct esk_trace *trace, uint64_t id, uint64_t now_ns) {
 void esk_trace_put(struct esk_trace *trace, uint64_t id, const struct esk_trace_event *event) {
     ESK_ASSERT(id != 0);
     struct tap *tap = lock_tap(trace, id);
-    if (tap != NULL && tap->bytes + event_bytes(event) > TAP_BYTES_MAX) {
+    if (tap != nullptr && tap->bytes + event_bytes(event) > TAP_BYTES_MAX) {
         tap->skipped++;
-    } else if (tap != NULL) {
+    } else if (tap != nullptr) {
         struct esk_trace_event *copy = esk_alloc(sizeof *copy);
         *copy = *event;
-        copy->frame = event->frame != NULL ? esk_block_retain(event->frame) : NULL;
+        copy->frame = event->frame != nullptr ? esk_block_retain(event->frame) : nullptr;
         esk_list_append(&tap->events, &copy->link);
         tap->bytes += event_bytes(copy);
     }

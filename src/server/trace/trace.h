@@ -33,12 +33,12 @@ struct esk_trace_event {
     char host[48];
     char client_id[ESK_TRACE_NAME_BYTES];
     char note[512];          /* How `frame` differs from the original; empty if it is identical. */
-    struct esk_block *frame; /* NULL if no frame can be shown. */
+    struct esk_block *frame; /* nullptr if no frame can be shown. */
 };
 
 struct esk_trace;
 struct esk_trace *esk_trace_create(void);
-/* Frees the trace, whose taps must all be closed. Accepts NULL. */
+/* Frees the trace, whose taps must all be closed. Accepts nullptr. */
 void esk_trace_destroy(struct esk_trace *trace);
 
 /* --- for trace readers --- */
@@ -46,7 +46,7 @@ void esk_trace_destroy(struct esk_trace *trace);
 /* Opens a tap and stores its id in filter->tap. Returns false if all taps are in use. */
 bool esk_trace_open(struct esk_trace *trace, struct esk_trace_filter *filter);
 void esk_trace_close(struct esk_trace *trace, uint64_t tap);
-/* Removes and returns the tap's oldest event, which the caller then owns, or returns NULL. */
+/* Removes and returns the tap's oldest event, which the caller then owns, or returns nullptr. */
 struct esk_trace_event *esk_trace_next(struct esk_trace *trace, uint64_t tap);
 void esk_trace_event_destroy(struct esk_trace_event *event);
 /* Returns the number of drops since the previous call. A drop is either a request with its
@@ -55,7 +55,7 @@ uint64_t esk_trace_take_skipped(struct esk_trace *trace, uint64_t tap);
 
 /* --- for the Kafka protocol server --- */
 
-/* Returns whether any tap is open, at the cost of one atomic load. `trace` may be NULL. */
+/* Returns whether any tap is open, at the cost of one atomic load. `trace` may be nullptr. */
 bool esk_trace_is_watched(const struct esk_trace *trace);
 void esk_trace_filters(struct esk_trace *trace,
                        struct esk_trace_filter filters[ESK_TRACE_TAPS_MAX]);

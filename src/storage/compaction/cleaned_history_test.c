@@ -38,5 +38,5 @@ int main(void) {
         cmocka_unit_test(constant_compaction_delays_the_expiry_by_at_most_a_tenth),
         cmocka_unit_test(a_raised_retention_expires_nothing_early),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -33,7 +33,7 @@ enum esk_err esk_cleaned_store(const struct esk_storage *storage, uint64_t group
                                struct esk_error *error) {
     uint8_t bytes[FILE_BYTES_MAX] = {0};
     size_t size = HEADER_BYTES;
-    for (size_t i = 0; history != NULL && i < history->count; i++, size += STEP_BYTES) {
+    for (size_t i = 0; history != nullptr && i < history->count; i++, size += STEP_BYTES) {
         esk_store_u64(bytes + size, history->steps[i].offset);
         esk_store_u64(bytes + size + 8, (uint64_t)history->steps[i].time_ms);
     }
@@ -53,7 +53,7 @@ enum esk_err esk_cleaned_load(const struct esk_storage *storage, uint64_t group_
                               uint64_t *offset, struct esk_cleaned_history *history,
                               struct esk_error *error) {
     char *path = cleaned_path(storage, group_id);
-    uint8_t *bytes = NULL;
+    uint8_t *bytes = nullptr;
     size_t size = 0;
     struct esk_cleaned_history loaded = {0};
     *offset = 0;
@@ -71,7 +71,7 @@ enum esk_err esk_cleaned_load(const struct esk_storage *storage, uint64_t group_
                 esk_load_u64(bytes + at), (int64_t)esk_load_u64(bytes + at + 8)};
         }
     }
-    if (history != NULL) {
+    if (history != nullptr) {
         *history = loaded;
     }
     free(bytes);

@@ -203,7 +203,7 @@ static enum esk_err make_durable(struct rewrite *rewrite, struct esk_error *erro
 static bool is_old(const struct rewrite *rewrite) {
     struct esk_segment_summary found;
     return eski_index_load(rewrite->storage, rewrite->group_id, rewrite->inputs[0].base_offset,
-                           &found, NULL, NULL) == ESK_OK &&
+                           &found, nullptr, nullptr) == ESK_OK &&
            found.revision == rewrite->inputs[0].revision;
 }
 
@@ -218,7 +218,7 @@ static enum esk_err switch_over(struct rewrite *rewrite, struct esk_error *error
                                         &result->summary, &result->index, error);
     if (err != ESK_OK && err != ESK_ERR_IO && !is_old(rewrite)) {
         err = ESK_ERR_IO;
-        if (error != NULL) {
+        if (error != nullptr) {
             error->code = err;
         }
     }
@@ -231,12 +231,12 @@ static enum esk_err switch_over(struct rewrite *rewrite, struct esk_error *error
 
 static void give_up(struct rewrite *rewrite, bool remove) {
     struct esk_compaction_result *result = rewrite->result;
-    bool made = result->file != NULL;
+    bool made = result->file != nullptr;
     esk_segment_release(result->file);
-    result->file = NULL;
+    result->file = nullptr;
     if (made && remove) {
         esk_segment_remove_revision(rewrite->storage, rewrite->group_id,
-                                    result->summary.base_offset, result->summary.revision, NULL);
+                                    result->summary.base_offset, result->summary.revision, nullptr);
     }
     esk_index_fini(&result->index);
 }
@@ -362,7 +362,8 @@ enum esk_err esk_rewriter_append(struct esk_rewriter *rewriter, struct esk_slice
     struct esk_batch_header header;
     enum esk_err err = ESK_OK;
     for (size_t at = 0; err == ESK_OK && at < batches.size; at += header.size_bytes) {
-        ESK_ASSERT(esk_batch_parse_stored(batches.data + at, batches.size - at, &header) == NULL);
+        ESK_ASSERT(esk_batch_parse_stored(batches.data + at, batches.size - at, &header) ==
+                   nullptr);
         struct esk_compaction_outcome outcome = {
             .batch = esk_slice(batches.data + at, header.size_bytes),
             .timestamp_ms = header.max_timestamp_ms,
@@ -385,14 +386,14 @@ enum esk_err esk_rewriter_commit(struct esk_rewriter *rewriter,
     rewriter->keeps_file = rewriter->result.rewritten || err == ESK_ERR_IO;
     if (rewriter->result.rewritten) {
         *result = rewriter->result;
-        rewriter->result.file = NULL;
+        rewriter->result.file = nullptr;
         esk_index_init(&rewriter->result.index);
     }
     return err;
 }
 
 void esk_rewriter_destroy(struct esk_rewriter *rewriter) {
-    if (rewriter != NULL) {
+    if (rewriter != nullptr) {
         give_up(&rewriter->rewrite, !rewriter->keeps_file);
         esk_buffer_fini(&rewriter->rewrite.pending);
         free(rewriter);

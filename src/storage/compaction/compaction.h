@@ -90,7 +90,7 @@ struct esk_compaction_input {
 
 /* Adds the keys of all records from offset `from` on to the map. Sets *map_end to the first offset
  * that was not processed: the end of the last input, or less if the map became full. `aborted` may
- * be NULL. An ESK_ERR_CORRUPT error names the segment. */
+ * be nullptr. An ESK_ERR_CORRUPT error names the segment. */
 enum esk_err esk_compaction_map(const struct esk_storage *storage, uint64_t group_id,
                                 const struct esk_compaction_input *inputs, size_t count,
                                 uint64_t from, const struct esk_aborted *aborted,
@@ -135,5 +135,5 @@ enum esk_err esk_rewriter_append(struct esk_rewriter *rewriter, struct esk_slice
  * only if the switch was made. */
 enum esk_err esk_rewriter_commit(struct esk_rewriter *rewriter,
                                  struct esk_compaction_result *result, struct esk_error *error);
-/* Removes the new file unless it was committed. NULL is allowed. */
+/* Removes the new file unless it was committed. nullptr is allowed. */
 void esk_rewriter_destroy(struct esk_rewriter *rewriter);

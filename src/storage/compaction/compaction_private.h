@@ -60,7 +60,7 @@ static inline struct esk_hash128 eski_hash_prefetch_next(struct eski_hash_prefet
            esk_record_next(&ahead->iterator, &record)) {
         struct esk_hash128 *hash = &ahead->hashes[ahead->made++ % ESKI_PREFETCH_DEPTH];
         *hash = (struct esk_hash128){0, 0};
-        if (record.key.data != NULL) {
+        if (record.key.data != nullptr) {
             *hash = esk_key_map_hash(ahead->map, record.key);
         }
     }

@@ -54,7 +54,7 @@ static uint32_t draw(struct log *log, uint32_t below) {
 /* --- Writing random logs --- */
 
 static void put_bytes(struct esk_buffer *out, const char *text) {
-    if (text == NULL) {
+    if (text == nullptr) {
         esk_buffer_varint(out, -1);
         return;
     }
@@ -69,8 +69,8 @@ static char *text_of(const char *prefix, uint32_t number) {
 static void put_record(struct esk_buffer *out, const struct record *record, int64_t delta_ms,
                        int32_t offset_delta) {
     struct esk_buffer body;
-    char *key = record->key < 0 ? NULL : text_of("key", (uint32_t)record->key);
-    char *value = record->kind == VALUE ? text_of("value", record->number) : NULL;
+    char *key = record->key < 0 ? nullptr : text_of("key", (uint32_t)record->key);
+    char *value = record->kind == VALUE ? text_of("value", record->number) : nullptr;
     esk_buffer_init(&body);
     esk_buffer_u8(&body, 0);
     esk_buffer_varint(&body, delta_ms);
@@ -80,7 +80,7 @@ static void put_record(struct esk_buffer *out, const struct record *record, int6
     esk_buffer_varint(&body, record->headers);
     for (unsigned i = 0; i < record->headers; i++) {
         put_bytes(&body, "name");
-        put_bytes(&body, i == 1 ? NULL : "header value");
+        put_bytes(&body, i == 1 ? nullptr : "header value");
     }
     esk_buffer_varint(out, (int64_t)body.size);
     esk_buffer_append(out, body.data, body.size);
@@ -121,7 +121,7 @@ static void put_batch(struct log *log, struct esk_buffer *out) {
     uint8_t *header = esk_buffer_grow(out, ESK_BATCH_HEADER_BYTES);
     memset(header, 0, ESK_BATCH_HEADER_BYTES);
     out->size += ESK_BATCH_HEADER_BYTES;
-    assert_int_equal(esk_compress(codec, esk_buffer_slice(&records), out, NULL), ESK_OK);
+    assert_int_equal(esk_compress(codec, esk_buffer_slice(&records), out, nullptr), ESK_OK);
     header = out->data + at;
     esk_batch_patch(header, (int64_t)base, 3);
     esk_store_u32(header + ESK_BATCH_AT_LENGTH, (uint32_t)(out->size - at) - 12);
@@ -151,14 +151,14 @@ static void add_segment(struct log *log) {
         put_batch(log, &bytes);
     }
     struct esk_slice slice = esk_buffer_slice(&bytes);
-    assert_int_equal(esk_segment_create(storage, GROUP, base, &segment, NULL), ESK_OK);
-    assert_int_equal(esk_segment_append(segment, 0, &slice, 1, NULL), ESK_OK);
-    assert_int_equal(esk_segment_sync(segment, NULL), ESK_OK);
-    assert_int_equal(esk_index_build(segment, log->end, bytes.size, &index, NULL), ESK_OK);
+    assert_int_equal(esk_segment_create(storage, GROUP, base, &segment, nullptr), ESK_OK);
+    assert_int_equal(esk_segment_append(segment, 0, &slice, 1, nullptr), ESK_OK);
+    assert_int_equal(esk_segment_sync(segment, nullptr), ESK_OK);
+    assert_int_equal(esk_index_build(segment, log->end, bytes.size, &index, nullptr), ESK_OK);
     const struct esk_segment_summary summary = {
         base, log->end, bytes.size, log->now_ms + 50, ESK_HORIZON_NONE, 0, 0};
-    assert_int_equal(esk_segment_seal(storage, GROUP, segment, &summary, &index, NULL), ESK_OK);
-    assert_int_equal(esk_segment_sync_names(storage, GROUP, NULL), ESK_OK);
+    assert_int_equal(esk_segment_seal(storage, GROUP, segment, &summary, &index, nullptr), ESK_OK);
+    assert_int_equal(esk_segment_sync_names(storage, GROUP, nullptr), ESK_OK);
     log->inputs[log->count++] =
         (struct esk_compaction_input){base, log->end, bytes.size, ESK_HORIZON_NONE, 0};
     esk_segment_release(segment);
@@ -191,15 +191,15 @@ static void model_pass(struct log *log) {
 /* --- Reading segments and comparing them with the model --- */
 
 static void expect_text(struct esk_slice found, const char *text) {
-    assert_int_equal(found.data == NULL, text == NULL);
-    assert_true(text == NULL || esk_slice_equal(found, esk_slice_text(text)));
+    assert_int_equal(found.data == nullptr, text == nullptr);
+    assert_true(text == nullptr || esk_slice_equal(found, esk_slice_text(text)));
 }
 
 static void expect_record(const struct log *log, const struct esk_batch_header *header,
                           struct esk_record *found, uint64_t offset) {
     const struct record *record = &log->records[offset];
-    char *key = record->key < 0 ? NULL : text_of("key", (uint32_t)record->key);
-    char *value = record->kind == VALUE ? text_of("value", record->number) : NULL;
+    char *key = record->key < 0 ? nullptr : text_of("key", (uint32_t)record->key);
+    char *value = record->kind == VALUE ? text_of("value", record->number) : nullptr;
     expect_text(found->key, key);
     expect_text(found->value, record->kind == EMPTY_VALUE ? "" : value);
     assert_int_equal(esk_record_timestamp_ms(header, found), record->timestamp_ms);
@@ -207,7 +207,7 @@ static void expect_record(const struct log *log, const struct esk_batch_header *
     unsigned headers = 0;
     while (esk_record_header_next(found, &each)) {
         expect_text(each.name, "name");
-        expect_text(each.value, headers == 1 ? NULL : "header value");
+        expect_text(each.value, headers == 1 ? nullptr : "header value");
         headers++;
     }
     assert_false(found->headers.failed);
@@ -226,14 +226,14 @@ static void expect_segment(const struct log *log, const struct esk_compaction_in
     uint64_t offset = input->base_offset;
     uint64_t position = 0;
     esk_index_init(&index);
-    assert_int_equal(
-        esk_segment_load(&log->fixture->storage, GROUP, input->base_offset, &summary, &index, NULL),
-        ESK_OK);
+    assert_int_equal(esk_segment_load(&log->fixture->storage, GROUP, input->base_offset, &summary,
+                                      &index, nullptr),
+                     ESK_OK);
     assert_int_equal(summary.revision, input->revision);
     assert_int_equal(summary.end_offset, input->end_offset);
     assert_int_equal(summary.bytes, input->bytes);
-    assert_int_equal(eski_scan_begin(&scan, &log->fixture->storage, GROUP, input, &progress, NULL),
-                     ESK_OK);
+    assert_int_equal(
+        eski_scan_begin(&scan, &log->fixture->storage, GROUP, input, &progress, nullptr), ESK_OK);
     for (;;) {
         struct esk_slice batch;
         struct esk_batch_header header;
@@ -241,7 +241,7 @@ static void expect_segment(const struct log *log, const struct esk_compaction_in
         struct esk_slice records;
         struct esk_record record;
         esk_buffer_init(&scratch);
-        assert_int_equal(eski_scan_next(&scan, &batch, &header, NULL), ESK_OK);
+        assert_int_equal(eski_scan_next(&scan, &batch, &header, nullptr), ESK_OK);
         if (batch.size == 0) {
             break;
         }
@@ -250,7 +250,7 @@ static void expect_segment(const struct log *log, const struct esk_compaction_in
             esk_index_find(&index, (uint64_t)header.base_offset - input->base_offset).position <=
             position);
         position += batch.size;
-        assert_int_equal(esk_batch_records(batch, &header, 1u << 20, &scratch, &records, NULL),
+        assert_int_equal(esk_batch_records(batch, &header, 1u << 20, &scratch, &records, nullptr),
                          ESK_OK);
         struct esk_record_iterator iterator = esk_record_iterator(records, header.record_count);
         while (esk_record_next(&iterator, &record)) {
@@ -294,8 +294,9 @@ static void replace(struct log *log, size_t first, size_t count,
         const struct esk_compaction_input *old = &log->inputs[i];
         enum esk_err err =
             i == first
-                ? esk_segment_remove_revision(storage, GROUP, old->base_offset, old->revision, NULL)
-                : esk_segment_remove(storage, GROUP, old->base_offset, old->revision, NULL);
+                ? esk_segment_remove_revision(storage, GROUP, old->base_offset, old->revision,
+                                              nullptr)
+                : esk_segment_remove(storage, GROUP, old->base_offset, old->revision, nullptr);
         assert_int_equal(err, ESK_OK);
     }
     log->inputs[first] =
@@ -315,8 +316,8 @@ static void compact_round(struct log *log, uint64_t map_bytes) {
     uint64_t map_end;
     esk_key_map_init(&map, map_bytes, UINT64_MAX, log->random);
     esk_compaction_filter_init(&filter);
-    assert_int_equal(esk_compaction_map(storage, GROUP, log->inputs, log->count, log->cleaned, NULL,
-                                        &progress, &map, &map_end, NULL),
+    assert_int_equal(esk_compaction_map(storage, GROUP, log->inputs, log->count, log->cleaned,
+                                        nullptr, &progress, &map, &map_end, nullptr),
                      ESK_OK);
     assert_true(map_end > log->cleaned || log->cleaned == log->end);
     filter.map = &map;
@@ -328,7 +329,7 @@ static void compact_round(struct log *log, uint64_t map_bytes) {
         size_t count = 1 + draw(log, 3);
         count = ESK_MIN(count, log->count - i);
         assert_int_equal(esk_compaction_rewrite(storage, GROUP, &log->inputs[i], count, &filter,
-                                                &progress, &result, NULL),
+                                                &progress, &result, nullptr),
                          ESK_OK);
         assert_true(result.rewritten || count == 1);
         if (result.rewritten) {
@@ -408,7 +409,7 @@ static void a_second_pass_at_the_same_time_changes_nothing(void **state) {
     for (size_t i = 0; i < log->count; i++) {
         struct esk_compaction_result result;
         assert_int_equal(esk_compaction_rewrite(&log->fixture->storage, GROUP, &log->inputs[i], 1,
-                                                &filter, &progress, &result, NULL),
+                                                &filter, &progress, &result, nullptr),
                          ESK_OK);
         assert_false(result.rewritten);
     }
@@ -416,7 +417,7 @@ static void a_second_pass_at_the_same_time_changes_nothing(void **state) {
     int64_t horizon_ms = log->inputs[0].horizon_ms;
     log->inputs[0].horizon_ms = 1;
     assert_int_equal(esk_compaction_rewrite(&log->fixture->storage, GROUP, log->inputs, 1, &filter,
-                                            &progress, &result, NULL),
+                                            &progress, &result, nullptr),
                      ESK_OK);
     assert_true(result.rewritten);
     assert_int_equal(result.summary.horizon_ms, horizon_ms);
@@ -430,7 +431,7 @@ static void a_second_pass_at_the_same_time_changes_nothing(void **state) {
 /* Checks that the segment that the index names is complete, whether old or new. */
 static void expect_old_or_new(struct log *log, size_t old_count, bool *is_new) {
     struct esk_segment_summary summary;
-    assert_int_equal(esk_segment_load(&log->fixture->storage, GROUP, 0, &summary, NULL, NULL),
+    assert_int_equal(esk_segment_load(&log->fixture->storage, GROUP, 0, &summary, nullptr, nullptr),
                      ESK_OK);
     *is_new = summary.revision == 1;
     if (!*is_new) {
@@ -465,7 +466,7 @@ static void any_failure_leaves_the_old_or_the_new_segments(void **state) {
             esk_key_map_init(&map, 1u << 20, UINT64_MAX, 1);
             esk_compaction_filter_init(&filter);
             assert_int_equal(esk_compaction_map(&log->fixture->storage, GROUP, log->inputs, count,
-                                                0, NULL, &progress, &map, &map_end, NULL),
+                                                0, nullptr, &progress, &map, &map_end, nullptr),
                              ESK_OK);
             filter.map = &map;
             filter.map_end = map_end;
@@ -474,7 +475,7 @@ static void any_failure_leaves_the_old_or_the_new_segments(void **state) {
             enum esk_err with = which == 0 ? ESK_ERR_IO : ESK_ERR_PERMISSION;
             fake_disk_fail(&log->fixture->disk, n, FAKE_ANY, with);
             enum esk_err err = esk_compaction_rewrite(&log->fixture->storage, GROUP, log->inputs,
-                                                      count, &filter, &progress, &result, NULL);
+                                                      count, &filter, &progress, &result, nullptr);
             ended = log->fixture->disk.failed == 0;
             log->fixture->disk.fail_in = 0;
             bool is_new;
@@ -486,7 +487,8 @@ static void any_failure_leaves_the_old_or_the_new_segments(void **state) {
                 struct esk_segment_file *files;
                 size_t found;
                 assert_int_equal(
-                    esk_segment_list(&log->fixture->storage, GROUP, &files, &found, NULL), ESK_OK);
+                    esk_segment_list(&log->fixture->storage, GROUP, &files, &found, nullptr),
+                    ESK_OK);
                 assert_int_equal(found, count);
                 free(files);
             }
@@ -512,7 +514,7 @@ static void a_damaged_batch_is_not_copied(void **state) {
         &log->fixture->disk, "/data/groups/0000000000000005/00000000000000000000.segment");
     node->bytes[ESK_SEGMENT_HEADER_BYTES + ESK_BATCH_HEADER_BYTES + 3] ^= 1;
     esk_key_map_init(&map, 1u << 20, UINT64_MAX, 1);
-    assert_int_equal(esk_compaction_map(&log->fixture->storage, GROUP, log->inputs, 1, 0, NULL,
+    assert_int_equal(esk_compaction_map(&log->fixture->storage, GROUP, log->inputs, 1, 0, nullptr,
                                         &progress, &map, &map_end, &error),
                      ESK_ERR_CORRUPT);
     assert_non_null(strstr(error.text, "00000000000000000000.segment"));
@@ -531,7 +533,7 @@ static void compaction_stops_on_request(void **state) {
     }
     esk_key_map_init(&map, 1u << 20, UINT64_MAX, 1);
     assert_int_equal(esk_compaction_map(&log->fixture->storage, GROUP, log->inputs, log->count, 0,
-                                        NULL, &progress, &map, &map_end, NULL),
+                                        nullptr, &progress, &map, &map_end, nullptr),
                      ESK_ERR_UNAVAILABLE);
     esk_key_map_fini(&map);
     log_destroy(log);
@@ -541,19 +543,20 @@ static void the_cleaned_offset_is_reloaded_and_is_zero_if_damaged(void **state) 
     (void)state;
     struct fixture *fixture = fixture_create(0);
     uint64_t offset = 9;
-    assert_int_equal(esk_cleaned_load(&fixture->storage, GROUP, &offset, NULL, NULL), ESK_OK);
+    assert_int_equal(esk_cleaned_load(&fixture->storage, GROUP, &offset, nullptr, nullptr), ESK_OK);
     assert_int_equal(offset, 0);
-    assert_int_equal(esk_cleaned_store(&fixture->storage, GROUP, 12345, NULL, NULL), ESK_OK);
-    assert_int_equal(esk_cleaned_load(&fixture->storage, GROUP, &offset, NULL, NULL), ESK_OK);
+    assert_int_equal(esk_cleaned_store(&fixture->storage, GROUP, 12345, nullptr, nullptr), ESK_OK);
+    assert_int_equal(esk_cleaned_load(&fixture->storage, GROUP, &offset, nullptr, nullptr), ESK_OK);
     assert_int_equal(offset, 12345);
     struct fake_node *node = fake_find(&fixture->disk, "/data/groups/0000000000000005/cleaned");
     for (size_t bit = 0; bit < node->size * 8; bit++) {
         node->bytes[bit / 8] ^= (uint8_t)(1u << bit % 8);
-        assert_int_equal(esk_cleaned_load(&fixture->storage, GROUP, &offset, NULL, NULL), ESK_OK);
+        assert_int_equal(esk_cleaned_load(&fixture->storage, GROUP, &offset, nullptr, nullptr),
+                         ESK_OK);
         assert_int_equal(offset, 0);
         node->bytes[bit / 8] ^= (uint8_t)(1u << bit % 8);
     }
-    assert_int_equal(esk_raft_group_files_remove(&fixture->storage, GROUP, NULL), ESK_OK);
+    assert_int_equal(esk_raft_group_files_remove(&fixture->storage, GROUP, nullptr), ESK_OK);
     assert_false(fake_disk_has(&fixture->disk, "/data/groups/0000000000000005"));
     fixture_destroy(fixture);
 }
@@ -564,17 +567,17 @@ static void the_cleaned_history_is_stored_as_in_the_golden_file(void **state) {
     struct esk_cleaned_history loaded, stored = {2, {{100, 1700000000000}, {12000, 1700000090000}}};
     uint8_t golden[100];
     uint64_t offset;
-    assert_int_equal(esk_cleaned_store(&fixture->storage, GROUP, 12345, &stored, NULL), ESK_OK);
+    assert_int_equal(esk_cleaned_store(&fixture->storage, GROUP, 12345, &stored, nullptr), ESK_OK);
     struct fake_node *node = fake_find(&fixture->disk, "/data/groups/0000000000000005/cleaned");
     FILE *file = fopen("tests/golden/cleaned-v2.bin", "rb");
     assert_non_null(file);
     assert_int_equal(fread(golden, 1, sizeof(golden), file), node->size);
     fclose(file);
     assert_memory_equal(node->bytes, golden, node->size);
-    assert_int_equal(esk_cleaned_load(&fixture->storage, GROUP, &offset, &loaded, NULL), ESK_OK);
+    assert_int_equal(esk_cleaned_load(&fixture->storage, GROUP, &offset, &loaded, nullptr), ESK_OK);
     assert_memory_equal(&loaded, &stored, sizeof(stored));
     node->bytes[node->size - 1] ^= 1;
-    assert_int_equal(esk_cleaned_load(&fixture->storage, GROUP, &offset, &loaded, NULL), ESK_OK);
+    assert_int_equal(esk_cleaned_load(&fixture->storage, GROUP, &offset, &loaded, nullptr), ESK_OK);
     assert_int_equal(loaded.count, 0);
     fixture_destroy(fixture);
 }
@@ -589,5 +592,5 @@ int main(void) {
         cmocka_unit_test(the_cleaned_offset_is_reloaded_and_is_zero_if_damaged),
         cmocka_unit_test(the_cleaned_history_is_stored_as_in_the_golden_file),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -56,8 +56,8 @@ static int64_t horizon_of(const struct esk_compaction_filter *filter,
 
 static bool is_tombstone(const struct esk_compaction_filter *filter,
                          const struct esk_record *record, uint64_t offset) {
-    return record->key.data != NULL && record->value.size == 0 &&
-           (record->value.data == NULL || offset < filter->empty_stays_from);
+    return record->key.data != nullptr && record->value.size == 0 &&
+           (record->value.data == nullptr || offset < filter->empty_stays_from);
 }
 
 static bool keeps_record(const struct esk_compaction_filter *filter, const struct verdict *verdict,
@@ -66,7 +66,7 @@ static bool keeps_record(const struct esk_compaction_filter *filter, const struc
     if (offset < filter->start_offset) {
         return false;
     }
-    if (record->key.data == NULL ||
+    if (record->key.data == nullptr ||
         (offset >= filter->map_end && !ESK_MUTATED(COMPACTION_TOMBSTONE_FIRST))) {
         return true;
     }
@@ -248,7 +248,7 @@ static enum esk_err filter_batch(struct esk_compaction_filter *filter, struct es
         bool aborts = !esk_marker_batch_commits(outcome->batch);
         if ((header->attributes & ESK_BATCH_TRANSACTIONAL) && !aborts && end != filter->log_end) {
             outcome->changed = true;
-            outcome->batch = esk_slice(NULL, 0);
+            outcome->batch = esk_slice(nullptr, 0);
         }
         return ESK_OK;
     }
@@ -271,7 +271,7 @@ static enum esk_err filter_batch(struct esk_compaction_filter *filter, struct es
     }
     outcome->changed = true;
     if (goes) {
-        outcome->batch = esk_slice(NULL, 0);
+        outcome->batch = esk_slice(nullptr, 0);
         return ESK_OK;
     }
     copy_records(filter, records, header, &verdict);

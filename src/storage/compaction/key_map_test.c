@@ -116,5 +116,5 @@ int main(void) {
         cmocka_unit_test(offsets_too_far_apart_fill_the_map),
         cmocka_unit_test(it_takes_no_more_memory_than_its_keys_need),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

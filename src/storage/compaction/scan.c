@@ -26,7 +26,7 @@ enum esk_err eski_compaction_advance(struct esk_compaction_progress *progress, u
 static enum esk_err unreadable(enum esk_err err, struct esk_error *error) {
     if (err == ESK_ERR_IO) {
         err = ESK_ERR_CORRUPT;
-        if (error != NULL) {
+        if (error != nullptr) {
             error->code = err;
         }
     }
@@ -52,7 +52,7 @@ static void load_head_crcs(struct eski_scan *scan, const struct esk_storage *sto
                            uint64_t group_id, const struct esk_compaction_input *input) {
     struct esk_segment_summary summary;
     scan->entry = scan->head_crc = 0;
-    if (eski_index_load(storage, group_id, input->base_offset, &summary, &scan->index, NULL) !=
+    if (eski_index_load(storage, group_id, input->base_offset, &summary, &scan->index, nullptr) !=
             ESK_OK ||
         summary.revision != input->revision) {
         esk_index_fini(&scan->index);
@@ -86,7 +86,7 @@ enum esk_err eski_scan_begin(struct eski_scan *scan, const struct esk_storage *s
                                              .allows_gaps = input->revision > 0};
     scan->progress = progress;
     scan->held = scan->at = 0;
-    if (scan->buffer == NULL) {
+    if (scan->buffer == nullptr) {
         scan->capacity = READ_BYTES;
         scan->buffer = esk_alloc_uninitialized(scan->capacity);
     }
@@ -103,14 +103,14 @@ enum esk_err eski_scan_begin(struct eski_scan *scan, const struct esk_storage *s
 
 void eski_scan_end(struct eski_scan *scan) {
     esk_segment_release(scan->segment);
-    scan->segment = NULL;
+    scan->segment = nullptr;
     esk_index_fini(&scan->index);
 }
 
 void eski_scan_fini(struct eski_scan *scan) {
     eski_scan_end(scan);
     free(scan->buffer);
-    scan->buffer = NULL;
+    scan->buffer = nullptr;
 }
 
 static enum esk_err damaged(const struct eski_scan *scan, const char *what,
@@ -162,7 +162,7 @@ static enum esk_err meets_end_mark(struct eski_scan *scan, bool *end, struct esk
 
 enum esk_err eski_scan_next(struct eski_scan *scan, struct esk_slice *batch,
                             struct esk_batch_header *header, struct esk_error *error) {
-    *batch = esk_slice(NULL, 0);
+    *batch = esk_slice(nullptr, 0);
     if (scan->cursor.position == scan->cursor.end_position) {
         return ESK_OK;
     }
@@ -179,14 +179,14 @@ enum esk_err eski_scan_next(struct eski_scan *scan, struct esk_slice *batch,
     }
     const char *fault = esk_batch_cursor_peek(&scan->cursor, scan->buffer + scan->at);
     *header = scan->cursor.header;
-    err = fault == NULL ? fill(scan, header->size_bytes, error) : damaged(scan, fault, error);
+    err = fault == nullptr ? fill(scan, header->size_bytes, error) : damaged(scan, fault, error);
     if (err != ESK_OK) {
         return err;
     }
     struct esk_slice found = esk_slice(scan->buffer + scan->at, header->size_bytes);
     fault = check_head(scan, found) ? esk_batch_cursor_take(&scan->cursor, found.data)
                                     : "batch headers whose checksum is wrong";
-    if (fault != NULL) {
+    if (fault != nullptr) {
         return damaged(scan, fault, error);
     }
     scan->at += found.size;
@@ -208,28 +208,28 @@ static void move_to(struct eski_scan *scan, uint64_t position) {
 
 static bool has_header(struct eski_scan *scan) {
     return scan->cursor.position + ESK_BATCH_HEADER_BYTES <= scan->cursor.end_position &&
-           fill(scan, ESK_BATCH_HEADER_BYTES, NULL) == ESK_OK;
+           fill(scan, ESK_BATCH_HEADER_BYTES, nullptr) == ESK_OK;
 }
 
 void eski_scan_resume(struct eski_scan *scan, struct esk_slice *batch,
                       struct esk_batch_header *header) {
     uint64_t start = scan->cursor.position;
     esk_index_fini(&scan->index); /* Its checksums cover runs of batches. */
-    if (eski_scan_next(scan, batch, header, NULL) == ESK_OK || !has_header(scan)) {
+    if (eski_scan_next(scan, batch, header, nullptr) == ESK_OK || !has_header(scan)) {
         return;
     }
     scan->cursor.allows_gaps = true;
     /* The declared length is tried first, because a record's value may itself be a batch. */
     if (esk_batch_parse_stored(scan->buffer + scan->at, scan->cursor.end_position - start,
-                               header) == NULL) {
+                               header) == nullptr) {
         move_to(scan, start + header->size_bytes);
-        if (eski_scan_next(scan, batch, header, NULL) == ESK_OK) {
+        if (eski_scan_next(scan, batch, header, nullptr) == ESK_OK) {
             return;
         }
     }
     for (move_to(scan, start + 1); has_header(scan); move_to(scan, scan->cursor.position + 1)) {
         if (scan->buffer[scan->at + ESK_BATCH_AT_MAGIC] == ESK_BATCH_MAGIC &&
-            eski_scan_next(scan, batch, header, NULL) == ESK_OK) {
+            eski_scan_next(scan, batch, header, nullptr) == ESK_OK) {
             return;
         }
     }
@@ -254,7 +254,7 @@ static enum esk_err map_batch(struct esk_key_map *map, struct esk_slice batch,
     while (esk_record_next(&iterator, &record)) {
         struct esk_hash128 hash = eski_hash_prefetch_next(&ahead);
         uint64_t offset = (uint64_t)header->base_offset + (uint64_t)(uint32_t)record.offset_delta;
-        if (offset >= from && record.key.data != NULL && !esk_key_map_put(map, hash, offset)) {
+        if (offset >= from && record.key.data != nullptr && !esk_key_map_put(map, hash, offset)) {
             *full = true;
             *map_end = offset;
             return ESK_OK;
@@ -279,7 +279,7 @@ static enum esk_err map_segment(struct eski_scan *scan, uint64_t from,
             break;
         }
         bool control = (header.attributes & ESK_BATCH_CONTROL) != 0;
-        bool is_aborted = aborted != NULL && esk_aborted_has_batch(aborted, &header) &&
+        bool is_aborted = aborted != nullptr && esk_aborted_has_batch(aborted, &header) &&
                           !ESK_MUTATED(ABORTED_COUNTS_AS_NEWEST);
         if (!control && !is_aborted && scan->cursor.next_offset > from) {
             err = map_batch(map, batch, &header, from, scratch, full, map_end, error);

@@ -146,7 +146,7 @@ void esk_active_index_remove(const struct esk_storage *storage, uint64_t group_i
 bool esk_active_index_write(const struct esk_storage *storage, uint64_t group_id, uint64_t position,
                             struct esk_slice bytes) {
     char *path = active_index_path(storage, group_id);
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     struct esk_error error;
     unsigned flags = ESK_FILE_WRITE;
     if (position == 0) { /* After a truncation or a rename, ext4 would write the file at once. */
@@ -166,10 +166,10 @@ void esk_active_index_load(const struct esk_segment *segment, uint64_t bytes_end
         return;
     }
     char *path = active_index_path(segment->storage, segment->group_id);
-    uint8_t *bytes = NULL;
+    uint8_t *bytes = nullptr;
     size_t size = 0;
     if (esk_file_load(segment->storage->platform, path, ESKI_INDEX_FILE_BYTES_MAX, &bytes, &size,
-                      NULL) == ESK_OK) {
+                      nullptr) == ESK_OK) {
         esk_active_index_parse(esk_slice(bytes, size), segment->group_id, segment->base_offset,
                                bytes_end, index);
     }

@@ -63,12 +63,12 @@ void esk_index_add_batch(struct esk_index *index, uint64_t offset_delta, uint64_
 }
 
 size_t esk_index_bytes(const struct esk_index *index) {
-    return index->capacity *
-           (sizeof(*index->entries) + (index->head_crcs != NULL ? sizeof(*index->head_crcs) : 0));
+    return index->capacity * (sizeof(*index->entries) +
+                              (index->head_crcs != nullptr ? sizeof(*index->head_crcs) : 0));
 }
 
 bool esk_index_thin(struct esk_index *index) {
-    if (index->head_crcs != NULL || index->has_damage || index->count < 2) {
+    if (index->head_crcs != nullptr || index->has_damage || index->count < 2) {
         return false;
     }
     index->count = (index->count + 1) / 2;
@@ -103,7 +103,7 @@ bool esk_index_heads_match(const struct esk_index *index, size_t entry, const ui
     uint32_t crc = 0;
     for (size_t at = 0; at < size; at += header.size_bytes) {
         if (size - at < ESK_BATCH_HEADER_BYTES ||
-            esk_batch_parse_stored(bytes + at, size - at, &header) != NULL) {
+            esk_batch_parse_stored(bytes + at, size - at, &header) != nullptr) {
             return false;
         }
         crc = esk_index_head_crc(crc, bytes + at);

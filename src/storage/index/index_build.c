@@ -54,7 +54,7 @@ static bool read_head(struct walk *walk, struct esk_batch_cursor *cursor) {
         }
     }
     return walk->err == ESK_OK &&
-           esk_batch_cursor_peek(cursor, walk->buffer + (position - walk->start)) == NULL;
+           esk_batch_cursor_peek(cursor, walk->buffer + (position - walk->start)) == nullptr;
 }
 
 /* Indexes consecutive batches from `position`, and returns true if they reach the segment's end.
@@ -98,7 +98,7 @@ static bool is_last_damaged(struct walk *walk) {
     walk->err = esk_segment_read(walk->segment, batch, size, walk->last, walk->bytes_end,
                                  ESK_READ_FILL_UNREADABLE, &got, walk->error);
     bool is_sound =
-        walk->err == ESK_OK && got == size && esk_batch_cursor_take(&cursor, batch) == NULL;
+        walk->err == ESK_OK && got == size && esk_batch_cursor_take(&cursor, batch) == nullptr;
     free(batch);
     return !is_sound;
 }
@@ -130,7 +130,7 @@ static uint64_t offset_behind(struct walk *walk, uint64_t position, uint64_t off
     uint8_t head[ESK_BATCH_HEADER_BYTES];
     size_t got = 0;
     if (esk_segment_read(walk->segment, head, sizeof(head), position, walk->bytes_end, 0, &got,
-                         NULL) != ESK_OK ||
+                         nullptr) != ESK_OK ||
         got < sizeof(head)) {
         return 0;
     }

@@ -18,7 +18,7 @@ enum esk_err eski_segment_trim(struct esk_segment *segment, uint64_t bytes,
         err = esk_file_size(file, &size, error);
         if (err == ESK_OK) {
             err = esk_file_shrink(segment->storage->platform, file, size,
-                                  ESK_SEGMENT_HEADER_BYTES + bytes + ESKI_END_MARK_BYTES, NULL,
+                                  ESK_SEGMENT_HEADER_BYTES + bytes + ESKI_END_MARK_BYTES, nullptr,
                                   error);
         }
         eski_segment_unuse(segment);
@@ -65,7 +65,7 @@ enum esk_err eski_index_load(const struct esk_storage *storage, uint64_t group_i
         esk_index_fini(index);
     }
     char *path = eski_file_path(storage, group_id, base_offset, ESKI_INDEX_SUFFIX);
-    uint8_t *bytes = NULL;
+    uint8_t *bytes = nullptr;
     size_t size = 0;
     uint64_t found_group = 0;
     enum esk_err err =

@@ -30,7 +30,7 @@ struct place {
 static enum esk_err find_segment_file(const struct esk_storage *storage, uint64_t group_id,
                                       uint64_t base_offset, struct place *place,
                                       struct esk_error *error) {
-    struct esk_segment_file *files = NULL;
+    struct esk_segment_file *files = nullptr;
     size_t count = 0;
     bool found = false;
     enum esk_err err = esk_segment_list(storage, group_id, &files, &count, error);
@@ -147,11 +147,12 @@ enum esk_err eski_index_restore(const struct esk_storage *storage, uint64_t grou
     esk_index_init(&built);
     enum esk_err err = find_segment_file(storage, group_id, base_offset, &place, error);
     if (err == ESK_OK) {
-        err = build(storage, group_id, base_offset, &place, index == NULL, summary, &built, error);
+        err =
+            build(storage, group_id, base_offset, &place, index == nullptr, summary, &built, error);
     }
     if (err == ESK_OK) {
         ESK_REACHED(INDEX_RESTORED);
-        if (index != NULL) {
+        if (index != nullptr) {
             *index = built;
             index->is_rebuilt = true;
             esk_index_init(&built);

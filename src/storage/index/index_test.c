@@ -62,7 +62,7 @@ static int start(void **state) {
                                         &world->fixture->error),
                      ESK_OK);
     struct esk_slice slice = esk_slice(world->data, world->size);
-    assert_int_equal(esk_segment_append(world->segment, 0, &slice, 1, NULL), ESK_OK);
+    assert_int_equal(esk_segment_append(world->segment, 0, &slice, 1, nullptr), ESK_OK);
     *state = world;
     return 0;
 }
@@ -144,9 +144,9 @@ static void building_gives_the_index_that_appending_gave(void **state) {
     struct world *world = *state;
     struct esk_index built;
     esk_index_init(&built);
-    assert_int_equal(esk_index_build(world->segment, END, world->size, &built, NULL), ESK_OK);
+    assert_int_equal(esk_index_build(world->segment, END, world->size, &built, nullptr), ESK_OK);
     assert_same(&built, &world->index);
-    assert_int_equal(esk_index_build(world->segment, END, 0, &built, NULL), ESK_OK);
+    assert_int_equal(esk_index_build(world->segment, END, 0, &built, nullptr), ESK_OK);
     assert_int_equal(built.count, 0);
     esk_index_fini(&built);
 }
@@ -164,7 +164,7 @@ static void building_stops_at_the_given_end(void **state) {
             (int64_t)esk_load_u64(world->data + world->positions[i] + ESK_BATCH_AT_MAX_TIMESTAMP));
     }
     /* Batches after the given end must be ignored. */
-    assert_int_equal(esk_index_build(world->segment, END, world->positions[half], &built, NULL),
+    assert_int_equal(esk_index_build(world->segment, END, world->positions[half], &built, nullptr),
                      ESK_OK);
     assert_same(&built, &expected);
     esk_index_fini(&built);
@@ -173,9 +173,9 @@ static void building_stops_at_the_given_end(void **state) {
 
 static void overwrite(struct world *world, uint64_t position, const void *bytes, size_t size) {
     struct esk_slice slice = esk_slice(bytes, size);
-    assert_int_equal(
-        esk_file_write(world->segment->file, &slice, 1, ESK_SEGMENT_HEADER_BYTES + position, NULL),
-        ESK_OK);
+    assert_int_equal(esk_file_write(world->segment->file, &slice, 1,
+                                    ESK_SEGMENT_HEADER_BYTES + position, nullptr),
+                     ESK_OK);
 }
 
 /* Checks that every entry is correct, and that an entry points to the batch after the damaged
@@ -183,7 +183,7 @@ static void overwrite(struct world *world, uint64_t position, const void *bytes,
 static void assert_passes(struct world *world, size_t damaged) {
     struct esk_index built;
     esk_index_init(&built);
-    assert_int_equal(esk_index_build(world->segment, END, world->size, &built, NULL), ESK_OK);
+    assert_int_equal(esk_index_build(world->segment, END, world->size, &built, nullptr), ESK_OK);
     for (size_t i = 0, batch = 0; i < built.count; i++) {
         while (batch < world->count && world->positions[batch] != built.entries[i].position) {
             batch++;
@@ -275,5 +275,5 @@ int main(void) {
             a_batch_in_the_last_bytes_of_a_damaged_one_is_not_taken_for_the_log, start, stop),
         cmocka_unit_test_setup_teardown(building_fails_on_a_file_that_is_too_short, start, stop),
     };
-    return cmocka_run_group_tests_name("storage.index", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("storage.index", tests, nullptr, nullptr);
 }

@@ -83,10 +83,10 @@ const struct esk_segment_summary *esk_summaries_find(const struct esk_summaries 
                                                      const struct esk_segment_file *file) {
     const struct esk_segment_summary wanted = {.base_offset = file->base_offset};
     const struct esk_segment_summary *found =
-        summaries->count == 0 ? NULL
+        summaries->count == 0 ? nullptr
                               : bsearch(&wanted, summaries->items, summaries->count, sizeof(wanted),
                                         compare_base_offsets);
-    return found != NULL && found->revision == file->revision ? found : NULL;
+    return found != nullptr && found->revision == file->revision ? found : nullptr;
 }
 
 /* --- Storing, loading and removing the file --- */
@@ -119,9 +119,9 @@ void esk_summaries_store(const struct esk_storage *storage, uint64_t group_id,
 struct esk_summaries esk_summaries_load(const struct esk_storage *storage, uint64_t group_id) {
     struct esk_summaries summaries = {0};
     char *path = summaries_path(storage, group_id);
-    uint8_t *bytes = NULL;
+    uint8_t *bytes = nullptr;
     size_t size = 0;
-    if (esk_file_load(storage->platform, path, FILE_BYTES_MAX, &bytes, &size, NULL) == ESK_OK) {
+    if (esk_file_load(storage->platform, path, FILE_BYTES_MAX, &bytes, &size, nullptr) == ESK_OK) {
         summaries = esk_summaries_parse(esk_slice(bytes, size), group_id);
     }
     free(bytes);

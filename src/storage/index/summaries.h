@@ -16,7 +16,7 @@ void esk_summaries_encode(struct esk_buffer *buffer, uint64_t group_id,
                           const struct esk_summaries *summaries);
 /* Returns no summaries if the bytes are malformed, of another version or of another group. */
 struct esk_summaries esk_summaries_parse(struct esk_slice bytes, uint64_t group_id);
-/* Returns the summary of exactly this file, or NULL. */
+/* Returns the summary of exactly this file, or nullptr. */
 const struct esk_segment_summary *esk_summaries_find(const struct esk_summaries *summaries,
                                                      const struct esk_segment_file *file);
 

@@ -32,9 +32,9 @@ void esk_timeline_file_store(const struct esk_storage *storage, uint64_t group_i
 struct esk_timeline esk_timeline_file_load(const struct esk_storage *storage, uint64_t group_id) {
     struct esk_timeline timeline = {0};
     char *path = timeline_path(storage, group_id);
-    uint8_t *bytes = NULL;
+    uint8_t *bytes = nullptr;
     size_t size = 0;
-    if (esk_file_load(storage->platform, path, FILE_BYTES_MAX, &bytes, &size, NULL) == ESK_OK) {
+    if (esk_file_load(storage->platform, path, FILE_BYTES_MAX, &bytes, &size, nullptr) == ESK_OK) {
         timeline = esk_timeline_decode(esk_slice(bytes, size), group_id);
     }
     free(bytes);

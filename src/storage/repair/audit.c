@@ -23,8 +23,9 @@ void esk_runs_add_batch(struct esk_buffer *runs, enum esk_run_kind kind, uint64_
                                 .segment_offset = segment_offset,
                                 .position = position,
                                 .bytes = header->size_bytes};
-    struct esk_run *last = runs->size > 0 ? (void *)(runs->data + runs->size - sizeof(run)) : NULL;
-    if (last != NULL && last->kind == kind && last->epoch == run.epoch &&
+    struct esk_run *last =
+        runs->size > 0 ? (void *)(runs->data + runs->size - sizeof(run)) : nullptr;
+    if (last != nullptr && last->kind == kind && last->epoch == run.epoch &&
         last->segment_offset == segment_offset && last->end_offset == run.start_offset) {
         last->end_offset = run.end_offset;
         last->bytes += run.bytes;
@@ -44,8 +45,8 @@ static enum header_state examine_header(struct esk_file *file, uint64_t group_id
                                         const struct esk_run *run) {
     uint8_t bytes[ESK_SEGMENT_HEADER_BYTES];
     struct eski_segment_header found;
-    if (esk_file_read_exactly(file, bytes, sizeof(bytes), 0, NULL) != ESK_OK ||
-        eski_segment_header_parse(bytes, "", &found, NULL) != ESK_OK) {
+    if (esk_file_read_exactly(file, bytes, sizeof(bytes), 0, nullptr) != ESK_OK ||
+        eski_segment_header_parse(bytes, "", &found, nullptr) != ESK_OK) {
         return HEADER_DAMAGED;
     }
     return found.use == ESKI_USE_SEGMENT && found.group_id == group_id &&
@@ -67,11 +68,11 @@ struct reading {
     struct esk_error *error;
 };
 
-/* Returns `size` bytes at `position`, or NULL if the file lacks them. */
+/* Returns `size` bytes at `position`, or nullptr if the file lacks them. */
 static const uint8_t *bytes_at(struct reading *reading, uint64_t position, size_t size) {
     struct esk_buffer *window = &reading->window;
     if (position + size > reading->readable_bytes || reading->err != ESK_OK) {
-        return NULL;
+        return nullptr;
     }
     uint64_t old_end = reading->window_position + window->size;
     if (position < reading->window_position || position + size > old_end) {
@@ -82,23 +83,23 @@ static const uint8_t *bytes_at(struct reading *reading, uint64_t position, size_
                                      ESK_SEGMENT_HEADER_BYTES + position, ESK_READ_FILL_UNREADABLE,
                                      &window->size, reading->error);
         if (reading->err != ESK_OK || window->size < size) {
-            return NULL;
+            return nullptr;
         }
-        if (reading->audit->advance != NULL && position + window->size > old_end) {
+        if (reading->audit->advance != nullptr && position + window->size > old_end) {
             reading->audit->advance(reading->audit->context, position + window->size - old_end);
         }
     }
     return window->data + (position - reading->window_position);
 }
 
-/* Returns the batch at the cursor and advances past it, or returns NULL if it is damaged. */
+/* Returns the batch at the cursor and advances past it, or returns nullptr if it is damaged. */
 static const uint8_t *take_batch(struct reading *reading, struct esk_batch_cursor *cursor) {
     const uint8_t *head = bytes_at(reading, cursor->position, ESK_BATCH_HEADER_BYTES);
-    if (head == NULL || esk_batch_cursor_peek(cursor, head) != NULL) {
-        return NULL;
+    if (head == nullptr || esk_batch_cursor_peek(cursor, head) != nullptr) {
+        return nullptr;
     }
     const uint8_t *batch = bytes_at(reading, cursor->position, cursor->header.size_bytes);
-    return batch != NULL && esk_batch_cursor_take(cursor, batch) == NULL ? batch : NULL;
+    return batch != nullptr && esk_batch_cursor_take(cursor, batch) == nullptr ? batch : nullptr;
 }
 
 static bool resumes_at(struct reading *reading, struct esk_batch_cursor *cursor,
@@ -107,7 +108,7 @@ static bool resumes_at(struct reading *reading, struct esk_batch_cursor *cursor,
     trial.position = position;
     trial.next_offset++;
     trial.allows_gaps = true;
-    if (take_batch(reading, &trial) == NULL) {
+    if (take_batch(reading, &trial) == nullptr) {
         return false;
     }
     cursor->position = position;
@@ -120,13 +121,13 @@ static bool resumes_at(struct reading *reading, struct esk_batch_cursor *cursor,
 static void pass_damage(struct reading *reading, struct esk_batch_cursor *cursor) {
     const uint8_t *head = bytes_at(reading, cursor->position, ESK_BATCH_HEADER_BYTES);
     struct esk_batch_header header;
-    if (head != NULL &&
-        esk_batch_parse_stored(head, cursor->end_position - cursor->position, &header) == NULL &&
+    if (head != nullptr &&
+        esk_batch_parse_stored(head, cursor->end_position - cursor->position, &header) == nullptr &&
         resumes_at(reading, cursor, cursor->position + header.size_bytes)) {
         return;
     }
     for (uint64_t at = cursor->position + 1;
-         (head = bytes_at(reading, at, ESK_BATCH_HEADER_BYTES)) != NULL; at++) {
+         (head = bytes_at(reading, at, ESK_BATCH_HEADER_BYTES)) != nullptr; at++) {
         if (head[ESK_BATCH_AT_MAGIC] == ESK_BATCH_MAGIC && resumes_at(reading, cursor, at)) {
             return;
         }
@@ -149,7 +150,7 @@ static void add_hole(const struct reading *reading, const struct esk_batch_curso
 static void audit_original(struct reading *reading, struct esk_batch_cursor cursor) {
     while (cursor.position < cursor.end_position) {
         const struct esk_batch_cursor before = cursor;
-        if (take_batch(reading, &cursor) != NULL) {
+        if (take_batch(reading, &cursor) != nullptr) {
             esk_runs_add_batch(reading->audit->runs, ESK_RUN_SEGMENT, reading->whole.segment_offset,
                                before.position, &cursor.header);
         } else {
@@ -169,11 +170,11 @@ static bool is_compacted_intact(struct reading *reading, struct esk_batch_cursor
     bool is_intact = true;
     esk_index_init(&index);
     (void)!eski_index_load(audit->storage, audit->group_id, reading->whole.segment_offset, &summary,
-                           &index, NULL);
+                           &index, nullptr);
     cursor.allows_gaps = true;
     while (is_intact && cursor.position < cursor.end_position) {
         const uint8_t *batch = take_batch(reading, &cursor);
-        is_intact = batch != NULL;
+        is_intact = batch != nullptr;
         if (is_intact && entry < index.head_count) {
             crc = esk_index_head_crc(crc, batch);
             if (cursor.position >= (entry + 1 < index.count ? index.entries[entry + 1].position
@@ -256,7 +257,7 @@ static bool are_whole(const struct esk_buffer *buffer, size_t first, uint64_t en
 enum esk_err esk_sealed_segments_audit(const struct esk_segment_audit *audit, uint64_t start_offset,
                                        uint64_t end_offset, bool *is_loadable,
                                        struct esk_error *error) {
-    struct esk_segment_file *files = NULL;
+    struct esk_segment_file *files = nullptr;
     size_t count = 0;
     uint64_t reached = 0; /* Files below it are leftovers of a compaction. */
     enum esk_err err = esk_segment_list(audit->storage, audit->group_id, &files, &count, error);
@@ -267,7 +268,7 @@ enum esk_err esk_sealed_segments_audit(const struct esk_segment_audit *audit, ui
             continue;
         }
         bool has_index = eski_index_load(audit->storage, audit->group_id, files[i].base_offset,
-                                         &summary, NULL, NULL) == ESK_OK;
+                                         &summary, nullptr, nullptr) == ESK_OK;
         if (!has_index) { /* A start rebuilds the index, but only from intact batches. */
             while (next < count && files[next].base_offset == files[i].base_offset) {
                 next++;
@@ -311,14 +312,14 @@ enum esk_err esk_run_file_mend(const struct esk_storage *storage, uint64_t group
     uint64_t size = 0, end = ESK_SEGMENT_HEADER_BYTES + run->position + run->bytes;
     char *folder = eski_raft_group_path(storage, group_id);
     char *path = esk_run_path(storage, group_id, run);
-    *file = NULL;
+    *file = nullptr;
     enum esk_err err = esk_folder_make(storage->platform, folder, error);
     err = err == ESK_OK ? esk_file_open(storage->platform, path, flags, file, error) : err;
     enum header_state state = err == ESK_OK ? examine_header(*file, group_id, run) : HEADER_INTACT;
     if (state == HEADER_FOREIGN) {
         char *aside = esk_text_format("%s.foreign", path);
         esk_file_close(*file);
-        *file = NULL;
+        *file = nullptr;
         err = esk_path_rename(storage->platform, path, aside, error);
         err = err == ESK_OK ? esk_file_open(storage->platform, path, flags, file, error) : err;
         free(aside);

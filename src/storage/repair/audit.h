@@ -43,7 +43,7 @@ struct esk_segment_audit {
     const struct esk_storage *storage;
     uint64_t group_id;
     struct esk_buffer *runs;                        /* Receives struct esk_run. */
-    void (*advance)(void *context, uint64_t bytes); /* Is told of each read. May be NULL. */
+    void (*advance)(void *context, uint64_t bytes); /* Is told of each read. May be nullptr. */
     void *context;
 };
 

@@ -35,11 +35,11 @@ static enum esk_err examine_header(const struct esk_storage *storage, const char
                                    enum header_state *state, struct esk_error *error) {
     uint8_t bytes[ESK_SEGMENT_HEADER_BYTES];
     struct eski_segment_header found;
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     enum esk_err err = esk_file_open(storage->platform, path, ESK_FILE_READ, &file, error);
     *state = HEADER_UNREADABLE;
-    if (err == ESK_OK && esk_file_read_exactly(file, bytes, sizeof(bytes), 0, NULL) == ESK_OK &&
-        eski_segment_header_parse(bytes, path, &found, NULL) == ESK_OK) {
+    if (err == ESK_OK && esk_file_read_exactly(file, bytes, sizeof(bytes), 0, nullptr) == ESK_OK &&
+        eski_segment_header_parse(bytes, path, &found, nullptr) == ESK_OK) {
         bool is_ours = found.use == wanted->use && found.group_id == wanted->group_id &&
                        found.base_offset == wanted->base_offset &&
                        found.revision == wanted->revision;
@@ -54,7 +54,7 @@ static enum esk_err write_header(const struct esk_storage *storage, const char *
                                  struct esk_error *error) {
     const unsigned flags = ESK_FILE_READ | ESK_FILE_WRITE | ESK_FILE_CREATE;
     uint8_t bytes[ESK_SEGMENT_HEADER_BYTES];
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     eski_segment_header_encode(bytes, header);
     enum esk_err err = esk_file_open(storage->platform, path, flags, &file, error);
     if (err == ESK_ERR_NOT_FOUND) {
@@ -107,12 +107,12 @@ static enum esk_err patch_blocks(const struct esk_segment *segment, struct esk_f
     while (err == ESK_OK && bytes.size > 0) {
         size_t size = ESK_FILE_ALIGNMENT - at % ESK_FILE_ALIGNMENT;
         size = ESK_MIN(size, bytes.size);
-        if (esk_file_read_exactly(file, found, size, at, NULL) != ESK_OK ||
+        if (esk_file_read_exactly(file, found, size, at, nullptr) != ESK_OK ||
             memcmp(found, bytes.data, size) != 0) {
             err = write_bytes(file, segment->path, esk_slice(bytes.data, size), at, error);
         }
         if (err == ESK_ERR_CORRUPT &&
-            eski_unreadable_block_clear(segment->storage, file, at, NULL) == ESK_OK) {
+            eski_unreadable_block_clear(segment->storage, file, at, nullptr) == ESK_OK) {
             err = write_bytes(file, segment->path, esk_slice(bytes.data, size), at, error);
         }
         bytes = esk_slice(bytes.data + size, bytes.size - size);
@@ -141,7 +141,7 @@ enum esk_err esk_segment_patch(struct esk_segment *segment, uint64_t position,
 enum esk_err esk_segment_pad(const struct esk_storage *storage, uint64_t group_id,
                              uint64_t base_offset, uint32_t revision, uint64_t bytes,
                              struct esk_error *error) {
-    struct esk_segment *file = NULL;
+    struct esk_segment *file = nullptr;
     bool was_damaged;
     enum esk_err err =
         esk_segment_patch_header(storage, group_id, base_offset, revision, &was_damaged, error);
@@ -165,7 +165,7 @@ static enum esk_err ignore_name(void *context, const char *name, bool is_folder)
 enum esk_err esk_group_folder_restore(const struct esk_storage *storage, uint64_t group_id,
                                       struct esk_error *error) {
     char *folder = eski_raft_group_path(storage, group_id);
-    enum esk_err err = esk_folder_list(storage->platform, folder, ignore_name, NULL, NULL);
+    enum esk_err err = esk_folder_list(storage->platform, folder, ignore_name, nullptr, nullptr);
     free(folder);
     if (err != ESK_ERR_NOT_FOUND) {
         return ESK_ERR_CONFLICT;
@@ -177,10 +177,11 @@ enum esk_err esk_group_folder_restore(const struct esk_storage *storage, uint64_
 bool esk_segment_file_holds(const struct esk_storage *storage, uint64_t group_id,
                             uint64_t base_offset, uint32_t revision, uint64_t bytes) {
     char *path = eski_segment_path(storage, group_id, base_offset, revision);
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     uint64_t size = 0;
-    bool has_size = esk_file_open(storage->platform, path, ESK_FILE_READ, &file, NULL) == ESK_OK &&
-                    esk_file_size(file, &size, NULL) == ESK_OK;
+    bool has_size =
+        esk_file_open(storage->platform, path, ESK_FILE_READ, &file, nullptr) == ESK_OK &&
+        esk_file_size(file, &size, nullptr) == ESK_OK;
     esk_file_close(file);
     free(path);
     return has_size && size >= ESK_SEGMENT_HEADER_BYTES + bytes;
@@ -190,7 +191,7 @@ enum esk_err esk_segment_check_index(const struct esk_storage *storage, uint64_t
                                      uint64_t base_offset, uint32_t revision,
                                      struct esk_error *error) {
     struct esk_segment_summary summary;
-    enum esk_err err = eski_index_load(storage, group_id, base_offset, &summary, NULL, error);
+    enum esk_err err = eski_index_load(storage, group_id, base_offset, &summary, nullptr, error);
     if (err == ESK_OK && summary.revision != revision) {
         return esk_fail(error, ESK_ERR_CORRUPT,
                         "the index of segment %" PRIu64 " names revision %" PRIu32 ", not %" PRIu32,

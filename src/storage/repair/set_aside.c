@@ -17,7 +17,7 @@ struct target {
 /* Copies the readable batch bytes of the file at `path`, each to the same position in `to`. */
 static enum esk_err copy_batches(struct esk_platform *platform, const char *path, uint64_t bytes,
                                  struct esk_file *to, struct esk_error *error) {
-    struct esk_file *from = NULL;
+    struct esk_file *from = nullptr;
     enum esk_err err = esk_file_open(platform, path, ESK_FILE_READ, &from, error);
     if (err != ESK_OK) {
         return err == ESK_ERR_NOT_FOUND || err == ESK_ERR_IO ? ESK_OK : err;
@@ -26,7 +26,7 @@ static enum esk_err copy_batches(struct esk_platform *platform, const char *path
     for (uint64_t done = 0; err == ESK_OK && done < bytes; done += PIECE_BYTES) {
         uint64_t at = ESK_SEGMENT_HEADER_BYTES + done;
         size_t size = bytes - done < PIECE_BYTES ? (size_t)(bytes - done) : PIECE_BYTES;
-        if (esk_file_read(from, piece, size, at, 0, &size, NULL) == ESK_OK && size > 0) {
+        if (esk_file_read(from, piece, size, at, 0, &size, nullptr) == ESK_OK && size > 0) {
             const struct esk_slice slice = esk_slice(piece, size);
             err = esk_file_write(to, &slice, 1, at, error);
         }
@@ -55,7 +55,7 @@ static enum esk_err write_copy(const struct target *target, const struct esk_seg
     char *from =
         eski_segment_path(target->storage, target->group_id, copy->base_offset, copy->revision);
     char *to = esk_text_format("%s%s", target->folder, strrchr(from, '/'));
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     const unsigned flags = ESK_FILE_WRITE | ESK_FILE_CREATE | ESK_FILE_EXCLUSIVE;
     enum esk_err err = esk_file_open(platform, to, flags, &file, error);
     if (err == ESK_OK) {
@@ -93,7 +93,7 @@ static enum esk_err remove_copy(void *context, const char *name, bool is_folder)
     const struct target *target = context;
     char *path = esk_text_format("%s/%s", target->folder, name);
     (void)is_folder;
-    (void)esk_path_remove(target->storage->platform, path, NULL);
+    (void)esk_path_remove(target->storage->platform, path, nullptr);
     free(path);
     return ESK_OK;
 }
@@ -110,7 +110,8 @@ static enum esk_err make_folder(const struct target *target, struct esk_error *e
     struct esk_platform *platform = target->storage->platform;
     enum esk_err err = esk_folder_make(platform, target->lost, error);
     err = err == ESK_OK ? esk_folder_make(platform, target->folder, error) : err;
-    err = err == ESK_OK ? esk_folder_list(platform, target->folder, stop_at_any, NULL, error) : err;
+    err = err == ESK_OK ? esk_folder_list(platform, target->folder, stop_at_any, nullptr, error)
+                        : err;
     if (err == ESK_ERR_CONFLICT) {
         return esk_fail(error, err, "%s already exists", target->folder);
     }
@@ -122,7 +123,7 @@ enum esk_err esk_segment_files_set_aside(const struct esk_storage *storage, uint
                                          const struct esk_segment_copy *copies, size_t count,
                                          struct esk_error *error) {
     struct esk_platform *platform = storage->platform;
-    struct target target = {storage, group_id, esk_folder_of(storage->folder), NULL, NULL};
+    struct target target = {storage, group_id, esk_folder_of(storage->folder), nullptr, nullptr};
     target.lost = esk_text_format("%s/lost", target.data);
     target.folder =
         esk_text_format("%s/%016" PRIx64 "-%" PRId64, target.lost, group_id, esk_wall_ms(platform));
@@ -134,8 +135,8 @@ enum esk_err esk_segment_files_set_aside(const struct esk_storage *storage, uint
         }
         err = err == ESK_OK ? eski_storage_folder_sync(platform, target.folder, error) : err;
         if (err != ESK_OK) {
-            (void)esk_folder_list(platform, target.folder, remove_copy, &target, NULL);
-            (void)esk_path_remove(platform, target.folder, NULL);
+            (void)esk_folder_list(platform, target.folder, remove_copy, &target, nullptr);
+            (void)esk_path_remove(platform, target.folder, nullptr);
         }
     }
     free(target.folder);

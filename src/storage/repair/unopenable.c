@@ -12,7 +12,7 @@ enum esk_err eski_io_error_as_damage(const struct esk_storage *storage, enum esk
     if (err != ESK_ERR_IO || storage->keeps_io_errors) {
         return err;
     }
-    if (error != NULL) {
+    if (error != nullptr) {
         error->code = ESK_ERR_CORRUPT;
     }
     return ESK_ERR_CORRUPT;
@@ -36,7 +36,7 @@ static enum esk_err move_to_lost(const struct esk_storage *storage, const char *
     if (err == ESK_OK) {
         err = eski_storage_folder_sync(platform, folder, error);
     } else { /* Leave no empty folder behind for each attempt. */
-        (void)esk_path_remove(platform, folder, NULL);
+        (void)esk_path_remove(platform, folder, nullptr);
     }
     free(target);
     free(folder);
@@ -46,7 +46,7 @@ static enum esk_err move_to_lost(const struct esk_storage *storage, const char *
 
 bool eski_is_unopenable(const struct esk_storage *storage, const char *path,
                         struct esk_error *cause) {
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     /* A directory can be opened for reading, but not for writing. */
     enum esk_err err =
         esk_file_open(storage->platform, path, ESK_FILE_READ | ESK_FILE_WRITE, &file, cause);
@@ -56,8 +56,8 @@ bool eski_is_unopenable(const struct esk_storage *storage, const char *path,
 
 static bool has_unreadable_start(struct esk_platform *platform, const char *path,
                                  struct esk_error *cause) {
-    struct esk_file *file = NULL;
-    bool is_unreadable = esk_file_open(platform, path, ESK_FILE_READ, &file, NULL) == ESK_OK &&
+    struct esk_file *file = nullptr;
+    bool is_unreadable = esk_file_open(platform, path, ESK_FILE_READ, &file, nullptr) == ESK_OK &&
                          esk_file_is_unreadable_at(file, 0, cause);
     esk_file_close(file);
     return is_unreadable;

@@ -11,7 +11,7 @@
 enum esk_err eski_io_error_as_damage(const struct esk_storage *storage, enum esk_err err,
                                      struct esk_error *error);
 
-/* Returns whether opening `path` fails with ESK_ERR_IO. `cause` may be NULL. Blocks. */
+/* Returns whether opening `path` fails with ESK_ERR_IO. `cause` may be nullptr. Blocks. */
 bool eski_is_unopenable(const struct esk_storage *storage, const char *path,
                         struct esk_error *cause);
 

@@ -46,7 +46,7 @@ bool eski_name_parse(const char *name, unsigned base, const char *suffix, uint64
     memcpy(text, name, digits);
     text[digits] = '\0';
     errno = 0;
-    *number = strtoull(text, NULL, (int)base);
+    *number = strtoull(text, nullptr, (int)base);
     return errno == 0;
 }
 
@@ -62,7 +62,7 @@ bool eski_rewritten_name_parse(const char *name, uint64_t *base_offset, uint32_t
     if (!eski_name_parse(text, 10, "", base_offset)) {
         return false;
     }
-    *revision = (uint32_t)strtoul(name + 21, NULL, 16);
+    *revision = (uint32_t)strtoul(name + 21, nullptr, 16);
     return *revision > 0;
 }
 

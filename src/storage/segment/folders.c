@@ -126,7 +126,7 @@ enum esk_err esk_segment_remove_revision(const struct esk_storage *storage, uint
                                          struct esk_error *error) {
     char *path = eski_segment_path(storage, group_id, base_offset, revision);
     enum esk_err err = esk_pool_give(storage->pool, path, group_id, base_offset, revision, error);
-    if (err == ESK_ERR_CONFLICT && eski_is_unopenable(storage, path, NULL)) {
+    if (err == ESK_ERR_CONFLICT && eski_is_unopenable(storage, path, nullptr)) {
         err = eski_unopenable_set_aside(storage, group_id, path, error);
     }
     if (err != ESK_OK) {
@@ -158,7 +158,7 @@ enum esk_err esk_segment_remove(const struct esk_storage *storage, uint64_t grou
 enum esk_err esk_raft_group_files_remove(const struct esk_storage *storage, uint64_t group_id,
                                          struct esk_error *error) {
     char *folder = eski_raft_group_path(storage, group_id);
-    struct esk_segment_file *files = NULL;
+    struct esk_segment_file *files = nullptr;
     size_t count = 0;
     struct sweep sweep = {storage, folder, error};
     enum esk_err err = esk_segment_list(storage, group_id, &files, &count, error);

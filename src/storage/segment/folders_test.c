@@ -23,24 +23,24 @@ static int stop(void **state) {
 }
 
 static void make_segment(struct fixture *fixture, uint64_t group, uint64_t base) {
-    struct esk_segment *segment = NULL;
-    assert_int_equal(esk_segment_create(&fixture->storage, group, base, &segment, NULL), ESK_OK);
+    struct esk_segment *segment = nullptr;
+    assert_int_equal(esk_segment_create(&fixture->storage, group, base, &segment, nullptr), ESK_OK);
     esk_segment_release(segment);
 }
 
 static void make_file(struct fixture *fixture, const char *path) {
-    struct esk_file *file = NULL;
-    assert_int_equal(
-        esk_file_open(&fixture->disk.platform, path, ESK_FILE_WRITE | ESK_FILE_CREATE, &file, NULL),
-        ESK_OK);
+    struct esk_file *file = nullptr;
+    assert_int_equal(esk_file_open(&fixture->disk.platform, path, ESK_FILE_WRITE | ESK_FILE_CREATE,
+                                   &file, nullptr),
+                     ESK_OK);
     esk_file_close(file);
 }
 
 static void segments_are_listed_in_order_of_offset(void **state) {
     struct fixture *fixture = *state;
-    struct esk_segment_file *files = NULL;
+    struct esk_segment_file *files = nullptr;
     size_t count = 9;
-    assert_int_equal(esk_segment_list(&fixture->storage, GROUP, &files, &count, NULL), ESK_OK);
+    assert_int_equal(esk_segment_list(&fixture->storage, GROUP, &files, &count, nullptr), ESK_OK);
     assert_int_equal(count, 0);
     free(files);
     make_segment(fixture, GROUP, UINT64_MAX);
@@ -63,7 +63,7 @@ static void segments_are_listed_in_order_of_offset(void **state) {
         free(path);
     }
     make_file(fixture, FOLDER "/00000000000000000009.index" ESK_FILE_TEMP_SUFFIX);
-    assert_int_equal(esk_segment_list(&fixture->storage, GROUP, &files, &count, NULL), ESK_OK);
+    assert_int_equal(esk_segment_list(&fixture->storage, GROUP, &files, &count, nullptr), ESK_OK);
     const struct esk_segment_file expected[] = {
         {9, 0, false, true},    {50, 0, true, true},     {100, 0, false, false},
         {100, 2, false, false}, {100, 10, false, false}, {UINT64_MAX, 0, false, false}};
@@ -78,7 +78,7 @@ static void segments_are_listed_in_order_of_offset(void **state) {
     /* A reader lists while the writer stores an index. */
     const char *unfinished = FOLDER "/00000000000000000009.index" ESK_FILE_TEMP_SUFFIX;
     assert_true(fake_disk_has(&fixture->disk, unfinished));
-    assert_int_equal(esk_segment_sweep_and_list(&fixture->storage, GROUP, &files, &count, NULL),
+    assert_int_equal(esk_segment_sweep_and_list(&fixture->storage, GROUP, &files, &count, nullptr),
                      ESK_OK);
     assert_int_equal(count, sizeof(expected) / sizeof(expected[0]));
     free(files);
@@ -88,15 +88,16 @@ static void segments_are_listed_in_order_of_offset(void **state) {
 
 static void removing_a_group_leaves_nothing_durably(void **state) {
     struct fixture *fixture = *state;
-    assert_int_equal(esk_raft_group_files_remove(&fixture->storage, GROUP, NULL), ESK_OK);
+    assert_int_equal(esk_raft_group_files_remove(&fixture->storage, GROUP, nullptr), ESK_OK);
     for (uint64_t n = 1;; n++) {
         make_segment(fixture, GROUP, 0);
         make_segment(fixture, GROUP, 7);
         assert_int_equal(
-            esk_snapshot_store(&fixture->storage, GROUP, 1, 1, esk_slice_text("x"), NULL), ESK_OK);
+            esk_snapshot_store(&fixture->storage, GROUP, 1, 1, esk_slice_text("x"), nullptr),
+            ESK_OK);
         make_file(fixture, FOLDER "/whatever");
         fake_disk_fail(&fixture->disk, n, FAKE_ANY, ESK_ERR_IO);
-        enum esk_err err = esk_raft_group_files_remove(&fixture->storage, GROUP, NULL);
+        enum esk_err err = esk_raft_group_files_remove(&fixture->storage, GROUP, nullptr);
         bool failed = fixture->disk.failed != 0;
         fixture->disk.fail_in = 0;
         /* Only a failed sync is an error. Otherwise the folder has moved out of the way. */
@@ -104,9 +105,9 @@ static void removing_a_group_leaves_nothing_durably(void **state) {
         assert_false(fake_disk_has(&fixture->disk, FOLDER));
         struct esk_leftovers *leftovers = esk_pool_leftovers(fixture->storage.pool);
         assert_int_equal(esk_leftovers_exist(leftovers), failed && err == ESK_OK);
-        assert_int_equal(esk_leftovers_remove(leftovers, NULL), ESK_OK);
+        assert_int_equal(esk_leftovers_remove(leftovers, nullptr), ESK_OK);
         assert_false(esk_leftovers_exist(leftovers));
-        assert_int_equal(esk_raft_group_files_remove(&fixture->storage, GROUP, NULL), ESK_OK);
+        assert_int_equal(esk_raft_group_files_remove(&fixture->storage, GROUP, nullptr), ESK_OK);
         assert_false(fake_disk_has(&fixture->disk, FOLDER));
         assert_false(fake_disk_dirty(&fixture->disk, "/data/groups"));
         if (!failed) {
@@ -127,27 +128,29 @@ static void groups_are_listed_and_strangers_named(void **state) {
     make_segment(fixture, 0, 0);
     make_file(fixture, "/data/groups/0000000000000001");
     assert_int_equal(
-        esk_folder_make(&fixture->disk.platform, "/data/groups/00000000000000AB", NULL), ESK_OK);
-    assert_int_equal(esk_folder_make(&fixture->disk.platform, "/data/groups/lost+found", NULL),
+        esk_folder_make(&fixture->disk.platform, "/data/groups/00000000000000AB", nullptr), ESK_OK);
+    assert_int_equal(esk_folder_make(&fixture->disk.platform, "/data/groups/lost+found", nullptr),
                      ESK_OK);
-    uint64_t *ids = NULL;
+    uint64_t *ids = nullptr;
     size_t count = 0;
     char names[200] = "";
     assert_int_equal(
-        esk_raft_group_files_list(&fixture->storage, &ids, &count, collect, names, NULL), ESK_OK);
+        esk_raft_group_files_list(&fixture->storage, &ids, &count, collect, names, nullptr),
+        ESK_OK);
     assert_int_equal(count, 2);
     assert_true(ids[0] == 0 && ids[1] == 300);
     free(ids);
     assert_string_equal(names, "0000000000000001 00000000000000AB lost+found ");
-    assert_int_equal(esk_raft_group_files_list(&fixture->storage, &ids, &count, NULL, NULL, NULL),
-                     ESK_OK);
+    assert_int_equal(
+        esk_raft_group_files_list(&fixture->storage, &ids, &count, nullptr, nullptr, nullptr),
+        ESK_OK);
     free(ids);
 }
 
 static void a_folder_set_aside_is_kept_under_lost(void **state) {
     struct fixture *fixture = *state;
     make_segment(fixture, GROUP, 5);
-    assert_int_equal(esk_raft_group_files_set_aside(&fixture->storage, GROUP, NULL), ESK_OK);
+    assert_int_equal(esk_raft_group_files_set_aside(&fixture->storage, GROUP, nullptr), ESK_OK);
     assert_false(fake_disk_has(&fixture->disk, FOLDER));
     assert_true(fake_disk_has(
         &fixture->disk, "/data/lost/000000000000beef-1700000000000/00000000000000000005.segment"));
@@ -162,22 +165,24 @@ static void a_folder_set_aside_is_kept_under_lost(void **state) {
 static void a_stored_snapshot_is_durable_and_comes_back(void **state) {
     struct fixture *fixture = *state;
     assert_int_equal(
-        esk_snapshot_store(&fixture->storage, GROUP, 12, 3, esk_slice_text("first"), NULL), ESK_OK);
+        esk_snapshot_store(&fixture->storage, GROUP, 12, 3, esk_slice_text("first"), nullptr),
+        ESK_OK);
     assert_false(fake_disk_dirty(&fixture->disk, "/data/groups"));
     /* Storing the same index again, as after a crash, replaces the file. */
     assert_int_equal(
-        esk_snapshot_store(&fixture->storage, GROUP, 12, 3, esk_slice_text("second"), NULL),
+        esk_snapshot_store(&fixture->storage, GROUP, 12, 3, esk_slice_text("second"), nullptr),
         ESK_OK);
-    uint8_t *payload = NULL;
+    uint8_t *payload = nullptr;
     size_t size = 0;
-    assert_int_equal(esk_snapshot_load(&fixture->storage, GROUP, 12, &payload, &size, NULL),
+    assert_int_equal(esk_snapshot_load(&fixture->storage, GROUP, 12, &payload, &size, nullptr),
                      ESK_OK);
     assert_int_equal(size, 6);
     assert_memory_equal(payload, "second", 6);
     free(payload);
-    assert_int_equal(esk_snapshot_store(&fixture->storage, GROUP, 13, 3, esk_slice(NULL, 0), NULL),
-                     ESK_OK);
-    assert_int_equal(esk_snapshot_load(&fixture->storage, GROUP, 13, &payload, &size, NULL),
+    assert_int_equal(
+        esk_snapshot_store(&fixture->storage, GROUP, 13, 3, esk_slice(nullptr, 0), nullptr),
+        ESK_OK);
+    assert_int_equal(esk_snapshot_load(&fixture->storage, GROUP, 13, &payload, &size, nullptr),
                      ESK_OK);
     assert_int_equal(size, 0);
     free(payload);
@@ -186,13 +191,14 @@ static void a_stored_snapshot_is_durable_and_comes_back(void **state) {
 static void a_wrong_snapshot_is_named_and_refused(void **state) {
     struct fixture *fixture = *state;
     struct esk_error error = {0};
-    uint8_t *payload = NULL;
+    uint8_t *payload = nullptr;
     size_t size = 0;
     assert_int_equal(esk_snapshot_load(&fixture->storage, GROUP, 4, &payload, &size, &error),
                      ESK_ERR_NOT_FOUND);
     assert_non_null(strstr(error.text, FOLDER "/00000000000000000004.snapshot"));
     assert_int_equal(
-        esk_snapshot_store(&fixture->storage, GROUP, 4, 1, esk_slice_text("state"), NULL), ESK_OK);
+        esk_snapshot_store(&fixture->storage, GROUP, 4, 1, esk_slice_text("state"), nullptr),
+        ESK_OK);
     struct fake_node *file = fake_find(&fixture->disk, FOLDER "/00000000000000000004.snapshot");
     file->bytes[ESKI_SNAPSHOT_HEADER_BYTES] ^= 4;
     assert_int_equal(esk_snapshot_load(&fixture->storage, GROUP, 4, &payload, &size, &error),
@@ -201,7 +207,7 @@ static void a_wrong_snapshot_is_named_and_refused(void **state) {
     file->bytes[ESKI_SNAPSHOT_HEADER_BYTES] ^= 4;
     assert_int_equal(esk_path_rename(&fixture->disk.platform,
                                      FOLDER "/00000000000000000004.snapshot",
-                                     FOLDER "/00000000000000000005.snapshot", NULL),
+                                     FOLDER "/00000000000000000005.snapshot", nullptr),
                      ESK_OK);
     assert_int_equal(esk_snapshot_load(&fixture->storage, GROUP, 5, &payload, &size, &error),
                      ESK_ERR_CORRUPT);
@@ -210,14 +216,14 @@ static void a_wrong_snapshot_is_named_and_refused(void **state) {
 static void pruning_keeps_the_named_snapshots_and_all_segments(void **state) {
     struct fixture *fixture = *state;
     const struct esk_kept_snapshots kept = {.current = 4, .recovered = 2};
-    assert_int_equal(esk_snapshot_prune(&fixture->storage, GROUP, kept, NULL), ESK_OK);
+    assert_int_equal(esk_snapshot_prune(&fixture->storage, GROUP, kept, nullptr), ESK_OK);
     make_segment(fixture, GROUP, 1);
     for (uint64_t index = 1; index <= 4; index++) {
         assert_int_equal(
-            esk_snapshot_store(&fixture->storage, GROUP, index, 1, esk_slice_text("x"), NULL),
+            esk_snapshot_store(&fixture->storage, GROUP, index, 1, esk_slice_text("x"), nullptr),
             ESK_OK);
     }
-    assert_int_equal(esk_snapshot_prune(&fixture->storage, GROUP, kept, NULL), ESK_OK);
+    assert_int_equal(esk_snapshot_prune(&fixture->storage, GROUP, kept, nullptr), ESK_OK);
     assert_false(fake_disk_has(&fixture->disk, FOLDER "/00000000000000000001.snapshot"));
     assert_true(fake_disk_has(&fixture->disk, FOLDER "/00000000000000000002.snapshot"));
     assert_false(fake_disk_has(&fixture->disk, FOLDER "/00000000000000000003.snapshot"));
@@ -237,5 +243,5 @@ int main(void) {
         WITH_DISK(a_wrong_snapshot_is_named_and_refused),
         WITH_DISK(pruning_keeps_the_named_snapshots_and_all_segments),
     };
-    return cmocka_run_group_tests_name("storage.folders", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("storage.folders", tests, nullptr, nullptr);
 }

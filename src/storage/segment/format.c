@@ -188,7 +188,7 @@ static void index_fill(struct esk_index *index, struct esk_slice entries, size_t
     for (size_t i = 0; i < count; i++) {
         index->entries[i] = index_entry(entries, i);
     }
-    index->head_crcs = head_count > 0 ? esk_alloc(head_count * sizeof(uint32_t)) : NULL;
+    index->head_crcs = head_count > 0 ? esk_alloc(head_count * sizeof(uint32_t)) : nullptr;
     index->head_count = head_count;
     for (size_t i = 0; i < head_count; i++) {
         index->head_crcs[i] = esk_load_u32(crcs + i * sizeof(uint32_t));

@@ -59,7 +59,7 @@ static enum esk_err parse_index(struct esk_slice bytes, struct esk_error *error)
     struct esk_index index;
     esk_index_init(&index);
     enum esk_err err = eski_index_parse(bytes, "file", &group, &found, &index, error);
-    assert_true(err == ESK_OK || index.entries == NULL);
+    assert_true(err == ESK_OK || index.entries == nullptr);
     esk_index_fini(&index);
     return err;
 }
@@ -137,7 +137,7 @@ static void revisions_have_a_version_of_their_own(void **state) {
     load(&golden, "segment-header-v2.bin");
     eski_segment_header_encode(bytes, &segment_header_2);
     assert_memory_equal(bytes, golden.bytes, sizeof(bytes));
-    assert_int_equal(eski_segment_header_parse(golden.bytes, "file", &header, NULL), ESK_OK);
+    assert_int_equal(eski_segment_header_parse(golden.bytes, "file", &header, nullptr), ESK_OK);
     assert_memory_equal(&header, &segment_header_2, sizeof(header));
 
     load(&golden, "index-v2.bin");
@@ -146,7 +146,7 @@ static void revisions_have_a_version_of_their_own(void **state) {
     struct esk_segment_summary found;
     esk_index_init(&index);
     assert_int_equal(eski_index_parse(esk_slice(golden.bytes, golden.size), "file", &group, &found,
-                                      &index, NULL),
+                                      &index, nullptr),
                      ESK_OK);
     expect_summary(&found, &summary_2);
     assert_memory_equal(index.entries, entries, sizeof(entries));
@@ -159,7 +159,7 @@ static void golden_files_are_read(void **state) {
     struct golden golden;
     load(&golden, "segment-header-v1.bin");
     struct eski_segment_header header;
-    assert_int_equal(eski_segment_header_parse(golden.bytes, "file", &header, NULL), ESK_OK);
+    assert_int_equal(eski_segment_header_parse(golden.bytes, "file", &header, nullptr), ESK_OK);
     assert_memory_equal(&header, &segment_header, sizeof(header));
 
     load(&golden, "index-v1.bin");
@@ -168,7 +168,7 @@ static void golden_files_are_read(void **state) {
     struct esk_index index;
     esk_index_init(&index);
     assert_int_equal(eski_index_parse(esk_slice(golden.bytes, golden.size), "file", &group, &found,
-                                      &index, NULL),
+                                      &index, nullptr),
                      ESK_OK);
     assert_true(group == GROUP);
     expect_summary(&found, &summary);
@@ -180,7 +180,7 @@ static void golden_files_are_read(void **state) {
     struct eski_snapshot_header snapshot;
     struct esk_slice payload;
     assert_int_equal(eski_snapshot_parse(esk_slice(golden.bytes, golden.size), "file", &snapshot,
-                                         &payload, NULL),
+                                         &payload, nullptr),
                      ESK_OK);
     assert_memory_equal(&snapshot, &snapshot_header, sizeof(snapshot));
     assert_true(esk_slice_equal(payload, esk_slice_text("the state of a group")));
@@ -199,7 +199,7 @@ static void every_flipped_bit_is_noticed(void **state) {
             assert_non_null(strstr(error.text, "file: "));
             golden.bytes[bit / 8] ^= (uint8_t)(1u << bit % 8);
         }
-        assert_int_equal(formats[f].parse(slice, NULL), ESK_OK);
+        assert_int_equal(formats[f].parse(slice, nullptr), ESK_OK);
     }
 }
 
@@ -211,11 +211,11 @@ static void every_shorter_and_longer_file_is_noticed(void **state) {
         for (size_t size = 0; size < golden.size; size++) {
             uint8_t *exact = esk_alloc(size); /* Lets the sanitizer detect overreads. */
             memcpy(exact, golden.bytes, size);
-            assert_int_equal(formats[f].parse(esk_slice(exact, size), NULL), ESK_ERR_CORRUPT);
+            assert_int_equal(formats[f].parse(esk_slice(exact, size), nullptr), ESK_ERR_CORRUPT);
             free(exact);
         }
         golden.bytes[golden.size] = 0;
-        assert_int_equal(formats[f].parse(esk_slice(golden.bytes, golden.size + 1), NULL),
+        assert_int_equal(formats[f].parse(esk_slice(golden.bytes, golden.size + 1), nullptr),
                          ESK_ERR_CORRUPT);
     }
 }
@@ -377,5 +377,5 @@ int main(void) {
         cmocka_unit_test(an_index_with_impossible_fields_is_corrupt),
         cmocka_unit_test(a_revision_of_the_other_version_is_corrupt),
     };
-    return cmocka_run_group_tests_name("storage.format", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("storage.format", tests, nullptr, nullptr);
 }

@@ -10,7 +10,7 @@
 #include "storage/segment/loan.h"
 
 void eski_open_files_init(struct eski_open_files *files) {
-    pthread_mutex_init(&files->lock, NULL);
+    pthread_mutex_init(&files->lock, nullptr);
     esk_list_init(&files->idle);
     esk_u64_map_init(&files->recyclable);
     files->lent = 0;
@@ -31,17 +31,17 @@ static struct eski_open_files *files_of(const struct esk_segment *segment) {
     return eski_pool_open_files(segment->storage->pool);
 }
 
-/* Detaches and returns the least recently used idle file, or NULL if none is idle. The caller holds
- * the lock. */
+/* Detaches and returns the least recently used idle file, or nullptr if none is idle. The caller
+ * holds the lock. */
 static struct esk_file *take_oldest(struct eski_open_files *files) {
     struct esk_link *link = esk_list_first(&files->idle);
-    if (link == NULL) {
-        return NULL;
+    if (link == nullptr) {
+        return nullptr;
     }
     struct esk_segment *segment = ESK_CONTAINER(link, struct esk_segment, idle);
     struct esk_file *file = segment->file;
     esk_list_remove(link);
-    segment->file = NULL;
+    segment->file = nullptr;
     files->count--;
     return file;
 }
@@ -51,7 +51,7 @@ size_t eski_open_files_close(struct eski_open_files *files, size_t count) {
         pthread_mutex_lock(&files->lock);
         struct esk_file *file = take_oldest(files);
         pthread_mutex_unlock(&files->lock);
-        if (file == NULL) {
+        if (file == nullptr) {
             return closed;
         }
         ESK_REACHED(SEGMENT_CLOSED);
@@ -88,7 +88,7 @@ void eski_open_files_remove_spill(struct eski_open_files *files) {
 enum esk_err eski_segment_open_file(struct esk_segment *segment, unsigned flags,
                                     struct esk_error *error) {
     struct eski_open_files *files = files_of(segment);
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     enter(files);
     enum esk_err err = esk_file_open(segment->storage->platform, segment->path,
                                      ESK_FILE_READ | ESK_FILE_WRITE | flags, &file, error);
@@ -96,11 +96,11 @@ enum esk_err eski_segment_open_file(struct esk_segment *segment, unsigned flags,
         eski_readahead_adopt(segment, file);
     }
     pthread_mutex_lock(&files->lock);
-    struct esk_file *spare = NULL;
+    struct esk_file *spare = nullptr;
     if (err != ESK_OK) {
         files->count--;
     } else {
-        if (segment->file != NULL) { /* Another thread opened the file first. */
+        if (segment->file != nullptr) { /* Another thread opened the file first. */
             spare = file;
             files->count--;
         } else {
@@ -118,12 +118,12 @@ static bool use_open(struct esk_segment *segment, struct esk_file **file) {
     struct eski_open_files *files = files_of(segment);
     pthread_mutex_lock(&files->lock);
     *file = segment->file;
-    if (*file != NULL) {
+    if (*file != nullptr) {
         segment->users++;
         esk_list_remove(&segment->idle);
     }
     pthread_mutex_unlock(&files->lock);
-    return *file != NULL;
+    return *file != nullptr;
 }
 
 enum esk_err eski_segment_use(struct esk_segment *segment, unsigned flags, struct esk_file **file,
@@ -178,11 +178,11 @@ void eski_segment_close_file(struct esk_segment *segment) {
     pthread_mutex_lock(&files->lock);
     ESK_ASSERT(segment->users == 0);
     struct esk_file *file = segment->file;
-    segment->file = NULL;
+    segment->file = nullptr;
     esk_list_remove(&segment->idle);
     files->unsynced -= segment->unsynced;
     segment->unsynced = false;
-    files->count -= file != NULL;
+    files->count -= file != nullptr;
     pthread_mutex_unlock(&files->lock);
     esk_file_close(file);
 }
@@ -198,8 +198,8 @@ int esk_segment_lend(struct esk_segment *segment) {
     struct eski_open_files *files = files_of(segment);
     pthread_mutex_lock(&files->lock);
     /* Limit loans, so that slow clients leave descriptors for the writers. */
-    struct esk_file *file = files->lent < files->count_max / 4 ? segment->file : NULL;
-    if (file != NULL) {
+    struct esk_file *file = files->lent < files->count_max / 4 ? segment->file : nullptr;
+    if (file != nullptr) {
         files->lent++;
         esk_u64_map_remove(&files->recyclable,
                            hash_name(segment->group_id, segment->base_offset, segment->revision));
@@ -207,7 +207,7 @@ int esk_segment_lend(struct esk_segment *segment) {
         esk_list_remove(&segment->idle);
     }
     pthread_mutex_unlock(&files->lock);
-    return file != NULL ? esk_file_descriptor(file) : -1;
+    return file != nullptr ? esk_file_descriptor(file) : -1;
 }
 
 void esk_segment_return(struct esk_segment *segment) {
@@ -234,8 +234,8 @@ void eski_segment_mark_recyclable(const struct esk_segment *segment) {
 bool eski_open_files_forget(struct eski_open_files *files, uint64_t group_id, uint64_t base_offset,
                             uint32_t revision) {
     pthread_mutex_lock(&files->lock);
-    bool is_recyclable =
-        esk_u64_map_remove(&files->recyclable, hash_name(group_id, base_offset, revision)) != NULL;
+    bool is_recyclable = esk_u64_map_remove(&files->recyclable,
+                                            hash_name(group_id, base_offset, revision)) != nullptr;
     pthread_mutex_unlock(&files->lock);
     return is_recyclable;
 }

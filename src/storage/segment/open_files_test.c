@@ -41,10 +41,10 @@ static void create_all(struct fixture *fixture, struct esk_segment **segments, b
         char text[8];
         snprintf(text, sizeof(text), "%07d", (int)i);
         const struct esk_slice slice = esk_slice(text, 8);
-        assert_int_equal(esk_segment_create(&fixture->storage, GROUP, i, &segments[i], NULL),
+        assert_int_equal(esk_segment_create(&fixture->storage, GROUP, i, &segments[i], nullptr),
                          ESK_OK);
-        assert_int_equal(esk_segment_append(segments[i], 0, &slice, 1, NULL), ESK_OK);
-        assert_int_equal(sync ? esk_segment_sync(segments[i], NULL) : ESK_OK, ESK_OK);
+        assert_int_equal(esk_segment_append(segments[i], 0, &slice, 1, nullptr), ESK_OK);
+        assert_int_equal(sync ? esk_segment_sync(segments[i], nullptr) : ESK_OK, ESK_OK);
         assert_true(opens(fixture) <= FILES);
     }
 }
@@ -65,7 +65,8 @@ static void all_segments_are_served_with_few_files_open(void **state) {
             char text[8];
             size_t got = 0;
             snprintf(expected, sizeof(expected), "%07d", i);
-            assert_int_equal(esk_segment_read(segments[i], text, 8, 0, 8, 0, &got, NULL), ESK_OK);
+            assert_int_equal(esk_segment_read(segments[i], text, 8, 0, 8, 0, &got, nullptr),
+                             ESK_OK);
             assert_int_equal(got, 8);
             assert_string_equal(text, expected);
             assert_true(opens(fixture) <= FILES);
@@ -89,14 +90,14 @@ static void a_nowait_read_does_not_reopen_a_closed_file(void **state) {
     char text[8];
     size_t got = 0;
     create_all(fixture, segments, true);
-    assert_int_equal(esk_segment_read(segments[0], text, 8, 0, 8, ESK_READ_NOWAIT, &got, NULL),
+    assert_int_equal(esk_segment_read(segments[0], text, 8, 0, 8, ESK_READ_NOWAIT, &got, nullptr),
                      ESK_ERR_AGAIN);
-    assert_int_equal(esk_segment_read(segments[0], text, 8, 0, 8, 0, &got, NULL), ESK_OK);
-    assert_int_equal(esk_segment_read(segments[0], text, 8, 0, 8, ESK_READ_NOWAIT, &got, NULL),
+    assert_int_equal(esk_segment_read(segments[0], text, 8, 0, 8, 0, &got, nullptr), ESK_OK);
+    assert_int_equal(esk_segment_read(segments[0], text, 8, 0, 8, ESK_READ_NOWAIT, &got, nullptr),
                      ESK_OK);
     /* A handle of a removed segment must not read another file. */
-    assert_int_equal(esk_segment_remove(&fixture->storage, GROUP, 1, 0, NULL), ESK_OK);
-    assert_int_equal(esk_segment_read(segments[1], text, 8, 0, 8, 0, &got, NULL),
+    assert_int_equal(esk_segment_remove(&fixture->storage, GROUP, 1, 0, nullptr), ESK_OK);
+    assert_int_equal(esk_segment_read(segments[1], text, 8, 0, 8, 0, &got, nullptr),
                      ESK_ERR_NOT_FOUND);
     release_all(segments);
 }
@@ -119,5 +120,5 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_nowait_read_does_not_reopen_a_closed_file, start, stop),
         cmocka_unit_test_setup_teardown(files_that_nobody_uses_are_closed_on_demand, start, stop),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -22,15 +22,15 @@ struct preload {
     uint64_t bytes;
 };
 
-/* Returns NULL if the file cannot be opened. */
+/* Returns nullptr if the file cannot be opened. */
 static struct esk_file *open_numbered(const struct preload *preload, uint64_t number,
                                       const char *suffix, uint64_t *size) {
     char *path = eski_file_path(preload->storage, preload->group_id, number, suffix);
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     *size = 0;
-    if (esk_file_open(preload->storage->platform, path, ESK_FILE_READ, &file, NULL) == ESK_OK) {
+    if (esk_file_open(preload->storage->platform, path, ESK_FILE_READ, &file, nullptr) == ESK_OK) {
         esk_page_cache_set_readahead(file, false);
-        (void)esk_file_size(file, size, NULL);
+        (void)esk_file_size(file, size, nullptr);
     }
     free(path);
     return file;
@@ -43,7 +43,7 @@ static void load_range(struct preload *preload, struct esk_file *file, uint64_t 
     }
     uint8_t *scratch = esk_alloc_uninitialized(size);
     size_t got;
-    (void)esk_file_read(file, scratch, size, position, 0, &got, NULL);
+    (void)esk_file_read(file, scratch, size, position, 0, &got, nullptr);
     free(scratch);
     preload->bytes += ESK_MAX(size, BLOCK_BYTES);
 }
@@ -75,14 +75,14 @@ static void load_segment_ends(struct preload *preload, uint64_t base_offset,
 }
 
 static void load_other_segments(struct preload *preload, uint64_t checkpointed_offset) {
-    struct esk_segment_file *files = NULL;
+    struct esk_segment_file *files = nullptr;
     size_t count = 0;
-    (void)esk_segment_list(preload->storage, preload->group_id, &files, &count, NULL);
+    (void)esk_segment_list(preload->storage, preload->group_id, &files, &count, nullptr);
     const struct esk_summaries summaries = esk_summaries_load(preload->storage, preload->group_id);
     for (size_t i = 0; i < count; i++) {
         if (files[i].base_offset > checkpointed_offset) {
             load_segment_ends(preload, files[i].base_offset, 0);
-        } else if (files[i].has_index && esk_summaries_find(&summaries, &files[i]) == NULL) {
+        } else if (files[i].has_index && esk_summaries_find(&summaries, &files[i]) == nullptr) {
             load_whole(preload, files[i].base_offset, ESKI_INDEX_SUFFIX);
         }
     }

@@ -16,9 +16,9 @@ enum esk_err esk_segment_write_range(struct esk_segment *segment, uint64_t posit
                                      const struct esk_slice *slices, size_t count, uint8_t *stage,
                                      struct esk_error *error) {
     enum esk_err err =
-        stage == NULL ? ESK_ERR_AGAIN
-                      : eski_segment_write_range_uncached(segment, position, slices, count, stage,
-                                                          true, ESK_DISK_PRODUCE, error);
+        stage == nullptr ? ESK_ERR_AGAIN
+                         : eski_segment_write_range_uncached(segment, position, slices, count,
+                                                             stage, true, ESK_DISK_PRODUCE, error);
     if (err != ESK_ERR_AGAIN) {
         return err;
     }
@@ -81,5 +81,5 @@ enum esk_err esk_segment_repair_range_end(struct esk_segment *segment, uint64_t 
     ESK_LOG(segment->storage->log, ESK_LOG_WARN, "segment-mended",
             "the last block of a segment was torn and is rewritten from the journal",
             esk_field_text("file", segment->path));
-    return esk_segment_write_range(segment, position, &edge, 1, NULL, error);
+    return esk_segment_write_range(segment, position, &edge, 1, nullptr, error);
 }

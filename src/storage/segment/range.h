@@ -8,8 +8,8 @@
 
 /* Appends and syncs the batches of one direct write. Producers are waiting, so it uses large writes
  * and leaves trimming a recycled file to the next esk_segment_sync. If `stage` is a buffer from
- * platform/huge_page.h, the write bypasses the page cache where possible. If it is NULL, the write
- * uses the page cache. */
+ * platform/huge_page.h, the write bypasses the page cache where possible. If it is nullptr, the
+ * write uses the page cache. */
 enum esk_err esk_segment_write_range(struct esk_segment *segment, uint64_t position,
                                      const struct esk_slice *slices, size_t count, uint8_t *stage,
                                      struct esk_error *error);

@@ -40,7 +40,8 @@ static enum esk_err stage_edge(struct staging *staging, struct esk_segment *segm
                                uint64_t position, struct esk_error *error) {
     size_t size = staging->size = position % ESK_FILE_ALIGNMENT;
     staging->position = ESK_SEGMENT_HEADER_BYTES + position - size;
-    if (segment->edge != NULL && (segment->edge_end == position || ESK_MUTATED(RANGE_STALE_EDGE))) {
+    if (segment->edge != nullptr &&
+        (segment->edge_end == position || ESK_MUTATED(RANGE_STALE_EDGE))) {
         memcpy(staging->bytes, segment->edge, size);
         return ESK_OK;
     }

@@ -28,10 +28,10 @@ struct esk_readahead {
     struct eski_readahead_plan plan;
 };
 
-/* Returns NULL for the handles of a copy of the storage, such as that of incoming snapshots. */
+/* Returns nullptr for the handles of a copy of the storage, such as that of incoming snapshots. */
 static struct esk_readahead *readahead_of(const struct esk_segment *segment) {
     struct esk_readahead *readahead = segment->storage->readahead;
-    return readahead != NULL && readahead->storage == segment->storage ? readahead : NULL;
+    return readahead != nullptr && readahead->storage == segment->storage ? readahead : nullptr;
 }
 
 /* Takes the mutex, and tells the plan the time and whether there are producers. */
@@ -48,13 +48,13 @@ static void lock(struct esk_readahead *readahead) {
 static enum esk_err read_directly(const struct eski_chunk *chunk) {
     const struct esk_storage *storage = chunk->segment->storage;
     size_t size = chunk->end - chunk->start, got = 0;
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     enum esk_err err = esk_file_open(storage->platform, chunk->segment->path,
-                                     ESK_FILE_READ | ESK_FILE_DIRECT, &file, NULL);
+                                     ESK_FILE_READ | ESK_FILE_DIRECT, &file, nullptr);
     if (err == ESK_OK) {
         err = esk_disk_read(storage->scheduler, file, chunk->buffer,
                             ESK_ALIGN_UP(size, (size_t)ESK_FILE_ALIGNMENT),
-                            ESK_SEGMENT_HEADER_BYTES + chunk->start, 0, &got, NULL);
+                            ESK_SEGMENT_HEADER_BYTES + chunk->start, 0, &got, nullptr);
         esk_file_close(file);
     }
     return err == ESK_OK && got < size ? ESK_ERR_CORRUPT : err;
@@ -66,7 +66,7 @@ static enum esk_err read_and_discard(struct esk_file *file, uint64_t position, s
     enum esk_err err = ESK_OK;
     for (size_t at = 0, got = 0; err == ESK_OK && at < size; at += got) {
         err = esk_file_read(file, scratch, ESK_MIN(size - at, SCRATCH_BYTES), position + at, 0,
-                            &got, NULL);
+                            &got, nullptr);
         err = err == ESK_OK && got == 0 ? ESK_ERR_CORRUPT : err;
     }
     free(scratch);
@@ -94,13 +94,13 @@ static enum esk_err read_to_page_cache(const struct eski_chunk *chunk, struct es
 /* Returns ESK_ERR_AGAIN if the page cache has the bytes already. */
 static enum esk_err read_chunk(const struct eski_chunk *chunk) {
     struct esk_file *file;
-    enum esk_err err = eski_segment_use(chunk->segment, 0, &file, NULL);
+    enum esk_err err = eski_segment_use(chunk->segment, 0, &file, nullptr);
     if (err == ESK_OK) {
         size_t size = chunk->end - chunk->start;
         err = esk_page_cache_bytes(file, ESK_SEGMENT_HEADER_BYTES + chunk->start, size) == size
                   ? ESK_ERR_AGAIN
-              : chunk->buffer != NULL ? read_directly(chunk)
-                                      : read_to_page_cache(chunk, file);
+              : chunk->buffer != nullptr ? read_directly(chunk)
+                                         : read_to_page_cache(chunk, file);
         eski_segment_unuse(chunk->segment);
     }
     return err;
@@ -129,12 +129,12 @@ static void load_in_worker(struct esk_mail *mail) {
     esk_segment_release(segment);
 }
 
-/* Passes a new chunk, which may be NULL, to a worker, and releases the mutex meanwhile. */
+/* Passes a new chunk, which may be nullptr, to a worker, and releases the mutex meanwhile. */
 static void post_load(struct esk_readahead *readahead, struct eski_chunk *chunk) {
-    if (chunk == NULL) {
+    if (chunk == nullptr) {
         return;
     }
-    if (readahead->workers == NULL) { /* The simulation switches no thread in this call. */
+    if (readahead->workers == nullptr) { /* The simulation switches no thread in this call. */
         readahead->workers = esk_worker_create(readahead->storage->platform, "readahead", THREADS);
     }
     (void)esk_segment_retain(chunk->segment);
@@ -173,7 +173,7 @@ static bool copy_chunk(struct esk_readahead *readahead, const struct eski_segmen
     bool is_done = false;
     lock(readahead);
     struct eski_chunk *chunk = eski_readahead_plan_find(reading->segment, position);
-    if (chunk != NULL) {
+    if (chunk != nullptr) {
         chunk->references++;
         if (eski_readahead_plan_is_bulk(&readahead->plan, *size)) {
             post_load(readahead,
@@ -183,7 +183,7 @@ static bool copy_chunk(struct esk_readahead *readahead, const struct eski_segmen
             await_load(readahead, chunk);
         }
         *size = chunk->state == ESKI_CHUNK_LOADED ? ESK_MIN(*size, chunk->end - position) : 0;
-        is_done = *size == 0 || (chunk->buffer != NULL && (reading->flags & ESK_READ_ONCE));
+        is_done = *size == 0 || (chunk->buffer != nullptr && (reading->flags & ESK_READ_ONCE));
         if (is_done && *size > 0) {
             ESK_REACHED(CHUNK_COPIED);
             copy_buffer(readahead, chunk, to, position, *size);
@@ -208,9 +208,9 @@ static bool serve_miss(struct esk_readahead *readahead, const struct eski_segmen
     const struct eski_miss miss =
         eski_readahead_plan_note_miss(&readahead->plan, reading, position, size);
     post_load(readahead, miss.next);
-    if (miss.direct_read != NULL) {
+    if (miss.direct_read != nullptr) {
         load(readahead, miss.direct_read);
-        is_done = miss.direct_read->buffer != NULL;
+        is_done = miss.direct_read->buffer != nullptr;
         if (is_done) {
             copy_buffer(readahead, miss.direct_read, to, position, size);
         }
@@ -227,7 +227,7 @@ static enum esk_err read_file(const struct eski_segment_reading *reading, uint8_
     struct esk_readahead *readahead = readahead_of(reading->segment);
     uint64_t at = ESK_SEGMENT_HEADER_BYTES + position;
     unsigned flags = reading->flags & ~ESK_READ_ONCE;
-    if (readahead == NULL || (flags & ESK_READ_NOWAIT) ||
+    if (readahead == nullptr || (flags & ESK_READ_NOWAIT) ||
         !eski_readahead_plan_is_bulk(&readahead->plan, size) ||
         esk_page_cache_bytes(reading->file, at, size) == size) {
         return esk_file_read(reading->file, to, size, at, flags, got, error);
@@ -253,7 +253,7 @@ enum esk_err eski_readahead_read(const struct eski_segment_reading *reading, uin
     for (*got = 0; *got < size;) {
         size_t asked = size - *got, part = 0;
         enum esk_err err;
-        if (readahead != NULL &&
+        if (readahead != nullptr &&
             copy_chunk(readahead, reading, buffer + *got, position + *got, &asked)) {
             part = asked;
             err = part > 0 ? ESK_OK : ESK_ERR_AGAIN;
@@ -270,7 +270,7 @@ enum esk_err eski_readahead_read(const struct eski_segment_reading *reading, uin
 
 void esk_readahead_expect(struct esk_segment *segment, uint64_t start, uint64_t end) {
     struct esk_readahead *readahead = readahead_of(segment);
-    if (readahead != NULL) {
+    if (readahead != nullptr) {
         lock(readahead);
         post_load(readahead, eski_readahead_plan_expect(&readahead->plan, segment, start, end));
         pthread_mutex_unlock(&readahead->mutex);
@@ -278,7 +278,7 @@ void esk_readahead_expect(struct esk_segment *segment, uint64_t start, uint64_t 
 }
 
 void eski_readahead_adopt(const struct esk_segment *segment, const struct esk_file *file) {
-    if (readahead_of(segment) != NULL) {
+    if (readahead_of(segment) != nullptr) {
         esk_page_cache_set_readahead(file, false);
     }
 }
@@ -291,12 +291,13 @@ uint64_t esk_readahead_read_bytes_min(const struct esk_storage *storage) {
 
 bool esk_readahead_holds(struct esk_segment *segment, uint64_t position) {
     struct esk_readahead *readahead = readahead_of(segment);
-    if (readahead == NULL) {
+    if (readahead == nullptr) {
         return false;
     }
     pthread_mutex_lock(&readahead->mutex);
     const struct eski_chunk *chunk = eski_readahead_plan_find(segment, position);
-    bool holds = chunk != NULL && (chunk->buffer != NULL || chunk->state != ESKI_CHUNK_LOADED);
+    bool holds =
+        chunk != nullptr && (chunk->buffer != nullptr || chunk->state != ESKI_CHUNK_LOADED);
     pthread_mutex_unlock(&readahead->mutex);
     return holds;
 }
@@ -312,7 +313,7 @@ bool esk_readahead_is_direct(const struct esk_storage *storage, uint64_t group_i
 
 void esk_readahead_forget(struct esk_segment *segment) {
     struct esk_readahead *readahead = readahead_of(segment);
-    if (readahead != NULL) {
+    if (readahead != nullptr) {
         pthread_mutex_lock(&readahead->mutex);
         eski_readahead_plan_drop_segment(&readahead->plan, segment);
         pthread_mutex_unlock(&readahead->mutex);
@@ -323,8 +324,8 @@ struct esk_readahead *esk_readahead_create(const struct esk_storage *storage,
                                            uint64_t memory_bytes) {
     struct esk_readahead *readahead = esk_alloc_zeroed(1, sizeof(*readahead));
     readahead->storage = storage;
-    pthread_mutex_init(&readahead->mutex, NULL);
-    pthread_cond_init(&readahead->loaded, NULL);
+    pthread_mutex_init(&readahead->mutex, nullptr);
+    pthread_cond_init(&readahead->loaded, nullptr);
     eski_readahead_plan_init(&readahead->plan, esk_disk_sizes(storage->scheduler).chunk_bytes,
                              memory_bytes);
     return readahead;
@@ -346,13 +347,13 @@ struct esk_readahead_stats esk_readahead_stats(struct esk_readahead *readahead) 
 }
 
 void esk_readahead_destroy(struct esk_readahead *readahead) {
-    if (readahead == NULL) {
+    if (readahead == nullptr) {
         return;
     }
     pthread_mutex_lock(&readahead->mutex);
     eski_readahead_plan_drop_all(&readahead->plan);
     pthread_mutex_unlock(&readahead->mutex);
-    if (readahead->workers != NULL) {
+    if (readahead->workers != nullptr) {
         esk_worker_destroy(readahead->storage->platform, readahead->workers);
     }
     eski_readahead_plan_fini(&readahead->plan);

@@ -37,7 +37,7 @@ struct esk_readahead_stats {
 /* Serves the handles of this storage, and not those of its copies. */
 struct esk_readahead *esk_readahead_create(const struct esk_storage *storage,
                                            uint64_t memory_bytes);
-/* Accepts NULL. Destroy it after the last reader, and before the pool. */
+/* Accepts nullptr. Destroy it after the last reader, and before the pool. */
 void esk_readahead_destroy(struct esk_readahead *readahead);
 /* Frees the memory of readers that have stopped. Call it every few seconds. */
 void esk_readahead_trim(struct esk_readahead *readahead);

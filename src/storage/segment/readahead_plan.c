@@ -50,10 +50,10 @@ static bool wants_buffers(const struct eski_readahead_plan *plan,
            eski_readahead_plan_is_direct(plan, reading->segment->group_id);
 }
 
-/* Returns NULL unless more than kept_count buffers are free. */
+/* Returns nullptr unless more than kept_count buffers are free. */
 static uint8_t *take_buffer(struct eski_readahead_plan *plan, size_t kept_count) {
     if (plan->buffer_count - plan->spare_count + kept_count >= plan->buffer_count_max) {
-        return NULL;
+        return nullptr;
     }
     if (plan->spare_count > 0) {
         uint8_t *spare = plan->spares[--plan->spare_count];
@@ -61,15 +61,15 @@ static uint8_t *take_buffer(struct eski_readahead_plan *plan, size_t kept_count)
         return spare;
     }
     uint8_t *buffer = esk_huge_page_create();
-    plan->buffer_count += buffer != NULL;
+    plan->buffer_count += buffer != nullptr;
     return buffer;
 }
 
 static void return_buffer(struct eski_readahead_plan *plan, struct eski_chunk *chunk) {
-    if (chunk->buffer != NULL) {
+    if (chunk->buffer != nullptr) {
         ESK_POISON(chunk->buffer, ESK_HUGE_PAGE_BYTES);
         plan->spares[plan->spare_count++] = chunk->buffer;
-        chunk->buffer = NULL;
+        chunk->buffer = nullptr;
     }
 }
 
@@ -130,7 +130,7 @@ struct eski_chunk *eski_readahead_plan_find(const struct esk_segment *segment, u
             return chunk;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void touch(struct eski_readahead_plan *plan, struct eski_chunk *chunk) {
@@ -155,23 +155,23 @@ static struct eski_chunk *add(struct eski_readahead_plan *plan,
                               const struct eski_segment_reading *reading, uint64_t position,
                               bool is_needed) {
     struct esk_segment *segment = reading->segment;
-    if (position >= reading->bytes_end || eski_readahead_plan_find(segment, position) != NULL) {
-        return NULL;
+    if (position >= reading->bytes_end || eski_readahead_plan_find(segment, position) != nullptr) {
+        return nullptr;
     }
     drop_unused_for(plan, UNUSED_NS);
-    uint8_t *buffer = NULL;
+    uint8_t *buffer = nullptr;
     if (wants_buffers(plan, reading) &&
-        (buffer = take_buffer(plan, plan->buffer_count_max / KEPT_DIVISOR)) == NULL) {
+        (buffer = take_buffer(plan, plan->buffer_count_max / KEPT_DIVISOR)) == nullptr) {
         if (!is_needed) {
-            return NULL;
+            return nullptr;
         }
         prefer_page_cache(plan, segment->group_id);
     }
-    if (buffer == NULL && plan->chunk_count >= plan->buffer_count_max * CHUNKS_PER_BUFFER) {
-        return NULL;
+    if (buffer == nullptr && plan->chunk_count >= plan->buffer_count_max * CHUNKS_PER_BUFFER) {
+        return nullptr;
     }
     uint64_t start = position - position % ESK_FILE_ALIGNMENT, end = start + plan->chunk_bytes;
-    if (buffer == NULL) { /* The following chunks are then whole huge pages of the file. */
+    if (buffer == nullptr) { /* The following chunks are then whole huge pages of the file. */
         end -= (ESK_SEGMENT_HEADER_BYTES + start) % plan->chunk_bytes;
     }
     struct eski_chunk *chunk = create_chunk(plan, segment, start, ESK_MIN(end, reading->bytes_end));
@@ -239,17 +239,17 @@ static bool suits_direct_read(const struct eski_readahead_plan *plan,
            position % ESK_FILE_ALIGNMENT + size <= plan->chunk_bytes;
 }
 
-/* Returns a chunk with a buffer for the missed bytes themselves, or NULL. Only the first reader of
- * those bytes gets one, so that many consumers cannot multiply the disk's reads. */
+/* Returns a chunk with a buffer for the missed bytes themselves, or nullptr. Only the first reader
+ * of those bytes gets one, so that many consumers cannot multiply the disk's reads. */
 static struct eski_chunk *create_direct_read(struct eski_readahead_plan *plan,
                                              const struct eski_segment_reading *reading,
                                              uint64_t position, size_t size) {
     uint64_t start = position - position % ESK_FILE_ALIGNMENT;
     bool is_suitable = suits_direct_read(plan, reading, position, size) &&
                        bytes_behind(plan, reading->segment, position) < size;
-    uint8_t *buffer = is_suitable ? take_buffer(plan, 0) : NULL;
-    if (buffer == NULL) {
-        return NULL;
+    uint8_t *buffer = is_suitable ? take_buffer(plan, 0) : nullptr;
+    if (buffer == nullptr) {
+        return nullptr;
     }
     struct eski_chunk *chunk = create_chunk(plan, reading->segment, start, position + size);
     chunk->buffer = buffer;
@@ -276,9 +276,9 @@ struct eski_miss eski_readahead_plan_note_miss(struct eski_readahead_plan *plan,
         return (struct eski_miss){0};
     }
     struct eski_chunk *direct_read = create_direct_read(plan, reading, position, size);
-    segment->buffered_misses = direct_read != NULL ? 0 : segment->buffered_misses + 1;
+    segment->buffered_misses = direct_read != nullptr ? 0 : segment->buffered_misses + 1;
     /* The next read may be expected, or not come. */
-    if (direct_read != NULL && !is_sequential && !plan->has_producers) {
+    if (direct_read != nullptr && !is_sequential && !plan->has_producers) {
         return (struct eski_miss){.direct_read = direct_read};
     }
     bool needs_readahead = segment->buffered_misses > BUFFERED_MISSES_MAX;
@@ -291,7 +291,7 @@ struct eski_chunk *eski_readahead_plan_follow(struct eski_readahead_plan *plan,
                                               struct eski_chunk *chunk, uint64_t position) {
     struct esk_segment *segment = reading->segment;
     /* A buffer expires once the page cache is preferred, because only that allows sendfile. */
-    if (chunk->buffer == NULL || eski_readahead_plan_is_direct(plan, segment->group_id)) {
+    if (chunk->buffer == nullptr || eski_readahead_plan_is_direct(plan, segment->group_id)) {
         touch(plan, chunk);
     }
     for (struct esk_link *link = segment->chunks.next, *next; link != &segment->chunks;
@@ -304,24 +304,24 @@ struct eski_chunk *eski_readahead_plan_follow(struct eski_readahead_plan *plan,
             drop(plan, passed);
         }
     }
-    return chunk->is_last ? NULL : add(plan, reading, chunk->end, false);
+    return chunk->is_last ? nullptr : add(plan, reading, chunk->end, false);
 }
 
 struct eski_chunk *eski_readahead_plan_expect(struct eski_readahead_plan *plan,
                                               struct esk_segment *segment, uint64_t start,
                                               uint64_t end) {
-    const struct eski_segment_reading reading = {segment, NULL, end, ESK_READ_ONCE};
+    const struct eski_segment_reading reading = {segment, nullptr, end, ESK_READ_ONCE};
     bool continues_copies = start > 0 && start <= segment->copied_end && segment->copied_end < end;
     if (plan->has_producers || !continues_copies ||
         !suits_direct_read(plan, &reading, start, end - start)) {
-        return NULL;
+        return nullptr;
     }
     struct eski_chunk *chunk;
     for (; start < end && (chunk = eski_readahead_plan_find(segment, start)); start = chunk->end) {
         chunk->is_last = true;
         chunk->is_expected &= chunk->end >= end; /* Its last batch may be read twice. */
     }
-    if ((chunk = add(plan, &reading, start, false)) != NULL) {
+    if ((chunk = add(plan, &reading, start, false)) != nullptr) {
         chunk->is_last = chunk->is_expected = true;
     }
     return chunk;
@@ -339,7 +339,7 @@ void eski_readahead_plan_end_load(struct eski_readahead_plan *plan, struct eski_
     if (err != ESK_OK) {
         chunk->is_last = true;
         return_buffer(plan, chunk);
-    } else if (chunk->buffer != NULL) {
+    } else if (chunk->buffer != nullptr) {
         ESK_REACHED(CHUNK_DIRECT);
         plan->direct_bytes += chunk->end - chunk->start;
     } else {

@@ -22,7 +22,7 @@ struct eski_chunk {
     bool is_expected;    /* It holds one expected read, and is dropped after that read. */
     uint64_t start, end; /* Positions in the segment. The start is aligned for O_DIRECT. */
     uint64_t used_ns;
-    uint8_t *buffer; /* NULL if the bytes are in the page cache. */
+    uint8_t *buffer; /* nullptr if the bytes are in the page cache. */
 };
 
 struct eski_readahead_plan {
@@ -41,14 +41,14 @@ void eski_readahead_plan_init(struct eski_readahead_plan *plan, uint64_t chunk_b
 /* All chunks must have been dropped and released. */
 void eski_readahead_plan_fini(struct eski_readahead_plan *plan);
 
-/* Returns the segment's chunk that holds `position`, or NULL. */
+/* Returns the segment's chunk that holds `position`, or nullptr. */
 struct eski_chunk *eski_readahead_plan_find(const struct esk_segment *segment, uint64_t position);
 /* Returns whether a read of this size waits for the disk scheduler and can start a readahead. */
 bool eski_readahead_plan_is_bulk(const struct eski_readahead_plan *plan, size_t size);
 /* Returns whether a consumer of this Raft group would now get buffers. */
 bool eski_readahead_plan_is_direct(const struct eski_readahead_plan *plan, uint64_t group_id);
 
-/* What to load after a read has missed the page cache. Each chunk is NULL, or is new and has a
+/* What to load after a read has missed the page cache. Each chunk is nullptr, or is new and has a
  * reference for whoever loads it. */
 struct eski_miss {
     struct eski_chunk *direct_read; /* The missed bytes, for this reader alone. It is in no list. */
@@ -62,7 +62,7 @@ struct eski_miss eski_readahead_plan_note_miss(struct eski_readahead_plan *plan,
 void eski_readahead_plan_note_copy(const struct eski_readahead_plan *plan,
                                    struct esk_segment *segment, uint64_t position, size_t size);
 /* Follows a reader that has reached `position` in the chunk, to which the caller has a reference.
- * Returns NULL, or a new chunk with a reference for the mail that loads it. */
+ * Returns nullptr, or a new chunk with a reference for the mail that loads it. */
 struct eski_chunk *eski_readahead_plan_follow(struct eski_readahead_plan *plan,
                                               const struct eski_segment_reading *reading,
                                               struct eski_chunk *chunk, uint64_t position);

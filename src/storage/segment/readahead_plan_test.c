@@ -48,7 +48,7 @@ static bool was_direct; /* Whether the last miss was read directly. */
 /* Does the work of a reader that misses the page cache, and returns the chunk to read ahead. */
 static struct eski_chunk *miss(uint64_t position, size_t size) {
     const struct eski_miss plans = eski_readahead_plan_note_miss(&plan, &consumer, position, size);
-    was_direct = plans.direct_read != NULL;
+    was_direct = plans.direct_read != nullptr;
     if (was_direct) {
         assert_non_null(plans.direct_read->buffer);
         assert_in_range(position, plans.direct_read->start, plans.direct_read->end - size);
@@ -227,5 +227,5 @@ int main(void) {
         TEST(no_read_is_expected_beside_producers),
         TEST(an_expected_read_ends_the_readahead),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

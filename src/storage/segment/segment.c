@@ -126,7 +126,7 @@ static enum esk_err make(struct esk_segment *segment, struct esk_error *error) {
     if (err != ESK_OK) {
         eski_segment_close_file(segment);
         /* If this fails, the next create replaces the file. */
-        esk_path_remove(segment->storage->platform, segment->path, NULL);
+        esk_path_remove(segment->storage->platform, segment->path, nullptr);
     } else {
         eski_segment_mark_recyclable(segment);
     }
@@ -309,7 +309,7 @@ static enum esk_err append(struct esk_segment *segment, struct esk_file *file,
     do {
         uint64_t left = ESK_SEGMENT_HEADER_BYTES + segment->end_bytes - cursor->position;
         struct esk_disk_scheduler *scheduler =
-            left >= bulk_bytes_min ? segment->storage->scheduler : NULL;
+            left >= bulk_bytes_min ? segment->storage->scheduler : nullptr;
         const struct esk_disk_permit permit = esk_disk_acquire(scheduler, work, left);
         err = append_permitted(segment, file, cursor, permit, error);
         esk_disk_release(scheduler, permit);
@@ -393,7 +393,7 @@ enum esk_err esk_segment_sync(struct esk_segment *segment, struct esk_error *err
 
 static bool has_end_mark_at(struct esk_file *file, uint64_t position) {
     uint8_t found[ESKI_END_MARK_BYTES];
-    return esk_file_read_exactly(file, found, sizeof(found), position, NULL) == ESK_OK &&
+    return esk_file_read_exactly(file, found, sizeof(found), position, nullptr) == ESK_OK &&
            memcmp(found, end_mark, sizeof(found)) == 0;
 }
 
@@ -446,8 +446,8 @@ enum esk_err esk_segment_cut(struct esk_segment *segment, uint64_t bytes, struct
 
 void esk_segment_drop_cache(struct esk_segment *segment) {
     struct esk_file *file;
-    if (eski_segment_use(segment, 0, &file, NULL) == ESK_OK) {
-        (void)esk_file_drop_cache(file, NULL);
+    if (eski_segment_use(segment, 0, &file, nullptr) == ESK_OK) {
+        (void)esk_file_drop_cache(file, nullptr);
         eski_segment_unuse(segment);
     }
 }

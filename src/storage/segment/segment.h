@@ -39,12 +39,12 @@ struct esk_storage {
     struct esk_ballast *ballast;
     struct esk_account *account;
     /* Ends the jobs that keep deleted files on the disk, and returns whether that has freed space.
-     * It is called on a worker before produces are refused, and may be NULL. */
+     * It is called on a worker before produces are refused, and may be nullptr. */
     bool (*reclaim)(void *context);
     void *reclaim_context;
     struct esk_disk_scheduler *scheduler; /* See platform/disk_scheduler.h. */
     struct esk_readahead *readahead;      /* See readahead.h. */
-    const struct esk_log *log;            /* May be NULL. */
+    const struct esk_log *log;            /* May be nullptr. */
     bool is_incoming;                     /* Paths lead to the incoming folders (incoming.h). */
     /* Set during a recovery that cannot repair damage. A file that fails to load with an I/O error
      * is then not reported as damaged, because the next start may succeed. */
@@ -54,7 +54,7 @@ struct esk_storage {
 /* A handle for a segment file, with an atomic reference count. */
 struct esk_segment;
 struct esk_segment *esk_segment_retain(struct esk_segment *segment);
-/* The last release closes the file. NULL is allowed. */
+/* The last release closes the file. nullptr is allowed. */
 void esk_segment_release(struct esk_segment *segment);
 
 /* Creates a segment, from a pooled file if possible, and creates the group's folder if needed. The
@@ -120,10 +120,11 @@ enum esk_err esk_segment_seal(const struct esk_storage *storage, uint64_t group_
                               struct esk_segment *segment,
                               const struct esk_segment_summary *summary,
                               const struct esk_index *index, struct esk_error *error);
-/* Reads and verifies an index file. The entries replace the contents of `index`, which may be NULL.
- * A missing or damaged index is rebuilt from the segment's batches, and a warning is logged. If
- * `index` is NULL, which is for startup only, the rebuilt file is also stored. If the rebuild
- * fails, returns ESK_ERR_CORRUPT, ESK_ERR_VERSION or ESK_ERR_NOT_FOUND with the file's name. */
+/* Reads and verifies an index file. The entries replace the contents of `index`, which may be
+ * nullptr. A missing or damaged index is rebuilt from the segment's batches, and a warning is
+ * logged. If `index` is nullptr, which is for startup only, the rebuilt file is also stored. If the
+ * rebuild fails, returns ESK_ERR_CORRUPT, ESK_ERR_VERSION or ESK_ERR_NOT_FOUND with the file's
+ * name. */
 enum esk_err esk_segment_load(const struct esk_storage *storage, uint64_t group_id,
                               uint64_t base_offset, struct esk_segment_summary *summary,
                               struct esk_index *index, struct esk_error *error);
@@ -162,7 +163,7 @@ enum esk_err esk_segment_remove_revision(const struct esk_storage *storage, uint
 enum esk_err esk_raft_group_files_remove(const struct esk_storage *storage, uint64_t group_id,
                                          struct esk_error *error);
 /* Lists the ids of the groups that have a folder, in ascending order. The caller frees *ids. Calls
- * `foreign`, which may be NULL, for each name that is not a group id. */
+ * `foreign`, which may be nullptr, for each name that is not a group id. */
 enum esk_err esk_raft_group_files_list(const struct esk_storage *storage, uint64_t **ids,
                                        size_t *count,
                                        void (*foreign)(void *context, const char *name),
@@ -176,7 +177,7 @@ enum esk_err esk_raft_group_files_set_aside(const struct esk_storage *storage, u
 struct esk_cleaned_history;
 /* These two functions store and load the offset below which every key occurs once. Store it after
  * the rewrite is complete. A missing or damaged file loads as 0, which costs a pass over the whole
- * log. `history` may be NULL. */
+ * log. `history` may be nullptr. */
 enum esk_err esk_cleaned_store(const struct esk_storage *storage, uint64_t group_id,
                                uint64_t offset, const struct esk_cleaned_history *history,
                                struct esk_error *error);

@@ -25,7 +25,7 @@ struct esk_segment {
     uint8_t *edge;      /* A copy of the last block that O_DIRECT wrote. Writer only. */
     uint64_t edge_end;  /* The position after that write's batches; 0 after any other write. */
     /* The next four members are guarded by the lock in eski_open_files. */
-    struct esk_file *file; /* NULL while the file is closed. */
+    struct esk_file *file; /* nullptr while the file is closed. */
     unsigned users;        /* The number of current users of `file`. */
     bool unsynced;         /* The file was written since its last sync. */
     struct esk_link idle;  /* The link in the list of files that may be closed. */
@@ -101,7 +101,7 @@ enum esk_err eski_segment_header_parse(const uint8_t *bytes, const char *path,
                                        struct eski_segment_header *header, struct esk_error *error);
 void eski_index_encode(struct esk_buffer *buffer, uint64_t group_id,
                        const struct esk_segment_summary *summary, const struct esk_index *index);
-/* Parses an index file. `index` is NULL or empty, and stays empty after an error. */
+/* Parses an index file. `index` is nullptr or empty, and stays empty after an error. */
 enum esk_err eski_index_parse(struct esk_slice bytes, const char *path, uint64_t *group_id,
                               struct esk_segment_summary *summary, struct esk_index *index,
                               struct esk_error *error);
@@ -130,7 +130,7 @@ bool eski_name_parse(const char *name, unsigned base, const char *suffix, uint64
 bool eski_rewritten_name_parse(const char *name, uint64_t *base_offset, uint32_t *revision);
 
 /* Lists the numbers in a folder's names in ascending order; the caller frees *numbers. A missing
- * folder gives none. Other names are passed to `other`, which may be NULL. */
+ * folder gives none. Other names are passed to `other`, which may be nullptr. */
 enum esk_err eski_folder_numbers(struct esk_platform *platform, const char *folder, unsigned base,
                                  const char *suffix, bool folders, uint64_t **numbers,
                                  size_t *count,
@@ -224,7 +224,7 @@ void eski_pool_folders_synced(struct esk_pool *pool, uint64_t made);
 enum esk_err eski_index_load(const struct esk_storage *storage, uint64_t group_id,
                              uint64_t base_offset, struct esk_segment_summary *summary,
                              struct esk_index *index, struct esk_error *error);
-/* Rebuilds a sealed segment's index from its batches into the empty `index`. If `index` is NULL,
+/* Rebuilds a sealed segment's index from its batches into the empty `index`. If `index` is nullptr,
  * stores the index file instead, which only startup may do. An error changes nothing. */
 enum esk_err eski_index_restore(const struct esk_storage *storage, uint64_t group_id,
                                 uint64_t base_offset, struct esk_segment_summary *summary,

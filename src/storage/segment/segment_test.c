@@ -25,7 +25,7 @@ static int stop(void **state) {
 }
 
 static struct esk_segment *create(struct fixture *fixture, uint64_t base) {
-    struct esk_segment *segment = NULL;
+    struct esk_segment *segment = nullptr;
     assert_int_equal(esk_segment_create(&fixture->storage, GROUP, base, &segment, &fixture->error),
                      ESK_OK);
     return segment;
@@ -33,7 +33,7 @@ static struct esk_segment *create(struct fixture *fixture, uint64_t base) {
 
 static void append(struct esk_segment *segment, uint64_t position, const void *bytes, size_t size) {
     struct esk_slice slice = esk_slice(bytes, size);
-    assert_int_equal(esk_segment_append(segment, position, &slice, 1, NULL), ESK_OK);
+    assert_int_equal(esk_segment_append(segment, position, &slice, 1, nullptr), ESK_OK);
 }
 
 static struct fake_node *node(struct fixture *fixture, const char *path) {
@@ -70,17 +70,17 @@ static void appended_bytes_are_read_back_with_an_end_mark(void **state) {
             size += part;
         }
         slices[999] = esk_slice(bytes + size, BULK_BYTES - size);
-        assert_int_equal(esk_segment_append(segment, 0, slices, 999, NULL), ESK_OK);
-        assert_int_equal(esk_segment_append(segment, size, slices + 999, 1, NULL), ESK_OK);
-        assert_int_equal(esk_segment_append(segment, BULK_BYTES, NULL, 0, NULL), ESK_OK);
+        assert_int_equal(esk_segment_append(segment, 0, slices, 999, nullptr), ESK_OK);
+        assert_int_equal(esk_segment_append(segment, size, slices + 999, 1, nullptr), ESK_OK);
+        assert_int_equal(esk_segment_append(segment, BULK_BYTES, nullptr, 0, nullptr), ESK_OK);
         size_t got = 0;
-        assert_int_equal(esk_segment_read(segment, read, BULK_BYTES, 0, BULK_BYTES, 0, &got, NULL),
-                         ESK_OK);
+        assert_int_equal(
+            esk_segment_read(segment, read, BULK_BYTES, 0, BULK_BYTES, 0, &got, nullptr), ESK_OK);
         assert_int_equal(got, BULK_BYTES);
         assert_memory_equal(read, bytes, BULK_BYTES);
         const uint8_t mark[ESKI_END_MARK_BYTES] = {0};
         assert_int_equal(esk_file_read_exactly(segment->file, read, sizeof(mark),
-                                               ESK_SEGMENT_HEADER_BYTES + BULK_BYTES, NULL),
+                                               ESK_SEGMENT_HEADER_BYTES + BULK_BYTES, nullptr),
                          ESK_OK);
         assert_memory_equal(read, mark, sizeof(mark));
         esk_segment_release(segment);
@@ -94,7 +94,7 @@ static void long_appends_start_the_write_back_of_each_part(void **state) {
     uint8_t *bytes = esk_alloc_zeroed(1, 4 * ESK_SEGMENT_WRITE_BYTES);
     struct esk_segment *segment = create(fixture, 0);
     struct esk_slice slice = esk_slice(bytes, 4 * ESK_SEGMENT_WRITE_BYTES - 1);
-    assert_int_equal(esk_segment_append(segment, 0, &slice, 1, NULL), ESK_OK);
+    assert_int_equal(esk_segment_append(segment, 0, &slice, 1, nullptr), ESK_OK);
     assert_int_equal(fixture->disk.written_back, 3 * ESK_SEGMENT_WRITE_BYTES);
     assert_int_equal(fixture->disk.lag, 0);
     esk_segment_release(segment);
@@ -107,13 +107,13 @@ static void an_append_runs_only_so_far_ahead_of_the_device(void **state) {
     uint8_t *bytes = esk_alloc_zeroed(1, size);
     struct esk_segment *segment = create(fixture, 0);
     struct esk_slice slice = esk_slice(bytes, size);
-    assert_int_equal(esk_segment_append(segment, 0, &slice, 1, NULL), ESK_OK);
+    assert_int_equal(esk_segment_append(segment, 0, &slice, 1, nullptr), ESK_OK);
     assert_int_equal(fixture->disk.written_back, size);
     assert_int_equal(fixture->disk.lag, 4u << 20);
     fixture->disk.kind = FAKE_SYNC; /* A write-back that waits can fail like a sync. */
     fixture->disk.fail_in = 1;
     fixture->disk.fail_with = ESK_ERR_NO_SPACE;
-    assert_int_equal(esk_segment_append(segment, size, &slice, 1, NULL), ESK_ERR_IO);
+    assert_int_equal(esk_segment_append(segment, size, &slice, 1, nullptr), ESK_ERR_IO);
     esk_segment_release(segment);
     free(bytes);
 }
@@ -124,16 +124,16 @@ static void a_read_is_bounded_by_the_end_it_is_told(void **state) {
     append(segment, 0, "0123456789", 10);
     char read[20] = "";
     size_t got = 0;
-    assert_int_equal(esk_segment_read(segment, read, 20, 4, 8, 0, &got, NULL), ESK_OK);
+    assert_int_equal(esk_segment_read(segment, read, 20, 4, 8, 0, &got, nullptr), ESK_OK);
     assert_int_equal(got, 4);
     assert_memory_equal(read, "4567", 4);
-    assert_int_equal(esk_segment_read(segment, read, 20, 8, 8, 0, &got, NULL), ESK_OK);
+    assert_int_equal(esk_segment_read(segment, read, 20, 8, 8, 0, &got, nullptr), ESK_OK);
     assert_int_equal(got, 0);
     struct esk_error error = {0};
     assert_int_equal(esk_segment_read(segment, read, 20, 9, 40, 0, &got, &error), ESK_ERR_CORRUPT);
     assert_non_null(strstr(error.text, SEGMENT0));
     fixture->disk.uncached = true;
-    assert_int_equal(esk_segment_read(segment, read, 4, 0, 8, ESK_READ_NOWAIT, &got, NULL),
+    assert_int_equal(esk_segment_read(segment, read, 4, 0, 8, ESK_READ_NOWAIT, &got, nullptr),
                      ESK_ERR_AGAIN);
     esk_segment_release(segment);
 }
@@ -142,22 +142,22 @@ static void syncs_cover_the_file_and_every_name(void **state) {
     struct fixture *fixture = *state;
     struct esk_segment *segment = create(fixture, 0);
     append(segment, 0, "abc", 3);
-    assert_int_equal(esk_segment_sync(segment, NULL), ESK_OK);
+    assert_int_equal(esk_segment_sync(segment, nullptr), ESK_OK);
     assert_false(fake_disk_dirty(&fixture->disk, SEGMENT0));
     assert_true(node(fixture, FOLDER)->dirty);
     assert_true(node(fixture, "/data/groups")->dirty);
-    assert_int_equal(esk_segment_sync_names(&fixture->storage, GROUP, NULL), ESK_OK);
+    assert_int_equal(esk_segment_sync_names(&fixture->storage, GROUP, nullptr), ESK_OK);
     assert_false(fake_disk_dirty(&fixture->disk, "/data/groups"));
 
     /* The parent folder is synced only for new folders, and once after startup. */
     uint64_t before = fixture->disk.syncs;
-    assert_int_equal(esk_segment_sync_names(&fixture->storage, GROUP, NULL), ESK_OK);
+    assert_int_equal(esk_segment_sync_names(&fixture->storage, GROUP, nullptr), ESK_OK);
     assert_int_equal(fixture->disk.syncs, before + 1);
     esk_segment_release(segment);
     storage_stop(&fixture->storage);
     storage_start(&fixture->storage, &fixture->disk, 1u << 20);
     before = fixture->disk.syncs;
-    assert_int_equal(esk_segment_sync_names(&fixture->storage, GROUP, NULL), ESK_OK);
+    assert_int_equal(esk_segment_sync_names(&fixture->storage, GROUP, nullptr), ESK_OK);
     assert_int_equal(fixture->disk.syncs, before + 2);
 }
 
@@ -180,8 +180,8 @@ static void a_sealed_segment_is_known_by_its_index_file(void **state) {
     fill(bytes, sizeof(bytes), 2);
     append(segment, 0, bytes, 6000);
     append(segment, 6000, bytes, 9000); /* Makes the file too long, like a recycled one. */
-    assert_int_equal(esk_segment_seal(&fixture->storage, GROUP, segment, &summary10, &index, NULL),
-                     ESK_OK);
+    assert_int_equal(
+        esk_segment_seal(&fixture->storage, GROUP, segment, &summary10, &index, nullptr), ESK_OK);
     assert_int_equal(node(fixture, SEGMENT0)->size,
                      ESK_SEGMENT_HEADER_BYTES + 6000 + ESKI_END_MARK_BYTES);
     assert_false(fake_disk_dirty(&fixture->disk, INDEX0));
@@ -189,7 +189,7 @@ static void a_sealed_segment_is_known_by_its_index_file(void **state) {
 
     struct esk_segment_summary summary;
     for (int again = 0; again < 2; again++) {
-        assert_int_equal(esk_segment_load(&fixture->storage, GROUP, 0, &summary, &loaded, NULL),
+        assert_int_equal(esk_segment_load(&fixture->storage, GROUP, 0, &summary, &loaded, nullptr),
                          ESK_OK);
         assert_memory_equal(&summary, &summary10,
                             offsetof(struct esk_segment_summary, revision) +
@@ -198,13 +198,14 @@ static void a_sealed_segment_is_known_by_its_index_file(void **state) {
         assert_int_equal(loaded.count, 2);
         assert_memory_equal(loaded.entries, index.entries, 2 * sizeof(*index.entries));
     }
-    assert_int_equal(esk_segment_load(&fixture->storage, GROUP, 0, &summary, NULL, NULL), ESK_OK);
+    assert_int_equal(esk_segment_load(&fixture->storage, GROUP, 0, &summary, nullptr, nullptr),
+                     ESK_OK);
     struct esk_error error = {0};
-    assert_int_equal(esk_segment_load(&fixture->storage, GROUP, 5, &summary, NULL, &error),
+    assert_int_equal(esk_segment_load(&fixture->storage, GROUP, 5, &summary, nullptr, &error),
                      ESK_ERR_NOT_FOUND);
     /* An index file of another segment is not taken for this one's. */
     assert_int_equal(esk_path_rename(&fixture->disk.platform, INDEX0,
-                                     FOLDER "/00000000000000000005.index", NULL),
+                                     FOLDER "/00000000000000000005.index", nullptr),
                      ESK_OK);
     assert_int_equal(esk_segment_load(&fixture->storage, GROUP, 5, &summary, &loaded, &error),
                      ESK_ERR_CORRUPT);
@@ -217,7 +218,7 @@ static void a_sealed_segment_is_known_by_its_index_file(void **state) {
 static void a_damaged_or_foreign_header_is_refused(void **state) {
     struct fixture *fixture = *state;
     esk_segment_release(create(fixture, 0));
-    struct esk_segment *segment = NULL;
+    struct esk_segment *segment = nullptr;
     struct esk_error error = {0};
     struct fake_node *file = node(fixture, SEGMENT0);
     for (size_t i = 0; i < ESK_SEGMENT_HEADER_BYTES; i += i < 64 ? 1 : 501) {
@@ -231,7 +232,7 @@ static void a_damaged_or_foreign_header_is_refused(void **state) {
     esk_segment_release(segment);
     /* As if a directory entry led to another segment's file. */
     assert_int_equal(esk_path_rename(&fixture->disk.platform, SEGMENT0,
-                                     FOLDER "/00000000000000000009.segment", NULL),
+                                     FOLDER "/00000000000000000009.segment", nullptr),
                      ESK_OK);
     assert_int_equal(esk_segment_open(&fixture->storage, GROUP, 9, &segment, &error),
                      ESK_ERR_CORRUPT);
@@ -248,7 +249,7 @@ static void a_cut_leaves_the_bytes_and_an_end_mark(void **state) {
     uint8_t bytes[1000];
     fill(bytes, sizeof(bytes), 3);
     append(segment, 0, bytes, sizeof(bytes));
-    assert_int_equal(esk_segment_cut(segment, 600, NULL), ESK_OK);
+    assert_int_equal(esk_segment_cut(segment, 600, nullptr), ESK_OK);
     struct fake_node *file = node(fixture, SEGMENT0);
     assert_int_equal(file->size, ESK_SEGMENT_HEADER_BYTES + 600 + ESKI_END_MARK_BYTES);
     assert_memory_equal(file->bytes + ESK_SEGMENT_HEADER_BYTES, bytes, 600);
@@ -267,7 +268,7 @@ static void make_removed(struct fixture *fixture, uint64_t base, size_t size, ui
     struct esk_segment *segment = create(fixture, base);
     append(segment, 0, bytes, size);
     esk_segment_release(segment);
-    assert_int_equal(esk_segment_remove(&fixture->storage, GROUP, base, 0, NULL), ESK_OK);
+    assert_int_equal(esk_segment_remove(&fixture->storage, GROUP, base, 0, nullptr), ESK_OK);
     free(bytes);
 }
 
@@ -278,12 +279,12 @@ static void a_recycled_file_shows_nothing_of_its_old_use(void **state) {
     struct fake_node *file = node(fixture, FOLDER "/00000000000000000070.segment");
     assert_true(file->size > 20000); /* The pooled file was reused. */
     struct eski_segment_header header;
-    assert_int_equal(eski_segment_header_parse(file->bytes, "file", &header, NULL), ESK_OK);
+    assert_int_equal(eski_segment_header_parse(file->bytes, "file", &header, nullptr), ESK_OK);
     assert_int_equal(header.generation, 2);
     assert_int_equal(header.base_offset, 70);
     size_t got = 1;
     uint8_t read[16];
-    assert_int_equal(esk_segment_read(segment, read, 16, 0, 0, 0, &got, NULL), ESK_OK);
+    assert_int_equal(esk_segment_read(segment, read, 16, 0, 0, 0, &got, nullptr), ESK_OK);
     assert_int_equal(got, 0);
     const uint8_t mark[ESKI_END_MARK_BYTES] = {0};
     assert_memory_equal(file->bytes + ESK_SEGMENT_HEADER_BYTES, mark, sizeof(mark));
@@ -293,9 +294,9 @@ static void a_recycled_file_shows_nothing_of_its_old_use(void **state) {
     append(segment, 0, batch, size);
     struct esk_index index;
     esk_index_init(&index);
-    assert_int_equal(esk_index_build(segment, 73, size, &index, NULL), ESK_OK);
+    assert_int_equal(esk_index_build(segment, 73, size, &index, nullptr), ESK_OK);
     assert_int_equal(index.count, 1);
-    assert_int_equal(esk_index_build(segment, 73, size + 61, &index, NULL), ESK_OK);
+    assert_int_equal(esk_index_build(segment, 73, size + 61, &index, nullptr), ESK_OK);
     assert_true(index.ends_in_damage);
     esk_index_fini(&index);
     esk_segment_release(segment);
@@ -319,7 +320,7 @@ static void a_full_disk_frees_the_pool_and_then_the_ballast(void **state) {
     fill(bytes, sizeof(bytes), 5);
     struct esk_segment *segment = create(fixture, 100);
     make_removed(fixture, 0, 2000, 6);
-    assert_int_equal(esk_ballast_grow(fixture->storage.ballast, 1024, NULL), ESK_OK);
+    assert_int_equal(esk_ballast_grow(fixture->storage.ballast, 1024, nullptr), ESK_OK);
     disk->capacity = disk->used;
     append(segment, 0, bytes, 3000); /* Emptying the pool frees 6 KiB, which is enough. */
     assert_int_equal(node(fixture, "/data/reserve")->size, 1024);
@@ -333,7 +334,7 @@ static void a_full_disk_frees_the_pool_and_then_the_ballast(void **state) {
     struct esk_error error = {0};
     assert_int_equal(esk_segment_append(segment, 4000, &slice, 1, &error), ESK_ERR_NO_SPACE);
     assert_non_null(strstr(error.text, "00000000000000000100.segment"));
-    struct esk_segment *none = NULL;
+    struct esk_segment *none = nullptr;
     assert_int_equal(esk_segment_create(&fixture->storage, GROUP, 200, &none, &error),
                      ESK_ERR_NO_SPACE);
     assert_false(fake_disk_has(disk, FOLDER "/00000000000000000200.segment"));
@@ -341,7 +342,7 @@ static void a_full_disk_frees_the_pool_and_then_the_ballast(void **state) {
     assert_int_equal(esk_segment_append(segment, 4000, &slice, 1, &error), ESK_OK);
     uint8_t read[4500];
     size_t got = 0;
-    assert_int_equal(esk_segment_read(segment, read, 4500, 0, 4500, 0, &got, NULL), ESK_OK);
+    assert_int_equal(esk_segment_read(segment, read, 4500, 0, 4500, 0, &got, nullptr), ESK_OK);
     assert_memory_equal(read, bytes, 3000);
     assert_memory_equal(read + 4000, bytes, 500);
     esk_segment_release(segment);
@@ -351,10 +352,10 @@ static void the_reserve_grows_at_the_cost_of_the_pool(void **state) {
     struct fixture *fixture = *state;
     make_removed(fixture, 0, 2000, 6);
     fixture->disk.capacity = fixture->disk.used;
-    assert_int_equal(esk_ballast_grow(fixture->storage.ballast, 100, NULL), ESK_ERR_NO_SPACE);
-    assert_int_equal(esk_storage_grow_ballast(&fixture->storage, 100, NULL), ESK_OK);
+    assert_int_equal(esk_ballast_grow(fixture->storage.ballast, 100, nullptr), ESK_ERR_NO_SPACE);
+    assert_int_equal(esk_storage_grow_ballast(&fixture->storage, 100, nullptr), ESK_OK);
     fixture->disk.capacity = fixture->disk.used;
-    assert_int_equal(esk_storage_grow_ballast(&fixture->storage, 1000, NULL), ESK_ERR_NO_SPACE);
+    assert_int_equal(esk_storage_grow_ballast(&fixture->storage, 1000, nullptr), ESK_ERR_NO_SPACE);
 }
 
 static bool has_retried_removal;
@@ -368,7 +369,7 @@ static enum esk_err live(struct fixture *fixture) {
     struct esk_slice slice = esk_slice(bytes, sizeof(bytes));
     struct esk_index index;
     add_entries(&index);
-    struct esk_segment *segment = NULL;
+    struct esk_segment *segment = nullptr;
     enum esk_err err = ESK_OK;
     for (int round = 0; round < 2; round++) {
         err = esk_segment_create(storage, GROUP, 0, &segment, error);
@@ -408,16 +409,18 @@ static void assert_whole(struct fixture *fixture) {
     uint8_t bytes[6000];
     uint8_t read[6000];
     size_t got = 0;
-    struct esk_segment *segment = NULL;
+    struct esk_segment *segment = nullptr;
     fill(bytes, sizeof(bytes), 7);
-    assert_int_equal(esk_segment_load(&fixture->storage, GROUP, 0, &summary, NULL, NULL), ESK_OK);
+    assert_int_equal(esk_segment_load(&fixture->storage, GROUP, 0, &summary, nullptr, nullptr),
+                     ESK_OK);
     assert_memory_equal(&summary, &summary10, sizeof(summary));
-    assert_int_equal(esk_segment_open(&fixture->storage, GROUP, 0, &segment, NULL), ESK_OK);
-    assert_int_equal(esk_segment_read(segment, read, 6000, 0, 6000, 0, &got, NULL), ESK_OK);
+    assert_int_equal(esk_segment_open(&fixture->storage, GROUP, 0, &segment, nullptr), ESK_OK);
+    assert_int_equal(esk_segment_read(segment, read, 6000, 0, 6000, 0, &got, nullptr), ESK_OK);
     assert_memory_equal(read, bytes, sizeof(bytes));
     esk_segment_release(segment);
-    uint8_t *payload = NULL;
-    assert_int_equal(esk_snapshot_load(&fixture->storage, GROUP, 9, &payload, &got, NULL), ESK_OK);
+    uint8_t *payload = nullptr;
+    assert_int_equal(esk_snapshot_load(&fixture->storage, GROUP, 9, &payload, &got, nullptr),
+                     ESK_OK);
     assert_int_equal(got, 6000);
     assert_memory_equal(payload, bytes, sizeof(bytes));
     free(payload);
@@ -491,5 +494,5 @@ int main(void) {
         cmocka_unit_test(a_failing_sync_is_never_taken_for_a_full_disk),
         cmocka_unit_test(a_write_that_finds_no_room_is_tried_again),
     };
-    return cmocka_run_group_tests_name("storage.segment", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("storage.segment", tests, nullptr, nullptr);
 }

@@ -53,7 +53,7 @@ struct esk_account *esk_account_create(const struct esk_probe *probe) {
 }
 
 void esk_account_destroy(struct esk_account *account) {
-    if (account != NULL) {
+    if (account != nullptr) {
         esk_waiters_fini(&account->waiters);
         free(account);
     }
@@ -175,10 +175,10 @@ struct esk_space esk_account_watermark(const struct esk_storage *storage) {
 /* A disk that cannot be measured counts as unlimited, and only the ballast protects it. */
 static struct esk_space free_space(const struct esk_storage *storage) {
     const struct esk_probe *probe = storage->account->probe;
-    uint64_t inodes = probe != NULL ? probe->free_inodes(storage->folder) : UNLIMITED;
+    uint64_t inodes = probe != nullptr ? probe->free_inodes(storage->folder) : UNLIMITED;
     uint64_t bytes = 0, total_bytes = 0;
     enum esk_err err =
-        esk_path_space(storage->platform, storage->folder, &bytes, &total_bytes, NULL);
+        esk_path_space(storage->platform, storage->folder, &bytes, &total_bytes, nullptr);
     return (struct esk_space){err == ESK_OK && total_bytes > 0 ? ESK_MIN(bytes, UNLIMITED)
                                                                : UNLIMITED,
                               ESK_MIN(inodes, UNLIMITED)};
@@ -227,7 +227,7 @@ enum esk_err esk_account_update(const struct esk_storage *storage, uint64_t batc
         }
         room = esk_account_measure(storage);
     }
-    if (!fits(storage, needed, room) && storage->reclaim != NULL &&
+    if (!fits(storage, needed, room) && storage->reclaim != nullptr &&
         storage->reclaim(storage->reclaim_context)) {
         room = esk_account_measure(storage);
     }

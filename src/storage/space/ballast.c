@@ -163,12 +163,12 @@ bool esk_ballast_expects_batch(struct esk_ballast *ballast, uint64_t now_ns) {
 }
 
 void esk_ballast_adopt(struct esk_ballast *ballast) {
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     uint64_t size = 0;
-    if (esk_file_open(ballast->platform, ballast->path, ESK_FILE_WRITE, &file, NULL) == ESK_OK &&
-        esk_file_size(file, &size, NULL) == ESK_OK &&
+    if (esk_file_open(ballast->platform, ballast->path, ESK_FILE_WRITE, &file, nullptr) == ESK_OK &&
+        esk_file_size(file, &size, nullptr) == ESK_OK &&
         (size <= ballast->step_bytes ||
-         esk_file_truncate(file, ballast->step_bytes, NULL) == ESK_OK)) {
+         esk_file_truncate(file, ballast->step_bytes, nullptr) == ESK_OK)) {
         ballast->adopted = ESK_MIN(size, ballast->step_bytes);
     }
     esk_file_close(file);
@@ -216,7 +216,7 @@ static enum esk_err allocate(struct esk_ballast *ballast, struct esk_file *file,
 
 /* Extends the file to `target` bytes, or leaves its size unchanged. */
 static enum esk_err extend(struct esk_ballast *ballast, uint64_t target, struct esk_error *error) {
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     enum esk_err err = esk_file_open(ballast->platform, ballast->path,
                                      ESK_FILE_WRITE | ESK_FILE_CREATE, &file, error);
     if (err == ESK_OK) {
@@ -225,7 +225,7 @@ static enum esk_err extend(struct esk_ballast *ballast, uint64_t target, struct 
     if (err == ESK_OK) {
         ballast->allocated = target;
     } else if (file) { /* Undo a partial allocation. A failure only leaves the file longer. */
-        esk_file_truncate(file, ballast->allocated, NULL);
+        esk_file_truncate(file, ballast->allocated, nullptr);
     }
     ballast->adopted = 0;
     esk_file_close(file);
@@ -273,7 +273,7 @@ enum esk_err esk_ballast_grow(struct esk_ballast *ballast, uint64_t more, struct
 
 /* Truncates the file to `size`. A missing file is not an error. */
 static enum esk_err cut(struct esk_ballast *ballast, uint64_t size, struct esk_error *error) {
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     enum esk_err err =
         esk_file_open(ballast->platform, ballast->path, ESK_FILE_WRITE, &file, error);
     if (err == ESK_ERR_NOT_FOUND) {

@@ -54,7 +54,7 @@ static void a_step_is_admitted_before_there_is_a_file(void **state) {
     assert_int_equal(esk_ballast_take(world->ballast, STEP), ESK_OK);
     assert_int_equal(esk_ballast_take(world->ballast, 1), ESK_ERR_AGAIN);
     assert_int_equal(file_size(world), 0);
-    assert_int_equal(esk_ballast_grow(world->ballast, 1, NULL), ESK_OK);
+    assert_int_equal(esk_ballast_grow(world->ballast, 1, nullptr), ESK_OK);
     assert_int_equal(file_size(world), 2 * STEP);
     assert_int_equal(esk_ballast_take(world->ballast, STEP), ESK_OK);
     assert_int_equal(esk_ballast_take(world->ballast, 1), ESK_ERR_AGAIN);
@@ -63,11 +63,11 @@ static void a_step_is_admitted_before_there_is_a_file(void **state) {
 
 static void it_grows_to_the_bound_and_no_further(void **state) {
     struct world *world = *state;
-    assert_int_equal(esk_ballast_grow(world->ballast, BOUND, NULL), ESK_OK);
+    assert_int_equal(esk_ballast_grow(world->ballast, BOUND, nullptr), ESK_OK);
     assert_int_equal(file_size(world), BOUND);
     assert_int_equal(esk_ballast_take(world->ballast, BOUND), ESK_OK);
     assert_int_equal(esk_ballast_take(world->ballast, 1), ESK_ERR_AGAIN);
-    assert_int_equal(esk_ballast_grow(world->ballast, 1, NULL), ESK_ERR_AGAIN);
+    assert_int_equal(esk_ballast_grow(world->ballast, 1, nullptr), ESK_ERR_AGAIN);
     assert_int_equal(file_size(world), BOUND);
     esk_ballast_give(world->ballast, BOUND);
     assert_int_equal(esk_ballast_take(world->ballast, 1), ESK_OK);
@@ -83,8 +83,8 @@ static void growth_is_requested_before_writes_wait(void **state) {
         uint64_t more = size / 2 + 1 - taken;
         assert_int_equal(esk_ballast_take(world->ballast, more), ESK_OK);
         taken += more;
-        assert_int_equal(esk_ballast_grow(world->ballast, esk_ballast_wanted(world->ballast), NULL),
-                         ESK_OK);
+        assert_int_equal(
+            esk_ballast_grow(world->ballast, esk_ballast_wanted(world->ballast), nullptr), ESK_OK);
         assert_true(file_size(world) > size);
     }
     assert_int_equal(file_size(world), BOUND);
@@ -96,19 +96,19 @@ static void growth_is_requested_before_writes_wait(void **state) {
 /* Growing ahead requests more space than is needed yet. */
 static void growing_ahead_uses_the_available_space(void **state) {
     struct world *world = *state;
-    assert_int_equal(esk_ballast_grow(world->ballast, 4 * STEP, NULL), ESK_OK);
+    assert_int_equal(esk_ballast_grow(world->ballast, 4 * STEP, nullptr), ESK_OK);
     world->disk.capacity = 6 * STEP;
     uint64_t taken = 2 * STEP + 1;
     assert_int_equal(esk_ballast_take(world->ballast, taken), ESK_OK);
     for (uint64_t size = 5 * STEP; size <= 6 * STEP; size += STEP) {
         uint64_t ahead = esk_ballast_wanted(world->ballast);
         assert_true(ahead > STEP);
-        assert_int_equal(esk_ballast_grow(world->ballast, ahead, NULL), ESK_OK);
+        assert_int_equal(esk_ballast_grow(world->ballast, ahead, nullptr), ESK_OK);
         assert_int_equal(file_size(world), size);
         assert_int_equal(esk_ballast_take(world->ballast, STEP), ESK_OK);
         taken += STEP;
     }
-    assert_int_equal(esk_ballast_grow(world->ballast, esk_ballast_wanted(world->ballast), NULL),
+    assert_int_equal(esk_ballast_grow(world->ballast, esk_ballast_wanted(world->ballast), nullptr),
                      ESK_ERR_NO_SPACE);
     assert_int_equal(esk_ballast_take(world->ballast, 6 * STEP - taken), ESK_OK);
     esk_ballast_give(world->ballast, 6 * STEP);
@@ -116,20 +116,20 @@ static void growing_ahead_uses_the_available_space(void **state) {
 
 static void takes_while_it_grows_ahead_do_not_keep_it_small(void **state) {
     struct world *world = *state;
-    assert_int_equal(esk_ballast_grow(world->ballast, 6 * STEP, NULL), ESK_OK);
+    assert_int_equal(esk_ballast_grow(world->ballast, 6 * STEP, nullptr), ESK_OK);
     assert_int_equal(esk_ballast_take(world->ballast, 5 * STEP), ESK_OK);
     /* The admitted bytes plus `ahead` equal BOUND. */
     uint64_t ahead = esk_ballast_wanted(world->ballast);
     /* After this take, the admitted bytes plus `ahead` exceed BOUND. */
     assert_int_equal(esk_ballast_take(world->ballast, 1), ESK_OK);
-    assert_int_equal(esk_ballast_grow(world->ballast, ahead, NULL), ESK_OK);
+    assert_int_equal(esk_ballast_grow(world->ballast, ahead, nullptr), ESK_OK);
     assert_int_equal(file_size(world), BOUND);
     esk_ballast_give(world->ballast, 5 * STEP + 1);
 }
 
 static void a_full_disk_refuses_until_growing_works_again(void **state) {
     struct world *world = *state;
-    assert_int_equal(esk_ballast_grow(world->ballast, 0, NULL), ESK_OK);
+    assert_int_equal(esk_ballast_grow(world->ballast, 0, nullptr), ESK_OK);
     world->disk.capacity = STEP + 50;
     struct esk_error error = {0};
     assert_int_equal(esk_ballast_take(world->ballast, STEP), ESK_OK);
@@ -144,7 +144,7 @@ static void a_full_disk_refuses_until_growing_works_again(void **state) {
     /* The existing step covers this take. */
     assert_int_equal(esk_ballast_take(world->ballast, STEP), ESK_OK);
     world->disk.capacity = BOUND;
-    assert_int_equal(esk_ballast_grow(world->ballast, 1, NULL), ESK_OK);
+    assert_int_equal(esk_ballast_grow(world->ballast, 1, nullptr), ESK_OK);
     assert_int_equal(esk_ballast_take(world->ballast, STEP), ESK_OK);
     esk_ballast_give(world->ballast, 2 * STEP);
 }
@@ -152,7 +152,7 @@ static void a_full_disk_refuses_until_growing_works_again(void **state) {
 static void nothing_is_admitted_without_a_file_once_growing_failed(void **state) {
     struct world *world = *state;
     world->disk.capacity = 10;
-    assert_int_equal(esk_ballast_grow(world->ballast, 0, NULL), ESK_ERR_NO_SPACE);
+    assert_int_equal(esk_ballast_grow(world->ballast, 0, nullptr), ESK_ERR_NO_SPACE);
     assert_int_equal(esk_ballast_take(world->ballast, 1), ESK_ERR_NO_SPACE);
 }
 
@@ -160,21 +160,21 @@ static void nothing_is_admitted_without_a_file_once_growing_failed(void **state)
 static void only_a_full_disk_is_called_full(void **state) {
     struct world *world = *state;
     fake_disk_fail(&world->disk, 1, FAKE_OTHER, ESK_ERR_IO);
-    assert_int_equal(esk_ballast_grow(world->ballast, 0, NULL), ESK_ERR_IO);
+    assert_int_equal(esk_ballast_grow(world->ballast, 0, nullptr), ESK_ERR_IO);
     assert_int_equal(esk_ballast_take(world->ballast, 1), ESK_ERR_AGAIN);
 }
 
 static void spending_frees_the_blocks_and_admits_nothing_more(void **state) {
     struct world *world = *state;
-    assert_int_equal(esk_ballast_grow(world->ballast, 3 * STEP, NULL), ESK_OK);
+    assert_int_equal(esk_ballast_grow(world->ballast, 3 * STEP, nullptr), ESK_OK);
     assert_int_equal(esk_ballast_take(world->ballast, 3 * STEP), ESK_OK);
     uint64_t used = world->disk.used;
-    assert_int_equal(esk_ballast_spend(world->ballast, NULL), ESK_OK);
+    assert_int_equal(esk_ballast_spend(world->ballast, nullptr), ESK_OK);
     assert_int_equal(world->disk.used, used - 3 * STEP);
     assert_int_equal(esk_ballast_take(world->ballast, 1), ESK_ERR_NO_SPACE);
     esk_ballast_give(world->ballast, 2 * STEP);
     assert_int_equal(esk_ballast_take(world->ballast, 1), ESK_ERR_NO_SPACE);
-    assert_int_equal(esk_ballast_grow(world->ballast, 0, NULL), ESK_OK);
+    assert_int_equal(esk_ballast_grow(world->ballast, 0, nullptr), ESK_OK);
     assert_int_equal(file_size(world), STEP); /* Covers the bytes still admitted. */
     esk_ballast_give(world->ballast, STEP);
     assert_int_equal(esk_ballast_take(world->ballast, STEP), ESK_OK);
@@ -183,29 +183,29 @@ static void spending_frees_the_blocks_and_admits_nothing_more(void **state) {
 
 static void a_file_from_an_earlier_run_is_used_or_spent(void **state) {
     struct world *world = *state;
-    assert_int_equal(esk_ballast_grow(world->ballast, 5 * STEP, NULL), ESK_OK);
+    assert_int_equal(esk_ballast_grow(world->ballast, 5 * STEP, nullptr), ESK_OK);
     esk_ballast_destroy(world->ballast);
     world->ballast = esk_ballast_create(&world->disk.platform, PATH, STEP, BOUND);
-    assert_int_equal(esk_ballast_spend(world->ballast, NULL), ESK_OK);
+    assert_int_equal(esk_ballast_spend(world->ballast, nullptr), ESK_OK);
     assert_int_equal(file_size(world), 0);
 
-    assert_int_equal(esk_ballast_grow(world->ballast, 5 * STEP, NULL), ESK_OK);
+    assert_int_equal(esk_ballast_grow(world->ballast, 5 * STEP, nullptr), ESK_OK);
     world->disk.capacity = 5 * STEP;
     esk_ballast_destroy(world->ballast);
     world->ballast = esk_ballast_create(&world->disk.platform, PATH, STEP, BOUND);
-    assert_int_equal(esk_ballast_grow(world->ballast, 2 * STEP, NULL), ESK_OK);
+    assert_int_equal(esk_ballast_grow(world->ballast, 2 * STEP, nullptr), ESK_OK);
     assert_int_equal(file_size(world), 2 * STEP);
 }
 
 static void it_shrinks_to_what_is_admitted(void **state) {
     struct world *world = *state;
-    assert_int_equal(esk_ballast_grow(world->ballast, BOUND, NULL), ESK_OK);
+    assert_int_equal(esk_ballast_grow(world->ballast, BOUND, nullptr), ESK_OK);
     assert_int_equal(esk_ballast_take(world->ballast, STEP + 1), ESK_OK);
-    assert_int_equal(esk_ballast_shrink(world->ballast, NULL), ESK_OK);
+    assert_int_equal(esk_ballast_shrink(world->ballast, nullptr), ESK_OK);
     assert_int_equal(file_size(world), 2 * STEP);
     assert_int_equal(esk_ballast_take(world->ballast, STEP), ESK_ERR_AGAIN);
     esk_ballast_give(world->ballast, STEP + 1);
-    assert_int_equal(esk_ballast_shrink(world->ballast, NULL), ESK_OK);
+    assert_int_equal(esk_ballast_shrink(world->ballast, nullptr), ESK_OK);
     assert_int_equal(file_size(world), STEP);
     assert_int_equal(esk_ballast_take(world->ballast, STEP), ESK_OK);
     esk_ballast_give(world->ballast, STEP);
@@ -214,11 +214,11 @@ static void it_shrinks_to_what_is_admitted(void **state) {
 static void noise_is_written_where_nothing_can_be_allocated(void **state) {
     struct world *world = *state;
     world->disk.no_allocate = true;
-    assert_int_equal(esk_ballast_grow(world->ballast, STEP + 1, NULL), ESK_OK);
+    assert_int_equal(esk_ballast_grow(world->ballast, STEP + 1, nullptr), ESK_OK);
     assert_int_equal(file_size(world), 2 * STEP);
     assert_int_equal(fake_find(&world->disk, PATH)->bytes[2 * STEP - 1], 0xa7);
     world->disk.capacity = 2 * STEP + 30;
-    assert_int_equal(esk_ballast_grow(world->ballast, 3 * STEP, NULL), ESK_ERR_NO_SPACE);
+    assert_int_equal(esk_ballast_grow(world->ballast, 3 * STEP, nullptr), ESK_ERR_NO_SPACE);
     assert_int_equal(file_size(world), 2 * STEP);
 }
 
@@ -226,12 +226,12 @@ static void noise_is_written_where_nothing_can_be_allocated(void **state) {
 static void whatever_call_fails_the_limit_stays_below_the_file(void **state) {
     struct world *world = *state;
     for (uint64_t n = 1;; n++) {
-        assert_int_equal(esk_ballast_spend(world->ballast, NULL), ESK_OK);
-        assert_int_equal(esk_ballast_grow(world->ballast, 0, NULL), ESK_OK);
+        assert_int_equal(esk_ballast_spend(world->ballast, nullptr), ESK_OK);
+        assert_int_equal(esk_ballast_grow(world->ballast, 0, nullptr), ESK_OK);
         fake_disk_fail(&world->disk, n, FAKE_ANY, ESK_ERR_IO);
-        enum esk_err err = esk_ballast_grow(world->ballast, 4 * STEP, NULL);
-        err = err == ESK_OK ? esk_ballast_shrink(world->ballast, NULL) : err;
-        err = err == ESK_OK ? esk_ballast_spend(world->ballast, NULL) : err;
+        enum esk_err err = esk_ballast_grow(world->ballast, 4 * STEP, nullptr);
+        err = err == ESK_OK ? esk_ballast_shrink(world->ballast, nullptr) : err;
+        err = err == ESK_OK ? esk_ballast_spend(world->ballast, nullptr) : err;
         bool failed = world->disk.failed != 0;
         world->disk.fail_in = 0;
         assert_int_equal(err, failed ? ESK_ERR_IO : ESK_OK);
@@ -270,34 +270,34 @@ static void *take_and_give(void *context) {
             esk_ballast_give(world->ballast, bytes);
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void *grow_and_shrink(void *context) {
     struct world *world = context;
     for (int i = 0; i < TURNS; i++) {
-        enum esk_err err = esk_ballast_grow(world->ballast, (uint64_t)(i % 5) * STEP, NULL);
+        enum esk_err err = esk_ballast_grow(world->ballast, (uint64_t)(i % 5) * STEP, nullptr);
         if ((err != ESK_OK && err != ESK_ERR_AGAIN) ||
-            esk_ballast_shrink(world->ballast, NULL) != ESK_OK) {
+            esk_ballast_shrink(world->ballast, nullptr) != ESK_OK) {
             return world;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void loops_and_workers_agree(void **state) {
     struct world *world = *state;
-    assert_int_equal(esk_ballast_grow(world->ballast, 0, NULL), ESK_OK);
+    assert_int_equal(esk_ballast_grow(world->ballast, 0, nullptr), ESK_OK);
     pthread_t threads[5];
     for (size_t i = 0; i < 5; i++) {
-        pthread_create(&threads[i], NULL, i < 3 ? take_and_give : grow_and_shrink, world);
+        pthread_create(&threads[i], nullptr, i < 3 ? take_and_give : grow_and_shrink, world);
     }
     for (size_t i = 0; i < 5; i++) {
-        void *result = NULL;
+        void *result = nullptr;
         pthread_join(threads[i], &result);
         assert_null(result);
     }
-    assert_int_equal(esk_ballast_shrink(world->ballast, NULL), ESK_OK);
+    assert_int_equal(esk_ballast_shrink(world->ballast, nullptr), ESK_OK);
     assert_int_equal(file_size(world), STEP);
     /* No bytes remain admitted. */
     assert_int_equal(esk_ballast_take(world->ballast, STEP), ESK_OK);
@@ -328,5 +328,5 @@ int main(void) {
                                         stop),
         cmocka_unit_test_setup_teardown(loops_and_workers_agree, start, stop),
     };
-    return cmocka_run_group_tests_name("storage.reserve", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("storage.reserve", tests, nullptr, nullptr);
 }

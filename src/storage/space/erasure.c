@@ -18,7 +18,7 @@ struct name_search {
 };
 
 static bool contains(const char *name, const char *part) {
-    return strstr(name, part) != NULL;
+    return strstr(name, part) != nullptr;
 }
 
 static bool is_equal(const char *name, const char *part) {
@@ -28,18 +28,18 @@ static bool is_equal(const char *name, const char *part) {
 static enum esk_err match_name(void *context, const char *name, bool is_folder) {
     struct name_search *search = context;
     (void)is_folder;
-    if (search->found == NULL && search->matches(name, search->part)) {
+    if (search->found == nullptr && search->matches(name, search->part)) {
         search->found = esk_text_format("%s/%s", search->folder, name);
     }
     return ESK_OK;
 }
 
-/* Returns the path of an entry whose name matches `part`, or NULL. Frees `folder`. */
+/* Returns the path of an entry whose name matches `part`, or nullptr. Frees `folder`. */
 static char *find_entry(const struct esk_storage *storage, char *folder,
                         bool (*matches)(const char *name, const char *part), const char *part) {
     struct name_search search = {.folder = folder, .part = part, .matches = matches};
-    enum esk_err err = esk_folder_list(storage->platform, folder, match_name, &search, NULL);
-    if (err != ESK_OK && err != ESK_ERR_NOT_FOUND && search.found == NULL) {
+    enum esk_err err = esk_folder_list(storage->platform, folder, match_name, &search, nullptr);
+    if (err != ESK_OK && err != ESK_ERR_NOT_FOUND && search.found == nullptr) {
         return folder;
     }
     free(folder);
@@ -56,13 +56,13 @@ static char *find_in_data_folder(const struct esk_storage *storage, const char *
 
 static char *find_replaced_segment(const struct esk_storage *storage,
                                    const struct esk_erased_partition *partition) {
-    struct esk_segment_file *files = NULL;
+    struct esk_segment_file *files = nullptr;
     size_t count = 0, at = 0;
-    char *found = NULL;
-    if (esk_segment_list(storage, partition->group_id, &files, &count, NULL) != ESK_OK) {
+    char *found = nullptr;
+    if (esk_segment_list(storage, partition->group_id, &files, &count, nullptr) != ESK_OK) {
         return eski_raft_group_path(storage, partition->group_id);
     }
-    for (size_t i = 0; found == NULL && i < count; i++) {
+    for (size_t i = 0; found == nullptr && i < count; i++) {
         const struct esk_segment_file *file = &files[i];
         while (at + 1 < partition->segment_count &&
                partition->segments[at].base_offset < file->base_offset) {
@@ -85,11 +85,11 @@ static char *find_obsolete_file(const struct esk_storage *storage,
     const bool has_replica = partition->segment_count > 0;
     char *found =
         find_entry(storage, eski_raft_group_path(&incoming, partition->group_id), contains, "");
-    if (found == NULL) {
+    if (found == nullptr) {
         found = find_entry(storage, eski_raft_group_path(storage, partition->group_id), contains,
                            has_replica ? ".foreign" : "");
     }
-    if (found == NULL && has_replica) {
+    if (found == nullptr && has_replica) {
         found = find_replaced_segment(storage, partition);
     }
     return found;
@@ -99,23 +99,23 @@ enum esk_remaining_file esk_storage_erase(const struct esk_storage *storage,
                                           const struct esk_erased_partition *partitions,
                                           size_t count, uint64_t *pool_number_end, char **path) {
     for (size_t i = 0; *pool_number_end == 0 && i < count; i++) {
-        if ((*path = find_obsolete_file(storage, &partitions[i])) != NULL) {
+        if ((*path = find_obsolete_file(storage, &partitions[i])) != nullptr) {
             return ESK_REMAINING_OBSOLETE;
         }
     }
-    (void)esk_leftovers_remove(esk_pool_leftovers(storage->pool), NULL);
-    if ((*path = eski_pool_erase_all(storage->pool, pool_number_end)) != NULL) {
+    (void)esk_leftovers_remove(esk_pool_leftovers(storage->pool), nullptr);
+    if ((*path = eski_pool_erase_all(storage->pool, pool_number_end)) != nullptr) {
         return ESK_REMAINING_POOLED;
     }
-    if ((*path = find_in_data_folder(storage, "pool", ESK_LEFTOVER_FOLDER_PREFIX)) != NULL) {
+    if ((*path = find_in_data_folder(storage, "pool", ESK_LEFTOVER_FOLDER_PREFIX)) != nullptr) {
         return ESK_REMAINING_OBSOLETE;
     }
     /* A journal holds records of any topic, and so may another topic's reused file. */
-    if ((*path = find_in_data_folder(storage, "lost", "")) != NULL) {
+    if ((*path = find_in_data_folder(storage, "lost", "")) != nullptr) {
         return ESK_REMAINING_LOST;
     }
     /* The folder is empty if the backup has read the values already. It would still end after the
      * erasure, and look like a later backup. */
     *path = find_entry(storage, esk_folder_of(storage->folder), is_equal, "backup.tmp");
-    return *path != NULL ? ESK_REMAINING_BACKUP : ESK_REMAINING_NONE;
+    return *path != nullptr ? ESK_REMAINING_BACKUP : ESK_REMAINING_NONE;
 }

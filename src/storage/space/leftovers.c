@@ -19,7 +19,7 @@ struct esk_leftovers *eski_leftovers_create(struct esk_platform *platform, const
     struct esk_leftovers *leftovers = esk_alloc_zeroed(1, sizeof(*leftovers));
     leftovers->platform = platform;
     leftovers->folder = folder;
-    pthread_mutex_init(&leftovers->lock, NULL);
+    pthread_mutex_init(&leftovers->lock, nullptr);
     esk_u64_map_init(&leftovers->groups);
     return leftovers;
 }
@@ -32,7 +32,7 @@ void eski_leftovers_destroy(struct esk_leftovers *leftovers) {
 }
 
 enum esk_err eski_removal_result(enum esk_err err, struct esk_error *error) {
-    if (err == ESK_ERR_IO && error != NULL) {
+    if (err == ESK_ERR_IO && error != nullptr) {
         error->code = ESK_ERR_CONFLICT;
     }
     return err == ESK_ERR_IO ? ESK_ERR_CONFLICT : err;
@@ -88,7 +88,7 @@ static enum esk_err remove_entry(void *context, const char *name, bool is_folder
     const struct listed_folder *folder = context;
     (void)is_folder;
     char *path = esk_text_format("%s/%s", folder->path, name);
-    (void)esk_path_remove(folder->platform, path, NULL);
+    (void)esk_path_remove(folder->platform, path, nullptr);
     free(path);
     return ESK_OK;
 }
@@ -104,7 +104,7 @@ enum esk_err esk_leftovers_remove(struct esk_leftovers *leftovers, struct esk_er
         struct listed_folder folder = {leftovers->platform, path};
         struct esk_error cause;
         /* A file cannot be listed, and needs no emptying. */
-        (void)esk_folder_list(leftovers->platform, path, remove_entry, &folder, NULL);
+        (void)esk_folder_list(leftovers->platform, path, remove_entry, &folder, nullptr);
         if (eski_storage_path_remove(leftovers->platform, path, &cause) != ESK_OK) {
             result = esk_fail(error, cause.code, "%s", cause.text);
             eski_leftovers_add(leftovers, path);
@@ -125,7 +125,7 @@ void esk_leftovers_add_group(struct esk_leftovers *leftovers, uint64_t group_id)
 
 bool esk_leftovers_take_group(struct esk_leftovers *leftovers, uint64_t group_id) {
     pthread_mutex_lock(&leftovers->lock);
-    bool was_remembered = esk_u64_map_remove(&leftovers->groups, group_id) != NULL;
+    bool was_remembered = esk_u64_map_remove(&leftovers->groups, group_id) != nullptr;
     pthread_mutex_unlock(&leftovers->lock);
     return was_remembered;
 }

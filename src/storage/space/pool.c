@@ -78,7 +78,7 @@ static void add(struct esk_pool *pool, uint64_t number, uint64_t bytes) {
 static enum esk_err inspect(struct esk_pool *pool, uint64_t number, bool *removed,
                             struct esk_error *error) {
     char *path = entry_path(pool, number);
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     struct eski_segment_header header = {0};
     uint64_t size = 0;
     enum esk_err err = esk_file_open(pool->platform, path, ESK_FILE_READ, &file, error);
@@ -92,7 +92,7 @@ static enum esk_err inspect(struct esk_pool *pool, uint64_t number, bool *remove
     if (err == ESK_OK && header.use == ESKI_USE_POOLED) {
         add(pool, number, size);
     } else if (err == ESK_OK || says_nothing_usable(err)) {
-        if (eski_storage_path_remove(pool->platform, path, NULL) != ESK_OK) {
+        if (eski_storage_path_remove(pool->platform, path, nullptr) != ESK_OK) {
             eski_leftovers_add(pool->leftovers, path);
         }
         err = ESK_OK;
@@ -103,7 +103,7 @@ static enum esk_err inspect(struct esk_pool *pool, uint64_t number, bool *remove
 }
 
 static enum esk_err inspect_all(struct esk_pool *pool, struct esk_error *error) {
-    uint64_t *numbers = NULL;
+    uint64_t *numbers = nullptr;
     size_t count = 0;
     enum esk_err err = eski_folder_numbers(pool->platform, pool->folder, 16, "", false, &numbers,
                                            &count, eski_leftovers_adopt, pool->leftovers, error);
@@ -142,7 +142,7 @@ enum esk_err esk_pool_create(struct esk_platform *platform, const char *folder,
     atomic_init(&pool->folders_made, 1);
     eski_open_files_init(&pool->files);
     eski_reused_files_init(&pool->reused);
-    pthread_mutex_init(&pool->lock, NULL);
+    pthread_mutex_init(&pool->lock, nullptr);
     esk_list_init(&pool->free);
     esk_list_init(&pool->held);
     for (size_t i = 0; i < BUCKETS; i++) {
@@ -166,7 +166,7 @@ enum esk_err esk_pool_create(struct esk_platform *platform, const char *folder,
 
 static void free_entries(struct esk_link *head) {
     struct esk_link *link;
-    while ((link = esk_list_first(head)) != NULL) {
+    while ((link = esk_list_first(head)) != nullptr) {
         esk_list_remove(link);
         free(ESK_CONTAINER(link, struct eski_pool_entry, link));
     }
@@ -191,10 +191,10 @@ void esk_pool_destroy(struct esk_pool *pool) {
 
 enum pop_condition { ALWAYS, IF_ABOVE_LIMIT };
 
-/* Removes the oldest free entry from the pool and returns it. Returns NULL if there is none, or if
- * the pool does not meet the condition. */
+/* Removes the oldest free entry from the pool and returns it. Returns nullptr if there is none, or
+ * if the pool does not meet the condition. */
 static struct eski_pool_entry *pop_free(struct esk_pool *pool, enum pop_condition condition) {
-    struct eski_pool_entry *entry = NULL;
+    struct eski_pool_entry *entry = nullptr;
     pthread_mutex_lock(&pool->lock);
     struct esk_link *link = esk_list_first(&pool->free);
     if (link && (condition == ALWAYS || pool->bytes > pool->limit_bytes)) {
@@ -214,8 +214,8 @@ static void put_back(struct esk_pool *pool, struct eski_pool_entry *entry) {
 }
 
 static bool exists(struct esk_pool *pool, const char *path) {
-    struct esk_file *file = NULL;
-    enum esk_err err = esk_file_open(pool->platform, path, ESK_FILE_READ, &file, NULL);
+    struct esk_file *file = nullptr;
+    enum esk_err err = esk_file_open(pool->platform, path, ESK_FILE_READ, &file, nullptr);
     if (err == ESK_OK) {
         esk_file_close(file);
     }
@@ -252,12 +252,12 @@ enum esk_err esk_pool_take(struct esk_pool *pool, const char *path, uint64_t gro
 /* Shrinks a file in steps, and unlinks it. No socket may refer to its pages. */
 static enum esk_err shrink_and_unlink(struct esk_pool *pool, const char *path,
                                       struct esk_error *error) {
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     uint64_t bytes = 0;
     enum esk_err err = esk_file_open(pool->platform, path, ESK_FILE_WRITE, &file, error);
     if (err == ESK_OK) {
         err = esk_file_size(file, &bytes, error);
-        err = err == ESK_OK ? esk_file_shrink(pool->platform, file, bytes, 0, NULL, error) : err;
+        err = err == ESK_OK ? esk_file_shrink(pool->platform, file, bytes, 0, nullptr, error) : err;
         esk_file_close(file);
     }
     if (err == ESK_OK || err == ESK_ERR_NOT_FOUND) {
@@ -292,9 +292,9 @@ uint64_t esk_pool_free_bytes(struct esk_pool *pool) {
 uint64_t esk_pool_empty(struct esk_pool *pool) {
     uint64_t freed = 0;
     struct eski_pool_entry *entry;
-    while ((entry = pop_free(pool, ALWAYS)) != NULL) {
+    while ((entry = pop_free(pool, ALWAYS)) != nullptr) {
         uint64_t bytes = entry->bytes;
-        if (drop(pool, entry, NULL) == ESK_OK) {
+        if (drop(pool, entry, nullptr) == ESK_OK) {
             freed += bytes;
         }
     }
@@ -374,7 +374,7 @@ static enum esk_err keep_in_pool(struct esk_pool *pool, struct esk_file *file, c
         err = mark(pool, file, kept, path, header, error);
         if (err == ESK_OK) {
             enter(pool, number, bytes, header);
-        } else if (esk_path_remove(pool->platform, kept, NULL) != ESK_OK) {
+        } else if (esk_path_remove(pool->platform, kept, nullptr) != ESK_OK) {
             eski_leftovers_add(pool->leftovers, kept);
         }
     }
@@ -387,7 +387,7 @@ enum esk_err esk_pool_give(struct esk_pool *pool, const char *path, uint64_t gro
     bool is_recyclable = eski_open_files_forget(&pool->files, group_id, base_offset, revision);
     /* Under a new number, an erasure would miss the records of the file's earlier use. */
     is_recyclable &= !eski_reused_files_have(&pool->reused, path);
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     enum esk_err err =
         esk_file_open(pool->platform, path, ESK_FILE_READ | ESK_FILE_WRITE, &file, error);
     if (err != ESK_OK) {
@@ -417,7 +417,7 @@ enum esk_err esk_pool_give(struct esk_pool *pool, const char *path, uint64_t gro
         eski_reused_files_remove(&pool->reused, path);
     }
     struct eski_pool_entry *entry;
-    while (err == ESK_OK && (entry = pop_free(pool, IF_ABOVE_LIMIT)) != NULL) {
+    while (err == ESK_OK && (entry = pop_free(pool, IF_ABOVE_LIMIT)) != nullptr) {
         err = drop(pool, entry, error);
     }
     return err;
@@ -446,10 +446,10 @@ enum esk_err esk_pool_discard(struct esk_pool *pool, const char *path, uint64_t 
 }
 
 /* Removes a held entry, of the group or with a number below number_end, from the pool and from its
- * handles. Returns NULL if there is none. */
+ * handles. Returns nullptr if there is none. */
 static struct eski_pool_entry *pop_held(struct esk_pool *pool, uint64_t group_id,
                                         uint64_t number_end) {
-    struct eski_pool_entry *found = NULL;
+    struct eski_pool_entry *found = nullptr;
     pthread_mutex_lock(&pool->lock);
     for (struct esk_link *link = pool->held.next; link != &pool->held; link = link->next) {
         struct eski_pool_entry *entry = ESK_CONTAINER(link, struct eski_pool_entry, link);
@@ -457,12 +457,12 @@ static struct eski_pool_entry *pop_held(struct esk_pool *pool, uint64_t group_id
             found = entry;
         }
     }
-    if (found != NULL) {
+    if (found != nullptr) {
         struct esk_link *head = bucket(pool, found->group_id, found->base_offset);
         for (struct esk_link *link = head->next; link != head; link = link->next) {
             struct esk_segment *segment = ESK_CONTAINER(link, struct esk_segment, link);
             if (segment->entry == found) {
-                segment->entry = NULL;
+                segment->entry = nullptr;
             }
         }
         esk_list_remove(&found->link);
@@ -475,9 +475,9 @@ static struct eski_pool_entry *pop_held(struct esk_pool *pool, uint64_t group_id
 /* The held files go first, because each can become free at any moment. */
 static void erase_held_and_free(struct esk_pool *pool, uint64_t group_id, uint64_t number_end) {
     struct eski_pool_entry *entry;
-    while ((entry = pop_held(pool, group_id, number_end)) != NULL) {
+    while ((entry = pop_held(pool, group_id, number_end)) != nullptr) {
         char *path = entry_path(pool, entry->number);
-        if (eski_storage_path_remove(pool->platform, path, NULL) != ESK_OK) {
+        if (eski_storage_path_remove(pool->platform, path, nullptr) != ESK_OK) {
             eski_leftovers_add(pool->leftovers, path);
         }
         free(path);
@@ -490,15 +490,15 @@ void esk_pool_erase_group(struct esk_pool *pool, uint64_t group_id) {
     erase_held_and_free(pool, group_id, 0);
 }
 
-/* Returns the path of a file in the pool's folder with a number below number_end, or NULL. Another
- * thread may be renaming or removing such a file. */
+/* Returns the path of a file in the pool's folder with a number below number_end, or nullptr.
+ * Another thread may be renaming or removing such a file. */
 static char *find_pooled_file(struct esk_pool *pool, uint64_t number_end) {
-    uint64_t *numbers = NULL;
+    uint64_t *numbers = nullptr;
     size_t count = 0;
-    char *path = NULL;
+    char *path = nullptr;
     const bool wants_folders = false;
     if (eski_folder_numbers(pool->platform, pool->folder, 16, "", wants_folders, &numbers, &count,
-                            NULL, NULL, NULL) != ESK_OK) {
+                            nullptr, nullptr, nullptr) != ESK_OK) {
         path = esk_text_copy(pool->folder);
     } else if (count > 0 && numbers[0] < number_end) {
         path = entry_path(pool, numbers[0]);
@@ -512,7 +512,7 @@ char *eski_pool_erase_all(struct esk_pool *pool, uint64_t *number_end) {
         *number_end = take_number(pool) + 1;
     }
     char *found = find_pooled_file(pool, *number_end);
-    if (found != NULL) {
+    if (found != nullptr) {
         free(found);
         erase_held_and_free(pool, UINT64_MAX, *number_end);
         found = find_pooled_file(pool, *number_end);
@@ -520,7 +520,7 @@ char *eski_pool_erase_all(struct esk_pool *pool, uint64_t *number_end) {
     /* A file is remembered as reused before it leaves the folder, so this order misses none. */
     struct esk_buffer paths = {0};
     eski_reused_files_list_paths(&pool->reused, *number_end, &paths);
-    for (size_t at = 0; found == NULL && at < paths.size;) {
+    for (size_t at = 0; found == nullptr && at < paths.size;) {
         const char *path = (const char *)paths.data + at;
         if (exists(pool, path)) {
             found = esk_text_copy(path);

@@ -42,8 +42,8 @@ enum esk_err esk_pool_discard(struct esk_pool *pool, const char *path, uint64_t 
  * read are only unlinked. */
 void esk_pool_erase_group(struct esk_pool *pool, uint64_t group_id);
 /* Deletes the files that were in the pool at the first call, which gets a *number_end of 0 and sets
- * it. Returns NULL if their contents are gone. Otherwise returns the path of a file that still has
- * some, perhaps as a segment (reused_files.h). The caller frees the path. */
+ * it. Returns nullptr if their contents are gone. Otherwise returns the path of a file that still
+ * has some, perhaps as a segment (reused_files.h). The caller frees the path. */
 char *eski_pool_erase_all(struct esk_pool *pool, uint64_t *number_end);
 /* Limits the number of open segment files, which is unlimited by default. Call it before using the
  * pool. */

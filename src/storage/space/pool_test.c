@@ -26,13 +26,13 @@ static int stop(void **state) {
 
 static struct esk_segment *create(struct fixture *fixture, uint64_t group, uint64_t base,
                                   uint8_t byte, size_t size) {
-    struct esk_segment *segment = NULL;
-    enum esk_err err = esk_segment_create(&fixture->storage, group, base, &segment, NULL);
+    struct esk_segment *segment = nullptr;
+    enum esk_err err = esk_segment_create(&fixture->storage, group, base, &segment, nullptr);
     ESK_ASSERT(err == ESK_OK);
     uint8_t *bytes = esk_alloc(size);
     memset(bytes, byte, size);
     struct esk_slice slice = esk_slice(bytes, size);
-    err = esk_segment_append(segment, 0, &slice, 1, NULL);
+    err = esk_segment_append(segment, 0, &slice, 1, nullptr);
     ESK_ASSERT(err == ESK_OK);
     free(bytes);
     return segment;
@@ -41,7 +41,7 @@ static struct esk_segment *create(struct fixture *fixture, uint64_t group, uint6
 static bool reads_only(struct esk_segment *segment, uint8_t byte, size_t size) {
     uint8_t *bytes = esk_alloc(size);
     size_t got = 0;
-    enum esk_err err = esk_segment_read(segment, bytes, size, 0, size, 0, &got, NULL);
+    enum esk_err err = esk_segment_read(segment, bytes, size, 0, size, 0, &got, nullptr);
     bool only = err == ESK_OK && got == size;
     for (size_t i = 0; only && i < size; i++) {
         only = bytes[i] == byte;
@@ -56,7 +56,7 @@ static enum esk_err remove_segment(struct fixture *fixture, uint64_t group, uint
 
 static bool take(struct fixture *fixture, const char *path) {
     bool taken = false;
-    assert_int_equal(esk_pool_take(fixture->storage.pool, path, 1, &taken, NULL), ESK_OK);
+    assert_int_equal(esk_pool_take(fixture->storage.pool, path, 1, &taken, nullptr), ESK_OK);
     return taken;
 }
 
@@ -70,7 +70,7 @@ static void a_given_file_is_marked_and_its_old_name_durably_gone(void **state) {
     assert_false(file->dirty);
     assert_false(fake_disk_dirty(&fixture->disk, FOLDER));
     struct eski_segment_header header;
-    assert_int_equal(eski_segment_header_parse(file->bytes, "file", &header, NULL), ESK_OK);
+    assert_int_equal(eski_segment_header_parse(file->bytes, "file", &header, nullptr), ESK_OK);
     assert_int_equal(header.use, ESKI_USE_POOLED);
     assert_true(take(fixture, "/data/taken"));
     assert_false(fake_disk_dirty(&fixture->disk, "/data/pool"));
@@ -81,8 +81,8 @@ static void a_given_file_is_marked_and_its_old_name_durably_gone(void **state) {
 static void a_file_is_not_used_again_while_it_is_read(void **state) {
     struct fixture *fixture = *state;
     struct esk_segment *reader = create(fixture, GROUP, 0, 1, 1000);
-    struct esk_segment *other = NULL;
-    assert_int_equal(esk_segment_open(&fixture->storage, GROUP, 0, &other, NULL), ESK_OK);
+    struct esk_segment *other = nullptr;
+    assert_int_equal(esk_segment_open(&fixture->storage, GROUP, 0, &other, nullptr), ESK_OK);
     assert_int_equal(remove_segment(fixture, GROUP, 0), ESK_OK);
     assert_false(take(fixture, "/data/taken"));
     assert_int_equal(esk_pool_empty(fixture->storage.pool), 0);
@@ -118,7 +118,7 @@ static void a_stale_name_of_another_segment_is_only_unlinked(void **state) {
     esk_segment_release(create(fixture, GROUP, 0, 1, 1000));
     assert_int_equal(esk_path_rename(&fixture->disk.platform,
                                      FOLDER "/00000000000000000000.segment",
-                                     FOLDER "/00000000000000000005.segment", NULL),
+                                     FOLDER "/00000000000000000005.segment", nullptr),
                      ESK_OK);
     assert_int_equal(remove_segment(fixture, GROUP, 5), ESK_OK);
     assert_false(fake_disk_has(&fixture->disk, FOLDER "/00000000000000000005.segment"));
@@ -172,11 +172,11 @@ static void a_start_keeps_free_files_and_unlinks_the_rest(void **state) {
     assert_int_equal(remove_segment(fixture, GROUP, 0), ESK_OK);
     /* Simulates a crash in esk_pool_give after the rename and before the header is marked. */
     assert_int_equal(esk_path_rename(&disk->platform, FOLDER "/00000000000000000001.segment",
-                                     "/data/pool/0000000000000007", NULL),
+                                     "/data/pool/0000000000000007", nullptr),
                      ESK_OK);
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     assert_int_equal(esk_file_open(&disk->platform, "/data/pool/0000000000000008",
-                                   ESK_FILE_WRITE | ESK_FILE_CREATE, &file, NULL),
+                                   ESK_FILE_WRITE | ESK_FILE_CREATE, &file, nullptr),
                      ESK_OK);
     esk_file_close(file);
     storage_stop(&fixture->storage);
@@ -193,7 +193,7 @@ static void a_file_somebody_deleted_is_forgotten(void **state) {
     struct fixture *fixture = *state;
     esk_segment_release(create(fixture, GROUP, 0, 1, 1000));
     assert_int_equal(remove_segment(fixture, GROUP, 0), ESK_OK);
-    assert_int_equal(esk_path_remove(&fixture->disk.platform, POOLED0, NULL), ESK_OK);
+    assert_int_equal(esk_path_remove(&fixture->disk.platform, POOLED0, nullptr), ESK_OK);
     assert_false(take(fixture, "/data/taken"));
     esk_segment_release(create(fixture, GROUP, 1, 1, 1000));
 }
@@ -210,9 +210,10 @@ static void a_full_disk_lets_a_file_go_that_it_cannot_keep(void **state) {
             assert_int_equal(err, ESK_ERR_NO_SPACE);
             assert_int_equal(remove_segment(fixture, GROUP, n), ESK_OK);
         }
-        struct esk_segment_file *files = NULL;
+        struct esk_segment_file *files = nullptr;
         size_t count = 1;
-        assert_int_equal(esk_segment_list(&fixture->storage, GROUP, &files, &count, NULL), ESK_OK);
+        assert_int_equal(esk_segment_list(&fixture->storage, GROUP, &files, &count, nullptr),
+                         ESK_OK);
         assert_int_equal(count, 0);
         free(files);
         if (!failed) {
@@ -249,9 +250,9 @@ static void *use(void *context) {
     struct fixture *fixture = user->fixture;
     for (uint64_t i = 0; i < ROUNDS; i++) {
         struct esk_segment *segment = create(fixture, user->id, i % 3, user->id, 500);
-        struct esk_segment *reader = NULL;
-        if (esk_segment_open(&fixture->storage, user->id, i % 3, &reader, NULL) != ESK_OK ||
-            esk_segment_remove(&fixture->storage, user->id, i % 3, 0, NULL) != ESK_OK) {
+        struct esk_segment *reader = nullptr;
+        if (esk_segment_open(&fixture->storage, user->id, i % 3, &reader, nullptr) != ESK_OK ||
+            esk_segment_remove(&fixture->storage, user->id, i % 3, 0, nullptr) != ESK_OK) {
             return user;
         }
         esk_segment_release(segment);
@@ -261,7 +262,7 @@ static void *use(void *context) {
             return user;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void readers_never_see_the_next_use_of_their_file(void **state) {
@@ -270,10 +271,10 @@ static void readers_never_see_the_next_use_of_their_file(void **state) {
     struct user users[THREADS];
     for (uint8_t i = 0; i < THREADS; i++) {
         users[i] = (struct user){fixture, (uint8_t)(i + 1)};
-        pthread_create(&threads[i], NULL, use, &users[i]);
+        pthread_create(&threads[i], nullptr, use, &users[i]);
     }
     for (size_t i = 0; i < THREADS; i++) {
-        void *result = NULL;
+        void *result = nullptr;
         pthread_join(threads[i], &result);
         assert_null(result);
     }
@@ -287,7 +288,7 @@ static void a_deletion_unlinks_the_files_that_are_read_and_leaves_them_whole(voi
     struct esk_segment *active = create(fixture, GROUP, 10, 2, 1000);
     assert_int_equal(remove_segment(fixture, GROUP, 0), ESK_OK);
     assert_true(fake_disk_has(&fixture->disk, POOLED0));
-    assert_int_equal(esk_raft_group_files_remove(&fixture->storage, GROUP, NULL), ESK_OK);
+    assert_int_equal(esk_raft_group_files_remove(&fixture->storage, GROUP, nullptr), ESK_OK);
     assert_false(fake_disk_has(&fixture->disk, POOLED0));
     assert_true(reads_only(trimmed, 1, 1000));
     assert_true(reads_only(active, 2, 1000));
@@ -313,5 +314,5 @@ int main(void) {
         WITH_DISK(a_file_is_not_reused_until_it_is_durably_free),
         WITH_DISK(readers_never_see_the_next_use_of_their_file),
     };
-    return cmocka_run_group_tests_name("storage.pool", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("storage.pool", tests, nullptr, nullptr);
 }

@@ -5,13 +5,13 @@
 #include <stdlib.h>
 
 void eski_reused_files_init(struct esk_reused_files *files) {
-    pthread_mutex_init(&files->lock, NULL);
+    pthread_mutex_init(&files->lock, nullptr);
     esk_map_init(&files->by_path);
 }
 
 void eski_reused_files_fini(struct esk_reused_files *files) {
     void *file;
-    for (size_t position = 0; esk_map_next(&files->by_path, &position, NULL, &file);) {
+    for (size_t position = 0; esk_map_next(&files->by_path, &position, nullptr, &file);) {
         free(file);
     }
     esk_map_fini(&files->by_path);
@@ -29,7 +29,7 @@ void eski_reused_files_add(struct esk_reused_files *files, const char *path,
 
 bool eski_reused_files_have(struct esk_reused_files *files, const char *path) {
     pthread_mutex_lock(&files->lock);
-    bool is_remembered = esk_map_get(&files->by_path, esk_slice_text(path)) != NULL;
+    bool is_remembered = esk_map_get(&files->by_path, esk_slice_text(path)) != nullptr;
     pthread_mutex_unlock(&files->lock);
     return is_remembered;
 }
@@ -57,7 +57,7 @@ void eski_reused_files_list_paths(struct esk_reused_files *files, uint64_t numbe
 void esk_reused_files_list_groups(struct esk_reused_files *files, struct esk_buffer *group_ids) {
     void *file;
     pthread_mutex_lock(&files->lock);
-    for (size_t position = 0; esk_map_next(&files->by_path, &position, NULL, &file);) {
+    for (size_t position = 0; esk_map_next(&files->by_path, &position, nullptr, &file);) {
         esk_buffer_append(group_ids, &((struct esk_reused_file *)file)->group_id, sizeof(uint64_t));
     }
     pthread_mutex_unlock(&files->lock);

@@ -21,29 +21,29 @@ static bool create(struct esk_spill_file *spill) {
         return false;
     }
     char *path = eski_pool_unused_path(storage->pool);
-    if (esk_file_open(storage->platform, path, flags, &spill->file, NULL) != ESK_OK) {
-        spill->file = NULL;
+    if (esk_file_open(storage->platform, path, flags, &spill->file, nullptr) != ESK_OK) {
+        spill->file = nullptr;
         eski_open_files_remove_spill(files);
-    } else if (esk_path_remove(storage->platform, path, NULL) != ESK_OK) {
+    } else if (esk_path_remove(storage->platform, path, nullptr) != ESK_OK) {
         eski_leftovers_add(esk_pool_leftovers(storage->pool), path);
         esk_spill_file_close(spill);
     }
     free(path);
-    return spill->file != NULL;
+    return spill->file != nullptr;
 }
 
 bool esk_spill_file_append(struct esk_spill_file *spill, struct esk_slice bytes) {
     const struct esk_storage *storage = spill->storage;
     struct eski_open_files *files = eski_pool_open_files(storage->pool);
-    const struct esk_space needed = {bytes.size, spill->file == NULL};
+    const struct esk_space needed = {bytes.size, spill->file == nullptr};
     const struct esk_space room = esk_account_measure(storage);
     if (room.bytes / FREE_FACTOR < atomic_load(&files->spill_bytes) + needed.bytes ||
         room.inodes / FREE_FACTOR < atomic_load(&files->spill_count) + needed.inodes ||
         esk_account_try_claim(storage->account, needed) != ESK_OK) {
         return false;
     }
-    bool is_written = (spill->file != NULL || create(spill)) &&
-                      esk_file_write(spill->file, &bytes, 1, spill->size, NULL) == ESK_OK;
+    bool is_written = (spill->file != nullptr || create(spill)) &&
+                      esk_file_write(spill->file, &bytes, 1, spill->size, nullptr) == ESK_OK;
     esk_account_release(storage->account, needed);
     if (is_written) {
         spill->size += bytes.size;
@@ -54,7 +54,7 @@ bool esk_spill_file_append(struct esk_spill_file *spill, struct esk_slice bytes)
 
 void esk_spill_file_close(struct esk_spill_file *spill) {
     struct eski_open_files *files = eski_pool_open_files(spill->storage->pool);
-    if (spill->file != NULL) {
+    if (spill->file != nullptr) {
         esk_file_close(spill->file);
         eski_open_files_remove_spill(files);
         atomic_fetch_sub(&files->spill_bytes, spill->size);

@@ -9,7 +9,7 @@
 /* It must be zeroed, except for `storage`. */
 struct esk_spill_file {
     const struct esk_storage *storage;
-    struct esk_file *file; /* NULL before the first append. */
+    struct esk_file *file; /* nullptr before the first append. */
     uint64_t size;
 };
 

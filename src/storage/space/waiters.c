@@ -4,7 +4,7 @@
 #include "storage/space/waiters.h"
 
 void esk_waiters_init(struct esk_waiters *waiters) {
-    pthread_mutex_init(&waiters->mutex, NULL);
+    pthread_mutex_init(&waiters->mutex, nullptr);
     esk_list_init(&waiters->list);
     atomic_init(&waiters->count, 0);
 }
@@ -34,12 +34,12 @@ void esk_waiters_wake(struct esk_waiters *waiters) {
     for (size_t left = atomic_load(&waiters->count); left > 0; left--) {
         pthread_mutex_lock(&waiters->mutex);
         struct esk_link *link = esk_list_first(&waiters->list);
-        if (link != NULL) {
+        if (link != nullptr) {
             esk_list_remove(link);
             atomic_fetch_sub(&waiters->count, 1);
         }
         pthread_mutex_unlock(&waiters->mutex);
-        if (link != NULL) {
+        if (link != nullptr) {
             struct esk_waiter *waiter = ESK_CONTAINER(link, struct esk_waiter, link);
             esk_post(waiter->executor, &waiter->mail);
         }

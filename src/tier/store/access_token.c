@@ -18,7 +18,7 @@ bool eski_json_parse(struct esk_slice text, struct esk_json_document **document,
     esk_buffer_append(&padded, text.data, text.size);
     memset(esk_buffer_grow(&padded, ESK_JSON_PADDING), 0, ESK_JSON_PADDING);
     bool is_json =
-        esk_json_document_parse(*document, esk_buffer_slice(&padded), root, NULL) == ESK_OK;
+        esk_json_document_parse(*document, esk_buffer_slice(&padded), root, nullptr) == ESK_OK;
     esk_buffer_fini(&padded);
     return is_json;
 }

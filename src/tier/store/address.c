@@ -12,7 +12,7 @@
 
 const char *eski_url_host(const char *url) {
     const char *separator = strstr(url, "://");
-    return separator != NULL ? separator + 3 : url;
+    return separator != nullptr ? separator + 3 : url;
 }
 
 const char *eski_url_path(const char *url) {
@@ -119,8 +119,8 @@ enum esk_err eski_address_parse(const struct esk_store_options *options,
                                 struct eski_address *address, struct esk_error *error) {
     const char *key = options->encryption_key;
     *address = (struct eski_address){.service = eski_service_of(options->location)};
-    if (key != NULL && (*key == '\0' || key[strspn(key, NAME_LETTERS ":/")] != '\0' ||
-                        strlen(key) > ENCRYPTION_KEY_BYTES_MAX)) {
+    if (key != nullptr && (*key == '\0' || key[strspn(key, NAME_LETTERS ":/")] != '\0' ||
+                           strlen(key) > ENCRYPTION_KEY_BYTES_MAX)) {
         return esk_fail(
             error, ESK_ERR_INVALID,
             "--tier-encryption-key must be the name of a key, with letters, digits and -._:/");
@@ -131,7 +131,7 @@ enum esk_err eski_address_parse(const struct esk_store_options *options,
 
 void eski_url_escape(struct esk_buffer *url, struct esk_slice text) {
     for (size_t i = 0; i < text.size; i++) {
-        bool is_plain = text.data[i] != 0 && strchr(NAME_LETTERS "~", text.data[i]) != NULL;
+        bool is_plain = text.data[i] != 0 && strchr(NAME_LETTERS "~", text.data[i]) != nullptr;
         esk_buffer_format(url, is_plain ? "%c" : "%%%02X", text.data[i]);
     }
 }

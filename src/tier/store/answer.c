@@ -23,19 +23,19 @@ static void copy_printable(char *text, size_t capacity, struct esk_slice bytes) 
     text[size] = '\0';
 }
 
-/* Returns the value of the header's occurrence `index`, or NULL. */
+/* Returns the value of the header's occurrence `index`, or nullptr. */
 static const char *header_at(const struct eski_head *head, const char *name, size_t index) {
     struct curl_header *header;
     return head->curl->easy_header(head->handle, name, index, CURLH_HEADER, -1, &header) ==
                    CURLHE_OK
                ? header->value
-               : NULL;
+               : nullptr;
 }
 
 static void copy_header(const struct eski_head *head, const char *name, char *text,
                         size_t capacity) {
     const char *value = header_at(head, name, 0);
-    if (value != NULL) {
+    if (value != nullptr) {
         copy_printable(text, capacity, esk_slice_text(value));
     }
 }
@@ -57,9 +57,9 @@ static size_t on_header(char *line, size_t one, size_t size, void *context) {
     copy_header(head, "x-amz-request-id", head->request_id, sizeof(head->request_id));
     copy_header(head, "x-amz-bucket-region", head->region, sizeof(head->region));
     const char *hashes; /* Google sends its hashes in one header or in several. */
-    for (size_t i = 0; (hashes = header_at(head, "x-goog-hash", i)) != NULL; i++) {
+    for (size_t i = 0; (hashes = header_at(head, "x-goog-hash", i)) != nullptr; i++) {
         const char *crc = strstr(hashes, "crc32c=");
-        if (crc != NULL) {
+        if (crc != nullptr) {
             crc += strlen("crc32c=");
             copy_printable(head->checksum, sizeof(head->checksum),
                            esk_slice(crc, strcspn(crc, ", ")));
@@ -147,7 +147,7 @@ static const char *remedy_for(const char *code, const struct esk_store_call *cal
 /* A listing of claims tells a missing bucket from an outage, because the objects are then gone. */
 static enum esk_err error_for(const struct eski_head *head, const char *code,
                               const struct esk_store_call *call) {
-    if (call->method == ESK_STORE_LIST && strstr(call->name, ESK_STORE_CLAIMS) != NULL &&
+    if (call->method == ESK_STORE_LIST && strstr(call->name, ESK_STORE_CLAIMS) != nullptr &&
         (strcmp(code, "NoSuchBucket") == 0 || strcmp(code, "ContainerNotFound") == 0)) {
         return ESK_ERR_NOT_FOUND;
     }
@@ -248,7 +248,8 @@ static enum esk_err read_page(struct esk_slice elements, const struct eski_addre
                *prefix = address->prefix;
     size_t length = strlen(prefix);
     listing->empty_page_count++;
-    for (struct esk_slice rest = elements, name; (name = eski_xml_next(&rest, tag)).data != NULL;) {
+    for (struct esk_slice rest = elements, name;
+         (name = eski_xml_next(&rest, tag)).data != nullptr;) {
         if (name.size < length || memcmp(name.data, prefix, length) != 0) {
             continue;
         }
@@ -275,11 +276,12 @@ enum esk_err eski_listing_read(struct esk_slice body, const struct eski_address 
     const char *fault = eski_xml_read(body, &buffer);
     const struct esk_slice elements = esk_buffer_slice(&buffer);
     enum esk_err err =
-        fault == NULL && eski_xml_first(elements, address->service->listing->root_tag).data != NULL
+        fault == nullptr &&
+                eski_xml_first(elements, address->service->listing->root_tag).data != nullptr
             ? read_page(elements, address, call, listing, error)
             : esk_fail(error, ESK_ERR_UNAVAILABLE,
                        "the answer is not a bucket listing%s%s; check --tier-endpoint",
-                       fault != NULL ? ": " : "", fault != NULL ? fault : "");
+                       fault != nullptr ? ": " : "", fault != nullptr ? fault : "");
     esk_buffer_fini(&buffer);
     return err;
 }

@@ -21,7 +21,7 @@
 static enum esk_err locate(const struct esk_store_options *options, const char *path,
                            struct eski_address *address, struct esk_error *error) {
     const char *account = address->account;
-    const char *in_environment = eski_variable("AZURE_STORAGE_ACCOUNT", NULL);
+    const char *in_environment = eski_variable("AZURE_STORAGE_ACCOUNT", nullptr);
     char container[CONTAINER_BYTES_MAX + 1], azure[96];
     size_t length = eski_name_read(path, address->account, ACCOUNT_BYTES_MAX + 1);
     if (length == 0 || strspn(account, "abcdefghijklmnopqrstuvwxyz0123456789") < length) {
@@ -31,7 +31,7 @@ static enum esk_err locate(const struct esk_store_options *options, const char *
     }
     /* Other programs write az://CONTAINER, and such a URL would send the keys to a stranger's
      * account. */
-    if (in_environment != NULL && strcmp(in_environment, account) != 0) {
+    if (in_environment != nullptr && strcmp(in_environment, account) != 0) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "expected " FORM
                         ", but AZURE_STORAGE_ACCOUNT names another account than '%s'",
@@ -44,7 +44,7 @@ static enum esk_err locate(const struct esk_store_options *options, const char *
                         ", with a container of up to 63 letters, digits and hyphens");
     }
     snprintf(azure, sizeof(azure), "https://%s.blob.core.windows.net", account);
-    return eski_address_complete(address, options->endpoint != NULL ? options->endpoint : azure,
+    return eski_address_complete(address, options->endpoint != nullptr ? options->endpoint : azure,
                                  container, false, path + length, error);
 }
 
@@ -68,7 +68,7 @@ static void append_resource(const struct eski_request *request, struct esk_buffe
     for (; *at != '\0'; at++) {
         if (*at == '%') {
             const char digits[] = {at[1], at[2], '\0'};
-            esk_buffer_u8(text, (uint8_t)strtoul(digits, NULL, 16));
+            esk_buffer_u8(text, (uint8_t)strtoul(digits, nullptr, 16));
             at += 2;
         } else {
             esk_buffer_u8(text, *at == '?' || *at == '&' ? '\n' : *at == '=' ? ':' : (uint8_t)*at);

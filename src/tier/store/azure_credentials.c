@@ -32,8 +32,8 @@ static enum esk_err set_key(const char *key, struct eski_keys *keys, struct esk_
 
 static enum esk_err set_sas(const char *sas, struct eski_keys *keys, struct esk_error *error) {
     sas += *sas == '?';
-    if (strpbrk(sas, "?#") != NULL ||
-        (!eski_begins_with(sas, "sig=") && strstr(sas, "&sig=") == NULL)) {
+    if (strpbrk(sas, "?#") != nullptr ||
+        (!eski_begins_with(sas, "sig=") && strstr(sas, "&sig=") == nullptr)) {
         return esk_fail(
             error, ESK_ERR_INVALID,
             SAS " must be the part of a SAS URL after its question mark, such as sv=...&sig=...");
@@ -44,17 +44,17 @@ static enum esk_err set_sas(const char *sas, struct eski_keys *keys, struct esk_
 
 static enum esk_err fetch_from_environment(struct eski_credentials *credentials,
                                            struct eski_keys *keys, struct esk_error *error) {
-    const char *key = eski_variable(KEY, NULL), *sas = eski_variable(SAS, NULL);
+    const char *key = eski_variable(KEY, nullptr), *sas = eski_variable(SAS, nullptr);
     (void)credentials;
-    if (key == NULL && sas == NULL) {
+    if (key == nullptr && sas == nullptr) {
         return esk_fail(
             error, ESK_ERR_INVALID,
             KEY " or " SAS
                 " is needed in the environment, or in the file of --tier-keys. No workload "
                 "identity was found; for a managed identity, give --tier-instance-role on%s",
-            eski_variable(CONNECTION, NULL) != NULL ? NO_CONNECTION_STRINGS : "");
+            eski_variable(CONNECTION, nullptr) != nullptr ? NO_CONNECTION_STRINGS : "");
     }
-    return key != NULL ? set_key(key, keys, error) : set_sas(sas, keys, error);
+    return key != nullptr ? set_key(key, keys, error) : set_sas(sas, keys, error);
 }
 
 /* Reads the file again, since its keys may have been rotated. Only the first reading warns of its
@@ -65,16 +65,17 @@ static enum esk_err fetch_from_file(struct eski_credentials *credentials, struct
     struct eski_profile file = {0};
     char *const *values = file.values;
     enum esk_err err = eski_profile_load(
-        options->platform, credentials->keys.kind == ESKI_KEYS_NONE ? options->log : NULL,
+        options->platform, credentials->keys.kind == ESKI_KEYS_NONE ? options->log : nullptr,
         options->keys_path, "default", &file, error);
-    if (err == ESK_OK && values[ESKI_SETTING_AZURE_KEY] != NULL) {
+    if (err == ESK_OK && values[ESKI_SETTING_AZURE_KEY] != nullptr) {
         err = set_key(values[ESKI_SETTING_AZURE_KEY], keys, error);
-    } else if (err == ESK_OK && values[ESKI_SETTING_AZURE_SAS] != NULL) {
+    } else if (err == ESK_OK && values[ESKI_SETTING_AZURE_SAS] != nullptr) {
         err = set_sas(values[ESKI_SETTING_AZURE_SAS], keys, error);
     } else if (err == ESK_OK) {
-        err = esk_fail(error, ESK_ERR_INVALID, "%s needs a line " KEY "=... or " SAS "=...%s",
-                       options->keys_path,
-                       values[ESKI_SETTING_AZURE_CONNECTION] != NULL ? NO_CONNECTION_STRINGS : "");
+        err =
+            esk_fail(error, ESK_ERR_INVALID, "%s needs a line " KEY "=... or " SAS "=...%s",
+                     options->keys_path,
+                     values[ESKI_SETTING_AZURE_CONNECTION] != nullptr ? NO_CONNECTION_STRINGS : "");
     }
     eski_profile_fini(&file);
     return err;
@@ -91,9 +92,10 @@ static struct esk_buffer join_url(const char *address, const char *path) {
 }
 
 char *eski_azure_login_url(const char *directory_id) {
-    const char *host = eski_variable("AZURE_AUTHORITY_HOST", NULL);
-    host = host != NULL ? host : "login.microsoftonline.com";
-    char *authority = esk_text_format("%s%s", strstr(host, "://") == NULL ? "https://" : "", host);
+    const char *host = eski_variable("AZURE_AUTHORITY_HOST", nullptr);
+    host = host != nullptr ? host : "login.microsoftonline.com";
+    char *authority =
+        esk_text_format("%s%s", strstr(host, "://") == nullptr ? "https://" : "", host);
     struct esk_buffer url = join_url(authority, "/");
     eski_url_escape(&url, esk_slice_text(directory_id));
     esk_buffer_append_text(&url, "/oauth2/v2.0/token");
@@ -105,19 +107,20 @@ char *eski_azure_login_url(const char *directory_id) {
 static enum esk_err fetch_workload(struct eski_credentials *credentials, struct eski_keys *keys,
                                    struct esk_error *error) {
     char *token;
-    enum esk_err err = eski_token_load(credentials, eski_variable(TOKEN_FILE, NULL), &token, error);
-    if (token == NULL) {
+    enum esk_err err =
+        eski_token_load(credentials, eski_variable(TOKEN_FILE, nullptr), &token, error);
+    if (token == nullptr) {
         return err;
     }
     struct esk_buffer form = {0};
     esk_buffer_append_text(
         &form, "grant_type=client_credentials&scope=" RESOURCE ".default&client_assertion_type="
                "urn%3Aietf%3Aparams%3Aoauth%3Aclient-assertion-type%3Ajwt-bearer&client_id=");
-    eski_url_escape(&form, esk_slice_text(eski_variable("AZURE_CLIENT_ID", NULL)));
+    eski_url_escape(&form, esk_slice_text(eski_variable("AZURE_CLIENT_ID", nullptr)));
     esk_buffer_append_text(&form, "&client_assertion=");
     eski_url_escape(&form, esk_slice_text(token));
     esk_buffer_u8(&form, 0);
-    char *url = eski_azure_login_url(eski_variable("AZURE_TENANT_ID", NULL));
+    char *url = eski_azure_login_url(eski_variable("AZURE_TENANT_ID", nullptr));
     const struct eski_provider_request request = {
         .method = "POST", .url = url, .form = (const char *)form.data, .may_use_proxy = true};
     err = eski_access_token_fetch(credentials, &request, keys, error);
@@ -128,8 +131,8 @@ static enum esk_err fetch_workload(struct eski_credentials *credentials, struct 
 }
 
 static enum esk_err check_workload(struct esk_error *error) {
-    const char *directory_id = eski_variable("AZURE_TENANT_ID", NULL);
-    if (directory_id == NULL || eski_variable("AZURE_CLIENT_ID", NULL) == NULL) {
+    const char *directory_id = eski_variable("AZURE_TENANT_ID", nullptr);
+    if (directory_id == nullptr || eski_variable("AZURE_CLIENT_ID", nullptr) == nullptr) {
         return esk_fail(
             error, ESK_ERR_INVALID,
             TOKEN_FILE
@@ -147,20 +150,21 @@ static enum esk_err check_workload(struct esk_error *error) {
  * and App Service --- */
 
 static const char *agent_secret(void) {
-    return eski_variable("IDENTITY_ENDPOINT", NULL) != NULL ? eski_variable("IDENTITY_HEADER", NULL)
-                                                            : NULL;
+    return eski_variable("IDENTITY_ENDPOINT", nullptr) != nullptr
+               ? eski_variable("IDENTITY_HEADER", nullptr)
+               : nullptr;
 }
 
 char *eski_azure_metadata_url(void) {
-    const char *host = eski_variable("AZURE_POD_IDENTITY_AUTHORITY_HOST", NULL);
-    const char *client = eski_variable("AZURE_CLIENT_ID", NULL);
+    const char *host = eski_variable("AZURE_POD_IDENTITY_AUTHORITY_HOST", nullptr);
+    const char *client = eski_variable("AZURE_CLIENT_ID", nullptr);
     struct esk_buffer url =
-        agent_secret() != NULL
-            ? join_url(eski_variable("IDENTITY_ENDPOINT", NULL), "?api-version=2019-08-01")
-            : join_url(host != NULL ? host : "http://169.254.169.254",
+        agent_secret() != nullptr
+            ? join_url(eski_variable("IDENTITY_ENDPOINT", nullptr), "?api-version=2019-08-01")
+            : join_url(host != nullptr ? host : "http://169.254.169.254",
                        "/metadata/identity/oauth2/token?api-version=2018-02-01");
     esk_buffer_append_text(&url, "&resource=" RESOURCE);
-    if (client != NULL) {
+    if (client != nullptr) {
         esk_buffer_append_text(&url, "&client_id=");
         eski_url_escape(&url, esk_slice_text(client));
     }
@@ -170,15 +174,17 @@ char *eski_azure_metadata_url(void) {
 
 static enum esk_err fetch_managed(struct eski_credentials *credentials, struct eski_keys *keys,
                                   struct esk_error *error) {
-    char *secret = NULL, *url = eski_azure_metadata_url();
-    enum esk_err err = agent_secret() != NULL ? eski_line_copy(esk_slice_text(agent_secret()),
-                                                               "IDENTITY_HEADER", &secret, error)
-                                              : ESK_OK;
-    char *header = secret != NULL ? esk_text_format("X-IDENTITY-HEADER: %s", secret)
-                                  : esk_text_copy("Metadata: true");
+    char *secret = nullptr, *url = eski_azure_metadata_url();
+    enum esk_err err = agent_secret() != nullptr ? eski_line_copy(esk_slice_text(agent_secret()),
+                                                                  "IDENTITY_HEADER", &secret, error)
+                                                 : ESK_OK;
+    char *header = secret != nullptr ? esk_text_format("X-IDENTITY-HEADER: %s", secret)
+                                     : esk_text_copy("Metadata: true");
     /* The instance metadata service answers with 404 or 410 while it is being updated. */
-    const struct eski_provider_request request = {
-        .method = "GET", .url = url, .header = header, .retries_not_found = agent_secret() == NULL};
+    const struct eski_provider_request request = {.method = "GET",
+                                                  .url = url,
+                                                  .header = header,
+                                                  .retries_not_found = agent_secret() == nullptr};
     err = err ? err : eski_access_token_fetch(credentials, &request, keys, error);
     free(header);
     free(secret);
@@ -199,9 +205,9 @@ enum esk_err eski_azure_choose_provider(struct eski_credentials *credentials,
                                                  .is_remote = true,
                                                  .gives_bearer_tokens = true,
                                                  .fetch = fetch_managed};
-    credentials->provider = credentials->options->keys_path != NULL   ? &file
-                            : eski_variable(KEY, SAS) != NULL         ? &environment
-                            : eski_variable(TOKEN_FILE, NULL) != NULL ? &workload
+    credentials->provider = credentials->options->keys_path != nullptr      ? &file
+                            : eski_variable(KEY, SAS) != nullptr            ? &environment
+                            : eski_variable(TOKEN_FILE, nullptr) != nullptr ? &workload
                             : credentials->options->has_instance_role
                                 ? &managed
                                 : &environment; /* Its fetch reports what is missing. */

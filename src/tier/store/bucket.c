@@ -95,7 +95,7 @@ static int on_progress(void *context, curl_off_t to_get, curl_off_t got, curl_of
     return has_stalled(exchange) || atomic_load(&exchange->bucket->store.is_closing);
 }
 
-/* Returns the request's headers, or NULL if signing fails. */
+/* Returns the request's headers, or nullptr if signing fails. */
 static struct curl_slist *make_headers(const struct exchange *exchange, const char *url) {
     const struct bucket *bucket = exchange->bucket;
     enum esk_store_method method = exchange->call->method;
@@ -113,7 +113,7 @@ static struct curl_slist *make_headers(const struct exchange *exchange, const ch
         .wall_ms = esk_wall_ms(bucket->options.platform),
     };
     struct esk_buffer lines = {0};
-    struct curl_slist *list = NULL;
+    struct curl_slist *list = nullptr;
     eski_header_append(&lines, (struct eski_header){"Range", exchange->range});
     if (exchange->keys.kind == ESKI_KEYS_BEARER) {
         esk_buffer_format(&lines, "Authorization: Bearer %s", exchange->keys.token);
@@ -154,13 +154,13 @@ static void describe_request(struct exchange *exchange, CURL *handle) {
 static CURLcode perform_request(struct exchange *exchange, const char *url) {
     struct bucket *bucket = exchange->bucket;
     struct curl_slist *headers = make_headers(exchange, url);
-    if (headers == NULL) {
+    if (headers == nullptr) {
         return CURLE_AUTH_ERROR;
     }
     pthread_mutex_lock(&bucket->lock);
-    CURL *handle = bucket->idle_count > 0 ? bucket->idle[--bucket->idle_count] : NULL;
+    CURL *handle = bucket->idle_count > 0 ? bucket->idle[--bucket->idle_count] : nullptr;
     pthread_mutex_unlock(&bucket->lock);
-    if (handle == NULL && (handle = bucket->curl.easy_init()) == NULL) {
+    if (handle == nullptr && (handle = bucket->curl.easy_init()) == nullptr) {
         bucket->curl.slist_free_all(headers);
         return CURLE_OUT_OF_MEMORY;
     }
@@ -179,7 +179,7 @@ static CURLcode perform_request(struct exchange *exchange, const char *url) {
     pthread_mutex_lock(&bucket->lock);
     if (bucket->idle_count < IDLE_MAX) {
         bucket->idle[bucket->idle_count++] = handle;
-        handle = NULL;
+        handle = nullptr;
     }
     pthread_mutex_unlock(&bucket->lock);
     bucket->curl.easy_cleanup(handle);
@@ -204,7 +204,7 @@ static enum esk_err exchange_once(struct exchange *exchange, const char *url,
         call->is_transient = eski_status_is_transient(exchange->proxy_status);
         return eski_proxy_refusal(url, exchange->proxy_status, ESK_ERR_UNAVAILABLE, error);
     }
-    int64_t date_s = bucket->curl.getdate(exchange->head.date, NULL);
+    int64_t date_s = bucket->curl.getdate(exchange->head.date, nullptr);
     call->date_ms = date_s > 0 && date_s < INT64_MAX / 4000 ? date_s * 1000 : 0;
     bool is_answered = exchange->head.status >= 200;
     if (is_answered && !eski_head_fits(&exchange->head, call)) {
@@ -240,7 +240,7 @@ static enum esk_err exchange_with_retry(struct exchange *exchange, const char *u
         eski_credentials_replace(&exchange->bucket->credentials, &exchange->keys)) {
         err = exchange_once(exchange, url, error);
     }
-    if ((*status == 501 || (*status == 400 && strstr(error->text, "Invalid") != NULL)) &&
+    if ((*status == 501 || (*status == 400 && strstr(error->text, "Invalid") != nullptr)) &&
         exchange->checksum[0] != '\0') {
         exchange->checksum[0] = '\0';
         err = exchange_once(exchange, url, error);
@@ -325,7 +325,7 @@ static enum esk_err call_bucket(struct esk_store *store, struct esk_store_call *
         snprintf(exchange.range, sizeof(exchange.range), "bytes=%" PRIu64 "-%" PRIu64,
                  call->position, call->position + call->size - 1);
     }
-    char *url = eski_call_url(&bucket->address, call, esk_slice(NULL, 0));
+    char *url = eski_call_url(&bucket->address, call, esk_slice(nullptr, 0));
     enum esk_err err = exchange_with_retry(&exchange, url, error);
     if (exchange.head.status == 403 && exchange.may_be_absent) {
         err = explain_refusal(&exchange, url, error);
@@ -384,7 +384,7 @@ enum esk_err eski_bucket_open(const struct esk_store_options *options, struct es
         free(bucket);
         return err;
     }
-    pthread_mutex_init(&bucket->lock, NULL);
+    pthread_mutex_init(&bucket->lock, nullptr);
     bucket->refuses_checksums = !bucket->address.service->has_checksums;
     bucket->store.limits_rewrites = bucket->address.service->limits_rewrites;
     *store = &bucket->store;

@@ -9,17 +9,17 @@
 
 #include <cmocka.h>
 
-/* Checks the URL for these options. If `expected` is NULL, they must be rejected. */
+/* Checks the URL for these options. If `expected` is nullptr, they must be rejected. */
 static void check_url(const char *location, const char *endpoint, const char *region,
                       const char *expected) {
     const struct esk_store_options options = {
         .location = location, .endpoint = endpoint, .region = region};
     struct eski_address address;
-    assert_int_equal(eski_address_parse(&options, &address, NULL),
+    assert_int_equal(eski_address_parse(&options, &address, nullptr),
                      expected ? ESK_OK : ESK_ERR_INVALID);
-    if (expected != NULL) {
+    if (expected != nullptr) {
         char *url =
-            eski_call_url(&address, &(struct esk_store_call){.name = "n"}, esk_slice(NULL, 0));
+            eski_call_url(&address, &(struct esk_store_call){.name = "n"}, esk_slice(nullptr, 0));
         assert_string_equal(url, expected);
         free(url);
     }
@@ -27,9 +27,10 @@ static void check_url(const char *location, const char *endpoint, const char *re
 
 static void buckets_are_hosts_unless_they_have_dots_or_an_endpoint(void **state) {
     (void)state;
-    check_url("s3://b", NULL, NULL, "https://b.s3.us-east-1.amazonaws.com/n");
-    check_url("s3://b/p/q/", NULL, "cn-north-1", "https://b.s3.cn-north-1.amazonaws.com.cn/p/q/n");
-    check_url("s3://a.b/p", NULL, "eu-west-3", "https://s3.eu-west-3.amazonaws.com/a.b/p/n");
+    check_url("s3://b", nullptr, nullptr, "https://b.s3.us-east-1.amazonaws.com/n");
+    check_url("s3://b/p/q/", nullptr, "cn-north-1",
+              "https://b.s3.cn-north-1.amazonaws.com.cn/p/q/n");
+    check_url("s3://a.b/p", nullptr, "eu-west-3", "https://s3.eu-west-3.amazonaws.com/a.b/p/n");
     check_url("s3://b/", "http://[::1]:9/", "auto", "http://[::1]:9/b/n");
 }
 
@@ -43,7 +44,7 @@ static void each_region_has_the_domain_of_its_partition(void **state) {
     };
     for (size_t i = 0; i < sizeof(domains) / sizeof(domains[0]); i++) {
         char *url = esk_text_format("https://b.s3.%s.%s/n", domains[i][0], domains[i][1]);
-        check_url("s3://b", NULL, domains[i][0], url);
+        check_url("s3://b", nullptr, domains[i][0], url);
         free(url);
     }
 }
@@ -53,11 +54,11 @@ static void the_addressing_overrides_where_the_bucket_is_named(void **state) {
     struct esk_store_options options = {.location = "s3://b",
                                         .addressing = ESK_STORE_ADDRESSING_PATH};
     struct eski_address address;
-    assert_int_equal(eski_address_parse(&options, &address, NULL), ESK_OK);
+    assert_int_equal(eski_address_parse(&options, &address, nullptr), ESK_OK);
     assert_string_equal(address.bucket_url, "https://s3.us-east-1.amazonaws.com/b");
     options.addressing = ESK_STORE_ADDRESSING_HOST;
     options.endpoint = "https://1.store.invalid:9/";
-    assert_int_equal(eski_address_parse(&options, &address, NULL), ESK_OK);
+    assert_int_equal(eski_address_parse(&options, &address, nullptr), ESK_OK);
     assert_string_equal(address.bucket_url, "https://b.1.store.invalid:9");
 }
 
@@ -68,9 +69,9 @@ static void check_and_free(char *url, const char *expected) {
 
 static void azure_and_google_have_their_documented_addresses(void **state) {
     (void)state;
-    check_url("az://a1/c/p", NULL, NULL, "https://a1.blob.core.windows.net/c/p/n");
-    check_url("az://a1/c", "http://127.0.0.1:9/a1/", NULL, "http://127.0.0.1:9/a1/c/n");
-    check_url("gs://b.c/p/", NULL, NULL, "https://storage.googleapis.com/b.c/p/n");
+    check_url("az://a1/c/p", nullptr, nullptr, "https://a1.blob.core.windows.net/c/p/n");
+    check_url("az://a1/c", "http://127.0.0.1:9/a1/", nullptr, "http://127.0.0.1:9/a1/c/n");
+    check_url("gs://b.c/p/", nullptr, nullptr, "https://storage.googleapis.com/b.c/p/n");
     check_and_free(eski_azure_login_url("t"),
                    "https://login.microsoftonline.com/t/oauth2/v2.0/token");
     check_and_free(eski_azure_metadata_url(),
@@ -106,7 +107,7 @@ static void an_access_token_needs_an_expiry_and_no_line_break(void **state) {
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct eski_keys keys;
         enum esk_err err =
-            eski_access_token_parse(esk_slice_text(cases[i].text), 1000, &keys, NULL);
+            eski_access_token_parse(esk_slice_text(cases[i].text), 1000, &keys, nullptr);
         assert_int_equal(err == ESK_OK ? keys.expiry_ms : 0, cases[i].expiry_ms);
     }
 }
@@ -128,11 +129,11 @@ static void odd_addresses_are_refused(void **state) {
         {"s3://b", "ftp://127.0.0.1"},
         {"s3://b", "http://"},
         {"s3://b", "http://key@127.0.0.1"},
-        {"s3://b", NULL, "x/"},
-        {"s3://b", NULL, "a:b"},
+        {"s3://b", nullptr, "x/"},
+        {"s3://b", nullptr, "a:b"},
     };
     for (size_t i = 0; i < sizeof(odd) / sizeof(odd[0]); i++) {
-        check_url(odd[i][0], odd[i][1], odd[i][2], NULL);
+        check_url(odd[i][0], odd[i][1], odd[i][2], nullptr);
     }
 }
 
@@ -153,13 +154,13 @@ static void a_listing_names_only_what_was_asked_for(void **state) {
     struct eski_listing listing = {0};
     const char *text =
         BEGIN "<Key>p/c/&#120;</Key><Key>p/d/x</Key><Key>q/c/x</Key><Key>p/c/../x</Key>" TOKEN END;
-    assert_int_equal(eski_listing_read(esk_slice_text(text), &address, &call, &listing, NULL),
+    assert_int_equal(eski_listing_read(esk_slice_text(text), &address, &call, &listing, nullptr),
                      ESK_OK);
     assert_int_equal(call.position, 1);
     char *url = eski_call_url(&address, &call, esk_buffer_slice(&listing.token));
     assert_string_equal(url, "b/?continuation-token=a%2B%26%3D&list-type=2&prefix=p%2Fc%2F");
     free(url);
-    assert_int_not_equal(eski_listing_read(esk_slice(text, 30), &address, &call, &listing, NULL),
+    assert_int_not_equal(eski_listing_read(esk_slice(text, 30), &address, &call, &listing, nullptr),
                          ESK_OK);
     esk_buffer_fini(&listing.token);
 }
@@ -188,11 +189,11 @@ static void a_listing_goes_on_until_the_store_says_that_it_has_ended(void **stat
         struct eski_listing listing = {0};
         const struct eski_address address = {.service = &eski_s3_service};
         const struct esk_slice page = esk_slice_text(cases[i].page);
-        assert_int_equal(eski_listing_read(page, &address, &call, &listing, NULL), cases[i].err);
+        assert_int_equal(eski_listing_read(page, &address, &call, &listing, nullptr), cases[i].err);
         assert_int_equal(listing.token.size > 0, cases[i].goes_on);
         enum esk_err err = ESK_OK;
         while (err == ESK_OK && listing.token.size > 0) { /* a store that repeats its page */
-            err = eski_listing_read(page, &address, &call, &listing, NULL);
+            err = eski_listing_read(page, &address, &call, &listing, nullptr);
         }
         assert_int_equal(err, cases[i].goes_on ? ESK_ERR_UNAVAILABLE : ESK_OK);
         esk_buffer_fini(&listing.token);
@@ -255,7 +256,7 @@ static void the_expiry_of_keys_is_read_in_any_time_zone(void **state) {
         struct eski_keys keys;
         char *text = esk_text_format(
             "{\"AccessKeyId\":\"a\",\"SecretAccessKey\":\"b\",\"Expiration\":\"%s\"}", times[i]);
-        assert_int_equal(eski_keys_from_json(esk_slice_text(text), false, &keys, NULL),
+        assert_int_equal(eski_keys_from_json(esk_slice_text(text), false, &keys, nullptr),
                          i < 3 ? ESK_OK : ESK_ERR_INVALID);
         assert_int_equal(keys.expiry_ms, i < 3 ? INT64_C(1896091200000) : 0);
         free(text);
@@ -278,5 +279,5 @@ int main(void) {
         cmocka_unit_test(the_expiry_of_keys_is_read_in_any_time_zone),
     };
     clearenv(); /* The variables of the clouds' SDKs change the addresses. */
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

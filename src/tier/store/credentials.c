@@ -118,8 +118,8 @@ bool eski_credentials_replace(struct eski_credentials *credentials,
 }
 
 enum esk_err eski_credentials_init(struct eski_credentials *credentials, struct esk_error *error) {
-    pthread_mutex_init(&credentials->lock, NULL);
-    pthread_mutex_init(&credentials->fetch_lock, NULL);
+    pthread_mutex_init(&credentials->lock, nullptr);
+    pthread_mutex_init(&credentials->fetch_lock, nullptr);
     enum esk_err err = credentials->address->service->choose_provider(credentials, error);
     if (err == ESK_OK && !credentials->provider->is_remote) {
         credentials->renew_ns = UINT64_MAX;

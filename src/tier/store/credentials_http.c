@@ -35,11 +35,11 @@ static bool is_transient(const struct eski_provider_request *request, int status
 /* Returns the wait that Retry-After gives as seconds or as a date, or 0. */
 static int64_t retry_after_s(const struct eski_credentials *credentials,
                              const struct eski_head *head) {
-    int64_t now_s = credentials->curl->getdate(head->date, NULL);
+    int64_t now_s = credentials->curl->getdate(head->date, nullptr);
     now_s = now_s > 0 ? now_s : esk_wall_ms(credentials->options->platform) / 1000;
     int64_t wait_s = isdigit((uint8_t)*head->retry_after)
-                         ? strtoll(head->retry_after, NULL, 10)
-                         : credentials->curl->getdate(head->retry_after, NULL) - now_s;
+                         ? strtoll(head->retry_after, nullptr, 10)
+                         : credentials->curl->getdate(head->retry_after, nullptr) - now_s;
     return wait_s > 0 ? ESK_MIN(wait_s, RETRY_AFTER_S_MAX) : 0;
 }
 
@@ -51,17 +51,18 @@ enum esk_err eski_provider_send(struct eski_credentials *credentials,
     const struct esk_curl *curl = credentials->curl;
     struct eski_head head = {0};
     CURL *handle = curl->easy_init();
-    if (handle == NULL) {
+    if (handle == nullptr) {
         return esk_fail(error, ESK_ERR_UNAVAILABLE,
                         "libcurl is out of memory; give the broker more memory");
     }
-    struct curl_slist *headers = request->header ? curl->slist_append(NULL, request->header) : NULL;
+    struct curl_slist *headers =
+        request->header ? curl->slist_append(nullptr, request->header) : nullptr;
     answer->size = 0;
     eski_curl_prepare(curl, credentials->address->service, handle, request->url,
                       request->may_use_proxy);
     SET(CUSTOMREQUEST, request->method);
     SET(HTTPHEADER, headers);
-    if (request->form != NULL) {
+    if (request->form != nullptr) {
         SET(POSTFIELDS, request->form);
     }
     SET(TIMEOUT_MS, (long)credentials->options->timeout_ms);
@@ -106,14 +107,14 @@ enum esk_err eski_provider_send(struct eski_credentials *credentials,
 
 enum esk_err eski_line_copy(struct esk_slice text, const char *what, char **line,
                             struct esk_error *error) {
-    while (text.size > 0 && memchr(WHITESPACE, text.data[text.size - 1], 4) != NULL) {
+    while (text.size > 0 && memchr(WHITESPACE, text.data[text.size - 1], 4) != nullptr) {
         text.size--;
     }
     bool is_line = text.size > 0;
     for (size_t i = 0; i < text.size; i++) {
         is_line &= text.data[i] >= ' ';
     }
-    *line = is_line ? esk_text_format("%.*s", (int)text.size, (const char *)text.data) : NULL;
+    *line = is_line ? esk_text_format("%.*s", (int)text.size, (const char *)text.data) : nullptr;
     return is_line ? ESK_OK : esk_fail(error, ESK_ERR_INVALID, "%s must be one line of text", what);
 }
 
@@ -121,8 +122,8 @@ enum esk_err eski_token_load(const struct eski_credentials *credentials, const c
                              char **token, struct esk_error *error) {
     char *text;
     enum esk_err err = eski_text_file_load(credentials->options->platform, path, &text, error);
-    *token = NULL;
-    if (text != NULL) {
+    *token = nullptr;
+    if (text != nullptr) {
         err = eski_line_copy(esk_slice_text(text), path, token, error);
     }
     free(text);

@@ -15,7 +15,7 @@
 
 /* --- key_file.c: files with keys --- */
 
-/* The settings of one profile. Each is owned, and NULL if the profile does not have it. */
+/* The settings of one profile. Each is owned, and nullptr if the profile does not have it. */
 enum eski_setting {
     ESKI_SETTING_KEY_ID,
     ESKI_SETTING_SECRET,
@@ -37,14 +37,14 @@ enum eski_setting {
 struct eski_profile {
     char *values[ESKI_SETTING_COUNT];
     bool has_section;  /* A file has a section with the profile's name. */
-    const char *cause; /* A hint why a file has no keys, such as "it is JSON", or NULL. */
+    const char *cause; /* A hint why a file has no keys, such as "it is JSON", or nullptr. */
 };
 void eski_profile_fini(struct eski_profile *profile);
 /* Adds the settings before the first section and those in [NAME] or [profile NAME]. A later line
  * overrides an earlier one. Modifies `text`. */
 void eski_profile_parse(char *text, const char *name, struct eski_profile *profile);
 /* Loads a file and parses it with eski_profile_parse. Returns ESK_ERR_NOT_FOUND if it is missing.
- * Logs a warning if other users may read a secret in it; `log` may be NULL. */
+ * Logs a warning if other users may read a secret in it; `log` may be nullptr. */
 enum esk_err eski_profile_load(struct esk_platform *platform, const struct esk_log *log,
                                const char *path, const char *name, struct eski_profile *profile,
                                struct esk_error *error);
@@ -119,8 +119,8 @@ char *eski_google_metadata_url(void);
 struct eski_provider_request {
     const char *method;
     const char *url;
-    const char *header; /* One complete header line, or NULL. */
-    const char *form;   /* the body, or NULL */
+    const char *header; /* One complete header line, or nullptr. */
+    const char *form;   /* the body, or nullptr */
     bool may_use_proxy;
     bool retries_not_found; /* The statuses 404 and 410 are transient too. */
 };
@@ -137,7 +137,8 @@ enum esk_err eski_access_token_fetch(struct eski_credentials *credentials,
  * characters, because the text goes into a header or URL. */
 enum esk_err eski_line_copy(struct esk_slice text, const char *what, char **line,
                             struct esk_error *error);
-/* Reads a file with one line into *token, which the caller frees. *token is NULL after a failure.
+/* Reads a file with one line into *token, which the caller frees. *token is nullptr after a
+ * failure.
  */
 enum esk_err eski_token_load(const struct eski_credentials *credentials, const char *path,
                              char **token, struct esk_error *error);
@@ -159,7 +160,7 @@ void eski_oauth_error_code(struct esk_slice text, char code[ESKI_XML_CODE_BYTES]
 
 extern const struct eski_provider eski_web_identity_provider, eski_container_provider,
     eski_instance_provider, eski_process_provider;
-/* Sets *url to the container agent's URL from the environment, or to NULL. The caller frees it.
+/* Sets *url to the container agent's URL from the environment, or to nullptr. The caller frees it.
  * Returns ESK_ERR_INVALID if the URL would send the token unencrypted to another machine. */
 enum esk_err eski_container_url(char **url, struct esk_error *error);
 bool eski_container_url_is_allowed(const char *url);

@@ -9,7 +9,7 @@ static inline void eski_curl_prepare(const struct esk_curl *curl,
                                      const struct eski_service *service, CURL *handle,
                                      const char *url, bool may_use_proxy) {
     esk_curl_prepare(curl, handle, url, may_use_proxy && !eski_url_is_loopback(url),
-                     eski_variable(service->authorities_variable, NULL));
+                     eski_variable(service->authorities_variable, nullptr));
 }
 
 /* Returns whether a request that ended with this code may succeed when it is repeated. */

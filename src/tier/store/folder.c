@@ -56,7 +56,7 @@ static enum esk_err sync_parent(const struct visit *visit, const char *path) {
 static enum esk_err make_parents(const struct visit *visit) {
     enum esk_err err = ESK_OK;
     char *root_end = visit->path + strlen(visit->folder->root);
-    for (char *end = root_end; end != NULL && err == ESK_OK; end = strchr(end + 1, '/')) {
+    for (char *end = root_end; end != nullptr && err == ESK_OK; end = strchr(end + 1, '/')) {
         *end = '\0';
         err = esk_folder_make(visit->platform, visit->path, visit->error);
         if (err == ESK_OK) {
@@ -91,7 +91,7 @@ static enum esk_err fill_file(const struct visit *visit, struct esk_file *file) 
 
 static enum esk_err put_file(const struct visit *visit) {
     const unsigned flags = ESK_FILE_WRITE | ESK_FILE_CREATE;
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     eski_thread_lower_priority(visit->call);
     enum esk_err err = esk_file_open(visit->platform, visit->beside, flags, &file, visit->error);
     if (err == ESK_ERR_NOT_FOUND && (err = make_parents(visit)) == ESK_OK) {
@@ -103,7 +103,7 @@ static enum esk_err put_file(const struct visit *visit) {
     err = fill_file(visit, file);
     esk_file_close(file);
     if (err != ESK_OK) {
-        (void)esk_path_remove(visit->platform, visit->beside, NULL);
+        (void)esk_path_remove(visit->platform, visit->beside, nullptr);
         return err;
     }
     err = esk_path_rename(visit->platform, visit->beside, visit->path, visit->error);
@@ -114,7 +114,7 @@ static enum esk_err put_file(const struct visit *visit) {
 
 static enum esk_err get_file(const struct visit *visit) {
     struct esk_store_call *call = visit->call;
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     uint64_t end = 0;
     enum esk_err err =
         esk_file_open(visit->platform, visit->path, ESK_FILE_READ, &file, visit->error);
@@ -137,7 +137,7 @@ static enum esk_err get_file(const struct visit *visit) {
 
 /* Deletes the object and any parent folders that become empty. */
 static enum esk_err delete_file(const struct visit *visit) {
-    (void)esk_path_remove(visit->platform, visit->beside, NULL);
+    (void)esk_path_remove(visit->platform, visit->beside, nullptr);
     enum esk_err err = esk_path_remove(visit->platform, visit->path, visit->error);
     if (err != ESK_OK) {
         return err == ESK_ERR_NOT_FOUND ? ESK_OK : err;
@@ -145,7 +145,7 @@ static enum esk_err delete_file(const struct visit *visit) {
     do {
         *strrchr(visit->path, '/') = '\0';
     } while (strlen(visit->path) > strlen(visit->folder->root) &&
-             esk_path_remove(visit->platform, visit->path, NULL) == ESK_OK);
+             esk_path_remove(visit->platform, visit->path, nullptr) == ESK_OK);
     return esk_folder_sync(visit->platform, visit->path, visit->error);
 }
 
@@ -182,7 +182,7 @@ static enum esk_err list_entry(void *context, const char *name, bool is_folder) 
 
 static enum esk_err list_prefix(struct visit *visit) {
     char *name = esk_text_copy(visit->call->name), *slash = strrchr(name, '/');
-    if (slash != NULL) {
+    if (slash != nullptr) {
         slash[1] = '\0';
     }
     enum esk_err err = list_folder(visit, name);
@@ -200,13 +200,13 @@ static enum esk_err record_claim(void *has_claim, const char *name, bool is_fold
 
 static enum esk_err check_mounted(const struct visit *visit) {
     const char *name = visit->call->name;
-    if (*name == '\0' || strstr(name, ESK_STORE_CLAIMS) != NULL) {
+    if (*name == '\0' || strstr(name, ESK_STORE_CLAIMS) != nullptr) {
         return ESK_OK;
     }
     bool has_claim = false;
     char *path = esk_text_format("%s/%.*s" ESK_STORE_CLAIMS, visit->folder->root,
                                  (int)strcspn(name, "/"), name);
-    (void)esk_folder_list(visit->platform, path, record_claim, &has_claim, NULL);
+    (void)esk_folder_list(visit->platform, path, record_claim, &has_claim, nullptr);
     enum esk_err err =
         has_claim ? ESK_OK
                   : esk_fail(visit->error, ESK_ERR_UNAVAILABLE,

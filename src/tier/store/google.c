@@ -15,9 +15,10 @@ static enum esk_err locate(const struct esk_store_options *options, const char *
         return esk_fail(error, ESK_ERR_INVALID,
                         "the bucket's name must have 1 to 222 letters, digits and -._");
     }
-    return eski_address_complete(
-        address, options->endpoint != NULL ? options->endpoint : "https://storage.googleapis.com",
-        bucket, false, path + length, error);
+    return eski_address_complete(address,
+                                 options->endpoint != nullptr ? options->endpoint
+                                                              : "https://storage.googleapis.com",
+                                 bucket, false, path + length, error);
 }
 
 static bool write_headers(const struct eski_request *request, struct esk_buffer *lines) {

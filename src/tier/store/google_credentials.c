@@ -32,7 +32,7 @@ static void account_fini(struct account *account) {
 
 static const char *account_path(const struct eski_credentials *credentials) {
     const char *path = credentials->options->keys_path;
-    return path != NULL ? path : eski_variable(FILE_VARIABLE, NULL);
+    return path != nullptr ? path : eski_variable(FILE_VARIABLE, nullptr);
 }
 
 static char *copy_member(const struct esk_json_value *root, const char *name) {
@@ -40,7 +40,7 @@ static char *copy_member(const struct esk_json_value *root, const char *name) {
     return esk_text_format("%.*s", (int)value.size, (const char *)value.data);
 }
 
-/* Fills in the account. Returns what is wrong with the file, or NULL. */
+/* Fills in the account. Returns what is wrong with the file, or nullptr. */
 static const char *read_account(const struct esk_json_value *root, struct account *account) {
     const struct esk_slice pem = eski_json_string(root, "private_key");
     const gnutls_datum_t datum = {(unsigned char *)(uintptr_t)pem.data, (unsigned)pem.size};
@@ -57,11 +57,12 @@ static const char *read_account(const struct esk_json_value *root, struct accoun
         return "its token_uri is missing, or does not use https";
     }
     if (gnutls_privkey_init(&account->key) != 0 ||
-        gnutls_privkey_import_x509_raw(account->key, &datum, GNUTLS_X509_FMT_PEM, NULL, 0) != 0 ||
-        gnutls_privkey_get_pk_algorithm(account->key, NULL) != GNUTLS_PK_RSA) {
+        gnutls_privkey_import_x509_raw(account->key, &datum, GNUTLS_X509_FMT_PEM, nullptr, 0) !=
+            0 ||
+        gnutls_privkey_get_pk_algorithm(account->key, nullptr) != GNUTLS_PK_RSA) {
         return "its private_key is not an RSA key in PEM";
     }
-    return NULL;
+    return nullptr;
 }
 
 /* The caller zeroes the account first, and calls account_fini even after a failure. */
@@ -70,7 +71,7 @@ static enum esk_err load_account(const struct eski_credentials *credentials,
     const char *path = account_path(credentials);
     char *text;
     enum esk_err err = eski_text_file_load(credentials->options->platform, path, &text, error);
-    if (text == NULL) {
+    if (text == nullptr) {
         return err;
     }
     struct esk_json_document *document;
@@ -80,7 +81,7 @@ static enum esk_err load_account(const struct eski_credentials *credentials,
                             : "it is not JSON";
     esk_json_document_destroy(document);
     free(text);
-    return fault == NULL
+    return fault == nullptr
                ? ESK_OK
                : esk_fail(error, ESK_ERR_INVALID,
                           "%s must be the JSON key file of a service account: %s", path, fault);
@@ -96,13 +97,13 @@ static void append_base64url(struct esk_buffer *out, struct esk_slice bytes) {
     }
 }
 
-/* Appends a JSON object in base64url. `members` has names and texts in turn, and ends with NULL. If
- * now_s is not 0, the object also gets a lifetime that begins then. */
+/* Appends a JSON object in base64url. `members` has names and texts in turn, and ends with nullptr.
+ * If now_s is not 0, the object also gets a lifetime that begins then. */
 static void append_part(struct esk_buffer *out, const char *const *members, int64_t now_s) {
     struct esk_buffer json = {0};
     struct esk_json_writer writer = esk_json_writer(&json);
     esk_json_open_object(&writer);
-    for (; *members != NULL; members += 2) {
+    for (; *members != nullptr; members += 2) {
         esk_json_write_key(&writer, members[0]);
         esk_json_write_text(&writer, members[1]);
     }
@@ -120,11 +121,11 @@ static void append_part(struct esk_buffer *out, const char *const *members, int6
 static enum esk_err append_assertion(const struct account *account, int64_t now_s,
                                      struct esk_buffer *out, struct esk_error *error) {
     size_t start = out->size;
-    append_part(out, (const char *[]){"alg", "RS256", "typ", "JWT", "kid", account->key_id, NULL},
-                0);
+    append_part(out,
+                (const char *[]){"alg", "RS256", "typ", "JWT", "kid", account->key_id, nullptr}, 0);
     esk_buffer_u8(out, '.');
     append_part(out,
-                (const char *[]){"iss", account->email, "scope", SCOPE, "aud", TOKEN_URL, NULL},
+                (const char *[]){"iss", account->email, "scope", SCOPE, "aud", TOKEN_URL, nullptr},
                 now_s);
     const gnutls_datum_t text = {out->data + start, (unsigned)(out->size - start)};
     gnutls_datum_t signature;
@@ -163,9 +164,9 @@ static enum esk_err fetch_for_account(struct eski_credentials *credentials, stru
 /* --- The metadata server --- */
 
 char *eski_google_metadata_url(void) {
-    const char *host = eski_variable("GCE_METADATA_HOST", NULL);
+    const char *host = eski_variable("GCE_METADATA_HOST", nullptr);
     return esk_text_format("http://%s/computeMetadata/v1/instance/service-accounts/default/token",
-                           host != NULL ? host : "metadata.google.internal");
+                           host != nullptr ? host : "metadata.google.internal");
 }
 
 static enum esk_err fetch_from_metadata(struct eski_credentials *credentials,
@@ -188,7 +189,7 @@ enum esk_err eski_google_choose_provider(struct eski_credentials *credentials,
                                                   .is_remote = true,
                                                   .gives_bearer_tokens = true,
                                                   .fetch = fetch_from_metadata};
-    if (account_path(credentials) != NULL) {
+    if (account_path(credentials) != nullptr) {
         struct account account = {0};
         enum esk_err err = load_account(credentials, &account, error);
         account_fini(&account);

@@ -57,19 +57,19 @@ enum esk_err eski_keys_set(struct eski_keys *keys, const struct esk_slice values
 
 static char *trim(char *text, const char *characters) {
     text += strspn(text, characters);
-    for (size_t end = strlen(text); end > 0 && strchr(characters, text[end - 1]) != NULL;) {
+    for (size_t end = strlen(text); end > 0 && strchr(characters, text[end - 1]) != nullptr;) {
         text[--end] = '\0';
     }
     return text;
 }
 
-/* Returns a hint if the line shows that the file has the wrong format, or NULL. The hint never
+/* Returns a hint if the line shows that the file has the wrong format, or nullptr. The hint never
  * quotes the line. */
 static const char *cause_in_line(const char *line) {
-    if (strcasestr(line, "Access key ID") != NULL && strpbrk(line, ",;") != NULL) {
+    if (strcasestr(line, "Access key ID") != nullptr && strpbrk(line, ",;") != nullptr) {
         return "it is a CSV table; write the keys as lines NAME=VALUE";
     }
-    return *line == '{' ? "it is JSON; write the keys as lines NAME=VALUE" : NULL;
+    return *line == '{' ? "it is JSON; write the keys as lines NAME=VALUE" : nullptr;
 }
 
 static bool is_section_of(char *line, const char *profile) {
@@ -85,7 +85,7 @@ static void add_setting(struct eski_profile *profile, const char *name, char *va
             /* Quotes in a command are for the shell. */
             value = trim(value, i == ESKI_SETTING_PROCESS ? BLANKS : BLANKS "\"'");
             free(profile->values[i]);
-            profile->values[i] = *value != '\0' ? esk_text_copy(value) : NULL;
+            profile->values[i] = *value != '\0' ? esk_text_copy(value) : nullptr;
         }
     }
 }
@@ -97,20 +97,20 @@ void eski_profile_parse(char *text, const char *name, struct eski_profile *profi
     bool is_in_s3 = false;
     /* A comment needs no rule here, because unknown names are ignored. */
     struct esk_text_lines lines = {.rest = text, .comments = ""};
-    for (char *line; (line = esk_text_lines_next(&lines)) != NULL;) {
+    for (char *line; (line = esk_text_lines_next(&lines)) != nullptr;) {
         char *value = esk_text_lines_value(&lines, line);
         char *key = trim(line, BLANKS "\"'");
         key += strncmp(key, "export ", 7) == 0 ? 7 : 0;
-        profile->cause = profile->cause != NULL ? profile->cause : cause_in_line(key);
+        profile->cause = profile->cause != nullptr ? profile->cause : cause_in_line(key);
         if (*key == '[') {
             is_ours = is_section_of(key, name);
             profile->has_section |= is_ours;
             outer_indent = SIZE_MAX;
-        } else if (is_ours && value != NULL && lines.indent <= outer_indent) {
+        } else if (is_ours && value != nullptr && lines.indent <= outer_indent) {
             outer_indent = *value == '\0' ? lines.indent : SIZE_MAX;
             is_in_s3 = strcmp(key, "s3") == 0;
             add_setting(profile, key, value);
-        } else if (is_ours && value != NULL && is_in_s3 &&
+        } else if (is_ours && value != nullptr && is_in_s3 &&
                    strcmp(key, setting_names[ESKI_SETTING_ENDPOINT]) == 0) {
             add_setting(profile, setting_names[ESKI_SETTING_S3_ENDPOINT], value);
         }
@@ -129,7 +129,7 @@ enum esk_err eski_text_file_load(struct esk_platform *platform, const char *path
     struct stat status;
     uint8_t *bytes;
     size_t size;
-    *text = NULL;
+    *text = nullptr;
     if (stat(path, &status) != 0) {
         return esk_fail_errno(error, esk_err_from_errno(errno), errno, "%s", path);
     }
@@ -142,7 +142,7 @@ enum esk_err eski_text_file_load(struct esk_platform *platform, const char *path
         return err;
     }
     size_t skipped = esk_text_bom_size(esk_slice(bytes, size));
-    if (size > 0 && memchr(bytes, 0, size) != NULL) {
+    if (size > 0 && memchr(bytes, 0, size) != nullptr) {
         err = esk_fail(error, ESK_ERR_INVALID,
                        "%s is not UTF-8 text; it may be UTF-16; save it as UTF-8", path);
     } else {
@@ -168,7 +168,7 @@ enum esk_err eski_profile_load(struct esk_platform *platform, const struct esk_l
     struct stat status;
     char *text;
     enum esk_err err = eski_text_file_load(platform, path, &text, error);
-    if (text == NULL) {
+    if (text == nullptr) {
         return err;
     }
     mode_t mode = stat(path, &status) == 0 ? status.st_mode : 0;
@@ -176,10 +176,10 @@ enum esk_err eski_profile_load(struct esk_platform *platform, const struct esk_l
         strcasestr(text, "AZURE_STORAGE_")) {
         eski_warn_if_exposed(log, path);
     }
-    bool has_command = strcasestr(text, setting_names[ESKI_SETTING_PROCESS]) != NULL;
+    bool has_command = strcasestr(text, setting_names[ESKI_SETTING_PROCESS]) != nullptr;
     eski_profile_parse(text, name, profile);
     free(text);
-    if (has_command && profile->values[ESKI_SETTING_PROCESS] != NULL && (mode & S_IWOTH) != 0) {
+    if (has_command && profile->values[ESKI_SETTING_PROCESS] != nullptr && (mode & S_IWOTH) != 0) {
         return esk_fail(
             error, ESK_ERR_INVALID,
             "%s has a credential_process, and every user may change the file; run chmod o-w on it",

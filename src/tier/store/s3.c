@@ -27,7 +27,7 @@ const char *eski_aws_domain(const char *region) {
 
 static enum esk_err locate(const struct esk_store_options *options, const char *path,
                            struct eski_address *address, struct esk_error *error) {
-    const char *region = options->region != NULL ? options->region : "us-east-1";
+    const char *region = options->region != nullptr ? options->region : "us-east-1";
     char bucket[BUCKET_BYTES_MAX + 1], amazon[128];
     size_t length = eski_name_read(path, bucket, sizeof(bucket));
     if (length == 0) {
@@ -37,16 +37,16 @@ static enum esk_err locate(const struct esk_store_options *options, const char *
     if (region[eski_name_read(region, address->region, sizeof(address->region))] != '\0') {
         return esk_fail(error, ESK_ERR_INVALID, "the region must be a name such as eu-central-1");
     }
-    if (options->encryption_key != NULL && options->encryption < ESK_STORE_ENCRYPTION_KMS) {
+    if (options->encryption_key != nullptr && options->encryption < ESK_STORE_ENCRYPTION_KMS) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "--tier-encryption-key needs --tier-encryption sse-kms or dsse-kms");
     }
     /* Amazon's wildcard certificate does not cover names with dots. */
     bool is_in_host = options->addressing == ESK_STORE_ADDRESSING_AUTO
-                          ? options->endpoint == NULL && strchr(bucket, '.') == NULL
+                          ? options->endpoint == nullptr && strchr(bucket, '.') == nullptr
                           : options->addressing == ESK_STORE_ADDRESSING_HOST;
     snprintf(amazon, sizeof(amazon), "https://s3.%s.%s", address->region, eski_aws_domain(region));
-    return eski_address_complete(address, options->endpoint != NULL ? options->endpoint : amazon,
+    return eski_address_complete(address, options->endpoint != nullptr ? options->endpoint : amazon,
                                  bucket, is_in_host, path + length, error);
 }
 
@@ -91,7 +91,7 @@ static bool write_headers(const struct eski_request *request, struct esk_buffer 
         .header_count = sizeof(headers) / sizeof(headers[0]),
     };
     char *authorization = eski_s3_authorization(&signed_request, request->keys);
-    if (authorization == NULL) {
+    if (authorization == nullptr) {
         return false;
     }
     for (size_t i = 0; i < signed_request.header_count; i++) {

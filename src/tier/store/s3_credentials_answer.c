@@ -77,7 +77,7 @@ enum esk_err eski_keys_from_xml(struct esk_slice text, struct eski_keys *keys,
     for (size_t i = 0; i < FIELD_COUNT; i++) {
         fields[i] = eski_xml_first(esk_buffer_slice(&elements), tags[i]);
     }
-    enum esk_err err = fault == NULL
+    enum esk_err err = fault == nullptr
                            ? set_fields(fields, keys, error)
                            : esk_fail(error, ESK_ERR_INVALID, "the answer is not XML: %s", fault);
     esk_buffer_fini(&elements);

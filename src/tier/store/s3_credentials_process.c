@@ -19,7 +19,7 @@
  * signals. Returns an errno value. */
 static int start_command(char *command, int output, pid_t *pid) {
     char shell[] = "sh", option[] = "-c";
-    char *const arguments[] = {shell, option, command, NULL};
+    char *const arguments[] = {shell, option, command, nullptr};
     posix_spawn_file_actions_t files;
     posix_spawnattr_t attributes;
     sigset_t none, all;
@@ -82,7 +82,7 @@ static enum esk_err run_command(const struct eski_credentials *credentials,
     }
     if (!has_ended) {
         kill(-pid, SIGKILL);
-        waitpid(pid, NULL, 0);
+        waitpid(pid, nullptr, 0);
         return esk_fail(error, ESK_ERR_UNAVAILABLE, "the command was killed because it %s",
                         output->size > ESKI_CREDENTIALS_BYTES_MAX
                             ? "wrote too much"

@@ -26,10 +26,10 @@ struct scheduling {
 
 const char *eski_variable(const char *name, const char *other_name) {
     const char *value = getenv(name);
-    if ((value == NULL || *value == '\0') && other_name != NULL) {
+    if ((value == nullptr || *value == '\0') && other_name != nullptr) {
         value = getenv(other_name);
     }
-    return value == NULL || *value == '\0' ? NULL : value;
+    return value == nullptr || *value == '\0' ? nullptr : value;
 }
 
 /* The idle scheduling classes are avoided. On a busy machine uploads would starve and the disk
@@ -46,18 +46,18 @@ void eski_thread_lower_priority(const struct esk_store_call *call) {
 }
 
 static const char *s3_option(const struct esk_store_options *options) {
-    return options->region != NULL                               ? "--tier-region"
+    return options->region != nullptr                            ? "--tier-region"
            : options->addressing != ESK_STORE_ADDRESSING_AUTO    ? "--tier-addressing"
            : options->encryption != ESK_STORE_ENCRYPTION_DEFAULT ? "--tier-encryption"
-                                                                 : NULL;
+                                                                 : nullptr;
 }
 
 const char *esk_store_bucket_option(const struct esk_store_options *options) {
-    return options->endpoint != NULL         ? "--tier-endpoint"
-           : options->keys_path != NULL      ? "--tier-keys"
-           : options->has_instance_role      ? "--tier-instance-role"
-           : options->encryption_key != NULL ? "--tier-encryption-key"
-                                             : s3_option(options);
+    return options->endpoint != nullptr         ? "--tier-endpoint"
+           : options->keys_path != nullptr      ? "--tier-keys"
+           : options->has_instance_role         ? "--tier-instance-role"
+           : options->encryption_key != nullptr ? "--tier-encryption-key"
+                                                : s3_option(options);
 }
 
 const struct eski_service *eski_service_of(const char *location) {
@@ -68,17 +68,17 @@ const struct eski_service *eski_service_of(const char *location) {
             return services[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 enum esk_err esk_store_open(const struct esk_store_options *options, struct esk_store **store,
                             struct esk_error *error) {
     const struct eski_service *service = eski_service_of(options->location);
-    if (service != NULL && service != &eski_s3_service && s3_option(options) != NULL) {
+    if (service != nullptr && service != &eski_s3_service && s3_option(options) != nullptr) {
         return esk_fail(error, ESK_ERR_INVALID, "%s is only for s3://; remove it",
                         s3_option(options));
     }
-    if (service != NULL) {
+    if (service != nullptr) {
         return eski_bucket_open(options, store, error);
     }
     if (!eski_begins_with(options->location, ESKI_FOLDER_SCHEME "/")) {
@@ -86,7 +86,7 @@ enum esk_err esk_store_open(const struct esk_store_options *options, struct esk_
                         "expected s3://BUCKET/PREFIX, az://ACCOUNT/CONTAINER/PREFIX, "
                         "gs://BUCKET/PREFIX, or file:///FOLDER with an absolute path");
     }
-    if (esk_store_bucket_option(options) != NULL) {
+    if (esk_store_bucket_option(options) != nullptr) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "a file:// store takes no endpoint, region or keys; remove %s",
                         esk_store_bucket_option(options));

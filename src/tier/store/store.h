@@ -22,7 +22,8 @@ enum esk_store_encryption {
     ESK_STORE_ENCRYPTION_DUAL_KMS,
 };
 
-/* The pointers are borrowed while the store is open. All strings except `location` may be NULL. */
+/* The pointers are borrowed while the store is open. All strings except `location` may be nullptr.
+ */
 struct esk_store_options {
     struct esk_platform *platform;
     const char *location; /* The URL of --tier. */
@@ -31,14 +32,14 @@ struct esk_store_options {
     enum esk_store_addressing addressing;
     enum esk_store_encryption encryption;
     const char *encryption_key; /* The name of a key that the store holds. */
-    const char *keys_path;      /* If NULL, keys are found as in the cloud's SDKs. */
+    const char *keys_path;      /* If nullptr, keys are found as in the cloud's SDKs. */
     bool has_instance_role;     /* Allows getting keys from the cloud's metadata service. */
-    const struct esk_log *log;  /* May be NULL. */
+    const struct esk_log *log;  /* May be nullptr. */
     uint64_t timeout_ms;        /* A call fails after this long without progress. */
 };
 
 /* Returns the name of the first option other than --tier that is set and only a bucket takes, or
- * NULL. */
+ * nullptr. */
 const char *esk_store_bucket_option(const struct esk_store_options *options);
 
 /* Validates the options without contacting the store, so that an unreachable store does not prevent

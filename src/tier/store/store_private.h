@@ -12,8 +12,8 @@
 struct esk_store *eski_folder_store_create(const struct esk_store_options *options);
 enum esk_err eski_bucket_open(const struct esk_store_options *options, struct esk_store **store,
                               struct esk_error *error);
-/* Returns the value of the first of these environment variables that is not empty, or NULL.
- * other_name may be NULL. */
+/* Returns the value of the first of these environment variables that is not empty, or nullptr.
+ * other_name may be nullptr. */
 const char *eski_variable(const char *name, const char *other_name);
 /* Permanently lowers the calling thread's CPU and I/O priority if the call is a large upload. */
 void eski_thread_lower_priority(const struct esk_store_call *call);
@@ -89,7 +89,7 @@ struct eski_service {
 };
 extern const struct eski_service eski_s3_service, eski_azure_service, eski_google_service;
 extern const struct eski_listing_format eski_s3_listing_format;
-/* Returns the service for the location's scheme, or NULL. */
+/* Returns the service for the location's scheme, or nullptr. */
 const struct eski_service *eski_service_of(const char *location);
 const char *eski_aws_domain(const char *region);
 
@@ -107,7 +107,7 @@ static inline void eski_header_append(struct esk_buffer *lines, struct eski_head
 /* Returns the value of --tier-encryption-key if the request needs it, and otherwise "". */
 static inline const char *eski_request_encryption_key(const struct eski_request *request) {
     const char *key = request->options->encryption_key;
-    return key != NULL && request->call->method == ESK_STORE_PUT ? key : "";
+    return key != nullptr && request->call->method == ESK_STORE_PUT ? key : "";
 }
 
 /* --- address.c --- */
@@ -152,17 +152,17 @@ struct eski_s3_request {
 };
 #define ESKI_S3_TIMESTAMP_BYTES sizeof("20300131T120000Z")
 void eski_s3_timestamp(int64_t wall_ms, char text[ESKI_S3_TIMESTAMP_BYTES]);
-/* Returns the value of the Authorization header, which the caller frees, or NULL if GnuTLS
+/* Returns the value of the Authorization header, which the caller frees, or nullptr if GnuTLS
  * fails. */
 char *eski_s3_authorization(const struct eski_s3_request *request, const struct eski_keys *keys);
 
 /* --- xml.c --- */
 
-/* Appends the name and the text of each element, in the order of their ends. Returns NULL, or why
- * the body is not well-formed; the elements before that fault are appended all the same. */
+/* Appends the name and the text of each element, in the order of their ends. Returns nullptr, or
+ * why the body is not well-formed; the elements before that fault are appended all the same. */
 const char *eski_xml_read(struct esk_slice body, struct esk_buffer *elements);
 /* Returns the text of the next element with this name, and advances *elements past it. The result's
- * data is NULL if there is none. */
+ * data is nullptr if there is none. */
 struct esk_slice eski_xml_next(struct esk_slice *elements, const char *name);
 static inline struct esk_slice eski_xml_first(struct esk_slice elements, const char *name) {
     return eski_xml_next(&elements, name);

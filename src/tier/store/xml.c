@@ -55,8 +55,8 @@ static void on_doctype(void *context, const char *name, const char *system, cons
 }
 
 const char *eski_xml_read(struct esk_slice body, struct esk_buffer *elements) {
-    struct reading reading = {.parser = XML_ParserCreate(NULL), .elements = elements};
-    ESK_ASSERT(reading.parser != NULL);
+    struct reading reading = {.parser = XML_ParserCreate(nullptr), .elements = elements};
+    ESK_ASSERT(reading.parser != nullptr);
     XML_SetUserData(reading.parser, &reading);
     XML_SetElementHandler(reading.parser, on_start, on_end);
     XML_SetCharacterDataHandler(reading.parser, on_text);
@@ -65,7 +65,7 @@ const char *eski_xml_read(struct esk_slice body, struct esk_buffer *elements) {
     const enum XML_Error result = XML_GetErrorCode(reading.parser);
     XML_ParserFree(reading.parser);
     esk_buffer_fini(&reading.text);
-    return result != XML_ERROR_NONE ? XML_ErrorString(result) : NULL;
+    return result != XML_ERROR_NONE ? XML_ErrorString(result) : nullptr;
 }
 
 struct esk_slice eski_xml_next(struct esk_slice *elements, const char *name) {
@@ -78,5 +78,5 @@ struct esk_slice eski_xml_next(struct esk_slice *elements, const char *name) {
             return text;
         }
     }
-    return esk_slice(NULL, 0);
+    return esk_slice(nullptr, 0);
 }

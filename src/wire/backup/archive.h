@@ -47,7 +47,7 @@ void esk_archive_write(const struct esk_archive_frame *frame, uint32_t *checksum
                        struct esk_buffer *out);
 
 struct esk_archive_reader {
-    /* Called for each valid frame; may be NULL. An error from the callback stops the reading. */
+    /* Called for each valid frame; may be nullptr. An error from the callback stops the reading. */
     enum esk_err (*visit)(struct esk_archive_reader *reader, const struct esk_archive_frame *frame,
                           struct esk_error *error);
     int64_t time_ms; /* This member and total_bytes come from the BEGIN frame. */

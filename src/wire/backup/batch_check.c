@@ -30,9 +30,10 @@ static void begin_batch(struct esk_batch_check *check) {
     struct esk_batch_header header;
     const uint64_t start = file->position - ESK_BATCH_HEADER_BYTES;
     const bool allows_gap = file->revision > 0 || start == SEGMENT_HEADER_BYTES;
-    file->is_finished = esk_batch_parse_stored(check->head, file->size - start, &header) != NULL ||
-                        (uint64_t)header.base_offset < check->next_offset ||
-                        ((uint64_t)header.base_offset > check->next_offset && !allows_gap);
+    file->is_finished =
+        esk_batch_parse_stored(check->head, file->size - start, &header) != nullptr ||
+        (uint64_t)header.base_offset < check->next_offset ||
+        ((uint64_t)header.base_offset > check->next_offset && !allows_gap);
     if (!file->is_finished) {
         check->next_offset = esk_batch_end_offset(&header);
         check->left_bytes = header.size_bytes - ESK_BATCH_HEADER_BYTES;
@@ -115,7 +116,7 @@ static void begin_file(struct esk_batch_check *check, const struct esk_archive_f
     struct eski_checked_file *file = &check->file;
     memcpy(file->path, frame->bytes.data, ESK_MIN(frame->bytes.size, sizeof file->path - 1));
     const char *name = strrchr(file->path, '/');
-    if (name == NULL || strspn(++name, "0123456789") != OFFSET_DIGITS ||
+    if (name == nullptr || strspn(++name, "0123456789") != OFFSET_DIGITS ||
         name[OFFSET_DIGITS] != '.') {
         return;
     }
@@ -124,10 +125,10 @@ static void begin_file(struct esk_batch_check *check, const struct esk_archive_f
                  : strcmp(ending, ".index") == 0 ? ESKI_FILE_INDEX
                                                  : ESKI_FILE_OTHER;
     file->stem_size = (size_t)(name - file->path) + OFFSET_DIGITS;
-    file->revision = (uint32_t)strtoul(name + OFFSET_DIGITS + 1, NULL, 16);
+    file->revision = (uint32_t)strtoul(name + OFFSET_DIGITS + 1, nullptr, 16);
     file->size = frame->number;
     check->head_size = 0;
-    check->next_offset = strtoull(name, NULL, 10);
+    check->next_offset = strtoull(name, nullptr, 10);
 }
 
 void esk_batch_check_frame(struct esk_batch_check *check, const struct esk_archive_frame *frame) {

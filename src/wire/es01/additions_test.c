@@ -40,7 +40,7 @@ static void check_query(const char *name, uint8_t opcode) {
     esk_buffer_u8(&out, 0);
     for (size_t size = 0; size <= out.size; size++) {
         struct esk_es01_query read;
-        assert_int_equal(esk_es01_query_parse(opcode, esk_slice(out.data, size), &read, NULL),
+        assert_int_equal(esk_es01_query_parse(opcode, esk_slice(out.data, size), &read, nullptr),
                          size == whole ? ESK_OK : ESK_ERR_INVALID);
     }
     esk_buffer_fini(&out);
@@ -92,7 +92,7 @@ static void headers_follow_each_record_both_ways(void **state) {
     struct esk_es01_produce produce;
     struct esk_es01_record record;
     struct esk_reader r;
-    assert_int_equal(esk_es01_produce_parse(golden("append"), &produce, &r, NULL), ESK_OK);
+    assert_int_equal(esk_es01_produce_parse(golden("append"), &produce, &r, nullptr), ESK_OK);
     esk_es01_record_read(&r, &record);
     check_headers(esk_es01_headers_read(&r));
     esk_es01_record_read(&r, &record);
@@ -102,7 +102,7 @@ static void headers_follow_each_record_both_ways(void **state) {
 
     struct esk_es01_fetched fetched;
     struct esk_es01_fetched_record stored;
-    assert_int_equal(esk_es01_fetched_parse(golden("fetch.answer"), &fetched, &r, NULL), ESK_OK);
+    assert_int_equal(esk_es01_fetched_parse(golden("fetch.answer"), &fetched, &r, nullptr), ESK_OK);
     esk_es01_fetched_record_read(&r, &stored);
     check_headers(esk_es01_headers_read(&r));
 }
@@ -119,10 +119,10 @@ static void a_fetch_is_a_consume_with_a_wait_time(void **state) {
     (void)state;
     struct esk_es01_consume consume;
     uint32_t wait_ms;
-    assert_int_equal(esk_es01_fetch_parse(golden("fetch"), &consume, &wait_ms, NULL), ESK_OK);
+    assert_int_equal(esk_es01_fetch_parse(golden("fetch"), &consume, &wait_ms, nullptr), ESK_OK);
     assert_int_equal(consume.offset, 256);
     assert_int_equal(wait_ms, 1000);
-    assert_int_equal(esk_es01_fetch_parse(golden("consume"), &consume, &wait_ms, NULL),
+    assert_int_equal(esk_es01_fetch_parse(golden("consume"), &consume, &wait_ms, nullptr),
                      ESK_ERR_INVALID);
 }
 
@@ -133,5 +133,5 @@ int main(void) {
         cmocka_unit_test(malformed_headers_are_seen),
         cmocka_unit_test(a_fetch_is_a_consume_with_a_wait_time),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -21,7 +21,7 @@ enum esk_err esk_es01_consume_parse(struct esk_slice payload, struct esk_es01_co
 enum esk_err esk_es01_fetch_parse(struct esk_slice payload, struct esk_es01_consume *consume,
                                   uint32_t *wait_ms, struct esk_error *error) {
     size_t size = payload.size < ESK_ES01_WAIT_BYTES ? 0 : payload.size - ESK_ES01_WAIT_BYTES;
-    if (esk_es01_consume_parse(esk_slice(payload.data, size), consume, NULL) != ESK_OK) {
+    if (esk_es01_consume_parse(esk_slice(payload.data, size), consume, nullptr) != ESK_OK) {
         return esk_fail(error, ESK_ERR_INVALID, "topic_len does not fit the payload of a fetch");
     }
     *wait_ms = esk_load_u32(payload.data + size);

@@ -46,7 +46,7 @@ struct esk_es01_fetched_record {
     uint32_t partition;
     uint64_t offset;
     int64_t timestamp_ms;
-    struct esk_slice key; /* `data` is NULL if the record has no key. */
+    struct esk_slice key; /* `data` is nullptr if the record has no key. */
     struct esk_slice value;
 };
 /* The size of a record without its key and value bytes. */

@@ -13,7 +13,7 @@
 /* A decompressor. It takes about 40 KiB while in use, and can be reused for successive payloads. */
 struct esk_es01_inflater;
 struct esk_es01_inflater *esk_es01_inflater_create(void);
-void esk_es01_inflater_destroy(struct esk_es01_inflater *inflater); /* Accepts NULL. */
+void esk_es01_inflater_destroy(struct esk_es01_inflater *inflater); /* Accepts nullptr. */
 void esk_es01_inflater_begin(struct esk_es01_inflater *inflater);   /* Starts a new payload. */
 
 /* Continues decompressing: consumes bytes from the front of *input and appends at most room_bytes
@@ -26,7 +26,7 @@ enum esk_err esk_es01_inflate(struct esk_es01_inflater *inflater, struct esk_sli
 
 struct esk_es01_deflater; /* A compressor. It takes about 270 KiB. */
 struct esk_es01_deflater *esk_es01_deflater_create(void);
-void esk_es01_deflater_destroy(struct esk_es01_deflater *deflater); /* Accepts NULL. */
+void esk_es01_deflater_destroy(struct esk_es01_deflater *deflater); /* Accepts nullptr. */
 
 /* Appends the input as one gzip member. A small input gets the gzip framing but is not compressed.
  * Blocks the calling thread for about 10 ms per MiB. */

@@ -93,7 +93,7 @@ static void pieces_make_one_member(void **state) {
         esk_es01_deflate_more(world->deflater, esk_slice(world->plain.data + at, 40000), false,
                               &world->packed);
     }
-    esk_es01_deflate_more(world->deflater, esk_slice(NULL, 0), true, &world->packed);
+    esk_es01_deflate_more(world->deflater, esk_slice(nullptr, 0), true, &world->packed);
     assert_true(world->packed.size < 150000);
     assert_int_equal(inflate_in_pieces(world, 1 << 20, 1 << 20), ESK_OK);
     assert_true(esk_slice_equal(esk_buffer_slice(&world->out), esk_buffer_slice(&world->plain)));
@@ -145,5 +145,5 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_decompression_bomb_stops_at_the_limit, set_up, tear_down),
         cmocka_unit_test_setup_teardown(damaged_gzip_is_rejected, set_up, tear_down),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -13,7 +13,7 @@ bool esk_es01_header_next(struct esk_reader *r, struct esk_es01_header *header) 
     header->name = esk_read_bytes(r, (uint64_t)esk_read_varint(r));
     int64_t length = esk_read_varint(r);
     header->value =
-        length == NULL_LENGTH ? esk_slice(NULL, 0) : esk_read_bytes(r, (uint64_t)length);
+        length == NULL_LENGTH ? esk_slice(nullptr, 0) : esk_read_bytes(r, (uint64_t)length);
     return !r->failed;
 }
 

@@ -11,7 +11,7 @@
 
 struct esk_es01_header {
     struct esk_slice name;
-    struct esk_slice value; /* `data` is NULL for a null value. */
+    struct esk_slice value; /* `data` is nullptr for a null value. */
 };
 
 /* Returns the encoded headers of a record without validating them. Sets r->failed if they are

@@ -14,7 +14,7 @@ static void produce_has_its_golden_bytes(void **state) {
     struct esk_es01_produce produce;
     struct esk_es01_record records[2];
     struct esk_reader r;
-    assert_int_equal(esk_es01_produce_parse(golden("produce"), &produce, &r, NULL), ESK_OK);
+    assert_int_equal(esk_es01_produce_parse(golden("produce"), &produce, &r, nullptr), ESK_OK);
     assert_text(produce.topic, "orders");
     assert_text(produce.producer_id, "p1");
     assert_int_equal(produce.record_count, 2);
@@ -47,7 +47,8 @@ static void a_produce_may_lack_a_producer_id_and_have_an_empty_key(void **state)
     struct esk_es01_produce produce;
     struct esk_es01_record record;
     struct esk_reader r;
-    assert_int_equal(esk_es01_produce_parse(golden("produce.plain"), &produce, &r, NULL), ESK_OK);
+    assert_int_equal(esk_es01_produce_parse(golden("produce.plain"), &produce, &r, nullptr),
+                     ESK_OK);
     assert_null(produce.producer_id.data);
     esk_es01_record_read(&r, &record);
     assert_non_null(record.key.data);
@@ -75,7 +76,7 @@ static bool reads(struct esk_slice payload) {
 static void every_truncated_produce_is_rejected(void **state) {
     (void)state;
     struct esk_slice payload = golden("produce");
-    uint8_t *copy = NULL;
+    uint8_t *copy = nullptr;
     for (size_t i = 0; i < payload.size; i++) {
         /* The exact size lets AddressSanitizer detect an overrun. */
         copy = esk_realloc(copy, i ? i : 1);
@@ -102,7 +103,7 @@ static void results_have_their_golden_bytes(void **state) {
     struct esk_slice payload = golden("produced");
     struct esk_reader r;
     uint32_t count;
-    assert_int_equal(esk_es01_results_parse(payload, &count, &r, NULL), ESK_OK);
+    assert_int_equal(esk_es01_results_parse(payload, &count, &r, nullptr), ESK_OK);
     assert_int_equal(count, 2);
     uint8_t out[64];
     uint8_t *at = out + 4;
@@ -155,7 +156,7 @@ static void fetched_records_have_their_golden_bytes(void **state) {
     struct esk_es01_fetched_record record;
     struct esk_reader r;
     uint8_t out[256];
-    assert_int_equal(esk_es01_fetched_parse(payload, &fetched, &r, NULL), ESK_OK);
+    assert_int_equal(esk_es01_fetched_parse(payload, &fetched, &r, nullptr), ESK_OK);
     assert_int_equal(fetched.next_offset, 258);
     assert_int_equal(fetched.high_watermark, 259);
     assert_int_equal(fetched.record_count, 2);
@@ -200,5 +201,5 @@ int main(void) {
         cmocka_unit_test(fetched_records_have_their_golden_bytes),
         cmocka_unit_test(a_count_that_cannot_be_true_is_refused),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -19,7 +19,7 @@ enum esk_err esk_es01_produce_parse(struct esk_slice payload, struct esk_es01_pr
     *records = esk_reader(payload);
     produce->topic = esk_read_bytes(records, esk_read_u16(records));
     int32_t id_bytes = esk_read_i32(records);
-    produce->producer_id = esk_slice(NULL, 0);
+    produce->producer_id = esk_slice(nullptr, 0);
     if (id_bytes >= 0) {
         produce->producer_id = esk_read_bytes(records, (uint64_t)id_bytes);
     } else if (id_bytes != ESK_ES01_PRODUCER_NONE) {

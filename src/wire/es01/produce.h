@@ -22,7 +22,7 @@
 
 struct esk_es01_produce {
     struct esk_slice topic;
-    struct esk_slice producer_id; /* `data` is NULL if there is no producer id. */
+    struct esk_slice producer_id; /* `data` is nullptr if there is no producer id. */
     uint32_t record_count;
 };
 
@@ -36,8 +36,8 @@ enum esk_err esk_es01_produce_parse(struct esk_slice payload, struct esk_es01_pr
                                     struct esk_reader *records, struct esk_error *error);
 
 struct esk_es01_record {
-    struct esk_slice key;   /* `data` is NULL for no key, which differs from an empty key. */
-    struct esk_slice value; /* `data` is never NULL. */
+    struct esk_slice key;   /* `data` is nullptr for no key, which differs from an empty key. */
+    struct esk_slice value; /* `data` is never nullptr. */
     /* ESK_ES01_PARTITION_ANY, or the partition as sent. A value below -1 is a client error. */
     int32_t partition;
     int64_t sequence; /* ESK_ES01_SEQUENCE_NONE, or the sequence number as sent. */
@@ -51,7 +51,7 @@ static inline void esk_es01_record_read(struct esk_reader *r, struct esk_es01_re
     if (span) {
         key_bytes = (int32_t)esk_load_u32(span);
     }
-    record->key = esk_slice(NULL, 0);
+    record->key = esk_slice(nullptr, 0);
     if (key_bytes >= 0) {
         record->key = esk_slice(esk_read_span(r, (size_t)key_bytes), (size_t)key_bytes);
     } else if (key_bytes != ESK_ES01_KEY_NONE) {

@@ -141,7 +141,7 @@ size_t esk_es01_error_write(enum esk_err code, const char *text,
 }
 
 static bool has_phrase(struct esk_slice text, const char *phrase) {
-    return text.size > 0 && memmem(text.data, text.size, phrase, strlen(phrase)) != NULL;
+    return text.size > 0 && memmem(text.data, text.size, phrase, strlen(phrase)) != nullptr;
 }
 
 enum esk_es01_written esk_es01_error_written(struct esk_slice text) {

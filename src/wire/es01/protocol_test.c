@@ -9,7 +9,7 @@ static void a_hello_has_its_golden_bytes(void **state) {
     uint8_t out[ESK_ES01_HELLO_BYTES_MAX];
     struct esk_es01_hello hello;
     size_t size;
-    assert_int_equal(esk_es01_hello_parse(golden("hello"), &hello, &size, NULL), ESK_OK);
+    assert_int_equal(esk_es01_hello_parse(golden("hello"), &hello, &size, nullptr), ESK_OK);
     assert_int_equal(hello.features, ESK_ES01_FEATURE_GZIP);
     assert_text(hello.token, "key");
     assert_int_equal(size, 15);
@@ -24,13 +24,13 @@ static void a_welcome_has_its_golden_bytes(void **state) {
     uint8_t out[64];
     struct esk_es01_welcome welcome;
     size_t size;
-    assert_int_equal(esk_es01_welcome_parse(golden("welcome"), &welcome, &size, NULL), ESK_OK);
+    assert_int_equal(esk_es01_welcome_parse(golden("welcome"), &welcome, &size, nullptr), ESK_OK);
     assert_int_equal(welcome.status, ESK_ES01_STATUS_OK);
     assert_int_equal(welcome.features, ESK_ES01_FEATURE_GZIP);
     assert_int_equal(welcome.message.size, 0);
     size = esk_es01_welcome_write(&welcome, out);
     assert_golden(esk_slice(out, size), "welcome");
-    assert_int_equal(esk_es01_welcome_parse(golden("welcome.refused"), &welcome, &size, NULL),
+    assert_int_equal(esk_es01_welcome_parse(golden("welcome.refused"), &welcome, &size, nullptr),
                      ESK_OK);
     assert_int_equal(welcome.status, ESK_ES01_STATUS_AUTH_FAILED);
     assert_text(welcome.message, "no");
@@ -80,7 +80,7 @@ static void a_frame_s_head_has_its_golden_bytes(void **state) {
     (void)state;
     struct esk_es01_frame frame;
     uint8_t out[ESK_ES01_FRAME_HEAD_BYTES];
-    assert_int_equal(esk_es01_frame_parse(golden("frame"), 14, &frame, NULL), ESK_OK);
+    assert_int_equal(esk_es01_frame_parse(golden("frame"), 14, &frame, nullptr), ESK_OK);
     assert_int_equal(frame.request_id, 0x01020304);
     assert_int_equal(frame.opcode, ESK_ES01_PING);
     assert_int_equal(esk_es01_payload_bytes(&frame), 9);
@@ -130,7 +130,7 @@ static void every_code_is_found_again_by_its_phrase(void **state) {
     }
     assert_int_equal(esk_es01_error_code(esk_slice_text("what a later broker says")),
                      ESK_ERR_INTERNAL);
-    assert_int_equal(esk_es01_error_code(esk_slice(NULL, 0)), ESK_ERR_INTERNAL);
+    assert_int_equal(esk_es01_error_code(esk_slice(nullptr, 0)), ESK_ERR_INTERNAL);
 }
 
 int main(void) {
@@ -144,5 +144,5 @@ int main(void) {
         cmocka_unit_test(errors_begin_with_their_phrase_once),
         cmocka_unit_test(every_code_is_found_again_by_its_phrase),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

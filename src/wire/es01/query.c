@@ -90,8 +90,8 @@ enum esk_err esk_es01_query_parse(uint8_t opcode, struct esk_slice payload,
     for (uint32_t i = 0; i < more; i++) {
         query->topics[query->topic_count++] = read_text(&r);
     }
-    query->group = parts & GROUP ? read_text(&r) : esk_slice(NULL, 0);
-    query->member_id = parts & MEMBER ? read_text(&r) : esk_slice(NULL, 0);
+    query->group = parts & GROUP ? read_text(&r) : esk_slice(nullptr, 0);
+    query->member_id = parts & MEMBER ? read_text(&r) : esk_slice(nullptr, 0);
     query->generation = parts & GENERATION ? esk_read_u64(&r) : 0;
     query->released_generation = parts & RELEASED ? esk_read_u64(&r) : 0;
     query->lease = parts & LEASE ? esk_read_u64(&r) : 0;
@@ -101,8 +101,8 @@ enum esk_err esk_es01_query_parse(uint8_t opcode, struct esk_slice payload,
     query->max_bytes = parts & LIMITS ? esk_read_u32(&r) : 0;
     query->action = parts & ACTION ? esk_read_u8(&r) : 0;
     query->delay_ms = parts & ACTION ? esk_read_u32(&r) : 0;
-    query->text = parts & TEXT ? read_text(&r) : esk_slice(NULL, 0);
-    query->software = parts & SOFTWARE ? read_text(&r) : esk_slice(NULL, 0);
+    query->text = parts & TEXT ? read_text(&r) : esk_slice(nullptr, 0);
+    query->software = parts & SOFTWARE ? read_text(&r) : esk_slice(nullptr, 0);
     query->partition = parts & PLACE ? esk_read_u32(&r) : 0;
     query->offset = parts & PLACE ? esk_read_u64(&r) : 0;
     query->partitioner = parts & PARTITIONER ? esk_read_u8(&r) : 0;

@@ -94,5 +94,5 @@ int main(void) {
         cmocka_unit_test(origins_compare_in_any_spelling),
         cmocka_unit_test(addresses_and_localhost_need_no_dns),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -83,7 +83,7 @@ bool esk_http_accepts_gzip(const struct esk_http_head *head) {
         while (list.size && is_word(head->headers[i].name, "accept-encoding")) {
             const struct esk_slice element = take_element(&list);
             struct esk_slice name = esk_slice(element.data, 0);
-            while (name.size < element.size && strchr("; \t", name.data[name.size]) == NULL) {
+            while (name.size < element.size && strchr("; \t", name.data[name.size]) == nullptr) {
                 name.size++;
             }
             /* The only parameter is the weight, and a weight of 0 refuses the coding. */

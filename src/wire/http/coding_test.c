@@ -16,15 +16,15 @@ static void codings_are_known_or_named(void **state) {
     static const struct {
         const char *headers;
         enum esk_http_coding coding;
-        const char *error; /* Text that the error must contain, or NULL for success. */
+        const char *error; /* Text that the error must contain, or nullptr for success. */
     } examples[] = {
-        {"", ESK_HTTP_PLAIN, NULL},
-        {"Content-Encoding: gzip\r\n", ESK_HTTP_GZIP, NULL},
-        {"content-encoding: X-GZIP\r\n", ESK_HTTP_GZIP, NULL},
-        {"Content-Encoding: deflate\r\n", ESK_HTTP_DEFLATE, NULL},
-        {"Content-Encoding: identity\r\n", ESK_HTTP_PLAIN, NULL},
-        {"Content-Encoding:\r\n", ESK_HTTP_PLAIN, NULL},
-        {"Content-Encoding: identity , gzip,\r\n", ESK_HTTP_GZIP, NULL},
+        {"", ESK_HTTP_PLAIN, nullptr},
+        {"Content-Encoding: gzip\r\n", ESK_HTTP_GZIP, nullptr},
+        {"content-encoding: X-GZIP\r\n", ESK_HTTP_GZIP, nullptr},
+        {"Content-Encoding: deflate\r\n", ESK_HTTP_DEFLATE, nullptr},
+        {"Content-Encoding: identity\r\n", ESK_HTTP_PLAIN, nullptr},
+        {"Content-Encoding:\r\n", ESK_HTTP_PLAIN, nullptr},
+        {"Content-Encoding: identity , gzip,\r\n", ESK_HTTP_GZIP, nullptr},
         {"Content-Encoding: br\r\n", ESK_HTTP_PLAIN, "'br'"},
         {"Content-Encoding: gzip, zstd\r\n", ESK_HTTP_PLAIN, "'zstd'"},
         {"Content-Encoding: deflate, gzip\r\n", ESK_HTTP_PLAIN, "'gzip' cannot be combined"},
@@ -109,8 +109,8 @@ static void bodies_inflate_within_their_limit(void **state) {
         }
         free(bytes);
     }
-    expect(ESK_HTTP_GZIP, esk_slice_text("{}"), 10, ESK_ERR_INVALID, esk_slice(NULL, 0));
-    expect(ESK_HTTP_DEFLATE, esk_slice_text("{}"), 10, ESK_ERR_INVALID, esk_slice(NULL, 0));
+    expect(ESK_HTTP_GZIP, esk_slice_text("{}"), 10, ESK_ERR_INVALID, esk_slice(nullptr, 0));
+    expect(ESK_HTTP_DEFLATE, esk_slice_text("{}"), 10, ESK_ERR_INVALID, esk_slice(nullptr, 0));
 }
 
 static void gzip_may_have_several_members(void **state) {
@@ -119,7 +119,7 @@ static void gzip_may_have_several_members(void **state) {
     struct esk_buffer more = packed(esk_slice_text(":1}"), 31);
     esk_buffer_append(&text, more.data, more.size);
     expect(ESK_HTTP_GZIP, esk_buffer_slice(&text), 7, ESK_OK, esk_slice_text("{\"a\":1}"));
-    expect(ESK_HTTP_GZIP, esk_buffer_slice(&text), 6, ESK_ERR_TOO_LARGE, esk_slice(NULL, 0));
+    expect(ESK_HTTP_GZIP, esk_buffer_slice(&text), 6, ESK_ERR_TOO_LARGE, esk_slice(nullptr, 0));
     esk_buffer_fini(&text);
     esk_buffer_fini(&more);
 }
@@ -130,5 +130,5 @@ int main(void) {
         cmocka_unit_test(bodies_inflate_within_their_limit),
         cmocka_unit_test(gzip_may_have_several_members),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

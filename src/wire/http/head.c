@@ -304,7 +304,7 @@ static enum esk_err split_target(struct esk_slice target, struct esk_http_head *
     }
     const uint8_t *mark = memchr(target.data, '?', target.size);
     size_t path_size = mark ? (size_t)(mark - target.data) : target.size;
-    head->query = mark ? esk_slice(mark + 1, target.size - path_size - 1) : esk_slice(NULL, 0);
+    head->query = mark ? esk_slice(mark + 1, target.size - path_size - 1) : esk_slice(nullptr, 0);
     head->path = esk_slice(target.data, path_size);
     if (path_size == 0 && head->host.data) {
         head->path = esk_slice(head->host.data - 1, 1); /* Reuse the "/" that precedes the host. */
@@ -327,7 +327,7 @@ enum esk_err esk_http_head_parse(struct esk_slice input, size_t *scanned,
     head->header_count = 0;
     head->expects_continue = false;
     head->is_coded = false;
-    head->host = head->origin = head->fetch_site = esk_slice(NULL, 0);
+    head->host = head->origin = head->fetch_site = esk_slice(nullptr, 0);
     struct head_parser head_parser = {.head = head};
     err = parse_with_llhttp(esk_slice(input.data, head->size), &head_parser, error);
     if (err) {
@@ -350,12 +350,12 @@ struct esk_slice esk_http_header_find(const struct esk_http_head *head, const ch
             return head->headers[i].value;
         }
     }
-    return esk_slice(NULL, 0);
+    return esk_slice(nullptr, 0);
 }
 
 struct esk_slice esk_http_header_scan(struct esk_slice input, const char *name, bool *is_whole) {
     const size_t name_size = strlen(name);
-    const struct esk_slice none = esk_slice(NULL, 0);
+    const struct esk_slice none = esk_slice(nullptr, 0);
     size_t left = ESK_MIN(input.size, ESK_HTTP_HEAD_BYTES_MAX);
     const uint8_t *line = input.data;
     const uint8_t *feed;

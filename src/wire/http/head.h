@@ -46,7 +46,7 @@ struct esk_http_head {
     bool is_coded;           /* The request has a Content-Encoding header. */
     uint64_t content_length; /* 0 if there is no Content-Length header. */
     /* The host from an absolute target or else from the Host header, and the values of the Origin
-     * and Sec-Fetch-Site headers that browsers send. `data` is NULL if absent. */
+     * and Sec-Fetch-Site headers that browsers send. `data` is nullptr if absent. */
     struct esk_slice host;
     struct esk_slice origin;
     struct esk_slice fetch_site;
@@ -61,12 +61,12 @@ struct esk_http_head {
 enum esk_err esk_http_head_parse(struct esk_slice input, size_t *scanned,
                                  struct esk_http_head *head, struct esk_error *error);
 
-/* Returns the value of a single-valued header; `data` is NULL if the header is absent. `name` must
- * be in lower case. */
+/* Returns the value of a single-valued header; `data` is nullptr if the header is absent. `name`
+ * must be in lower case. */
 struct esk_slice esk_http_header_find(const struct esk_http_head *head, const char *name);
 
 /* Returns a header's value from a rejected or incomplete head, using only a scan of its lines. If
- * the header is not found, `data` is NULL and *is_whole is set to whether the head's end was
+ * the header is not found, `data` is nullptr and *is_whole is set to whether the head's end was
  * reached. */
 struct esk_slice esk_http_header_scan(struct esk_slice input, const char *name, bool *is_whole);
 

@@ -142,7 +142,7 @@ static void split_input_gives_the_same_result(void **state) {
         size_t scanned = 0;
         enum esk_err err = ESK_ERR_AGAIN;
         for (size_t have = 1; have <= size && err == ESK_ERR_AGAIN; have++) {
-            err = esk_http_head_parse(esk_slice(example->text, have), &scanned, &head, NULL);
+            err = esk_http_head_parse(esk_slice(example->text, have), &scanned, &head, nullptr);
         }
         assert_int_equal(err, example->expected);
     }
@@ -155,7 +155,7 @@ static void a_head_is_read(void **state) {
                                             "CONTENT-LENGTH: 12\r\nX-Es-Key:  k \t\r\nEmpty:\r\n"
                                             "Expect: 100-continue\r\nConnection: close\r\n\r\nGET");
     size_t scanned = 0;
-    assert_int_equal(esk_http_head_parse(input, &scanned, &head, NULL), ESK_OK);
+    assert_int_equal(esk_http_head_parse(input, &scanned, &head, nullptr), ESK_OK);
     assert_int_equal(head.size, input.size - 3);
     assert_int_equal(head.method, ESK_HTTP_POST);
     assert_true(esk_slice_equal(head.path, esk_slice_text("/a%20b")));
@@ -172,7 +172,7 @@ static void a_head_is_read(void **state) {
 static void targets_have_four_forms(void **state) {
     (void)state;
     static const struct {
-        const char *line, *path, *query, *host; /* `path` is NULL if the target is rejected. */
+        const char *line, *path, *query, *host; /* `path` is nullptr if the target is rejected. */
     } targets[] = {
         {"GET /a?b", "/a", "b", "own"},
         {"GET http://other:9000/a?b", "/a", "b", "other:9000"},
@@ -181,17 +181,17 @@ static void targets_have_four_forms(void **state) {
         {"GET http://other?b=/c", "/", "b=/c", "other"},
         {"GET http://other", "/", "", "other"},
         {"OPTIONS *", "*", "", "own"},
-        {"GET *", NULL, "", ""},
-        {"OPTIONS *a", NULL, "", ""},
-        {"GET ftp://other/a", NULL, "", ""},
-        {"CONNECT other:9000", NULL, "", ""},
+        {"GET *", nullptr, "", ""},
+        {"OPTIONS *a", nullptr, "", ""},
+        {"GET ftp://other/a", nullptr, "", ""},
+        {"CONNECT other:9000", nullptr, "", ""},
     };
     for (size_t i = 0; i < sizeof targets / sizeof *targets; i++) {
         char text[200];
         struct esk_http_head head;
         size_t scanned = 0;
         (void)snprintf(text, sizeof text, "%s HTTP/1.1\r\nHost: own\r\n\r\n", targets[i].line);
-        enum esk_err err = esk_http_head_parse(esk_slice_text(text), &scanned, &head, NULL);
+        enum esk_err err = esk_http_head_parse(esk_slice_text(text), &scanned, &head, nullptr);
         assert_int_equal(err, targets[i].path ? ESK_OK : ESK_ERR_INVALID);
         if (err == ESK_OK) {
             assert_true(esk_slice_equal(head.path, esk_slice_text(targets[i].path)));
@@ -204,22 +204,22 @@ static void targets_have_four_forms(void **state) {
 static void a_header_is_found_in_a_broken_head(void **state) {
     (void)state;
     static const struct {
-        const char *text, *value; /* `value` is NULL if the header is not found. */
+        const char *text, *value; /* `value` is nullptr if the header is not found. */
         bool is_whole;
     } heads[] = {
         {"GET / HTTP/1.1\r\nORIGIN:  a \r\nX", "a", false},
         {"GET / HTTP/1.1\nOrigin: a\n\n", "a", false},
-        {"GET / HTTP/1.1\r\nHost: b\r\n\r\nOrigin: a\r\n", NULL, true},
-        {"GET / HTTP/1.1\r\nOrigin: a", NULL, false}, /* The line is incomplete. */
-        {"GET / HTTP/1.1\r\nOrigins: a\r\n", NULL, false},
+        {"GET / HTTP/1.1\r\nHost: b\r\n\r\nOrigin: a\r\n", nullptr, true},
+        {"GET / HTTP/1.1\r\nOrigin: a", nullptr, false}, /* The line is incomplete. */
+        {"GET / HTTP/1.1\r\nOrigins: a\r\n", nullptr, false},
         {"\r\nOrigin: a\r\n", "a", false},
-        {"", NULL, false},
+        {"", nullptr, false},
     };
     for (size_t i = 0; i < sizeof heads / sizeof *heads; i++) {
         bool is_whole;
         struct esk_slice found =
             esk_http_header_scan(esk_slice_text(heads[i].text), "origin", &is_whole);
-        assert_int_equal(found.data != NULL, heads[i].value != NULL);
+        assert_int_equal(found.data != nullptr, heads[i].value != nullptr);
         assert_true(!found.data || esk_slice_equal(found, esk_slice_text(heads[i].value)));
         assert_int_equal(is_whole, heads[i].is_whole);
     }
@@ -264,7 +264,7 @@ static enum esk_err feed(struct esk_slice input, size_t step, size_t max, struct
         size_t size = ESK_MIN(input.size - *end, step);
         size_t consumed = 0;
         err = esk_http_chunks_feed(chunks, esk_slice(input.data + *end, size), max, body, &consumed,
-                                   NULL);
+                                   nullptr);
         *end += consumed;
     }
     esk_http_chunks_destroy(chunks);
@@ -367,5 +367,5 @@ int main(void) {
         cmocka_unit_test(chunked_bodies_are_taken_or_refused),
         cmocka_unit_test(framing_is_bounded_by_the_body),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

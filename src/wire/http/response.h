@@ -17,11 +17,11 @@
 
 struct esk_http_response {
     int status;
-    const char *content_type; /* NULL for a response without a body. */
-    const char *date;         /* The text from esk_http_date, or NULL for no Date header. */
-    const char *allow;        /* The Allow header's value, at most 128 bytes, or NULL. */
+    const char *content_type; /* nullptr for a response without a body. */
+    const char *date;         /* The text from esk_http_date, or nullptr for no Date header. */
+    const char *allow;        /* The Allow header's value, at most 128 bytes, or nullptr. */
     /* The origin that CORS allows to read the response, at most ESK_HTTP_ORIGIN_BYTES_MAX, or
-     * NULL. */
+     * nullptr. */
     const char *cors_origin;
     bool is_preflight;   /* With cors_origin, adds the allowed methods and headers. */
     bool varies;         /* Adds "Vary: Origin"; set when any CORS origins are allowed. */
@@ -39,9 +39,10 @@ struct esk_http_response {
     bool closes;            /* Adds "Connection: close". */
     bool keeps_alive;       /* Adds "Connection: keep-alive", which HTTP/1.0 clients need. */
     unsigned retry_after_s; /* 0 for no Retry-After header. */
-    /* Additional header lines, each preceded by CRLF, at most ESK_HTTP_MORE_BYTES_MAX, or NULL. */
+    /* Additional header lines, each preceded by CRLF, at most ESK_HTTP_MORE_BYTES_MAX, or nullptr.
+     */
     const char *more;
-    /* The X-Es-Warning value in printable ASCII, at most ESK_HTTP_WARNING_BYTES_MAX, or NULL. */
+    /* The X-Es-Warning value in printable ASCII, at most ESK_HTTP_WARNING_BYTES_MAX, or nullptr. */
     const char *warning;
 };
 

@@ -168,5 +168,5 @@ int main(void) {
         cmocka_unit_test(chunk_sizes_are_hexadecimal),
         cmocka_unit_test(targets_are_decoded),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

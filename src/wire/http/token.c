@@ -16,19 +16,19 @@ static struct esk_slice bearer(struct esk_slice value) {
     }
     if (value.size <= SCHEME_BYTES ||
         strncasecmp((const char *)value.data, SCHEME, SCHEME_BYTES) != 0) {
-        return esk_slice(NULL, 0);
+        return esk_slice(nullptr, 0);
     }
     size_t skip = SCHEME_BYTES;
     while (skip < value.size && (value.data[skip] == ' ' || value.data[skip] == '\t')) {
         skip++;
     }
-    return skip == SCHEME_BYTES ? esk_slice(NULL, 0)
+    return skip == SCHEME_BYTES ? esk_slice(nullptr, 0)
                                 : esk_slice(value.data + skip, value.size - skip);
 }
 
 enum esk_err esk_http_token_find(const struct esk_http_head *head, struct esk_slice *token,
                                  struct esk_error *error) {
-    *token = esk_slice(NULL, 0);
+    *token = esk_slice(nullptr, 0);
     for (uint32_t i = 0; i < head->header_count; i++) {
         const struct esk_http_header *header = &head->headers[i];
         struct esk_slice found;

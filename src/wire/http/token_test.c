@@ -17,16 +17,16 @@ static enum esk_err find(const char *headers, struct esk_slice *token) {
     static char text[2048];
     size_t scanned = 0;
     int size = snprintf(text, sizeof text, "GET / HTTP/1.1\r\nHost: a\r\n%s\r\n", headers);
-    assert_int_equal(esk_http_head_parse(esk_slice(text, (size_t)size), &scanned, &head, NULL),
+    assert_int_equal(esk_http_head_parse(esk_slice(text, (size_t)size), &scanned, &head, nullptr),
                      ESK_OK);
-    return esk_http_token_find(&head, token, NULL);
+    return esk_http_token_find(&head, token, nullptr);
 }
 
 static void either_header_carries_the_key(void **state) {
     (void)state;
     static const struct {
         const char *headers;
-        const char *token; /* NULL if the request is rejected. */
+        const char *token; /* nullptr if the request is rejected. */
     } examples[] = {
         {"", ""},
         {"Authorization: Bearer esk_A\r\n", "esk_A"},
@@ -40,9 +40,9 @@ static void either_header_carries_the_key(void **state) {
         {"Authorization: Basic dTpw\r\n", ""},
         {"Authorization: Basic dTpw\r\nX-Es-Key: esk_A\r\n", "esk_A"},
         {"Authorization: Bearer esk_A\r\nX-Es-Key: esk_A\r\n", "esk_A"},
-        {"Authorization: Bearer esk_A\r\nX-Es-Key: esk_B\r\n", NULL},
-        {"X-Es-Key: esk_A\r\nX-Es-Key: esk_B\r\n", NULL},
-        {"Authorization: Bearer esk_A\r\nAuthorization: Bearer esk_AA\r\n", NULL},
+        {"Authorization: Bearer esk_A\r\nX-Es-Key: esk_B\r\n", nullptr},
+        {"X-Es-Key: esk_A\r\nX-Es-Key: esk_B\r\n", nullptr},
+        {"Authorization: Bearer esk_A\r\nAuthorization: Bearer esk_AA\r\n", nullptr},
         {"X-Es-Keys: esk_A\r\nXAuthorization: Bearer esk_B\r\n", ""},
     };
     for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
@@ -102,5 +102,5 @@ int main(void) {
         cmocka_unit_test(either_header_carries_the_key),
         cmocka_unit_test(random_headers_agree_with_a_model),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -15,7 +15,7 @@ static void expect(const char *text, enum esk_json_order order, const char *expe
     size_t size = strlen(text);
     assert_true(size + ESK_JSON_PADDING <= sizeof(padded));
     memcpy(padded, text, size);
-    assert_int_equal(esk_json_document_parse(document, esk_slice(padded, size), &root, NULL),
+    assert_int_equal(esk_json_document_parse(document, esk_slice(padded, size), &root, nullptr),
                      ESK_OK);
     struct esk_buffer out;
     esk_buffer_init(&out);
@@ -54,5 +54,5 @@ int main(void) {
         cmocka_unit_test(a_copy_keeps_values_and_order),
         cmocka_unit_test(a_copy_by_key_is_sorted_at_every_depth),
     };
-    return cmocka_run_group_tests_name("wire.json.copy", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("wire.json.copy", tests, nullptr, nullptr);
 }

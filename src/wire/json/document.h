@@ -39,21 +39,21 @@ struct esk_json_value {
         struct {
             double real; /* The nearest double; infinite if the number is too large. */
             /* The original text if the number overflows a double or is an integer beyond 64 bits;
-             * otherwise NULL. */
+             * otherwise nullptr. */
             const char *digits;
         };
-        struct esk_slice string; /* The unescaped text; `data` is never NULL. */
+        struct esk_slice string; /* The unescaped text; `data` is never nullptr. */
         uintptr_t container[2];  /* An opaque handle of an array or object. */
     };
 };
 
 struct esk_json_document;
 struct esk_json_document *esk_json_document_create(void);
-void esk_json_document_destroy(struct esk_json_document *document); /* Accepts NULL. */
+void esk_json_document_destroy(struct esk_json_document *document); /* Accepts nullptr. */
 
 /* Parses `text`, which may have up to 4 GiB and must be followed by ESK_JSON_PADDING readable
  * bytes. Returns ESK_ERR_INVALID with a message such as "invalid JSON at byte 17: expected ':'",
- * where bytes count from 0. `error` may be NULL. */
+ * where bytes count from 0. `error` may be nullptr. */
 enum esk_err esk_json_document_parse(struct esk_json_document *document, struct esk_slice text,
                                      struct esk_json_value *root, struct esk_error *error);
 

@@ -145,7 +145,7 @@ static void out_of_range_numbers_keep_their_text(void **state) {
             struct esk_json_iterator elements = esk_json_each(&value);
             for (int j = 0; shape == 1 && j < 4; j++) {
                 assert_true(esk_json_next_element(&elements, &value));
-                assert_true(j == 3 || value.type != ESK_JSON_REAL || value.digits == NULL);
+                assert_true(j == 3 || value.type != ESK_JSON_REAL || value.digits == nullptr);
             }
             assert_true(shape != 2 || esk_json_find(&value, "x", &value));
             int64_t number;
@@ -305,7 +305,7 @@ static void a_document_is_used_again_and_trimmed(void **state) {
     }
     esk_buffer_append_text(&text, "]");
     struct esk_json_value root;
-    assert_int_equal(parse_bytes((char *)text.data, text.size, &root, NULL), ESK_OK);
+    assert_int_equal(parse_bytes((char *)text.data, text.size, &root, nullptr), ESK_OK);
     assert_true(esk_json_document_bytes(document) >= 12 * text.size);
     assert_int_equal(parsed("[1]").type, ESK_JSON_ARRAY);
     esk_json_document_trim(document, 1 << 20);

@@ -40,7 +40,7 @@ static inline void esk_json_add_int64_or_null(struct esk_json_writer *writer, co
     }
 }
 
-/* These two functions write null for a NULL pointer, and "" for an empty text. */
+/* These two functions write null for a nullptr pointer, and "" for an empty text. */
 static inline void esk_json_add_string(struct esk_json_writer *writer, const char *key,
                                        struct esk_slice text) {
     esk_json_write_key(writer, key);
@@ -48,15 +48,16 @@ static inline void esk_json_add_string(struct esk_json_writer *writer, const cha
 }
 static inline void esk_json_add_text(struct esk_json_writer *writer, const char *key,
                                      const char *text) {
-    esk_json_add_string(writer, key, text != NULL ? esk_slice_text(text) : esk_slice(NULL, 0));
+    esk_json_add_string(writer, key,
+                        text != nullptr ? esk_slice_text(text) : esk_slice(nullptr, 0));
 }
 
 /* These two functions write null for an empty text too. */
 static inline void esk_json_add_string_or_null(struct esk_json_writer *writer, const char *key,
                                                struct esk_slice text) {
-    esk_json_add_string(writer, key, text.size > 0 ? text : esk_slice(NULL, 0));
+    esk_json_add_string(writer, key, text.size > 0 ? text : esk_slice(nullptr, 0));
 }
 static inline void esk_json_add_text_or_null(struct esk_json_writer *writer, const char *key,
                                              const char *text) {
-    esk_json_add_text(writer, key, text != NULL && text[0] != '\0' ? text : NULL);
+    esk_json_add_text(writer, key, text != nullptr && text[0] != '\0' ? text : nullptr);
 }

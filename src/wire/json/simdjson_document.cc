@@ -141,7 +141,8 @@ __attribute__((always_inline)) static inline void decode(dom::element element,
 
 struct finding {
     bool too_deep;
-    std::string_view duplicate; /* The later of two equal keys; data() is NULL if there are none. */
+    std::string_view
+        duplicate; /* The later of two equal keys; data() is nullptr if there are none. */
 };
 
 struct sorted_key {

@@ -118,7 +118,7 @@ struct esk_slice esk_json_source_next(struct esk_slice *rest) {
 /* Returns the value of an object's only remaining field, and scans just its name. */
 static struct esk_slice last_value(struct esk_slice rest) {
     const uint8_t *end = memrchr(rest.data, '}', rest.size);
-    ESK_ASSERT(end != NULL);
+    ESK_ASSERT(end != nullptr);
     struct carry carry = {0};
     for (size_t base = 0;; base += BLOCK_BYTES) {
         ESK_ASSERT(base < rest.size);

@@ -44,7 +44,7 @@ static void values_keep_their_text_at_every_position(void **state) {
                               source, shift, "", source, shift, "", shift / 2, "", source);
             memset(esk_buffer_grow(&text, ESK_JSON_PADDING), '}', ESK_JSON_PADDING);
             const struct esk_slice all = esk_buffer_slice(&text);
-            assert_int_equal(esk_json_document_parse(document, all, &root, NULL), ESK_OK);
+            assert_int_equal(esk_json_document_parse(document, all, &root, nullptr), ESK_OK);
             expect_compact(esk_json_source_field(all, &root, "b"), values[i].compact);
             expect_compact(esk_json_source_field(all, &root, "}:\""), values[i].compact);
             struct esk_slice rest = esk_json_source_open(all);
@@ -77,5 +77,5 @@ int main(void) {
         cmocka_unit_test(values_keep_their_text_at_every_position),
         cmocka_unit_test(both_ways_collect_the_same_bits_of_a_vector),
     };
-    return cmocka_run_group_tests_name("wire.json.source", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("wire.json.source", tests, nullptr, nullptr);
 }

@@ -349,7 +349,7 @@ bool esk_json_is_out_of_range(struct esk_slice number) {
     char *text = esk_alloc(number.size + 1);
     memcpy(text, number.data, number.size);
     text[number.size] = '\0';
-    bool is_infinite = isinf(strtod(text, NULL));
+    bool is_infinite = isinf(strtod(text, nullptr));
     free(text);
     return is_infinite;
 }

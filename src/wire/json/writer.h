@@ -30,10 +30,10 @@ static inline void esk_json_write_key(struct esk_json_writer *writer, const char
 /* Writes a key with escaping. */
 void esk_json_write_key_bytes(struct esk_json_writer *writer, struct esk_slice key);
 
-/* Writes an escaped string, or null if text.data is NULL. */
+/* Writes an escaped string, or null if text.data is nullptr. */
 void esk_json_write_string(struct esk_json_writer *writer, struct esk_slice text);
 void esk_json_write_text(struct esk_json_writer *writer, const char *text);
-/* Writes the bytes as a base64 string, or null if bytes.data is NULL. */
+/* Writes the bytes as a base64 string, or null if bytes.data is nullptr. */
 void esk_json_write_base64(struct esk_json_writer *writer, struct esk_slice bytes);
 void esk_json_write_int64(struct esk_json_writer *writer, int64_t number);
 void esk_json_write_uint64(struct esk_json_writer *writer, uint64_t number);

@@ -28,10 +28,10 @@ static void members_are_null_only_where_promised(void **state) {
     esk_json_add_int64_or_null(&w, "c", known, -1);
     esk_json_add_int64_or_null(&w, "d", unknown, 1);
     esk_json_add_text(&w, "e", "");
-    esk_json_add_text(&w, "f", NULL);
+    esk_json_add_text(&w, "f", nullptr);
     esk_json_add_text_or_null(&w, "g", "x");
     esk_json_add_text_or_null(&w, "h", "");
-    esk_json_add_text_or_null(&w, "i", NULL);
+    esk_json_add_text_or_null(&w, "i", nullptr);
     esk_json_add_string_or_null(&w, "j", esk_slice_text("y"));
     esk_json_add_string_or_null(&w, "k", esk_slice_text(""));
     esk_json_close_object(&w);
@@ -50,7 +50,7 @@ static void commas_are_inserted(void **state) {
     esk_json_open_array(&w);
     esk_json_open_object(&w);
     esk_json_write_key(&w, "key");
-    esk_json_write_string(&w, esk_slice(NULL, 0));
+    esk_json_write_string(&w, esk_slice(nullptr, 0));
     esk_json_write_key(&w, "value");
     esk_json_write_string(&w, esk_slice_text("a\"b"));
     esk_json_close_object(&w);
@@ -71,7 +71,7 @@ static void commas_are_inserted(void **state) {
     esk_json_write_key(&w, "e");
     esk_json_write_base64(&w, esk_slice_text("hi"));
     esk_json_write_key(&w, "z");
-    esk_json_write_base64(&w, esk_slice(NULL, 0));
+    esk_json_write_base64(&w, esk_slice(nullptr, 0));
     esk_json_close_object(&w);
     expect_text(&buffer, "{\"records\":[{\"key\":null,\"value\":\"a\\\"b\"},{},[],"
                          "-9223372036854775808,18446744073709551615,{\"x\":1}],\"\\n\":true,"
@@ -90,7 +90,7 @@ static void every_byte_has_its_escape_at_every_place(void **state) {
             size_t size = 1;
             for (size_t i = 0; i < sizeof(text); i++) {
                 const char *named =
-                    text[i] < 128 ? strchr("\"\"\\\\\bb\ff\nn\rr\tt", text[i]) : NULL;
+                    text[i] < 128 ? strchr("\"\"\\\\\bb\ff\nn\rr\tt", text[i]) : nullptr;
                 bool escaped = text[i] == '"' || text[i] == '\\' || text[i] < 32;
                 if (escaped && text[i] != 0 && named) {
                     size += (size_t)sprintf(expected + size, "\\%c", named[1]);
@@ -330,5 +330,5 @@ int main(void) {
         cmocka_unit_test(base64_round_trips_at_every_size_in_exact_memory),
         cmocka_unit_test(base64_refuses_all_but_its_alphabet),
     };
-    return cmocka_run_group_tests_name("wire.json.writer", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("wire.json.writer", tests, nullptr, nullptr);
 }

@@ -25,12 +25,12 @@ const struct esk_kafka_message *esk_kafka_messages(size_t *count) {
 }
 
 const struct esk_kafka_message *esk_kafka_message_named(const char *name, int16_t version) {
-    const struct esk_kafka_message *found = NULL;
+    const struct esk_kafka_message *found = nullptr;
     for (size_t i = 0; i < MESSAGE_COUNT; i++) {
         if (strcmp(messages[i].name, name) == 0) {
             if (esk_kafka_has_version(&messages[i], version))
                 return &messages[i];
-            if (found == NULL)
+            if (found == nullptr)
                 found = &messages[i];
         }
     }
@@ -43,12 +43,12 @@ const struct esk_kafka_message *esk_kafka_message_find(enum esk_kafka_message_ty
     const int16_t *old =
         type == ESK_KAFKA_REQUEST ? request_removed_by_key : response_removed_by_key;
     if (api_key < 0 || (size_t)api_key >= sizeof(request_by_key) / sizeof(request_by_key[0]))
-        return NULL;
+        return nullptr;
     if (now[api_key] >= 0 && esk_kafka_has_version(&messages[now[api_key]], version))
         return &messages[now[api_key]];
     if (old[api_key] >= 0 && esk_kafka_has_version(&messages[old[api_key]], version))
         return &messages[old[api_key]];
-    return NULL;
+    return nullptr;
 }
 
 const struct esk_kafka_message *esk_kafka_api_find(const char *api_name,
@@ -58,7 +58,7 @@ const struct esk_kafka_message *esk_kafka_api_find(const char *api_name,
             strcasecmp(messages[i].api_name, api_name) == 0)
             return &messages[i];
     }
-    return NULL;
+    return nullptr;
 }
 
 #define API_VERSIONS_KEY 18
@@ -74,7 +74,7 @@ const struct esk_kafka_layout *esk_kafka_header_layout(const struct esk_kafka_me
         index = without_client ? request_header_removed_index : request_header_index;
         header = flexible ? 2 : without_client ? 0 : 1;
     }
-    if (header_version != NULL)
+    if (header_version != nullptr)
         *header_version = header;
     return esk_kafka_layout_of(&messages[index], header);
 }
@@ -98,6 +98,6 @@ const struct esk_kafka_error *esk_kafka_errors(size_t *count) {
 
 const struct esk_kafka_error *esk_kafka_error_of(int16_t code) {
     if (code < -1 || code >= (int32_t)ERROR_COUNT - 1)
-        return NULL;
+        return nullptr;
     return &errors[code + 1];
 }

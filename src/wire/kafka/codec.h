@@ -16,7 +16,7 @@
  * in *used. *body and its arrays are allocated in the arena, whose limit bounds the memory that a
  * hostile message can take. Slices point into `bytes`. Returns ESK_ERR_CORRUPT, with the field path
  * and offset, for a malformed message, and ESK_ERR_TOO_LARGE at the arena's limit. `error` may be
- * NULL. */
+ * nullptr. */
 enum esk_err esk_kafka_decode(const struct esk_kafka_layout *layout, struct esk_slice bytes,
                               struct esk_arena *arena, const void **body, size_t *used,
                               struct esk_error *error);
@@ -30,7 +30,7 @@ enum esk_err esk_kafka_decode_message(const struct esk_kafka_message *message, i
 /* Appends `body` in this layout, omitting tagged members that have their default value and members
  * that the version lacks. Returns ESK_ERR_INVALID and appends nothing if a non-nullable member is
  * null, a length overflows its prefix, or the unknown tags are out of order or include a known tag.
- * `error` may be NULL. */
+ * `error` may be nullptr. */
 enum esk_err esk_kafka_encode(const struct esk_kafka_layout *layout, const void *body,
                               struct esk_buffer *output, struct esk_error *error);
 
@@ -43,7 +43,7 @@ size_t esk_kafka_size(const struct esk_kafka_layout *layout, const void *body);
 
 /* One piece of an encoded message: either bytes in the output buffer or borrowed records. */
 struct esk_kafka_piece {
-    const uint8_t *borrowed; /* NULL means the next `size` bytes of the output buffer. */
+    const uint8_t *borrowed; /* nullptr means the next `size` bytes of the output buffer. */
     size_t size;
 };
 struct esk_kafka_pieces {

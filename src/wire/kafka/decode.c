@@ -25,7 +25,7 @@ static step *const steps[];
 /* The memory needs no zeroing, because every field gets a decoded value or its default. */
 static inline void *take_bytes(struct decoder *d, size_t size) {
     void *memory = esk_arena_alloc_uninitialized(d->arena, size);
-    d->out_of_memory |= memory == NULL;
+    d->out_of_memory |= memory == nullptr;
     return memory;
 }
 
@@ -75,7 +75,7 @@ read_length(const struct decoder *d, unsigned kind, const uint8_t *at, int32_t *
     switch (kind) {
     case ESK_KAFKA_STRING:
         if (d->end - at < 2)
-            return NULL;
+            return nullptr;
         *length = (int16_t)(at[0] << 8 | at[1]);
         return at + 2;
     case ESK_KAFKA_COMPACT_STRING:
@@ -89,7 +89,7 @@ read_length(const struct decoder *d, unsigned kind, const uint8_t *at, int32_t *
     }
     default: {
         if (d->end - at < 4)
-            return NULL;
+            return nullptr;
         uint32_t value;
         memcpy(&value, at, 4);
         *length = (int32_t)__builtin_bswap32(value);
@@ -103,14 +103,14 @@ decode_slice(const struct decoder *d, unsigned kind, unsigned flags, struct esk_
              const uint8_t *at) {
     int32_t length;
     at = read_length(d, kind, at, &length);
-    if (at == NULL)
-        return NULL;
+    if (at == nullptr)
+        return nullptr;
     if (length < 0) {
-        *out = (struct esk_slice){NULL, 0};
-        return flags & ESK_KAFKA_NULLABLE ? at : NULL;
+        *out = (struct esk_slice){nullptr, 0};
+        return flags & ESK_KAFKA_NULLABLE ? at : nullptr;
     }
     if (length > d->end - at)
-        return NULL;
+        return nullptr;
     *out = (struct esk_slice){at, (size_t)length};
     return at + length;
 }
@@ -132,17 +132,17 @@ static const uint8_t *decode_elements(struct decoder *d, const struct esk_kafka_
                                       uint8_t *items, size_t stride, int32_t count,
                                       const uint8_t *at) {
     if (op->element == ESK_KAFKA_STRUCT) {
-        for (int32_t i = 0; i < count && at != NULL; i++)
+        for (int32_t i = 0; i < count && at != nullptr; i++)
             at = decode_struct(d, op->layout, items + (size_t)i * stride, at);
         return at;
     }
     if (op->element >= ESK_KAFKA_STRING) {
-        for (int32_t i = 0; i < count && at != NULL; i++)
+        for (int32_t i = 0; i < count && at != nullptr; i++)
             at = decode_any_slice(d, op->element, 0, (struct esk_slice *)(void *)items + i, at);
         return at;
     }
     if ((uint64_t)count * stride > (uint64_t)(d->end - at))
-        return NULL;
+        return nullptr;
     for (int32_t i = 0; i < count; i++, at += stride)
         decode_fixed(op->element, items + (size_t)i * stride, at);
     return at;
@@ -153,21 +153,21 @@ decode_array_of(struct decoder *d, const struct esk_kafka_op *op, unsigned kind,
                 struct esk_kafka_array *out, const uint8_t *at) {
     int32_t count;
     at = read_length(d, kind, at, &count);
-    if (at == NULL)
-        return NULL;
-    *out = (struct esk_kafka_array){NULL, count < 0 ? -1 : count};
+    if (at == nullptr)
+        return nullptr;
+    *out = (struct esk_kafka_array){nullptr, count < 0 ? -1 : count};
     if (count < 0)
-        return op->flags & ESK_KAFKA_NULLABLE ? at : NULL;
+        return op->flags & ESK_KAFKA_NULLABLE ? at : nullptr;
     /* Like Kafka, reject more elements than remaining bytes. This keeps memory proportional to the
      * input. */
     if (count > d->end - at)
-        return NULL;
+        return nullptr;
     if (count == 0)
         return at;
     size_t stride = op->stride;
     uint8_t *items = take_bytes(d, (size_t)count * stride); /* Cannot overflow: count < 2^31. */
-    if (items == NULL)
-        return NULL;
+    if (items == nullptr)
+        return nullptr;
     out->items = items;
     if (op->element == ESK_KAFKA_INT32 && (uint64_t)count * 4 <= (uint64_t)(d->end - at)) {
         for (int32_t i = 0; i < count; i++, at += 4, items += 4)
@@ -197,18 +197,18 @@ static const uint8_t *decode_inner(struct decoder *d, const struct esk_kafka_op 
         if (op->flags & ESK_KAFKA_TAGGED) {
             uint32_t marker;
             at = eski_uvarint_read(at, d->end, &marker);
-            present = at != NULL && (int32_t)marker > 0;
+            present = at != nullptr && (int32_t)marker > 0;
         } else if (at == d->end) {
-            return NULL;
+            return nullptr;
         } else {
             present = (int8_t)*at++ >= 0;
         }
     }
-    const void *value = NULL;
-    if (at != NULL && present) {
+    const void *value = nullptr;
+    if (at != nullptr && present) {
         uint8_t *memory = take_bytes(d, op->layout->struct_bytes);
-        if (memory == NULL)
-            return NULL;
+        if (memory == nullptr)
+            return nullptr;
         value = memory;
         at = decode_struct(d, op->layout, memory, at);
     }
@@ -220,14 +220,14 @@ static const uint8_t *keep_unknown(struct decoder *d, struct esk_kafka_unknown_t
                                    const struct esk_kafka_layout *layout, uint8_t *out,
                                    uint32_t tag, uint32_t size, const uint8_t *at) {
     if ((int32_t)size < 0 || (int32_t)size > d->end - at)
-        return NULL;
+        return nullptr;
     if (tag < 32 && (layout->other_tags >> tag & 1))
-        return NULL;
+        return nullptr;
     struct esk_kafka_unknown_tag *unknown = take_bytes(d, sizeof(*unknown));
-    if (unknown == NULL)
-        return NULL;
-    *unknown = (struct esk_kafka_unknown_tag){NULL, tag, {at, size}};
-    if (*last != NULL)
+    if (unknown == nullptr)
+        return nullptr;
+    *unknown = (struct esk_kafka_unknown_tag){nullptr, tag, {at, size}};
+    if (*last != nullptr)
         (*last)->next = unknown;
     else
         memcpy(out + layout->tags_offset, &unknown, sizeof(unknown));
@@ -239,15 +239,15 @@ static const uint8_t *decode_tags(struct decoder *d, const struct esk_kafka_layo
                                   uint8_t *out, const uint8_t *at) {
     uint32_t count;
     at = eski_uvarint_read(at, d->end, &count);
-    struct esk_kafka_unknown_tag *last = NULL;
-    for (int32_t i = 0; at != NULL && i < (int32_t)count; i++) {
+    struct esk_kafka_unknown_tag *last = nullptr;
+    for (int32_t i = 0; at != nullptr && i < (int32_t)count; i++) {
         uint32_t tag;
         uint32_t size;
         at = eski_uvarint_read(at, d->end, &tag);
-        if (at != NULL)
+        if (at != nullptr)
             at = eski_uvarint_read(at, d->end, &size);
-        if (at == NULL)
-            return NULL;
+        if (at == nullptr)
+            return nullptr;
         const struct esk_kafka_op *op = layout->ops + layout->plain_count;
         const struct esk_kafka_op *end = op + layout->tagged_count;
         while (op < end && op->tag != tag)
@@ -266,7 +266,7 @@ static const uint8_t *decode_tags(struct decoder *d, const struct esk_kafka_layo
 static inline __attribute__((always_inline)) const uint8_t *
 next(struct decoder *d, const struct esk_kafka_op *op, const struct esk_kafka_op *ops_end,
      uint8_t *out, const uint8_t *at, const uint8_t *end) {
-    if (at == NULL || ++op == ops_end)
+    if (at == nullptr || ++op == ops_end)
         return at;
     return steps[op->kind](d, op, ops_end, out, at, end);
 }
@@ -275,7 +275,7 @@ static inline __attribute__((always_inline)) const uint8_t *
 fixed(unsigned kind, ptrdiff_t size, struct decoder *d, const struct esk_kafka_op *op,
       const struct esk_kafka_op *ops_end, uint8_t *out, const uint8_t *at, const uint8_t *end) {
     if (end - at < size)
-        return NULL;
+        return nullptr;
     decode_fixed(kind, out + op->offset, at);
     return next(d, op, ops_end, out, at + size, end);
 }
@@ -393,8 +393,8 @@ static const uint8_t *decode_struct(struct decoder *d, const struct esk_kafka_la
         memcpy(out, layout->defaults, layout->struct_bytes);
     if (op < ops_end) {
         at = steps[op->kind](d, op, ops_end, out, at, d->end);
-        if (at == NULL)
-            return NULL;
+        if (at == nullptr)
+            return nullptr;
     }
     if (!layout->flexible)
         return at;
@@ -408,16 +408,16 @@ enum esk_err esk_kafka_decode(const struct esk_kafka_layout *layout, struct esk_
                               struct esk_arena *arena, const void **body, size_t *used,
                               struct esk_error *error) {
     static const uint8_t nothing = 0;
-    if (bytes.data == NULL)
+    if (bytes.data == nullptr)
         bytes = esk_slice(&nothing, 0);
     struct decoder decoder = {bytes.data + bytes.size, arena, false};
     uint8_t *out = esk_arena_alloc_uninitialized(arena, layout->struct_bytes);
-    if (out == NULL)
+    if (out == nullptr)
         return esk_fail(error, ESK_ERR_TOO_LARGE, "the message needs more memory than allowed");
     const uint8_t *at = decode_struct(&decoder, layout, out, bytes.data);
     if (decoder.out_of_memory)
         return esk_fail(error, ESK_ERR_TOO_LARGE, "the message needs more memory than allowed");
-    if (at == NULL)
+    if (at == nullptr)
         return eski_scan_explain(layout, bytes, error);
     *body = out;
     *used = (size_t)(at - bytes.data);
@@ -429,7 +429,7 @@ enum esk_err esk_kafka_decode_message(const struct esk_kafka_message *message, i
                                       const void **body, size_t *used, struct esk_error *error) {
     enum esk_err err =
         esk_kafka_decode(esk_kafka_layout_of(message, version), bytes, arena, body, used, error);
-    if (err != ESK_OK && error != NULL)
+    if (err != ESK_OK && error != nullptr)
         esk_wrap(error, "%s v%d", message->name, version);
     return err;
 }

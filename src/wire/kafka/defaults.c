@@ -15,7 +15,7 @@ static bool struct_is_default(const struct esk_kafka_layout *layout, const uint8
         return true;
     const void *unknown;
     memcpy(&unknown, body + layout->tags_offset, sizeof(unknown));
-    return unknown == NULL;
+    return unknown == nullptr;
 }
 
 static bool slice_is_default(const void *member, const void *standard) {
@@ -23,7 +23,7 @@ static bool slice_is_default(const void *member, const void *standard) {
     struct esk_slice b;
     memcpy(&a, member, sizeof(a));
     memcpy(&b, standard, sizeof(b));
-    return (a.data == NULL) == (b.data == NULL) && esk_slice_equal(a, b);
+    return (a.data == nullptr) == (b.data == nullptr) && esk_slice_equal(a, b);
 }
 
 bool esk_kafka_is_default(const struct esk_kafka_op *op, const struct esk_kafka_layout *owner,
@@ -52,7 +52,7 @@ bool esk_kafka_is_default(const struct esk_kafka_op *op, const struct esk_kafka_
     const void *b;
     memcpy(&a, member, sizeof(a));
     memcpy(&b, standard, sizeof(b));
-    if (a == NULL || b == NULL)
+    if (a == nullptr || b == nullptr)
         return a == b;
     return struct_is_default(op->layout, a);
 }

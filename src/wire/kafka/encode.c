@@ -12,9 +12,9 @@
 
 struct encoder {
     struct esk_buffer *output;
-    struct esk_kafka_pieces *pieces; /* NULL if records are copied. */
+    struct esk_kafka_pieces *pieces; /* nullptr if records are copied. */
     size_t piece_start;              /* The offset in `output` at which the current piece begins. */
-    const char *problem;             /* A static description of the first error, or NULL. */
+    const char *problem;             /* A static description of the first error, or nullptr. */
     const struct esk_kafka_field *culprit;
 };
 
@@ -30,7 +30,7 @@ static const uint8_t fixed_bytes[] = {
 };
 
 static bool fail_encoding(struct encoder *e, const struct esk_kafka_op *op, const char *problem) {
-    if (e->problem == NULL) {
+    if (e->problem == nullptr) {
         e->problem = problem;
         e->culprit = op->field;
     }
@@ -120,7 +120,7 @@ static size_t length_bytes(unsigned kind, int32_t length) {
 }
 
 static void borrow(struct encoder *e, struct esk_slice bytes) {
-    struct esk_kafka_piece own = {NULL, e->output->size - e->piece_start};
+    struct esk_kafka_piece own = {nullptr, e->output->size - e->piece_start};
     struct esk_kafka_piece other = {bytes.data, bytes.size};
     esk_buffer_append(&e->pieces->pieces, &own, sizeof(own));
     esk_buffer_append(&e->pieces->pieces, &other, sizeof(other));
@@ -131,9 +131,9 @@ static void borrow(struct encoder *e, struct esk_slice bytes) {
 static bool encode_slice(struct encoder *e, const struct esk_kafka_op *op, unsigned kind,
                          unsigned flags, const struct esk_slice *value) {
     bool is_borrowed =
-        e->pieces != NULL && kind >= ESK_KAFKA_RECORDS && value->size >= e->pieces->cut_bytes;
+        e->pieces != nullptr && kind >= ESK_KAFKA_RECORDS && value->size >= e->pieces->cut_bytes;
     uint8_t *at = room(e, FIXED_BYTES_MAX + (is_borrowed ? 0 : value->size));
-    if (value->data == NULL) {
+    if (value->data == nullptr) {
         if (!(flags & ESK_KAFKA_NULLABLE))
             return fail_encoding(e, op, "null where none is allowed");
         done(e, write_length(kind, -1, at));
@@ -184,17 +184,17 @@ static bool encode_inner(struct encoder *e, const struct esk_kafka_op *op, const
         return encode_struct(e, op->layout, member);
     const uint8_t *value;
     memcpy(&value, member, sizeof(value));
-    if (value == NULL && !(op->flags & ESK_KAFKA_NULLABLE))
+    if (value == nullptr && !(op->flags & ESK_KAFKA_NULLABLE))
         return fail_encoding(e, op, "null where none is allowed");
     if (op->flags & ESK_KAFKA_NULLABLE) {
         uint8_t *at = room(e, FIXED_BYTES_MAX);
         if (op->flags & ESK_KAFKA_TAGGED)
-            *at++ = value != NULL ? 1 : 0;
+            *at++ = value != nullptr ? 1 : 0;
         else
-            *at++ = value != NULL ? 1 : 0xff;
+            *at++ = value != nullptr ? 1 : 0xff;
         done(e, at);
     }
-    return value == NULL || encode_struct(e, op->layout, value);
+    return value == nullptr || encode_struct(e, op->layout, value);
 }
 
 static bool encode_variable(struct encoder *e, const struct esk_kafka_op *op,
@@ -237,12 +237,12 @@ static void encode_unknown(struct encoder *e, const struct esk_kafka_unknown_tag
 /* Writes the tagged section, merging known and unknown tags in ascending order. */
 static bool encode_tags(struct encoder *e, const struct esk_kafka_layout *layout,
                         const uint8_t *body, uint32_t known) {
-    static const struct esk_kafka_op nothing = {.field = NULL};
+    static const struct esk_kafka_op nothing = {.field = nullptr};
     const struct esk_kafka_unknown_tag *unknown = unknown_of(layout, body);
     const struct esk_kafka_op *tagged = layout->ops + layout->plain_count;
     uint32_t count = (uint32_t)__builtin_popcount(known);
     int64_t previous = -1;
-    for (const struct esk_kafka_unknown_tag *u = unknown; u != NULL; u = u->next, count++) {
+    for (const struct esk_kafka_unknown_tag *u = unknown; u != nullptr; u = u->next, count++) {
         if ((int64_t)u->tag <= previous || u->data.size > INT32_MAX)
             return fail_encoding(e, &nothing, "unknown tags are not in ascending order");
         previous = u->tag;
@@ -256,7 +256,7 @@ static bool encode_tags(struct encoder *e, const struct esk_kafka_layout *layout
     for (unsigned i = 0; i < layout->tagged_count; i++) {
         if (!(known >> i & 1))
             continue;
-        for (; unknown != NULL && unknown->tag < tagged[i].tag; unknown = unknown->next)
+        for (; unknown != nullptr && unknown->tag < tagged[i].tag; unknown = unknown->next)
             encode_unknown(e, unknown);
         size_t size = size_op(&tagged[i], body + tagged[i].offset);
         uint8_t *at = eski_uvarint_write(room(e, FIXED_BYTES_MAX), tagged[i].tag);
@@ -264,7 +264,7 @@ static bool encode_tags(struct encoder *e, const struct esk_kafka_layout *layout
         if (!encode_op(e, &tagged[i], body + tagged[i].offset))
             return false;
     }
-    for (; unknown != NULL; unknown = unknown->next)
+    for (; unknown != nullptr; unknown = unknown->next)
         encode_unknown(e, unknown);
     return true;
 }
@@ -312,7 +312,7 @@ static bool encode_struct(struct encoder *e, const struct esk_kafka_layout *layo
     if (!layout->flexible)
         return true;
     uint32_t known = layout->tagged_count ? known_tags(layout, body) : 0;
-    if (known == 0 && unknown_of(layout, body) == NULL) {
+    if (known == 0 && unknown_of(layout, body) == nullptr) {
         uint8_t *at = room(e, 1);
         *at = 0;
         done(e, at + 1);
@@ -348,13 +348,13 @@ static size_t size_op(const struct esk_kafka_op *op, const uint8_t *member) {
         const uint8_t *value;
         memcpy(&value, member, sizeof(value));
         return (op->flags & ESK_KAFKA_NULLABLE ? 1 : 0) +
-               (value != NULL ? size_struct(op->layout, value) : 0);
+               (value != nullptr ? size_struct(op->layout, value) : 0);
     }
     if (op->kind == ESK_KAFKA_ARRAY || op->kind == ESK_KAFKA_COMPACT_ARRAY)
         return size_array(op, (const struct esk_kafka_array *)(const void *)member);
     struct esk_slice slice;
     memcpy(&slice, member, sizeof(slice));
-    return length_bytes(op->kind, slice.data == NULL ? -1 : (int32_t)slice.size) + slice.size;
+    return length_bytes(op->kind, slice.data == nullptr ? -1 : (int32_t)slice.size) + slice.size;
 }
 
 static size_t size_struct(const struct esk_kafka_layout *layout, const uint8_t *body) {
@@ -373,7 +373,7 @@ static size_t size_struct(const struct esk_kafka_layout *layout, const uint8_t *
         }
     }
     const struct esk_kafka_unknown_tag *unknown = unknown_of(layout, body);
-    for (; unknown != NULL; unknown = unknown->next, count++)
+    for (; unknown != nullptr; unknown = unknown->next, count++)
         size += eski_uvarint_size(unknown->tag) + eski_uvarint_size((uint32_t)unknown->data.size) +
                 unknown->data.size;
     return size + eski_uvarint_size(count);
@@ -390,18 +390,18 @@ static enum esk_err encode(struct encoder *e, const struct esk_kafka_layout *lay
         return ESK_OK;
     e->output->size = before;
     return esk_fail(error, ESK_ERR_INVALID, "%s.%s: %s", layout->name,
-                    e->culprit != NULL ? e->culprit->name : "tagged_fields", e->problem);
+                    e->culprit != nullptr ? e->culprit->name : "tagged_fields", e->problem);
 }
 
 enum esk_err esk_kafka_encode(const struct esk_kafka_layout *layout, const void *body,
                               struct esk_buffer *output, struct esk_error *error) {
-    struct encoder encoder = {output, NULL, 0, NULL, NULL};
+    struct encoder encoder = {output, nullptr, 0, nullptr, nullptr};
     return encode(&encoder, layout, body, error);
 }
 
 void esk_kafka_encode_default(const struct esk_kafka_op *op, const struct esk_kafka_layout *owner,
                               struct esk_buffer *output) {
-    struct encoder encoder = {output, NULL, 0, NULL, NULL};
+    struct encoder encoder = {output, nullptr, 0, nullptr, nullptr};
     encode_op(&encoder, op, (const uint8_t *)owner->defaults + op->offset);
 }
 
@@ -419,7 +419,7 @@ void esk_kafka_pieces_fini(struct esk_kafka_pieces *pieces) {
 
 enum esk_err esk_kafka_encode_pieces(const struct esk_kafka_layout *layout, const void *body,
                                      struct esk_kafka_pieces *pieces, struct esk_error *error) {
-    struct encoder encoder = {&pieces->bytes, pieces, pieces->bytes.size, NULL, NULL};
+    struct encoder encoder = {&pieces->bytes, pieces, pieces->bytes.size, nullptr, nullptr};
     struct esk_kafka_pieces before = *pieces;
     enum esk_err err = encode(&encoder, layout, body, error);
     if (err != ESK_OK) {
@@ -427,7 +427,7 @@ enum esk_err esk_kafka_encode_pieces(const struct esk_kafka_layout *layout, cons
         pieces->size = before.size;
         return err;
     }
-    struct esk_kafka_piece own = {NULL, pieces->bytes.size - encoder.piece_start};
+    struct esk_kafka_piece own = {nullptr, pieces->bytes.size - encoder.piece_start};
     if (own.size > 0)
         esk_buffer_append(&pieces->pieces, &own, sizeof(own));
     pieces->size += own.size;

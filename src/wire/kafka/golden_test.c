@@ -115,7 +115,7 @@ static void fill_array(const struct fill *f, const struct esk_kafka_op *op, cons
     size_t stride = op->element == ESK_KAFKA_STRUCT   ? op->layout->struct_bytes
                     : op->element >= ESK_KAFKA_STRING ? sizeof(struct esk_slice)
                                                       : strides[op->element];
-    struct esk_kafka_array array = {NULL, f->instance == SMALLEST ? 1 : 2};
+    struct esk_kafka_array array = {nullptr, f->instance == SMALLEST ? 1 : 2};
     uint8_t *items = esk_arena_alloc_array(f->arena, (size_t)array.count, stride);
     for (int32_t i = 0; i < array.count; i++) {
         char element[PATH_BYTES];
@@ -138,12 +138,12 @@ static void fill_op(const struct fill *f, const struct esk_kafka_op *op, const c
                 !(f->removed && op->kind == ESK_KAFKA_STRUCT) &&
                 ((h >> 3) + (uint32_t)f->version + (f->instance == OTHER)) % 2 != 0;
     if (op->kind == ESK_KAFKA_ARRAY || op->kind == ESK_KAFKA_COMPACT_ARRAY) {
-        struct esk_kafka_array nothing = {NULL, -1};
+        struct esk_kafka_array nothing = {nullptr, -1};
         memcpy(out, &nothing, sizeof(nothing));
         if (!null)
             fill_array(f, op, text, out);
     } else if (op->kind == ESK_KAFKA_STRUCT && (op->flags & ESK_KAFKA_POINTER)) {
-        uint8_t *inner = NULL;
+        uint8_t *inner = nullptr;
         if (!null) {
             inner = esk_arena_alloc(f->arena, op->layout->struct_bytes);
             fill_struct(f, op->layout, text, inner);
@@ -170,7 +170,7 @@ static void fill_struct(const struct fill *f, const struct esk_kafka_layout *lay
         struct esk_kafka_unknown_tag *unknown = esk_arena_alloc(f->arena, sizeof(*unknown));
         uint8_t *bytes = esk_arena_alloc(f->arena, 4);
         esk_store_u32(bytes, path_hash(text));
-        *unknown = (struct esk_kafka_unknown_tag){NULL, UNKNOWN_TAG, esk_slice(bytes, 4)};
+        *unknown = (struct esk_kafka_unknown_tag){nullptr, UNKNOWN_TAG, esk_slice(bytes, 4)};
         memcpy(out + layout->tags_offset, &unknown, sizeof(unknown));
     }
 }
@@ -183,12 +183,12 @@ struct vector {
 };
 
 static bool parse_vector(char *line, struct vector *vector) {
-    char *save = NULL;
+    char *save = nullptr;
     const char *instance = strtok_r(line, " ", &save);
-    const char *type = strtok_r(NULL, " ", &save);
-    const char *name = strtok_r(NULL, " ", &save);
-    const char *version = strtok_r(NULL, " ", &save);
-    char *hex = strtok_r(NULL, " \n", &save);
+    const char *type = strtok_r(nullptr, " ", &save);
+    const char *name = strtok_r(nullptr, " ", &save);
+    const char *version = strtok_r(nullptr, " ", &save);
+    char *hex = strtok_r(nullptr, " \n", &save);
     assert_non_null(version);
     assert_non_null(hex);
     vector->instance = strcmp(instance, "smallest") == 0 ? SMALLEST
@@ -207,7 +207,7 @@ static bool parse_vector(char *line, struct vector *vector) {
     size_t size = strlen(hex) / 2;
     for (size_t i = 0; i < size; i++) {
         char pair[3] = {hex[2 * i], hex[2 * i + 1], 0};
-        bytes[i] = (uint8_t)strtoul(pair, NULL, 16);
+        bytes[i] = (uint8_t)strtoul(pair, nullptr, 16);
     }
     vector->body = esk_slice(bytes, size);
     return true;
@@ -221,11 +221,11 @@ static void strip(struct vector *vector, struct esk_arena *arena) {
     if (message->type == ESK_KAFKA_REQUEST || message->type == ESK_KAFKA_RESPONSE) {
         assert_int_equal(esk_load_u32(vector->body.data), vector->body.size - 4);
         const struct esk_kafka_layout *header =
-            esk_kafka_header_layout(message, vector->version, NULL);
+            esk_kafka_header_layout(message, vector->version, nullptr);
         const void *ignored;
         assert_int_equal(esk_kafka_decode(header,
                                           esk_slice(vector->body.data + 4, vector->body.size - 4),
-                                          arena, &ignored, &skip, NULL),
+                                          arena, &ignored, &skip, nullptr),
                          ESK_OK);
         skip += 4;
     } else if (esk_kafka_prefix(message, vector->version, &prefix)) {
@@ -250,7 +250,7 @@ static void check_vector(struct vector *vector, struct esk_arena *arena,
                  vector->instance);
     assert_int_equal(esk_kafka_size(layout, made), output->size);
 
-    const void *body = NULL;
+    const void *body = nullptr;
     size_t used = 0;
     assert_int_equal(esk_kafka_decode_message(vector->message, vector->version, vector->body, arena,
                                               &body, &used, &error),
@@ -262,8 +262,8 @@ static void check_vector(struct vector *vector, struct esk_arena *arena,
     assert_memory_equal(output->data, vector->body.data, output->size);
 
     struct esk_kafka_scan scan;
-    esk_kafka_scan_init(&scan, vector->body, NULL);
-    assert_true(esk_kafka_scan_struct(&scan, layout, NULL));
+    esk_kafka_scan_init(&scan, vector->body, nullptr);
+    assert_true(esk_kafka_scan_struct(&scan, layout, nullptr));
     assert_ptr_equal(scan.at, scan.end);
     esk_kafka_scan_fini(&scan);
 }
@@ -272,7 +272,7 @@ static void every_version_agrees_with_kafka(void **state) {
     (void)state;
     FILE *file = fopen(VECTORS, "r");
     assert_non_null(file);
-    char *line = NULL;
+    char *line = nullptr;
     size_t room = 0;
     unsigned counts[3] = {0};
     struct esk_arena arena;
@@ -311,7 +311,7 @@ static void cut_messages_are_refused_at_their_end(void **state) {
     (void)state;
     FILE *file = fopen(VECTORS, "r");
     assert_non_null(file);
-    char *line = NULL;
+    char *line = nullptr;
     size_t room = 0;
     struct esk_arena arena;
     esk_arena_init(&arena, 0);
@@ -349,5 +349,5 @@ int main(void) {
         cmocka_unit_test(every_version_agrees_with_kafka),
         cmocka_unit_test(cut_messages_are_refused_at_their_end),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -69,11 +69,11 @@ struct message {
 
 static struct esk_slice read_nullable(struct esk_reader *reader) {
     int32_t size = esk_read_i32(reader);
-    const uint8_t *bytes = size == -1 ? NULL : esk_read_span(reader, (uint32_t)size);
-    return esk_slice(bytes, bytes != NULL ? (size_t)size : 0);
+    const uint8_t *bytes = size == -1 ? nullptr : esk_read_span(reader, (uint32_t)size);
+    return esk_slice(bytes, bytes != nullptr ? (size_t)size : 0);
 }
 
-/* Parses a message that starts at its CRC. Returns NULL on success, or a description of the
+/* Parses a message that starts at its CRC. Returns nullptr on success, or a description of the
  * error. */
 static const char *read_message(struct esk_slice bytes, struct message *message) {
     struct esk_reader reader = esk_reader(bytes);
@@ -87,7 +87,7 @@ static const char *read_message(struct esk_slice bytes, struct message *message)
         message->codec > ESK_CODEC_LZ4) {
         return "malformed";
     }
-    return crc32_z(0, bytes.data + 4, bytes.size - 4) == crc ? NULL : "its CRC does not match";
+    return crc32_z(0, bytes.data + 4, bytes.size - 4) == crc ? nullptr : "its CRC does not match";
 }
 
 static enum esk_err add_messages(struct conversion *conversion, struct esk_slice set,
@@ -148,7 +148,7 @@ static enum esk_err add_plain(struct conversion *conversion, const struct messag
         return esk_fail(conversion->error, ESK_ERR_CORRUPT, "message %d: time out of range",
                         builder->record_count);
     }
-    enum esk_err err = esk_batch_builder_add(builder, message->key, message->value, NULL, 0);
+    enum esk_err err = esk_batch_builder_add(builder, message->key, message->value, nullptr, 0);
     return err == ESK_OK
                ? err
                : esk_fail(conversion->error, err,
@@ -164,10 +164,10 @@ static enum esk_err add_messages(struct conversion *conversion, struct esk_slice
                                       (int64_t)(esk_read_u64(&reader) + conversion->inner_shift)};
         struct esk_slice bytes = esk_read_bytes(&reader, esk_read_u32(&reader));
         const char *fault = read_message(bytes, &message);
-        if (fault == NULL && is_inner && message.codec != ESK_CODEC_NONE) {
+        if (fault == nullptr && is_inner && message.codec != ESK_CODEC_NONE) {
             fault = "compressed twice";
         }
-        if (fault != NULL) {
+        if (fault != nullptr) {
             return esk_fail(conversion->error, ESK_ERR_CORRUPT, "message %d: %s",
                             conversion->builder.record_count, fault);
         }
@@ -187,7 +187,7 @@ enum esk_err esk_message_set_to_batch(struct esk_slice set, size_t limit_bytes,
         err =
             esk_fail(error, ESK_ERR_CORRUPT, "the message set is empty; send at least one message");
     }
-    *batch = err == ESK_OK ? esk_batch_builder_finish(&conversion.builder) : NULL;
+    *batch = err == ESK_OK ? esk_batch_builder_finish(&conversion.builder) : nullptr;
     *codec = conversion.codec;
     esk_batch_builder_abandon(&conversion.builder);
     return err;
@@ -211,7 +211,7 @@ static enum esk_err restore_attributes(struct esk_block **batch, const uint8_t *
         &bytes, error);
     esk_batch_seal(bytes.data, (uint32_t)bytes.size);
     esk_block_release(*batch);
-    *batch = err == ESK_OK ? esk_block_copy(esk_buffer_slice(&bytes)) : NULL;
+    *batch = err == ESK_OK ? esk_block_copy(esk_buffer_slice(&bytes)) : nullptr;
     esk_buffer_fini(&bytes);
     return err;
 }
@@ -224,7 +224,7 @@ enum esk_err esk_message_convert_stored(struct esk_slice message, int64_t from_o
                                     .from_offset = from_offset};
     esk_batch_builder_begin(&conversion.builder, -1, message.size + ESK_BATCH_HEADER_BYTES);
     enum esk_err err = add_messages(&conversion, message, false);
-    *batch = NULL;
+    *batch = nullptr;
     if (err == ESK_OK && conversion.builder.record_count > 0) {
         *batch = esk_batch_builder_finish(&conversion.builder);
         esk_batch_patch((*batch)->data, conversion.base_offset, -1);
@@ -237,7 +237,7 @@ enum esk_err esk_message_convert_stored(struct esk_slice message, int64_t from_o
 /* --- Converting batches to a message set --- */
 
 static void write_nullable(struct esk_buffer *set, struct esk_slice bytes) {
-    esk_buffer_u32(set, bytes.data != NULL ? (uint32_t)bytes.size : UINT32_MAX);
+    esk_buffer_u32(set, bytes.data != nullptr ? (uint32_t)bytes.size : UINT32_MAX);
     if (bytes.size > 0) {
         esk_buffer_append(set, bytes.data, bytes.size);
     }
@@ -272,7 +272,7 @@ static enum esk_err write_batch(struct esk_message_set_writer *writer, struct es
     struct esk_slice records;
     struct esk_record record;
     enum esk_err err =
-        esk_batch_records(batch, header, ESK_INFLATED_BYTES_MAX, &scratch, &records, NULL);
+        esk_batch_records(batch, header, ESK_INFLATED_BYTES_MAX, &scratch, &records, nullptr);
     struct esk_record_iterator iterator = esk_record_iterator(records, header->record_count);
     while (err == ESK_OK && !writer->is_full && esk_record_next(&iterator, &record)) {
         if (header->base_offset + record.offset_delta >= writer->offset) {
@@ -287,7 +287,7 @@ static enum esk_err write_batch(struct esk_message_set_writer *writer, struct es
 enum esk_err esk_message_set_add(struct esk_message_set_writer *writer, struct esk_slice batches) {
     while (batches.size > 0 && !writer->is_full) {
         struct esk_batch_header header;
-        enum esk_err err = esk_batch_parse(batches, &header, NULL);
+        enum esk_err err = esk_batch_parse(batches, &header, nullptr);
         if (err == ESK_OK && !(header.attributes & ESK_BATCH_CONTROL)) {
             err = write_batch(writer, batches, &header);
         }

@@ -13,8 +13,8 @@ enum esk_err esk_message_set_to_batch(struct esk_slice set, size_t limit_bytes,
                                       struct esk_error *error);
 
 /* Converts one stored message, which may be a compressed set, into a batch with the same offsets,
- * timestamps and codec. Leaves out the records below from_offset, and sets *batch to NULL if none
- * remains. The errors are those of esk_message_set_to_batch. */
+ * timestamps and codec. Leaves out the records below from_offset, and sets *batch to nullptr if
+ * none remains. The errors are those of esk_message_set_to_batch. */
 enum esk_err esk_message_convert_stored(struct esk_slice message, int64_t from_offset,
                                         struct esk_block **batch, struct esk_error *error);
 

@@ -16,7 +16,7 @@ static bool scan_op(struct esk_kafka_scan *scan, const struct esk_kafka_scan_nod
 void esk_kafka_scan_init(struct esk_kafka_scan *scan, struct esk_slice bytes,
                          const struct esk_kafka_visitor *visitor) {
     static const uint8_t nothing = 0;
-    if (bytes.data == NULL)
+    if (bytes.data == nullptr)
         bytes = esk_slice(&nothing, 0);
     *scan = (struct esk_kafka_scan){
         .start = bytes.data, .at = bytes.data, .end = bytes.data + bytes.size, .visitor = visitor};
@@ -28,7 +28,7 @@ void esk_kafka_scan_fini(struct esk_kafka_scan *scan) {
 }
 
 static size_t path_append(const struct esk_kafka_scan_node *node, char *text, size_t size) {
-    if (node == NULL)
+    if (node == nullptr)
         return 0;
     size_t length = path_append(node->parent, text, size);
     int more = 0;
@@ -50,7 +50,7 @@ static size_t path_append(const struct esk_kafka_scan_node *node, char *text, si
         more = snprintf(text + length, size - length, "[%lld]", (long long)node->index);
         break;
     default:
-        if (node->field != NULL && node->part == ESK_KAFKA_PART_FIELD)
+        if (node->field != nullptr && node->part == ESK_KAFKA_PART_FIELD)
             more = snprintf(text + length, size - length, "%s%s", length ? "." : "",
                             node->field->name);
         break;
@@ -62,7 +62,7 @@ void esk_kafka_path(const struct esk_kafka_scan_node *parent, const struct esk_k
                     char *text, size_t size) {
     text[0] = '\0';
     size_t length = path_append(parent, text, size);
-    if (field != NULL && length < size)
+    if (field != nullptr && length < size)
         snprintf(text + length, size - length, "%s%s", length ? "." : "", field->name);
 }
 
@@ -89,7 +89,7 @@ bool eski_scan_fail(struct esk_kafka_scan *scan, const struct esk_kafka_scan_nod
 void eski_scan_warn(struct esk_kafka_scan *scan, const struct esk_kafka_scan_node *parent,
                     const struct esk_kafka_field *field, size_t position, const char *format, ...) {
     char text[160];
-    if (scan->visitor == NULL || scan->visitor->warn == NULL)
+    if (scan->visitor == nullptr || scan->visitor->warn == nullptr)
         return;
     va_list arguments;
     va_start(arguments, format);
@@ -114,30 +114,30 @@ void eski_scan_value(struct esk_kafka_scan *scan, struct esk_kafka_scan_node *no
     node->position = position;
     node->size = eski_scan_position(scan) - position;
     node->inflated = scan->inflated;
-    if (scan->visitor != NULL && scan->visitor->value != NULL)
+    if (scan->visitor != nullptr && scan->visitor->value != nullptr)
         scan->visitor->value(scan->visitor->context, node);
 }
 
 void eski_scan_open(struct esk_kafka_scan *scan, struct esk_kafka_scan_node *node) {
     node->inflated = scan->inflated;
-    if (scan->visitor != NULL && scan->visitor->open != NULL)
+    if (scan->visitor != nullptr && scan->visitor->open != nullptr)
         scan->visitor->open(scan->visitor->context, node);
 }
 
 void eski_scan_close(struct esk_kafka_scan *scan, const struct esk_kafka_scan_node *node) {
-    if (scan->visitor != NULL && scan->visitor->close != NULL)
+    if (scan->visitor != nullptr && scan->visitor->close != nullptr)
         scan->visitor->close(scan->visitor->context, node);
 }
 
 /* Returns whether a node's size must be computed before the node is opened. */
 static bool measures(const struct esk_kafka_scan *scan) {
-    return scan->visitor != NULL && scan->visitor->measure;
+    return scan->visitor != nullptr && scan->visitor->measure;
 }
 
 /* Returns a scan of the remaining bytes that has no visitor and does not parse records. */
 static struct esk_kafka_scan silent(const struct esk_kafka_scan *scan) {
     struct esk_kafka_scan copy;
-    esk_kafka_scan_init(&copy, esk_slice(scan->at, eski_scan_left(scan)), NULL);
+    esk_kafka_scan_init(&copy, esk_slice(scan->at, eski_scan_left(scan)), nullptr);
     copy.shallow_records = true;
     return copy;
 }
@@ -195,7 +195,7 @@ bool eski_scan_uvarint(struct esk_kafka_scan *scan, const struct esk_kafka_scan_
                        const struct esk_kafka_field *field, uint32_t *value) {
     size_t position = eski_scan_position(scan);
     const uint8_t *at = eski_uvarint_read(scan->at, scan->end, value);
-    if (at == NULL)
+    if (at == nullptr)
         return eski_scan_fail(scan, parent, field, position,
                               eski_scan_left(scan) < 5 ? "expected a uvarint, the bytes end in it"
                                                        : "expected a uvarint of at most 5 bytes");
@@ -249,7 +249,7 @@ bool eski_scan_slice(struct esk_kafka_scan *scan, struct esk_kafka_scan_node *no
         return false;
     node->null = length < 0;
     node->integer = length;
-    node->bytes = (struct esk_slice){NULL, 0};
+    node->bytes = (struct esk_slice){nullptr, 0};
     if (length >= 0) {
         if ((size_t)length > eski_scan_left(scan))
             return eski_scan_fail(scan, node->parent, node->field, position,
@@ -275,10 +275,10 @@ static bool is_unaligned(const struct esk_kafka_scan *scan,
     struct esk_kafka_scan copy = silent(scan);
     struct esk_kafka_scan_node probe = *node;
     bool unaligned = false;
-    if (eski_scan_slice(&copy, &probe) && probe.bytes.data != NULL) {
+    if (eski_scan_slice(&copy, &probe) && probe.bytes.data != nullptr) {
         struct esk_kafka_scan records;
-        esk_kafka_scan_init(&records, probe.bytes, NULL);
-        unaligned = !esk_kafka_scan_records(&records, NULL);
+        esk_kafka_scan_init(&records, probe.bytes, nullptr);
+        unaligned = !esk_kafka_scan_records(&records, nullptr);
         esk_kafka_scan_fini(&records);
     }
     esk_kafka_scan_fini(&copy);
@@ -286,7 +286,7 @@ static bool is_unaligned(const struct esk_kafka_scan *scan,
 }
 
 static bool scan_records_field(struct esk_kafka_scan *scan, struct esk_kafka_scan_node *node) {
-    if (scan->shallow_records || (scan->visitor != NULL && scan->visitor->opaque_records) ||
+    if (scan->shallow_records || (scan->visitor != nullptr && scan->visitor->opaque_records) ||
         is_unaligned(scan, node))
         return eski_scan_slice(scan, node);
     node->position = eski_scan_position(scan);
@@ -381,13 +381,13 @@ static bool scan_inner(struct esk_kafka_scan *scan, struct esk_kafka_scan_node *
         struct esk_kafka_scan_node marker = {.parent = node, .part = ESK_KAFKA_PART_PRESENT};
         uint32_t value = 0;
         if (op->flags & ESK_KAFKA_TAGGED) {
-            if (!eski_scan_uvarint(scan, node, NULL, &value))
+            if (!eski_scan_uvarint(scan, node, nullptr, &value))
                 return false;
             marker.kind = ESK_KAFKA_UVARINT;
             marker.integer = (int32_t)value;
             node->null = (int32_t)value <= 0;
         } else {
-            if (!eski_scan_needs(scan, node, NULL, 1))
+            if (!eski_scan_needs(scan, node, nullptr, 1))
                 return false;
             marker.kind = ESK_KAFKA_INT8;
             marker.integer = (int8_t)*scan->at++;
@@ -437,7 +437,7 @@ static const struct esk_kafka_op *tagged_op(const struct esk_kafka_layout *layou
     for (unsigned i = 0; i < layout->tagged_count; i++)
         if (layout->ops[layout->plain_count + i].tag == tag)
             return &layout->ops[layout->plain_count + i];
-    return NULL;
+    return nullptr;
 }
 
 /* Scans the rest of a tagged field whose tag has already been read. */
@@ -448,17 +448,17 @@ static bool scan_tag(struct esk_kafka_scan *scan, const struct esk_kafka_layout 
     eski_scan_value(scan, &id, node->position);
     size_t position = eski_scan_position(scan);
     uint32_t size;
-    if (!eski_scan_uvarint(scan, node, NULL, &size))
+    if (!eski_scan_uvarint(scan, node, nullptr, &size))
         return false;
     struct esk_kafka_scan_node length = {.parent = node,
                                          .part = ESK_KAFKA_PART_TAG_SIZE,
                                          .kind = ESK_KAFKA_UVARINT,
                                          .integer = size};
     const struct esk_kafka_op *op = tagged_op(layout, tag);
-    length.last = op == NULL && size == 0;
+    length.last = op == nullptr && size == 0;
     eski_scan_value(scan, &length, position);
     position = eski_scan_position(scan);
-    if (op != NULL) {
+    if (op != nullptr) {
         if (!scan_op(scan, node, op, true))
             return false;
         if (eski_scan_position(scan) - position != size)
@@ -467,10 +467,10 @@ static bool scan_tag(struct esk_kafka_scan *scan, const struct esk_kafka_layout 
         return true;
     }
     if (tag < 32 && (layout->other_tags >> tag & 1))
-        return eski_scan_fail(scan, node, NULL, node->position,
+        return eski_scan_fail(scan, node, nullptr, node->position,
                               "expected a tag of this version, %u is only in others", tag);
     if ((int32_t)size < 0 || size > eski_scan_left(scan))
-        return eski_scan_fail(scan, node, NULL, position,
+        return eski_scan_fail(scan, node, nullptr, position,
                               "unknown tag %u: its size says %d bytes, %zu are left", tag,
                               (int)size, eski_scan_left(scan));
     struct esk_kafka_scan_node data = {.parent = node,
@@ -480,7 +480,7 @@ static bool scan_tag(struct esk_kafka_scan *scan, const struct esk_kafka_layout 
                                        .bytes = esk_slice(scan->at, size),
                                        .last = true};
     scan->at += size;
-    if (size > 0 || (scan->visitor != NULL && scan->visitor->opaque_records))
+    if (size > 0 || (scan->visitor != nullptr && scan->visitor->opaque_records))
         eski_scan_value(scan, &data, position);
     return true;
 }
@@ -491,10 +491,10 @@ static bool scan_tag_entries(struct esk_kafka_scan *scan, const struct esk_kafka
     for (int32_t i = 0; i < count; i++) {
         size_t position = eski_scan_position(scan);
         uint32_t tag;
-        if (!eski_scan_uvarint(scan, section, NULL, &tag))
+        if (!eski_scan_uvarint(scan, section, nullptr, &tag))
             return false;
         if ((int64_t)tag <= previous)
-            eski_scan_warn(scan, section, NULL, position,
+            eski_scan_warn(scan, section, nullptr, position,
                            (int64_t)tag == previous ? "a tag that repeats"
                                                     : "tags that do not ascend");
         previous = tag;
@@ -504,7 +504,7 @@ static bool scan_tag_entries(struct esk_kafka_scan *scan, const struct esk_kafka
                                            .op = tagged_op(layout, tag),
                                            .position = position,
                                            .last = i == count - 1};
-        node.field = node.op != NULL ? node.op->field : NULL;
+        node.field = node.op != nullptr ? node.op->field : nullptr;
         if (measures(scan)) {
             struct esk_kafka_scan copy = silent(scan);
             scan_tag(&copy, layout, &node, tag);
@@ -529,11 +529,11 @@ bool esk_kafka_scan_tags(struct esk_kafka_scan *scan, const struct esk_kafka_lay
                                        .position = position,
                                        .last = true};
     uint32_t count;
-    if (!eski_scan_uvarint(scan, parent, NULL, &count))
+    if (!eski_scan_uvarint(scan, parent, nullptr, &count))
         return false;
     node.integer = count;
     if ((int32_t)count < 0)
-        eski_scan_warn(scan, parent, NULL, position,
+        eski_scan_warn(scan, parent, nullptr, position,
                        "a count of tagged fields beyond 2^31-1, read as none");
     if ((int32_t)count <= 0) {
         eski_scan_value(scan, &node, position);
@@ -569,9 +569,9 @@ bool esk_kafka_scan_struct(struct esk_kafka_scan *scan, const struct esk_kafka_l
 enum esk_err eski_scan_explain(const struct esk_kafka_layout *layout, struct esk_slice bytes,
                                struct esk_error *error) {
     struct esk_kafka_scan scan;
-    esk_kafka_scan_init(&scan, bytes, NULL);
+    esk_kafka_scan_init(&scan, bytes, nullptr);
     scan.shallow_records = true;
-    bool good = esk_kafka_scan_struct(&scan, layout, NULL);
+    bool good = esk_kafka_scan_struct(&scan, layout, nullptr);
     enum esk_err err = esk_fail(error, ESK_ERR_CORRUPT, "%s (offset %zu)",
                                 good ? "not such a message" : scan.problem, scan.problem_position);
     esk_kafka_scan_fini(&scan);

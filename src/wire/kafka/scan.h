@@ -4,8 +4,8 @@
  * that esk_kafka_decode accepts, and additionally parses their records: batches and message sets,
  * including compressed ones.
  *
- * Callers typically scan once to validate, for which the visitor may be NULL, and again to print.
- * Does no I/O and may run on any thread. */
+ * Callers typically scan once to validate, for which the visitor may be nullptr, and again to
+ * print. Does no I/O and may run on any thread. */
 #pragma once
 
 #include "base/error.h"
@@ -56,15 +56,15 @@ enum esk_kafka_record_kind {
 };
 
 struct esk_kafka_scan_node {
-    const struct esk_kafka_scan_node *parent; /* NULL at the root */
+    const struct esk_kafka_scan_node *parent; /* nullptr at the root */
     enum esk_kafka_part part;
     uint8_t kind; /* The value's enum esk_kafka_kind or enum esk_kafka_record_kind. */
     bool nullable;
     bool null;
     bool last;                           /* The node is its parent's last child. */
     bool inflated;                       /* `position` is an offset in the decompressed records. */
-    const struct esk_kafka_field *field; /* NULL for parts that are not defined fields. */
-    const struct esk_kafka_op *op;       /* NULL if the node does not come from a layout. */
+    const struct esk_kafka_field *field; /* nullptr for parts that are not defined fields. */
+    const struct esk_kafka_op *op;       /* nullptr if the node does not come from a layout. */
     const struct esk_kafka_layout *layout; /* For a tagged section, the layout of its struct. */
     int64_t index;                         /* The index of an element, record or batch. */
     /* For a legacy message's Offset field, the absolute offset; `integer` may be relative. */
@@ -98,7 +98,7 @@ struct esk_kafka_scan {
     const uint8_t *start; /* Positions are relative to this address. */
     const uint8_t *at;
     const uint8_t *end;
-    const struct esk_kafka_visitor *visitor; /* NULL to validate only. */
+    const struct esk_kafka_visitor *visitor; /* nullptr to validate only. */
     bool inflated;
     int64_t base_offset;  /* Added to the offsets of the messages inside a compressed message. */
     bool partial_batches; /* The records may end inside a batch, as in fetch responses. */
@@ -115,7 +115,7 @@ void esk_kafka_scan_init(struct esk_kafka_scan *scan, struct esk_slice bytes,
 void esk_kafka_scan_fini(struct esk_kafka_scan *scan);
 
 /* Scans the fields of a struct at scan->at and reports them as the final children of `parent`,
- * which may be NULL. On failure, returns false and sets `failed`, `problem` and
+ * which may be nullptr. On failure, returns false and sets `failed`, `problem` and
  * `problem_position`. */
 bool esk_kafka_scan_struct(struct esk_kafka_scan *scan, const struct esk_kafka_layout *layout,
                            const struct esk_kafka_scan_node *parent);
@@ -127,7 +127,7 @@ bool esk_kafka_scan_tags(struct esk_kafka_scan *scan, const struct esk_kafka_lay
 /* Scans record batches and message sets up to scan->end. */
 bool esk_kafka_scan_records(struct esk_kafka_scan *scan, const struct esk_kafka_scan_node *parent);
 
-/* Returns the name of a control record type, such as "commit" or "leader change", or NULL if the
+/* Returns the name of a control record type, such as "commit" or "leader change", or nullptr if the
  * type is unknown. */
 const char *esk_kafka_control_name(int64_t type);
 /* Reads the type from a control record's key. Returns false if the key is too short. */

@@ -21,7 +21,7 @@ static const struct {
 #define CONTROL_COUNT (sizeof(controls) / sizeof(controls[0]))
 
 const char *esk_kafka_control_name(int64_t type) {
-    return type >= 0 && type < (int64_t)CONTROL_COUNT ? controls[type].type : NULL;
+    return type >= 0 && type < (int64_t)CONTROL_COUNT ? controls[type].type : nullptr;
 }
 
 bool esk_kafka_control_type(struct esk_slice key, int16_t *type) {
@@ -40,14 +40,14 @@ bool esk_kafka_control_epoch(int16_t type, struct esk_slice value, int32_t *coor
 }
 
 struct control {
-    const struct esk_kafka_layout *layout; /* NULL if the type or version is unknown. */
+    const struct esk_kafka_layout *layout; /* nullptr if the type or version is unknown. */
     bool prefixed;                         /* The struct is preceded by its version. */
 };
 
 static struct control control_value(struct esk_slice key, struct esk_slice value) {
-    struct control result = {NULL, false};
+    struct control result = {nullptr, false};
     int16_t type;
-    if (!esk_kafka_control_type(key, &type) || esk_kafka_control_name(type) == NULL ||
+    if (!esk_kafka_control_type(key, &type) || esk_kafka_control_name(type) == nullptr ||
         value.size < CONTROL_VERSION_BYTES)
         return result;
     int16_t version = (int16_t)esk_load_u16(value.data);
@@ -73,10 +73,11 @@ static bool scan_control(struct esk_kafka_scan *scan, struct esk_kafka_scan_node
         return false;
     struct esk_kafka_scan inner;
     size_t prefix = control.prefixed ? CONTROL_VERSION_BYTES : 0;
-    if (control.layout == NULL || (uint64_t)size > eski_scan_left(&whole) || (size_t)size < prefix)
+    if (control.layout == nullptr || (uint64_t)size > eski_scan_left(&whole) ||
+        (size_t)size < prefix)
         return false;
-    esk_kafka_scan_init(&inner, esk_slice(whole.at + prefix, (size_t)size - prefix), NULL);
-    if (!esk_kafka_scan_struct(&inner, control.layout, NULL) || inner.at != inner.end)
+    esk_kafka_scan_init(&inner, esk_slice(whole.at + prefix, (size_t)size - prefix), nullptr);
+    if (!esk_kafka_scan_struct(&inner, control.layout, nullptr) || inner.at != inner.end)
         return false;
     node->part = ESK_KAFKA_PART_CONTROL;
     node->position = position;
@@ -104,12 +105,12 @@ bool eski_scan_key_and_value(struct esk_kafka_scan *scan, const struct esk_kafka
     struct esk_kafka_scan_node value =
         eski_record_node(record, RECORD_VALUE, ESK_KAFKA_VARINT_BYTES);
     key.nullable = value.nullable = true;
-    control = control && scan->visitor != NULL && !scan->visitor->opaque_records;
+    control = control && scan->visitor != nullptr && !scan->visitor->opaque_records;
     const uint8_t *start = scan->at;
     if (!control)
         return eski_scan_varint_bytes(scan, &key) && eski_scan_varint_bytes(scan, &value);
     struct esk_kafka_scan copy = *scan;
-    copy.visitor = NULL;
+    copy.visitor = nullptr;
     struct esk_kafka_scan_node key_copy = key;
     struct esk_kafka_scan_node value_copy = value;
     if (!eski_scan_varint_bytes(&copy, &key_copy) || !eski_scan_varint_bytes(&copy, &value_copy))

@@ -93,10 +93,10 @@ static bool scan_value_field(struct esk_kafka_scan *scan, struct esk_kafka_scan_
     size_t position = eski_scan_position(scan);
     if (message->codec == ESK_CODEC_NONE)
         return eski_scan_slice(scan, field);
-    scan->visitor = NULL;
+    scan->visitor = nullptr;
     bool good = eski_scan_slice(scan, field);
     scan->visitor = visitor;
-    if (good && field->bytes.data != NULL)
+    if (good && field->bytes.data != nullptr)
         return scan_inner_messages(scan, field, message);
     if (good)
         eski_scan_value(scan, field, position);
@@ -144,7 +144,7 @@ bool eski_scan_message(struct esk_kafka_scan *scan, struct esk_kafka_scan_node *
         if ((i != MESSAGE_TIMESTAMP || magic != 0) && !scan_field(scan, node, i, &message))
             return message.damaged ? eski_scan_blame_crc(scan, "message") : false;
     if (scan->at != scan->end)
-        return eski_scan_fail(scan, node, NULL, eski_scan_position(scan),
+        return eski_scan_fail(scan, node, nullptr, eski_scan_position(scan),
                               "expected the end of the message, %zu bytes are left",
                               eski_scan_left(scan));
     eski_scan_close(scan, node);

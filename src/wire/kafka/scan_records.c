@@ -83,7 +83,7 @@ bool eski_scan_varint_bytes(struct esk_kafka_scan *scan, struct esk_kafka_scan_n
         return eski_scan_fail(scan, node->parent, node->field, position,
                               "its length says %lld bytes, %zu are left", (long long)length,
                               eski_scan_left(scan));
-    node->bytes = node->null ? (struct esk_slice){NULL, 0} : esk_slice(scan->at, (size_t)length);
+    node->bytes = node->null ? (struct esk_slice){nullptr, 0} : esk_slice(scan->at, (size_t)length);
     scan->at += node->null ? 0 : length;
     eski_scan_value(scan, node, position);
     return true;
@@ -102,9 +102,9 @@ static bool scan_header(struct esk_kafka_scan *scan, const struct esk_kafka_scan
     struct esk_kafka_scan_node value =
         eski_record_node(&node, RECORD_HEADER_VALUE, ESK_KAFKA_VARINT_BYTES);
     value.nullable = value.last = true;
-    if (scan->visitor != NULL && scan->visitor->measure) {
+    if (scan->visitor != nullptr && scan->visitor->measure) {
         struct esk_kafka_scan copy = *scan;
-        copy.visitor = NULL;
+        copy.visitor = nullptr;
         struct esk_kafka_scan_node key_copy = key;
         struct esk_kafka_scan_node value_copy = value;
         if (eski_scan_varint_bytes(&copy, &key_copy))
@@ -175,7 +175,7 @@ static bool scan_record(struct esk_kafka_scan *scan, const struct esk_kafka_scan
         !eski_scan_key_and_value(scan, &node, control) || !scan_headers(scan, &node))
         return false;
     if (scan->at != scan->end)
-        return eski_scan_fail(scan, &node, NULL, eski_scan_position(scan),
+        return eski_scan_fail(scan, &node, nullptr, eski_scan_position(scan),
                               "expected the end of the record, %zu bytes are left",
                               eski_scan_left(scan));
     scan->end = end;
@@ -187,7 +187,7 @@ static bool scan_record(struct esk_kafka_scan *scan, const struct esk_kafka_scan
 static bool is_record(const struct esk_kafka_scan *scan, const struct esk_kafka_scan_node *parent) {
     struct esk_kafka_scan copy = *scan;
     int64_t ignored;
-    copy.visitor = NULL;
+    copy.visitor = nullptr;
     return scan_record(&copy, parent, 0, false, &ignored);
 }
 
@@ -198,7 +198,7 @@ static bool scan_record_list(struct esk_kafka_scan *scan, const struct esk_kafka
     bool control = (batch->attributes & ESK_BATCH_CONTROL) != 0;
     for (; scan->at < scan->end; batch->found_count++) {
         if (batch->found_count >= batch->count && !is_record(scan, parent))
-            return eski_scan_fail(scan, parent, NULL, eski_scan_position(scan),
+            return eski_scan_fail(scan, parent, nullptr, eski_scan_position(scan),
                                   "expected the end of the batch, %zu bytes are left",
                                   eski_scan_left(scan));
         if (!scan_record(scan, parent, batch->found_count, control, &batch->found_last))
@@ -213,7 +213,7 @@ bool eski_scan_inflate(struct esk_kafka_scan *scan, const struct esk_kafka_scan_
     scan->scratch.size = 0;
     if (esk_inflate((enum esk_codec)codec, input, ESK_KAFKA_INFLATED_BYTES_MAX, &scan->scratch,
                     &error) != ESK_OK)
-        return eski_scan_fail(scan, node->parent, NULL, node->position, "%s", error.text);
+        return eski_scan_fail(scan, node->parent, nullptr, node->position, "%s", error.text);
     esk_kafka_scan_init(inner, esk_buffer_slice(&scan->scratch), scan->visitor);
     inner->inflated = true;
     return true;
@@ -354,7 +354,7 @@ static bool scan_one(struct esk_kafka_scan *scan, const struct esk_kafka_scan_no
     if (left <= BATCH_AT_MAGIC)
         return scan->partial_batches
                    ? scan_partial(scan, parent)
-                   : eski_scan_fail(scan, parent, NULL, node.position,
+                   : eski_scan_fail(scan, parent, nullptr, node.position,
                                     "expected a batch of records, only %zu bytes are left", left);
     int32_t length = (int32_t)esk_load_u32(scan->at + ESK_BATCH_AT_LENGTH);
     int magic = (int8_t)scan->at[BATCH_AT_MAGIC];

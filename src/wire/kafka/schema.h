@@ -39,8 +39,8 @@ struct esk_kafka_field {
     const char *json_name;  /* "brokerId" */
     const char *snake_name; /* "broker_id" */
     const char *about;
-    const char *default_text; /* NULL if the definition gives no default. */
-    const char *entity_type;  /* NULL if the definition gives no entity type. */
+    const char *default_text; /* nullptr if the definition gives no default. */
+    const char *entity_type;  /* nullptr if the definition gives no entity type. */
 };
 
 struct esk_kafka_op {
@@ -85,7 +85,7 @@ enum esk_kafka_message_type {
     ESK_KAFKA_COORDINATOR_VALUE,
 };
 
-#define ESK_KAFKA_LISTENERS_MAX 4 /* zkBroker, broker, controller and a terminating NULL */
+#define ESK_KAFKA_LISTENERS_MAX 4 /* zkBroker, broker, controller and a terminating nullptr */
 
 struct esk_kafka_message {
     const char *name;     /* "FetchRequest" */
@@ -131,15 +131,15 @@ extern const struct esk_kafka_field *const esk_kafka_message_set_fields;
 
 /* Returns all messages: first those of Kafka 4.4.0, then the removed messages. */
 const struct esk_kafka_message *esk_kafka_messages(size_t *count);
-/* Returns the message with this definition name, or NULL. Returns a removed message only if no
+/* Returns the message with this definition name, or nullptr. Returns a removed message only if no
  * current message has the version. If none has the version, returns the first message with the
  * name. */
 const struct esk_kafka_message *esk_kafka_message_named(const char *name, int16_t version);
 /* Returns the request or response, possibly a removed one, with this API key and version, or
- * NULL. */
+ * nullptr. */
 const struct esk_kafka_message *esk_kafka_message_find(enum esk_kafka_message_type type,
                                                        int16_t api_key, int16_t version);
-/* Returns the request or response with this API name, ignoring case, or NULL. `removed` selects
+/* Returns the request or response with this API name, ignoring case, or nullptr. `removed` selects
  * whether the removed or the current messages are searched. */
 const struct esk_kafka_message *esk_kafka_api_find(const char *api_name,
                                                    enum esk_kafka_message_type type, bool removed);
@@ -163,5 +163,5 @@ bool esk_kafka_prefix(const struct esk_kafka_message *message, int16_t version, 
 const struct esk_kafka_release *esk_kafka_releases(size_t *count);
 /* Returns all errors in the order of their codes, starting with UNKNOWN_SERVER_ERROR. */
 const struct esk_kafka_error *esk_kafka_errors(size_t *count);
-/* Returns NULL for an unknown code. */
+/* Returns nullptr for an unknown code. */
 const struct esk_kafka_error *esk_kafka_error_of(int16_t code);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Defines the value types used in the generated message structs (wire/kafka/messages.h). Strings,
- * bytes and records are borrowed slices. A slice whose `data` is NULL is null, which differs from
- * empty. */
+ * bytes and records are borrowed slices. A slice whose `data` is nullptr is null, which differs
+ * from empty. */
 #pragma once
 
 #include "base/bytes.h"
@@ -12,7 +12,7 @@ struct esk_kafka_uuid {
 
 /* A tagged field that is not in the definitions. It is kept so that it can be encoded again. */
 struct esk_kafka_unknown_tag {
-    const struct esk_kafka_unknown_tag *next; /* The next higher tag, or NULL. */
+    const struct esk_kafka_unknown_tag *next; /* The next higher tag, or nullptr. */
     uint32_t tag;
     struct esk_slice data; /* never null */
 };

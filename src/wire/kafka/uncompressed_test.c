@@ -25,9 +25,9 @@ static void every_codec_gives_the_bytes_back(void **state) {
             esk_kafka_wrap_uncompressed((enum esk_codec)codec, esk_buffer_slice(&plain), &stored);
             if (codec == ESK_CODEC_SNAPPY && sizes[i] == 0)
                 continue; /* This gives a header without blocks, which snappy-java never writes. */
-            assert_int_equal(
-                esk_inflate((enum esk_codec)codec, esk_buffer_slice(&stored), 1 << 20, &back, NULL),
-                ESK_OK);
+            assert_int_equal(esk_inflate((enum esk_codec)codec, esk_buffer_slice(&stored), 1 << 20,
+                                         &back, nullptr),
+                             ESK_OK);
             assert_true(esk_slice_equal(esk_buffer_slice(&back), esk_buffer_slice(&plain)));
         }
     }
@@ -38,5 +38,5 @@ static void every_codec_gives_the_bytes_back(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(every_codec_gives_the_bytes_back)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -6,8 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Reads a uvarint and returns the position after it, or NULL if it is truncated or longer than five
- * bytes. */
+/* Reads a uvarint and returns the position after it, or nullptr if it is truncated or longer than
+ * five bytes. */
 static inline const uint8_t *eski_uvarint_read(const uint8_t *at, const uint8_t *end,
                                                uint32_t *value) {
     if (at < end && *at < 0x80) { /* Fast path for the common single byte. */
@@ -23,7 +23,7 @@ static inline const uint8_t *eski_uvarint_read(const uint8_t *at, const uint8_t 
             return at;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static inline size_t eski_uvarint_size(uint32_t value) {

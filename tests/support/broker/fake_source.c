@@ -25,7 +25,7 @@ static struct esk_stream *open_stream(struct esk_dialer *dialer, struct esk_loop
                                       const char *address, struct esk_stream_tls **tls) {
     (void)loop;
     free(*tls);
-    *tls = NULL;
+    *tls = nullptr;
     struct fake_source *source = ESK_CONTAINER(dialer, struct fake_source, dialer);
     struct stream *stream = esk_alloc(sizeof *stream);
     *stream = (struct stream){{.is_connected = strcmp(address, "dead:1") != 0}, source};
@@ -103,7 +103,7 @@ void fake_source_init(struct fake_source *source, struct esk_slice credentials) 
         memcpy(file->bytes, credentials.data, credentials.size);
     }
     source->client =
-        esk_source_create(&source->shard, "dead:1, live:1", credentials.size ? "reader" : NULL);
+        esk_source_create(&source->shard, "dead:1, live:1", credentials.size ? "reader" : nullptr);
 }
 
 void fake_source_fini(struct fake_source *source) {

@@ -79,7 +79,7 @@ static const struct esk_log checked_log = {
 static void write_file(char path[PATH_BYTES], const char *name, const char *text) {
     snprintf(path, PATH_BYTES, "%s/%s", world.folder, name);
     FILE *file = fopen(path, "we");
-    ESK_ASSERT(file != NULL);
+    ESK_ASSERT(file != nullptr);
     ESK_ASSERT(fputs(text, file) >= 0);
     ESK_ASSERT(fclose(file) == 0);
 }
@@ -176,8 +176,8 @@ static uint16_t open_listener(const char *name, struct esk_protocol_server *prot
                                           .protocol_name = name,
                                           .bind = "127.0.0.1:0",
                                           .is_main = true,
-                                          .users = world.logins != NULL ? &world.user : NULL};
-    ESK_ASSERT(esk_server_listen(world.server, &listener, NULL, &addresses, &error) == ESK_OK);
+                                          .users = world.logins != nullptr ? &world.user : nullptr};
+    ESK_ASSERT(esk_server_listen(world.server, &listener, nullptr, &addresses, &error) == ESK_OK);
     return (uint16_t)atoi(strrchr(addresses.texts[0], ':') + 1);
 }
 
@@ -207,18 +207,18 @@ static void start_world(const struct loopback_credentials *credentials) {
     struct esk_error error;
     struct esk_broker_options options;
     strcpy(world.folder, "/tmp/esker-fuzz-XXXXXX");
-    ESK_ASSERT(mkdtemp(world.folder) != NULL);
+    ESK_ASSERT(mkdtemp(world.folder) != nullptr);
     snprintf(world.data_folder, sizeof world.data_folder, "%s/data", world.folder);
     world.platform = esk_runtime_platform_create();
     esk_runtime_platform_skip_syncs(world.platform);
     ESK_ASSERT(esk_loop_launch("shard 0", &world.loop, &error) == ESK_OK);
     esk_broker_options_init(&options);
-    if (credentials != NULL) {
+    if (credentials != nullptr) {
         create_logins(credentials);
         options.auth_required = true;
         options.bootstrap_key_file = world.secret_file;
     }
-    options.scheduler = world.scheduler = esk_disk_scheduler_create(world.platform, NULL);
+    options.scheduler = world.scheduler = esk_disk_scheduler_create(world.platform, nullptr);
     world.backups = esk_backups_create(world.platform, world.scheduler, world.data_folder);
     options.backups = world.backups;
     options.platform = esk_backups_platform(world.backups);
@@ -232,7 +232,7 @@ static void start_world(const struct loopback_credentials *credentials) {
     options.reserve_step_bytes = 2 << 20;
     options.failed = on_failed;
     if (esk_broker_start(&options, &world.broker, &error) != ESK_OK) {
-        on_failed(NULL, &error);
+        on_failed(nullptr, &error);
     }
     open_listeners();
 }
@@ -298,13 +298,13 @@ void loopback_exchange(enum loopback_protocol protocol, struct esk_buffer *bytes
 }
 
 static const uint8_t *find(struct esk_slice bytes, const char *text) {
-    return bytes.size > 0 ? memmem(bytes.data, bytes.size, text, strlen(text)) : NULL;
+    return bytes.size > 0 ? memmem(bytes.data, bytes.size, text, strlen(text)) : nullptr;
 }
 
 struct esk_slice loopback_take(struct esk_slice *rest, const char *separator) {
     const struct esk_slice all = *rest;
     const uint8_t *found = find(all, separator);
-    if (found == NULL) {
+    if (found == nullptr) {
         rest->size = 0;
         return all;
     }
@@ -314,5 +314,5 @@ struct esk_slice loopback_take(struct esk_slice *rest, const char *separator) {
 }
 
 bool loopback_contains(struct esk_slice bytes, const char *text) {
-    return find(bytes, text) != NULL;
+    return find(bytes, text) != nullptr;
 }

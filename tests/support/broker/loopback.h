@@ -20,7 +20,7 @@ struct loopback_credentials {
 };
 
 /* Call this before each input. It starts the broker, and now and then replaces the broker and its
- * data. Authentication is off if `credentials` is NULL. Returns whether the broker is new. */
+ * data. Authentication is off if `credentials` is nullptr. Returns whether the broker is new. */
 bool loopback_prepare(const struct loopback_credentials *credentials);
 /* Sends the bytes on a new connection, and replaces them with all that the broker sends until it
  * closes the connection. */

@@ -23,7 +23,7 @@ struct scene *scene_create(void) {
     }
     esk_broker_options_init(&scene->options);
     scene->options.platform = &world->fake.disk.platform;
-    scene->options.scheduler = esk_disk_scheduler_create(scene->options.platform, NULL);
+    scene->options.scheduler = esk_disk_scheduler_create(scene->options.platform, nullptr);
     scene->options.loops = scene->loops;
     scene->options.shard_count = 2;
     scene->options.journals_max = 3;
@@ -52,13 +52,13 @@ void start(struct scene *scene) {
 
 void stop(struct scene *scene) {
     assert_int_equal(esk_broker_stop(scene->broker, &scene->error), ESK_OK);
-    scene->broker = NULL;
+    scene->broker = nullptr;
     run_all(scene->world);
 }
 
 int teardown(void **state) {
     struct scene *scene = *state;
-    if (scene->broker != NULL) {
+    if (scene->broker != nullptr) {
         stop(scene);
     }
     esk_disk_scheduler_destroy(scene->options.scheduler);

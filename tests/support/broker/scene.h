@@ -14,7 +14,7 @@ struct scene {
     struct world *world;
     struct esk_loop *loops[SCENE_LOOPS];
     struct esk_broker_options options;
-    struct esk_broker *broker; /* NULL while the broker is stopped. */
+    struct esk_broker *broker; /* nullptr while the broker is stopped. */
     struct esk_error error;
 };
 

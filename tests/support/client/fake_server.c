@@ -16,9 +16,9 @@
 static void *run(void *context) {
     struct fake_broker *broker = context;
     for (unsigned number = 0;; number++) {
-        int fd = accept(broker->listener, NULL, NULL);
+        int fd = accept(broker->listener, nullptr, nullptr);
         if (fd < 0) {
-            return NULL;
+            return nullptr;
         }
         int on = 1;
         setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
@@ -39,14 +39,14 @@ void fake_broker_start(struct fake_broker *broker, fake_serve *serve, void *cont
     result = getsockname(broker->listener, (struct sockaddr *)&address, &size);
     ESK_ASSERT(result == 0);
     snprintf(broker->address, sizeof(broker->address), "127.0.0.1:%u", ntohs(address.sin_port));
-    result = broker->serve ? pthread_create(&broker->thread, NULL, run, broker) : 0;
+    result = broker->serve ? pthread_create(&broker->thread, nullptr, run, broker) : 0;
     ESK_ASSERT(result == 0);
 }
 
 void fake_broker_stop(struct fake_broker *broker) {
     shutdown(broker->listener, SHUT_RDWR);
     if (broker->serve) {
-        pthread_join(broker->thread, NULL);
+        pthread_join(broker->thread, nullptr);
     }
     close(broker->listener);
 }
@@ -102,7 +102,7 @@ bool fake_frame(int fd, struct esk_es01_frame *head, struct esk_buffer *frame) {
         return false;
     }
     frame->size = ESK_ES01_FRAME_HEAD_BYTES;
-    enum esk_err err = esk_es01_frame_parse(esk_buffer_slice(frame), 1 << 30, head, NULL);
+    enum esk_err err = esk_es01_frame_parse(esk_buffer_slice(frame), 1 << 30, head, nullptr);
     ESK_ASSERT(err == ESK_OK);
     size_t size = esk_es01_payload_bytes(head);
     at = esk_buffer_grow(frame, size + 1);
@@ -130,7 +130,7 @@ bool fake_error(int fd, uint32_t request_id, const char *text) {
 static void answer_produce(struct esk_slice payload, struct esk_buffer *out) {
     struct esk_es01_produce produce;
     struct esk_reader r;
-    enum esk_err err = esk_es01_produce_parse(payload, &produce, &r, NULL);
+    enum esk_err err = esk_es01_produce_parse(payload, &produce, &r, nullptr);
     ESK_ASSERT(err == ESK_OK);
     esk_buffer_u32(out, produce.record_count);
     for (uint32_t i = 0; i < produce.record_count; i++) {
@@ -142,7 +142,7 @@ static void answer_produce(struct esk_slice payload, struct esk_buffer *out) {
 
 static void answer_consume(struct esk_slice payload, struct esk_buffer *out) {
     struct esk_es01_consume consume;
-    enum esk_err err = esk_es01_consume_parse(payload, &consume, NULL);
+    enum esk_err err = esk_es01_consume_parse(payload, &consume, nullptr);
     ESK_ASSERT(err == ESK_OK);
     struct esk_es01_fetched fetched = {consume.offset + 1, consume.offset + 9, 1};
     struct esk_es01_fetched_record record = {

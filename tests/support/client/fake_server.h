@@ -22,8 +22,8 @@ struct fake_broker {
     char address[32]; /* for options.address */
 };
 
-/* Starts the fake broker. If `serve` is NULL, the kernel completes connections but they are never
- * accepted. */
+/* Starts the fake broker. If `serve` is nullptr, the kernel completes connections but they are
+ * never accepted. */
 void fake_broker_start(struct fake_broker *broker, fake_serve *serve, void *context);
 void fake_broker_stop(struct fake_broker *broker);
 

@@ -83,7 +83,7 @@ static inline void start_loops(void) {
     }
 }
 
-/* Starts the server with the options `more` (NULL for the defaults), but with the fixture's
+/* Starts the server with the options `more` (nullptr for the defaults), but with the fixture's
  * platform, loops and shard count. */
 static inline void start(struct esk_protocol_server *protocol, const char *where,
                          const struct esk_server_options *more) {

@@ -13,7 +13,7 @@ struct client {
     int fd;
     bool dribbles; /* Sends one byte at a time. */
     bool splits;   /* Splits unencrypted handshake messages into small records. */
-    /* If not NULL, output is collected here so that the test can send it in one write. */
+    /* If not nullptr, output is collected here so that the test can send it in one write. */
     struct esk_buffer *holds;
     size_t key_updates; /* The number of key updates to request during client_exchange. */
     gnutls_session_t session;
@@ -55,8 +55,8 @@ static inline ssize_t client_push(gnutls_transport_ptr_t context, const void *by
     return send(client->fd, bytes, client->dribbles ? 1 : size, MSG_NOSIGNAL);
 }
 
-/* Connects and prepares a session. `priorities` is NULL for the defaults, and `own` is NULL for no
- * client certificate. */
+/* Connects and prepares a session. `priorities` is nullptr for the defaults, and `own` is nullptr
+ * for no client certificate. */
 static inline void client_init(struct client *client, const char *priorities,
                                const struct test_certificate *own) {
     memset(client, 0, sizeof *client);
@@ -64,7 +64,7 @@ static inline void client_init(struct client *client, const char *priorities,
     /* Present the certificate whichever authorities the server lists. */
     check_gnutls(gnutls_init(&client->session, GNUTLS_CLIENT | GNUTLS_FORCE_CLIENT_CERT));
     check_gnutls(
-        gnutls_priority_set_direct(client->session, priorities ? priorities : "NORMAL", NULL));
+        gnutls_priority_set_direct(client->session, priorities ? priorities : "NORMAL", nullptr));
     check_gnutls(gnutls_certificate_allocate_credentials(&client->credentials));
     if (own) {
         gnutls_x509_crt_t certificate = own->certificate;
@@ -88,7 +88,7 @@ static inline int client_handshake(struct client *client) {
 }
 
 static inline void client_open(struct client *client) {
-    client_init(client, NULL, NULL);
+    client_init(client, nullptr, nullptr);
     check_gnutls(client_handshake(client));
 }
 

@@ -59,7 +59,7 @@ static inline void run_later(struct esk_mail *mail) {
 static inline void answer_later(struct esk_broker_shard *shard, void *operation, enum esk_err err,
                                 void (*run)(void *operation, enum esk_err err)) {
     struct later *later = esk_alloc(sizeof *later);
-    *later = (struct later){{NULL, run_later}, run, operation, err};
+    *later = (struct later){{nullptr, run_later}, run, operation, err};
     esk_post(&shard->loop->executor, &later->mail);
 }
 
@@ -150,7 +150,7 @@ void esk_broker_memory_unreserve(struct esk_broker_shard *shard,
     }
     pthread_mutex_lock(&fake.mutex);
     if (fake.reservation == reservation) {
-        fake.reservation = NULL;
+        fake.reservation = nullptr;
         pthread_cond_broadcast(&fake.changed);
     }
     pthread_mutex_unlock(&fake.mutex);

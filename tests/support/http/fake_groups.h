@@ -25,7 +25,7 @@ static inline void assign_later(struct esk_broker_shard *shard,
     operation->partition_count = 1;
     operation->partitions = esk_alloc(sizeof *operation->partitions);
     operation->partitions[0] = (struct esk_member_partition){"orders", 0};
-    operation->names = NULL;
+    operation->names = nullptr;
     operation->name_count = 0;
     answer_later(shard, operation, ESK_OK, member_done);
 }
@@ -53,7 +53,7 @@ void esk_broker_group_delete(struct esk_broker_shard *shard,
 }
 void esk_member_operation_fini(struct esk_member_operation *operation) {
     free(operation->partitions);
-    operation->partitions = NULL;
+    operation->partitions = nullptr;
     operation->partition_count = 0;
 }
 

@@ -96,7 +96,7 @@ void esk_broker_consume_cancel(struct esk_broker_shard *shard, struct esk_consum
     }
     pthread_mutex_lock(&fake.mutex);
     assert_ptr_equal(fake.waiting, consume);
-    fake.waiting = NULL;
+    fake.waiting = nullptr;
     fake.cancelled = true;
     pthread_cond_broadcast(&fake.changed);
     pthread_mutex_unlock(&fake.mutex);
@@ -107,7 +107,7 @@ void esk_consume_fini(struct esk_consume *consume) {
         esk_block_release(consume->parts[i].block);
     }
     free(consume->parts);
-    consume->parts = NULL;
+    consume->parts = nullptr;
     consume->part_count = 0;
 }
 
@@ -138,7 +138,7 @@ void esk_broker_offset_fetch(struct esk_broker_shard *shard, struct esk_offset_f
 }
 void esk_offset_fetch_fini(struct esk_offset_fetch *fetch) {
     free(fetch->offsets);
-    fetch->offsets = NULL;
+    fetch->offsets = nullptr;
     fetch->count = 0;
 }
 

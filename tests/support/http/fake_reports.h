@@ -191,7 +191,7 @@ const char *esk_broker_orphan_topic(const struct esk_broker_shard *shard, uint64
                                     uint32_t *partition) {
     (void)shard, (void)group_id;
     *partition = 0;
-    return NULL;
+    return nullptr;
 }
 
 uint32_t esk_broker_moves_due(const struct esk_broker_shard *shard, uint32_t *held_back) {

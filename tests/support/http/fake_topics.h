@@ -21,7 +21,7 @@ esk_broker_topic_find_intended(const struct esk_broker_shard *shard, struct esk_
                                bool (*sees)(const struct esk_caller *, struct esk_slice),
                                const struct esk_caller *caller) {
     (void)shard, (void)name, (void)sees, (void)caller;
-    return NULL;
+    return nullptr;
 }
 
 void esk_broker_topic_each(const struct esk_broker_shard *shard,
@@ -47,7 +47,7 @@ static inline void topic_operation(struct esk_broker_shard *shard,
     esk_topic_config_init(&operation->resolved);
     if (err == ESK_OK && operation->config) {
         struct esk_buffer stored = {0};
-        err = esk_topic_config_apply(creating ? NULL : &(struct esk_slice){0}, operation->config,
+        err = esk_topic_config_apply(creating ? nullptr : &(struct esk_slice){0}, operation->config,
                                      &stored, &operation->resolved, &operation->error);
         esk_buffer_fini(&stored);
     }

@@ -31,7 +31,7 @@ static struct {
     struct esk_server_addresses addresses;
 } world;
 
-/* If not NULL, changes the HTTP options before the server is created. */
+/* If not nullptr, changes the HTTP options before the server is created. */
 static void (*adjust)(struct esk_http_options *options) __attribute__((unused));
 
 static char logged[4096] __attribute__((unused)); /* The last log line. */
@@ -48,22 +48,22 @@ static inline void log_write(void *context, enum esk_log_level level, const char
     (void)snprintf(logged, sizeof logged, "%.*s", (int)size, line);
     pthread_mutex_unlock(&fake.mutex);
 }
-static const struct esk_log test_log = {ESK_LOG_INFO, true, log_wall_ms, log_write, NULL};
+static const struct esk_log test_log = {ESK_LOG_INFO, true, log_wall_ms, log_write, nullptr};
 
 /* Opens a listener. `dial` then connects to its port. */
 static inline void listen_at(const char *bind) {
     const struct esk_listener listener = {
         .name = bind, .protocol = esk_http_server_of(world.http), .bind = bind};
     struct esk_error error;
-    assert_int_equal(esk_server_listen(world.server, &listener, NULL, &world.addresses, &error),
+    assert_int_equal(esk_server_listen(world.server, &listener, nullptr, &world.addresses, &error),
                      ESK_OK);
     assert_int_equal(esk_server_accept(world.server, &error), ESK_OK);
 }
 
 static inline void start(uint32_t deadline_ms) {
     memset(&fake, 0, sizeof fake);
-    pthread_mutex_init(&fake.mutex, NULL);
-    pthread_cond_init(&fake.changed, NULL);
+    pthread_mutex_init(&fake.mutex, nullptr);
+    pthread_cond_init(&fake.changed, nullptr);
     fake.options.dead_letter_prefix = "dlq.";
     fake.options.fetch_records_max = ESK_DEFAULT_MAX_FETCH_RECORDS;
     fake.options.fetch_bytes_max = ESK_DEFAULT_MAX_FETCH_BYTES;
@@ -179,8 +179,8 @@ static inline void expect(const char *method, const char *path, const char *body
         got[size - 1] = '\0';
     }
     /* Of an error, only the message is compared. The scenario tests check the other members. */
-    char *code = status >= 400 ? strstr(got, "\",\"code\":\"") : NULL;
-    if (code != NULL) {
+    char *code = status >= 400 ? strstr(got, "\",\"code\":\"") : nullptr;
+    if (code != nullptr) {
         memcpy(code, "\"}", 3);
     }
     if (!found || atoi(got + 9) != status || (answer && strcmp(found + 4, answer) != 0)) {

@@ -87,7 +87,7 @@ void fixture_init(struct fixture *f) {
     esk_list_init(&f->entries);
     f->options = (struct esk_journal_options){
         .platform = &f->fake.disk.platform,
-        .scheduler = esk_disk_scheduler_create(&f->fake.disk.platform, NULL),
+        .scheduler = esk_disk_scheduler_create(&f->fake.disk.platform, nullptr),
         .loop = &f->fake.loop.loop,
         .folder = FOLDER,
         .file_bytes = FILE_BYTES,
@@ -106,7 +106,7 @@ void fixture_init(struct fixture *f) {
 
 enum esk_err try_recover(struct fixture *f) {
     esk_journal_recovery_destroy(f->recovery);
-    f->recovery = NULL;
+    f->recovery = nullptr;
     return esk_journal_recover(&f->options, &f->recovery, &f->error);
 }
 
@@ -161,7 +161,7 @@ void fixture_reopen(struct fixture *f) {
     size_t count = 0;
     size_t position = 0;
     void *value;
-    while (esk_u64_map_next(&f->recovery->groups.map, &position, NULL, &value)) {
+    while (esk_u64_map_next(&f->recovery->groups.map, &position, nullptr, &value)) {
         assert_true(count < 64);
         states[count++] = ((struct eski_journal_group *)value)->state;
     }
@@ -190,13 +190,13 @@ static void fixture_drop(struct fixture *f) {
     eski_journal_groups_fini(&journal->groups);
     free(journal->folder);
     free(journal);
-    f->journal = NULL;
+    f->journal = nullptr;
 }
 
 /* Only its mail leads to a job such as a truncation, so a kill leaves it without an owner. */
 static void abandon_mails(const struct executor *executor) {
 #if ESK_HAS_ADDRESS_SANITIZER
-    for (const struct esk_mail *mail = executor->first; mail != NULL; mail = mail->next) {
+    for (const struct esk_mail *mail = executor->first; mail != nullptr; mail = mail->next) {
         __lsan_ignore_object(mail);
     }
 #else
@@ -225,7 +225,7 @@ void fixture_close(struct fixture *f) {
         fake_advance(&f->fake, 100000000);
     }
     assert_true(f->closed);
-    f->journal = NULL;
+    f->journal = nullptr;
     f->fake.worker_count = 0;
 }
 
@@ -250,7 +250,7 @@ unsigned count_files(struct fixture *f, const char *suffix) {
     unsigned count = 0;
     for (size_t i = 0; i < f->fake.disk.count; i++) {
         const struct fake_node *file = f->fake.disk.nodes[i];
-        count += !file->folder && file->path != NULL &&
+        count += !file->folder && file->path != nullptr &&
                  strcmp(file->path + strlen(file->path) - strlen(suffix), suffix) == 0;
     }
     return count;
@@ -272,7 +272,7 @@ struct fake_node *newest_file(struct fixture *f) {
             return file;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 void reseal_file_header(uint8_t *block) {
@@ -291,7 +291,7 @@ size_t last_frame_with_records(const struct fake_node *file) {
     struct eski_frame_header header;
     for (size_t at = ESKI_BLOCK_BYTES; at < file->device.size; at += header.size) {
         if (!eski_frame_header_decode(file->device.data + at, &header) || header.position != at ||
-            strtoull(strrchr(file->path, '/') + 1, NULL, 16) != header.file) {
+            strtoull(strrchr(file->path, '/') + 1, nullptr, 16) != header.file) {
             break;
         }
         found = header.records > 0 ? at : found;

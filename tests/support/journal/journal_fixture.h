@@ -98,7 +98,7 @@ unsigned count_files(struct fixture *f, const char *suffix);
 
 struct fake_node *numbered_file(struct fixture *f, uint64_t number);
 
-/* Returns the newest file that contains frames with its own number, or NULL. */
+/* Returns the newest file that contains frames with its own number, or nullptr. */
 struct fake_node *newest_file(struct fixture *f);
 
 /* Recomputes the checksum of a file header that the test has changed. */

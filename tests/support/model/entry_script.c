@@ -14,7 +14,7 @@ size_t golden_entry_in(const char *path, const char *name, uint8_t bytes[GOLDEN_
     size_t size = 0, length = strlen(name);
     FILE *file = fopen(path, "r");
     assert_non_null(file);
-    while (size == 0 && fgets(line, sizeof(line), file) != NULL) {
+    while (size == 0 && fgets(line, sizeof(line), file) != nullptr) {
         if (strncmp(line, name, length) != 0 || line[length] != ' ') {
             continue;
         }
@@ -84,7 +84,7 @@ void entry_script_run(struct entry_script *script, struct esk_slice payload) {
          esk_reader_left(&reader) > 0;) {
         apply(script, replica, esk_read_bytes(&reader, esk_read_u32(&reader)));
     }
-    if (replica->ops->restored != NULL) {
+    if (replica->ops->restored != nullptr) {
         replica->ops->restored(replica);
     }
     struct esk_buffer again = snapshot_of(replica);
@@ -98,7 +98,7 @@ void entry_script_run(struct entry_script *script, struct esk_slice payload) {
 
 void entry_script_end(const struct entry_script *script) {
     for (size_t kind = 0; kind <= UINT8_MAX; kind++) {
-        if (script->kinds[kind].name != NULL && !script->has_run[kind]) {
+        if (script->kinds[kind].name != nullptr && !script->has_run[kind]) {
             fail_msg("add an entry of the kind %s to this test", script->kinds[kind].name);
         }
     }

@@ -46,7 +46,7 @@ static inline bool check_lz4_against_library(struct esk_slice input, size_t limi
         size_t consumed = input.size;
         size_t produced = ours.size + 1;
         uint8_t *room = esk_buffer_grow(&theirs, produced);
-        ESK_ASSERT(LZ4F_decompress(context, room, &produced, input.data, &consumed, NULL) == 0);
+        ESK_ASSERT(LZ4F_decompress(context, room, &produced, input.data, &consumed, nullptr) == 0);
         ESK_ASSERT(consumed == input.size);
         ESK_ASSERT(produced == ours.size);
         ESK_ASSERT(memcmp(room, ours.data, produced) == 0);
@@ -61,7 +61,7 @@ static inline bool check_lz4_against_library(struct esk_slice input, size_t limi
 static inline void check_zstd_against_streaming(struct esk_slice input, size_t limit_bytes) {
     struct esk_buffer whole = {0};
     struct esk_block *frame = esk_block_copy(input);
-    if (esk_inflate(ESK_CODEC_ZSTD, input, limit_bytes, &whole, NULL) == ESK_OK &&
+    if (esk_inflate(ESK_CODEC_ZSTD, input, limit_bytes, &whole, nullptr) == ESK_OK &&
         esk_codec_is_portable(ESK_CODEC_ZSTD, input, esk_buffer_slice(&whole)) &&
         esk_codec_widen_window(ESK_CODEC_ZSTD, frame->data, whole.size) &&
         whole.size <= ZSTD_BLOCKSIZE_MAX) { /* A larger frame may hide an oversized block. */

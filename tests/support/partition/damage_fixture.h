@@ -82,7 +82,7 @@ static inline uint64_t first_bits(unsigned count) {
 }
 
 static inline void scrubbed(struct esk_scrub_pass *pass) {
-    pass->done = NULL;
+    pass->done = nullptr;
 }
 
 static inline struct esk_scrub_totals scrub(uint32_t node) {
@@ -112,7 +112,8 @@ static inline void write_keyed(uint8_t key, size_t size) {
     struct esk_batch_builder builder;
     esk_batch_builder_begin(&builder, fake_wall_ms(&on_node(NODES)->fake), 64);
     assert_int_equal(esk_batch_builder_add(&builder, esk_slice(&key, 1),
-                                           esk_slice(size == 0 ? NULL : value, size), NULL, 0),
+                                           esk_slice(size == 0 ? nullptr : value, size), nullptr,
+                                           0),
                      ESK_OK);
     struct write write = {.submit = {.kind = ESK_ENTRY_BATCH,
                                      .block = esk_batch_builder_finish(&builder),
@@ -135,7 +136,7 @@ static inline void fill_keyed(void) {
 }
 
 static inline void compacted(struct esk_compaction_pass *pass) {
-    pass->done = NULL;
+    pass->done = nullptr;
 }
 
 /* Runs a full compaction pass on `node`. Tombstones expire immediately. */

@@ -69,7 +69,7 @@ static void net_lost(void *context, struct esk_partition *partition) {
 }
 
 static const struct esk_peer_ops net_ops = {net_send, net_leadership, net_membership_changed,
-                                            net_lost, NULL};
+                                            net_lost, nullptr};
 
 bool deliver_one(void) {
     struct esk_link *link = net.packets.next;

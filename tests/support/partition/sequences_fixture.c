@@ -19,9 +19,9 @@ static struct esk_block *batch_of(const struct produce *produce) {
         uint8_t value[8];
         esk_store_u64(value, value_of(produce->sequences.producer_id, produce->items[i].sequence));
         if (!produce->items[i].duplicate) {
-            assert_int_equal(
-                esk_batch_builder_add(&builder, esk_slice(NULL, 0), esk_slice(value, 8), NULL, 0),
-                ESK_OK);
+            assert_int_equal(esk_batch_builder_add(&builder, esk_slice(nullptr, 0),
+                                                   esk_slice(value, 8), nullptr, 0),
+                             ESK_OK);
         }
     }
     struct esk_block *block = esk_batch_builder_finish(&builder);

@@ -123,13 +123,13 @@ enum esk_err world_recover(struct world *world) {
                                                ? ESK_CLEANUP_DELETE | ESK_CLEANUP_COMPACT
                                                : ESK_CLEANUP_DELETE,
                          .tombstone_retention_ms = world->tombstone_retention_ms},
-            .machine = i == 0 && world->machine ? &world->numbers.machine : NULL,
+            .machine = i == 0 && world->machine ? &world->numbers.machine : nullptr,
             .applies_durably = i == 0 && world->machine,
             .survives_alone = world->membership.survives_alone,
             .replica = world->membership.replica,
             .initial_members = world->membership.initial_members,
         };
-        err = esk_log_shard_recover_partition(world->shard, &spec, NULL, &world->partitions[i],
+        err = esk_log_shard_recover_partition(world->shard, &spec, nullptr, &world->partitions[i],
                                               &world->error);
     }
     if (err == ESK_OK) {
@@ -151,9 +151,9 @@ enum esk_err world_open(struct world *world) {
 enum esk_err world_start(struct world *world) {
     enum esk_err err = world_recover(world);
     err = err == ESK_OK ? world_open(world) : err;
-    if (err != ESK_OK && world->shard != NULL) {
+    if (err != ESK_OK && world->shard != nullptr) {
         esk_log_shard_destroy(world->shard);
-        world->shard = NULL;
+        world->shard = nullptr;
     }
     return err;
 }
@@ -166,7 +166,7 @@ void world_stop(struct world *world) {
     }
     assert_int_equal(world->stopped, 1);
     esk_log_shard_destroy(world->shard);
-    world->shard = NULL;
+    world->shard = nullptr;
     run_all(world);
 }
 
@@ -187,11 +187,11 @@ struct world *world_create(bool machine) {
 }
 
 void world_destroy(struct world *world) {
-    if (world->shard != NULL) {
+    if (world->shard != nullptr) {
         world_stop(world);
     }
     esk_readahead_destroy(world->storage.readahead);
-    world->storage.readahead = NULL;
+    world->storage.readahead = nullptr;
     storage_stop(&world->storage);
     fake_platform_fini(&world->fake);
     esk_node_links_destroy(world->options.links);
@@ -206,7 +206,7 @@ void world_kill(struct world *world) {
     size_t count = 0;
     for (size_t i = 0; i < disk->count; i++) {
         const struct fake_node *node = disk->nodes[i];
-        if (node->path != NULL) {
+        if (node->path != nullptr) {
             nodes[count] = (struct fake_node){.path = esk_text_copy(node->path),
                                               .folder = node->folder,
                                               .bytes = esk_alloc(node->size + 1),
@@ -222,7 +222,7 @@ void world_kill(struct world *world) {
     world_stop(world); /* The stop's disk changes are undone below. */
     for (size_t i = disk->count; i-- > 0;) {
         free(disk->nodes[i]->path);
-        disk->nodes[i]->path = NULL;
+        disk->nodes[i]->path = nullptr;
         fake_forget(disk, disk->nodes[i]);
     }
     for (size_t i = 0; i < count; i++) {
@@ -257,9 +257,9 @@ void write_begin(struct world *world, unsigned partition, struct write *write, u
     struct esk_batch_builder builder;
     esk_store_u64(value, number);
     esk_batch_builder_begin(&builder, fake_wall_ms(&world->fake), 64);
-    assert_int_equal(
-        esk_batch_builder_add(&builder, esk_slice(NULL, 0), esk_slice(value, size + 8), NULL, 0),
-        ESK_OK);
+    assert_int_equal(esk_batch_builder_add(&builder, esk_slice(nullptr, 0),
+                                           esk_slice(value, size + 8), nullptr, 0),
+                     ESK_OK);
     free(value);
     *write = (struct write){.submit = {.kind = ESK_ENTRY_BATCH,
                                        .block = esk_batch_builder_finish(&builder),
@@ -314,7 +314,7 @@ size_t read_numbers(struct reading *reading, uint64_t *numbers) {
             struct esk_batch_header header;
             struct esk_slice batch =
                 esk_slice(part->block->data + part->position + at, part->size - at);
-            assert_int_equal(esk_batch_parse(batch, &header, NULL), ESK_OK);
+            assert_int_equal(esk_batch_parse(batch, &header, nullptr), ESK_OK);
             assert_true(esk_batch_crc_valid(batch.data, &header));
             assert_int_equal(header.base_offset, reading->read.offset + count);
             struct esk_buffer scratch;
@@ -322,8 +322,8 @@ size_t read_numbers(struct reading *reading, uint64_t *numbers) {
             struct esk_record record;
             esk_buffer_init(&scratch);
             batch.size = header.size_bytes;
-            assert_int_equal(esk_batch_records(batch, &header, 1u << 20, &scratch, &records, NULL),
-                             ESK_OK);
+            assert_int_equal(
+                esk_batch_records(batch, &header, 1u << 20, &scratch, &records, nullptr), ESK_OK);
             struct esk_record_iterator iterator = esk_record_iterator(records, header.record_count);
             assert_true(esk_record_next(&iterator, &record));
             numbers[count++] = esk_load_u64(record.value.data);

@@ -32,7 +32,7 @@ struct world {
     struct esk_storage storage;
     struct esk_log_shard_options options;
     struct esk_log_shard *shard;
-    struct esk_read_queue *reader; /* The loop that issues reads; NULL for this shard. */
+    struct esk_read_queue *reader; /* The loop that issues reads; nullptr for this shard. */
     struct esk_partition *partitions[PARTITIONS_MAX];
     struct numbers numbers; /* The state machine of partition 0, if `machine` is set. */
     bool machine;

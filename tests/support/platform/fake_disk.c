@@ -30,7 +30,7 @@ struct fake_node *fake_find(struct fake_disk *disk, const char *path) {
             return disk->nodes[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static struct fake_node *fake_parent(struct fake_disk *disk, const char *path) {
@@ -38,7 +38,7 @@ static struct fake_node *fake_parent(struct fake_disk *disk, const char *path) {
     *strrchr(parent, '/') = '\0';
     struct fake_node *node = fake_find(disk, parent);
     free(parent);
-    return node && node->folder ? node : NULL;
+    return node && node->folder ? node : nullptr;
 }
 
 struct fake_node *fake_add(struct fake_disk *disk, const char *path, bool folder) {
@@ -208,7 +208,7 @@ static enum esk_err fake_remove(struct esk_platform *platform, const char *path,
     }
     fake_parent(disk, path)->dirty = true;
     free(node->path);
-    node->path = NULL;
+    node->path = nullptr;
     fake_forget(disk, node);
     return fake_done(disk, ESK_OK);
 }
@@ -232,7 +232,7 @@ static enum esk_err fake_rename(struct esk_platform *platform, const char *from,
     fake_parent(disk, from)->dirty = target->dirty = true;
     if (replaced) {
         free(replaced->path);
-        replaced->path = NULL;
+        replaced->path = nullptr;
         fake_forget(disk, replaced);
     }
     size_t length = strlen(from);
@@ -301,7 +301,7 @@ void fake_disk_init(struct fake_disk *disk) {
     *disk = (struct fake_disk){.platform = {.ops = &fake_ops}, .capacity = 1u << 30};
     disk->write_max = UINT64_MAX;
     disk->random_byte = 0xa7;
-    pthread_mutex_init(&disk->lock, NULL);
+    pthread_mutex_init(&disk->lock, nullptr);
     fake_add(disk, "", true);
     fake_add(disk, "/data", true);
     fake_add(disk, "/data/groups", true);
@@ -330,7 +330,7 @@ void fake_disk_fail(struct fake_disk *disk, uint64_t n, enum fake_call kind, enu
 }
 
 bool fake_disk_has(struct fake_disk *disk, const char *path) {
-    return fake_find(disk, path) != NULL;
+    return fake_find(disk, path) != nullptr;
 }
 
 bool fake_disk_dirty(struct fake_disk *disk, const char *path) {
@@ -339,7 +339,7 @@ bool fake_disk_dirty(struct fake_disk *disk, const char *path) {
         const char *name = disk->nodes[i]->path;
         /* A partition's timeline is never synced. */
         if (name && strncmp(name, path, length) == 0 && disk->nodes[i]->dirty &&
-            strstr(name, "/timeline") == NULL) {
+            strstr(name, "/timeline") == nullptr) {
             return true;
         }
     }

@@ -27,7 +27,7 @@ enum fake_call {
 
 /* A file or a folder. */
 struct fake_node {
-    char *path; /* NULL once the node is unlinked. */
+    char *path; /* nullptr once the node is unlinked. */
     bool folder;
     bool dirty; /* The node has changes that were not synced. */
     unsigned opens;
@@ -105,7 +105,7 @@ void fake_disk_drop_caches(struct fake_disk *disk);
 
 /* The following functions work on nodes directly, without the lock and without faults. */
 
-/* Returns NULL if nothing has that path. */
+/* Returns nullptr if nothing has that path. */
 struct fake_node *fake_find(struct fake_disk *disk, const char *path);
 
 struct fake_node *fake_add(struct fake_disk *disk, const char *path, bool folder);

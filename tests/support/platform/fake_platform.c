@@ -8,7 +8,7 @@
 
 static void post(struct esk_executor *to, struct esk_mail *mail) {
     struct executor *executor = (struct executor *)to;
-    mail->next = NULL;
+    mail->next = nullptr;
     *executor->end = mail;
     executor->end = &mail->next;
 }
@@ -38,7 +38,7 @@ static const struct esk_executor_ops executor_ops = {post, is_current};
 static const struct esk_loop_ops loop_ops = {loop_now, start_timer, stop_timer};
 
 void executor_clear(struct executor *executor) {
-    executor->first = NULL;
+    executor->first = nullptr;
     executor->end = &executor->first;
 }
 
@@ -64,7 +64,7 @@ static struct esk_executor *create_worker(struct esk_platform *platform, const c
 
 static void destroy_worker(struct esk_platform *platform, struct esk_executor *worker) {
     (void)platform;
-    ESK_ASSERT(((struct executor *)worker)->first == NULL);
+    ESK_ASSERT(((struct executor *)worker)->first == nullptr);
 }
 
 static uint64_t monotonic_ns(struct esk_platform *platform) {
@@ -100,7 +100,7 @@ void fake_platform_fini(struct fake_platform *fake) {
 
 void fake_kill(struct fake_platform *fake) {
     struct esk_deadline *due;
-    while ((due = esk_deadlines_min(&fake->timers)) != NULL) {
+    while ((due = esk_deadlines_min(&fake->timers)) != nullptr) {
         esk_deadlines_remove(&fake->timers, due);
     }
     executor_clear(&fake->loop);
@@ -109,11 +109,11 @@ void fake_kill(struct fake_platform *fake) {
 
 bool run_one(struct executor *executor) {
     struct esk_mail *mail = executor->first;
-    if (mail == NULL) {
+    if (mail == nullptr) {
         return false;
     }
     executor->first = mail->next;
-    if (executor->first == NULL) {
+    if (executor->first == nullptr) {
         executor->end = &executor->first;
     }
     mail->run(mail);
@@ -139,7 +139,7 @@ void fake_advance(struct fake_platform *fake, uint64_t ns) {
     uint64_t until = fake->now_ns + ns;
     struct esk_deadline *due;
     fake_run_all(fake);
-    while ((due = esk_deadlines_min(&fake->timers)) != NULL && due->due_ns <= until) {
+    while ((due = esk_deadlines_min(&fake->timers)) != nullptr && due->due_ns <= until) {
         fake->now_ns = ESK_MAX(due->due_ns, fake->now_ns);
         esk_deadlines_remove(&fake->timers, due);
         struct esk_timer *timer = ESK_CONTAINER(due, struct esk_timer, deadline);

@@ -14,7 +14,7 @@
 struct pair {
     const char *older;
     const char *newer;
-    /* The error text after "backward-incompatible: ", or NULL if compatible. */
+    /* The error text after "backward-incompatible: ", or nullptr if compatible. */
     const char *refusal;
 };
 
@@ -24,7 +24,7 @@ static inline void check_pairs(enum esk_schema_type type, const struct pair *pai
         enum esk_err err =
             esk_schema_backward(type, esk_schema_standalone(esk_slice_text(pairs[i].newer)),
                                 esk_schema_standalone(esk_slice_text(pairs[i].older)), &error);
-        if (pairs[i].refusal == NULL) {
+        if (pairs[i].refusal == nullptr) {
             if (err != ESK_OK) {
                 fail_msg("pair %zu: %s", i, error.text);
             }
@@ -111,8 +111,8 @@ static inline void check_referring_pairs(enum esk_schema_type type,
         enum esk_err err = esk_schema_backward(type, newer, older, &error);
         char expected[ESK_ERROR_TEXT_BYTES];
         (void)snprintf(expected, sizeof expected, "backward-incompatible: %s",
-                       pairs[i].refusal != NULL ? pairs[i].refusal : "");
-        if (err != (pairs[i].refusal != NULL ? ESK_ERR_CONFLICT : ESK_OK) ||
+                       pairs[i].refusal != nullptr ? pairs[i].refusal : "");
+        if (err != (pairs[i].refusal != nullptr ? ESK_ERR_CONFLICT : ESK_OK) ||
             (err != ESK_OK && strcmp(error.text, expected) != 0)) {
             fail_msg("pair %zu: %d: %s", i, (int)err, error.text);
         }

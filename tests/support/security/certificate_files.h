@@ -24,7 +24,7 @@ struct test_certificate {
 
 struct test_certificate_options {
     const char *name; /* The common name, and also the DNS name unless the certificate is a CA. */
-    const struct test_certificate *issuer; /* NULL for a self-signed certificate. */
+    const struct test_certificate *issuer; /* nullptr for a self-signed certificate. */
     bool is_authority;
     bool is_client;
     /* The validity period in days from now. If both values are 0, it is yesterday to tomorrow. */
@@ -47,7 +47,7 @@ test_certificate_make(const struct test_certificate_options *options) {
                                               GNUTLS_CURVE_TO_BITS(GNUTLS_ECC_CURVE_SECP256R1), 0));
     gnutls_x509_crt_t it;
     check_gnutls(gnutls_x509_crt_init(&it));
-    time_t now = time(NULL);
+    time_t now = time(nullptr);
     bool is_default = options->from_days == 0 && options->until_days == 0;
     static unsigned char serial = 1;
     check_gnutls(gnutls_x509_crt_set_version(it, 3));

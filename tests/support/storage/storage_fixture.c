@@ -14,7 +14,7 @@ void storage_start(struct esk_storage *storage, struct fake_disk *disk, uint64_t
         .platform = &disk->platform,
         .folder = "/data/groups",
         .ballast = esk_ballast_create(&disk->platform, "/data/reserve", 64, 1024),
-        .account = esk_account_create(NULL),
+        .account = esk_account_create(nullptr),
         .scheduler = esk_disk_scheduler_create(&disk->platform, &sizes),
     };
     enum esk_err err =

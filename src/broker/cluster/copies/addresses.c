@@ -20,24 +20,25 @@
  * stored addresses cost this node too. */
 #define LISTEN_MS 500
 
-/* Returns the node's address after a declared move, or NULL. */
+/* Returns the node's address after a declared move, or nullptr. */
 static const char *moved_address(const struct eski_declarations *declarations, uint32_t node) {
     for (uint32_t i = 0; i < declarations->moved_count; i++) {
         if (declarations->moved[i].node == node) {
             return declarations->moved[i].address;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static const char *known_address(const struct esk_broker *broker, const struct esk_node *node) {
     const char *moved = moved_address(&broker->integrity->declarations, node->id);
-    return moved != NULL ? moved : node->address;
+    return moved != nullptr ? moved : node->address;
 }
 
 static bool has_new_address(const struct esk_broker *broker) {
     const struct esk_node *own = esk_nodes_find(&broker->shards[0].catalogue.nodes, broker->node);
-    return own != NULL && strcmp(known_address(broker, own), broker->options.cluster_address) != 0;
+    return own != nullptr &&
+           strcmp(known_address(broker, own), broker->options.cluster_address) != 0;
 }
 
 static bool lists_known_peer(const struct esk_broker *broker, const struct eski_copy_port *port) {
@@ -74,7 +75,7 @@ struct join_targets {
 static uint32_t peer_bit(const struct esk_broker *broker, const struct eski_copy_response *peer) {
     const struct esk_nodes *nodes = &broker->shards[0].catalogue.nodes;
     const struct esk_node *node = esk_nodes_find(nodes, peer->node);
-    bool is_peer = node != NULL && node->id != broker->node &&
+    bool is_peer = node != nullptr && node->id != broker->node &&
                    memcmp(&peer->cluster, &broker->uuid, sizeof(peer->cluster)) == 0;
     return is_peer ? 1u << (node - nodes->all) : 0;
 }
@@ -253,7 +254,7 @@ void eski_addresses_apply_move(struct esk_broker_shard *shard0, struct esk_clust
     bool is_recorded = count > 0;
     for (size_t i = 0; i < count; i++) {
         const char *moved = moved_address(declarations, members[i].node);
-        if (moved != NULL && strcmp(moved, members[i].address) != 0) {
+        if (moved != nullptr && strcmp(moved, members[i].address) != 0) {
             members[i].address = moved;
             is_recorded = false;
         }

@@ -52,8 +52,8 @@ bool eski_audits_serde(struct esk_serde *serde, struct eski_audits *audits) {
 
 void eski_record_ranges_add(struct esk_buffer *ranges, struct eski_record_range range) {
     struct eski_record_range *last =
-        ranges->size > 0 ? (void *)(ranges->data + ranges->size - sizeof(range)) : NULL;
-    if (last != NULL && last->group_id == range.group_id &&
+        ranges->size > 0 ? (void *)(ranges->data + ranges->size - sizeof(range)) : nullptr;
+    if (last != nullptr && last->group_id == range.group_id &&
         last->end_offset == range.start_offset) {
         last->end_offset = range.end_offset;
     } else {

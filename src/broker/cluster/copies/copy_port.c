@@ -69,7 +69,7 @@ static void answer_copy_request(struct eski_copy_port *port,
     response.has_new_address = port->is_renamed && !eski_copy_port_has_doubtful_asker(port);
     if (!is_for_donor(request->verb)) {
         esk_buffer_append_text(&payload, port->options->cluster_address);
-    } else if (response.has_declaration && port->serve != NULL &&
+    } else if (response.has_declaration && port->serve != nullptr &&
                port->serve(port, request, &payload, &error) != ESK_OK) {
         response.failure = error.text;
     }
@@ -96,12 +96,12 @@ void eski_copy_port_open(struct eski_copy_port *port) {
     port->own.role = ESKI_COPY_WAITING;
     port->own.failure = "";
     esk_random_bytes(options->platform, &port->own.token, sizeof(port->own.token));
-    if (options->network == NULL) {
+    if (options->network == nullptr) {
         return;
     }
-    char *list = esk_text_copy(options->join != NULL ? options->join : ""), *rest = list;
+    char *list = esk_text_copy(options->join != nullptr ? options->join : ""), *rest = list;
     port->addresses = esk_alloc_zeroed(strlen(list) + 1, sizeof(char *));
-    for (const char *address; (address = strsep(&rest, ", ")) != NULL;) {
+    for (const char *address; (address = strsep(&rest, ", ")) != nullptr;) {
         if (address[0] != '\0' && strcmp(address, options->cluster_address) != 0) {
             port->addresses[port->address_count++] = esk_text_copy(address);
         }
@@ -112,7 +112,7 @@ void eski_copy_port_open(struct eski_copy_port *port) {
 }
 
 void eski_copy_port_close(struct eski_copy_port *port) {
-    if (port->join_port != NULL) {
+    if (port->join_port != nullptr) {
         esk_join_port_close(port->join_port);
     }
     for (size_t i = 0; i < port->address_count; i++) {

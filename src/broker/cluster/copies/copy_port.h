@@ -12,7 +12,7 @@ struct eski_copy_port {
     const struct esk_broker_options *options;
     const char *declaration;       /* Empty if this node has none to carry out. */
     struct eski_copy_response own; /* Describes this node to the others. */
-    /* Serves a request to a donor from a node with the same declaration. May be NULL. */
+    /* Serves a request to a donor from a node with the same declaration. May be nullptr. */
     enum esk_err (*serve)(struct eski_copy_port *port, const struct eski_copy_request *request,
                           struct esk_buffer *payload, struct esk_error *error);
 
@@ -25,7 +25,7 @@ struct eski_copy_port {
         uint64_t asked_ns;
     } doubtful_askers[ESK_NODES_MAX];
 
-    struct esk_join_port *join_port; /* NULL in a standalone broker. */
+    struct esk_join_port *join_port; /* nullptr in a standalone broker. */
     struct esk_buffer reply;
     struct esk_error logged;
     uint64_t reminder_ns;

@@ -86,7 +86,7 @@ enum esk_err eski_declarations_load(struct esk_platform *platform, const char *f
                                     struct eski_declarations *declarations,
                                     struct esk_error *error) {
     char *path = esk_text_format(PATH, folder);
-    uint8_t *bytes = NULL;
+    uint8_t *bytes = nullptr;
     size_t size = 0;
     *declarations = (struct eski_declarations){0};
     enum esk_err err = esk_file_load(platform, path, FILE_BYTES_MAX, &bytes, &size, error);

@@ -7,7 +7,7 @@ static bool is_valid_path(const struct eski_volume_file *file) {
         return true;
     }
     const char *folder = file->group_id == ESKI_INVENTORY_ALL_GROUPS ? "journal/" : "groups/";
-    return strncmp(file->path, folder, strlen(folder)) == 0 && strstr(file->path, "/.") == NULL;
+    return strncmp(file->path, folder, strlen(folder)) == 0 && strstr(file->path, "/.") == nullptr;
 }
 
 bool eski_inventory_serde(struct esk_serde *serde, struct eski_inventory *inventory) {

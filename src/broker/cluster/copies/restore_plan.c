@@ -24,12 +24,13 @@ struct span {
 /* NOLINTBEGIN(bugprone-macro-parentheses): `item` is declared here. */
 #define EACH_IN(type, item, buffer)                                                                \
     for (const type *item = (const void *)(buffer)->data;                                          \
-         item != NULL && (const uint8_t *)item < (buffer)->data + (buffer)->size; item++)
+         item != nullptr && (const uint8_t *)item < (buffer)->data + (buffer)->size; item++)
 /* NOLINTEND(bugprone-macro-parentheses) */
 
 static void add_span(struct esk_buffer *spans, struct span span) {
-    struct span *last = spans->size > 0 ? (void *)(spans->data + spans->size - sizeof(span)) : NULL;
-    if (last != NULL && last->epoch == span.epoch && last->end_offset == span.start_offset) {
+    struct span *last =
+        spans->size > 0 ? (void *)(spans->data + spans->size - sizeof(span)) : nullptr;
+    if (last != nullptr && last->epoch == span.epoch && last->end_offset == span.start_offset) {
         last->end_offset = span.end_offset;
     } else {
         esk_buffer_append(spans, &span, sizeof(span));
@@ -84,8 +85,8 @@ static uint64_t first_conflict(const struct esk_buffer *older, const struct esk_
 static bool is_refuted(const struct esk_replica_audit *const audits[ESKI_PLAN_REPLICAS_MAX],
                        const struct esk_replica_audit *audit, uint64_t last_epoch) {
     for (size_t i = 0; i < ESKI_PLAN_REPLICAS_MAX && audit->may_be_salvaged; i++) {
-        if (audits[i] != NULL && !audits[i]->may_be_salvaged && audits[i]->last_term < last_epoch &&
-            audits[i]->committed_end >= audit->end_offset) {
+        if (audits[i] != nullptr && !audits[i]->may_be_salvaged &&
+            audits[i]->last_term < last_epoch && audits[i]->committed_end >= audit->end_offset) {
             return true;
         }
     }
@@ -101,8 +102,8 @@ void eski_restore_plan_init(struct eski_restore_plan *plan,
     for (size_t i = 0; i < ESKI_PLAN_REPLICAS_MAX; i++) {
         plan->replicas[i] =
             (struct eski_planned_replica){.audit = audits[i], .superseded_offset = UINT64_MAX};
-        last_epochs[i] = audits[i] != NULL ? list_epochs(audits[i], &epochs[i]) : 0;
-        if (audits[i] != NULL && is_refuted(audits, audits[i], last_epochs[i])) {
+        last_epochs[i] = audits[i] != nullptr ? list_epochs(audits[i], &epochs[i]) : 0;
+        if (audits[i] != nullptr && is_refuted(audits, audits[i], last_epochs[i])) {
             last_epochs[i] = 0;
         }
         size_t rank = i;
@@ -114,7 +115,7 @@ void eski_restore_plan_init(struct eski_restore_plan *plan,
     for (size_t rank = 0; rank < ESKI_PLAN_REPLICAS_MAX; rank++) {
         size_t i = newest_first[rank];
         struct eski_planned_replica *replica = &plan->replicas[i];
-        for (size_t other = 0; audits[i] != NULL && other < ESKI_PLAN_REPLICAS_MAX; other++) {
+        for (size_t other = 0; audits[i] != nullptr && other < ESKI_PLAN_REPLICAS_MAX; other++) {
             if (last_epochs[other] > last_epochs[i]) {
                 uint64_t offset = first_conflict(&epochs[i], &epochs[other],
                                                  plan->replicas[other].superseded_offset);
@@ -124,7 +125,7 @@ void eski_restore_plan_init(struct eski_restore_plan *plan,
             }
         }
         /* A salvage moves the log start past missing segments. */
-        if (audits[i] != NULL && !audits[i]->may_be_salvaged && !replica->is_given_up) {
+        if (audits[i] != nullptr && !audits[i]->may_be_salvaged && !replica->is_given_up) {
             plan->log_start = ESK_MAX(plan->log_start, audits[i]->log_start);
         }
     }
@@ -171,7 +172,8 @@ static bool find_piece(const struct eski_restore_plan *plan, const struct esk_ru
     bool is_found = false;
     for (size_t i = 0; i < ESKI_PLAN_REPLICAS_MAX; i++) {
         const struct eski_planned_replica *replica = &plan->replicas[i];
-        size_t count = replica->audit != NULL && (sources >> i & 1) ? replica->audit->run_count : 0;
+        size_t count =
+            replica->audit != nullptr && (sources >> i & 1) ? replica->audit->run_count : 0;
         for (size_t r = 0; r < count; r++) {
             const struct esk_run *run = &replica->audit->runs[r];
             struct esk_run part;
@@ -228,7 +230,8 @@ void eski_restore_plan_build(struct eski_restore_plan *plan, size_t base, uint32
     /* A mirror's batches have trailers that cannot be derived. It copies the records again. */
     bool is_extensible = audit->end_offset <= superseded_offset;
     for (size_t i = 0; i < ESKI_PLAN_REPLICAS_MAX; i++) {
-        is_extensible &= plan->replicas[i].audit == NULL || !plan->replicas[i].audit->is_mirrored;
+        is_extensible &=
+            plan->replicas[i].audit == nullptr || !plan->replicas[i].audit->is_mirrored;
     }
     struct esk_run end = {.start_offset = audit->end_offset,
                           .segment_offset = audit->end_segment_offset,
@@ -288,7 +291,7 @@ static void list_below(const struct eski_restore_plan *plan, size_t index, uint6
 void eski_restore_plan_list_left(const struct eski_restore_plan *plan, size_t index,
                                  struct esk_buffer *ranges) {
     const struct eski_planned_replica *replica = &plan->replicas[index];
-    if (replica->audit != NULL) {
+    if (replica->audit != nullptr) {
         bool may_be_acknowledged = replica->audit->is_lost || replica->is_given_up ||
                                    replica->superseded_offset < replica->audit->committed_end;
         list_below(plan, index, may_be_acknowledged ? UINT64_MAX : replica->superseded_offset,
@@ -311,7 +314,7 @@ static uint64_t count_left(struct eski_restore_plan *plan, size_t base) {
         uint64_t count = 0;
         ranges.size = 0;
         /* Retention or a trim has most likely removed a log that ends before the base begins. */
-        if (plan->replicas[i].audit != NULL && !plan->replicas[i].is_given_up &&
+        if (plan->replicas[i].audit != nullptr && !plan->replicas[i].is_given_up &&
             plan->replicas[i].audit->end_offset >= plan->replicas[base].audit->log_start) {
             list_below(plan, i, plan->replicas[i].superseded_offset, &ranges);
         }
@@ -343,7 +346,7 @@ size_t eski_restore_plan_choose(struct eski_restore_plan *plan, size_t preferred
     uint64_t fewest = count_left(plan, preferred);
     for (size_t i = 0; i < ESKI_PLAN_REPLICAS_MAX && (fewest > 0 || best != preferred); i++) {
         const struct eski_planned_replica *replica = &plan->replicas[i];
-        if (i == preferred || replica->audit == NULL || replica->is_given_up ||
+        if (i == preferred || replica->audit == nullptr || replica->is_given_up ||
             replica->superseded_offset < replica->audit->end_offset) {
             continue;
         }

@@ -25,7 +25,7 @@ struct eski_piece {
 };
 
 struct eski_planned_replica {
-    const struct esk_replica_audit *audit; /* NULL if there is none. */
+    const struct esk_replica_audit *audit; /* nullptr if there is none. */
     uint64_t superseded_offset; /* From here on, a newer log has other batches; else UINT64_MAX. */
     bool is_given_up;           /* The group went on without it, after an accepted loss. */
 };
@@ -39,7 +39,7 @@ struct eski_restore_plan {
     struct esk_buffer held;   /* The offsets that the restored log has, with their epochs. */
 };
 
-/* Compares the logs. The audits are borrowed, and any may be NULL. */
+/* Compares the logs. The audits are borrowed, and any may be nullptr. */
 void eski_restore_plan_init(struct eski_restore_plan *plan,
                             const struct esk_replica_audit *const audits[ESKI_PLAN_REPLICAS_MAX]);
 void eski_restore_plan_fini(struct eski_restore_plan *plan);

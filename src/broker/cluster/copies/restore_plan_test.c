@@ -67,7 +67,7 @@ static void expect(const struct log logs[3], size_t base, const char *taken, con
     char found_taken[OFFSETS_MAX] = "", found_left[OFFSETS_MAX] = "";
     struct group group = {0};
     struct esk_buffer ranges = {0};
-    for (size_t i = 0; i < 3 && logs[i].batches != NULL; i++) {
+    for (size_t i = 0; i < 3 && logs[i].batches != nullptr; i++) {
         audit_log(&logs[i], &group.runs[i], &group.audits[i]);
         audits[i] = &group.audits[i];
     }
@@ -175,5 +175,5 @@ int main(void) {
         cmocka_unit_test(compacted_segments_are_never_mixed),
         cmocka_unit_test(an_accepted_loss_stands_and_its_records_are_kept),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

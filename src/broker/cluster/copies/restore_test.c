@@ -103,5 +103,5 @@ int main(void) {
         cmocka_unit_test(a_later_term_beats_a_longer_log),
         cmocka_unit_test(salvaged_replicas_count_only_as_a_majority_with_more_entries),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

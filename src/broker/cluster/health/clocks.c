@@ -142,9 +142,9 @@ void esk_broker_compare_clocks(struct esk_broker_shard *shard0) {
 }
 
 uint64_t esk_broker_clock_skew_ms(const struct esk_broker *broker) {
-    return broker->registration != NULL ? atomic_load(&broker->registration->clocks.skew_ms) : 0;
+    return broker->registration != nullptr ? atomic_load(&broker->registration->clocks.skew_ms) : 0;
 }
 
 bool esk_broker_clock_is_off(const struct esk_broker *broker) {
-    return broker->registration != NULL && atomic_load(&broker->registration->clocks.is_off);
+    return broker->registration != nullptr && atomic_load(&broker->registration->clocks.is_off);
 }

@@ -9,15 +9,15 @@
 #include "transport/cluster.h"
 
 uint32_t esk_broker_conditions(const struct esk_broker *broker) {
-    uint32_t conditions = broker->registration != NULL
+    uint32_t conditions = broker->registration != nullptr
                               ? atomic_load(&broker->registration->stall_detector.conditions)
                               : 0;
     if (esk_broker_clock_is_off(broker)) {
         conditions |= ESK_CONDITION_CLOCK_OFF;
     }
     bool may_copy =
-        broker->registration != NULL && !atomic_load(&broker->registration->knows_its_copies);
-    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(broker, owned)) != NULL;) {
+        broker->registration != nullptr && !atomic_load(&broker->registration->knows_its_copies);
+    for (struct eski_owned *owned = nullptr; (owned = eski_next_owned(broker, owned)) != nullptr;) {
         const struct esk_log_shard_metrics *metrics = esk_log_shard_metrics(owned->log);
         if (esk_counter_get(&metrics->lost_replicas) > 0) {
             conditions |= ESK_CONDITION_REPLICAS_LOST;
@@ -51,7 +51,7 @@ uint32_t esk_broker_conditions(const struct esk_broker *broker) {
     if (eski_is_in_lead_delay(broker)) {
         conditions |= ESK_CONDITION_LEAD_DELAY;
     }
-    if (broker->cluster != NULL && esk_cluster_uses_relay(broker->cluster)) {
+    if (broker->cluster != nullptr && esk_cluster_uses_relay(broker->cluster)) {
         conditions |= ESK_CONDITION_RELAYED;
     }
     return conditions | atomic_load(&broker->raised_conditions);
@@ -59,7 +59,8 @@ uint32_t esk_broker_conditions(const struct esk_broker *broker) {
 
 uint32_t esk_broker_shard_conditions(const struct esk_broker_shard *shard) {
     uint32_t conditions = esk_broker_conditions(shard->broker);
-    return esk_split_keys_topic(shard) != NULL ? conditions | ESK_CONDITION_KEYS_SPLIT : conditions;
+    return esk_split_keys_topic(shard) != nullptr ? conditions | ESK_CONDITION_KEYS_SPLIT
+                                                  : conditions;
 }
 
 uint32_t esk_broker_sent_conditions(const struct esk_broker_shard *shard) {

@@ -125,5 +125,5 @@ int main(void) {
         cmocka_unit_test(a_long_background_call_never_stalls_a_node),
         cmocka_unit_test(links_are_slow_only_for_long_and_beside_fast_links),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -21,7 +21,7 @@ struct check {
 static void answer_check(struct esk_read_barrier *read_barrier, enum esk_err err) {
     struct esk_rpc *rpc = &ESK_CONTAINER(read_barrier, struct check, read_barrier)->rpc;
     struct esk_partition *partition = esk_log_shard_find(rpc->server->owned->log, rpc->group_id);
-    if (err == ESK_ERR_NO_QUORUM && partition != NULL && !rpc->server->stopping) {
+    if (err == ESK_ERR_NO_QUORUM && partition != nullptr && !rpc->server->stopping) {
         esk_partition_step_down(partition);
     }
     esk_rpc_respond(rpc, err == ESK_OK ? ESK_OK : ESK_ERR_NOT_LEADER);
@@ -59,7 +59,7 @@ static void check_ended(struct esk_rpc *rpc, enum esk_err err) {
 bool eski_majority_check_poll(struct eski_majority_checks *checks,
                               const struct esk_placement *placement) {
     struct check *check = esk_u64_map_get(&checks->by_group, placement->group_id);
-    if (check != NULL && check->serial == placement->serial) {
+    if (check != nullptr && check->serial == placement->serial) {
         return check->has_succeeded;
     }
     eski_majority_check_forget(checks, placement->group_id);
@@ -77,14 +77,14 @@ bool eski_majority_check_poll(struct eski_majority_checks *checks,
 void eski_majority_check_forget(struct eski_majority_checks *checks, uint64_t group_id) {
     struct check *check = esk_u64_map_remove(&checks->by_group, group_id);
     /* check_ended frees a check that is still in flight. */
-    if (check != NULL && check->has_succeeded) {
+    if (check != nullptr && check->has_succeeded) {
         free(check);
     }
 }
 
 void eski_majority_checks_fini(struct eski_majority_checks *checks) {
     size_t position = 0;
-    for (void *check; esk_u64_map_next(&checks->by_group, &position, NULL, &check);) {
+    for (void *check; esk_u64_map_next(&checks->by_group, &position, nullptr, &check);) {
         free(check);
     }
     esk_u64_map_fini(&checks->by_group);

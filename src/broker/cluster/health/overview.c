@@ -73,7 +73,7 @@ static void list_nodes(const struct esk_broker_shard *shard, bool has_room,
         node->kafka = is_own ? shard->broker->advertised_kafka : node->member->kafka;
         node->listeners = is_own ? shard->broker->advertised_listeners : node->member->listeners;
         const char *own_rack = shard->broker->options.rack;
-        node->rack = nodes->count == 0 && own_rack != NULL ? own_rack : node->member->rack;
+        node->rack = nodes->count == 0 && own_rack != nullptr ? own_rack : node->member->rack;
         node->status = esk_broker_status(shard, node->member->id);
         node->liveness = node->status.liveness;
         node->disk = esk_broker_disk_use(shard->broker, node->id);
@@ -113,11 +113,11 @@ struct esk_raft_group_overview esk_broker_raft_group_overview(const struct esk_b
         group.reason =
             esk_move_reason_name(esk_catalogue_placement(&shard->catalogue, group_id).reason);
     }
-    if (topic != NULL) {
+    if (topic != nullptr) {
         group.topic = topic->name;
         esk_group_partition(&topic->groups, group_id, &group.partition);
     }
-    if (leadership != NULL) {
+    if (leadership != nullptr) {
         group.size_bytes = leadership->size_bytes;
         group.behind_bytes = leadership->behind_bytes;
         group.remaining_s = remaining_s(leadership, esk_loop_now_ns(shard->loop));
@@ -155,7 +155,7 @@ static void count_group(const struct esk_broker_shard *shard, uint64_t group_id,
     for (size_t i = 0; i < ESK_PARTITION_CONDITIONS; i++) {
         overview->faults[i] += faults.has[i];
     }
-    if (faults.worst != ESK_PARTITION_HEALTHY && overview->on_fault != NULL) {
+    if (faults.worst != ESK_PARTITION_HEALTHY && overview->on_fault != nullptr) {
         overview->on_fault(overview, group_id, faults.worst);
     }
     if ((replica_set.leader == 0 || faults.has[ESK_PARTITION_NO_MAJORITY] ||
@@ -223,7 +223,7 @@ struct forecast {
 static uint64_t announced_size(struct esk_plan *plan, uint64_t group_id) {
     const struct eski_leader_info *leadership =
         eski_leader_info_of(ESK_CONTAINER(plan, struct forecast, plan)->shard, group_id);
-    return leadership != NULL ? leadership->size_bytes : 0;
+    return leadership != nullptr ? leadership->size_bytes : 0;
 }
 
 static bool accept_any(struct esk_plan *plan, const struct esk_placement *old,

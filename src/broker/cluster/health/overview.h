@@ -36,20 +36,20 @@ struct esk_node_overview {
 
 struct esk_raft_group_overview {
     uint64_t group_id;
-    const char *topic; /* NULL for the catalogue and for offset partitions. */
+    const char *topic; /* nullptr for the catalogue and for offset partitions. */
     uint32_t partition;
     struct esk_replica_set replica_set;
     enum esk_partition_condition condition;
     /* The log's size and the bytes that replicas still have to copy; both are approximate. */
     uint64_t size_bytes, behind_bytes;
     uint64_t remaining_s; /* How long that takes at the rate so far; 0 if this is unknown. */
-    const char *reason;   /* Why the group moves; NULL if it does not, or if that is unknown. */
+    const char *reason;   /* Why the group moves; nullptr if it does not, or if that is unknown. */
 };
 
 /* The pointers are borrowed for this loop iteration. The fields from `groups` on count Raft
  * groups. */
 struct esk_cluster_overview {
-    /* An input of esk_broker_overview_step, called for each group with a fault. May be NULL. */
+    /* An input of esk_broker_overview_step, called for each group with a fault. May be nullptr. */
     void (*on_fault)(struct esk_cluster_overview *overview, uint64_t group_id,
                      enum esk_partition_condition worst);
     const char *id;

@@ -17,7 +17,7 @@ static struct live_voters count_voters(const struct esk_broker_shard *shard,
                                        const struct esk_node_set *in_sync, bool has_room) {
     const struct eski_registration *registration = shard->broker->registration;
     bool is_stalled =
-        registration != NULL &&
+        registration != nullptr &&
         (atomic_load(&registration->stall_detector.conditions) & ESK_CONDITION_DISK_STALLED) != 0;
     struct live_voters live = {0};
     for (uint32_t i = 0; i < voters->count; i++) {
@@ -35,14 +35,14 @@ static struct live_voters count_voters(const struct esk_broker_shard *shard,
 
 static bool awaits_first_leader(const struct esk_broker_shard *shard, uint64_t group_id) {
     const struct eski_registration *registration = shard->broker->registration;
-    return registration != NULL && group_id >= atomic_load(&registration->first_new_group) &&
-           eski_leader_info_of(shard, group_id) == NULL;
+    return registration != nullptr && group_id >= atomic_load(&registration->first_new_group) &&
+           eski_leader_info_of(shard, group_id) == nullptr;
 }
 
 static uint32_t in_sync_min(const struct esk_broker_shard *shard, uint64_t group_id,
                             uint32_t voter_count) {
     const struct esk_topic *topic = esk_catalogue_topic_of(&shard->catalogue, group_id);
-    return topic != NULL ? esk_min_in_sync_above_majority(&topic->config, voter_count) : 0;
+    return topic != nullptr ? esk_min_in_sync_above_majority(&topic->config, voter_count) : 0;
 }
 
 /* A replica that a move adds is an extra copy until it votes. A replica that is being rebuilt is

@@ -54,8 +54,8 @@ struct eski_readiness {
 
 /* Returns whether `own` has taken the name or the address of the earlier member `other`. */
 static bool replaces(const struct esk_node *own, const struct esk_node *other) {
-    return other != NULL && other->id < own->id &&
-           ((own->name != NULL && esk_node_has_name(other, own->name)) ||
+    return other != nullptr && other->id < own->id &&
+           ((own->name != nullptr && esk_node_has_name(other, own->name)) ||
             strcmp(other->address, own->address) == 0);
 }
 
@@ -65,7 +65,7 @@ static bool awaits_move(const struct esk_broker_shard *shard0,
                         const struct esk_placement *placement) {
     const struct esk_catalogue *catalogue = &shard0->catalogue;
     const struct esk_node *own = esk_nodes_find(&catalogue->nodes, shard0->broker->node);
-    if (own == NULL || own->state == ESK_NODE_JOINING) {
+    if (own == nullptr || own->state == ESK_NODE_JOINING) {
         return true;
     }
     for (uint32_t i = 0; i < placement->count; i++) {
@@ -78,7 +78,7 @@ static bool awaits_move(const struct esk_broker_shard *shard0,
     const struct esk_node_set voters = esk_broker_voters(shard0, placement->group_id);
     const struct esk_placed_replica *replica = esk_placement_on(placement, own->id);
     return !esk_node_set_has(&voters, own->id) &&
-           ((replica != NULL && replica->votes) ||
+           ((replica != nullptr && replica->votes) ||
             voters.count < esk_plan_voter_count(catalogue, placement->group_id));
 }
 
@@ -91,8 +91,8 @@ static void check_group(struct eski_readiness *readiness, uint64_t group_id) {
         esk_group_sample_add(&readiness->awaited, group_id);
         return;
     }
-    if (esk_placement_on(&placement, node) == NULL || group_id >= readiness->first_new_group ||
-        (target != NULL && target->is_reached)) {
+    if (esk_placement_on(&placement, node) == nullptr || group_id >= readiness->first_new_group ||
+        (target != nullptr && target->is_reached)) {
         return;
     }
     const struct esk_replica_set set = esk_broker_replica_set(shard0, group_id);
@@ -113,7 +113,7 @@ static bool ask_leader(struct esk_rpc_round *round, size_t index, struct esk_rpc
 
 static bool reaches_target(struct eski_readiness *readiness, const struct esk_quorum *quorum) {
     struct target *target = esk_u64_map_get(&readiness->targets, quorum->rpc.group_id);
-    if (target == NULL) {
+    if (target == nullptr) {
         target = esk_alloc(sizeof(*target));
         *target = (struct target){.index = quorum->commit_index};
         esk_u64_map_put(&readiness->targets, quorum->rpc.group_id, target);
@@ -191,7 +191,7 @@ static void barrier_ended(struct esk_catalogue_barrier *barrier, enum esk_err er
 
 static void free_targets(struct eski_readiness *readiness) {
     size_t position = 0;
-    for (void *target; esk_u64_map_next(&readiness->targets, &position, NULL, &target);) {
+    for (void *target; esk_u64_map_next(&readiness->targets, &position, nullptr, &target);) {
         free(target);
     }
     esk_u64_map_fini(&readiness->targets);
@@ -226,7 +226,7 @@ struct eski_readiness *eski_readiness_create(struct esk_broker_shard *shard0) {
 }
 
 void eski_readiness_destroy(struct eski_readiness *readiness) {
-    if (readiness != NULL) {
+    if (readiness != nullptr) {
         free_targets(readiness);
         free(readiness);
     }
@@ -236,7 +236,7 @@ void eski_readiness_destroy(struct eski_readiness *readiness) {
 
 bool esk_broker_has_caught_up(const struct esk_broker *broker, struct esk_group_sample *awaited) {
     awaited->count = 0;
-    if (broker->cluster == NULL || atomic_load(&broker->registration->readiness->is_ready)) {
+    if (broker->cluster == nullptr || atomic_load(&broker->registration->readiness->is_ready)) {
         return true;
     }
     struct eski_readiness *readiness = broker->registration->readiness;

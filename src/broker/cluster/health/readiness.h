@@ -17,7 +17,7 @@ bool esk_broker_has_caught_up(const struct esk_broker *broker, struct esk_group_
 void esk_broker_override_readiness(struct esk_broker *broker);
 
 struct eski_readiness *eski_readiness_create(struct esk_broker_shard *shard0);
-/* Accepts NULL. Shard 0 must have no operation in flight. */
+/* Accepts nullptr. Shard 0 must have no operation in flight. */
 void eski_readiness_destroy(struct eski_readiness *readiness);
 /* Starts the next check if it is due. Called periodically in shard 0's loop. */
 void eski_readiness_tick(struct eski_readiness *readiness);

@@ -78,7 +78,7 @@ static uint32_t journal_wait_ms(const struct esk_broker_shard *shard0,
 
 static bool entries_await_disk(const struct esk_broker *broker) {
     uint64_t count = 0;
-    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(broker, owned)) != NULL;) {
+    for (struct eski_owned *owned = nullptr; (owned = eski_next_owned(broker, owned)) != nullptr;) {
         count += esk_counter_get(&esk_log_shard_metrics(owned->log)->replicas_awaiting_disk);
     }
     return count > 0;
@@ -86,8 +86,8 @@ static bool entries_await_disk(const struct esk_broker *broker) {
 
 static bool writes_large_batch(const struct esk_broker_shard *shard0) {
     uint64_t until_ns = 0;
-    for (struct eski_owned *owned = NULL;
-         (owned = eski_next_owned(shard0->broker, owned)) != NULL;) {
+    for (struct eski_owned *owned = nullptr;
+         (owned = eski_next_owned(shard0->broker, owned)) != nullptr;) {
         until_ns = ESK_MAX(
             esk_counter_get(&esk_log_shard_metrics(owned->log)->large_write_until_ns), until_ns);
     }

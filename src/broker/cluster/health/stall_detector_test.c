@@ -54,5 +54,5 @@ int main(void) {
         cmocka_unit_test(a_loop_that_hangs_is_stalled_in_the_end),
         cmocka_unit_test(an_earlier_write_does_not_count_for_the_next),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

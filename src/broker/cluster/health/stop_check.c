@@ -50,7 +50,8 @@ static enum esk_stop_loss loss_with(const struct esk_broker_shard *shard, uint64
         return ESK_STOP_LOSES_MAJORITY;
     }
     const struct esk_topic *topic = esk_catalogue_topic_of(&shard->catalogue, group_id);
-    return topic != NULL && remaining < esk_min_in_sync_above_majority(&topic->config, voter_count)
+    return topic != nullptr &&
+                   remaining < esk_min_in_sync_above_majority(&topic->config, voter_count)
                ? ESK_STOP_LOSES_MIN_IN_SYNC
                : ESK_STOP_LOSES_NOTHING;
 }
@@ -112,7 +113,7 @@ static void check_some(struct esk_mail *mail) {
 bool esk_broker_check_stop(struct esk_broker_shard *shard, struct esk_stop_check *check) {
     check->node = check->node != 0 ? check->node : shard->broker->node;
     if (check->node != shard->broker->node &&
-        esk_nodes_find(&shard->catalogue.nodes, check->node) == NULL) {
+        esk_nodes_find(&shard->catalogue.nodes, check->node) == nullptr) {
         return false;
     }
     check->shard = shard;

@@ -12,7 +12,7 @@
 uint32_t esk_broker_reserved_node(const struct esk_broker_shard *shard) {
     const struct esk_nodes *nodes = &shard->catalogue.nodes;
     const struct esk_catalogue_stop_reserved *reserved = &nodes->stop_reservation;
-    if (esk_nodes_find(nodes, reserved->node) == NULL) {
+    if (esk_nodes_find(nodes, reserved->node) == nullptr) {
         return 0;
     }
     int64_t now_ms = esk_wall_ms(shard->broker->options.platform);
@@ -72,14 +72,14 @@ bool eski_stop_reservation_next_entry(const struct esk_broker_shard *shard0,
 }
 
 void esk_broker_override_stop_check(struct esk_broker *broker) {
-    if (broker->registration != NULL) {
+    if (broker->registration != nullptr) {
         atomic_store(&broker->registration->restart.may_stop_until_ns,
                      esk_monotonic_ns(broker->options.platform) + OVERRIDE_MS * ESK_NS_PER_MS);
     }
 }
 
 bool esk_broker_is_stop_check_overridden(const struct esk_broker *broker) {
-    return broker->registration != NULL &&
+    return broker->registration != nullptr &&
            esk_monotonic_ns(broker->options.platform) <
                atomic_load(&broker->registration->restart.may_stop_until_ns);
 }

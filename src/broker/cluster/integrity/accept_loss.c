@@ -38,7 +38,7 @@ static void serve_inspection(struct esk_rpc *rpc, struct esk_partition *unused) 
     const struct esk_partition *partition =
         esk_log_shard_find(rpc->server->owned->log, rpc->group_id);
     (void)unused;
-    if (partition != NULL) {
+    if (partition != nullptr) {
         const struct esk_configuration members =
             esk_raft_group_configuration(esk_partition_raft_group(partition));
         inspection->replica.is_lost = esk_partition_is_lost(partition);
@@ -151,7 +151,7 @@ static uint64_t choose_gap_end(const struct job *job) {
     const struct esk_placement *old = &job->placement;
     const struct esk_topic *topic = esk_catalogue_topic_of(&job->home->catalogue, old->group_id);
     const uint64_t end = job->inventory.best.end;
-    if (topic == NULL || esk_topic_is_following(topic) || (old->restart_epoch > 0 && end == 0) ||
+    if (topic == nullptr || esk_topic_is_following(topic) || (old->restart_epoch > 0 && end == 0) ||
         !esk_broker_has_level(job->home->broker, ESK_LEVEL_ACCEPTED_GAPS)) {
         return 0;
     }
@@ -204,15 +204,15 @@ static enum esk_err find_group(const struct esk_broker_shard *shard,
                         "this node has lost its copy of the catalogue: use another node. If the "
                         "catalogue has no intact majority either, " WITHOUT_CATALOGUE);
     }
-    if (topic == NULL && !is_of_offsets) {
+    if (topic == nullptr && !is_of_offsets) {
         return eski_unknown_topic(acceptance->topic, &acceptance->error);
     }
     if (acceptance->partition >=
-        (topic != NULL ? topic->partition_count : shard->broker->options.offset_partitions)) {
+        (topic != nullptr ? topic->partition_count : shard->broker->options.offset_partitions)) {
         return eski_unknown_partition(acceptance->topic, acceptance->partition, &acceptance->error);
     }
-    *group_id = topic != NULL ? esk_partition_group(&topic->groups, acceptance->partition)
-                              : ESK_FIRST_OFFSET_GROUP + acceptance->partition;
+    *group_id = topic != nullptr ? esk_partition_group(&topic->groups, acceptance->partition)
+                                 : ESK_FIRST_OFFSET_GROUP + acceptance->partition;
     return ESK_OK;
 }
 

@@ -115,7 +115,7 @@ static void store_in_helper(struct esk_mail *mail) {
     const struct esk_broker *broker = integrity->broker;
     integrity->store_result = eski_node_state_store(
         broker->options.platform, broker->data_folder, &integrity->storing,
-        integrity->has_stored ? &integrity->stored : NULL, &integrity->store_error);
+        integrity->has_stored ? &integrity->stored : nullptr, &integrity->store_error);
     eski_post(shard0_of(integrity), mail, state_stored);
 }
 
@@ -184,15 +184,15 @@ static enum eski_visited apply_verdict(struct eski_visits *visits, struct esk_br
     size_t position = 0;
     for (struct esk_partition *partition;
          (verdict->is_all_lost || verdict->copies.count > 0) &&
-         (partition = esk_log_shard_next_partition(shard->owned->log, &position)) != NULL;) {
+         (partition = esk_log_shard_next_partition(shard->owned->log, &position)) != nullptr;) {
         esk_buffer_u64(&ids, esk_partition_group_id(partition));
     }
     for (size_t at = 0; at < ids.size; at += sizeof(uint64_t)) {
         uint64_t group_id = esk_load_u64(ids.data + at);
         struct esk_partition *partition = esk_log_shard_find(shard->owned->log, group_id);
-        if (partition != NULL && verdict->is_all_lost) {
+        if (partition != nullptr && verdict->is_all_lost) {
             esk_partition_mark_lost(partition);
-        } else if (partition != NULL && could_go_on(shard, group_id, &verdict->copies) &&
+        } else if (partition != nullptr && could_go_on(shard, group_id, &verdict->copies) &&
                    !ESK_MUTATED(WITNESS_KEEPS_REPLICAS)) {
             esk_partition_mark_contradicted(
                 partition,
@@ -360,7 +360,7 @@ static void follow_members(struct eski_integrity *integrity) {
     struct eski_peer_counter *peers = integrity->state.peers;
     for (size_t slot = 0; slot < PEERS_MAX; slot++) {
         uint32_t node = peers[slot].node;
-        if (node != 0 && node < nodes->next_id && esk_nodes_find(nodes, node) == NULL) {
+        if (node != 0 && node < nodes->next_id && esk_nodes_find(nodes, node) == nullptr) {
             peers[slot] = (struct eski_peer_counter){0};
             integrity->exchanges[slot] = (struct eski_peer_exchange){0};
             integrity->is_dirty = true;
@@ -419,7 +419,7 @@ static void tick(struct esk_timer *timer) {
 }
 
 void eski_counters_on_node_status(struct esk_broker_shard *shard0) {
-    if (shard0->broker->integrity->timer.run != NULL) {
+    if (shard0->broker->integrity->timer.run != nullptr) {
         advance(shard0->broker->integrity);
         store_if_dirty(shard0->broker->integrity);
     }
@@ -436,6 +436,6 @@ void eski_counters_start(struct esk_broker_shard *shard0) {
 void eski_counters_stop(struct esk_broker_shard *shard0) {
     struct eski_integrity *integrity = shard0->broker->integrity;
     esk_timer_stop(shard0->loop, &integrity->timer);
-    integrity->timer.run = NULL;
+    integrity->timer.run = nullptr;
     store_if_dirty(integrity);
 }

@@ -90,7 +90,7 @@ struct eski_integrity {
 
 /* Returns how far the local catalogue is trusted. Any thread may call it. */
 static inline enum eski_catalogue_trust eski_catalogue_trust(const struct esk_broker *broker) {
-    return broker->integrity == NULL
+    return broker->integrity == nullptr
                ? ESKI_CATALOGUE_TRUSTED
                : (enum eski_catalogue_trust)atomic_load(&broker->integrity->trust);
 }

@@ -105,7 +105,7 @@ uint32_t eski_node_state_peer_count(const struct eski_node_state *state) {
 static enum esk_err load_file(struct esk_platform *platform, const char *folder, const char *name,
                               struct eski_node_state *state, struct esk_error *error) {
     char *path = esk_text_format("%s/%s", folder, name);
-    uint8_t *bytes = NULL;
+    uint8_t *bytes = nullptr;
     size_t size = 0;
     enum esk_err err = esk_file_load(platform, path, ESKI_NODE_STATE_BYTES, &bytes, &size, error);
     if (err == ESK_ERR_TOO_LARGE ||
@@ -135,7 +135,7 @@ static enum esk_err store_file(struct esk_platform *platform, const char *folder
                                struct esk_error *error) {
     char *path = esk_text_format("%s/%s", folder, name);
     const struct esk_slice slice = esk_slice(bytes, ESKI_NODE_STATE_BYTES);
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     enum esk_err err =
         esk_file_open(platform, path, ESK_FILE_WRITE | ESK_FILE_CREATE, &file, error);
     free(path);
@@ -167,7 +167,7 @@ enum esk_err eski_node_state_store(struct esk_platform *platform, const char *fo
                                    const struct eski_node_state *before, struct esk_error *error) {
     uint8_t bytes[ESKI_NODE_STATE_BYTES] = {0};
     uint8_t old_copy[ESKI_NODE_STATE_BYTES] = {0};
-    bool is_first = before == NULL;
+    bool is_first = before == nullptr;
     if (!is_first) {
         encode_copy(*before, old_copy);
     }

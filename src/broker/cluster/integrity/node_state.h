@@ -69,8 +69,8 @@ enum esk_err eski_node_state_load(struct esk_platform *platform, const char *fol
                                   struct eski_node_state *state, bool *is_from_copy,
                                   struct esk_error *error);
 /* Stores the file; blocks. Also stores the copy if its contents have changed since `before`, the
- * state that this process stored last. If `before` is NULL, both files are written and their names
- * are made durable. */
+ * state that this process stored last. If `before` is nullptr, both files are written and their
+ * names are made durable. */
 enum esk_err eski_node_state_store(struct esk_platform *platform, const char *folder,
                                    const struct eski_node_state *state,
                                    const struct eski_node_state *before, struct esk_error *error);

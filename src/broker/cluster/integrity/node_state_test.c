@@ -65,5 +65,5 @@ int main(void) {
         cmocka_unit_test(a_copy_is_older_even_after_it_has_counted_past_the_value),
         cmocka_unit_test(a_value_from_before_the_listed_runs_is_accounted_for),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -34,7 +34,7 @@ static enum esk_err decide_renewal(struct esk_change *change, const struct esk_c
     const struct esk_placement old = esk_catalogue_placement(catalogue, ESK_CATALOGUE_GROUP);
     const struct esk_placed_replica *placed = esk_placement_on(&old, renewal->node);
     (void)entry;
-    if (placed == NULL) {
+    if (placed == nullptr) {
         return esk_fail(error, ESK_ERR_NOT_FOUND, "node %u has no replica of the catalogue",
                         renewal->node);
     }
@@ -145,7 +145,7 @@ static bool has_caught_up(const struct eski_integrity *integrity,
     struct esk_partition_stats stats;
     esk_partition_stats(partition, &stats);
     return stats.applied_index > 0 && shard0->revision == shard0->catalogue.revision &&
-           own != NULL && esk_replica_id(own->node, own->serial) == integrity->spec.replica;
+           own != nullptr && esk_replica_id(own->node, own->serial) == integrity->spec.replica;
 }
 
 /* --- Rebuild steps 4 and 5: review the other replicas, and clear the loss mark --- */
@@ -156,7 +156,7 @@ static bool rename_lost_replicas(struct esk_broker_shard *shard) {
     bool is_done = true;
     size_t position = 0;
     for (struct esk_partition *partition;
-         (partition = esk_log_shard_next_partition(shard->owned->log, &position)) != NULL;) {
+         (partition = esk_log_shard_next_partition(shard->owned->log, &position)) != nullptr;) {
         struct esk_partition_spec spec;
         if (!esk_partition_is_lost(partition) ||
             !eski_local_replica_spec(shard, &shard->catalogue, esk_partition_group_id(partition),

@@ -13,7 +13,7 @@
 #include "partition/replicas.h"
 
 /* Returns the replica from which the group continued after an accepted loss, if that replica is
- * newer than the local one. Otherwise returns NULL. */
+ * newer than the local one. Otherwise returns nullptr. */
 static const struct esk_placed_replica *find_survivor(const struct esk_placement *placement,
                                                       const struct esk_partition *partition) {
     for (uint32_t i = 0; i < placement->count; i++) {
@@ -23,7 +23,7 @@ static const struct esk_placed_replica *find_survivor(const struct esk_placement
             return replica;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Estimates whether the disk can hold both the old files and the new replica, assuming that every
@@ -42,12 +42,12 @@ enum eski_eviction eski_replacement_decide(struct esk_broker_shard *shard,
     uint64_t group_id = esk_partition_group_id(partition);
     const struct esk_placement placement = esk_catalogue_placement(&shard->catalogue, group_id);
     const struct esk_placed_replica *survivor = find_survivor(&placement, partition);
-    if (survivor != NULL && survivor->node == shard->broker->node) {
+    if (survivor != nullptr && survivor->node == shard->broker->node) {
         return ESKI_EVICT_LATER;
     }
     /* An empty replica, as on a node that has replaced a destroyed one, has nothing to set aside.
      */
-    if (survivor != NULL && esk_partition_stored_end(partition) > 0) {
+    if (survivor != nullptr && esk_partition_stored_end(partition) > 0) {
         esk_partition_mark_contradicted(partition, "an operator has accepted data loss");
     }
     if (!esk_partition_is_lost(partition)) {
@@ -56,7 +56,7 @@ enum eski_eviction eski_replacement_decide(struct esk_broker_shard *shard,
     if (!eski_trusts_catalogue(shard->broker) || !esk_partition_flush(partition)) {
         return ESKI_EVICT_LATER;
     }
-    if (survivor != NULL || esk_partition_is_contradicted(partition)) {
+    if (survivor != nullptr || esk_partition_is_contradicted(partition)) {
         return ESKI_EVICT_SET_ASIDE;
     }
     return placement.count > 0 && has_room_for_both(shard, partition) ? ESKI_EVICT_SET_ASIDE
@@ -69,7 +69,7 @@ static void resume_alone(struct esk_broker_shard *shard, struct esk_partition *p
     const struct eski_leader_info *last = eski_leader_info_of(shard, group_id);
     esk_partition_mark_lost(partition);
     if (esk_partition_resume_alone(partition, esk_replica_id(survivor->node, survivor->serial),
-                                   last != NULL ? (uint64_t)last->epoch : 0)) {
+                                   last != nullptr ? (uint64_t)last->epoch : 0)) {
         ESK_LOG(shard->broker->options.log, ESK_LOG_WARN, "loss-accepted",
                 "a partition continues with the records that this node has",
                 esk_field_u64("group", group_id),
@@ -84,7 +84,7 @@ enum eski_replacement_step eski_replacement_advance(struct esk_broker_shard *sha
     uint32_t node = shard->broker->node;
     const struct esk_placed_replica *own = esk_placement_on(placement, node);
     const struct esk_placed_replica *survivor = find_survivor(placement, partition);
-    bool survives = survivor != NULL && survivor == own;
+    bool survives = survivor != nullptr && survivor == own;
     if (placement->group_id == ESK_CATALOGUE_GROUP ||
         (!survives && !esk_partition_is_lost(partition))) {
         return ESKI_REPLACEMENT_NONE;
@@ -95,7 +95,7 @@ enum eski_replacement_step eski_replacement_advance(struct esk_broker_shard *sha
     if (survives) {
         esk_partition_require_gap(partition, placement->gap_end_offset);
         resume_alone(shard, partition, survivor);
-    } else if (own == NULL ||
+    } else if (own == nullptr ||
                esk_replica_id(node, own->serial) != esk_partition_replica(partition)) {
         if (esk_partition_flush(partition)) {
             eski_replica_reconcile(shard, placement->group_id);

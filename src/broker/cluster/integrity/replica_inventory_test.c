@@ -49,5 +49,5 @@ int main(void) {
         cmocka_unit_test(the_longest_log_is_chosen_even_if_it_is_lost),
         cmocka_unit_test(a_sound_replica_is_chosen_among_equal_logs),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -29,7 +29,7 @@ enum esk_err eski_founding_init(struct eski_founding *founding,
             *end++ = *at;
         }
     }
-    for (const char *at = founding->list; (at = strchr(at, ',')) != NULL;) {
+    for (const char *at = founding->list; (at = strchr(at, ',')) != nullptr;) {
         founding->is_listed |= begins_with_address(++at, options->cluster_address);
     }
     return eski_cluster_file_load(options->platform, options->data_folder,

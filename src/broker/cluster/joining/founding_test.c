@@ -24,7 +24,7 @@ static int setup(void **state) {
     fake_disk_init(&world.disk);
     world.options.platform = &world.disk.platform;
     world.options.data_folder = "/data";
-    return esk_folder_make(world.options.platform, "/data", NULL) != ESK_OK;
+    return esk_folder_make(world.options.platform, "/data", nullptr) != ESK_OK;
 }
 
 static int teardown(void **state) {
@@ -129,5 +129,5 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(the_file_has_its_golden_bytes, setup, teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

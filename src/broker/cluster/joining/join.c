@@ -31,7 +31,7 @@ static enum esk_err check_join_params(const struct esk_broker_shard *shard0,
     }
     /* The sender retries, because the node's death may not have been noticed yet. */
     const struct esk_node *holder = eski_live_node_named(shard0, join_params->name);
-    if (holder != NULL) {
+    if (holder != nullptr) {
         return esk_fail(error, ESK_ERR_UNAVAILABLE,
                         "node %u is alive and has the name %s; choose another --node-name",
                         holder->id, holder->name);

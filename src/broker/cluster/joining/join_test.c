@@ -51,5 +51,5 @@ int main(void) {
         cmocka_unit_test(an_earlier_attempt_is_removed),
         cmocka_unit_test(a_node_newer_than_the_join_request_stays),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

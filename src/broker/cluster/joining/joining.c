@@ -114,7 +114,7 @@ static enum esk_err run_round(struct joining *joining, struct esk_error *error) 
     unsigned asked = 0;
     joining->params.step = eski_founding_step(&joining->founding);
     joining->params.promised = joining->founding.promise.cluster;
-    for (const char *address; (address = strsep(&rest, ",")) != NULL;) {
+    for (const char *address; (address = strsep(&rest, ",")) != nullptr;) {
         if (strcmp(address, joining->params.address) == 0) {
             continue;
         }
@@ -186,12 +186,12 @@ enum esk_err eski_join_cluster(struct esk_broker *broker, struct esk_error *erro
     struct joining joining = {.broker = broker};
     enum esk_err err = eski_founding_init(&joining.founding, options, error);
     if (err == ESK_OK) {
-        joining.params =
-            (struct eski_join_params){.token = broker->start,
-                                      .level = esk_feature_level(),
-                                      .address = options->cluster_address,
-                                      .name = options->node_name != NULL ? options->node_name : "",
-                                      .list = joining.founding.list};
+        joining.params = (struct eski_join_params){
+            .token = broker->start,
+            .level = esk_feature_level(),
+            .address = options->cluster_address,
+            .name = options->node_name != nullptr ? options->node_name : "",
+            .list = joining.founding.list};
         joining.deadline_ns = joining.founding.is_listed ? UINT64_MAX
                                                          : esk_monotonic_ns(options->platform) +
                                                                TIMEOUT_MS * ESK_NS_PER_MS;

@@ -37,7 +37,7 @@ static enum esk_err check_dispensable(const struct esk_broker_shard *shard0, uin
     for (uint64_t id = 0; id != ESK_NO_GROUP; id = esk_catalogue_next_group(catalogue, id)) {
         const struct esk_placement placement = esk_catalogue_placement(catalogue, id);
         const struct esk_topic *topic = esk_catalogue_topic_of(catalogue, id);
-        if (esk_placement_on(&placement, node) == NULL ||
+        if (esk_placement_on(&placement, node) == nullptr ||
             (esk_broker_has_majority(shard0, id) && !has_unknown_voters(shard0, &placement))) {
             continue;
         }
@@ -49,7 +49,7 @@ static enum esk_err check_dispensable(const struct esk_broker_shard *shard0, uin
                             "them in --join",
                             esk_broker_node_label(shard0, node).text);
         }
-        if (topic == NULL) {
+        if (topic == nullptr) {
             return esk_fail(error, ESK_ERR_CONFLICT,
                             "%s is dead, and a partition of the consumer groups has no "
                             "majority without it: start a dead node; if all of them are gone for "
@@ -99,15 +99,15 @@ static enum esk_err decide_state(struct esk_change *change, const struct esk_cat
     const struct esk_node_change *asked = ESK_CONTAINER(change, struct esk_node_change, change);
     const struct esk_broker_shard *shard0 = &asked->broker->shards[0];
     const struct esk_node *node = esk_nodes_find(&catalogue->nodes, asked->node);
-    if (node == NULL && asked->node != asked->broker->node) {
+    if (node == nullptr && asked->node != asked->broker->node) {
         return esk_fail(error, ESK_ERR_NOT_FOUND,
                         "node %u does not exist; esk cluster nodes lists the nodes", asked->node);
     }
-    if ((node != NULL ? node->state : ESK_NODE_ACTIVE) == asked->state) {
+    if ((node != nullptr ? node->state : ESK_NODE_ACTIVE) == asked->state) {
         return ESK_OK;
     }
-    if (node == NULL || (asked->state != ESK_NODE_ACTIVE && esk_node_is_eligible(node) &&
-                         esk_nodes_eligible_count(&catalogue->nodes) == 1)) {
+    if (node == nullptr || (asked->state != ESK_NODE_ACTIVE && esk_node_is_eligible(node) &&
+                            esk_nodes_eligible_count(&catalogue->nodes) == 1)) {
         return esk_fail(error, ESK_ERR_CONFLICT,
                         "%s is the cluster's only node; add another node first",
                         esk_broker_node_label(shard0, asked->node).text);
@@ -146,13 +146,14 @@ static enum esk_err check_target(const struct esk_broker_shard *shard0,
                                  struct esk_error *error) {
     const struct esk_node *node = esk_nodes_find(&shard0->catalogue.nodes, id);
     const struct eski_leader_info *leadership = eski_leader_info_of(shard0, old->group_id);
-    if (esk_placement_on(old, id) != NULL && (node == NULL || node->state == ESK_NODE_ACTIVE)) {
+    if (esk_placement_on(old, id) != nullptr &&
+        (node == nullptr || node->state == ESK_NODE_ACTIVE)) {
         return ESK_OK;
     }
-    if (node == NULL || node->state != ESK_NODE_ACTIVE) {
+    if (node == nullptr || node->state != ESK_NODE_ACTIVE) {
         return esk_fail(error, ESK_ERR_INVALID, "%s %s", esk_broker_node_label(shard0, id).text,
-                        node == NULL ? "does not exist"
-                                     : "cannot receive replicas, because it is not active");
+                        node == nullptr ? "does not exist"
+                                        : "cannot receive replicas, because it is not active");
     }
     if (is_dead(shard0, id)) {
         return esk_fail(
@@ -160,7 +161,7 @@ static enum esk_err check_target(const struct esk_broker_shard *shard0,
             "%s is dead, so it cannot receive a replica; start it, or choose another node",
             esk_broker_node_label(shard0, id).text);
     }
-    uint64_t size = leadership != NULL ? leadership->size_bytes : 0;
+    uint64_t size = leadership != nullptr ? leadership->size_bytes : 0;
     const struct esk_heartbeat_stats stats =
         id == shard0->broker->node ? eski_own_heartbeat_stats(shard0)
                                    : esk_cluster_heartbeat_stats(shard0->broker->cluster, id);
@@ -247,7 +248,7 @@ static struct esk_placement moved_placement(const struct esk_placement *old,
                                             struct esk_node_set nodes) {
     bool is_pinned = nodes.count > 0, has_copy = false;
     for (uint32_t i = 0; !is_pinned && i < old->origin.count; i++) {
-        if (esk_placement_on(old, old->origin.voters[i]) != NULL) {
+        if (esk_placement_on(old, old->origin.voters[i]) != nullptr) {
             esk_node_set_add(&nodes, old->origin.voters[i]);
         }
     }
@@ -294,7 +295,8 @@ static void adopt_factor(struct esk_move *move, const struct esk_topic *topic,
         }
     }
     struct esk_setting_values values;
-    ESK_ASSERT(esk_setting_values_read(esk_topic_stored_settings(topic), &values, NULL) == ESK_OK);
+    ESK_ASSERT(esk_setting_values_read(esk_topic_stored_settings(topic), &values, nullptr) ==
+               ESK_OK);
     esk_setting_give(&values, ESK_SETTING_REPLICAS, next->replication_factor);
     move->settings.size = 0;
     esk_setting_values_write(&values, &move->settings);
@@ -313,11 +315,11 @@ static enum esk_err decide_move(struct esk_change *change, const struct esk_cata
     }
     move->has_wrong_count = false;
     const struct esk_topic_groups groups =
-        topic != NULL ? topic->groups : esk_offsets_view_groups(shard0, move->topic);
+        topic != nullptr ? topic->groups : esk_offsets_view_groups(shard0, move->topic);
     if (groups.count == 0) {
         return eski_unknown_topic(move->topic, error);
     }
-    if (move->partition >= (topic != NULL ? topic->partition_count : groups.count)) {
+    if (move->partition >= (topic != nullptr ? topic->partition_count : groups.count)) {
         return eski_unknown_partition(move->topic, move->partition, error);
     }
     const struct esk_placement old =
@@ -332,7 +334,7 @@ static enum esk_err decide_move(struct esk_change *change, const struct esk_cata
         return err;
     }
     const struct eski_leader_info *last = eski_leader_info_of(shard0, old.group_id);
-    bool is_handed_over = last != NULL && last->has_ended;
+    bool is_handed_over = last != nullptr && last->has_ended;
     if (old.is_initial && esk_broker_leader(shard0, old.group_id) == 0 && !is_handed_over) {
         move->awaits_leader = true;
         /* Wait until the group has had a leader. An initial replica that is created only after the
@@ -348,7 +350,7 @@ static enum esk_err decide_move(struct esk_change *change, const struct esk_cata
     if (nodes.count > 0 && nodes.count != esk_plan_voter_count(catalogue, old.group_id)) {
         next.replication_factor = (uint8_t)nodes.count;
     }
-    if (topic != NULL && next.replication_factor != old.replication_factor) {
+    if (topic != nullptr && next.replication_factor != old.replication_factor) {
         adopt_factor(move, topic, &next, entry);
     }
     if (nodes.count > 0 || old.is_moving) {

@@ -52,13 +52,13 @@ void eski_plan_init(struct esk_plan *plan, const struct esk_broker_shard *shard)
 static uint64_t announced_size(struct esk_plan *plan, uint64_t group_id) {
     const struct eski_leader_info *leadership =
         eski_leader_info_of(ESK_CONTAINER(plan, struct balancing, plan)->shard0, group_id);
-    return leadership != NULL ? leadership->size_bytes : 0;
+    return leadership != nullptr ? leadership->size_bytes : 0;
 }
 
 /* Returns the node's index in the plan, or -1 if the node is not a member. */
 static ptrdiff_t index_of(struct balancing *balancing, uint32_t node) {
     const struct esk_plan_node *found = esk_plan_node(&balancing->plan, node);
-    return found != NULL ? found - balancing->plan.nodes : -1;
+    return found != nullptr ? found - balancing->plan.nodes : -1;
 }
 
 /* Returns the plan index of the node that the replica is being copied to, or -1 if it is not being
@@ -182,7 +182,7 @@ static uint64_t hash_of_nodes(const struct esk_broker_shard *shard) {
 
 bool eski_balances_exactly(const struct esk_broker_shard *shard) {
     const struct eski_registration *registration = shard->broker->registration;
-    return registration != NULL &&
+    return registration != nullptr &&
            esk_broker_leader(shard, ESK_CATALOGUE_GROUP) == shard->broker->node &&
            atomic_load(&registration->balanced_nodes) != hash_of_nodes(shard);
 }

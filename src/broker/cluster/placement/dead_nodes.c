@@ -26,11 +26,11 @@ const struct esk_node *eski_live_node_named(const struct esk_broker_shard *shard
             return node;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
-/* Returns the member that keeps `own` from taking the name, or NULL. A node that has served before
- * never takes a name over, so that a copied configuration file cannot remove a member. */
+/* Returns the member that keeps `own` from taking the name, or nullptr. A node that has served
+ * before never takes a name over, so that a copied configuration file cannot remove a member. */
 static const struct esk_node *name_conflict(const struct esk_broker_shard *shard0,
                                             const struct esk_node *own, const char *name) {
     const struct esk_nodes *nodes = &shard0->catalogue.nodes;
@@ -40,17 +40,17 @@ static const struct esk_node *name_conflict(const struct esk_broker_shard *shard
             return node;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
-/* Returns this node's row if the row lacks the name from --node-name, and otherwise NULL. */
+/* Returns this node's row if the row lacks the name from --node-name, and otherwise nullptr. */
 static const struct esk_node *misnamed_row(const struct esk_broker_shard *shard0) {
     const char *name = shard0->broker->options.node_name;
     const struct esk_node *own = esk_nodes_find(&shard0->catalogue.nodes, shard0->broker->node);
-    return name != NULL && own != NULL && own->state != ESK_NODE_REMOVING &&
+    return name != nullptr && own != nullptr && own->state != ESK_NODE_REMOVING &&
                    !esk_node_has_name(own, name)
                ? own
-               : NULL;
+               : nullptr;
 }
 
 bool eski_dead_nodes_next_entry(const struct esk_broker_shard *shard0,
@@ -64,7 +64,7 @@ bool eski_dead_nodes_next_entry(const struct esk_broker_shard *shard0,
         return true;
     }
     const struct esk_node *own = misnamed_row(shard0);
-    if (own == NULL || name_conflict(shard0, own, broker->options.node_name) != NULL) {
+    if (own == nullptr || name_conflict(shard0, own, broker->options.node_name) != nullptr) {
         return false;
     }
     *entry = (struct esk_catalogue_change){
@@ -78,7 +78,7 @@ void eski_dead_nodes_decide_removal(const struct esk_broker_shard *shard0,
     const struct esk_nodes *nodes = &shard0->catalogue.nodes;
     for (const struct esk_node *node = nodes->all; node < nodes->all + nodes->count; node++) {
         const struct esk_node *successor = esk_nodes_successor(nodes, node);
-        if (successor != NULL && node->state != ESK_NODE_REMOVING) {
+        if (successor != nullptr && node->state != ESK_NODE_REMOVING) {
             *entry = esk_node_description(node);
             entry->node_described.state = ESK_NODE_REMOVING;
             ESK_LOG(shard0->broker->options.log, ESK_LOG_WARN, "node-replaced",
@@ -94,11 +94,11 @@ void eski_dead_nodes_decide_removal(const struct esk_broker_shard *shard0,
 static void log_name_conflict(const struct esk_broker_shard *shard0, struct eski_dead_nodes *dead) {
     const struct esk_broker_options *options = &shard0->broker->options;
     const struct esk_node *own = misnamed_row(shard0);
-    if (own == NULL || own->state == ESK_NODE_JOINING || dead->has_logged_name_conflict) {
+    if (own == nullptr || own->state == ESK_NODE_JOINING || dead->has_logged_name_conflict) {
         return;
     }
     const struct esk_node *holder = name_conflict(shard0, own, options->node_name);
-    if (holder != NULL) {
+    if (holder != nullptr) {
         dead->has_logged_name_conflict = true;
         ESK_LOG(options->log, ESK_LOG_WARN, "node-name-taken",
                 "--node-name is ignored, because another member has that name; give each node its "

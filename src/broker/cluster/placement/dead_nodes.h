@@ -24,7 +24,7 @@ struct eski_dead_nodes {
     bool has_logged_name_conflict;
 };
 
-/* Returns the member with this name that is not dead and not being removed, or NULL. */
+/* Returns the member with this name that is not dead and not being removed, or nullptr. */
 const struct esk_node *eski_live_node_named(const struct esk_broker_shard *shard0,
                                             const char *name);
 /* Returns true and fills *entry if this node has to record its name or, as the first node of a new

@@ -77,12 +77,12 @@ bool eski_disk_table_tick(struct esk_broker_shard *shard0, struct eski_disk_tabl
 }
 
 static struct eski_disk_row *row_of(const struct esk_broker *broker, uint32_t node) {
-    for (uint32_t i = 0; broker->registration != NULL && i < ESK_NODES_MAX; i++) {
+    for (uint32_t i = 0; broker->registration != nullptr && i < ESK_NODES_MAX; i++) {
         if (atomic_load(&broker->registration->disks.rows[i].node) == node) {
             return &broker->registration->disks.rows[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 void eski_disk_table_begin_pass(struct esk_broker_shard *shard0, struct esk_plan *plan,
@@ -91,7 +91,7 @@ void eski_disk_table_begin_pass(struct esk_broker_shard *shard0, struct esk_plan
         struct esk_plan_node *node = &plan->nodes[i];
         struct eski_disk_row *row = row_of(shard0->broker, node->member->id);
         node->arriving_bytes += flows[i].arriving_bytes;
-        if (row == NULL) {
+        if (row == nullptr) {
             continue;
         }
         uint64_t arrived = decrease(row->moving.arriving_bytes, flows[i].arriving_bytes);
@@ -110,7 +110,7 @@ void eski_disk_table_end_pass(struct esk_broker_shard *shard0, const struct esk_
                               const struct eski_disk_flow *flows) {
     for (uint32_t i = 0; i < plan->count; i++) {
         struct eski_disk_row *row = row_of(shard0->broker, plan->nodes[i].member->id);
-        if (row != NULL) {
+        if (row != nullptr) {
             row->moving = flows[i];
         }
     }
@@ -118,10 +118,10 @@ void eski_disk_table_end_pass(struct esk_broker_shard *shard0, const struct esk_
 
 struct esk_disk_use esk_broker_disk_use(const struct esk_broker *broker, uint32_t node) {
     const struct eski_disk_row *row = row_of(broker, node);
-    return row != NULL ? (struct esk_disk_use){atomic_load(&row->total_bytes),
-                                               atomic_load(&row->used_bytes),
-                                               atomic_load(&row->unallocated_bytes)}
-                       : (struct esk_disk_use){0};
+    return row != nullptr ? (struct esk_disk_use){atomic_load(&row->total_bytes),
+                                                  atomic_load(&row->used_bytes),
+                                                  atomic_load(&row->unallocated_bytes)}
+                          : (struct esk_disk_use){0};
 }
 
 void eski_plan_set_disks(struct esk_plan *plan, const struct esk_broker *broker) {
@@ -129,7 +129,7 @@ void eski_plan_set_disks(struct esk_plan *plan, const struct esk_broker *broker)
     for (uint32_t i = 0; i < plan->count; i++) {
         const struct esk_disk_use use = esk_broker_disk_use(broker, plan->nodes[i].member->id);
         const struct eski_disk_row *row = row_of(broker, plan->nodes[i].member->id);
-        plan->nodes[i].accepts_returns = row == NULL || !atomic_load(&row->refuses_returns);
+        plan->nodes[i].accepts_returns = row == nullptr || !atomic_load(&row->refuses_returns);
         plan->nodes[i].total_bytes = use.total_bytes;
         plan->nodes[i].used_bytes = use.used_bytes;
         plan->nodes[i].arriving_bytes = use.unallocated_bytes;

@@ -56,16 +56,17 @@ struct eski_leader_reconciler {
     size_t position, routine_position;
     unsigned transfers;
     struct eski_majority_checks checks;
-    /* The change that carries `reports`; in flight while change.done is not NULL. */
+    /* The change that carries `reports`; in flight while change.done is not nullptr. */
     struct esk_change change;
     size_t report_count;
     struct report reports[REPORTS_MAX];
 };
 
 static struct eski_leader_reconciler *running_reconciler(const struct esk_broker_shard *shard) {
-    return shard->owned->leader_reconciler != NULL && !shard->owned->leader_reconciler->is_stopped
+    return shard->owned->leader_reconciler != nullptr &&
+                   !shard->owned->leader_reconciler->is_stopped
                ? shard->owned->leader_reconciler
-               : NULL;
+               : nullptr;
 }
 
 static void mark_dirty(struct eski_leader_reconciler *leader_reconciler) {
@@ -75,7 +76,7 @@ static void mark_dirty(struct eski_leader_reconciler *leader_reconciler) {
 
 void eski_leader_reconciler_mark(struct esk_broker_shard *shard, uint64_t group_id) {
     struct eski_leader_reconciler *leader_reconciler = running_reconciler(shard);
-    if (leader_reconciler != NULL) {
+    if (leader_reconciler != nullptr) {
         esk_u64_map_put(&leader_reconciler->open, group_id, leader_reconciler);
         mark_dirty(leader_reconciler);
     }
@@ -84,7 +85,7 @@ void eski_leader_reconciler_mark(struct esk_broker_shard *shard, uint64_t group_
 void eski_leader_reconciler_mark_all(struct esk_broker_shard *shard) {
     size_t position = 0;
     for (struct esk_partition *partition;
-         (partition = esk_log_shard_next_partition(shard->owned->log, &position)) != NULL;) {
+         (partition = esk_log_shard_next_partition(shard->owned->log, &position)) != nullptr;) {
         if (esk_partition_leader(partition) == shard->broker->node) {
             eski_leader_reconciler_mark(shard, esk_partition_group_id(partition));
         }
@@ -117,14 +118,15 @@ static enum esk_err decide_reports(struct esk_change *change, const struct esk_c
 /* Clears the reports. Later checks repeat any report that had no effect. */
 static void reports_done(struct esk_change *change, enum esk_err err) {
     (void)err;
-    change->done = NULL;
+    change->done = nullptr;
     ESK_CONTAINER(change, struct eski_leader_reconciler, change)->report_count = 0;
 }
 
 /* Queues a report. Returns false if the report was not queued and must be repeated. */
 static bool add_report(struct eski_leader_reconciler *leader_reconciler,
                        const struct esk_placement *placement, bool is_loss) {
-    if (leader_reconciler->change.done == NULL && leader_reconciler->report_count < REPORTS_MAX) {
+    if (leader_reconciler->change.done == nullptr &&
+        leader_reconciler->report_count < REPORTS_MAX) {
         leader_reconciler->reports[leader_reconciler->report_count++] =
             (struct report){placement->group_id, placement->serial, is_loss};
         return true;
@@ -186,7 +188,7 @@ static struct group_status group_status_of(const struct esk_broker_shard *shard,
         if (member->is_in_sync || member->node == shard->broker->node) {
             esk_node_set_add(&group_status.leadership.in_sync, member->node);
         } else if (esk_broker_status(shard, member->node).liveness == ESK_NODE_ALIVE) {
-            bool is_new = placed != NULL && placed->is_adding;
+            bool is_new = placed != nullptr && placed->is_adding;
             uint64_t to_copy =
                 member->copy_bytes == 0 && is_new ? stats.size_bytes : member->copy_bytes;
             group_status.has_straggler = true;
@@ -202,8 +204,8 @@ static struct group_status group_status_of(const struct esk_broker_shard *shard,
 
 static bool needs_announcement(const struct eski_leader_info *known,
                                const struct eski_leader_info *now) {
-    if (known == NULL || known->epoch != now->epoch) {
-        return known == NULL || known->epoch < now->epoch;
+    if (known == nullptr || known->epoch != now->epoch) {
+        return known == nullptr || known->epoch < now->epoch;
     }
     uint64_t step = SIZE_STEP_BYTES + known->size_bytes / 8;
     return known->has_ended || known->behind_bytes != now->behind_bytes ||
@@ -245,7 +247,7 @@ static bool reconcile_as_leader(struct eski_leader_reconciler *leader_reconciler
     }
     bool moves =
         !group_status.is_ahead && (placement->is_moving || !group_status.matches_placement);
-    esk_partition_change_membership(partition, moves ? &wanted : NULL);
+    esk_partition_change_membership(partition, moves ? &wanted : nullptr);
     if (moves && placement->is_moving && !placement->is_reverting && !group_status.awaits_copy &&
         (esk_partition_has_membership(partition) || ESK_MUTATED(DELETED_BEFORE_REPLACED))) {
         (void)add_report(leader_reconciler, placement, false);
@@ -258,7 +260,7 @@ static bool reconcile_as_leader(struct eski_leader_reconciler *leader_reconciler
 
 static void announce_end(struct esk_broker_shard *shard, uint64_t group_id) {
     const struct eski_leader_info *known = eski_leader_info_of(shard, group_id);
-    if (known != NULL && known->node == shard->broker->node &&
+    if (known != nullptr && known->node == shard->broker->node &&
         (!known->has_ended || known->is_stalled)) {
         struct eski_leader_info ended = *known;
         ended.has_ended = true;
@@ -273,7 +275,8 @@ static void announce_stall(struct esk_broker_shard *shard, const struct esk_part
                            const struct esk_placement *placement) {
     const struct eski_leader_info *known = eski_leader_info_of(shard, placement->group_id);
     const int32_t epoch = esk_partition_leader_epoch(partition);
-    if (known != NULL && (known->epoch > epoch || (known->epoch == epoch && known->is_stalled))) {
+    if (known != nullptr &&
+        (known->epoch > epoch || (known->epoch == epoch && known->is_stalled))) {
         return;
     }
     if (!esk_partition_is_stalled(partition)) {
@@ -302,7 +305,7 @@ static bool reconcile_role(struct eski_leader_reconciler *leader_reconciler, uin
     struct esk_broker_shard *shard = leader_reconciler->shard;
     const struct esk_placement placement = esk_catalogue_placement(&shard->catalogue, group_id);
     struct esk_partition *partition = esk_log_shard_find(shard->owned->log, group_id);
-    if (partition != NULL && placement.count > 0 &&
+    if (partition != nullptr && placement.count > 0 &&
         esk_partition_leader(partition) == shard->broker->node) {
         bool is_impaired = leader_reconciler->impairments != 0;
         if (is_impaired && has_successor(shard, partition)) {
@@ -311,10 +314,10 @@ static bool reconcile_role(struct eski_leader_reconciler *leader_reconciler, uin
         }
         return reconcile_as_leader(leader_reconciler, partition, &placement) || is_impaired;
     }
-    if (partition != NULL) {
-        esk_partition_change_membership(partition, NULL);
+    if (partition != nullptr) {
+        esk_partition_change_membership(partition, nullptr);
     }
-    if (partition != NULL && placement.count > 0 && esk_partition_is_blocked_leader(partition)) {
+    if (partition != nullptr && placement.count > 0 && esk_partition_is_blocked_leader(partition)) {
         announce_stall(shard, partition, &placement);
         return true;
     }
@@ -328,12 +331,12 @@ static bool reconcile_group(struct eski_leader_reconciler *leader_reconciler, ui
     struct esk_broker_shard *shard = leader_reconciler->shard;
     const struct esk_placement placement = esk_catalogue_placement(&shard->catalogue, group_id);
     struct esk_partition *partition = esk_log_shard_find(shard->owned->log, group_id);
-    if (partition != NULL && eski_catalogue_trust(shard->broker) == ESKI_CATALOGUE_UNTRUSTED &&
+    if (partition != nullptr && eski_catalogue_trust(shard->broker) == ESKI_CATALOGUE_UNTRUSTED &&
         esk_partition_leader(partition) == shard->broker->node) {
         (void)esk_partition_transfer_leadership(partition, 0);
         return true;
     }
-    enum eski_replacement_step step = partition != NULL
+    enum eski_replacement_step step = partition != nullptr
                                           ? eski_replacement_advance(shard, partition, &placement)
                                           : ESKI_REPLACEMENT_NONE;
     if (step != ESKI_REPLACEMENT_REPORT ||
@@ -360,7 +363,7 @@ static void begin_tick(struct eski_leader_reconciler *leader_reconciler, uint64_
     for (unsigned i = 0; i < ROUTINE_CHECKS; i++) {
         struct esk_partition *partition =
             esk_log_shard_next_partition(shard->owned->log, &leader_reconciler->routine_position);
-        if (partition == NULL) {
+        if (partition == nullptr) {
             leader_reconciler->routine_position = 0;
             break;
         }
@@ -394,7 +397,7 @@ static void reconcile_some(struct esk_timer *timer) {
             esk_u64_map_put(&leader_reconciler->open, group_id, leader_reconciler);
         }
     }
-    if (leader_reconciler->report_count > 0 && leader_reconciler->change.done == NULL &&
+    if (leader_reconciler->report_count > 0 && leader_reconciler->change.done == nullptr &&
         !shard->stopping) {
         leader_reconciler->change = (struct esk_change){.decide = decide_reports,
                                                         .done = reports_done,
@@ -417,7 +420,7 @@ void eski_leader_reconciler_start(struct esk_broker_shard *shard) {
 }
 
 void eski_leader_reconciler_stop(struct esk_broker_shard *shard) {
-    if (running_reconciler(shard) == NULL) {
+    if (running_reconciler(shard) == nullptr) {
         return;
     }
     shard->owned->leader_reconciler->is_stopped = true;
@@ -425,13 +428,13 @@ void eski_leader_reconciler_stop(struct esk_broker_shard *shard) {
     size_t position = 0;
     for (struct esk_partition *partition;
          !ESK_MUTATED(STOPS_AS_LEADER) &&
-         (partition = esk_log_shard_next_partition(shard->owned->log, &position)) != NULL;) {
+         (partition = esk_log_shard_next_partition(shard->owned->log, &position)) != nullptr;) {
         announce_end(shard, esk_partition_group_id(partition));
     }
 }
 
 void eski_leader_reconciler_fini(struct esk_broker_shard *shard) {
-    if (shard->owned->leader_reconciler != NULL) {
+    if (shard->owned->leader_reconciler != nullptr) {
         esk_u64_map_fini(&shard->owned->leader_reconciler->open);
         esk_u64_map_fini(&shard->owned->leader_reconciler->current);
         eski_majority_checks_fini(&shard->owned->leader_reconciler->checks);
@@ -452,7 +455,7 @@ static void leadership_changed(void *context, struct esk_partition *partition) {
     struct esk_broker_shard *shard = context;
     struct eski_leader_reconciler *leader_reconciler = running_reconciler(shard);
     uint64_t group_id = esk_partition_group_id(partition);
-    if (leader_reconciler == NULL) {
+    if (leader_reconciler == nullptr) {
         return;
     }
     if (group_id < shard->catalogue.first_topic_group) {

@@ -23,7 +23,7 @@ struct eski_replica_reconciler {
 struct reconciliation_pass {
     struct esk_mail mail;
     struct esk_broker_shard *shard;
-    struct eski_effect *effect; /* The catalogue effect that caused the pass, or NULL. */
+    struct eski_effect *effect; /* The catalogue effect that caused the pass, or nullptr. */
     struct esk_buffer groups;   /* The group ids, each a u64. */
     size_t position;
     struct esk_partition_spec *specs;
@@ -82,7 +82,7 @@ static struct esk_state_machine *offsets_machine(struct esk_broker_shard *owner,
     uint64_t partition = group_id - ESK_FIRST_OFFSET_GROUP;
     return partition < owner->broker->options.offset_partitions
                ? &owner->owned->offsets[partition]->machine
-               : NULL;
+               : nullptr;
 }
 
 bool eski_local_replica_spec(struct esk_broker_shard *owner, const struct esk_catalogue *catalogue,
@@ -94,17 +94,17 @@ bool eski_local_replica_spec(struct esk_broker_shard *owner, const struct esk_ca
                                         .restart_epoch = placement.restart_epoch,
                                         .gap_end_offset = placement.gap_end_offset,
                                         .machine = offsets_machine(owner, group_id)};
-    if (topic != NULL) {
+    if (topic != nullptr) {
         spec->settings = topic->config;
     }
-    if (own != NULL) {
+    if (own != nullptr) {
         spec->replica = esk_replica_id(own->node, own->serial);
     }
-    if (own != NULL && (placement.is_initial || ESK_MUTATED(JOINER_FOUNDS))) {
+    if (own != nullptr && (placement.is_initial || ESK_MUTATED(JOINER_FOUNDS))) {
         spec->initial_members = eski_placement_configuration(&placement);
         spec->campaigns_first = own == &placement.replicas[0];
     }
-    return own != NULL;
+    return own != nullptr;
 }
 
 /* --- Reconciliation passes, which create, configure and remove local replicas --- */
@@ -116,7 +116,7 @@ static struct reconciliation_pass *pass_create(struct esk_broker_shard *shard,
     reconciliation_pass->shard = shard;
     reconciliation_pass->effect = effect;
     esk_buffer_init(&reconciliation_pass->groups);
-    if (effect != NULL) {
+    if (effect != nullptr) {
         effect->holds++;
     }
     shard->owned->replica_reconciler->passes++;
@@ -125,7 +125,7 @@ static struct reconciliation_pass *pass_create(struct esk_broker_shard *shard,
 }
 
 static void pass_end(struct reconciliation_pass *reconciliation_pass) {
-    if (reconciliation_pass->effect != NULL) {
+    if (reconciliation_pass->effect != nullptr) {
         eski_effect_release(reconciliation_pass->effect);
     }
     reconciliation_pass->shard->owned->replica_reconciler->passes--;
@@ -155,13 +155,13 @@ static void reconcile_some(struct esk_mail *mail);
 static void files_gone(struct esk_partition_removal *removal) {
     struct eviction *eviction = ESK_CONTAINER(removal, struct eviction, removal);
     struct esk_broker_shard *shard = eviction->shard;
-    struct reconciliation_pass *reconciliation_pass = pass_create(shard, NULL);
+    struct reconciliation_pass *reconciliation_pass = pass_create(shard, nullptr);
     shard->owned->replica_reconciler->has_leftovers |= removal->incomplete;
     for (size_t i = 0; i < removal->count && !removal->incomplete; i++) {
         uint64_t group_id = eviction->group_ids[i];
         struct esk_state_machine *machine = offsets_machine(shard, group_id);
         esk_u64_map_remove(&shard->owned->replica_reconciler->removing, group_id);
-        if (machine != NULL) {
+        if (machine != nullptr) {
             machine->ops->clear(machine);
         }
         if (esk_catalogue_has_raft_group(&shard->catalogue, group_id)) {
@@ -198,16 +198,16 @@ static void reconcile_group(struct reconciliation_pass *reconciliation_pass, uin
         return;
     }
     bool is_wanted = eski_local_replica_spec(shard, &shard->catalogue, group_id, spec);
-    if (partition == NULL && is_wanted) {
+    if (partition == nullptr && is_wanted) {
         spec->is_lost = trust != ESKI_CATALOGUE_TRUSTED && !ESK_MUTATED(LOST_REPLICA_FOUNDS);
         reconciliation_pass->creation.count += !is_to_be_made(reconciliation_pass, group_id);
     } else if (is_wanted && esk_partition_replica(partition) == spec->replica) {
-        if (spec->machine == NULL) {
+        if (spec->machine == nullptr) {
             esk_partition_configure(partition, &spec->settings);
         }
-    } else if (partition != NULL || !esk_catalogue_has_raft_group(&shard->catalogue, group_id)) {
+    } else if (partition != nullptr || !esk_catalogue_has_raft_group(&shard->catalogue, group_id)) {
         enum eski_eviction how =
-            partition != NULL ? eski_replacement_decide(shard, partition) : ESKI_EVICT_DELETE;
+            partition != nullptr ? eski_replacement_decide(shard, partition) : ESKI_EVICT_DELETE;
         if (how != ESKI_EVICT_LATER) {
             eviction->sets_aside[eviction->removal.count] = how == ESKI_EVICT_SET_ASIDE;
             eviction->group_ids[eviction->removal.count++] = group_id;
@@ -270,13 +270,13 @@ static void add_everything(struct reconciliation_pass *reconciliation_pass) {
     }
     size_t position = 0;
     void *topic;
-    while (esk_u64_map_next(&catalogue->by_id, &position, NULL, &topic)) {
+    while (esk_u64_map_next(&catalogue->by_id, &position, nullptr, &topic)) {
         add_topic(reconciliation_pass, &((struct esk_topic *)topic)->groups);
     }
     position = 0;
     for (struct esk_partition *partition;
          (partition = esk_log_shard_next_partition(reconciliation_pass->shard->owned->log,
-                                                   &position)) != NULL;) {
+                                                   &position)) != nullptr;) {
         if (!esk_catalogue_has_raft_group(catalogue, esk_partition_group_id(partition))) {
             add_group(reconciliation_pass, esk_partition_group_id(partition));
         }
@@ -284,13 +284,13 @@ static void add_everything(struct reconciliation_pass *reconciliation_pass) {
 }
 
 void eski_replica_reconcile_all(struct esk_broker_shard *shard) {
-    struct reconciliation_pass *reconciliation_pass = pass_create(shard, NULL);
+    struct reconciliation_pass *reconciliation_pass = pass_create(shard, nullptr);
     add_everything(reconciliation_pass);
     reconcile_some(&reconciliation_pass->mail);
 }
 
 void eski_replica_reconcile(struct esk_broker_shard *shard, uint64_t group_id) {
-    struct reconciliation_pass *reconciliation_pass = pass_create(shard, NULL);
+    struct reconciliation_pass *reconciliation_pass = pass_create(shard, nullptr);
     add_group(reconciliation_pass, group_id);
     eski_post(shard, &reconciliation_pass->mail, reconcile_some);
 }
@@ -306,14 +306,14 @@ void eski_replica_reconciler_apply(struct eski_effect *effect) {
         while (esk_reader_left(&ids) > 0) {
             const struct esk_topic *topic =
                 esk_catalogue_topic(&effect->shard->catalogue, esk_read_u64(&ids));
-            if (topic != NULL) {
+            if (topic != nullptr) {
                 add_topic(reconciliation_pass, &topic->groups);
             }
         }
     } else if (esk_change_sets_topic_defaults(&effect->entry)) {
         size_t position = 0;
         void *topic; /* The cluster's defaults may change the configuration of any topic. */
-        while (esk_map_next(&effect->shard->catalogue.by_name, &position, NULL, &topic)) {
+        while (esk_map_next(&effect->shard->catalogue.by_name, &position, nullptr, &topic)) {
             add_topic(reconciliation_pass, &((struct esk_topic *)topic)->groups);
         }
     } else {

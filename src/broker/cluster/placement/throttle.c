@@ -49,10 +49,11 @@ static bool is_throttled(const struct esk_broker_shard *shard, uint64_t group_id
     const struct esk_topic *topic = esk_catalogue_topic_of(&shard->catalogue, group_id);
     struct esk_setting_values values;
     uint32_t partition;
-    if (topic == NULL || !esk_group_partition(&topic->groups, group_id, &partition)) {
+    if (topic == nullptr || !esk_group_partition(&topic->groups, group_id, &partition)) {
         return false;
     }
-    ESK_ASSERT(esk_setting_values_read(esk_topic_stored_settings(topic), &values, NULL) == ESK_OK);
+    ESK_ASSERT(esk_setting_values_read(esk_topic_stored_settings(topic), &values, nullptr) ==
+               ESK_OK);
     enum esk_setting_id id = is_leader ? ESK_SETTING_LEADER_REPLICATION_THROTTLED_REPLICAS
                                        : ESK_SETTING_FOLLOWER_REPLICATION_THROTTLED_REPLICAS;
     return (values.given & ESK_SETTING_BIT(id)) &&

@@ -21,10 +21,10 @@ static void choose(struct eski_collector *collector, struct eski_choice *choice,
 bool eski_is_chosen(const struct eski_collector *collector, const struct eski_source *source,
                     uint64_t group_id) {
     if (group_id == ESKI_INVENTORY_ALL_GROUPS) {
-        return source->peer == NULL || source->chosen_count > 0;
+        return source->peer == nullptr || source->chosen_count > 0;
     }
     const struct eski_choice *choice = esk_u64_map_get(&collector->choices, group_id);
-    return choice != NULL && &collector->sources[choice->chosen] == source;
+    return choice != nullptr && &collector->sources[choice->chosen] == source;
 }
 
 static enum esk_err refuse_malformed(const struct eski_collector *collector,
@@ -46,7 +46,7 @@ static void add_source(struct eski_collector *collector, struct eski_source sour
         if (replica->last_index == 0) {
             continue;
         }
-        if (choice == NULL) {
+        if (choice == nullptr) {
             choice = esk_arena_alloc_array(&collector->arena, 1, sizeof(*choice));
             *choice = (struct eski_choice){.group_id = replica->group_id};
             esk_u64_map_put(&collector->choices, replica->group_id, choice);
@@ -56,33 +56,33 @@ static void add_source(struct eski_collector *collector, struct eski_source sour
 }
 
 static void rank(struct eski_choice *choice) {
-    const struct eski_volume_replica *intact = NULL, *salvaged = NULL;
+    const struct eski_volume_replica *intact = nullptr, *salvaged = nullptr;
     size_t intact_source = 0, salvaged_source = 0;
     uint32_t salvaged_count = 0;
     for (size_t i = 0; i < ESK_NODES_MAX; i++) {
         const struct eski_volume_replica *replica = choice->replicas[i];
-        if (replica == NULL) {
+        if (replica == nullptr) {
             continue;
         }
         const struct eski_volume_replica **best = replica->may_be_salvaged ? &salvaged : &intact;
         salvaged_count += replica->may_be_salvaged;
-        if (*best == NULL || eski_volume_replica_is_better(replica, *best)) {
+        if (*best == nullptr || eski_volume_replica_is_better(replica, *best)) {
             *best = replica;
             *(replica->may_be_salvaged ? &salvaged_source : &intact_source) = i;
         }
     }
     bool takes_salvaged =
-        salvaged != NULL &&
-        (intact == NULL || eski_salvaged_replica_is_needed(salvaged, salvaged_count, intact));
+        salvaged != nullptr &&
+        (intact == nullptr || eski_salvaged_replica_is_needed(salvaged, salvaged_count, intact));
     choice->best = choice->chosen = takes_salvaged ? salvaged_source : intact_source;
-    choice->is_salvaged_needed = intact == NULL || salvaged_count > intact->voter_count / 2;
+    choice->is_salvaged_needed = intact == nullptr || salvaged_count > intact->voter_count / 2;
 }
 
 static void load_choice(struct eski_collector *collector, struct eski_choice *choice) {
     for (size_t i = 0; i < collector->source_count; i++) {
         char *path = esk_text_format(CHOICE_FOLDER, collector->declaring->folder, choice->group_id,
                                      collector->sources[i].node);
-        if (choice->replicas[i] != NULL && eski_collector_has_folder(collector, path)) {
+        if (choice->replicas[i] != nullptr && eski_collector_has_folder(collector, path)) {
             choose(collector, choice, i);
         }
         free(path);
@@ -139,7 +139,7 @@ void eski_choices_add_audits(struct eski_collector *collector, size_t index,
     for (size_t i = 0; i < audits->count; i++) {
         struct eski_choice *choice =
             esk_u64_map_get(&collector->choices, audits->items[i].group_id);
-        if (choice != NULL && (index == ESKI_COPY || choice->replicas[index] != NULL)) {
+        if (choice != nullptr && (index == ESKI_COPY || choice->replicas[index] != nullptr)) {
             choice->audits[index] = &audits->items[i];
         }
     }
@@ -150,17 +150,17 @@ static const char *own_folder_of(void *context, uint64_t group_id) {
     const struct eski_collector *collector = context;
     const struct eski_choice *choice = esk_u64_map_get(&collector->choices, group_id);
     bool has_others = false;
-    for (size_t i = ESKI_OWN + 1; choice != NULL && i < collector->source_count; i++) {
-        has_others |= choice->replicas[i] != NULL;
+    for (size_t i = ESKI_OWN + 1; choice != nullptr && i < collector->source_count; i++) {
+        has_others |= choice->replicas[i] != nullptr;
     }
     if (!has_others) {
-        return NULL;
+        return nullptr;
     }
     if (choice->holds_own) {
         return collector->declaring->held_folder;
     }
     return collector->is_cleared && choice->chosen != ESKI_OWN
-               ? NULL
+               ? nullptr
                : collector->declaring->groups_folder;
 }
 
@@ -230,7 +230,7 @@ static void plan_group(struct eski_collector *collector, struct eski_choice *cho
 
 enum esk_err eski_choices_plan(struct eski_collector *collector) {
     ESKI_CHOICES_EACH (choice, collector) {
-        if (choice->audits[choice->chosen] != NULL) {
+        if (choice->audits[choice->chosen] != nullptr) {
             plan_group(collector, choice);
         }
     }

@@ -38,7 +38,7 @@ struct esk_slice eski_collector_call(struct eski_collector *collector,
 enum esk_err eski_collector_make_folders(const struct eski_collector *collector, char *path) {
     enum esk_err err = ESK_OK;
     for (char *slash = path + strlen(collector->declaring->folder);
-         err == ESK_OK && (slash = strchr(slash + 1, '/')) != NULL;) {
+         err == ESK_OK && (slash = strchr(slash + 1, '/')) != nullptr;) {
         *slash = '\0';
         err = esk_folder_make(collector->declaring->platform, path, collector->error);
         *slash = '/';
@@ -52,7 +52,7 @@ static enum esk_err ignore_name(void *context, const char *name, bool is_folder)
 }
 
 bool eski_collector_has_folder(const struct eski_collector *collector, const char *path) {
-    return esk_folder_list(collector->declaring->platform, path, ignore_name, NULL, NULL) !=
+    return esk_folder_list(collector->declaring->platform, path, ignore_name, nullptr, nullptr) !=
            ESK_ERR_NOT_FOUND;
 }
 
@@ -108,7 +108,7 @@ static bool has_source(const struct eski_collector *collector, uint32_t node) {
 static enum esk_err check_members(struct eski_collector *collector) {
     const struct esk_broker_options *options = collector->declaring->port.options;
     const struct eski_choice *catalogue = esk_u64_map_get(&collector->choices, ESK_CATALOGUE_GROUP);
-    if (catalogue == NULL) {
+    if (catalogue == nullptr) {
         return esk_fail(collector->error, ESK_ERR_CORRUPT, "no volume has the catalogue");
     }
     const struct eski_inventory *inventory = &collector->sources[catalogue->chosen].inventory;
@@ -141,7 +141,7 @@ static enum esk_err remove_old_parts(struct eski_collector *collector) {
 
 static bool is_held(const struct eski_collector *collector, uint64_t group_id) {
     const struct eski_choice *choice = esk_u64_map_get(&collector->choices, group_id);
-    return choice != NULL && choice->holds_own;
+    return choice != nullptr && choice->holds_own;
 }
 
 /* A journal counts twice, because its entries are written to segments before it is removed. So do
@@ -155,10 +155,10 @@ static enum esk_err check_room(struct eski_collector *collector) {
         for (size_t i = 0; i < source->inventory.file_count; i++) {
             const struct eski_volume_file *file = &source->inventory.files[i];
             bool is_needed = eski_is_chosen(collector, source, file->group_id);
-            if (source->peer != NULL && is_needed) {
+            if (source->peer != nullptr && is_needed) {
                 fetched_bytes += file->size;
                 replayed_bytes += file->group_id == ESKI_INVENTORY_ALL_GROUPS ? file->size : 0;
-            } else if (source->peer == NULL && !is_needed &&
+            } else if (source->peer == nullptr && !is_needed &&
                        (collector->is_cleared || !is_held(collector, file->group_id))) {
                 freed_bytes += file->size;
             }
@@ -194,16 +194,16 @@ static enum esk_err record_beginning(struct eski_collector *collector) {
 
 /* --- Reporting the result, and releasing the donors --- */
 
-/* Returns the next damage to records that the copy should have, or NULL. */
+/* Returns the next damage to records that the copy should have, or nullptr. */
 static const struct esk_run *find_damage(const struct esk_replica_audit *copy, size_t *position) {
-    while (copy != NULL && *position < copy->run_count) {
+    while (copy != nullptr && *position < copy->run_count) {
         const struct esk_run *run = &copy->runs[(*position)++];
         if (esk_run_is_damage(run) && run->end_offset > copy->log_start &&
             run->end_offset > run->start_offset) {
             return run;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void report_choice(const struct eski_collector *collector,
@@ -218,7 +218,7 @@ static void report_choice(const struct eski_collector *collector,
                 esk_field_u64("node", node), esk_field_u64("group", choice->group_id));
     }
     for (const struct esk_run *run;
-         (run = find_damage(choice->audits[ESKI_COPY], &position)) != NULL;) {
+         (run = find_damage(choice->audits[ESKI_COPY], &position)) != nullptr;) {
         ESK_LOG(log, ESK_LOG_WARN, "copy-incomplete",
                 "these offsets have damage that no volume can repair, so reads fail there",
                 esk_field_u64("group", choice->group_id), esk_field_u64("start", run->start_offset),
@@ -243,7 +243,7 @@ static enum esk_err release_source(struct eski_collector *collector,
                 esk_field_u64("end", left.ranges[i].end_offset));
     }
     eski_uncollected_encode(&left, &bytes);
-    if (source->peer == NULL) {
+    if (source->peer == nullptr) {
         err = eski_uncollected_store(declaring, esk_buffer_slice(&bytes), collector->error);
     } else {
         const struct eski_copy_request request = {.verb = ESKI_COPY_RELEASE_EXCEPT,

@@ -15,7 +15,7 @@
 
 /* A volume that takes part in the restore. */
 struct eski_source {
-    const struct eski_copy_peer *peer; /* NULL for the collector itself. */
+    const struct eski_copy_peer *peer; /* nullptr for the collector itself. */
     uint32_t node;
     struct eski_inventory inventory;
     size_t chosen_count;
@@ -25,7 +25,7 @@ struct eski_source {
     struct esk_slice read_bytes;
 };
 
-/* A Raft group. The arrays are indexed like the sources, and have NULL for what is absent. */
+/* A Raft group. The arrays are indexed like the sources, and have nullptr for what is absent. */
 struct eski_choice {
     uint64_t group_id;
     const struct eski_volume_replica *replicas[ESK_NODES_MAX];
@@ -59,13 +59,13 @@ struct eski_collector {
 #define ESKI_CHOICES_EACH(choice, collector)                                                       \
     for (size_t eski_position = 0, eski_once = 1; eski_once; eski_once = 0)                        \
         for (struct eski_choice * choice;                                                          \
-             (choice = eski_collector_next_choice(collector, &eski_position)) != NULL;)
+             (choice = eski_collector_next_choice(collector, &eski_position)) != nullptr;)
 /* NOLINTEND(bugprone-macro-parentheses) */
 
 static inline struct eski_choice *eski_collector_next_choice(const struct eski_collector *collector,
                                                              size_t *position) {
     void *value;
-    return esk_u64_map_next(&collector->choices, position, NULL, &value) ? value : NULL;
+    return esk_u64_map_next(&collector->choices, position, nullptr, &value) ? value : nullptr;
 }
 
 /* --- collector.c --- */

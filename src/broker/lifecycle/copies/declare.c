@@ -153,13 +153,13 @@ static enum esk_err record_move(struct eski_declaring *declaring, struct esk_err
                         "nodes in --join, and check that their volumes are mounted");
     }
     declarations->moved_count = 0;
-    if (options->network != NULL) {
+    if (options->network != nullptr) {
         add_moved_node(declarations, declaring->layout.node, options->cluster_address);
     }
     for (size_t i = 0; i < declaring->peer_count; i++) {
         add_moved_node(declarations, declaring->peers[i].state.node, declaring->peers[i].address);
     }
-    if (options->tier != NULL && options->tier->locate != NULL) {
+    if (options->tier != nullptr && options->tier->locate != nullptr) {
         esk_tier_place_record_move(declaring->platform, declaring->folder,
                                    options->tier->locate(declaring->platform, declaring->folder,
                                                          options->cluster_address));
@@ -187,14 +187,14 @@ static bool is_better_collector(const struct eski_copy_response *one,
 
 static enum esk_err collect_or_wait(struct eski_declaring *declaring, struct esk_error *error) {
     const struct eski_copy_response *best = &declaring->port.own;
-    const char *address = NULL;
+    const char *address = nullptr;
     for (size_t i = 0; i < declaring->peer_count; i++) {
         if (is_better_collector(&declaring->peers[i].state, best)) {
             best = &declaring->peers[i].state;
             address = declaring->peers[i].address;
         }
     }
-    if (address != NULL) {
+    if (address != nullptr) {
         return esk_fail(error, ESK_ERR_AGAIN, "the node at %s collects the replicas; see its log",
                         address);
     }
@@ -273,15 +273,15 @@ static enum esk_err release_held_replicas(struct eski_declaring *declaring,
 static enum esk_err merge_collected(struct eski_declaring *declaring, struct esk_file **lock,
                                     struct esk_error *error) {
     struct esk_broker_options options = *declaring->port.options;
-    struct esk_broker *broker = NULL;
-    options.network = NULL;
-    options.dialer = NULL;
-    options.tier = NULL;
-    options.journals_kept = NULL;
+    struct esk_broker *broker = nullptr;
+    options.network = nullptr;
+    options.dialer = nullptr;
+    options.tier = nullptr;
+    options.journals_kept = nullptr;
     options.founds_new_cluster = options.is_restored = true;
     enum esk_err err = eski_node_state_remove(declaring->platform, declaring->folder, error);
     esk_file_close(*lock);
-    *lock = NULL;
+    *lock = nullptr;
     if (err == ESK_OK) {
         err = esk_broker_start(&options, &broker, error);
     }
@@ -378,11 +378,11 @@ enum esk_err esk_copy_declare(const struct esk_broker_options *options, const ch
     struct eski_declaring declaring = {
         .platform = options->platform,
         .folder = options->data_folder,
-        .port = {.options = options, .declaration = declaration != NULL ? declaration : ""}};
+        .port = {.options = options, .declaration = declaration != nullptr ? declaration : ""}};
     struct eski_declarations *declarations = &declaring.declarations;
-    struct esk_file *lock = NULL;
+    struct esk_file *lock = nullptr;
     *outcome = (struct esk_copy_outcome){0};
-    if (declaration == NULL &&
+    if (declaration == nullptr &&
         eski_declarations_load(options->platform, declaring.folder, declarations, error) ==
             ESK_OK &&
         declarations->count == 0) {

@@ -15,8 +15,8 @@ struct esk_copy_outcome {
 enum esk_err esk_copy_declaration_check(const char *declaration, struct esk_error *error);
 
 /* Call it before every esk_broker_start that will serve, with the same options. Carries out
- * `declaration`, unless it is NULL or the data directory has done so before. Blocks, without a time
- * limit, until the nodes of options->join have done their parts. The process may end at any point,
- * and the next call then continues. */
+ * `declaration`, unless it is nullptr or the data directory has done so before. Blocks, without a
+ * time limit, until the nodes of options->join have done their parts. The process may end at any
+ * point, and the next call then continues. */
 enum esk_err esk_copy_declare(const struct esk_broker_options *options, const char *declaration,
                               struct esk_copy_outcome *outcome, struct esk_error *error);

@@ -61,7 +61,7 @@ enum esk_err eski_declaring_remove_folder(const struct eski_declaring *declaring
 
 struct eski_audit_scope {
     const char *folder; /* Has esker.meta and the journals. */
-    /* Returns the folder that has the Raft group's folder, or NULL to leave the group out. */
+    /* Returns the folder that has the Raft group's folder, or nullptr to leave the group out. */
     const char *(*groups_folder_of)(void *context, uint64_t group_id);
     void *context;
 };

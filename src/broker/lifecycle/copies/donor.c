@@ -31,7 +31,7 @@ static enum esk_err note_entry(void *by_group, uint64_t group_id, const struct e
                                struct esk_error *error) {
     struct eski_volume_replica *replica = esk_u64_map_get(by_group, group_id);
     (void)error;
-    if (replica != NULL && entry->index > replica->last_index) {
+    if (replica != nullptr && entry->index > replica->last_index) {
         replica->last_term = entry->term;
         replica->last_index = entry->index;
         replica->may_be_salvaged = false;
@@ -58,7 +58,7 @@ static enum esk_err add_replicas(struct listing *listing, struct esk_journal_rec
     }
     const struct esk_raft_group_state *catalogue =
         esk_journal_recovery_find(recovery, ESK_CATALOGUE_GROUP);
-    for (uint32_t i = 0; catalogue != NULL && i < catalogue->configuration.count; i++) {
+    for (uint32_t i = 0; catalogue != nullptr && i < catalogue->configuration.count; i++) {
         uint32_t node = esk_replica_node(catalogue->configuration.replicas[i]);
         esk_buffer_append(&listing->members, &node, sizeof(node));
     }
@@ -75,7 +75,7 @@ static enum esk_err add_path(struct listing *listing, const char *name) {
     struct eski_volume_file row = {.path = esk_arena_text(&declaring->arena, esk_slice_text(name)),
                                    .group_id = listing->listed_group};
     char *path = esk_text_format("%s/%s", declaring->folder, name);
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     enum esk_err err =
         esk_file_open(declaring->platform, path, ESK_FILE_READ, &file, listing->error);
     if (err == ESK_OK) {
@@ -89,7 +89,7 @@ static enum esk_err add_path(struct listing *listing, const char *name) {
 
 static enum esk_err add_file(void *context, const char *name, bool is_folder) {
     struct listing *listing = context;
-    if (is_folder || name[0] == '.' || strstr(name, ".spare") != NULL) {
+    if (is_folder || name[0] == '.' || strstr(name, ".spare") != nullptr) {
         return ESK_OK;
     }
     char *path = esk_text_format("%s/%s", listing->listed_folder, name);
@@ -133,7 +133,7 @@ static enum esk_err add_group_folder(void *context, const char *name, bool is_fo
         return ESK_OK;
     }
     char *path = esk_text_format("%s/groups/%s", listing->declaring->folder, name);
-    listing->listed_group = strtoull(name, NULL, 16);
+    listing->listed_group = strtoull(name, nullptr, 16);
     enum esk_err err = add_files_in(listing, path);
     free(path);
     return err;
@@ -214,7 +214,7 @@ static enum esk_err append_from_file(const struct eski_declaring *declaring, con
                                      uint64_t position, size_t size, struct esk_buffer *payload,
                                      struct esk_error *error) {
     char *path = esk_text_format("%s/%s", declaring->folder, name);
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     size_t old_size = payload->size;
     enum esk_err err = esk_file_open(declaring->platform, path, ESK_FILE_READ, &file, error);
     size_t got = 0;

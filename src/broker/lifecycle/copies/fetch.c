@@ -17,7 +17,7 @@ static enum esk_err hold_own_replica(const struct eski_collector *collector,
     const struct eski_declaring *declaring = collector->declaring;
     const struct esk_replica_audit *own = choice->audits[ESKI_OWN];
     char *from = esk_text_format("%s/%016" PRIx64 "%s", declaring->groups_folder, choice->group_id,
-                                 own != NULL && own->is_incoming ? ".incoming" : "");
+                                 own != nullptr && own->is_incoming ? ".incoming" : "");
     char *to = esk_text_format("%s/%016" PRIx64, declaring->held_folder, choice->group_id);
     enum esk_err err = eski_collector_make_folders(collector, to);
     if (err == ESK_OK && !eski_collector_has_folder(collector, to)) {
@@ -51,7 +51,7 @@ enum esk_err eski_own_replicas_clear(struct eski_collector *collector) {
         if (choice->holds_own && !collector->is_cleared && err == ESK_OK) {
             err = hold_own_replica(collector, choice);
         } else if (!choice->holds_own && choice->chosen != ESKI_OWN) {
-            choice->audits[ESKI_OWN] = NULL;
+            choice->audits[ESKI_OWN] = nullptr;
         }
     }
     if (collector->is_cleared) {
@@ -114,8 +114,8 @@ static enum esk_err fill_file(struct eski_collector *collector, struct eski_sour
 }
 
 static bool is_fetched(struct esk_platform *platform, const char *path) {
-    struct esk_file *file = NULL;
-    bool is_there = esk_file_open(platform, path, ESK_FILE_READ, &file, NULL) == ESK_OK;
+    struct esk_file *file = nullptr;
+    bool is_there = esk_file_open(platform, path, ESK_FILE_READ, &file, nullptr) == ESK_OK;
     esk_file_close(file);
     return is_there;
 }
@@ -132,7 +132,7 @@ static enum esk_err fetch_file(struct eski_collector *collector, struct eski_sou
         return ESK_OK;
     }
     char *temporary = esk_text_format("%s.fetched" ESK_FILE_TEMP_SUFFIX, path);
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     enum esk_err err = eski_collector_make_folders(collector, path);
     if (err == ESK_OK) {
         err = esk_file_open(declaring->platform, temporary, ESK_FILE_WRITE | ESK_FILE_CREATE, &file,
@@ -167,10 +167,10 @@ static enum esk_err make_part(struct eski_collector *collector, struct eski_sour
             free(path);
         }
     }
-    if (err == ESK_OK && source->peer == NULL) {
+    if (err == ESK_OK && source->peer == nullptr) {
         err = eski_layout_store(declaring->platform, part, &declaring->layout, collector->error);
     }
-    for (size_t i = 0; source->peer != NULL && i < inventory->file_count && err == ESK_OK; i++) {
+    for (size_t i = 0; source->peer != nullptr && i < inventory->file_count && err == ESK_OK; i++) {
         if (eski_is_chosen(collector, source, inventory->files[i].group_id)) {
             err = fetch_file(collector, source, i, part);
         }

@@ -23,7 +23,7 @@ static bool has_stopped_cleanly(struct esk_platform *platform, const char *folde
 void eski_last_stop_record(const struct esk_broker_options *options) {
     struct esk_platform *platform = options->platform;
     const char *folder = options->data_folder;
-    if (options->tier != NULL && options->tier->locate != NULL &&
+    if (options->tier != nullptr && options->tier->locate != nullptr &&
         !has_stopped_cleanly(platform, folder)) {
         esk_tier_place_record_crash(
             platform, folder, options->tier->locate(platform, folder, options->cluster_address));

@@ -23,10 +23,10 @@ static const char *folder_if_unverified(void *context, uint64_t group_id) {
     const struct verification *verification = context;
     const struct eski_collector *collector = verification->collector;
     const struct eski_choice *choice = esk_u64_map_get(&collector->choices, group_id);
-    bool is_due =
-        choice != NULL && choice->chosen == verification->source &&
-        (choice->is_patched || (choice->chosen != ESKI_OWN && choice->audits[ESKI_COPY] == NULL));
-    return is_due ? collector->declaring->groups_folder : NULL;
+    bool is_due = choice != nullptr && choice->chosen == verification->source &&
+                  (choice->is_patched ||
+                   (choice->chosen != ESKI_OWN && choice->audits[ESKI_COPY] == nullptr));
+    return is_due ? collector->declaring->groups_folder : nullptr;
 }
 
 static enum esk_err verify_part(struct eski_collector *collector, size_t index) {
@@ -35,7 +35,7 @@ static enum esk_err verify_part(struct eski_collector *collector, size_t index) 
     struct eski_audits audits;
     bool has_any = false;
     ESKI_CHOICES_EACH (choice, collector) {
-        has_any |= folder_if_unverified(&verification, choice->group_id) != NULL;
+        has_any |= folder_if_unverified(&verification, choice->group_id) != nullptr;
     }
     if (!has_any) {
         return ESK_OK;
@@ -58,9 +58,9 @@ enum esk_err eski_copies_verify(struct eski_collector *collector) {
         err = verify_part(collector, i);
     }
     ESKI_CHOICES_EACH (choice, collector) {
-        if (choice->audits[ESKI_COPY] == NULL && choice->chosen == ESKI_OWN) {
+        if (choice->audits[ESKI_COPY] == nullptr && choice->chosen == ESKI_OWN) {
             choice->audits[ESKI_COPY] = choice->audits[ESKI_OWN];
-        } else if (choice->audits[ESKI_COPY] == NULL && err == ESK_OK) {
+        } else if (choice->audits[ESKI_COPY] == nullptr && err == ESK_OK) {
             err = esk_fail(collector->error, ESK_ERR_CORRUPT,
                            "the journal that was fetched from node %u lacks Raft group %" PRIu64,
                            collector->sources[choice->chosen].node, choice->group_id);
@@ -109,7 +109,7 @@ static enum esk_err copy_piece(struct eski_collector *collector, const struct es
                                                  .end_offset = piece->part.end_offset}};
     struct esk_buffer buffer = {0};
     enum esk_err err = ESK_OK;
-    for (uint64_t done = 0; done < piece->part.bytes && err == ESK_OK && stream.fault == NULL;
+    for (uint64_t done = 0; done < piece->part.bytes && err == ESK_OK && stream.fault == nullptr;
          done += ESKI_COPY_READ_BYTES_MAX) {
         struct esk_run part = piece->part;
         struct esk_slice bytes;
@@ -119,12 +119,12 @@ static enum esk_err copy_piece(struct eski_collector *collector, const struct es
         if (err == ESK_OK) {
             esk_batch_stream_feed(&stream, bytes);
         }
-        if (err == ESK_OK && stream.fault == NULL && bytes.size > 0) {
+        if (err == ESK_OK && stream.fault == nullptr && bytes.size > 0) {
             err = esk_file_write(file, &bytes, 1, position + done, collector->error);
         }
     }
     esk_buffer_fini(&buffer);
-    *is_intact = stream.fault == NULL && stream.cursor.position == piece->part.bytes &&
+    *is_intact = stream.fault == nullptr && stream.cursor.position == piece->part.bytes &&
                  stream.cursor.next_offset == piece->part.end_offset;
     if (err == ESK_OK && *is_intact) {
         ESK_LOG(collector->declaring->port.options->log, ESK_LOG_INFO, "copy-repaired",
@@ -149,7 +149,7 @@ static enum esk_err patch_file(struct eski_collector *collector, struct eski_cho
     struct esk_file *file;
     bool is_intact; /* The next audit finds out. */
     enum esk_err err = esk_run_file_mend(&storage, choice->group_id, run, &file, collector->error);
-    if (err == ESK_OK && piece != NULL) {
+    if (err == ESK_OK && piece != nullptr) {
         err = copy_piece(collector, choice, piece, file, ESK_SEGMENT_HEADER_BYTES + run->position,
                          &is_intact);
     }
@@ -165,7 +165,7 @@ static enum esk_err patch_copy(struct eski_collector *collector, struct eski_cho
     enum esk_err err = ESK_OK;
     for (size_t i = 0; i < copy->run_count && err == ESK_OK; i++) {
         if (esk_run_is_damage(&copy->runs[i])) {
-            err = patch_file(collector, choice, &copy->runs[i], NULL);
+            err = patch_file(collector, choice, &copy->runs[i], nullptr);
         }
     }
     eski_restore_plan_init(&plan, choice->audits);
@@ -182,7 +182,7 @@ enum esk_err eski_copies_patch(struct eski_collector *collector) {
     enum esk_err err = ESK_OK;
     esk_progress_begin("repairing the collected segments", 0);
     ESKI_CHOICES_EACH (choice, collector) {
-        if (choice->audits[ESKI_COPY] != NULL && err == ESK_OK) {
+        if (choice->audits[ESKI_COPY] != nullptr && err == ESK_OK) {
             err = patch_copy(collector, choice);
         }
     }
@@ -209,7 +209,7 @@ static enum esk_err store_completion(struct eski_collector *collector,
     char *path = completion_path(collector, choice, "");
     uint8_t head[16];
     uint64_t position = sizeof(head), epoch_max = 0;
-    struct esk_file *file = NULL;
+    struct esk_file *file = nullptr;
     for (size_t i = 0; i < plan->pieces.size / sizeof(*pieces); i++) {
         epoch_max = ESK_MAX(epoch_max, pieces[i].part.epoch);
     }
@@ -265,7 +265,7 @@ enum esk_err eski_copies_complete(struct eski_collector *collector) {
     enum esk_err err = ESK_OK;
     esk_progress_begin("completing the collected logs", 0);
     ESKI_CHOICES_EACH (choice, collector) {
-        if (choice->audits[ESKI_COPY] != NULL && err == ESK_OK) {
+        if (choice->audits[ESKI_COPY] != nullptr && err == ESK_OK) {
             err = complete_copy(collector, choice);
         }
         if (eski_choice_is_uncertain(choice) && err == ESK_OK) {

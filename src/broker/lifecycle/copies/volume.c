@@ -32,7 +32,7 @@ static void advance(void *context, uint64_t bytes) {
     struct auditing *auditing = context;
     struct eski_declaring *declaring = auditing->declaring;
     esk_progress_advance(bytes);
-    if (declaring->is_port_open && declaring->port.join_port != NULL &&
+    if (declaring->is_port_open && declaring->port.join_port != nullptr &&
         esk_monotonic_ns(declaring->platform) >= auditing->answer_ns) {
         esk_join_port_wait(declaring->port.join_port, 1);
         auditing->answer_ns = esk_monotonic_ns(declaring->platform) + ANSWER_INTERVAL_NS;
@@ -72,8 +72,8 @@ uint64_t eski_inventory_segment_bytes(const struct eski_inventory *inventory,
     uint64_t bytes = 0;
     for (size_t i = 0; i < inventory->file_count; i++) {
         const struct eski_volume_file *file = &inventory->files[i];
-        if (strstr(file->path, ".segment") != NULL &&
-            scope->groups_folder_of(scope->context, file->group_id) != NULL) {
+        if (strstr(file->path, ".segment") != nullptr &&
+            scope->groups_folder_of(scope->context, file->group_id) != nullptr) {
             bytes += file->size;
         }
     }
@@ -117,7 +117,7 @@ static enum esk_err load_uncollected(struct eski_declaring *declaring,
                                      struct eski_uncollected *uncollected,
                                      struct esk_error *error) {
     char *path = esk_text_format(UNCOLLECTED, declaring->folder);
-    uint8_t *bytes = NULL;
+    uint8_t *bytes = nullptr;
     size_t size = 0;
     enum esk_err err =
         esk_file_load(declaring->platform, path, UNCOLLECTED_BYTES_MAX, &bytes, &size, error);
@@ -164,7 +164,7 @@ static const char *folder_if_listed(void *context, uint64_t group_id) {
     const struct setting_aside *work = context;
     return narrow_to_uncollected(work, &(struct eski_record_range){group_id, 0, UINT64_MAX})
                ? work->storage.folder
-               : NULL;
+               : nullptr;
 }
 
 static enum esk_err make_lost_folder(const struct setting_aside *work, const char *folder) {

@@ -83,7 +83,7 @@ static bool has_moved(const struct comparison *comparison, const struct esk_comm
             continue;
         }
         const struct esk_topic *topic = esk_catalogue_topic(&shard->catalogue, commit->topic);
-        if (topic != NULL && topic->mirror_id == comparison->mirror_id &&
+        if (topic != nullptr && topic->mirror_id == comparison->mirror_id &&
             !esk_topic_is_following(topic)) {
             return true;
         }
@@ -91,32 +91,33 @@ static bool has_moved(const struct comparison *comparison, const struct esk_comm
     return false;
 }
 
-/* Compares one partition's commits, of which either may be NULL. */
+/* Compares one partition's commits, of which either may be nullptr. */
 static void compare_commit(struct comparison *comparison, struct esk_mirrored_group *group,
                            const struct esk_committed *local, const struct esk_committed *source) {
-    struct esk_committed change = source != NULL
+    struct esk_committed change = source != nullptr
                                       ? *source
                                       : (struct esk_committed){.topic = local->topic,
                                                                .partition = local->partition,
                                                                .offset = ESK_NO_COMMIT};
-    if (esk_u64_map_get(&comparison->topics, change.topic) == NULL ||
-        (source != NULL && source->offset == ESK_NO_COMMIT)) {
+    if (esk_u64_map_get(&comparison->topics, change.topic) == nullptr ||
+        (source != nullptr && source->offset == ESK_NO_COMMIT)) {
         return;
     }
     bool is_equal = esk_committed_position(local) == change.offset;
-    bool is_own = local != NULL && esk_committed_origin(local) != ESK_COMMIT_MIRRORED;
-    if (is_own && comparison->has_moved && (source == NULL || local->offset >= source->offset)) {
+    bool is_own = local != nullptr && esk_committed_origin(local) != ESK_COMMIT_MIRRORED;
+    if (is_own && comparison->has_moved && (source == nullptr || local->offset >= source->offset)) {
         group->outcome = is_equal || group->outcome != ESK_MIRRORED_GROUP_EQUAL
                              ? group->outcome
                              : ESK_MIRRORED_GROUP_MOVED;
     } else if (is_own && !comparison->call->overwrites) {
         group->outcome = is_equal ? group->outcome : ESK_MIRRORED_GROUP_DIFFERS;
-    } else if (local == NULL || !is_equal || !esk_slice_equal(local->metadata, change.metadata)) {
+    } else if (local == nullptr || !is_equal ||
+               !esk_slice_equal(local->metadata, change.metadata)) {
         change.leader_epoch = -1;
         esk_committed_set_origin(&change, ESK_COMMIT_MIRRORED);
         change.time_ms = esk_partition_time_ms(comparison->log);
         esk_buffer_append(&comparison->changes, &change, sizeof change);
-        comparison->added_bytes += local == NULL ? sizeof change + change.metadata.size : 0;
+        comparison->added_bytes += local == nullptr ? sizeof change + change.metadata.size : 0;
     }
 }
 
@@ -124,7 +125,7 @@ static enum esk_err copy_group(struct comparison *comparison, struct esk_mirrore
     struct esk_rpc *rpc = &comparison->call->rpc;
     const struct esk_consumer_group_state *state = esk_offsets_group(
         rpc->server->owned->offsets[rpc->group_id - ESK_FIRST_OFFSET_GROUP], group->name);
-    const struct esk_commits local = state != NULL ? state->commits : (struct esk_commits){0};
+    const struct esk_commits local = state != nullptr ? state->commits : (struct esk_commits){0};
     struct esk_committed *source;
     size_t count, bytes_before = comparison->added_bytes;
     if (esk_id_check(group->name, "group", &rpc->error) != ESK_OK ||
@@ -136,17 +137,16 @@ static enum esk_err copy_group(struct comparison *comparison, struct esk_mirrore
     comparison->has_moved = has_moved(comparison, &local);
     const struct eski_consumer_group *running = eski_consumer_group_find(rpc->server, group->name);
     const bool is_queue = eski_is_queue(state, running);
-    group->has_members =
-        count > 0 &&
-        ((state != NULL && state->membership.member_count > 0) ||
-         eski_has_classic_members(running) ||
-         (running != NULL && running->queue_members != NULL && running->queue_members->count > 0));
+    group->has_members = count > 0 && ((state != nullptr && state->membership.member_count > 0) ||
+                                       eski_has_classic_members(running) ||
+                                       (running != nullptr && running->queue_members != nullptr &&
+                                        running->queue_members->count > 0));
     for (size_t l = 0, s = 0; l < local.count || s < count;) {
         int order = l == local.count ? 1
                     : s == count     ? -1
                                      : esk_committed_compare(&local.items[l], &source[s]);
-        compare_commit(comparison, group, order <= 0 ? &local.items[l++] : NULL,
-                       order >= 0 ? &source[s++] : NULL);
+        compare_commit(comparison, group, order <= 0 ? &local.items[l++] : nullptr,
+                       order >= 0 ? &source[s++] : nullptr);
     }
     /* The members of a moved group matter only if some of its commits are to be replaced. */
     group->has_members &= !comparison->has_moved || group->outcome == ESK_MIRRORED_GROUP_DIFFERS;
@@ -156,8 +156,8 @@ static enum esk_err copy_group(struct comparison *comparison, struct esk_mirrore
                !eski_group_has_room(rpc->server, state, comparison->added_bytes)) {
         group->outcome = ESK_MIRRORED_GROUP_NO_ROOM;
     } else if (comparison->changes.size > 0) {
-        if (group->is_queue && state == NULL) {
-            submit_entry(comparison, esk_queue_created_payload(group->name, esk_slice(NULL, 0)));
+        if (group->is_queue && state == nullptr) {
+            submit_entry(comparison, esk_queue_created_payload(group->name, esk_slice(nullptr, 0)));
         }
         write_changes(comparison, group, is_queue || group->is_queue);
     }
@@ -170,7 +170,7 @@ static void serve(struct esk_rpc *rpc, struct esk_partition *partition) {
     struct comparison comparison = {.call = call, .log = partition};
     for (size_t i = 0; i < call->topic_count; i++) {
         struct esk_topic *topic = esk_catalogue_topic(&rpc->server->catalogue, call->topics[i]);
-        if (topic != NULL && esk_topic_is_following(topic)) {
+        if (topic != nullptr && esk_topic_is_following(topic)) {
             esk_u64_map_put(&comparison.topics, call->topics[i], topic);
             comparison.mirror_id = topic->mirror_id;
         }

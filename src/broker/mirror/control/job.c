@@ -13,13 +13,13 @@ static enum esk_err return_settings(struct eski_mirror_job *job) {
     struct esk_mirror_operation *operation = job->operation;
     const struct esk_mirror *mirror =
         esk_mirrors_find(&job->shard->catalogue.mirrors, operation->settings.name);
-    if (mirror == NULL) {
+    if (mirror == nullptr) {
         return eski_mirror_deleted(&operation->error);
     }
     const struct esk_slice payload =
         esk_arena_copy(&operation->arena, esk_slice(mirror->payload->data, mirror->payload->size));
     struct esk_catalogue_change entry;
-    ESK_ASSERT(esk_catalogue_decode(payload, &entry, NULL) == ESK_OK);
+    ESK_ASSERT(esk_catalogue_decode(payload, &entry, nullptr) == ESK_OK);
     operation->settings = entry.mirror_defined;
     return ESK_OK;
 }
@@ -66,7 +66,7 @@ static void run_verb(struct esk_timer *timer) {
     if (job->operation->verb != ESK_MIRROR_CREATE && job->operation->verb != ESK_MIRROR_LIST) {
         const struct esk_slice name = job->operation->settings.name;
         const struct esk_mirror *mirror = esk_mirrors_find(&job->shard->catalogue.mirrors, name);
-        if (mirror == NULL) {
+        if (mirror == nullptr) {
             struct esk_error error;
             esk_fail(&error, ESK_ERR_NOT_FOUND,
                      "mirror '%.*s' does not exist; esk mirror list shows the mirrors",

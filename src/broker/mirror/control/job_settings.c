@@ -38,7 +38,7 @@ static enum esk_err check_patterns(const char *field, struct esk_slice list,
 
 static enum esk_err check_registry(const char *url, struct esk_error *error) {
     size_t host = strncmp(url, "http://", 7) == 0 ? 7 : strncmp(url, "https://", 8) == 0 ? 8 : 0;
-    if (host == 0 || strcspn(url + host, ":/") == 0 || strpbrk(url, "@?# ") != NULL) {
+    if (host == 0 || strcspn(url + host, ":/") == 0 || strpbrk(url, "@?# ") != nullptr) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "schema_registry must be an http or https URL without a user or a query; "
                         "put its password in the credentials file");
@@ -53,7 +53,7 @@ static enum esk_err check_settings(struct eski_mirror_job *job, struct esk_error
     err = err ? err : check_patterns("groups", given->groups, error);
     err = err ? err : check_patterns("exclude_topics", job->operation->excluded_topics, error);
     err = err ? err : check_patterns("exclude_groups", job->operation->excluded_groups, error);
-    if (err == ESK_OK && given->bootstrap_servers.data != NULL) {
+    if (err == ESK_OK && given->bootstrap_servers.data != nullptr) {
         err = esk_source_check_servers(esk_arena_text(arena, given->bootstrap_servers), error);
     }
     if (err == ESK_OK && given->credentials.size > 0) {
@@ -67,7 +67,7 @@ static enum esk_err check_settings(struct eski_mirror_job *job, struct esk_error
 }
 
 static struct esk_slice given_or(struct esk_slice given, struct esk_slice old) {
-    return given.data != NULL ? given : old;
+    return given.data != nullptr ? given : old;
 }
 
 /* Builds a stored list from its including and excluding patterns, either of which may be given. */
@@ -79,7 +79,7 @@ static struct esk_slice merge_patterns(struct esk_slice old, struct esk_slice in
         esk_buffer_format(list, "%.*s\n", (int)pattern.size, (const char *)pattern.data);
     }
     for (rest = given_or(excluded, old);
-         esk_mirror_patterns_next(&rest, excluded.data == NULL, &pattern);) {
+         esk_mirror_patterns_next(&rest, excluded.data == nullptr, &pattern);) {
         esk_buffer_format(list, "%c%.*s\n", ESK_MIRROR_EXCLUSION, (int)pattern.size,
                           (const char *)pattern.data);
     }
@@ -122,7 +122,7 @@ static enum esk_err decide_creation(struct esk_change *change,
                                                           .name = operation->settings.name,
                                                           .topics = esk_slice_text(".*\n"),
                                                           .groups = esk_slice_text(".*\n")};
-    if (esk_mirrors_find(&catalogue->mirrors, defaults.name) != NULL) {
+    if (esk_mirrors_find(&catalogue->mirrors, defaults.name) != nullptr) {
         return esk_fail(
             error, ESK_ERR_CONFLICT,
             "mirror '%.*s' exists; choose another name, or change it with esk mirror config",
@@ -142,7 +142,7 @@ static enum esk_err decide_configuration(struct esk_change *change,
                                          struct esk_error *error) {
     struct eski_mirror_job *job = job_of(change);
     const struct esk_mirror *mirror = esk_mirrors_find_id(&catalogue->mirrors, job->mirror_id);
-    if (mirror == NULL) {
+    if (mirror == nullptr) {
         return eski_mirror_deleted(error);
     }
     return overlay(job, mirror->settings, entry, error);
@@ -192,7 +192,7 @@ static void add_subjects(const struct esk_schemas *schemas, struct esk_acl_names
         const struct esk_slice name =
             esk_subject_unretained(esk_slice(subject->name, subject->name_size));
         const uint8_t *hyphen = memrchr(name.data, '-', name.size);
-        const size_t size = hyphen != NULL ? (size_t)(hyphen - name.data) : 0;
+        const size_t size = hyphen != nullptr ? (size_t)(hyphen - name.data) : 0;
         const struct esk_slice suffix = esk_slice(name.data + size, name.size - size);
         esk_acl_names_add(subjects, name);
         esk_acl_names_add(topics, name);
@@ -243,7 +243,7 @@ static enum esk_err decide_deletion(struct esk_change *change,
     struct eski_mirror_job *job = job_of(change);
     uint64_t id = job->mirror_id;
     const struct esk_mirror *mirror = esk_mirrors_find_id(&catalogue->mirrors, id);
-    if (mirror == NULL) {
+    if (mirror == nullptr) {
         return eski_mirror_deleted(error);
     }
     if (mirror->following_count > 0) {

@@ -61,26 +61,26 @@ static void return_status(struct eski_mirror_table *table) {
     for (struct esk_reader ends = esk_reader(job->call.ends); esk_reader_left(&ends) >= 16;) {
         struct esk_mirror_partition *row = esk_u64_map_get(&rows, esk_read_u64(&ends));
         int64_t end_offset = (int64_t)esk_read_u64(&ends);
-        if (row != NULL) {
+        if (row != nullptr) {
             take_end(row, end_offset, job->operation->refreshes);
         }
     }
     esk_u64_map_fini(&rows);
     job->operation->partitions = table->rows;
     job->operation->partition_count = table->count;
-    eski_mirror_job_end(job, ESK_OK, NULL);
+    eski_mirror_job_end(job, ESK_OK, nullptr);
 }
 
 static void check_writable(struct eski_mirror_table *table) {
     struct eski_mirror_job *job = ESK_CONTAINER(table, struct eski_mirror_job, table);
-    const struct esk_mirror_partition *awaited = NULL;
+    const struct esk_mirror_partition *awaited = nullptr;
     for (size_t i = 0; i < table->count; i++) {
         struct esk_mirror_partition *row = &table->rows[i];
         row->is_settled = row->is_known && row->state == ESK_MIRROR_PARTITION_PROMOTED;
         awaited = row->is_settled ? awaited : row;
     }
     uint64_t now_ns = esk_loop_now_ns(job->shard->loop);
-    if (awaited == NULL) {
+    if (awaited == nullptr) {
         return_status(table);
     } else if (now_ns < job->started_ns + SWITCH_TIMEOUT_MS * ESK_NS_PER_MS &&
                !job->shard->stopping) {
@@ -164,7 +164,7 @@ static void collect_report(struct esk_rpc_round *reports, size_t index, struct e
 }
 
 static void end_list(struct esk_rpc_round *reports) {
-    eski_mirror_job_end(ESK_CONTAINER(reports, struct eski_mirror_job, reports), ESK_OK, NULL);
+    eski_mirror_job_end(ESK_CONTAINER(reports, struct eski_mirror_job, reports), ESK_OK, nullptr);
 }
 
 void eski_mirror_list(struct eski_mirror_job *job) {

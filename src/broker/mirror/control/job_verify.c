@@ -87,7 +87,7 @@ static void finish(struct verification *verification) {
     struct eski_mirror_job *job = verification->job;
     struct esk_mirror_cursor *cursor = verification->cursor;
     const struct esk_buffer *faults = &job->operation->faults;
-    cursor->topic = NULL;
+    cursor->topic = nullptr;
     if (job->next < job->table.count) {
         const struct esk_mirror_partition *row = &job->table.rows[job->next];
         cursor->topic = row->topic;
@@ -141,10 +141,10 @@ void eski_mirror_verify(struct eski_mirror_job *job) {
     if (!eski_mirror_job_list(job)) {
         return;
     }
-    if (cursor->topic != NULL) {
+    if (cursor->topic != nullptr) {
         const struct esk_mirror_partition *row = eski_mirror_table_find(
             &job->table, esk_slice_text(cursor->topic), (int32_t)cursor->partition);
-        if (row == NULL) {
+        if (row == nullptr) {
             struct esk_error error;
             esk_fail(&error, ESK_ERR_INVALID,
                      "cursor names none of the chosen partitions; begin again without it");

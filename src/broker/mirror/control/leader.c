@@ -24,7 +24,7 @@ static uint64_t now_ns(const struct eski_mirror_worker *worker) {
 
 static struct esk_mirror_control_call *first_call(const struct eski_mirror_worker *worker) {
     struct esk_link *link = esk_list_first(&worker->calls);
-    return link != NULL ? ESK_CONTAINER(link, struct esk_mirror_control_call, link) : NULL;
+    return link != nullptr ? ESK_CONTAINER(link, struct esk_mirror_control_call, link) : nullptr;
 }
 
 static bool has_waited(const struct eski_mirror_worker *worker,
@@ -38,7 +38,7 @@ static void respond(struct eski_mirror_worker *worker, struct esk_mirror_control
     const struct esk_mirror_warnings *warnings = worker->served == call && call->is_dry_run
                                                      ? &worker->round.warnings
                                                      : &worker->report.warnings;
-    worker->served = worker->served == call ? NULL : worker->served;
+    worker->served = worker->served == call ? nullptr : worker->served;
     call->warnings = esk_mirror_warnings_encode(warnings, call->rpc.arena);
     call->has_failed = eski_mirror_report_has_failure(&worker->report);
     call->ends = esk_arena_copy(call->rpc.arena, esk_buffer_slice(&worker->report.ends));
@@ -50,7 +50,7 @@ static void abandon(struct eski_mirror_worker *worker, struct esk_mirror_control
                     enum esk_err err, const char *text) {
     if (worker->served == call && worker->round.step.is_final) {
         eski_round_cancel(&worker->round);
-        if (worker->round.promotion.table != NULL) {
+        if (worker->round.promotion.table != nullptr) {
             err = err == ESK_ERR_NOT_LEADER ? ESK_ERR_OUTCOME_UNKNOWN : err;
             text = "the promotion may have taken effect; repeat the request";
         }
@@ -62,17 +62,17 @@ static void abandon(struct eski_mirror_worker *worker, struct esk_mirror_control
 
 static void round_ended(struct eski_round *round) {
     struct eski_mirror_worker *worker = ESK_CONTAINER(round, struct eski_mirror_worker, round);
-    struct esk_mirror_control_call *call = round->is_cancelled ? NULL : worker->served;
+    struct esk_mirror_control_call *call = round->is_cancelled ? nullptr : worker->served;
     if (!round->is_cancelled && !round->is_dry_run) {
         eski_mirror_report_update(worker);
     }
     /* Elections on either side take longer, and among many partitions there is often one. */
-    bool is_electing = round->metadata != NULL && round->error.code == ESK_ERR_UNAVAILABLE;
+    bool is_electing = round->metadata != nullptr && round->error.code == ESK_ERR_UNAVAILABLE;
     bool promotes = round->step.is_final && !round->is_dry_run;
-    if (call != NULL && promotes && round->is_transient &&
+    if (call != nullptr && promotes && round->is_transient &&
         !has_waited(worker, call, is_electing ? LAG_WAIT_MS : RETRY_PERIOD_MS)) {
         worker->retry_ns = now_ns(worker) + TICK_MS * ESK_NS_PER_MS;
-    } else if (call != NULL) {
+    } else if (call != nullptr) {
         call->rpc.error = round->error;
         respond(worker, call, promotes || !round->metadata ? round->error.code : ESK_OK);
     }
@@ -82,7 +82,7 @@ static void round_ended(struct eski_round *round) {
     }
     eski_round_fini(round);
     worker->is_running = false;
-    worker->served = NULL;
+    worker->served = nullptr;
     esk_mirror_control_notify(worker->shard);
 }
 
@@ -91,15 +91,15 @@ static void start_round(struct eski_mirror_worker *worker, struct esk_mirror_con
     struct eski_round *round = &worker->round;
     *round = (struct eski_round){.step = {.shard = worker->shard, .mirror_id = settings->id},
                                  .done = round_ended};
-    if (worker->source == NULL) {
+    if (worker->source == nullptr) {
         worker->source = esk_source_create(
             worker->shard, esk_arena_text(&round->arena, settings->bootstrap_servers),
             esk_arena_text(&round->arena, settings->credentials));
     }
     round->step.source = worker->source;
     round->step.round_number = worker->round_count++;
-    round->is_refresh = call != NULL && call->request == ESK_MIRROR_REQUEST_ROUND;
-    if (call != NULL && call->request == ESK_MIRROR_REQUEST_PROMOTION) {
+    round->is_refresh = call != nullptr && call->request == ESK_MIRROR_REQUEST_ROUND;
+    if (call != nullptr && call->request == ESK_MIRROR_REQUEST_PROMOTION) {
         round->step.is_final = true;
         round->chosen = call->topics;
         round->offsets = call->offsets;
@@ -127,7 +127,7 @@ static bool needs_round(const struct eski_mirror_worker *worker,
     bool has_work = call->topics.size == 0;
     for (struct esk_slice rest = call->topics, name; esk_mirror_list_next(&rest, &name);) {
         const struct esk_topic *topic = esk_catalogue_find(&worker->shard->catalogue, name);
-        has_work |= topic == NULL || esk_topic_is_following(topic);
+        has_work |= topic == nullptr || esk_topic_is_following(topic);
     }
     return has_work && worker->mirror.settings.phase == ESK_MIRROR_FOLLOWING;
 }
@@ -156,15 +156,15 @@ static void take_settings(struct eski_mirror_worker *worker, const struct esk_mi
         eski_round_cancel(&worker->round);
     } else if (worker->is_source_outdated) {
         esk_source_destroy(worker->source);
-        worker->source = NULL;
+        worker->source = nullptr;
         worker->is_source_outdated = false;
     }
 }
 
 static void advance(struct eski_mirror_worker *worker) {
     struct esk_mirror_control_call *call;
-    while ((call = first_call(worker)) != NULL) {
-        bool is_switching = call == worker->served && worker->round.promotion.table != NULL;
+    while ((call = first_call(worker)) != nullptr) {
+        bool is_switching = call == worker->served && worker->round.promotion.table != nullptr;
         if (call != worker->served && !needs_round(worker, call)) {
             respond(worker, call, ESK_OK);
         } else if (has_waited(worker, call,
@@ -177,19 +177,19 @@ static void advance(struct eski_mirror_worker *worker) {
             break;
         }
     }
-    if (worker->is_running && worker->served == NULL && call != NULL &&
+    if (worker->is_running && worker->served == nullptr && call != nullptr &&
         call->request == ESK_MIRROR_REQUEST_PROMOTION) {
         eski_round_cancel(&worker->round); /* The promotion repeats all its steps. */
     }
     if (!worker->is_running && reads_source(&worker->mirror) &&
-        now_ns(worker) >= (call != NULL ? worker->retry_ns : worker->due_ns)) {
+        now_ns(worker) >= (call != nullptr ? worker->retry_ns : worker->due_ns)) {
         start_round(worker, call);
     }
 }
 
 /* Frees the worker, unless its round must end first. */
 static void retire(struct eski_mirror_worker *worker) {
-    for (struct esk_mirror_control_call *call; (call = first_call(worker)) != NULL;) {
+    for (struct esk_mirror_control_call *call; (call = first_call(worker)) != nullptr;) {
         abandon(worker, call, ESK_ERR_NOT_LEADER,
                 "the catalogue's leader has changed; repeat the request");
     }
@@ -226,12 +226,12 @@ static void tick(struct esk_timer *timer) {
     struct esk_broker_shard *shard = control->shard;
     const struct esk_mirrors *mirrors = &shard->catalogue.mirrors;
     const struct esk_partition *log = esk_log_shard_find(shard->owned->log, ESK_CATALOGUE_GROUP);
-    bool leads = !shard->stopping && esk_broker_ready(shard->broker) && log != NULL &&
+    bool leads = !shard->stopping && esk_broker_ready(shard->broker) && log != nullptr &&
                  esk_partition_leads(log);
     for (struct esk_link *link = control->workers.next; link != &control->workers;) {
         struct eski_mirror_worker *worker = ESK_CONTAINER(link, struct eski_mirror_worker, link);
         link = link->next;
-        if (!leads || esk_mirrors_find_id(mirrors, worker->mirror.settings.id) == NULL) {
+        if (!leads || esk_mirrors_find_id(mirrors, worker->mirror.settings.id) == nullptr) {
             retire(worker);
         }
     }
@@ -253,7 +253,7 @@ void esk_mirror_control_notify(struct esk_broker_shard *shard) {
         return;
     }
     struct eski_mirror_control *control = shard->broker->mirror_control;
-    if (control == NULL) {
+    if (control == nullptr) {
         control = shard->broker->mirror_control = esk_alloc(sizeof(*control));
         *control = (struct eski_mirror_control){.shard = shard, .timer.run = tick};
         esk_list_init(&control->workers);
@@ -269,7 +269,7 @@ void esk_mirror_control_notify(struct esk_broker_shard *shard) {
 void esk_mirror_control_fini(struct esk_broker_shard *shard) {
     if (shard->index == 0) {
         free(shard->broker->mirror_control);
-        shard->broker->mirror_control = NULL;
+        shard->broker->mirror_control = nullptr;
     }
 }
 
@@ -285,7 +285,7 @@ static void serve(struct esk_rpc *rpc, struct esk_partition *partition) {
     const struct esk_mirror *mirror =
         esk_mirrors_find_id(&shard->catalogue.mirrors, call->mirror_id);
     (void)partition;
-    if (mirror == NULL || shard->stopping || shard->index != 0) {
+    if (mirror == nullptr || shard->stopping || shard->index != 0) {
         esk_rpc_respond(rpc, mirror ? ESK_ERR_NOT_LEADER : eski_mirror_deleted(&rpc->error));
         return;
     }

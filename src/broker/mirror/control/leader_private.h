@@ -24,7 +24,7 @@ struct eski_mirror_worker {
     bool is_running;
     uint64_t round_count;
     struct eski_round round;
-    struct esk_mirror_control_call *served; /* The call for which the round runs, or NULL. */
+    struct esk_mirror_control_call *served; /* The call for which the round runs, or nullptr. */
     uint64_t due_ns, retry_ns;              /* The earliest next round without and with a call. */
     struct eski_mirror_report report;
 };

@@ -30,7 +30,7 @@ void eski_mirror_report_update(struct eski_mirror_worker *worker) {
     struct eski_mirror_report *report = &worker->report;
     struct eski_round *round = &worker->round;
     bool has_error = round->error.code != ESK_OK;
-    if (round->ends != NULL && !(round->step.is_final && has_error)) {
+    if (round->ends != nullptr && !(round->step.is_final && has_error)) {
         take_ends(report, round);
     }
     if (!round->step.is_final || !has_error) {
@@ -83,7 +83,7 @@ void esk_mirror_control_metrics(struct esk_broker_shard *shard, struct esk_buffe
         ESK_METRIC_MIRROR_LAG_SECONDS, ESK_METRIC_MIRROR_METADATA_AGE_SECONDS,
         ESK_METRIC_MIRROR_FAILED_PARTITIONS, ESK_METRIC_MIRROR_DIVERGED_PARTITIONS,
         ESK_METRIC_MIRROR_WARNINGS};
-    if (shard->index != 0 || shard->broker->mirror_control == NULL) {
+    if (shard->index != 0 || shard->broker->mirror_control == nullptr) {
         return;
     }
     const struct esk_link *workers = &shard->broker->mirror_control->workers;
@@ -106,7 +106,7 @@ void esk_mirror_control_metrics(struct esk_broker_shard *shard, struct esk_buffe
 void esk_mirror_control_each(struct esk_broker_shard *shard0,
                              void (*visit)(void *context, const struct esk_mirror_stats *mirror),
                              void *context) {
-    if (shard0->broker->mirror_control == NULL) {
+    if (shard0->broker->mirror_control == nullptr) {
         return;
     }
     const struct esk_link *workers = &shard0->broker->mirror_control->workers;

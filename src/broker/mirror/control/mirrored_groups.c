@@ -29,7 +29,7 @@ static void list_group(void *context, const struct esk_consumer_group_state *gro
         }
         const struct esk_topic *topic =
             esk_catalogue_topic(&listing->call->rpc.server->catalogue, commit->topic);
-        if (topic != NULL && topic->mirror_id == listing->call->mirror_id &&
+        if (topic != nullptr && topic->mirror_id == listing->call->mirror_id &&
             esk_topic_is_following(topic)) {
             esk_buffer_u32(&listing->names, (uint32_t)group->name_size);
             esk_buffer_append(&listing->names, group->name, group->name_size);

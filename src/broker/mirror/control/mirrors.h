@@ -52,7 +52,7 @@ struct esk_mirror_position {
 
 /* The first partition that is not verified yet, and the next offsets of it and its successors. */
 struct esk_mirror_cursor {
-    const char *topic; /* NULL before the first partition, and after the last. */
+    const char *topic; /* nullptr before the first partition, and after the last. */
     uint32_t partition;
     uint64_t offsets[ESK_MIRROR_CURSOR_PARTITIONS];
     size_t count;
@@ -62,8 +62,8 @@ struct esk_mirror_cursor {
 /* The caller zeroes it, and calls esk_mirror_operation_fini after `done`. */
 struct esk_mirror_operation {
     enum esk_mirror_verb verb;
-    /* The name is always needed. For create and configure, a text whose data is NULL is not given.
-     * On success, all verbs except delete return the mirror's settings here. */
+    /* The name is always needed. For create and configure, a text whose data is nullptr is not
+     * given. On success, all verbs except delete return the mirror's settings here. */
     struct esk_catalogue_mirror_defined settings;
     bool gives_acls, gives_rate;
     struct esk_slice excluded_topics, excluded_groups; /* Like the lists in `settings`. */

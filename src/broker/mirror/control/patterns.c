@@ -28,7 +28,7 @@ static enum esk_err compile(struct esk_mirror_patterns *patterns, struct esk_sli
                             ESK_MIRROR_PATTERNS_MAX);
         }
         struct esk_mirror_pattern *pattern = &patterns->all[patterns->count];
-        *pattern = (struct esk_mirror_pattern){NULL, excludes, has_underscores(text)};
+        *pattern = (struct esk_mirror_pattern){nullptr, excludes, has_underscores(text)};
         if (esk_regex_compile(text, &pattern->regex, error) != ESK_OK) {
             esk_wrap(error, "'%.*s' is not a regular expression",
                      text.size < 100 ? (int)text.size : 100, (const char *)text.data);

@@ -18,7 +18,7 @@ static void query_partitions(struct eski_round *round) {
     struct esk_error error;
     if (eski_mirror_table_list(&round->table, round->step.mirror_id, round->chosen, &error)) {
         round->error = error; /* A dry run also fails for a topic that the mirror lacks. */
-        round->metadata = NULL;
+        round->metadata = nullptr;
     } else if (!round->step.is_final) { /* A promotion asks while it waits for the copy. */
         round->holds++;
         eski_mirror_table_query(&round->table, table_queried);
@@ -112,7 +112,7 @@ static void object(struct esk_mirror_step *step, enum esk_mirror_warning kind, c
 static void call_ended(struct esk_source_call *ended) {
     struct eski_round_call *call = ESK_CONTAINER(ended, struct eski_round_call, call);
     struct eski_round *round = call->round;
-    ended->done = NULL;
+    ended->done = nullptr;
     if (ended->error.code != ESK_OK) {
         eski_round_fail(round, ESK_ERR_UNAVAILABLE, "%s", ended->error.text);
     } else if (strcmp(ended->cluster_id, round->metadata_call.cluster_id) != 0) {
@@ -130,7 +130,7 @@ void eski_round_send(struct eski_round *round, struct eski_round_call *call) {
     if (round->is_cancelled) {
         return;
     }
-    if (call->round == NULL) {
+    if (call->round == nullptr) {
         call->round = round;
         esk_list_append(&round->calls, &call->link);
     }
@@ -140,10 +140,10 @@ void eski_round_send(struct eski_round *round, struct eski_round_call *call) {
     esk_source_send(round->step.source, &call->call);
 }
 
-/* `done` is NULL unless the call is unfinished. */
+/* `done` is nullptr unless the call is unfinished. */
 static void cancel_call(struct eski_round *round, struct esk_source_call *call) {
-    if (call->done != NULL) {
-        call->done = NULL;
+    if (call->done != nullptr) {
+        call->done = nullptr;
         esk_source_release(call);
         eski_round_release(round);
     }
@@ -152,11 +152,11 @@ static void cancel_call(struct eski_round *round, struct esk_source_call *call) 
 /* --- The sequence of steps --- */
 
 static void finish_step(struct eski_round *round) {
-    for (struct esk_link *link; (link = esk_list_first(&round->calls)) != NULL;) {
+    for (struct esk_link *link; (link = esk_list_first(&round->calls)) != nullptr;) {
         esk_list_remove(link);
         esk_source_release(&ESK_CONTAINER(link, struct eski_round_call, link)->call);
     }
-    round->step.state = NULL;
+    round->step.state = nullptr;
     round->step.error = (struct esk_error){0};
 }
 
@@ -165,17 +165,17 @@ static void run_next_step(struct esk_timer *timer) {
     finish_step(round);
     if (round->next_step == sizeof steps / sizeof *steps || round->is_cancelled ||
         eski_round_is_refused(round) ||
-        (round->is_dry_run && round->next_step > 0 && round->metadata == NULL)) {
+        (round->is_dry_run && round->next_step > 0 && round->metadata == nullptr)) {
         eski_operation_end(round->step.shard);
         round->done(round);
         return;
     }
     const bool holds[] = {[ALWAYS] = true,
-                          [WITH_METADATA] = round->metadata != NULL,
+                          [WITH_METADATA] = round->metadata != nullptr,
                           [IN_PROMOTION] = round->step.is_final};
     size_t index = round->next_step++;
     round->holds = 1;
-    if (holds[steps[index].condition] && steps[index].run != NULL) {
+    if (holds[steps[index].condition] && steps[index].run != nullptr) {
         steps[index].run(round);
     } else if (holds[steps[index].condition]) {
         round->holds++;
@@ -195,7 +195,7 @@ void eski_round_release(struct eski_round *round) {
 
 static void copy_ended(struct esk_mirror_step *step, enum esk_err err) {
     struct eski_round *round = ESK_CONTAINER(step, struct eski_round, step);
-    step->cancel = NULL;
+    step->cancel = nullptr;
     if (err != ESK_OK) {
         eski_round_fail(round, err == ESK_ERR_CONFLICT ? err : ESK_ERR_UNAVAILABLE, "%s",
                         step->error.text);
@@ -246,8 +246,8 @@ void eski_round_cancel(struct eski_round *round) {
     for (struct esk_link *link = round->calls.next; link != &round->calls; link = link->next) {
         cancel_call(round, &ESK_CONTAINER(link, struct eski_round_call, link)->call);
     }
-    round->step.cancel = NULL;
-    if (cancel != NULL) {
+    round->step.cancel = nullptr;
+    if (cancel != nullptr) {
         cancel(&round->step);
     }
 }

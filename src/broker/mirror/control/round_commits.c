@@ -137,7 +137,7 @@ static void deliver(struct eski_round *round, bool overwrites) {
     qsort(delivery->groups, delivery->calls.count, sizeof(*delivery->groups), compare_groups);
     for (size_t i = 0; i < table->count; i += table->rows[i].partition_count) {
         if (table->rows[i].phase == ESK_MIRROR_FOLLOWING &&
-            eski_round_original(round, table->rows[i].topic_id) != NULL) {
+            eski_round_original(round, table->rows[i].topic_id) != nullptr) {
             delivery->topics[delivery->topic_count++] = table->rows[i].topic_id;
         }
     }

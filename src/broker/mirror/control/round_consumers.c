@@ -23,7 +23,7 @@ static bool is_word(struct esk_slice text, const char *word) {
 
 static void check_topic(struct eski_round *round, struct esk_slice group, struct esk_slice topic) {
     const struct esk_mirror_partition *row = eski_mirror_table_find(&round->table, topic, 0);
-    if (row != NULL && (row->phase == ESK_MIRROR_FOLLOWING) == round->step.is_final) {
+    if (row != nullptr && (row->phase == ESK_MIRROR_FOLLOWING) == round->step.is_final) {
         eski_round_object(round, ESK_WARN_SOURCE_READ,
                           "group '%.*s' still consumes topic '%s' on the source, and will repeat "
                           "here what it reads "
@@ -34,7 +34,7 @@ static void check_topic(struct eski_round *round, struct esk_slice group, struct
 
 /* For a group whose assignments are unknown, the commits show which topics it reads. */
 static void check_commits(struct eski_round *round, struct esk_slice group) {
-    if (round->step.is_final && esk_map_get(&round->committing_groups, group) != NULL) {
+    if (round->step.is_final && esk_map_get(&round->committing_groups, group) != nullptr) {
         eski_round_object(round, ESK_WARN_SOURCE_READ,
                           "group '%.*s' has members on the source that may consume these topics; "
                           "stop its consumers",

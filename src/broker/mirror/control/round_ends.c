@@ -45,7 +45,7 @@ static void ends_listed(struct eski_round_call *call) {
             const __auto_type listed = &topic->partitions.items[p];
             const struct esk_mirror_partition *row =
                 eski_mirror_table_find(&round->table, topic->name, listed->partition_index);
-            if (row == NULL || query->leaders[row - round->table.rows] != call->call.node) {
+            if (row == nullptr || query->leaders[row - round->table.rows] != call->call.node) {
                 continue;
             }
             query->leaders[row - round->table.rows] = -1;
@@ -103,10 +103,10 @@ static void ask_broker(struct eski_round *round, int32_t *leaders, int32_t node)
 static void check_promoted(struct eski_round *round, const struct esk_mirror_partition *first) {
     const eski_source_topic *named =
         esk_map_get(&round->source_topics, esk_slice_text(first->topic));
-    if (named == NULL || named->error_code != 0) {
+    if (named == nullptr || named->error_code != 0) {
         return;
     }
-    bool is_new = eski_round_original(round, first->topic_id) == NULL;
+    bool is_new = eski_round_original(round, first->topic_id) == nullptr;
     if (is_new || (uint32_t)named->partitions.count > first->partition_count) {
         round->diverged_count +=
             (uint32_t)named->partitions.count - (is_new ? 0 : first->partition_count);
@@ -121,14 +121,14 @@ static void check_promoted(struct eski_round *round, const struct esk_mirror_par
 static void find_leaders(struct eski_round *round, const struct esk_mirror_partition *first,
                          int32_t *leaders) {
     const eski_source_topic *original = eski_round_original(round, first->topic_id);
-    for (int32_t p = 0; original != NULL && p < original->partitions.count; p++) {
+    for (int32_t p = 0; original != nullptr && p < original->partitions.count; p++) {
         const __auto_type partition = &original->partitions.items[p];
         if ((uint32_t)partition->partition_index < first->partition_count) {
             leaders[partition->partition_index] = partition->leader_id;
         }
     }
     for (uint32_t p = 0; p < first->partition_count && round->step.is_final; p++) {
-        if (original == NULL) {
+        if (original == nullptr) {
             eski_round_fail(round, ESK_ERR_CONFLICT,
                             "the source has deleted, re-created or hidden topic '%s'; delete its "
                             "copy, or keep the copy with a fail-over",
@@ -147,7 +147,7 @@ void eski_round_read_ends(struct eski_round *round) {
     enum esk_mirror_phase phase = round->step.is_final ? ESK_MIRROR_FOLLOWING : ESK_MIRROR_PROMOTED;
     int32_t *leaders = eski_round_allocate(round, table->count, sizeof(*leaders));
     memset(leaders, -1, table->count * sizeof(*leaders));
-    if (round->ends == NULL) {
+    if (round->ends == nullptr) {
         round->ends = eski_round_allocate(round, table->count, sizeof(*round->ends));
         memset(round->ends, -1, table->count * sizeof(*round->ends));
         round->ends_ns = esk_loop_now_ns(round->step.shard->loop);
@@ -163,7 +163,7 @@ void eski_round_read_ends(struct eski_round *round) {
     }
     struct esk_u64_map asked = {0};
     for (size_t i = 0; i < table->count; i++) {
-        if (leaders[i] >= 0 && esk_u64_map_put(&asked, (uint64_t)leaders[i], round) == NULL) {
+        if (leaders[i] >= 0 && esk_u64_map_put(&asked, (uint64_t)leaders[i], round) == nullptr) {
             ask_broker(round, leaders, leaders[i]);
         }
     }

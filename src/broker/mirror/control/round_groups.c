@@ -54,7 +54,7 @@ static void add_commit(struct reading *reading, struct esk_slice topic, int32_t 
     struct eski_round *round = reading->round;
     const struct esk_mirror_partition *row =
         eski_mirror_table_find(&round->table, topic, partition);
-    if (row == NULL || row->phase != ESK_MIRROR_FOLLOWING || (error_code == 0 && offset < 0)) {
+    if (row == nullptr || row->phase != ESK_MIRROR_FOLLOWING || (error_code == 0 && offset < 0)) {
         return;
     }
     struct esk_committed commit = {
@@ -189,10 +189,10 @@ static void offsets_fetched(struct eski_round_call *call) {
         int16_t error_code = read_group(&reading, &call->call);
         if (coordinator->is_guess) {
             if ((error_code == 0 || error_code == ESK_KAFKA_ERR_GROUP_ID_NOT_FOUND) &&
-                esk_map_remove(&call->round->unlisted_groups, reading.group) != NULL) {
+                esk_map_remove(&call->round->unlisted_groups, reading.group) != nullptr) {
                 keep_group(&reading);
             } else if (error_code == ESK_KAFKA_ERR_GROUP_AUTHORIZATION_FAILED &&
-                       esk_map_remove(&call->round->unlisted_groups, reading.group) != NULL) {
+                       esk_map_remove(&call->round->unlisted_groups, reading.group) != nullptr) {
                 fail_group(&reading, ESK_ERR_CONFLICT,
                            "the source hides the group now; allow the mirror's user Describe on "
                            "it, or change the mirror's group patterns");
@@ -224,8 +224,8 @@ static uint32_t count_finished(const struct eski_round *round, struct esk_slice 
                                int32_t partition, int64_t start_offset, int64_t lag) {
     const struct esk_mirror_partition *row =
         eski_mirror_table_find(&round->table, topic, partition);
-    if (row == NULL || row->phase != ESK_MIRROR_FOLLOWING || start_offset < 0 || lag <= 0 ||
-        round->ends == NULL) {
+    if (row == nullptr || row->phase != ESK_MIRROR_FOLLOWING || start_offset < 0 || lag <= 0 ||
+        round->ends == nullptr) {
         return 0;
     }
     const int64_t end_offset = round->ends[row - round->table.rows];
@@ -348,7 +348,7 @@ static void groups_listed(struct eski_round_call *call) {
 static void check_coordinators(struct eski_round *round) {
     const eski_source_topic *topic =
         esk_map_get(&round->source_topics, esk_slice_text("__consumer_offsets"));
-    for (int32_t p = 0; topic != NULL && p < topic->partitions.count; p++) {
+    for (int32_t p = 0; topic != nullptr && p < topic->partitions.count; p++) {
         if (topic->partitions.items[p].leader_id < 0) {
             eski_round_fail(round, ESK_ERR_UNAVAILABLE,
                             "some groups have no coordinator on the source; check the source's "

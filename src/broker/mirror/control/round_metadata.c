@@ -14,15 +14,16 @@ struct identification {
 const eski_source_topic *eski_round_original(const struct eski_round *round, uint64_t topic_id) {
     const struct esk_topic *topic = esk_catalogue_topic(&round->step.shard->catalogue, topic_id);
     const eski_source_topic *original =
-        topic ? esk_map_get(&round->source_topics, esk_slice(topic->name, topic->name_size)) : NULL;
-    if (original == NULL || original->error_code != 0) {
-        return NULL;
+        topic ? esk_map_get(&round->source_topics, esk_slice(topic->name, topic->name_size))
+              : nullptr;
+    if (original == nullptr || original->error_code != 0) {
+        return nullptr;
     }
     return esk_uuid_is_none(topic->source_uuid.bytes) ||
                    esk_uuid_is_none(original->topic_id.bytes) ||
                    memcmp(topic->source_uuid.bytes, original->topic_id.bytes, ESK_UUID_BYTES) == 0
                ? original
-               : NULL;
+               : nullptr;
 }
 
 static enum esk_err decide_identity(struct esk_change *change,
@@ -32,7 +33,7 @@ static enum esk_err decide_identity(struct esk_change *change,
     const struct esk_slice id = esk_slice_text(round->metadata_call.cluster_id);
     const struct esk_mirror *mirror =
         esk_mirrors_find_id(&catalogue->mirrors, round->step.mirror_id);
-    if (mirror == NULL) {
+    if (mirror == nullptr) {
         return eski_mirror_deleted(error);
     }
     if (esk_slice_equal(mirror->settings.source_cluster_id, id)) {
@@ -53,10 +54,11 @@ static enum esk_err decide_identity(struct esk_change *change,
 static bool has_lost_topics(const struct eski_round *round) {
     size_t count = 0;
     void *value;
-    for (size_t at = 0; esk_map_next(&round->step.shard->catalogue.by_name, &at, NULL, &value);) {
+    for (size_t at = 0;
+         esk_map_next(&round->step.shard->catalogue.by_name, &at, nullptr, &value);) {
         const struct esk_topic *topic = value;
         if (topic->mirror_id == round->step.mirror_id && esk_topic_is_following(topic)) {
-            if (eski_round_original(round, topic->topic_id) != NULL) {
+            if (eski_round_original(round, topic->topic_id) != nullptr) {
                 return false;
             }
             count++;
@@ -85,7 +87,7 @@ static void identified(struct esk_change *change, enum esk_err err) {
 static void metadata_read(struct esk_source_call *call) {
     struct eski_round *round = ESK_CONTAINER(call, struct eski_round, metadata_call);
     const struct esk_kafka_metadata_response *response = call->response;
-    call->done = NULL;
+    call->done = nullptr;
     if (call->error.code != ESK_OK) {
         eski_round_fail(round, ESK_ERR_UNAVAILABLE, "the source's metadata cannot be read: %s",
                         call->error.text);
@@ -106,7 +108,7 @@ static void metadata_read(struct esk_source_call *call) {
 
 void eski_round_read_metadata(struct eski_round *round) {
     static const struct esk_kafka_metadata_request all_topics = {.topics.count = -1};
-    round->metadata = NULL;
+    round->metadata = nullptr;
     esk_map_fini(&round->source_topics);
     esk_map_init(&round->source_topics);
     round->metadata_call.api = ESK_SOURCE_METADATA;

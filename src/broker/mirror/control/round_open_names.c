@@ -39,7 +39,7 @@ static void name_unmatched(struct eski_round *round, enum esk_acl_resource resou
         const struct esk_slice name = all.first[i];
         matched_end = ESK_MAX(i + runs[i], matched_end);
         if (i >= matched_end) {
-            bool is_quotable = name.size <= 120 && memchr(name.data, '\'', name.size) == NULL &&
+            bool is_quotable = name.size <= 120 && memchr(name.data, '\'', name.size) == nullptr &&
                                !esk_slice_equal(name, esk_slice_text("*"));
             const struct esk_slice argument = is_quotable ? name : esk_slice_text("NAME");
             round->step.warn(

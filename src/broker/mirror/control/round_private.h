@@ -51,7 +51,7 @@ struct eski_round {
     bool is_cancelled;
 
     struct esk_source_call metadata_call;
-    const struct esk_kafka_metadata_response *metadata; /* NULL unless it is from the source. */
+    const struct esk_kafka_metadata_response *metadata; /* nullptr unless it is from the source. */
     struct esk_map source_topics; /* Maps a name to its eski_source_topic in `metadata`. */
     struct eski_mirror_table table;
     int64_t *ends;    /* The source's end for each of the table's rows; -1 if it was not read. */
@@ -63,7 +63,7 @@ struct eski_round {
     struct esk_buffer unused_queues;     /* The other groups with settings, as struct esk_slice. */
     struct esk_map committing_groups;    /* Its keys name the groups with commits on the topics. */
     struct esk_buffer groups;            /* An array of struct esk_mirrored_group. */
-    struct eski_mirror_switch promotion; /* Has been submitted if its table is not NULL. */
+    struct eski_mirror_switch promotion; /* Has been submitted if its table is not nullptr. */
 };
 
 /* The mirror must exist. `done` runs in a later loop iteration, and calls eski_round_fini. */
@@ -88,7 +88,7 @@ static inline bool eski_round_is_refused(const struct eski_round *round) {
 void *eski_round_allocate(struct eski_round *round, size_t count, size_t size); /* Zeroes it. */
 /* Sends a new or answered call, whose api, node, request and `respond` are set. */
 void eski_round_send(struct eski_round *round, struct eski_round_call *call);
-/* Returns the source's topic of which the local topic is the copy, or NULL. */
+/* Returns the source's topic of which the local topic is the copy, or nullptr. */
 const eski_source_topic *eski_round_original(const struct eski_round *round, uint64_t topic_id);
 
 void eski_round_read_metadata(struct eski_round *round);
@@ -112,7 +112,7 @@ void eski_round_promote(struct eski_round *round);
 /* Fails a promotion because the source's end has moved. */
 void eski_round_fail_moved(struct eski_round *round, const struct esk_mirror_partition *row);
 /* Sets *change to the settings that the copy of the described topic must have. Its `reset` has all
- * that follow the source. `own_lines` is the value of ESK_SETTINGS_CONFIG, or has NULL data. */
+ * that follow the source. `own_lines` is the value of ESK_SETTINGS_CONFIG, or has nullptr data. */
 void eski_round_translate_settings(
     struct eski_round *round,
     const struct esk_kafka_describe_configs_response_describe_configs_result *described,

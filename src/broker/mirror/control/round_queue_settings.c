@@ -80,7 +80,7 @@ static void copy_settings(struct eski_round *round, struct esk_slice group,
             has_settings |= is_of_queues(id);
         }
     }
-    if (esk_map_get(&round->committing_groups, group) == NULL) {
+    if (esk_map_get(&round->committing_groups, group) == nullptr) {
         if (!has_settings) {
             return; /* The settings are those of a consumer group. */
         }
@@ -98,7 +98,8 @@ static void copy_settings(struct eski_round *round, struct esk_slice group,
             is_of_queues(id) && !esk_slice_equal(esk_group_setting_text(local, group, id), *value);
         differs |= wanted->is_named[id];
         if (wanted->is_named[id]) { /* The response is released before the change is decided. */
-            *value = value->size > 0 ? esk_arena_copy(&round->arena, *value) : esk_slice(NULL, 0);
+            *value =
+                value->size > 0 ? esk_arena_copy(&round->arena, *value) : esk_slice(nullptr, 0);
         }
     }
     check_dead_letters(round, wanted);
@@ -115,7 +116,7 @@ static void describe_next_page(struct eski_round *round, struct page *page) {
     int32_t count = 0;
     for (; count < PAGE_GROUPS && page->next < round->groups.size / sizeof(*groups); page->next++) {
         const struct esk_mirrored_group *group = &groups[page->next];
-        if (group->is_queue && esk_map_get(&round->committing_groups, group->name) != NULL) {
+        if (group->is_queue && esk_map_get(&round->committing_groups, group->name) != nullptr) {
             page->resources[count].resource_type = RESOURCE_GROUP;
             page->resources[count].resource_name = group->name;
             page->resources[count++].configuration_keys.count = -1;
@@ -177,7 +178,7 @@ void eski_round_mirror_queue_settings(struct eski_round *round) {
 /* After the first promotion, the queue's workers may have moved here, so its settings stay. */
 static bool has_moved(const struct eski_round *round, struct esk_slice group) {
     return esk_mirror_has_promoted(&round->mirror) &&
-           esk_map_get(&round->step.shard->catalogue.group_settings.groups, group) != NULL;
+           esk_map_get(&round->step.shard->catalogue.group_settings.groups, group) != nullptr;
 }
 
 static void resources_listed(struct eski_round_call *call) {
@@ -202,7 +203,7 @@ static void resources_listed(struct eski_round_call *call) {
         if (response->config_resources.items[i].resource_type == RESOURCE_GROUP &&
             esk_id_check(group, "its name", &error) == ESK_OK &&
             esk_mirror_patterns_match(&round->group_patterns, group) &&
-            esk_map_get(&round->used_groups, group) == NULL && !has_moved(round, group)) {
+            esk_map_get(&round->used_groups, group) == nullptr && !has_moved(round, group)) {
             group = esk_arena_copy(&round->arena, group);
             esk_buffer_append(&round->unused_queues, &group, sizeof group);
         }

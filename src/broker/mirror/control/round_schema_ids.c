@@ -41,9 +41,9 @@ struct search {
 /* Returns the local schema with this id, unless this mirror has copied it. */
 static const struct esk_schema *find_rival(const struct eski_round *round, uint32_t id) {
     const struct esk_schema *first = esk_schemas_find(&round->step.shard->catalogue.schemas, id);
-    for (const struct esk_schema *at = first; at != NULL; at = at->next_same) {
+    for (const struct esk_schema *at = first; at != nullptr; at = at->next_same) {
         if (at->mirror_id == round->step.mirror_id) {
-            return NULL;
+            return nullptr;
         }
     }
     return first;
@@ -54,7 +54,7 @@ static const struct esk_schema *find_rival(const struct eski_round *round, uint3
 /* Confluent's naming strategies append -key, -value or -RECORD, where RECORD has no hyphen. */
 static bool is_registered_for(const struct esk_schema *schema, const char *topic) {
     const size_t size = strlen(topic);
-    for (; schema != NULL; schema = schema->next_same) {
+    for (; schema != nullptr; schema = schema->next_same) {
         const char *name = schema->subject->name;
         if (strncmp(name, topic, size) == 0 && strrchr(name, '-') == name + size) {
             return true;
@@ -74,13 +74,13 @@ static void judge_id(struct eski_round *round, const char *topic, uint32_t id,
     const struct esk_schema *local = find_rival(round, id);
     const struct esk_slice name = config_name(round, id);
     struct esk_slice report = {0};
-    for (int32_t i = 0; described != NULL && i < described->configs.count; i++) {
+    for (int32_t i = 0; described != nullptr && i < described->configs.count; i++) {
         if (esk_slice_equal(described->configs.items[i].name, name)) {
             report = described->configs.items[i].value;
         }
     }
-    if (local == NULL || (report.size > 0 ? esk_mirrored_schema_matches(local, report)
-                                          : is_registered_for(local, topic))) {
+    if (local == nullptr || (report.size > 0 ? esk_mirrored_schema_matches(local, report)
+                                             : is_registered_for(local, topic))) {
         return;
     }
     eski_round_object(round, ESK_WARN_SCHEMA,
@@ -141,8 +141,8 @@ static void describe_schemas(struct search *search) {
 static void note_id(struct eski_round *round, struct sampled_partition *first,
                     struct esk_schema_part part) {
     struct esk_schema_frame frame;
-    if (esk_schema_frame_read(part, &frame, NULL) != ESK_OK ||
-        first->id_count == ESK_SCHEMA_CONFIGS_MAX || find_rival(round, frame.id) == NULL) {
+    if (esk_schema_frame_read(part, &frame, nullptr) != ESK_OK ||
+        first->id_count == ESK_SCHEMA_CONFIGS_MAX || find_rival(round, frame.id) == nullptr) {
         return;
     }
     for (int32_t k = 0; k < first->id_count; k++) {
@@ -150,7 +150,7 @@ static void note_id(struct eski_round *round, struct sampled_partition *first,
             return;
         }
     }
-    if (first->ids == NULL) {
+    if (first->ids == nullptr) {
         first->ids = eski_round_allocate(round, ESK_SCHEMA_CONFIGS_MAX, sizeof(*first->ids));
     }
     first->ids[first->id_count++] = frame.id;

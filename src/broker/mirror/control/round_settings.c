@@ -15,7 +15,7 @@
 static enum esk_setting_id find_setting(struct esk_slice kafka_name) {
     enum esk_setting_id id = 0;
     while (id < ESK_SETTING_COUNT &&
-           (esk_topic_settings[id].kafka_name == NULL ||
+           (esk_topic_settings[id].kafka_name == nullptr ||
             !esk_slice_equal(kafka_name, esk_slice_text(esk_topic_settings[id].kafka_name)))) {
         id++;
     }
@@ -97,7 +97,8 @@ static void omit_validation(struct eski_round *round, struct esk_slice name,
     const struct esk_topic *copy = esk_catalogue_find(&round->step.shard->catalogue, name);
     for (size_t i = 0; i < sizeof ids / sizeof *ids; i++) {
         const uint64_t bit = ESK_SETTING_BIT(ids[i]);
-        const int64_t local = copy != NULL ? esk_topic_config_get(&copy->config, ids[i]).number : 0;
+        const int64_t local =
+            copy != nullptr ? esk_topic_config_get(&copy->config, ids[i]).number : 0;
         if (i < 2 && (change->values.given & bit) && change->values.of[ids[i]].number > local) {
             eski_round_object(round, ESK_WARN_SCHEMA,
                               "the %s of topic '%.*s' is not copied without the schemas; give the "
@@ -117,7 +118,7 @@ void eski_round_translate_settings(
     struct esk_slice difference = {0};
     bool has_default_retention = false;
     *change = (struct esk_topic_config_change){.reset = esk_always_mirrored_settings()};
-    if (own_lines.data != NULL) {
+    if (own_lines.data != nullptr) {
         read_own_lines(round, own_lines, change);
     }
     if (round->mirror.settings.schema_registry.size == 0) {
@@ -129,7 +130,7 @@ void eski_round_translate_settings(
         enum esk_setting_mirrored mirrored =
             id < ESK_SETTING_COUNT ? esk_topic_settings[id].mirrored : ESK_MIRRORED_NEVER;
         bool is_omitted = false;
-        if (config->value.data == NULL) {
+        if (config->value.data == nullptr) {
             continue;
         }
         if (esk_slice_equal(config->name, esk_slice_text("message.timestamp.difference.max.ms"))) {

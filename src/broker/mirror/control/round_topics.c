@@ -19,7 +19,7 @@ struct own_settings {
     bool has_partitioner; /* The source has reported it. */
     bool is_known;
     bool seals_expired;
-    struct esk_slice lines; /* ESK_SETTINGS_CONFIG; its data is NULL if the source lacks it. */
+    struct esk_slice lines; /* ESK_SETTINGS_CONFIG; its data is nullptr if the source lacks it. */
 };
 
 /* A page is described twice, first to learn the own settings of an Esker source. */
@@ -56,7 +56,7 @@ static void report_taken_name(struct eski_round *round, const eski_source_topic 
     const struct esk_catalogue *catalogue = &round->step.shard->catalogue;
     const struct esk_topic *topic = esk_catalogue_find(catalogue, original->name);
     const struct esk_mirror *other = esk_mirrors_find_id(&catalogue->mirrors, topic->mirror_id);
-    if (other == NULL) {
+    if (other == nullptr) {
         eski_round_object(round, ESK_WARN_NAME_TAKEN,
                           "topic '%s' is not copied, because a local topic has that name; exclude "
                           "it from the mirror, or delete the local topic with its records",
@@ -80,25 +80,25 @@ static bool needs_copy(struct eski_round *round, const eski_source_topic *origin
     const struct esk_mirror *mirror =
         esk_mirrors_find_id(&catalogue->mirrors, round->step.mirror_id);
     const struct esk_slice name = original->name;
-    const char *reason = NULL;
+    const char *reason = nullptr;
     if (is_internal(original) || !esk_mirror_patterns_match(&round->topic_patterns, name)) {
         return false;
     }
     if (!esk_mirror_patterns_match_topic(&round->topic_patterns, name)) {
         reason = "it begins with __; add a pattern that begins with __ too, or exclude the topic";
-    } else if (mirror != NULL && esk_map_get(&mirror->retired, name) != NULL) {
+    } else if (mirror != nullptr && esk_map_get(&mirror->retired, name) != nullptr) {
         reason = "it was promoted and then deleted here; create another mirror to copy it again";
-    } else if (esk_catalogue_find(catalogue, name) != NULL) {
+    } else if (esk_catalogue_find(catalogue, name) != nullptr) {
         report_taken_name(round, original);
         return false;
     } else if (round->mirror.settings.phase != ESK_MIRROR_FOLLOWING) {
         reason = "the mirror has been promoted; change its patterns to copy further topics";
     }
-    if (reason != NULL) {
+    if (reason != nullptr) {
         round->step.warn(&round->step, ESK_WARN_TOPIC, "topic '%.*s' is not copied, because %s",
                          ESKI_NAME(name), reason);
     }
-    return reason == NULL;
+    return reason == nullptr;
 }
 
 struct ending {
@@ -112,7 +112,7 @@ static enum esk_err decide_ending(struct esk_change *change, const struct esk_ca
     const struct esk_mirror *mirror =
         esk_mirrors_find_id(&catalogue->mirrors, round->step.mirror_id);
     (void)error;
-    if (mirror != NULL && mirror->payload == round->mirror.payload &&
+    if (mirror != nullptr && mirror->payload == round->mirror.payload &&
         esk_mirror_is_switched(mirror)) {
         *entry = (struct esk_catalogue_change){.kind = ESK_CATALOGUE_MIRROR_SWITCHED,
                                                .mirror_switched = {round->step.mirror_id,
@@ -140,16 +140,16 @@ void eski_round_find_new_topics(struct eski_round *round) {
     struct esk_slice name;
     void *original;
     round->step.has_new_topics = false;
-    if (mirror == NULL || round->mirror.settings.phase != ESK_MIRROR_FOLLOWING) {
+    if (mirror == nullptr || round->mirror.settings.phase != ESK_MIRROR_FOLLOWING) {
         return;
     }
     for (size_t at = 0; esk_map_next(&round->source_topics, &at, &name, &original);) {
         const struct esk_topic *topic = esk_catalogue_find(catalogue, name);
-        if ((topic == NULL || topic->mirror_id != round->step.mirror_id) &&
-            !is_internal(original) && esk_map_get(&mirror->retired, name) == NULL &&
+        if ((topic == nullptr || topic->mirror_id != round->step.mirror_id) &&
+            !is_internal(original) && esk_map_get(&mirror->retired, name) == nullptr &&
             esk_mirror_patterns_match_topic(&round->topic_patterns, name)) {
             has_work = true;
-            round->step.has_new_topics |= topic == NULL;
+            round->step.has_new_topics |= topic == nullptr;
         }
     }
     if (!has_work && !round->step.is_final && esk_mirror_is_switched(mirror)) {
@@ -176,7 +176,7 @@ static void check_unchosen(struct eski_round *round) {
     struct esk_slice name;
     for (size_t at = 0; esk_map_next(&round->source_topics, &at, &name, &original);) {
         const struct esk_topic *topic = esk_catalogue_find(catalogue, name);
-        if (topic == NULL || topic->mirror_id != round->step.mirror_id) {
+        if (topic == nullptr || topic->mirror_id != round->step.mirror_id) {
             round->has_pending_topics |= needs_copy(round, original);
         }
     }
@@ -185,7 +185,7 @@ static void check_unchosen(struct eski_round *round) {
 static bool is_copied(struct eski_round *round, const eski_source_topic *original) {
     const struct esk_slice name = original->name;
     const struct esk_topic *topic = esk_catalogue_find(&round->step.shard->catalogue, name);
-    if (topic != NULL && topic->mirror_id == round->step.mirror_id) {
+    if (topic != nullptr && topic->mirror_id == round->step.mirror_id) {
         return esk_topic_is_following(topic) && eski_round_original(round, topic->topic_id);
     }
     if (!needs_copy(round, original)) {
@@ -204,11 +204,12 @@ static bool is_copied(struct eski_round *round, const eski_source_topic *origina
 }
 
 static const eski_source_topic *next_topic(struct eski_round *round, struct page *page) {
-    void *topic = NULL;
+    void *topic = nullptr;
     if (round->chosen.size == 0) {
-        return esk_map_next(&round->source_topics, &page->position, NULL, &topic) ? topic : NULL;
+        return esk_map_next(&round->source_topics, &page->position, nullptr, &topic) ? topic
+                                                                                     : nullptr;
     }
-    for (struct esk_slice name; topic == NULL && esk_mirror_list_next(&page->names, &name);) {
+    for (struct esk_slice name; topic == nullptr && esk_mirror_list_next(&page->names, &name);) {
         topic = esk_map_get(&round->source_topics, name);
     }
     return topic;
@@ -216,7 +217,7 @@ static const eski_source_topic *next_topic(struct eski_round *round, struct page
 
 static void send_page(struct eski_round *round, struct page *page, bool asks_own) {
     for (int32_t i = 0; i < page->request.resources.count; i++) {
-        page->resources[i].configuration_keys.items = asks_own ? page->own_keys : NULL;
+        page->resources[i].configuration_keys.items = asks_own ? page->own_keys : nullptr;
         page->resources[i].configuration_keys.count = asks_own ? OWN_KEYS : -1;
     }
     eski_round_send(round, &page->call);
@@ -269,14 +270,14 @@ static void submit(const struct topic_change *prepared,
     start(round->step.shard, &change->operation);
 }
 
-/* Returns the value of the named config, whose data is NULL if the source did not report it. */
+/* Returns the value of the named config, whose data is nullptr if the source did not report it. */
 static struct esk_slice value_of(const description *described, const char *name) {
     for (int32_t i = 0; i < described->configs.count; i++) {
         if (esk_slice_equal(described->configs.items[i].name, esk_slice_text(name))) {
             return described->configs.items[i].value;
         }
     }
-    return esk_slice(NULL, 0);
+    return esk_slice(nullptr, 0);
 }
 
 static struct own_settings read_own_settings(struct eski_round *round,
@@ -285,18 +286,18 @@ static struct own_settings read_own_settings(struct eski_round *round,
     const struct esk_slice partitioner = value_of(described, ESK_PARTITIONER_CONFIG);
     union esk_setting_value value = {.number = ESK_PARTITIONER_MURMUR2};
     if (described->error_code == ESK_KAFKA_ERR_UNKNOWN_TOPIC_OR_PARTITION ||
-        (partitioner.data != NULL &&
+        (partitioner.data != nullptr &&
          !esk_setting_parse(ESK_SETTING_PARTITIONER, partitioner, &value))) {
         return (struct own_settings){.partitioner = -1};
     }
     return (struct own_settings){
         .partitioner = (int)value.number,
-        .has_partitioner = partitioner.data != NULL,
+        .has_partitioner = partitioner.data != nullptr,
         .lines = lines.size > 0 ? esk_arena_copy(&round->arena, lines)
-                                : esk_slice(lines.data ? "" : NULL, 0),
+                                : esk_slice(lines.data ? "" : nullptr, 0),
         .is_known = described->error_code == 0,
         .seals_expired =
-            partitioner.data == NULL ||
+            partitioner.data == nullptr ||
             esk_slice_equal(value_of(described, ESK_SEAL_EXPIRED_CONFIG), esk_slice_text("true")),
     };
 }
@@ -323,7 +324,7 @@ static void copy_topic(struct page *page, const description *described, struct o
                         ESKI_NAME(original->name), esk_source_refusal(described->error_code).text);
         return;
     }
-    if (topic == NULL && own.partitioner < 0) {
+    if (topic == nullptr && own.partitioner < 0) {
         eski_round_fail(
             round, ESK_ERR_UNAVAILABLE,
             "topic '%.*s' is not copied yet, because it is new on the source; wait a few seconds",
@@ -331,10 +332,10 @@ static void copy_topic(struct page *page, const description *described, struct o
         return;
     }
     eski_round_translate_settings(round, described, own.lines, &change.config);
-    if (own.is_known ? own.seals_expired : topic != NULL && topic->config.seal_expired) {
+    if (own.is_known ? own.seals_expired : topic != nullptr && topic->config.seal_expired) {
         esk_broker_give_seal_expired(&change.config.values);
     }
-    if (topic == NULL) {
+    if (topic == nullptr) {
         memcpy(change.operation.source_uuid.bytes, original->topic_id.bytes, ESK_UUID_BYTES);
         esk_setting_give(&change.config.values, ESK_SETTING_PARTITIONER, own.partitioner);
         change.config.values.adopts_partitioner = !own.has_partitioner;

@@ -7,7 +7,7 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
                            struct esk_catalogue_change *entry, struct esk_error *error) {
     struct eski_mirror_switch *request = ESK_CONTAINER(change, struct eski_mirror_switch, change);
     const struct esk_mirror *mirror = esk_mirrors_find_id(&catalogue->mirrors, request->mirror_id);
-    if (mirror == NULL) {
+    if (mirror == nullptr) {
         return eski_mirror_deleted(error);
     }
     request->topic_ids.size = 0;
@@ -17,10 +17,10 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
         const struct esk_topic *topic = value;
         const struct esk_mirror_partition *row = eski_mirror_table_find(request->table, name, 0);
         if (topic->mirror_id != request->mirror_id || !esk_topic_is_following(topic) ||
-            (row == NULL && !request->is_whole)) {
+            (row == nullptr && !request->is_whole)) {
             continue;
         }
-        bool is_checked = row != NULL && row->topic_id == topic->topic_id &&
+        bool is_checked = row != nullptr && row->topic_id == topic->topic_id &&
                           row->partition_count == topic->groups.count;
         if (request->phase == ESK_MIRROR_PROMOTED && !is_checked) {
             return esk_fail(error, ESK_ERR_CONFLICT,

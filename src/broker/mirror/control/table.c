@@ -36,7 +36,7 @@ enum esk_err eski_mirror_table_list(struct eski_mirror_table *table, uint64_t mi
     struct esk_u64_map ids = {0};
     for (struct esk_slice name; esk_mirror_list_next(&chosen, &name);) {
         struct esk_topic *topic = eski_serving_topic(table->shard, name);
-        if (topic == NULL || topic->mirror_id != mirror_id) {
+        if (topic == nullptr || topic->mirror_id != mirror_id) {
             esk_u64_map_fini(&ids);
             return esk_fail(error, ESK_ERR_NOT_FOUND,
                             "the mirror has no topic '%.*s'; esk mirror status lists its topics",
@@ -47,7 +47,7 @@ enum esk_err eski_mirror_table_list(struct eski_mirror_table *table, uint64_t mi
     size_t count, kept = 0, row_count = 0;
     const struct esk_topic **topics = esk_catalogue_sorted(&table->shard->catalogue, &count);
     for (size_t i = 0; i < count; i++) {
-        if (ids.count > 0 ? esk_u64_map_get(&ids, topics[i]->topic_id) != NULL
+        if (ids.count > 0 ? esk_u64_map_get(&ids, topics[i]->topic_id) != nullptr
                           : topics[i]->mirror_id == mirror_id) {
             row_count += topics[i]->partition_count;
             topics[kept++] = topics[i];
@@ -72,9 +72,9 @@ struct esk_mirror_partition *eski_mirror_table_find(const struct eski_mirror_tab
                                                     struct esk_slice topic, int32_t partition) {
     struct esk_mirror_partition *row =
         bsearch(&topic, table->rows, table->count, sizeof(*row), compare_topic);
-    return row != NULL && (uint32_t)partition < row->partition_count
+    return row != nullptr && (uint32_t)partition < row->partition_count
                ? row - row->partition + partition
-               : NULL;
+               : nullptr;
 }
 
 static bool prepare_query(struct esk_rpc_round *round, size_t index, struct esk_rpc *rpc) {

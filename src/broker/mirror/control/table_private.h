@@ -31,7 +31,7 @@ enum esk_err eski_mirror_table_list(struct eski_mirror_table *table, uint64_t mi
 /* Asks the leaders for their status, and calls `done` in a later loop iteration. */
 void eski_mirror_table_query(struct eski_mirror_table *table,
                              void (*done)(struct eski_mirror_table *table));
-/* Returns the partition's row, or NULL. */
+/* Returns the partition's row, or nullptr. */
 struct esk_mirror_partition *eski_mirror_table_find(const struct eski_mirror_table *table,
                                                     struct esk_slice topic, int32_t partition);
 

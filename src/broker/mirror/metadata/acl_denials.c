@@ -58,7 +58,7 @@ static void list_others(struct reduction *reduction, bool includes_own) {
     struct esk_acl_table *table = reduction->acls->step->shard->catalogue.acls.table;
     struct esk_buffer stored = {0};
     const struct esk_acl *acl;
-    for (size_t at = 0; (acl = esk_acl_table_next(table, &at)) != NULL;) {
+    for (size_t at = 0; (acl = esk_acl_table_next(table, &at)) != nullptr;) {
         stored.size = 0;
         esk_acl_encode(acl, &stored);
         if (includes_own || !esk_map_get(&reduction->mirror->acls, esk_buffer_slice(&stored))) {

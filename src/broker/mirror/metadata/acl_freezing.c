@@ -30,10 +30,10 @@ static struct esk_acl_name_range topics_of(struct esk_acl_names *topics,
 
 static bool is_about_to_follow(const struct esk_mirror_step *step, const struct esk_mirror *mirror,
                                struct esk_slice name) {
-    return esk_map_get(step->source_topics, name) != NULL &&
-           esk_catalogue_find(&step->shard->catalogue, name) == NULL &&
-           esk_map_get(&mirror->retired, name) == NULL &&
-           esk_topic_name_check(name, NULL) == ESK_OK &&
+    return esk_map_get(step->source_topics, name) != nullptr &&
+           esk_catalogue_find(&step->shard->catalogue, name) == nullptr &&
+           esk_map_get(&mirror->retired, name) == nullptr &&
+           esk_topic_name_check(name, nullptr) == ESK_OK &&
            esk_mirror_patterns_match_topic(step->topic_patterns, name);
 }
 
@@ -54,8 +54,8 @@ static struct esk_acl_names list_promoted(const struct esk_mirror_step *step,
     for (size_t i = 0; i < catalogue->mirrors.count; i++) {
         for (size_t at = 0; esk_map_next(&catalogue->mirrors.all[i].retired, &at, &name, &value);) {
             const struct esk_topic *topic = esk_catalogue_find(catalogue, name);
-            if (topic != NULL ? topic->mirror_id != step->mirror_id
-                              : !is_about_to_follow(step, mirror, name)) {
+            if (topic != nullptr ? topic->mirror_id != step->mirror_id
+                                 : !is_about_to_follow(step, mirror, name)) {
                 esk_acl_names_add(&names, name);
             }
         }
@@ -119,10 +119,10 @@ static void name_local_acls(struct eski_wanted_acls *acls, struct esk_acl_names 
     const struct esk_catalogue *catalogue = &acls->step->shard->catalogue;
     struct esk_buffer stored = {0};
     const struct esk_acl *acl;
-    for (size_t at = 0; (acl = esk_acl_table_next(catalogue->acls.table, &at)) != NULL;) {
+    for (size_t at = 0; (acl = esk_acl_table_next(catalogue->acls.table, &at)) != nullptr;) {
         stored.size = 0;
         esk_acl_encode(acl, &stored);
-        if (esk_map_get(&acls->wanted, esk_buffer_slice(&stored)) == NULL &&
+        if (esk_map_get(&acls->wanted, esk_buffer_slice(&stored)) == nullptr &&
             !esk_mirrors_hold_acl(&catalogue->mirrors, esk_buffer_slice(&stored)) &&
             (acl->resource != ESK_RESOURCE_SUBJECT || acls->source == ESKI_SOURCE_ESKER) &&
             (is_broad(acl) || topics_of(promoted, acl).count == 0)) {
@@ -165,8 +165,8 @@ size_t eski_acls_list_replacements(struct eski_wanted_acls *acls, const struct e
     void *value;
     for (size_t at = 0;
          promoted.slices.size > 0 && esk_map_next(&mirror->acls, &at, &stored, &value);) {
-        if (esk_map_get(&acls->wanted, stored) != NULL ||
-            esk_map_get(&acls->grants, stored) != NULL || !esk_stored_acl_decode(stored, &acl)) {
+        if (esk_map_get(&acls->wanted, stored) != nullptr ||
+            esk_map_get(&acls->grants, stored) != nullptr || !esk_stored_acl_decode(stored, &acl)) {
             continue;
         }
         const struct esk_acl_name_range topics = topics_of(&promoted, &acl);

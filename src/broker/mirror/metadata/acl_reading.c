@@ -101,7 +101,7 @@ static bool names_key_id(const struct esk_acl *acl) {
 static bool lacks_key(const struct esk_mirror_step *step, const struct esk_acl *acl) {
     struct esk_key *key;
     return user_of(acl).size > 0 && esk_keys_find_user(&step->shard->catalogue.keys, user_of(acl),
-                                                       &key, NULL) == ESK_ERR_NOT_FOUND;
+                                                       &key, nullptr) == ESK_ERR_NOT_FOUND;
 }
 
 static bool looks_like_grant(const struct esk_acl *acl) {
@@ -175,7 +175,8 @@ static void omit(struct reading *reading, const struct esk_acl *acl, const char 
 /* Returns whether a key here has the name and the grant that the source shows as this ACL. */
 static bool has_grant(const struct esk_mirror_step *step, const struct esk_acl *acl) {
     struct esk_key *key;
-    return esk_keys_find_user(&step->shard->catalogue.keys, user_of(acl), &key, NULL) == ESK_OK &&
+    return esk_keys_find_user(&step->shard->catalogue.keys, user_of(acl), &key, nullptr) ==
+               ESK_OK &&
            (key->admin ||
             (acl->resource == ESK_RESOURCE_TOPIC && looks_like_grant(acl) &&
              esk_key_allows(key,
@@ -187,7 +188,7 @@ static void read_acl(struct reading *reading, const struct esk_acl *acl, bool is
     struct eski_wanted_acls *acls = reading->acls;
     struct esk_mirror_step *step = acls->step;
     struct esk_error error;
-    is_marked &= acl->permission == ESK_ACL_ALLOW && esk_acl_check(acl, NULL) == ESK_OK;
+    is_marked &= acl->permission == ESK_ACL_ALLOW && esk_acl_check(acl, nullptr) == ESK_OK;
     if (!is_marked && check_acl(acls, acl, &error) != ESK_OK) {
         omit(reading, acl, error.text);
     } else if (!is_marked) {
@@ -225,7 +226,7 @@ void eski_acls_read(struct eski_wanted_acls *acls,
     const struct esk_mirror *mirror =
         esk_mirrors_find_id(&acls->step->shard->catalogue.mirrors, acls->step->mirror_id);
     struct reading reading = {.acls = acls};
-    if (acls->is_denials_only && mirror != NULL) {
+    if (acls->is_denials_only && mirror != nullptr) {
         reading.following = eski_acls_list_following(acls->step, mirror);
     }
     for (int32_t i = 0; i < response->resources.count; i++) {
@@ -234,7 +235,7 @@ void eski_acls_read(struct eski_wanted_acls *acls,
             const struct esk_acl acl = acl_at(resource, j);
             const struct esk_kafka_unknown_tag *tag = resource->acls.items[j].unknown_tags;
             if (!acls->is_denials_only || acl.permission != ESK_ACL_ALLOW) {
-                read_acl(&reading, &acl, tag != NULL && tag->tag == ESK_MIRROR_ACL_TAG);
+                read_acl(&reading, &acl, tag != nullptr && tag->tag == ESK_MIRROR_ACL_TAG);
             }
         }
     }

@@ -36,17 +36,17 @@ struct copy {
     bool has_denials; /* Nothing that the source denies is allowed by a mirrored ACL. */
 };
 
-/* Returns NULL if the mirror takes no ACLs. Without authentication, a DENY protects nothing. */
+/* Returns nullptr if the mirror takes no ACLs. Without authentication, a DENY protects nothing. */
 static const struct esk_mirror *mirror_of(const struct esk_mirror_step *step) {
     const struct esk_mirror *mirror =
         esk_mirrors_find_id(&step->shard->catalogue.mirrors, step->mirror_id);
-    if (mirror == NULL ||
+    if (mirror == nullptr ||
         (!mirror->settings.acls &&
          (mirror->settings.topics.size == 0 || !step->shard->broker->options.auth_required))) {
-        return NULL;
+        return nullptr;
     }
     bool resumes = step->has_new_topics && mirror->settings.phase == ESK_MIRROR_FOLLOWING;
-    return resumes || !esk_mirror_is_switched(mirror) ? mirror : NULL;
+    return resumes || !esk_mirror_is_switched(mirror) ? mirror : nullptr;
 }
 
 static size_t count_frozen(const struct esk_mirrors *mirrors) {
@@ -70,7 +70,7 @@ static void finish(struct copy *copy, enum esk_err err) {
     if (err != ESK_OK) {
         esk_wrap(&step->error, "ACLs are not copied");
     }
-    step->cancel = NULL;
+    step->cancel = nullptr;
     step->done(step, err);
 }
 
@@ -89,7 +89,7 @@ static size_t list_differences(struct copy *copy, const struct esk_mirror *mirro
          copy->list.size < ESK_ACL_ENTRY_BYTES && esk_map_next(from, &at, &stored, &value);) {
         struct esk_reader reader = esk_reader(stored);
         struct esk_acl acl;
-        if (esk_map_get(other, stored) != NULL || !esk_acl_decode(&reader, &acl) ||
+        if (esk_map_get(other, stored) != nullptr || !esk_acl_decode(&reader, &acl) ||
             acl.permission != permission) {
             continue;
         }
@@ -113,7 +113,7 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
     struct copy *copy = ESK_CONTAINER(change, struct copy, change);
     const struct esk_mirror *mirror = mirror_of(copy->step);
     copy->list.size = 0;
-    if (mirror == NULL || copy->acls.is_denials_only == (mirror->settings.acls != 0)) {
+    if (mirror == nullptr || copy->acls.is_denials_only == (mirror->settings.acls != 0)) {
         return ESK_OK;
     }
     if (count_frozen(&catalogue->mirrors) != copy->frozen_count) {
@@ -169,12 +169,12 @@ static void write_next(struct copy *copy) {
 static enum esk_err check_response(const struct copy *copy, struct esk_error *error) {
     const struct esk_kafka_describe_acls_response *response = copy->call.response;
     const struct esk_mirror *mirror = mirror_of(copy->step);
-    if (response == NULL) {
+    if (response == nullptr) {
         *error = copy->call.error;
         return ESK_ERR_UNAVAILABLE;
     }
-    if (mirror != NULL && !esk_slice_equal(mirror->settings.source_cluster_id,
-                                           esk_slice_text(copy->call.cluster_id))) {
+    if (mirror != nullptr && !esk_slice_equal(mirror->settings.source_cluster_id,
+                                              esk_slice_text(copy->call.cluster_id))) {
         return esk_fail(error, ESK_ERR_CONFLICT,
                         "another cluster has responded; correct bootstrap_servers");
     }
@@ -202,14 +202,14 @@ static void keep_if_lost(struct copy *copy, const struct esk_mirror *mirror) {
     void *value;
     for (size_t at = 0;
          copy->step->has_lost_topics && esk_map_next(&mirror->acls, &at, &stored, &value);) {
-        lost_count += esk_map_get(&copy->acls.wanted, stored) == NULL &&
-                      esk_map_get(&copy->acls.grants, stored) == NULL;
+        lost_count += esk_map_get(&copy->acls.wanted, stored) == nullptr &&
+                      esk_map_get(&copy->acls.grants, stored) == nullptr;
     }
     if (2 * lost_count <= mirror->acls.count || copy->acls.refusal.code != ESK_OK) {
         return;
     }
     for (size_t at = 0; esk_map_next(&mirror->acls, &at, &stored, &value);) {
-        if (esk_map_get(&copy->acls.grants, stored) == NULL) {
+        if (esk_map_get(&copy->acls.grants, stored) == nullptr) {
             esk_map_put(&copy->acls.wanted, stored, copy);
         }
     }
@@ -224,7 +224,7 @@ static void compare(struct copy *copy, enum eski_acl_source source) {
     const struct esk_mirror *mirror = mirror_of(copy->step);
     copy->acls.source = source;
     eski_acls_read(&copy->acls, copy->call.response);
-    if (mirror != NULL) {
+    if (mirror != nullptr) {
         copy->frozen_count = count_frozen(&copy->step->shard->catalogue.mirrors);
         if (copy->acls.is_denials_only) {
             eski_acls_reduce(&copy->acls, mirror);
@@ -243,7 +243,7 @@ static void compare(struct copy *copy, enum eski_acl_source source) {
 
 static bool is_unreadable(const struct esk_source_call *call) {
     const struct esk_kafka_describe_acls_response *response = call->response;
-    return response == NULL
+    return response == nullptr
                ? call->error.code == ESK_ERR_UNSUPPORTED
                : response->error_code == ESK_KAFKA_ERR_SECURITY_DISABLED ||
                      response->error_code == ESK_KAFKA_ERR_CLUSTER_AUTHORIZATION_FAILED;
@@ -254,7 +254,7 @@ static void on_described(struct esk_source_call *call) {
     const struct esk_kafka_describe_acls_response *response = call->response;
     enum esk_err err = check_response(copy, &copy->step->error);
     if (copy->acls.is_denials_only && is_unreadable(call)) {
-        if (response == NULL || response->error_code != ESK_KAFKA_ERR_SECURITY_DISABLED) {
+        if (response == nullptr || response->error_code != ESK_KAFKA_ERR_SECURITY_DISABLED) {
             copy->step->object(copy->step, ESK_WARN_ACL,
                                "the source's DENYs cannot be read, so a denied user may read the "
                                "copies; allow the mirror's user Describe on the cluster");
@@ -262,9 +262,9 @@ static void on_described(struct esk_source_call *call) {
         finish(copy, ESK_OK);
     } else if (err != ESK_OK) {
         copy->has_denials =
-            response != NULL && response->error_code == ESK_KAFKA_ERR_SECURITY_DISABLED;
+            response != nullptr && response->error_code == ESK_KAFKA_ERR_SECURITY_DISABLED;
         finish(copy, err);
-    } else if (response->unknown_tags != NULL &&
+    } else if (response->unknown_tags != nullptr &&
                response->unknown_tags->tag == ESK_MIRROR_ACL_TAG) {
         compare(copy, ESKI_SOURCE_ESKER);
     } else if (copy->is_esker) {
@@ -281,7 +281,7 @@ static void on_described(struct esk_source_call *call) {
 static void on_probed(struct esk_source_call *call) {
     struct copy *copy = ESK_CONTAINER(call, struct copy, probe);
     const struct esk_kafka_describe_configs_response *response = call->response;
-    if (response == NULL) {
+    if (response == nullptr) {
         copy->step->error = call->error;
         finish(copy, ESK_ERR_UNAVAILABLE);
         return;
@@ -293,7 +293,7 @@ static void on_probed(struct esk_source_call *call) {
         copy->is_esker |= result->configs.count > 0 &&
                           esk_slice_equal(result->configs.items->name, copy->probed_key);
     }
-    copy->request.unknown_tags = is_known && !copy->is_esker ? NULL : &copy->tag;
+    copy->request.unknown_tags = is_known && !copy->is_esker ? nullptr : &copy->tag;
     esk_source_send(copy->step->source, &copy->call);
 }
 
@@ -323,13 +323,13 @@ static void probe(struct copy *copy) {
 static void cancel(struct esk_mirror_step *step) {
     struct copy *copy = step->state;
     copy->is_cancelled = true;
-    if (copy->change.done == NULL) {
+    if (copy->change.done == nullptr) {
         write_next(copy);
     }
 }
 
 void esk_mirror_sync_acls(struct esk_mirror_step *step) {
-    if (mirror_of(step) == NULL) {
+    if (mirror_of(step) == nullptr) {
         step->done(step, ESK_OK);
         return;
     }

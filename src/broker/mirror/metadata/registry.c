@@ -51,7 +51,7 @@ struct reader {
 static struct esk_registry_subject *obtain_subject(struct esk_registry_reading *reading,
                                                    struct esk_slice name) {
     struct esk_registry_subject *subject = esk_map_get(&reading->subjects, name);
-    if (subject == NULL) {
+    if (subject == nullptr) {
         subject = esk_arena_alloc(&reading->arena, sizeof *subject);
         *subject = (struct esk_registry_subject){
             .name = esk_slice(esk_arena_text(&reading->arena, name), name.size)};
@@ -64,7 +64,7 @@ struct esk_registry_version *esk_registry_reading_version(struct esk_registry_re
                                                           struct esk_slice name, uint32_t number) {
     struct esk_registry_subject *subject = obtain_subject(reading, name);
     struct esk_registry_version *version = esk_u64_map_get(&subject->versions, number);
-    if (version == NULL) {
+    if (version == nullptr) {
         version = esk_arena_alloc(&reading->arena, sizeof *version);
         *version = (struct esk_registry_version){.subject = subject, .number = number};
         esk_u64_map_put(&subject->versions, number, version);
@@ -74,7 +74,7 @@ struct esk_registry_version *esk_registry_reading_version(struct esk_registry_re
 
 void esk_registry_reading_fini(struct esk_registry_reading *reading) {
     void *subject;
-    for (size_t at = 0; esk_map_next(&reading->subjects, &at, NULL, &subject);) {
+    for (size_t at = 0; esk_map_next(&reading->subjects, &at, nullptr, &subject);) {
         esk_u64_map_fini(&((struct esk_registry_subject *)subject)->versions);
     }
     esk_map_fini(&reading->subjects);
@@ -87,7 +87,7 @@ static bool has_room(const struct reader *reader) {
 
 /* Each of Confluent's contexts, whose subjects begin with ":.", has ids of its own. */
 static bool can_copy(struct esk_slice name) {
-    return esk_schema_subject_check(name, NULL) == ESK_OK &&
+    return esk_schema_subject_check(name, nullptr) == ESK_OK &&
            (name.size < 2 || memcmp(name.data, ":.", 2) != 0);
 }
 
@@ -182,14 +182,14 @@ static void read_versions(struct reader *reader, struct esk_registry_subject *su
                           bool distrusts_copies) {
     uint32_t newest = 0;
     void *value;
-    for (size_t at = 0; esk_u64_map_next(&subject->versions, &at, NULL, &value);) {
+    for (size_t at = 0; esk_u64_map_next(&subject->versions, &at, nullptr, &value);) {
         const struct esk_registry_version *version = value;
         if (version->is_listed && version->copied_id != 0 && version->number > newest) {
             newest = version->number;
         }
     }
     for (size_t at = 0;
-         has_room(reader) && esk_u64_map_next(&subject->versions, &at, NULL, &value);) {
+         has_room(reader) && esk_u64_map_next(&subject->versions, &at, nullptr, &value);) {
         struct esk_registry_version *version = value;
         if (version->is_listed && !version->is_requested &&
             (distrusts_copies || version->copied_id == 0 || version->number == newest)) {
@@ -271,8 +271,8 @@ static bool on_settings(struct reader *reader, const struct request *request,
 
 static void read_subject(struct reader *reader, struct esk_slice name) {
     struct esk_registry_subject *subject =
-        can_copy(name) && has_room(reader) ? obtain_subject(reader->reading, name) : NULL;
-    if (subject != NULL && !subject->is_read) {
+        can_copy(name) && has_room(reader) ? obtain_subject(reader->reading, name) : nullptr;
+    if (subject != nullptr && !subject->is_read) {
         subject->is_read = true;
         ask(reader, "/subjects/$/versions?deleted=true",
             (struct request){.handle = on_all_versions, .subject = subject});
@@ -317,7 +317,7 @@ static void choose_subjects(struct reader *reader) {
         }
     }
     void *value;
-    for (size_t at = 0; esk_map_next(&reading->subjects, &at, NULL, &value);) {
+    for (size_t at = 0; esk_map_next(&reading->subjects, &at, nullptr, &value);) {
         const struct esk_registry_subject *subject = value;
         if (!subject->is_listed && subject->follows_deletion) {
             read_subject(reader, subject->name);
@@ -336,7 +336,7 @@ static bool on_subjects(struct reader *reader, const struct request *request,
     size_t seen_count = reader->seen_names.count;
     struct esk_json_iterator each = esk_json_each(body);
     for (struct esk_json_value item; has_room(reader) && esk_json_next_element(&each, &item);) {
-        if (esk_map_put(&reader->seen_names, text_of(item), reader) != NULL) {
+        if (esk_map_put(&reader->seen_names, text_of(item), reader) != nullptr) {
             continue;
         }
         if (can_copy(text_of(item))) {
@@ -363,8 +363,8 @@ static bool on_subjects(struct reader *reader, const struct request *request,
 static bool refill(struct reader *reader, bool is_late) {
     const struct esk_slice *names = (const void *)reader->optional.data;
     size_t count = reader->optional.size / sizeof *names;
-    reader->end = reader->first == NULL ? &reader->first : reader->end;
-    while (reader->first == NULL && reader->optional_position < count) {
+    reader->end = reader->first == nullptr ? &reader->first : reader->end;
+    while (reader->first == nullptr && reader->optional_position < count) {
         for (size_t i = 0; i < OPTIONAL_SUBJECTS_AT_ONCE && reader->optional_position < count;
              i++) {
             const struct esk_slice name = names[reader->optional_position++];
@@ -375,7 +375,7 @@ static bool refill(struct reader *reader, bool is_late) {
             }
         }
     }
-    return reader->first != NULL;
+    return reader->first != nullptr;
 }
 
 /* --- The queue --- */
@@ -385,7 +385,7 @@ static enum esk_err handle(struct reader *reader, const struct request *request,
     struct esk_json_value body;
     memset(esk_buffer_grow(&get->body, ESK_JSON_PADDING), 0, ESK_JSON_PADDING);
     bool is_json = esk_json_document_parse(reader->document, esk_buffer_slice(&get->body), &body,
-                                           NULL) == ESK_OK &&
+                                           nullptr) == ESK_OK &&
                    body.type != ESK_JSON_NULL;
     /* The 404 of a proxy, which lacks the registry's codes, does not mean that a subject is gone.
      */

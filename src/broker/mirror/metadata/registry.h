@@ -28,7 +28,7 @@ enum esk_err esk_registry_client_create(const char *url, long connections,
                                         const atomic_bool *is_cancelled,
                                         struct esk_registry_client **client,
                                         struct esk_error *error);
-void esk_registry_client_destroy(struct esk_registry_client *client); /* Accepts NULL. */
+void esk_registry_client_destroy(struct esk_registry_client *client); /* Accepts nullptr. */
 
 struct esk_registry_version {
     struct esk_registry_subject *subject;

@@ -54,7 +54,7 @@ static void set_credentials(const struct esk_curl *curl, CURL *handle,
     SET(SSLCERT, tls->certificate_path);
     SET(SSLKEY, tls->key_path);
     SET(KEYPASSWD, tls->key_password);
-    if (credentials->registry_token != NULL) {
+    if (credentials->registry_token != nullptr) {
         SET(HTTPAUTH, CURLAUTH_BEARER);
         SET(XOAUTH2_BEARER, credentials->registry_token);
     } else {
@@ -66,7 +66,7 @@ static bool begin(struct transfer *transfer, const char *path) {
     const struct client *client = transfer->client;
     const struct esk_curl *curl = &client->curl;
     CURL *handle = transfer->handle = curl->easy_init();
-    if (handle == NULL) {
+    if (handle == nullptr) {
         return false;
     }
     char *url = esk_text_format("%s%s", client->url, path + (strchr(client->url, 0)[-1] == '/'));
@@ -98,7 +98,7 @@ static CURLcode await_all(const struct client *client) {
         if (running == 0) {
             return CURLE_OK;
         }
-        (void)curl->multi_poll(client->multi, NULL, 0, CANCEL_CHECK_MS, NULL);
+        (void)curl->multi_poll(client->multi, nullptr, 0, CANCEL_CHECK_MS, nullptr);
     }
 }
 
@@ -119,7 +119,7 @@ static enum esk_err send_all(struct client *client, struct esk_registry_get *get
     CURLcode code = has_begun ? await_all(client) : CURLE_OUT_OF_MEMORY;
     curl_off_t longest_us = 0;
     for (size_t i = 0; i < count; i++) {
-        if (transfers[i].handle == NULL) {
+        if (transfers[i].handle == nullptr) {
             continue;
         }
         curl_off_t after_s = 0, took_us = 0;
@@ -157,7 +157,7 @@ static enum esk_err get(struct esk_registry_client *base, struct esk_registry_ge
         client->pause_count++;
         for (long ms = 0; ms < pause_s * 1000 && !atomic_load(client->is_cancelled);
              ms += CANCEL_CHECK_MS) {
-            (void)client->curl.multi_poll(client->multi, NULL, 0, CANCEL_CHECK_MS, NULL);
+            (void)client->curl.multi_poll(client->multi, nullptr, 0, CANCEL_CHECK_MS, nullptr);
         }
     }
 }
@@ -176,7 +176,7 @@ enum esk_err esk_registry_client_create(const char *url, long connections,
     if (err != ESK_OK) {
         return err;
     }
-    if ((made.multi = made.curl.multi_init()) == NULL) {
+    if ((made.multi = made.curl.multi_init()) == nullptr) {
         made.curl.global_cleanup();
         return esk_fail(error, ESK_ERR_UNAVAILABLE,
                         "libcurl is out of memory; give the broker more memory");
@@ -190,7 +190,7 @@ enum esk_err esk_registry_client_create(const char *url, long connections,
 }
 
 void esk_registry_client_destroy(struct esk_registry_client *base) {
-    if (base != NULL) {
+    if (base != nullptr) {
         struct client *client = ESK_CONTAINER(base, struct client, base);
         client->curl.multi_cleanup(client->multi);
         client->curl.global_cleanup();

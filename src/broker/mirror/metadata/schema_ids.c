@@ -20,7 +20,7 @@ struct reservation {
 
 static bool is_needed(const struct esk_mirror_step *step, const struct esk_catalogue *catalogue) {
     const struct esk_mirror *mirror = esk_mirrors_find_id(&catalogue->mirrors, step->mirror_id);
-    return mirror != NULL && mirror->settings.schema_registry.size == 0 &&
+    return mirror != nullptr && mirror->settings.schema_registry.size == 0 &&
            (step->has_new_topics || mirror->following_count + mirror->promoted_count > 0) &&
            catalogue->schemas.next_id < ESK_RESERVING_SCHEMA_ID_MIN;
 }

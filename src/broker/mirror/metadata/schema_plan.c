@@ -14,12 +14,13 @@
 
 static bool make_canonical(const struct esk_schemas *schemas, enum esk_schema_type type,
                            struct esk_slice text, struct esk_slice links, struct esk_buffer *out) {
-    struct esk_schema_reference *references = NULL;
+    struct esk_schema_reference *references = nullptr;
     size_t count;
-    bool is_made = text.size <= PARSED_BYTES_MAX &&
-                   esk_schemas_resolve(schemas, type, links, &references, &count, NULL) == ESK_OK &&
-                   esk_schema_canonical(type, (struct esk_schema_source){text, references, count},
-                                        out, NULL) == ESK_OK;
+    bool is_made =
+        text.size <= PARSED_BYTES_MAX &&
+        esk_schemas_resolve(schemas, type, links, &references, &count, nullptr) == ESK_OK &&
+        esk_schema_canonical(type, (struct esk_schema_source){text, references, count}, out,
+                             nullptr) == ESK_OK;
     free(references);
     return is_made;
 }
@@ -52,7 +53,7 @@ void eski_schema_plan_fini(struct eski_schema_plan *plan) {
 
 static const struct esk_schema *find_local(const struct eski_schema_plan *plan,
                                            struct esk_slice subject, uint32_t number) {
-    return number == 0 ? NULL
+    return number == 0 ? nullptr
                        : esk_subject_version(
                              esk_schemas_subject(&plan->catalogue->schemas, subject), number, true);
 }
@@ -61,14 +62,14 @@ static struct esk_slice subject_of(const struct esk_schema *schema) {
     return esk_slice(schema->subject->name, schema->subject->name_size);
 }
 
-/* Returns the local schema that has the version's id but another meaning, or NULL. */
+/* Returns the local schema that has the version's id but another meaning, or nullptr. */
 static const struct esk_schema *find_rival(const struct eski_schema_plan *plan,
                                            const struct esk_registry_version *version) {
     const struct esk_schema *holder = find_local(plan, version->subject->name, version->number);
-    if (holder == NULL || holder->id != version->id) {
+    if (holder == nullptr || holder->id != version->id) {
         holder = esk_schemas_find(&plan->catalogue->schemas, version->id);
     }
-    return holder == NULL || is_same(plan, holder, version) ? NULL : holder;
+    return holder == nullptr || is_same(plan, holder, version) ? nullptr : holder;
 }
 
 /* --- Subjects that the source no longer governs --- */
@@ -76,12 +77,12 @@ static const struct esk_schema *find_rival(const struct eski_schema_plan *plan,
 /* Confluent's naming strategies append -key, -value or -RECORD, where RECORD has no hyphen. */
 bool eski_subject_is_promoted(const struct esk_catalogue *catalogue, uint64_t mirror_id,
                               struct esk_slice subject) {
-    const uint8_t *hyphen = subject.size > 0 ? memrchr(subject.data, '-', subject.size) : NULL;
+    const uint8_t *hyphen = subject.size > 0 ? memrchr(subject.data, '-', subject.size) : nullptr;
     const struct esk_topic *topic =
         hyphen ? esk_catalogue_find(catalogue,
                                     esk_slice(subject.data, (size_t)(hyphen - subject.data)))
-               : NULL;
-    return topic != NULL && topic->mirror_id == mirror_id && !esk_topic_is_following(topic);
+               : nullptr;
+    return topic != nullptr && topic->mirror_id == mirror_id && !esk_topic_is_following(topic);
 }
 
 /* Before the first promotion, a local version is a conflict instead. */
@@ -90,18 +91,18 @@ static bool has_local_version(const struct eski_schema_plan *plan,
     const struct esk_mirrors *mirrors = &plan->catalogue->mirrors;
     const struct esk_mirror *mirror = esk_mirrors_find_id(mirrors, plan->mirror_id);
     const struct esk_subject *local = esk_schemas_subject(&plan->catalogue->schemas, subject->name);
-    if (mirror == NULL || !esk_mirror_has_promoted(mirror) || local == NULL) {
+    if (mirror == nullptr || !esk_mirror_has_promoted(mirror) || local == nullptr) {
         return false;
     }
     for (uint32_t i = 0; i < local->count; i++) {
         const struct esk_schema *schema = local->versions[i];
-        if (esk_mirrors_find_id(mirrors, schema->mirror_id) != NULL ||
+        if (esk_mirrors_find_id(mirrors, schema->mirror_id) != nullptr ||
             (schema->is_deleted && schema->id < ESK_LOCAL_SCHEMA_ID_MIN)) {
             continue;
         }
         const struct esk_registry_version *version =
             esk_u64_map_get(&subject->versions, schema->version);
-        if (version == NULL || version->id != schema->id) {
+        if (version == nullptr || version->id != schema->id) {
             return true;
         }
     }
@@ -118,14 +119,14 @@ static bool is_frozen(const struct eski_schema_plan *plan,
 /* The subject of a promoted topic that is missing here has been deleted here, or was never used. */
 static bool is_purged(const struct eski_schema_plan *plan, struct esk_slice subject) {
     const struct esk_subject *local = esk_schemas_subject(&plan->catalogue->schemas, subject);
-    return (local == NULL || local->count == 0) &&
+    return (local == nullptr || local->count == 0) &&
            eski_subject_is_promoted(plan->catalogue, plan->mirror_id, subject);
 }
 
 /* A version stays live as long as a live version refers to it. */
 static bool is_needed(const struct eski_schema_plan *plan, const struct esk_schema *local) {
     return !local->is_deleted &&
-           esk_schemas_referrer(&plan->catalogue->schemas, local, false, NULL) != NULL;
+           esk_schemas_referrer(&plan->catalogue->schemas, local, false, nullptr) != nullptr;
 }
 
 /* --- Creating versions --- */
@@ -142,7 +143,7 @@ static bool link_retained(struct eski_schema_plan *plan, struct esk_schema_link 
     link.subject = retained_name(link.subject, &plan->subject);
     link.version = id;
     const struct esk_schema *retained = find_local(plan, link.subject, id);
-    if (retained != NULL && retained->id == id) {
+    if (retained != nullptr && retained->id == id) {
         esk_schema_link_append(&plan->links, &link);
         return true;
     }
@@ -157,10 +158,10 @@ static bool translate_links(struct eski_schema_plan *plan, struct esk_slice link
         const struct esk_registry_subject *subject =
             esk_map_get(&plan->reading->subjects, link.subject);
         const struct esk_registry_version *target =
-            subject ? esk_u64_map_get(&subject->versions, link.version) : NULL;
+            subject ? esk_u64_map_get(&subject->versions, link.version) : nullptr;
         const struct esk_schema *local = find_local(plan, link.subject, link.version);
-        uint32_t id = target != NULL ? target->id : 0;
-        if (local != NULL && (id == 0 || id == local->id)) {
+        uint32_t id = target != nullptr ? target->id : 0;
+        if (local != nullptr && (id == 0 || id == local->id)) {
             esk_schema_link_append(&plan->links, &link);
         } else if (!link_retained(plan, link, id)) {
             return false;
@@ -196,8 +197,8 @@ static enum esk_err create(struct eski_schema_plan *plan, struct esk_catalogue_m
                         "it is over %u MiB, or the registry is full" REMEDY,
                         ESK_SCHEMA_BYTES_MAX >> 20);
     }
-    if (esk_schema_subject_check(copy.subject, NULL) != ESK_OK ||
-        find_local(plan, copy.subject, copy.version) != NULL) {
+    if (esk_schema_subject_check(copy.subject, nullptr) != ESK_OK ||
+        find_local(plan, copy.subject, copy.version) != nullptr) {
         return esk_fail(
             error, ESK_ERR_CONFLICT,
             "id %u cannot be retained, because the subject's name is too long or taken" REMEDY,
@@ -234,7 +235,7 @@ static enum esk_err leave_out(struct eski_schema_plan *plan,
     plan->is_left_out = version->is_live;
     return version->id == 0 ||
                    find_local(plan, retained_name(version->subject->name, &plan->subject),
-                              version->id) != NULL
+                              version->id) != nullptr
                ? ESK_OK
                : copy_version(plan, version, true, entry, error);
 }
@@ -258,13 +259,13 @@ static const struct esk_schema *retain_links(struct eski_schema_plan *plan,
     plan->links.size = 0;
     for (struct esk_schema_link link; esk_schema_link_next(&links, &link);) {
         const struct esk_schema *target = find_local(plan, link.subject, link.version);
-        if (target == NULL || esk_subject_unretained(link.subject).size < link.subject.size) {
+        if (target == nullptr || esk_subject_unretained(link.subject).size < link.subject.size) {
             esk_schema_link_append(&plan->links, &link);
         } else if (!link_retained(plan, link, target->id)) {
             return target;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Takes one step in moving a version to its retained subject, after all that it refers to. */
@@ -272,10 +273,11 @@ static enum esk_err displace(struct eski_schema_plan *plan, const struct esk_sch
                              struct esk_catalogue_change *entry, struct esk_error *error) {
     const struct esk_schema *retained =
         find_local(plan, retained_name(subject_of(schema), &plan->subject), schema->id);
-    if (retained != NULL && retained->id == schema->id) {
+    if (retained != nullptr && retained->id == schema->id) {
         return set_state(plan, schema, ESK_MIRRORED_REMOVED, entry);
     }
-    for (const struct esk_schema *target; (target = retain_links(plan, schema->links)) != NULL;) {
+    for (const struct esk_schema *target;
+         (target = retain_links(plan, schema->links)) != nullptr;) {
         schema = target;
     }
     return create(plan,
@@ -293,7 +295,8 @@ static enum esk_err replace(struct eski_schema_plan *plan, const struct esk_sche
                             const struct esk_registry_version *version,
                             struct esk_catalogue_change *entry, struct esk_error *error) {
     for (const struct esk_schema *referrer;
-         (referrer = esk_schemas_referrer(&plan->catalogue->schemas, local, true, NULL)) != NULL;
+         (referrer = esk_schemas_referrer(&plan->catalogue->schemas, local, true, nullptr)) !=
+         nullptr;
          local = referrer) {
         const struct esk_slice subject = subject_of(referrer);
         if (referrer->mirror_id != plan->mirror_id || !referrer->is_deleted ||
@@ -324,21 +327,21 @@ enum esk_err eski_schema_plan_version(struct eski_schema_plan *plan,
     const struct esk_schema *local = find_local(plan, version->subject->name, version->number);
     const struct esk_schema *rival = find_rival(plan, version);
     plan->is_left_out = false;
-    if (rival != NULL) {
+    if (rival != nullptr) {
         return esk_fail(error, ESK_ERR_CONFLICT,
                         "its id %u belongs to another schema here; permanently delete version %u "
                         "of the local subject '%.100s'",
                         version->id, rival->version, rival->subject->name);
     }
-    if (local != NULL && local->mirror_id == plan->mirror_id) {
+    if (local != nullptr && local->mirror_id == plan->mirror_id) {
         return plan_copy(plan, local, version, entry, error);
     }
     if (!version->is_listed) {
         return ESK_OK;
     }
-    if (local != NULL && local->id == version->id) {
+    if (local != nullptr && local->id == version->id) {
         bool is_live = is_frozen(plan, version->subject) ? !local->is_deleted : version->is_live;
-        return esk_mirrors_find_id(&plan->catalogue->mirrors, local->mirror_id) != NULL
+        return esk_mirrors_find_id(&plan->catalogue->mirrors, local->mirror_id) != nullptr
                    ? ESK_OK
                    : set_state(plan, local, is_live ? ESK_MIRRORED_LIVE : ESK_MIRRORED_DELETED,
                                entry);
@@ -346,11 +349,11 @@ enum esk_err eski_schema_plan_version(struct eski_schema_plan *plan,
     if (has_local_version(plan, version->subject) || is_purged(plan, version->subject->name)) {
         return leave_out(plan, version, entry, error);
     }
-    return local == NULL ? copy_version(plan, version, false, entry, error)
-                         : esk_fail(error, ESK_ERR_CONFLICT,
-                                    "it has id %u on the source, but id %u here; permanently "
-                                    "delete the local version",
-                                    version->id, local->id);
+    return local == nullptr ? copy_version(plan, version, false, entry, error)
+                            : esk_fail(error, ESK_ERR_CONFLICT,
+                                       "it has id %u on the source, but id %u here; permanently "
+                                       "delete the local version",
+                                       version->id, local->id);
 }
 
 void eski_schema_plan_settings(const struct eski_schema_plan *plan,
@@ -359,7 +362,7 @@ void eski_schema_plan_settings(const struct eski_schema_plan *plan,
     const struct esk_schemas *schemas = &plan->catalogue->schemas;
     const struct esk_subject *local = esk_schemas_subject(schemas, subject->name);
     struct esk_schema_settings settings = subject->name.size == 0 ? schemas->settings
-                                          : local != NULL         ? local->settings
+                                          : local != nullptr      ? local->settings
                                                                   : (struct esk_schema_settings){0};
     if ((settings.level != subject->settings.level ||
          settings.normalize != subject->settings.normalize) &&
@@ -384,10 +387,10 @@ static enum esk_err count_subject(const struct eski_schema_plan *plan,
                                   struct esk_error *error) {
     const struct counts before = *counts;
     void *value;
-    for (size_t at = 0; esk_u64_map_next(&subject->versions, &at, NULL, &value);) {
+    for (size_t at = 0; esk_u64_map_next(&subject->versions, &at, nullptr, &value);) {
         const struct esk_registry_version *version = value;
         const struct esk_schema *rival = find_rival(plan, version);
-        if (rival != NULL && rival->mirror_id == plan->mirror_id) {
+        if (rival != nullptr && rival->mirror_id == plan->mirror_id) {
             return esk_fail(
                 error, ESK_ERR_CONFLICT,
                 "the source has given id %u to another schema, so the copies are kept as they are; "
@@ -396,7 +399,8 @@ static enum esk_err count_subject(const struct eski_schema_plan *plan,
                 version->id, rival->version, rival->subject->name);
         }
         const struct esk_schema *local = find_local(plan, subject->name, version->number);
-        bool is_live = local != NULL && local->mirror_id == plan->mirror_id && !local->is_deleted;
+        bool is_live =
+            local != nullptr && local->mirror_id == plan->mirror_id && !local->is_deleted;
         uint32_t id = version->id != 0 ? version->id : version->copied_id;
         if (subject->is_read ? version->is_listed : subject->is_listed) {
             counts->highest_id = ESK_MAX(id, counts->highest_id);
@@ -417,7 +421,7 @@ enum esk_err eski_schema_plan_check_source(const struct eski_schema_plan *plan,
                                            struct esk_error *error) {
     struct counts counts = {0};
     void *subject;
-    for (size_t at = 0; esk_map_next(&plan->reading->subjects, &at, NULL, &subject);) {
+    for (size_t at = 0; esk_map_next(&plan->reading->subjects, &at, nullptr, &subject);) {
         if (count_subject(plan, subject, &counts, error) != ESK_OK) {
             return ESK_ERR_CONFLICT;
         }

@@ -16,7 +16,7 @@
 
 struct item {
     const struct esk_registry_subject *subject;
-    const struct esk_registry_version *version; /* NULL for the subject's settings. */
+    const struct esk_registry_version *version; /* nullptr for the subject's settings. */
 };
 
 struct copy {
@@ -38,19 +38,19 @@ struct copy {
     struct esk_change change;
 };
 
-/* Returns NULL if the mirror no longer takes schemas. */
+/* Returns nullptr if the mirror no longer takes schemas. */
 static const struct esk_mirror *mirror_of(const struct esk_mirror_step *step) {
     const struct esk_mirror *mirror =
         esk_mirrors_find_id(&step->shard->catalogue.mirrors, step->mirror_id);
-    bool copies = mirror != NULL && mirror->settings.schema_registry.size > 0 &&
+    bool copies = mirror != nullptr && mirror->settings.schema_registry.size > 0 &&
                   !esk_mirror_is_switched(mirror);
-    return copies ? mirror : NULL;
+    return copies ? mirror : nullptr;
 }
 
 static void finish(struct copy *copy, enum esk_err err) {
     struct esk_mirror_step *step = copy->step;
     step->error = copy->error;
-    step->cancel = NULL;
+    step->cancel = nullptr;
     esk_broker_memory_release(step->shard, copy->reading.arena.bytes);
     esk_registry_reading_fini(&copy->reading);
     esk_buffer_fini(&copy->items);
@@ -64,7 +64,7 @@ static void finish(struct copy *copy, enum esk_err err) {
 
 static const struct item *current(const struct copy *copy) {
     const struct item *items = (const void *)copy->items.data;
-    return copy->position < copy->items.size / sizeof *items ? &items[copy->position] : NULL;
+    return copy->position < copy->items.size / sizeof *items ? &items[copy->position] : nullptr;
 }
 
 static enum esk_err decide(struct esk_change *change, const struct esk_catalogue *catalogue,
@@ -72,10 +72,10 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
     struct copy *copy = ESK_CONTAINER(change, struct copy, change);
     const struct item *item = current(copy);
     copy->plan.catalogue = catalogue;
-    if (mirror_of(copy->step) == NULL) {
+    if (mirror_of(copy->step) == nullptr) {
         return ESK_OK;
     }
-    if (item->version == NULL) {
+    if (item->version == nullptr) {
         eski_schema_plan_settings(&copy->plan, item->subject, entry);
         return ESK_OK;
     }
@@ -91,14 +91,14 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
  */
 static void report(struct copy *copy) {
     struct esk_mirror_step *step = copy->step;
-    for (copy->position = 0; current(copy) != NULL; copy->position++) {
+    for (copy->position = 0; current(copy) != nullptr; copy->position++) {
         const struct esk_registry_version *version = current(copy)->version;
         struct esk_catalogue_change entry = {0};
         struct esk_error error;
         if (decide(&copy->change, &step->shard->catalogue, &entry, &error) != ESK_OK) {
             step->warn(step, ESK_WARN_ERROR, "%s", error.text);
             copy->error = copy->error.code != ESK_OK ? copy->error : error;
-        } else if (version != NULL && (version->has_rules || copy->plan.is_left_out)) {
+        } else if (version != nullptr && (version->has_rules || copy->plan.is_left_out)) {
             step->warn(step, ESK_WARN_SCHEMA, "version %u of the schema subject '%.100s' is %s",
                        version->number, (const char *)version->subject->name.data,
                        copy->plan.is_left_out ? "readable here only by its id, because the subject "
@@ -118,7 +118,7 @@ static void on_written(struct esk_change *change, enum esk_err err) {
         copy->error = change->error;
         finish(copy, err);
     } else {
-        copy->has_written |= current(copy)->version != NULL;
+        copy->has_written |= current(copy)->version != nullptr;
         copy->position++;
         write_next(copy);
     }
@@ -130,13 +130,13 @@ static void write_next(struct copy *copy) {
                               "the copying was interrupted; try again"));
         return;
     }
-    for (; current(copy) != NULL || copy->has_written; copy->position++) {
-        if (current(copy) == NULL) {
+    for (; current(copy) != nullptr || copy->has_written; copy->position++) {
+        if (current(copy) == nullptr) {
             copy->position = 0;
             copy->has_written = false;
         }
         struct esk_catalogue_change entry = {0};
-        (void)decide(&copy->change, &copy->shard->catalogue, &entry, NULL);
+        (void)decide(&copy->change, &copy->shard->catalogue, &entry, nullptr);
         if (entry.kind != 0) {
             copy->change = (struct esk_change){.decide = decide, .done = on_written};
             esk_change_submit(copy->shard, &copy->change);
@@ -149,8 +149,8 @@ static void write_next(struct copy *copy) {
 /* A version usually refers only to lower ids. */
 static int compare_items(const void *a, const void *b) {
     const struct item *left = a, *right = b;
-    uint32_t left_id = left->version != NULL ? left->version->id : 0;
-    uint32_t right_id = right->version != NULL ? right->version->id : 0;
+    uint32_t left_id = left->version != nullptr ? left->version->id : 0;
+    uint32_t right_id = right->version != nullptr ? right->version->id : 0;
     return (left_id > right_id) - (left_id < right_id);
 }
 
@@ -162,15 +162,15 @@ static void list_items(struct copy *copy) {
     const struct esk_registry_reading *reading = &copy->reading;
     size_t postponed = 0;
     void *value;
-    add_item(copy, (struct item){&reading->global, NULL});
-    for (size_t at = 0; esk_map_next(&reading->subjects, &at, NULL, &value);) {
+    add_item(copy, (struct item){&reading->global, nullptr});
+    for (size_t at = 0; esk_map_next(&reading->subjects, &at, nullptr, &value);) {
         const struct esk_registry_subject *subject = value;
         if (!subject->is_read) {
             postponed += subject->versions.count == 0;
             continue;
         }
-        add_item(copy, (struct item){subject, NULL});
-        for (size_t each = 0; esk_u64_map_next(&subject->versions, &each, NULL, &value);) {
+        add_item(copy, (struct item){subject, nullptr});
+        for (size_t each = 0; esk_u64_map_next(&subject->versions, &each, nullptr, &value);) {
             const struct esk_registry_version *version = value;
 
             add_item(copy, (struct item){subject, version});
@@ -234,7 +234,7 @@ static void on_read(struct esk_mail *mail) {
 static void read_registry(struct esk_mail *mail) {
     struct copy *copy = ESK_CONTAINER(mail, struct copy, mail);
     struct esk_source_credentials credentials = {0};
-    struct esk_registry_client *client = NULL;
+    struct esk_registry_client *client = nullptr;
     long connections = copy->reading.reads_all ? ESK_REGISTRY_GETS_MAX : USUAL_CONNECTIONS;
     enum esk_err err = esk_source_credentials_load(&copy->shard->broker->options, copy->credentials,
                                                    &credentials, &copy->error);
@@ -256,7 +256,7 @@ static void warn_of_foreign_ids(struct esk_mirror_step *step) {
     const struct esk_catalogue *catalogue = &step->shard->catalogue;
     const struct esk_mirror *mirror = esk_mirrors_find_id(&catalogue->mirrors, step->mirror_id);
     const struct esk_link *versions = &catalogue->schemas.versions;
-    if (mirror == NULL || mirror->settings.schema_registry.size > 0 ||
+    if (mirror == nullptr || mirror->settings.schema_registry.size > 0 ||
         esk_mirror_is_switched(mirror)) {
         return;
     }
@@ -276,7 +276,7 @@ static void warn_of_foreign_ids(struct esk_mirror_step *step) {
 void esk_mirror_sync_schemas(struct esk_mirror_step *step) {
     const struct esk_mirror *mirror = mirror_of(step);
     warn_of_foreign_ids(step);
-    if (mirror == NULL || step->shard->broker->options.dialer == NULL) {
+    if (mirror == nullptr || step->shard->broker->options.dialer == nullptr) {
         step->done(step, ESK_OK);
         return;
     }

@@ -33,7 +33,7 @@ struct esk_batch_header esk_mirror_batch_header(const struct esk_mirror_batches 
                                                 size_t i) {
     const struct esk_block *block = batches->at[i].block;
     struct esk_batch_header header;
-    ESK_ASSERT(esk_batch_parse_stored(block->data, block->size, &header) == NULL);
+    ESK_ASSERT(esk_batch_parse_stored(block->data, block->size, &header) == nullptr);
     return header;
 }
 
@@ -193,7 +193,7 @@ static enum esk_err read_message(struct reading *reading, struct esk_slice messa
     struct esk_block *batch;
     enum esk_err err =
         esk_message_convert_stored(message, (int64_t)from_offset, &batch, reading->error);
-    if (batch != NULL) {
+    if (batch != nullptr) {
         err = read_batch(reading, esk_slice(batch->data, batch->size));
         esk_block_release(batch);
     }

@@ -46,7 +46,7 @@ struct esk_mirror_comparison {
     uint64_t from_offset, end_offset;
     uint64_t counted_offset;      /* Records below it have been compared, and only change `keys`. */
     uint64_t stable_offset;       /* The copy knows the outcomes of transactions only below it. */
-    struct esk_mirror_keys *keys; /* NULL unless the topic is compacted. */
+    struct esk_mirror_keys *keys; /* nullptr unless the topic is compacted. */
     uint64_t *fault_offsets;
     uint32_t faults_max;
     uint32_t fault_count; /* Output. */

@@ -28,7 +28,7 @@ static void open_batch(struct side *side) {
     side->is_aborted = batch->role == ESK_MIRRORED_ABORTED;
     /* Records that cannot be decompressed count as missing. */
     (void)esk_batch_records(esk_slice(batch->block->data, batch->block->size), &side->header,
-                            ESK_INFLATED_BYTES_MAX, &side->inflated, &records, NULL);
+                            ESK_INFLATED_BYTES_MAX, &side->inflated, &records, nullptr);
     side->iterator = esk_record_iterator(records, side->header.record_count);
 }
 
@@ -46,7 +46,7 @@ static void advance_to(struct side *side, uint64_t offset) {
 }
 
 static bool are_equal_or_null(struct esk_slice a, struct esk_slice b) {
-    return (a.data == NULL) == (b.data == NULL) && esk_slice_equal(a, b);
+    return (a.data == nullptr) == (b.data == nullptr) && esk_slice_equal(a, b);
 }
 
 static struct esk_slice headers_of(const struct esk_record *record) {
@@ -79,7 +79,7 @@ static void follow_key(struct esk_mirror_keys *keys, const struct side *side,
     uint64_t hash = esk_hash64(side->record.key.data, side->record.key.size);
     uintptr_t before = (uintptr_t)esk_u64_map_remove(&keys->open, hash);
     bool is_open = holders != BOTH || keys->has_all;
-    if (side->record.value.data == NULL) {
+    if (side->record.value.data == nullptr) {
         /* A tombstone may expire, but only after the records that it deletes. */
         is_open = holders == SOURCE && (before & COPY);
         if (holders == SOURCE && !keys->has_all) {
@@ -103,7 +103,7 @@ static bool follow_record(const struct esk_mirror_comparison *comparison, const 
     if (side->is_aborted || (side->header.attributes & ESK_BATCH_CONTROL)) {
         return true;
     }
-    if (side->record.key.data == NULL) {
+    if (side->record.key.data == nullptr) {
         return holders != SOURCE; /* Only Kafka's compaction removes records without a key. */
     }
     bool may_be_aborted = holders == COPY && side->offset >= comparison->stable_offset;
@@ -114,7 +114,7 @@ static bool follow_record(const struct esk_mirror_comparison *comparison, const 
 void esk_mirror_compare_end(struct esk_mirror_comparison *comparison) {
     const struct esk_mirror_keys *keys = comparison->keys;
     void *value;
-    for (size_t position = 0; esk_u64_map_next(&keys->open, &position, NULL, &value);) {
+    for (size_t position = 0; esk_u64_map_next(&keys->open, &position, nullptr, &value);) {
         uintptr_t holders = (uintptr_t)value & BOTH;
         if ((holders == SOURCE && !keys->is_copy_longer) ||
             (holders == COPY && !keys->is_source_longer)) {
@@ -135,7 +135,7 @@ void esk_mirror_compare(const struct esk_mirror_batches *source,
                                : theirs.offset != offset ? COPY
                                                          : BOTH;
         bool is_new = offset >= comparison->counted_offset;
-        bool is_fault = comparison->keys == NULL ||
+        bool is_fault = comparison->keys == nullptr ||
                         !follow_record(comparison, holders == COPY ? &ours : &theirs, holders);
         if (holders == BOTH && is_new) {
             comparison->records += !(ours.header.attributes & ESK_BATCH_CONTROL);

@@ -19,9 +19,9 @@
 bool eski_feed_check_call(struct eski_feed *feed, const struct esk_source_call *call) {
     const struct esk_mirror *mirror =
         esk_mirrors_find_id(&feed->records->shard->catalogue.mirrors, feed->mirror_id);
-    if (call->error.code != ESK_OK || mirror == NULL) {
+    if (call->error.code != ESK_OK || mirror == nullptr) {
         feed->missing_ns = 0;
-        eski_feed_retry(feed, mirror != NULL ? call->error.text : NULL);
+        eski_feed_retry(feed, mirror != nullptr ? call->error.text : nullptr);
         return false;
     }
     const struct esk_slice id = mirror->settings.source_cluster_id;
@@ -62,9 +62,9 @@ void eski_feed_on_metadata(
         eski_feed_refused(feed, topic->error_code);
     } else if (has_other_id(view->topic, &topic->topic_id)) {
         eski_feed_fail(view, "the topic was deleted and re-created on the source");
-    } else if (partition == NULL && may_be_stale(feed)) {
+    } else if (partition == nullptr && may_be_stale(feed)) {
         eski_feed_refused(feed, ESK_KAFKA_ERR_UNKNOWN_TOPIC_OR_PARTITION);
-    } else if (partition == NULL) {
+    } else if (partition == nullptr) {
         eski_feed_fail(view, "the topic was deleted on the source");
     } else if (partition->leader_id < 0) {
         feed->missing_ns = 0;
@@ -142,7 +142,7 @@ void eski_feed_on_out_of_range(const struct eski_feed_view *view) {
     feed->refused_offset = feed->fetch_offset;
     eski_feed_retry(feed, feed->pause_ns > 0 ? "the source responds with OFFSET_OUT_OF_RANGE; "
                                                "check the source's brokers if this lasts"
-                                             : NULL);
+                                             : nullptr);
 }
 
 /* --- Checking fetched batches against the copy --- */

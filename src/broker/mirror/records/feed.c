@@ -41,11 +41,12 @@ bool eski_feed_find(struct eski_mirror_records *records, uint64_t group_id,
     *view = (struct eski_feed_view){.feed = esk_u64_map_get(&records->feeds, group_id),
                                     .partition = esk_log_shard_find(shard->owned->log, group_id),
                                     .topic = esk_catalogue_topic_of(&shard->catalogue, group_id)};
-    if (view->feed == NULL || view->partition == NULL || view->topic == NULL || shard->stopping) {
+    if (view->feed == nullptr || view->partition == nullptr || view->topic == nullptr ||
+        shard->stopping) {
         return false;
     }
     view->state = esk_partition_mirrored_state(view->partition);
-    return view->state != NULL && view->state->stage == ESK_MIRRORED_FOLLOWING &&
+    return view->state != nullptr && view->state->stage == ESK_MIRRORED_FOLLOWING &&
            esk_topic_is_following(view->topic) && esk_partition_leads(view->partition) &&
            esk_partition_leader_epoch(view->partition) == view->feed->term &&
            esk_group_partition(&view->topic->groups, group_id, &view->number);
@@ -53,7 +54,7 @@ bool eski_feed_find(struct eski_mirror_records *records, uint64_t group_id,
 
 bool eski_feed_claim(struct eski_mirror_records *records, uint64_t request,
                      const struct esk_topic *topic, uint32_t number, struct eski_feed_view *view) {
-    if (topic == NULL || number >= topic->groups.count ||
+    if (topic == nullptr || number >= topic->groups.count ||
         !eski_feed_find(records, esk_partition_group(&topic->groups, number), view) ||
         view->feed->request != request) {
         return false;
@@ -66,7 +67,7 @@ static void report(const struct eski_feed *feed, const char *event, const char *
     const struct esk_broker_shard *shard = feed->records->shard;
     const struct esk_topic *topic = esk_catalogue_topic_of(&shard->catalogue, feed->group_id);
     uint32_t number;
-    if (topic != NULL && esk_group_partition(&topic->groups, feed->group_id, &number)) {
+    if (topic != nullptr && esk_group_partition(&topic->groups, feed->group_id, &number)) {
         ESK_LOG(shard->broker->options.log, ESK_LOG_WARN, event,
                 "a mirror cannot continue to copy a partition; esk mirror status shows the remedy",
                 esk_field_text("topic", topic->name), esk_field_u64("partition", number),
@@ -83,7 +84,7 @@ void eski_feed_retry(struct eski_feed *feed, const char *error) {
     feed->retry_ns = eski_records_now_ns(feed->records) + feed->pause_ns;
     feed->pause_ns = 2 * feed->pause_ns + PAUSE_NS_MIN;
     feed->pause_ns = ESK_MIN(feed->pause_ns, pause_ns_max);
-    if (error != NULL && !feed->is_blocked) {
+    if (error != nullptr && !feed->is_blocked) {
         free(feed->error);
         feed->error = esk_text_copy(error);
     }
@@ -96,7 +97,7 @@ void eski_feed_block(struct eski_feed *feed, const char *error) {
     feed->is_blocked = true;
     free(feed->error);
     feed->error = esk_text_copy(error);
-    eski_feed_retry(feed, NULL);
+    eski_feed_retry(feed, nullptr);
 }
 
 void eski_feed_refused(struct eski_feed *feed, int16_t kafka_code) {
@@ -105,7 +106,7 @@ void eski_feed_refused(struct eski_feed *feed, int16_t kafka_code) {
 
 void eski_feed_recover(struct eski_feed *feed) {
     free(feed->error);
-    feed->error = NULL;
+    feed->error = nullptr;
     feed->is_blocked = feed->was_out_of_range = false;
     feed->pause_ns = 0;
 }
@@ -121,15 +122,15 @@ static void on_written(struct esk_mirrored_write *write, enum esk_err err) {
     struct esk_broker_shard *shard = feed->records->shard;
     const struct esk_partition *partition = esk_log_shard_find(shard->owned->log, feed->group_id);
     const struct esk_mirrored_state *state =
-        partition ? esk_partition_mirrored_state(partition) : NULL;
+        partition ? esk_partition_mirrored_state(partition) : nullptr;
     esk_source_budget_add(shard, -(int64_t)memory_of(&feed->written), true);
     if (err != ESK_OK) {
         struct esk_error error;
         (void)eski_explain(err, &error);
         esk_wrap(&error, "the copied records cannot be stored");
         feed->lag.complete_sent_ns = 0;
-        eski_feed_retry(feed, err == ESK_ERR_NOT_LEADER ? NULL : error.text);
-    } else if (state != NULL && state->stage == ESK_MIRRORED_FAILED) {
+        eski_feed_retry(feed, err == ESK_ERR_NOT_LEADER ? nullptr : error.text);
+    } else if (state != nullptr && state->stage == ESK_MIRRORED_FAILED) {
         report(feed, "mirror-partition-failed", state->failure);
     } else if (write->is_from_source) {
         esk_counter_add(&shard->owned->mirror_copied_bytes, feed->written.bytes);
@@ -154,7 +155,8 @@ void eski_feed_write(struct eski_feed *feed, struct esk_partition *partition, co
     feed->request = 0;
     feed->write.batches = feed->written.at;
     feed->write.batch_count = feed->written.count;
-    feed->write.failure = feed->written_failure = failure != NULL ? esk_text_copy(failure) : NULL;
+    feed->write.failure = feed->written_failure =
+        failure != nullptr ? esk_text_copy(failure) : nullptr;
     feed->write.done = on_written;
     esk_source_budget_add(feed->records->shard, (int64_t)memory_of(&feed->written), true);
     eski_operation_begin(feed->records->shard);
@@ -167,6 +169,6 @@ void eski_feed_fail(const struct eski_feed_view *view, const char *format, ...) 
     va_start(arguments, format);
     vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
-    eski_feed_retry(view->feed, NULL);
+    eski_feed_retry(view->feed, nullptr);
     eski_feed_write(view->feed, view->partition, text);
 }

@@ -31,7 +31,7 @@
 #define THROTTLE_ID UINT64_C(0x6d6972726f720000)
 
 struct eski_fetcher {
-    struct eski_upstream *upstream; /* NULL if the fetcher was destroyed during a validation. */
+    struct eski_upstream *upstream; /* nullptr if the fetcher was destroyed during a validation. */
     struct eski_mirror_records *records;
     int32_t node;
     enum { PAUSING, CALLING, VALIDATING } phase;
@@ -63,11 +63,11 @@ static void pause_until(struct eski_fetcher *fetcher, uint64_t due_ns) {
 
 static bool find_member(const struct eski_fetcher *fetcher, size_t i, struct eski_feed_view *view) {
     struct eski_feed *feed = esk_u64_map_get(&fetcher->records->feeds, fetcher->groups[i]);
-    if (feed == NULL || feed->node != fetcher->node || feed->step == ESKI_FEED_METADATA) {
+    if (feed == nullptr || feed->node != fetcher->node || feed->step == ESKI_FEED_METADATA) {
         return false;
     }
     if (!eski_feed_find(fetcher->records, feed->group_id, view)) {
-        eski_feed_retry(feed, NULL); /* The replica may lead again in the same term. */
+        eski_feed_retry(feed, nullptr); /* The replica may lead again in the same term. */
         return false;
     }
     return true;
@@ -85,12 +85,12 @@ void eski_fetcher_destroy(struct eski_fetcher *fetcher) {
     struct eski_feed_view view;
     for (size_t i = 0; i < fetcher->group_count; i++) {
         if (find_member(fetcher, i, &view)) {
-            eski_feed_retry(view.feed, NULL);
+            eski_feed_retry(view.feed, nullptr);
         }
     }
     esk_timer_stop(fetcher->records->shard->loop, &fetcher->timer);
     esk_u64_map_remove(&fetcher->upstream->fetchers, (uint64_t)fetcher->node);
-    fetcher->upstream = NULL;
+    fetcher->upstream = nullptr;
     if (fetcher->phase != VALIDATING) {
         free_fetcher(fetcher);
     }
@@ -99,7 +99,7 @@ void eski_fetcher_destroy(struct eski_fetcher *fetcher) {
 static uint64_t rate_of(const struct eski_fetcher *fetcher) {
     const struct esk_mirror *mirror = esk_mirrors_find_id(
         &fetcher->records->shard->catalogue.mirrors, fetcher->upstream->mirror_id);
-    return mirror != NULL ? mirror->settings.bytes_per_sec : 0;
+    return mirror != nullptr ? mirror->settings.bytes_per_sec : 0;
 }
 
 /* Charges the node's throttle for this mirror, and returns how long fetches must wait. */
@@ -204,7 +204,7 @@ static void read_batches(struct eski_fetcher *fetcher) {
         struct esk_error error;
         fetched->err =
             esk_mirror_batches_read(fetched->data, fetched->from_offset, &fetched->batches, &error);
-        fetched->error = fetched->err != ESK_OK ? esk_text_copy(error.text) : NULL;
+        fetched->error = fetched->err != ESK_OK ? esk_text_copy(error.text) : nullptr;
     }
 }
 
@@ -244,7 +244,7 @@ static void deliver_batches(struct esk_mail *mail) {
     fetcher->first_group += starved_distance + 1; /* The next feed in the ring that got nothing. */
     esk_source_release(&fetcher->call);
     eski_operation_end(fetcher->records->shard);
-    if (fetcher->upstream == NULL) {
+    if (fetcher->upstream == nullptr) {
         free_fetcher(fetcher);
         return;
     }
@@ -297,7 +297,7 @@ static void check_connection(struct eski_fetcher *fetcher) {
         if (is_suspect && fetcher->asked_count == 1) {
             eski_feed_block(view.feed, call->error.text);
         } else if (eski_feed_check_call(view.feed, call) && fetcher->connection != 0) {
-            eski_feed_retry(view.feed, NULL);
+            eski_feed_retry(view.feed, nullptr);
         }
     }
     fetcher->connection = call->error.code == ESK_OK ? call->connection : 0;
@@ -305,14 +305,14 @@ static void check_connection(struct eski_fetcher *fetcher) {
 
 static void retry_unanswered(struct eski_fetcher *fetcher) {
     const struct esk_kafka_fetch_response *fetch =
-        fetcher->call.api == ESK_SOURCE_FETCH ? fetcher->call.response : NULL;
+        fetcher->call.api == ESK_SOURCE_FETCH ? fetcher->call.response : nullptr;
     /* Kafka throttles a fetch by responding without any partition. */
     for (size_t i = 0; i < fetcher->group_count && !(fetch && fetch->throttle_time_ms > 0); i++) {
         struct eski_feed *feed = esk_u64_map_get(&fetcher->records->feeds, fetcher->groups[i]);
-        if (feed == NULL || feed->request != fetcher->request_number) {
+        if (feed == nullptr || feed->request != fetcher->request_number) {
             continue;
         }
-        if (fetch != NULL && fetch->error_code != ESK_KAFKA_ERR_NONE) {
+        if (fetch != nullptr && fetch->error_code != ESK_KAFKA_ERR_NONE) {
             eski_feed_refused(feed, fetch->error_code);
         } else {
             eski_feed_retry(feed, ESKI_OMITTED);
@@ -497,8 +497,8 @@ void eski_fetcher_on_written(const struct eski_feed *feed) {
     const struct eski_upstream *upstream =
         esk_u64_map_get(&feed->records->upstreams, feed->mirror_id);
     struct eski_fetcher *fetcher =
-        upstream != NULL ? esk_u64_map_get(&upstream->fetchers, (uint64_t)feed->node) : NULL;
-    if (fetcher != NULL && fetcher->phase == PAUSING && fetcher->writing_count > 0 &&
+        upstream != nullptr ? esk_u64_map_get(&upstream->fetchers, (uint64_t)feed->node) : nullptr;
+    if (fetcher != nullptr && fetcher->phase == PAUSING && fetcher->writing_count > 0 &&
         --fetcher->writing_count == 0) {
         pause_until(fetcher, fetcher->next_fetch_ns);
     }
@@ -506,7 +506,7 @@ void eski_fetcher_on_written(const struct eski_feed *feed) {
 
 void eski_fetcher_add(struct eski_upstream *upstream, const struct eski_feed *feed) {
     struct eski_fetcher *fetcher = esk_u64_map_get(&upstream->fetchers, (uint64_t)feed->node);
-    if (fetcher == NULL) {
+    if (fetcher == nullptr) {
         fetcher = esk_alloc(sizeof(*fetcher));
         *fetcher = (struct eski_fetcher){.upstream = upstream,
                                          .records = upstream->records,

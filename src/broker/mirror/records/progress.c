@@ -106,9 +106,9 @@ static void store(const struct eski_feed_view *view, struct eski_fetched *fetche
         end_offset = ESK_MAX(feed->fetch_offset, copied);
     }
     uint64_t start_offset = ESK_MIN(feed->start_offset, end_offset);
-    const char *failure = fetched->err == ESK_ERR_TOO_LARGE ? fetched->error : NULL;
+    const char *failure = fetched->err == ESK_ERR_TOO_LARGE ? fetched->error : nullptr;
     if (end_offset == copied && start_offset <= esk_partition_start_offset(view->partition) &&
-        (view->state->has_started || !is_known) && failure == NULL &&
+        (view->state->has_started || !is_known) && failure == nullptr &&
         !needs_renewal(view, complete_ms)) {
         feed->lag.complete_ms = view->state->has_started ? complete_ms : feed->lag.complete_ms;
         return;

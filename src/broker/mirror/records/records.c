@@ -27,7 +27,7 @@ static void schedule(struct eski_mirror_records *records, uint64_t delay_ns) {
 
 static void drop_old_feeds(struct eski_mirror_records *records) {
     void *value;
-    for (size_t position = 0; esk_u64_map_next(&records->feeds, &position, NULL, &value);) {
+    for (size_t position = 0; esk_u64_map_next(&records->feeds, &position, nullptr, &value);) {
         struct eski_feed *feed = value;
         struct eski_feed_view view;
         if (!feed->is_writing && !eski_feed_find(records, feed->group_id, &view)) {
@@ -42,18 +42,18 @@ static void tend_leader(struct eski_mirror_records *records, struct esk_partitio
     const struct esk_topic *topic = esk_catalogue_topic_of(catalogue, group_id);
     struct eski_feed *feed = esk_u64_map_get(&records->feeds, group_id);
     bool is_due = esk_partition_mirrored_is_due(partition);
-    if (topic == NULL ||
+    if (topic == nullptr ||
         (!is_due && esk_partition_mirrored_state(partition)->stage == ESK_MIRRORED_FAILED)) {
         return;
     }
-    feed = feed != NULL ? feed : eski_feed_create(records, partition, topic->mirror_id);
+    feed = feed != nullptr ? feed : eski_feed_create(records, partition, topic->mirror_id);
     if (is_due && !feed->is_writing) {
-        eski_feed_write(feed, partition, NULL);
+        eski_feed_write(feed, partition, nullptr);
     }
     const struct esk_mirror *mirror = esk_mirrors_find_id(&catalogue->mirrors, feed->mirror_id);
-    if (mirror != NULL && esk_topic_is_following(topic)) {
+    if (mirror != nullptr && esk_topic_is_following(topic)) {
         struct eski_upstream *upstream = esk_u64_map_get(&records->upstreams, feed->mirror_id);
-        if (upstream == NULL) {
+        if (upstream == nullptr) {
             upstream = eski_upstream_create(records, mirror);
             esk_u64_map_put(&records->upstreams, feed->mirror_id, upstream);
         }
@@ -84,7 +84,7 @@ static void scan(struct esk_timer *timer) {
     records->due_ns = UINT64_MAX;
     drop_old_feeds(records);
     for (size_t position = 0; (partition = esk_log_shard_next_partition(records->shard->owned->log,
-                                                                        &position)) != NULL;) {
+                                                                        &position)) != nullptr;) {
         if (esk_partition_is_mirrored(partition)) {
             has_mirrored = true;
             if (esk_partition_leads(partition)) {
@@ -98,7 +98,7 @@ static void scan(struct esk_timer *timer) {
 }
 
 struct eski_mirror_records *eski_records_of(struct esk_broker_shard *shard) {
-    if (shard->owned->mirror_records == NULL) {
+    if (shard->owned->mirror_records == nullptr) {
         struct eski_mirror_records *records = shard->owned->mirror_records =
             esk_alloc(sizeof(*records));
         *records =
@@ -114,7 +114,8 @@ struct eski_mirror_records *eski_records_of(struct esk_broker_shard *shard) {
 void esk_mirror_records_start(struct esk_broker_shard *shard) {
     void *topic;
     /* A copy may still have to end after its mirror was deleted. */
-    for (size_t position = 0; esk_map_next(&shard->catalogue.by_name, &position, NULL, &topic);) {
+    for (size_t position = 0;
+         esk_map_next(&shard->catalogue.by_name, &position, nullptr, &topic);) {
         if (((struct esk_topic *)topic)->mirror_id != 0 &&
             !shard->broker->options.founds_new_cluster) {
             (void)eski_records_of(shard);
@@ -131,7 +132,7 @@ void esk_mirror_records_notify(struct esk_broker_shard *shard) {
 
 void esk_mirror_records_stop(struct esk_broker_shard *shard) {
     struct eski_mirror_records *records = shard->owned->mirror_records;
-    if (records != NULL) {
+    if (records != nullptr) {
         esk_timer_stop(shard->loop, &records->timer);
         tend_upstreams(records); /* Their feed counts are 0 between scans. */
         drop_old_feeds(records);
@@ -141,7 +142,7 @@ void esk_mirror_records_stop(struct esk_broker_shard *shard) {
 
 void esk_mirror_records_fini(struct esk_broker_shard *shard) {
     struct eski_mirror_records *records = shard->owned->mirror_records;
-    if (records != NULL) {
+    if (records != nullptr) {
         esk_u64_map_fini(&records->feeds);
         esk_u64_map_fini(&records->upstreams);
         free(records);
@@ -154,17 +155,17 @@ static void describe_lag(struct esk_mirror_status_call *call, struct eski_feed *
                          const struct esk_partition *partition) {
     uint64_t now_ns = esk_loop_now_ns(call->rpc.server->loop);
     int64_t complete_ms = esk_partition_mirrored_state(partition)->complete_ms;
-    if (feed != NULL && feed->lag.complete_ms > complete_ms) {
+    if (feed != nullptr && feed->lag.complete_ms > complete_ms) {
         complete_ms = feed->lag.complete_ms;
     }
     int64_t lag_ms = esk_partition_mirrored_time_ms(partition) - complete_ms;
     call->lag_ms = lag_ms > 0 ? (uint64_t)lag_ms : 1;
-    if (feed == NULL) {
+    if (feed == nullptr) {
         return;
     }
     call->source_end_offset = feed->lag.end_offset;
     call->source_stable_offset = feed->lag.stable_offset;
-    if (feed->error != NULL) {
+    if (feed->error != nullptr) {
         call->state = feed->is_blocked ? ESK_MIRROR_PARTITION_FAILED : call->state;
         snprintf(call->error, sizeof(call->error), "%s", feed->error);
     } else if (feed->step == ESKI_FEED_RECORDS && feed->lag.complete_sent_ns != 0) {
@@ -187,20 +188,20 @@ static void serve_status(struct esk_rpc *rpc, struct esk_partition *partition) {
     bool is_mirrored = esk_partition_is_mirrored(partition);
     struct eski_feed_view view;
     call->state = is_mirrored ? ESK_MIRROR_PARTITION_FOLLOWING : ESK_MIRROR_PARTITION_PROMOTED;
-    call->copied_offset = state != NULL ? state->end_offset : 0;
+    call->copied_offset = state != nullptr ? state->end_offset : 0;
     call->source_end_offset = call->source_stable_offset = -1;
     call->lag_ms = is_mirrored;
     call->complete_age_ms = UINT64_MAX;
-    if (state != NULL && is_mirrored) {
-        describe_lag(call, eski_feed_find(records, rpc->group_id, &view) ? view.feed : NULL,
+    if (state != nullptr && is_mirrored) {
+        describe_lag(call, eski_feed_find(records, rpc->group_id, &view) ? view.feed : nullptr,
                      partition);
     }
-    if (state != NULL && state->stage == ESK_MIRRORED_FAILED) {
+    if (state != nullptr && state->stage == ESK_MIRRORED_FAILED) {
         call->state = ESK_MIRROR_PARTITION_FAILED;
         snprintf(call->error, sizeof(call->error),
                  "%s; delete the local topic to copy it again, or fail over", state->failure);
     }
-    if (state != NULL && state->skipped_end_offset > 0) {
+    if (state != nullptr && state->skipped_end_offset > 0) {
         snprintf(call->warning, sizeof(call->warning),
                  "the source deleted the offsets %" PRIu64 " to %" PRIu64
                  " before they were copied; the copy continues at the source's log start",

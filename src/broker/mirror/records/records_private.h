@@ -76,7 +76,7 @@ struct eski_feed {
     bool stores_gap;     /* It did so before that fetch. */
     uint64_t missing_ns; /* Since when Metadata lacks the partition or its epoch; or 0. */
     uint64_t retry_ns, pause_ns;
-    char *error;     /* Why the feed is not advancing, or NULL. */
+    char *error;     /* Why the feed is not advancing, or nullptr. */
     bool is_blocked; /* That error shows as a failure, although the feed keeps trying. */
     struct eski_feed_lag lag;
 
@@ -135,15 +135,17 @@ void eski_feed_destroy(struct eski_feed *feed);
 /* Returns false unless the group has a feed that still follows its source. */
 bool eski_feed_find(struct eski_mirror_records *records, uint64_t group_id,
                     struct eski_feed_view *view);
-/* Finds the feed of a partition in the response to `request`, at most once. `topic` may be NULL. */
+/* Finds the feed of a partition in the response to `request`, at most once. `topic` may be nullptr.
+ */
 bool eski_feed_claim(struct eski_mirror_records *records, uint64_t request,
                      const struct esk_topic *topic, uint32_t number, struct eski_feed_view *view);
-/* Starts feed->write, whose batches are in feed->written. `failure` is copied, and may be NULL. */
+/* Starts feed->write, whose batches are in feed->written. `failure` is copied, and may be nullptr.
+ */
 void eski_feed_write(struct eski_feed *feed, struct esk_partition *partition, const char *failure);
 /* Fails the partition for good. */
 void eski_feed_fail(const struct eski_feed_view *view, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* These functions return to the first step after a pause. `error` is copied, and may be NULL. */
+/* These functions return to the first step after a pause. `error` is copied, and may be nullptr. */
 void eski_feed_retry(struct eski_feed *feed, const char *error);
 void eski_feed_block(struct eski_feed *feed, const char *error);
 void eski_feed_refused(struct eski_feed *feed, int16_t kafka_code);
@@ -154,7 +156,7 @@ void eski_feed_recover(struct eski_feed *feed);
 
 /* Returns whether the call has a response from the mirror's source. Otherwise the feed retries. */
 bool eski_feed_check_call(struct eski_feed *feed, const struct esk_source_call *call);
-/* `partition` is NULL if the topic lacks it. */
+/* `partition` is nullptr if the topic lacks it. */
 void eski_feed_on_metadata(
     const struct eski_feed_view *view,
     const struct esk_kafka_metadata_response_metadata_response_topic *topic,
@@ -180,8 +182,8 @@ void eski_feed_on_fetched(const struct eski_feed_view *view, struct eski_fetched
 
 struct eski_upstream *eski_upstream_create(struct eski_mirror_records *records,
                                            const struct esk_mirror *mirror);
-void eski_upstream_destroy(struct eski_upstream *upstream); /* Does nothing for NULL. */
-/* Returns whether the upstream has the mirror's settings. `mirror` may be NULL. */
+void eski_upstream_destroy(struct eski_upstream *upstream); /* Does nothing for nullptr. */
+/* Returns whether the upstream has the mirror's settings. `mirror` may be nullptr. */
 bool eski_upstream_is_current(const struct eski_upstream *upstream,
                               const struct esk_mirror *mirror);
 /* Sends a Metadata request in `call`, whose `done` is set. Resets the upstream's arena. */
@@ -230,7 +232,7 @@ struct eski_scan {
 struct eski_scan *eski_scan_take(struct eski_mirror_records *records, uint64_t group_id,
                                  uint64_t cursor);
 void eski_scan_keep(struct eski_mirror_records *records, struct eski_scan *scan);
-void eski_scan_destroy(struct eski_scan *scan); /* Does nothing for NULL. */
+void eski_scan_destroy(struct eski_scan *scan); /* Does nothing for nullptr. */
 /* Moves the scan behind a comparison. Returns whether it is complete, and has then added its
  * faults. */
 bool eski_scan_advance(struct eski_scan *scan, struct esk_mirror_comparison *comparison,

@@ -25,7 +25,7 @@ static const void *fetch_request(struct esk_arena *arena,
     struct esk_kafka_fetch_request_fetch_topic *topics = allocate(arena, count, sizeof(*topics));
     struct esk_kafka_fetch_request_fetch_partition *items = allocate(arena, count, sizeof(*items));
     *request = (struct esk_kafka_fetch_request){.replica_id = CONSUMER,
-                                                .replica_state = {CONSUMER, -1, NULL},
+                                                .replica_state = {CONSUMER, -1, nullptr},
                                                 .max_wait_ms = wait_ms,
                                                 .min_bytes = 1,
                                                 .max_bytes = bytes_max,

@@ -15,7 +15,7 @@
 
 struct eski_scan *eski_scan_take(struct eski_mirror_records *records, uint64_t group_id,
                                  uint64_t cursor) {
-    struct eski_scan *scan = NULL;
+    struct eski_scan *scan = nullptr;
     size_t free_count = esk_source_budget_bytes(records->shard) / KEY_BYTES, scan_count = 0;
     for (struct esk_link *link = records->scans.next; link != &records->scans; link = link->next) {
         struct eski_scan *kept = ESK_CONTAINER(link, struct eski_scan, link);
@@ -23,7 +23,7 @@ struct eski_scan *eski_scan_take(struct eski_mirror_records *records, uint64_t g
         free_count -= ESK_MIN(kept->keys.open.count, free_count);
         scan_count++;
     }
-    if (scan == NULL) {
+    if (scan == nullptr) {
         if (scan_count >= SCANS_MAX) {
             eski_scan_destroy(ESK_CONTAINER(records->scans.next, struct eski_scan, link));
         }
@@ -43,7 +43,7 @@ void eski_scan_keep(struct eski_mirror_records *records, struct eski_scan *scan)
 }
 
 void eski_scan_destroy(struct eski_scan *scan) {
-    if (scan != NULL) {
+    if (scan != nullptr) {
         esk_list_remove(&scan->link);
         esk_u64_map_fini(&scan->keys.open);
         free(scan);
@@ -57,7 +57,7 @@ static void forget_keys(struct eski_scan *scan) {
 
 bool eski_scan_advance(struct eski_scan *scan, struct esk_mirror_comparison *comparison,
                        uint64_t copied_offset) {
-    if (comparison->keys == NULL) {
+    if (comparison->keys == nullptr) {
         forget_keys(scan); /* Offsets were skipped, and they may have had these keys. */
     }
     scan->offset = comparison->end_offset;
@@ -65,7 +65,7 @@ bool eski_scan_advance(struct eski_scan *scan, struct esk_mirror_comparison *com
     if (scan->offset < copied_offset) {
         return false;
     }
-    if (comparison->keys != NULL) {
+    if (comparison->keys != nullptr) {
         esk_mirror_compare_end(comparison);
     }
     if (comparison->fault_count > 0 || scan->keys.redo_offset == UINT64_MAX) {

@@ -22,10 +22,11 @@ struct eski_upstream *eski_upstream_create(struct eski_mirror_records *records,
 
 void eski_upstream_destroy(struct eski_upstream *upstream) {
     void *fetcher;
-    if (upstream == NULL) {
+    if (upstream == nullptr) {
         return;
     }
-    for (size_t position = 0; esk_u64_map_next(&upstream->fetchers, &position, NULL, &fetcher);) {
+    for (size_t position = 0;
+         esk_u64_map_next(&upstream->fetchers, &position, nullptr, &fetcher);) {
         eski_fetcher_destroy(fetcher);
     }
     esk_source_release(&upstream->call);
@@ -39,7 +40,7 @@ void eski_upstream_destroy(struct eski_upstream *upstream) {
 
 bool eski_upstream_is_current(const struct eski_upstream *upstream,
                               const struct esk_mirror *mirror) {
-    return mirror != NULL && !upstream->must_reconnect &&
+    return mirror != nullptr && !upstream->must_reconnect &&
            mirror->settings.id == upstream->mirror_id &&
            esk_slice_equal(mirror->settings.bootstrap_servers, esk_slice_text(upstream->servers)) &&
            esk_slice_equal(mirror->settings.credentials, esk_slice_text(upstream->credentials));
@@ -67,8 +68,8 @@ static void route_topic(struct eski_upstream *upstream,
         route_feed(upstream, local, (uint32_t)topic->partitions.items[i].partition_index, topic,
                    &topic->partitions.items[i]);
     }
-    for (uint32_t i = 0; local != NULL && i < local->groups.count; i++) {
-        route_feed(upstream, local, i, topic, NULL);
+    for (uint32_t i = 0; local != nullptr && i < local->groups.count; i++) {
+        route_feed(upstream, local, i, topic, nullptr);
     }
 }
 
@@ -83,7 +84,7 @@ static void on_metadata(struct esk_source_call *call) {
         route_topic(upstream, &response->topics.items[i]);
     }
     for (size_t position = 0;
-         esk_u64_map_next(&upstream->records->feeds, &position, NULL, &value);) {
+         esk_u64_map_next(&upstream->records->feeds, &position, nullptr, &value);) {
         struct eski_feed *feed = value;
         if (feed->request == upstream->request_number && eski_feed_check_call(feed, call)) {
             eski_feed_retry(feed, "the source's Metadata response does not describe the topic; "
@@ -118,14 +119,14 @@ void eski_upstream_route(struct eski_upstream *upstream) {
     void *value;
     esk_u64_map_init(&named);
     for (size_t position = 0; upstream->request_number == 0 &&
-                              esk_u64_map_next(&records->feeds, &position, NULL, &value);) {
+                              esk_u64_map_next(&records->feeds, &position, nullptr, &value);) {
         struct eski_feed *feed = value;
         struct eski_feed_view view;
         if (feed->step == ESKI_FEED_METADATA && feed->mirror_id == upstream->mirror_id &&
             !feed->is_writing && feed->retry_ns <= eski_records_now_ns(records) &&
             eski_feed_find(records, feed->group_id, &view)) {
             feed->request = number;
-            if (esk_u64_map_put(&named, view.topic->topic_id, feed) == NULL) {
+            if (esk_u64_map_put(&named, view.topic->topic_id, feed) == nullptr) {
                 esk_buffer_append(&topics, &view.topic, sizeof(struct esk_topic *));
             }
         }

@@ -21,7 +21,7 @@ struct eski_verifier {
     struct eski_mirror_records *records;
     struct esk_link queue; /* The first call is being served. */
     size_t queued_count;
-    struct eski_scan *scan; /* NULL unless the call's topic is compacted. */
+    struct eski_scan *scan; /* nullptr unless the call's topic is compacted. */
     uint64_t used_ns;
     struct eski_upstream *upstream;
     struct esk_source_call metadata; /* Its response is kept for further partitions of topic_id. */
@@ -44,26 +44,26 @@ static struct esk_mirror_verify_call *current(const struct eski_verifier *verifi
     return ESK_CONTAINER(verifier->queue.next, struct esk_mirror_verify_call, link);
 }
 
-/* Responds to the current call. `text` explains an error, and may be NULL. */
+/* Responds to the current call. `text` explains an error, and may be nullptr. */
 static void finish(struct eski_verifier *verifier, enum esk_err err, const char *text) {
     struct esk_mirror_verify_call *call = current(verifier);
-    if (text != NULL) {
+    if (text != nullptr) {
         (void)esk_fail(&call->rpc.error, err, "%s", text);
     }
     call->next_offset = verifier->comparison.end_offset;
     call->is_done = call->next_offset >= verifier->copied_offset;
-    if (verifier->scan != NULL && err == ESK_OK) {
+    if (verifier->scan != nullptr && err == ESK_OK) {
         call->is_done =
             eski_scan_advance(verifier->scan, &verifier->comparison, verifier->copied_offset);
         call->next_offset = verifier->scan->cursor;
     }
-    if (verifier->scan != NULL && err == ESK_OK && !call->is_done &&
+    if (verifier->scan != nullptr && err == ESK_OK && !call->is_done &&
         !verifier->records->shard->stopping) {
         eski_scan_keep(verifier->records, verifier->scan);
     } else {
         eski_scan_destroy(verifier->scan);
     }
-    verifier->scan = NULL;
+    verifier->scan = nullptr;
     verifier->queued_count--;
     call->records = verifier->comparison.records;
     call->fault_count = verifier->comparison.fault_count;
@@ -83,8 +83,8 @@ static void finish_missing(struct eski_verifier *verifier) {
     struct esk_mirror_comparison *comparison = &verifier->comparison;
     comparison->fault_offsets[comparison->fault_count++] = comparison->from_offset;
     comparison->end_offset = verifier->copied_offset;
-    comparison->keys = NULL;
-    finish(verifier, ESK_OK, NULL);
+    comparison->keys = nullptr;
+    finish(verifier, ESK_OK, nullptr);
 }
 
 static void retry(struct eski_verifier *verifier, const char *text) {
@@ -102,7 +102,7 @@ static void retry_refused(struct eski_verifier *verifier, int16_t kafka_code) {
 }
 
 /* Finds the current call's partition. Returns false, and has ended the attempt, if the partition is
- * gone or the source's response has failed. `response` may be NULL. */
+ * gone or the source's response has failed. `response` may be nullptr. */
 static bool find(struct eski_verifier *verifier, const struct esk_source_call *response,
                  struct eski_feed_view *view) {
     const struct esk_broker_shard *shard = verifier->records->shard;
@@ -110,12 +110,12 @@ static bool find(struct eski_verifier *verifier, const struct esk_source_call *r
     verifier->is_calling = false;
     *view = (struct eski_feed_view){.partition = esk_log_shard_find(shard->owned->log, group_id),
                                     .topic = esk_catalogue_topic_of(&shard->catalogue, group_id)};
-    if (shard->stopping || view->partition == NULL || view->topic == NULL ||
+    if (shard->stopping || view->partition == nullptr || view->topic == nullptr ||
         !esk_group_partition(&view->topic->groups, group_id, &view->number)) {
         finish(verifier, ESK_ERR_UNAVAILABLE, "the partition's leader has changed; try again");
         return false;
     }
-    if (response != NULL && response->error.code != ESK_OK) {
+    if (response != nullptr && response->error.code != ESK_OK) {
         verifier->attempts =
             response == &verifier->metadata ? ATTEMPTS_MAX - 1 : verifier->attempts;
         retry(verifier, response->error.text);
@@ -130,7 +130,7 @@ static void on_compared(struct esk_mail *mail) {
     struct eski_verifier *verifier = ESK_CONTAINER(mail, struct eski_verifier, mail);
     struct esk_mirror_comparison *comparison = &verifier->comparison;
     if (comparison->end_offset > comparison->from_offset) {
-        finish(verifier, ESK_OK, NULL);
+        finish(verifier, ESK_OK, nullptr);
     } else if (verifier->error.code != ESK_OK) {
         retry(verifier, verifier->error.text);
     } else if (verifier->data->high_watermark <= (int64_t)comparison->from_offset) {
@@ -148,7 +148,7 @@ static void compare_on_helper(struct esk_mail *mail) {
         esk_mirror_batches_read(verifier->data, comparison->from_offset, &source, &verifier->error);
     const struct esk_kafka_fetch_response *response = verifier->call.response;
     /* The source's log may end in a gap. The copy's records there must then be obsolete. */
-    if (comparison->keys != NULL && verifier->error.code == ESK_OK &&
+    if (comparison->keys != nullptr && verifier->error.code == ESK_OK &&
         verifier->data->records.size == 0 && response->throttle_time_ms <= 0 &&
         verifier->attempts == ATTEMPTS_MAX - 1) {
         source.end_offset = (uint64_t)verifier->data->last_stable_offset;
@@ -158,7 +158,7 @@ static void compare_on_helper(struct esk_mail *mail) {
         struct esk_batch_header header;
         for (uint32_t at = 0; at < part->size; at += header.size_bytes) {
             const uint8_t *batch = part->block->data + part->position + at;
-            ESK_ASSERT(esk_batch_parse_stored(batch, part->size - at, &header) == NULL);
+            ESK_ASSERT(esk_batch_parse_stored(batch, part->size - at, &header) == nullptr);
             bool is_aborted = !(header.attributes & ESK_BATCH_CONTROL) &&
                               esk_aborted_has_batch(&verifier->aborted, &header);
             esk_mirror_batches_add(&copy, esk_slice(batch, header.size_bytes),
@@ -179,7 +179,7 @@ static void compare_on_helper(struct esk_mail *mail) {
 static void on_read(struct esk_read *read, enum esk_err err) {
     struct eski_verifier *verifier = ESK_CONTAINER(read, struct eski_verifier, read);
     if (err == ESK_OK && read->start_offset <= verifier->comparison.from_offset) {
-        if (verifier->scan != NULL) {
+        if (verifier->scan != nullptr) {
             struct esk_mirror_keys *keys = verifier->comparison.keys = &verifier->scan->keys;
             keys->is_source_longer =
                 verifier->data->high_watermark > (int64_t)verifier->copied_offset;
@@ -193,7 +193,7 @@ static void on_read(struct esk_read *read, enum esk_err err) {
     esk_read_release(read);
     esk_aborted_fini(&verifier->aborted);
     verifier->comparison.end_offset = read->start_offset;
-    finish(verifier, err, err != ESK_OK ? read->error.text : NULL);
+    finish(verifier, err, err != ESK_OK ? read->error.text : nullptr);
 }
 
 /* --- Asking the source --- */
@@ -228,7 +228,7 @@ static void on_log_start(struct esk_source_call *call) {
                (int64_t)verifier->comparison.from_offset) {
         verifier->comparison.end_offset =
             (uint64_t)response->topics.items->partitions.items->offset;
-        finish(verifier, ESK_OK, NULL);
+        finish(verifier, ESK_OK, nullptr);
     } else {
         finish_missing(verifier);
     }
@@ -298,7 +298,7 @@ static void disconnect(struct eski_verifier *verifier) {
     esk_source_release(&verifier->metadata);
     esk_source_release(&verifier->call);
     eski_upstream_destroy(verifier->upstream);
-    verifier->upstream = NULL;
+    verifier->upstream = nullptr;
     verifier->topic_id = 0;
 }
 
@@ -306,34 +306,34 @@ static void begin_attempt(struct esk_mail *mail) {
     struct eski_verifier *verifier = ESK_CONTAINER(mail, struct eski_verifier, mail);
     struct esk_mirror_verify_call *call = current(verifier);
     struct eski_feed_view view;
-    if (!find(verifier, NULL, &view)) {
+    if (!find(verifier, nullptr, &view)) {
         return;
     }
     const struct esk_mirror *mirror =
         esk_mirrors_find_id(&verifier->records->shard->catalogue.mirrors, view.topic->mirror_id);
     const struct esk_mirrored_state *state = esk_partition_mirrored_state(view.partition);
     uint64_t start = esk_partition_start_offset(view.partition);
-    verifier->copied_offset = state != NULL ? state->end_offset : 0;
-    if (verifier->scan == NULL && view.topic->config.cleanup_policy & ESK_CLEANUP_COMPACT) {
+    verifier->copied_offset = state != nullptr ? state->end_offset : 0;
+    if (verifier->scan == nullptr && view.topic->config.cleanup_policy & ESK_CLEANUP_COMPACT) {
         verifier->scan = eski_scan_take(verifier->records, call->rpc.group_id, call->from_offset);
     }
-    uint64_t offset = verifier->scan != NULL ? verifier->scan->offset : call->from_offset;
+    uint64_t offset = verifier->scan != nullptr ? verifier->scan->offset : call->from_offset;
     verifier->comparison =
         (struct esk_mirror_comparison){.from_offset = ESK_MAX(offset, start),
                                        .end_offset = verifier->copied_offset,
                                        .counted_offset = call->from_offset,
                                        .fault_offsets = call->fault_offsets,
                                        .faults_max = ESK_MIRROR_VERIFY_FAULTS_MAX};
-    if (mirror == NULL || verifier->comparison.from_offset >= verifier->copied_offset) {
-        finish(verifier, mirror == NULL ? ESK_ERR_NOT_FOUND : ESK_OK, NULL);
+    if (mirror == nullptr || verifier->comparison.from_offset >= verifier->copied_offset) {
+        finish(verifier, mirror == nullptr ? ESK_ERR_NOT_FOUND : ESK_OK, nullptr);
         return;
     }
-    if (verifier->scan != NULL && offset < start) {
+    if (verifier->scan != nullptr && offset < start) {
         verifier->comparison.end_offset = start; /* The scan must learn of the skipped offsets. */
-        finish(verifier, ESK_OK, NULL);
+        finish(verifier, ESK_OK, nullptr);
         return;
     }
-    if (verifier->upstream == NULL || !eski_upstream_is_current(verifier->upstream, mirror)) {
+    if (verifier->upstream == nullptr || !eski_upstream_is_current(verifier->upstream, mirror)) {
         disconnect(verifier);
         verifier->upstream = eski_upstream_create(verifier->records, mirror);
     }
@@ -348,15 +348,15 @@ static void begin_attempt(struct esk_mail *mail) {
 
 static void tidy(struct eski_mirror_records *records, size_t index) {
     struct eski_verifier *verifier = records->verifiers[index];
-    if (verifier != NULL && verifier->is_calling && records->shard->stopping) {
+    if (verifier != nullptr && verifier->is_calling && records->shard->stopping) {
         disconnect(verifier);
         begin_attempt(&verifier->mail); /* It fails at once. */
     }
-    if (verifier != NULL && esk_list_empty(&verifier->queue) &&
+    if (verifier != nullptr && esk_list_empty(&verifier->queue) &&
         (records->shard->stopping || eski_records_now_ns(records) - verifier->used_ns > IDLE_NS)) {
         disconnect(verifier);
         free(verifier);
-        records->verifiers[index] = NULL;
+        records->verifiers[index] = nullptr;
     }
 }
 
@@ -373,11 +373,12 @@ void eski_verifier_tidy(struct eski_mirror_records *records) {
 static struct eski_verifier *choose_verifier(struct eski_mirror_records *records) {
     uint64_t count = esk_source_budget_bytes(records->shard) / VERIFIER_BYTES;
     struct eski_verifier **best = &records->verifiers[0];
-    for (size_t i = 1; i < count && i < ESKI_VERIFIERS_MAX && *best != NULL; i++) {
+    for (size_t i = 1; i < count && i < ESKI_VERIFIERS_MAX && *best != nullptr; i++) {
         struct eski_verifier **other = &records->verifiers[i];
-        best = (*other != NULL ? (*other)->queued_count : 0) < (*best)->queued_count ? other : best;
+        best =
+            (*other != nullptr ? (*other)->queued_count : 0) < (*best)->queued_count ? other : best;
     }
-    if (*best == NULL) {
+    if (*best == nullptr) {
         *best = esk_alloc(sizeof(**best));
         /* Fetching by name also compares a topic that the source has re-created. */
         **best = (struct eski_verifier){

@@ -28,11 +28,11 @@ static const char transient_kinds[] =
 
 bool eski_kind_is_among(const char *kinds, const char *kind) {
     size_t size = strlen(kind);
-    const char *at = size > 0 ? strstr(kinds, kind) : NULL;
-    while (at != NULL && (at == kinds || at[-1] != ' ' || at[size] != ' ')) {
+    const char *at = size > 0 ? strstr(kinds, kind) : nullptr;
+    while (at != nullptr && (at == kinds || at[-1] != ' ' || at[size] != ' ')) {
         at = strstr(at + 1, kind);
     }
-    return at != NULL;
+    return at != nullptr;
 }
 
 bool esk_clients_error_is_transient(const char *kind, bool is_retriable) {
@@ -114,7 +114,7 @@ void esk_clients_append_id(struct esk_buffer *out, const struct esk_clients_row 
         esk_buffer_append_text(out, ESK_CLIENTS_OTHERS);
     } else {
         bool has_separator =
-            strlen(row->client_id) > size && strchr("-_.:#@/", row->client_id[size]) != NULL;
+            strlen(row->client_id) > size && strchr("-_.:#@/", row->client_id[size]) != nullptr;
         esk_buffer_append(out, has_separator ? row->client_id : row->stem, size + has_separator);
         esk_buffer_u8(out, '*');
     }
@@ -192,7 +192,7 @@ void esk_clients_describe_effect(struct esk_buffer *out,
     if (error->records > 0) {
         esk_buffer_format(
             out, "The refused records were not stored, unless the client sent them again%s.",
-            strstr(error->kind, "TOO_LARGE") != NULL ? " in smaller batches" : "");
+            strstr(error->kind, "TOO_LARGE") != nullptr ? " in smaller batches" : "");
     }
 }
 

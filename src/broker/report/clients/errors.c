@@ -12,7 +12,7 @@
 #define SIZE_LOG_BURST 10
 
 void eski_client_errors_expire(struct esk_client_account *account, uint64_t oldest_ns) {
-    for (struct eski_client_error **at = &account->errors; *at != NULL;) {
+    for (struct eski_client_error **at = &account->errors; *at != nullptr;) {
         struct eski_client_error *entry = *at;
         if (entry->last_ns < oldest_ns) {
             *at = entry->next;
@@ -25,7 +25,7 @@ void eski_client_errors_expire(struct esk_client_account *account, uint64_t olde
 }
 
 static bool contains(struct esk_slice text, const char *words) {
-    return memmem(text.data, text.size, words, strlen(words)) != NULL;
+    return memmem(text.data, text.size, words, strlen(words)) != nullptr;
 }
 
 /* Cuts a message before the first clause that may show a part of a record. Such a clause has a
@@ -34,7 +34,7 @@ static struct esk_slice without_contents(struct esk_slice text) {
     size_t kept = 0;
     for (size_t start = 0; start < text.size; start = kept + 2) {
         const uint8_t *colon = memmem(text.data + start, text.size - start, ": ", 2);
-        size_t end = colon != NULL ? (size_t)(colon - text.data) : text.size;
+        size_t end = colon != nullptr ? (size_t)(colon - text.data) : text.size;
         const struct esk_slice clause = esk_slice(text.data + start, end - start);
         if (contains(clause, "field '") ||
             (contains(clause, " '") && !contains(clause, "the subject '") &&
@@ -50,13 +50,13 @@ static struct esk_slice without_contents(struct esk_slice text) {
     return esk_slice(text.data, kept);
 }
 
-/* Returns NULL if the account lacks the entry and has no room for it. */
+/* Returns nullptr if the account lacks the entry and has no room for it. */
 static struct eski_client_error *find(struct esk_client_account *account,
                                       const struct esk_clients_error *error, const char *topic,
                                       const char *group, size_t count_max) {
     size_t count = 0;
     struct eski_client_error *entry = account->errors;
-    for (; entry != NULL; entry = entry->next) {
+    for (; entry != nullptr; entry = entry->next) {
         if (entry->is_transient != error->is_transient) {
             continue;
         }
@@ -68,7 +68,7 @@ static struct eski_client_error *find(struct esk_client_account *account,
     }
     if (count >= count_max ||
         !eski_client_table_charge(account->table, sizeof *entry, error->is_transient ? 7 : 8)) {
-        return NULL;
+        return nullptr;
     }
     entry = esk_alloc_zeroed(1, sizeof *entry);
     entry->next = account->errors;
@@ -81,7 +81,7 @@ static struct eski_client_error *find(struct esk_client_account *account,
 
 /* A Kafka client at the HTTP port can never succeed, and cannot read the response that says why. */
 static bool is_lasting(const struct eski_client_error *entry) {
-    return strstr(entry->text, "speaks Kafka's protocol") != NULL ||
+    return strstr(entry->text, "speaks Kafka's protocol") != nullptr ||
            (entry->streak_count >= ESK_CLIENTS_LASTING_COUNT &&
             entry->last_ns >= entry->streak_ns + ESK_CLIENTS_LASTING_MS * ESK_NS_PER_MS);
 }
@@ -108,7 +108,7 @@ static void log_if_oversized(const struct esk_client_account *account,
                              struct eski_client_error *entry) {
     struct esk_clients_table *table = account->table;
     if (entry->is_size_logged || strcmp(entry->kind, "MESSAGE_TOO_LARGE") != 0 ||
-        strstr(entry->text, "(max.message.bytes)") != NULL ||
+        strstr(entry->text, "(max.message.bytes)") != nullptr ||
         table->sizes_logged_ns > entry->last_ns + SIZE_LOG_BURST * LOG_INTERVAL_NS) {
         return;
     }
@@ -137,11 +137,11 @@ void esk_clients_count_error(struct esk_client_account *account, const char *cli
     eski_client_keep_text(topic, sizeof topic, error->topic);
     eski_client_keep_text(group, sizeof group, error->group);
     struct eski_client_error *entry = find(account, error, topic, group, NAMED_ERRORS_MAX);
-    if (entry == NULL) {
+    if (entry == nullptr) {
         entry = find(account, error, topic[0] != '\0' ? ESK_CLIENTS_OTHERS : "",
                      group[0] != '\0' ? ESK_CLIENTS_OTHERS : "", (size_t)2 * NAMED_ERRORS_MAX);
     }
-    if (entry == NULL) {
+    if (entry == nullptr) {
         return;
     }
     if (entry->streak_count == 0) {

@@ -61,11 +61,11 @@ static void serve(struct esk_rpc *rpc, struct esk_partition *partition) {
     const struct esk_connection_source *source = rpc->server->connection_source;
     (void)partition;
     call->shard_count = rpc->server->broker->shard_count;
-    if (source != NULL) {
+    if (source != nullptr) {
         call->clients = esk_clients_table_read(source->clients, &call->query,
                                                esk_loop_now_ns(rpc->server->loop), rpc->arena);
     }
-    if (source != NULL && rpc->server->index + 1 == call->shard_count &&
+    if (source != nullptr && rpc->server->index + 1 == call->shard_count &&
         !esk_clients_query_selects_errors(&call->query)) {
         report_referrals(call);
     }

@@ -23,13 +23,13 @@ static struct esk_clients_amount amount_of(const struct reading *reading,
 }
 
 static bool matches(struct esk_slice filter, const char *text) {
-    return filter.data == NULL || esk_slice_equal(filter, esk_slice_text(text));
+    return filter.data == nullptr || esk_slice_equal(filter, esk_slice_text(text));
 }
 
 /* Accepts one of the account's ids, and also the name under which the account is listed, which is
  * "-" if it has no id. */
 static bool matches_id(struct esk_slice id, const struct esk_client_account *account) {
-    if (id.data == NULL || matches(id, account->stem) || matches(id, account->client_id) ||
+    if (id.data == nullptr || matches(id, account->stem) || matches(id, account->client_id) ||
         matches(esk_client_id_stem(id), account->stem)) {
         return true;
     }
@@ -45,11 +45,11 @@ static void read_errors(struct reading *reading, const struct esk_client_account
                         struct esk_clients_row *row) {
     const struct esk_slice *filters = reading->query->filters;
     size_t count = 0;
-    for (const struct eski_client_error *at = account->errors; at != NULL; at = at->next) {
+    for (const struct eski_client_error *at = account->errors; at != nullptr; at = at->next) {
         count++;
     }
     row->errors = esk_arena_alloc_array(&reading->scratch, count, sizeof *row->errors);
-    for (const struct eski_client_error *at = account->errors; at != NULL; at = at->next) {
+    for (const struct eski_client_error *at = account->errors; at != nullptr; at = at->next) {
         uint64_t last_ms = age_ms(reading, at->last_ns);
         bool is_current = last_ms <= ESK_CLIENTS_STREAK_GAP_MS;
         if (last_ms > reading->window_ms || !matches(filters[ESK_CLIENTS_ERROR_TOPIC], at->topic) ||
@@ -84,7 +84,7 @@ static void read_topics(struct reading *reading, const struct esk_client_account
     void *value;
     row->topics =
         esk_arena_alloc_array(&reading->scratch, account->topics.count, sizeof *row->topics);
-    for (size_t at = 0; esk_map_next(&account->topics, &at, NULL, &value);) {
+    for (size_t at = 0; esk_map_next(&account->topics, &at, nullptr, &value);) {
         const struct eski_client_topic *topic = value;
         if (age_ms(reading, topic->active_ns) <= ESK_CLIENTS_WINDOW_MS) {
             struct esk_clients_topic_row *copy = &row->topics[row->topic_count++];
@@ -159,7 +159,7 @@ static struct esk_clients_rows read_accounts(struct reading *reading,
     struct esk_clients_rows all = {
         .rows = esk_arena_alloc_array(&reading->scratch, accounts->count, sizeof *all.rows)};
     void *account;
-    for (size_t at = 0; esk_map_next(accounts, &at, NULL, &account);) {
+    for (size_t at = 0; esk_map_next(accounts, &at, nullptr, &account);) {
         all.count += read_account(reading, account, &all.rows[all.count]);
     }
     return all;

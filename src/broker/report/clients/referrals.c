@@ -49,7 +49,7 @@ static uint32_t hash_text(struct esk_slice text, size_t size_max) {
 }
 
 struct esk_client_hashes esk_client_hashes_of(const struct esk_referred_client *client) {
-    const struct streak *kept = NULL;
+    const struct streak *kept = nullptr;
     char id[sizeof kept->client_id];
     eski_client_keep_text(id, sizeof id, client->id);
     return (struct esk_client_hashes){hash_text(client->listener, sizeof kept->listener - 1),
@@ -74,12 +74,12 @@ static void sweep(struct entries *entries, uint64_t idle_ms, uint64_t now_ms) {
 
 struct esk_referrals *esk_referrals_create(void) {
     struct esk_referrals *referrals = esk_alloc_zeroed(1, sizeof(*referrals));
-    pthread_mutex_init(&referrals->mutex, NULL);
+    pthread_mutex_init(&referrals->mutex, nullptr);
     return referrals;
 }
 
 void esk_referrals_destroy(struct esk_referrals *referrals) {
-    if (referrals != NULL) {
+    if (referrals != nullptr) {
         sweep(&referrals->streaks, 0, 0);
         sweep(&referrals->visitors, 0, 0);
         esk_u64_map_fini(&referrals->streaks.map);
@@ -94,14 +94,14 @@ struct bounds {
     uint64_t idle_ms; /* A full map drops the entries that have been unused for this long. */
 };
 
-/* Finds the entry, or creates a zeroed one. Returns NULL if there is no room. */
+/* Finds the entry, or creates a zeroed one. Returns nullptr if there is no room. */
 static void *find(struct entries *entries, struct bounds bounds, uint64_t key, uint64_t now_ms) {
     void *entry = esk_u64_map_get(&entries->map, key);
-    if (entry == NULL && entries->map.count == bounds.count_max &&
+    if (entry == nullptr && entries->map.count == bounds.count_max &&
         now_ms >= entries->swept_ms + SWEEP_INTERVAL_MS) {
         sweep(entries, bounds.idle_ms, now_ms);
     }
-    if (entry == NULL && entries->map.count < bounds.count_max) {
+    if (entry == nullptr && entries->map.count < bounds.count_max) {
         entry = esk_alloc_zeroed(1, bounds.entry_size);
         (void)esk_u64_map_put(&entries->map, key, entry);
     }
@@ -113,7 +113,7 @@ static void note_visitor(struct esk_referrals *referrals, struct esk_client_hash
     const struct bounds bounds = {sizeof(struct visitor), VISITORS_MAX, ESK_CLIENTS_WINDOW_MS};
     struct visitor *visitor =
         find(&referrals->visitors, bounds, esk_hash64(&client, sizeof client), now_ms);
-    if (visitor == NULL) {
+    if (visitor == nullptr) {
         referrals->overflowed_ms = is_arrival ? now_ms : referrals->overflowed_ms;
         return;
     }
@@ -154,7 +154,7 @@ void esk_referrals_add(struct esk_referrals *referrals, const struct esk_referra
     pthread_mutex_lock(&referrals->mutex);
     note_visitor(referrals, client, false, now_ms);
     struct streak *streak = find(&referrals->streaks, bounds, esk_hash64(key, sizeof key), now_ms);
-    if (streak != NULL) {
+    if (streak != nullptr) {
         extend(streak, referral, now_ms);
     }
     pthread_mutex_unlock(&referrals->mutex);

@@ -63,7 +63,7 @@ struct esk_referral_report {
 
 struct esk_referrals;
 struct esk_referrals *esk_referrals_create(void);
-void esk_referrals_destroy(struct esk_referrals *referrals); /* Accepts NULL. */
+void esk_referrals_destroy(struct esk_referrals *referrals); /* Accepts nullptr. */
 
 void esk_referrals_add(struct esk_referrals *referrals, const struct esk_referral *referral,
                        uint64_t now_ms);

@@ -142,16 +142,16 @@ void esk_clients_advise_on_error(struct esk_buffer *out, const struct esk_client
     const char *detail =
         strcmp(error->kind, "GROUP_AUTHORIZATION_FAILED") == 0 ? error->group : error->topic;
     bool is_a_word =
-        detail[0] != '-' && esk_topic_name_check(esk_slice_text(detail), NULL) == ESK_OK;
+        detail[0] != '-' && esk_topic_name_check(esk_slice_text(detail), nullptr) == ESK_OK;
     for (size_t i = 0; i < sizeof remedies / sizeof *remedies; i++) {
         const char *name = names[remedies[i].argument];
         if (eski_kind_is_among(remedies[i].kinds, error->kind) &&
-            strcasestr(error->text, remedies[i].words) != NULL &&
+            strcasestr(error->text, remedies[i].words) != nullptr &&
             (remedies[i].argument != TOPIC || name[0] != '\0')) {
             /* A name that looks like an option makes the sentence keep its placeholder. */
             bool is_known = name[0] != '\0' && strcmp(name, ESK_CLIENTS_OTHERS) != 0;
             const struct esk_problem_values values = {.subject = is_known ? name : "-",
-                                                      .detail = is_a_word ? detail : NULL};
+                                                      .detail = is_a_word ? detail : nullptr};
             esk_sentences_append(out, remedies[i].remedy, &values);
             return;
         }

@@ -126,11 +126,11 @@ static struct esk_clients_rows keep_first(struct esk_clients_rows all, uint32_t 
     sort(all.rows, all.count, sizeof *all.rows, compare_rows);
     all.is_truncated |= all.count > limit;
     all.count = ESK_MIN(all.count, limit);
-    all.rows = join(arena, all.rows, all.count, NULL, 0, sizeof *all.rows);
+    all.rows = join(arena, all.rows, all.count, nullptr, 0, sizeof *all.rows);
     for (size_t i = 0; i < all.count; i++) {
         struct esk_clients_row *row = &all.rows[i];
-        row->topics = join(arena, row->topics, row->topic_count, NULL, 0, sizeof *row->topics);
-        row->errors = join(arena, row->errors, row->error_count, NULL, 0, sizeof *row->errors);
+        row->topics = join(arena, row->topics, row->topic_count, nullptr, 0, sizeof *row->topics);
+        row->errors = join(arena, row->errors, row->error_count, nullptr, 0, sizeof *row->errors);
         sort(row->topics, row->topic_count, sizeof *row->topics, compare_topics);
         visit_texts(row, copy_text, arena);
     }

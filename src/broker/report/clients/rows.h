@@ -53,14 +53,14 @@ enum esk_clients_filter {
     ESK_CLIENTS_FILTER_COUNT,
 };
 struct esk_clients_query {
-    struct esk_slice filters[ESK_CLIENTS_FILTER_COUNT]; /* Each must match, unless it is NULL. */
+    struct esk_slice filters[ESK_CLIENTS_FILTER_COUNT]; /* Each must match, unless it is nullptr. */
     bool only_troubled; /* Selects the clients with refusals, or with a streak of throttling. */
     bool with_topics;
     uint32_t limit; /* 1 to ESK_CLIENTS_ROWS_MAX. */
 };
 static inline bool esk_clients_query_selects_errors(const struct esk_clients_query *query) {
-    return query->filters[ESK_CLIENTS_ERROR_TOPIC].data != NULL ||
-           query->filters[ESK_CLIENTS_ERROR_GROUP].data != NULL;
+    return query->filters[ESK_CLIENTS_ERROR_TOPIC].data != nullptr ||
+           query->filters[ESK_CLIENTS_ERROR_GROUP].data != nullptr;
 }
 
 /* Clients with refusals come first, then throttled ones, and then the busiest. */

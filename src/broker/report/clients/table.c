@@ -64,12 +64,12 @@ static size_t topic_bytes(size_t name_size) {
 
 static void expire_topics(struct esk_client_account *account, uint64_t oldest_ns) {
     void *value;
-    for (size_t at = 0; esk_map_next(&account->topics, &at, NULL, &value);) {
+    for (size_t at = 0; esk_map_next(&account->topics, &at, nullptr, &value);) {
         struct eski_client_topic *topic = value;
         if (topic->active_ns < oldest_ns) {
             (void)esk_map_remove(&account->topics, esk_slice(topic->name, topic->name_size));
             account->table->bytes -= topic_bytes(topic->name_size);
-            account->last_topic = NULL;
+            account->last_topic = nullptr;
             free(topic);
         }
     }
@@ -102,7 +102,7 @@ static void sweep(struct esk_clients_table *table, uint64_t now_ns) {
     void *value;
     for (size_t at = 0; esk_map_next(&table->accounts, &at, &key, &value);) {
         struct esk_client_account *account = value;
-        uint64_t kept_ns = account->errors != NULL ? ESKI_ERRORS_KEPT_NS : WINDOW_NS;
+        uint64_t kept_ns = account->errors != nullptr ? ESKI_ERRORS_KEPT_NS : WINDOW_NS;
         bool is_idle = account->active_ns < before(now_ns, is_full ? FULL_IDLE_NS : kept_ns);
         expire_topics(account, is_idle ? UINT64_MAX : before(now_ns, WINDOW_NS));
         eski_client_errors_expire(account, is_idle ? UINT64_MAX : before(now_ns, kept_ns));
@@ -125,7 +125,7 @@ static void sweep_if_due(struct esk_clients_table *table, uint64_t now_ns) {
 }
 
 void esk_clients_table_destroy(struct esk_clients_table *table) {
-    if (table != NULL) {
+    if (table != nullptr) {
         esk_clients_table_destroy(table->unserved);
         sweep(table, UINT64_MAX);
         esk_map_fini(&table->accounts);
@@ -147,7 +147,7 @@ static void append_to_key(struct key *key, struct esk_slice text, size_t bytes_m
     key->size += strlen(key->bytes + key->size) + 1;
 }
 
-/* Returns NULL if there is no such account, and none may be created. One that stands for others
+/* Returns nullptr if there is no such account, and none may be created. One that stands for others
  * is exempt from the limit of its source, and the one for a full table from all limits. */
 static struct esk_client_account *find(struct esk_clients_table *table,
                                        const struct esk_clients_identity *identity,
@@ -164,14 +164,14 @@ static struct esk_client_account *find(struct esk_clients_table *table,
     append_to_key(&key, esk_slice_text(identity->protocol), 16);
     struct esk_client_account *account =
         esk_map_get(&table->accounts, esk_slice(key.bytes, key.size));
-    if (account != NULL) {
+    if (account != nullptr) {
         return account;
     }
     uint64_t source = esk_hash64(key.bytes, key.source_size);
     size_t bytes = fallbacks > 1 ? 0 : sizeof *account + 2 * (key.size + MAP_ENTRY_BYTES);
     if ((fallbacks == 0 && source_accounts(table, source) >= SOURCE_ACCOUNTS_MAX) ||
         (bytes > 0 && !eski_client_table_charge(table, bytes, ACCOUNT_EIGHTHS))) {
-        return NULL;
+        return nullptr;
     }
     account = esk_alloc_zeroed(1, sizeof *account + key.size);
     account->table = table;
@@ -193,11 +193,11 @@ static struct esk_client_account *find(struct esk_clients_table *table,
 struct esk_clients_handle esk_clients_table_open(struct esk_clients_table *table,
                                                  const struct esk_clients_identity *identity,
                                                  uint64_t now_ns) {
-    struct esk_client_account *account = NULL;
+    struct esk_client_account *account = nullptr;
     char id[ESKI_CLIENT_ID_BYTES];
     table = identity->is_unserved ? table->unserved : table;
     sweep_if_due(table, now_ns);
-    for (unsigned fallbacks = 0; account == NULL; fallbacks++) {
+    for (unsigned fallbacks = 0; account == nullptr; fallbacks++) {
         account = find(table, identity, fallbacks, now_ns);
     }
     eski_client_keep_text(id, sizeof id, esk_slice_text(identity->client_id));
@@ -221,11 +221,11 @@ void esk_clients_count_traffic(struct esk_client_account *account,
     }
 }
 
-/* Returns NULL if the account lacks the topic and has no room for it. */
+/* Returns nullptr if the account lacks the topic and has no room for it. */
 static struct eski_client_topic *find_topic(struct esk_client_account *account,
                                             struct esk_slice name, size_t count_max) {
     struct eski_client_topic *topic = esk_map_get(&account->topics, name);
-    if (topic == NULL && account->topics.count < count_max &&
+    if (topic == nullptr && account->topics.count < count_max &&
         eski_client_table_charge(account->table, topic_bytes(name.size), TOPIC_EIGHTHS)) {
         topic = esk_alloc_zeroed(1, sizeof *topic + name.size + 1);
         topic->name_size = name.size;
@@ -239,15 +239,16 @@ void esk_clients_count_topic(struct esk_client_account *account, struct esk_slic
                              enum esk_clients_flow flow, uint64_t bytes, uint64_t now_ns) {
     struct eski_client_topic *topic = account->last_topic;
     account->active_ns = now_ns;
-    if (topic == NULL || topic->name_size != name.size ||
+    if (topic == nullptr || topic->name_size != name.size ||
         memcmp(topic->name, name.data, name.size) != 0) {
         sweep_if_due(account->table, now_ns); /* It leaves this account, which is active. */
         topic = find_topic(account, name, TOPICS_MAX);
-        topic = topic != NULL ? topic
-                              : find_topic(account, esk_slice_text(ESK_CLIENTS_OTHERS), SIZE_MAX);
+        topic = topic != nullptr
+                    ? topic
+                    : find_topic(account, esk_slice_text(ESK_CLIENTS_OTHERS), SIZE_MAX);
         account->last_topic = topic;
     }
-    if (topic != NULL) {
+    if (topic != nullptr) {
         topic->active_ns = now_ns;
         eski_series_add(&topic->flows[flow], bytes, now_ns);
     }

@@ -31,7 +31,7 @@ struct esk_client_account;
 struct esk_log;
 
 struct esk_clients_table *esk_clients_table_create(uint64_t bytes_max, const struct esk_log *log);
-void esk_clients_table_destroy(struct esk_clients_table *table); /* Accepts NULL. */
+void esk_clients_table_destroy(struct esk_clients_table *table); /* Accepts nullptr. */
 uint64_t esk_clients_table_bytes(const struct esk_clients_table *table);
 
 /* The texts are copied, and long ones are shortened. Each is empty if it is unknown. */
@@ -49,7 +49,7 @@ struct esk_clients_handle {
     uint64_t generation;
 };
 static inline bool esk_clients_handle_is_valid(const struct esk_clients_handle *handle) {
-    return handle->current != NULL && *handle->current == handle->generation;
+    return handle->current != nullptr && *handle->current == handle->generation;
 }
 /* Finds or creates the client's account. */
 struct esk_clients_handle esk_clients_table_open(struct esk_clients_table *table,

@@ -39,7 +39,7 @@ struct eski_client_throttle {
 struct esk_client_account {
     struct esk_clients_table *table;
     uint64_t first_ns, active_ns;
-    struct eski_client_topic *last_topic; /* Most requests repeat the topic. May be NULL. */
+    struct eski_client_topic *last_topic; /* Most requests repeat the topic. May be nullptr. */
     struct eski_series traffic[ESK_TRAFFIC_COUNT];
     struct esk_map topics;
     struct eski_client_error *errors;
@@ -61,7 +61,7 @@ struct esk_clients_table {
     uint64_t generation;
     uint64_t swept_ns, logged_ns;
     uint64_t sizes_logged_ns; /* Each line about a record's size advances it by a second. */
-    struct esk_clients_table *unserved; /* Owned. It is NULL in that table itself. */
+    struct esk_clients_table *unserved; /* Owned. It is nullptr in that table itself. */
     const struct esk_log *log;
 };
 

@@ -25,7 +25,7 @@ static uint64_t now_ns(void) {
 
 static int set_up(void **state) {
     (void)state;
-    table = esk_clients_table_create(TABLE_BYTES, NULL);
+    table = esk_clients_table_create(TABLE_BYTES, nullptr);
     now_s = 1000;
     return 0;
 }
@@ -62,10 +62,10 @@ static void refuse(const char *topic, const char *text, bool is_transient) {
     esk_clients_count_error(account("api", "10.0.3.7"), "api", &error, now_ns());
 }
 
-/* A NULL id selects all clients. */
+/* A nullptr id selects all clients. */
 static struct esk_clients_rows listed(const char *id) {
     struct esk_clients_query query = {.with_topics = true, .limit = ESK_CLIENTS_ROWS_MAX};
-    query.filters[ESK_CLIENTS_ID] = id != NULL ? esk_slice_text(id) : esk_slice(NULL, 0);
+    query.filters[ESK_CLIENTS_ID] = id != nullptr ? esk_slice_text(id) : esk_slice(nullptr, 0);
     return esk_clients_table_read(table, &query, now_ns(), &arena);
 }
 
@@ -78,14 +78,14 @@ static void totals_cover_the_window_and_rates_the_last_minute(void **state) {
     for (unsigned second = 1; second <= 1800; second++) {
         produce("api", "10.0.3.7", 1000);
         now_s++;
-        const struct esk_clients_row *row = listed(NULL).rows;
+        const struct esk_clients_row *row = listed(nullptr).rows;
         assert_in_range(esk_clients_rate(row, row->topics->flows[ESK_CLIENTS_PRODUCED]), 999, 1001);
         assert_in_range(row->traffic[ESK_TRAFFIC_REQUESTS].total, second < 900 ? second : 900, 960);
     }
     now_s += 120;
-    assert_int_equal(listed(NULL).rows->traffic[ESK_TRAFFIC_BYTES_RECEIVED].recent, 0);
+    assert_int_equal(listed(nullptr).rows->traffic[ESK_TRAFFIC_BYTES_RECEIVED].recent, 0);
     now_s += 780;
-    assert_int_equal(listed(NULL).count, 0);
+    assert_int_equal(listed(nullptr).count, 0);
     uint64_t bytes = esk_clients_table_bytes(table);
     produce("new", "10.0.3.7", 1);
     assert_int_equal(esk_clients_table_bytes(table), bytes);
@@ -113,7 +113,7 @@ static void floods_stay_within_the_budget_and_displace_nobody(void **state) {
         (void)snprintf(name, sizeof name, "%ux", i);
         produce(name, "10.0.3.7", 1);
     }
-    assert_int_equal(listed(NULL).count, 65);
+    assert_int_equal(listed(nullptr).count, 65);
     assert_int_equal(listed("*").rows->traffic[ESK_TRAFFIC_REQUESTS].total, 10000 - 63);
     for (unsigned i = 0; i < 10000; i++) {
         (void)snprintf(name, sizeof name, "2001:db8::%x", i);
@@ -131,7 +131,7 @@ static void floods_stay_within_the_budget_and_displace_nobody(void **state) {
     produce("api", "10.0.3.7", 1);
     now_s += 30;
     produce("late", "10.9.9.9", 1);
-    assert_int_equal(listed(NULL).count, 2);
+    assert_int_equal(listed(nullptr).count, 2);
 }
 
 static void a_refusal_lasts_after_20_seconds_and_ends_by_itself(void **state) {
@@ -173,17 +173,17 @@ static void a_streak_is_judged_over_all_shards(void **state) {
     struct esk_clients_rows sum = {0};
     esk_clients_table_destroy(table);
     for (unsigned i = 0; i < 6; i++, now_s += 10) {
-        table = shards[i] = esk_clients_table_create(TABLE_BYTES, NULL);
+        table = shards[i] = esk_clients_table_create(TABLE_BYTES, nullptr);
         refuse("orders", i == 5 ? "the last" : "an earlier one", false);
     }
     for (unsigned i = 0; i < 6; i++) {
         table = shards[5 - i];
         assert_false(is_refused());
-        const struct esk_clients_rows more = listed(NULL);
+        const struct esk_clients_rows more = listed(nullptr);
         sum = esk_clients_rows_merge(&sum, &more, 10, &arena);
         esk_clients_table_destroy(table);
     }
-    table = NULL;
+    table = nullptr;
     assert_true(sum.count == 1 && sum.rows->error_count == 1 && sum.rows->errors->count == 6);
     assert_true(esk_clients_error_lasts(sum.rows->errors, ESK_CLIENTS_LASTING_MS));
     assert_string_equal(sum.rows->errors->text, "the last");
@@ -206,7 +206,7 @@ static void a_crash_loop_is_reported_without_gaps_until_the_client_works(void **
     (void)state;
     struct esk_clients_table *shards[5] = {table};
     for (unsigned i = 1; i < 5; i++) {
-        shards[i] = esk_clients_table_create(TABLE_BYTES, NULL);
+        shards[i] = esk_clients_table_create(TABLE_BYTES, nullptr);
     }
     for (unsigned attempt = 0; attempt < 8; attempt++) {
         for (unsigned connection = 0; connection < 2; connection++, now_s++) {
@@ -318,5 +318,5 @@ int main(void) {
         TEST(only_throttling_most_of_the_time_lasts),
         TEST(texts_lose_record_contents_and_control_characters),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

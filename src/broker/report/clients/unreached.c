@@ -61,7 +61,7 @@ static const struct esk_sighting *sighting_of(const struct esk_referral_report *
     return at < report->sighting_count &&
                    memcmp(&report->sightings[at].client, &client, sizeof client) == 0
                ? &report->sightings[at]
-               : NULL;
+               : nullptr;
 }
 
 static struct esk_sighting sighting_anywhere(const struct evidence *evidence,
@@ -69,7 +69,7 @@ static struct esk_sighting sighting_anywhere(const struct evidence *evidence,
     struct esk_sighting sum = {.arrival_age_ms = ESK_AGE_NEVER};
     for (size_t i = 0; i < evidence->count; i++) {
         const struct esk_sighting *found = sighting_of(&evidence->reports[i], client);
-        if (found != NULL) {
+        if (found != nullptr) {
             sum.was_referred |= found->was_referred;
             sum.arrival_age_ms = ESK_MIN(sum.arrival_age_ms, found->arrival_age_ms);
         }
@@ -101,8 +101,8 @@ static bool may_have_other_host(const struct evidence *evidence, uint64_t within
         if (other.listener == client.listener && other.stem == client.stem &&
             other.host != client.host && target->sightings[i].arrival_age_ms <= within_ms &&
             (!sighting_anywhere(evidence, other).was_referred ||
-             (sighting_of(evidence->source, other) == NULL &&
-              sighting_of(target, client) == NULL))) {
+             (sighting_of(evidence->source, other) == nullptr &&
+              sighting_of(target, client) == nullptr))) {
             return true;
         }
     }
@@ -111,7 +111,7 @@ static bool may_have_other_host(const struct evidence *evidence, uint64_t within
 
 static uint64_t futile_ms_of(const struct evidence *evidence, const struct esk_referral *referral) {
     const struct esk_sighting *seen = sighting_of(evidence->target, evidence->client);
-    uint64_t absent_ms = seen != NULL ? seen->arrival_age_ms : ESK_AGE_NEVER;
+    uint64_t absent_ms = seen != nullptr ? seen->arrival_age_ms : ESK_AGE_NEVER;
     absent_ms -= ESK_MIN(absent_ms, ESK_ARRIVAL_INTERVAL_MS);
     uint64_t began_ms = ESK_MIN(referral->first_age_ms, evidence->target->complete_ms);
     began_ms = ESK_MIN(began_ms, absent_ms);
@@ -130,7 +130,7 @@ static bool asks_like_retry(const struct evidence *evidence, const struct esk_re
     uint64_t count = 0;
     for (size_t i = 0; i < evidence->count; i++) {
         const struct esk_sighting *found = sighting_of(&evidence->reports[i], evidence->client);
-        count += found != NULL && found->was_referred ? referral->count - 1 : 0;
+        count += found != nullptr && found->was_referred ? referral->count - 1 : 0;
     }
     return referral->first_age_ms - referral->last_age_ms < count * RETRY_GAP_MS_MAX;
 }
@@ -225,8 +225,8 @@ void esk_unreached_explain(struct esk_buffer *out, const struct esk_unreached *u
     const struct esk_time_in_words time = esk_time_in_words(unreached->futile_ms);
     const struct esk_problem_values values = {
         .figure = unreached->address,
-        .time = unreached->futile_ms > 0 ? time.text : NULL,
-        .outcome = unreached->is_warning ? NULL : "An idle client looks the same."};
+        .time = unreached->futile_ms > 0 ? time.text : nullptr,
+        .outcome = unreached->is_warning ? nullptr : "An idle client looks the same."};
     esk_sentences_append(out,
                          "The client has been sent to {figure}[ again and again for {time}], but "
                          "has not arrived there.[ {outcome}] If it times out, run `esk cluster "

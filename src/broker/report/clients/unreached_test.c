@@ -167,5 +167,5 @@ int main(void) {
         TEST(a_client_with_another_host_at_the_node_raises_no_warning),
         TEST(forgotten_arrivals_accuse_nobody),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

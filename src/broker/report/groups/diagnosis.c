@@ -120,7 +120,7 @@ enum esk_reason esk_finding_reason(const struct esk_group_view *view, enum esk_f
                : reasons[kind];
 }
 
-/* `topic` is NULL for a finding about the whole group. */
+/* `topic` is nullptr for a finding about the whole group. */
 static bool is_silenced(const struct esk_group_facts *facts, enum esk_finding_kind kind,
                         const char *topic) {
     const struct esk_problem_objects about = {.group = facts->view->name, .topic = topic};
@@ -149,7 +149,7 @@ struct reading {
     bool is_reading;     /* A member keeps asking for the records after those that it got. */
     uint64_t reading_ms; /* The time since it first got some. */
     const struct esk_fetch_position *refetch; /* A member keeps going back to one offset. */
-    const struct esk_fetch_position *latest;  /* Of the connection that asked last, or NULL. */
+    const struct esk_fetch_position *latest;  /* Of the connection that asked last, or nullptr. */
 };
 
 static bool was_handed_over(const struct esk_group_facts *facts,
@@ -189,7 +189,7 @@ static struct reading reading_of(const struct esk_group_facts *facts,
         count++;
         refetch_count += refetches;
         all.refetch = each;
-        if (all.latest == NULL || each->asked_ms < all.latest->asked_ms) {
+        if (all.latest == nullptr || each->asked_ms < all.latest->asked_ms) {
             all.latest = each;
         }
         all.is_reading &= !refetches && each->asked_offset > from &&
@@ -200,7 +200,7 @@ static struct reading reading_of(const struct esk_group_facts *facts,
     all.is_reading &= count > 0;
     /* A client that has once committed may read for another group by now. */
     if (refetch_count != count || facts->view->member_count == 0) {
-        all.refetch = NULL;
+        all.refetch = nullptr;
     }
     return all;
 }
@@ -247,9 +247,9 @@ static void find_uncommitted(const struct esk_group_facts *facts, struct esk_fin
         }
         if (reading.is_reading && !has_commits(view, fetch->topic, &commit)) {
             keep_older(&found[ESK_FINDING_NEVER_COMMITS], finding);
-        } else if (reading.refetch != NULL &&
+        } else if (reading.refetch != nullptr &&
                    esk_group_view_offset(view, esk_slice_text(fetch->topic), fetch->partition) ==
-                       NULL) {
+                       nullptr) {
             finding.offset = reading.refetch->repeated_offset;
             finding.count = reading.refetch->repeat_count;
             keep_unless_silenced(facts, ESK_FINDING_REFETCHES, finding, found);
@@ -284,7 +284,7 @@ static void find_start_at_end(const struct esk_group_facts *facts, struct esk_fi
 
 bool esk_group_needs_fetches(const struct esk_group_facts *facts) {
     const struct esk_group_view *view = facts->view;
-    bool needs = view->signs.restarts.count > 0 || (view->signs.is_new && view->members != NULL);
+    bool needs = view->signs.restarts.count > 0 || (view->signs.is_new && view->members != nullptr);
     for (size_t t = 0, commit = 0; t < view->topic_count; t++) {
         needs |= !has_commits(view, view->topics[t], &commit);
     }
@@ -328,7 +328,7 @@ static void find_busy_readers(const struct esk_group_facts *facts, struct busy_r
         const struct esk_offset_view *commit = &facts->view->offsets[i];
         const struct esk_lag *lag = &facts->lag->commits[i].lag;
         const struct esk_fetch_position *position = reading_at(facts, i, &next).latest;
-        if (position == NULL || !is_judged(facts, i) || lag->records <= 0 ||
+        if (position == nullptr || !is_judged(facts, i) || lag->records <= 0 ||
             (uint64_t)lag->age_ms < facts->stuck_after_ms || !is_advancing(facts, commit)) {
             continue;
         }
@@ -348,7 +348,7 @@ static void find_busy_readers(const struct esk_group_facts *facts, struct busy_r
 static bool awaits_turn(const struct esk_group_facts *facts, const struct busy_readers *busy,
                         const struct reading *reading, uint64_t age_ms) {
     const struct esk_fetch_position *position = reading->latest;
-    if (position == NULL || (reading->is_reading && outlasts_fetches(facts, age_ms))) {
+    if (position == nullptr || (reading->is_reading && outlasts_fetches(facts, age_ms))) {
         return false;
     }
     size_t at = busy_index(busy, position->reader);
@@ -366,7 +366,7 @@ static bool awaits_turn(const struct esk_group_facts *facts, const struct busy_r
 static void find_rebalances(const struct esk_group_facts *facts,
                             struct esk_group_diagnosis *diagnosis) {
     const struct esk_group_signs *signs = &facts->view->signs;
-    for (size_t i = 0; i < signs->rebalance_count && diagnosis->rebalance == NULL; i++) {
+    for (size_t i = 0; i < signs->rebalance_count && diagnosis->rebalance == nullptr; i++) {
         const struct esk_rebalance_event *event = &signs->rebalances[i];
         if (event->repeat_count >= 2 && event->cause != ESK_REBALANCE_JOINED &&
             event->cause != ESK_REBALANCE_TOPICS_CHANGED &&
@@ -438,7 +438,7 @@ static void find_uncommitted_restarts(const struct esk_group_facts *facts,
     uint64_t span_ms = attempts_ms - ESK_MIN(attempts_ms, age_of(facts, restarts->last_ms));
     bool lasts = span_ms * restarts->count / 2 >= facts->stuck_after_ms;
     const struct esk_finding start = repeated_start(facts, attempts_ms);
-    if (start.is_found && (lasts || diagnosis->rebalance != NULL)) {
+    if (start.is_found && (lasts || diagnosis->rebalance != nullptr)) {
         keep_unless_silenced(facts, ESK_FINDING_RESTARTS, start, diagnosis->findings);
     } else if (lasts && restarts->count >= UNCOMMITTED_RESTARTS_MIN) {
         diagnosis->findings[ESK_FINDING_ENDS_UNCOMMITTED] =
@@ -446,12 +446,13 @@ static void find_uncommitted_restarts(const struct esk_group_facts *facts,
     }
 }
 
-/* Returns the commit that has changed last, or NULL. */
+/* Returns the commit that has changed last, or nullptr. */
 static const struct esk_offset_view *last_changed(const struct esk_group_facts *facts) {
-    const struct esk_offset_view *last = NULL;
+    const struct esk_offset_view *last = nullptr;
     for (size_t i = 0; i < facts->view->offset_count; i++) {
         const struct esk_offset_view *each = &facts->view->offsets[i];
-        last = last == NULL || unchanged_ms(facts, each) < unchanged_ms(facts, last) ? each : last;
+        last =
+            last == nullptr || unchanged_ms(facts, each) < unchanged_ms(facts, last) ? each : last;
     }
     return last;
 }
@@ -484,7 +485,7 @@ static void find_stalls(const struct esk_group_facts *facts,
     uint64_t attempts_ms = two_attempts_ms(facts);
     struct busy_readers busy;
     find_busy_readers(facts, &busy);
-    for (size_t i = 0, next = 0; last != NULL && i < view->offset_count; i++) {
+    for (size_t i = 0, next = 0; last != nullptr && i < view->offset_count; i++) {
         const struct esk_offset_view *commit = &view->offsets[i];
         uint64_t age_ms = waited_ms(facts, i);
         if (!is_judged(facts, i) || !facts->lag->commits[i].has_readable) {
@@ -500,11 +501,11 @@ static void find_stalls(const struct esk_group_facts *facts,
                                  strcmp(last->topic, commit->topic) != 0;
         bool has_steady_reader = reading.is_reading && reading.reading_ms >= attempts_ms;
         enum esk_finding_kind kind = ESK_FINDING_STUCK;
-        if (is_late && reading.refetch != NULL) {
+        if (is_late && reading.refetch != nullptr) {
             kind = ESK_FINDING_REFETCHES;
             finding.offset = reading.refetch->repeated_offset;
             finding.count = reading.refetch->repeat_count;
-        } else if (age_ms >= attempts_ms && (is_late || diagnosis->rebalance != NULL) &&
+        } else if (age_ms >= attempts_ms && (is_late || diagnosis->rebalance != nullptr) &&
                    !reads_other_topic && !has_steady_reader) {
             kind = ESK_FINDING_RESTARTS;
             finding.count = view->signs.restarts.count;
@@ -546,7 +547,7 @@ static void find_unsubscribed(const struct esk_group_view *view, struct esk_find
 
 static void find_idle_members(const struct esk_group_view *view, struct esk_finding *idle) {
     uint64_t assigned = 0;
-    for (uint32_t m = 0; view->members != NULL && m < view->member_count; m++) {
+    for (uint32_t m = 0; view->members != nullptr && m < view->member_count; m++) {
         uint64_t count = 0;
         for (struct esk_consumer_topics held =
                  esk_consumer_assignment(view->protocol_type, view->members[m].assignment);
@@ -568,12 +569,12 @@ static uint64_t removed_in(const struct esk_group_facts *facts, size_t index) {
     const struct esk_offset_view *commit = &facts->view->offsets[index];
     const struct esk_partition_signs *signs = commit->signs;
     bool is_share = facts->view->kind == ESK_GROUP_SHARE;
-    uint64_t next = is_share && signs != NULL ? signs->next_offset : commit->offset;
+    uint64_t next = is_share && signs != nullptr ? signs->next_offset : commit->offset;
     uint64_t start = facts->lag->commits[index].start_offset;
     uint64_t passed = start > next ? esk_offset_distance_estimate(next, start) : 0;
-    bool is_proof =
-        passed > 1 && (is_share ? signs != NULL : waited_ms(facts, index) >= facts->stuck_after_ms);
-    bool is_recent = signs != NULL && signs->removed_age_ms / 3 < facts->stuck_after_ms;
+    bool is_proof = passed > 1 && (is_share ? signs != nullptr
+                                            : waited_ms(facts, index) >= facts->stuck_after_ms);
+    bool is_recent = signs != nullptr && signs->removed_age_ms / 3 < facts->stuck_after_ms;
     uint64_t counted = is_recent ? signs->removed_count : 0;
     return is_proof ? ESK_MAX(counted, passed) : counted;
 }
@@ -582,7 +583,7 @@ static uint64_t removed_in(const struct esk_group_facts *facts, size_t index) {
 static uint32_t retention_percent_of(const struct esk_group_facts *facts, size_t index) {
     const struct esk_partition_signs *signs = facts->view->offsets[index].signs;
     const struct esk_commit_lag *own = &facts->lag->commits[index];
-    return signs != NULL && signs->has_delays && !signs->starts_with_retry &&
+    return signs != nullptr && signs->has_delays && !signs->starts_with_retry &&
                    signs->due_age_ms < facts->stuck_after_ms
                ? own->undelivered_retention_percent
                : own->lag.retention_percent;
@@ -624,7 +625,7 @@ static void find_given_up(const struct esk_group_facts *facts, struct esk_findin
     for (size_t i = 0; i < facts->view->offset_count; i++) {
         const struct esk_offset_view *commit = &facts->view->offsets[i];
         const struct esk_partition_signs *signs = commit->signs;
-        if (signs != NULL && signs->given_up_age_ms / 3 < facts->stuck_after_ms &&
+        if (signs != nullptr && signs->given_up_age_ms / 3 < facts->stuck_after_ms &&
             !is_silenced(facts, ESK_FINDING_GIVEN_UP, commit->topic)) {
             total += signs->given_up_count;
             if (signs->given_up_count > finding->count) {
@@ -639,7 +640,7 @@ static void find_given_up(const struct esk_group_facts *facts, struct esk_findin
 static void find_failing_jobs(const struct esk_group_facts *facts, struct esk_finding *finding) {
     for (size_t i = 0; i < facts->view->offset_count; i++) {
         const struct esk_offset_view *commit = &facts->view->offsets[i];
-        if (commit->signs != NULL && commit->signs->failing_count > finding->count &&
+        if (commit->signs != nullptr && commit->signs->failing_count > finding->count &&
             !is_silenced(facts, ESK_FINDING_FAILING_JOB, commit->topic)) {
             *finding = at_commit(commit, commit->signs->failing_count, 0);
             finding->offset = commit->signs->failing_offset;
@@ -653,7 +654,7 @@ static void find_waiting_jobs(const struct esk_group_facts *facts, struct esk_fi
     bool is_asked = false;
     for (size_t i = 0; i < view->offset_count; i++) {
         const struct esk_partition_signs *signs = view->offsets[i].signs;
-        if (signs == NULL) {
+        if (signs == nullptr) {
             continue;
         }
         held += signs->held;
@@ -724,7 +725,7 @@ static void choose_without_members(const struct esk_group_facts *facts,
 static void choose_findings(const struct esk_group_facts *facts,
                             struct esk_group_diagnosis *diagnosis) {
     struct esk_finding *found = diagnosis->findings;
-    if (diagnosis->rebalance != NULL && !is_silenced(facts, ESK_FINDING_REBALANCES, NULL)) {
+    if (diagnosis->rebalance != nullptr && !is_silenced(facts, ESK_FINDING_REBALANCES, nullptr)) {
         found[ESK_FINDING_REBALANCES] = found[ESK_FINDING_STUCK];
         found[ESK_FINDING_REBALANCES].is_found = true;
         found[ESK_FINDING_REBALANCES].count = diagnosis->rebalance->repeat_count;
@@ -774,9 +775,10 @@ static struct esk_group_diagnosis diagnose(const struct esk_group_facts *facts) 
 /* A group with warnings is judged a second time with the silences, to see what they hide. */
 struct esk_group_diagnosis esk_group_diagnose(const struct esk_group_facts *facts) {
     struct esk_group_facts without_silences = *facts;
-    without_silences.silences = NULL;
+    without_silences.silences = nullptr;
     const struct esk_group_diagnosis all = diagnose(&without_silences);
-    if (facts->silences == NULL || facts->silences->count == 0 || !esk_group_has_warnings(&all)) {
+    if (facts->silences == nullptr || facts->silences->count == 0 ||
+        !esk_group_has_warnings(&all)) {
         return all;
     }
     struct esk_group_diagnosis shown = diagnose(facts);

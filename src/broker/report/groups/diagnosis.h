@@ -23,7 +23,7 @@ struct esk_group_facts {
     const struct esk_group_fetch *fetches; /* Sorted. */
     size_t fetch_count;
     uint64_t stuck_after_ms;
-    const struct esk_silences *silences; /* May be NULL. */
+    const struct esk_silences *silences; /* May be nullptr. */
 };
 
 /* Each comment says what the finding's `count` is. */
@@ -65,7 +65,7 @@ enum esk_finding_kind {
 /* The worst case of one kind. It borrows from the facts. */
 struct esk_finding {
     bool is_found;
-    const char *topic; /* NULL if the finding is about no partition. */
+    const char *topic; /* nullptr if the finding is about no partition. */
     uint32_t partition;
     uint64_t offset, count, age_ms;
 };

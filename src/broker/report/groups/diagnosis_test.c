@@ -410,5 +410,5 @@ int main(void) {
         cmocka_unit_test_setup(a_queue_that_delivers_is_healthy_although_it_is_full, set_up),
         cmocka_unit_test_setup(a_repeated_commit_stays_unchanged, set_up),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -59,12 +59,12 @@ static void append_fetches(struct job *job, const struct esk_group_view *view,
          each != end && each->reader == first->reader; each++) {
         const struct esk_topic *topic =
             esk_catalogue_topic_of(&job->home->catalogue, each->group_id);
-        const char *name = topic != NULL && !topic->deleted ? topic->name : NULL;
-        const char *const *own = name == NULL ? NULL
-                                              : bsearch(&name, view->topics, view->topic_count,
-                                                        sizeof(name), compare_texts);
+        const char *name = topic != nullptr && !topic->deleted ? topic->name : nullptr;
+        const char *const *own = name == nullptr ? nullptr
+                                                 : bsearch(&name, view->topics, view->topic_count,
+                                                           sizeof(name), compare_texts);
         job->step_count++;
-        if (own != NULL) {
+        if (own != nullptr) {
             struct esk_group_fetch fetch = {.topic = *own, .position = each};
             esk_group_partition(&topic->groups, each->group_id, &fetch.partition);
             esk_buffer_append(out, &fetch, sizeof(fetch));
@@ -79,7 +79,7 @@ static void judge_group(struct job *job) {
     struct esk_u64_map seen = {0};
     for (size_t i = 0; view->topic_count > 0 && i < view->signs.reader_count; i++) {
         void *first = esk_u64_map_get(&job->firsts, view->signs.readers[i]);
-        if (first != NULL && esk_u64_map_put(&seen, view->signs.readers[i], first) == NULL) {
+        if (first != nullptr && esk_u64_map_put(&seen, view->signs.readers[i], first) == nullptr) {
             append_fetches(job, view, first, &fetches);
         }
     }
@@ -90,12 +90,12 @@ static void judge_group(struct job *job) {
     }
     const struct esk_group_diagnosis diagnosis = esk_group_diagnose(&facts);
     eski_group_wording_add(&job->wording, view, &diagnosis);
-    if (job->review->judged != NULL) {
+    if (job->review->judged != nullptr) {
         job->review->judged(job->review, view, &diagnosis);
     }
     esk_u64_map_fini(&seen);
     esk_buffer_fini(&fetches);
-    if (job->review->has_warnings != NULL) {
+    if (job->review->has_warnings != nullptr) {
         job->review->has_warnings[job->next] = esk_group_has_warnings(&diagnosis);
     }
     if (view->member_count > ESK_GROUP_MEMBERS_MAX / 2) {
@@ -160,7 +160,7 @@ static void prepare_group(struct job *job) {
         /* The consumers of a mirror's copy still read its source, where their lag is unknown. */
         const struct esk_topic *topic =
             eski_serving_topic(job->home, esk_slice_text(view->offsets[i].topic));
-        facts.lag->commits[i].is_known &= topic != NULL && !esk_topic_is_following(topic);
+        facts.lag->commits[i].is_known &= topic != nullptr && !esk_topic_is_following(topic);
     }
     if (!esk_group_needs_fetches(&facts)) {
         view->signs.reader_count = 0;

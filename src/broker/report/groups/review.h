@@ -19,9 +19,9 @@ struct esk_group_review {
     uint64_t stuck_after_ms;
     bool is_for_admin;
     struct esk_problems *problems; /* Receives the warnings. */
-    struct esk_buffer *remarks;    /* Receives the remarks, each with a zero byte. May be NULL. */
-    bool *has_warnings;            /* Receives a value for each group. May be NULL. */
-    /* Receives each group's diagnosis. May be NULL. */
+    struct esk_buffer *remarks; /* Receives the remarks, each with a zero byte. May be nullptr. */
+    bool *has_warnings;         /* Receives a value for each group. May be nullptr. */
+    /* Receives each group's diagnosis. May be nullptr. */
     void (*judged)(struct esk_group_review *review, const struct esk_group_view *view,
                    const struct esk_group_diagnosis *diagnosis);
     void (*done)(struct esk_group_review *review);

@@ -82,7 +82,7 @@ static void words_init(struct words *words, const char *group, const struct esk_
     snprintf(words->figure, sizeof(words->figure), "%" PRIu64, finding->count);
     words->values =
         (struct esk_problem_values){.subject = group,
-                                    .time = finding->age_ms > 0 ? words->time.text : NULL,
+                                    .time = finding->age_ms > 0 ? words->time.text : nullptr,
                                     .figure = words->figure,
                                     .count = finding->count,
                                     .is_plural = finding->count != 1,
@@ -110,7 +110,8 @@ static void describe_rebalance(struct words *words, const struct esk_rebalance_e
     const struct esk_time_in_words timeout = esk_time_in_words(event->timeout_ms);
     esk_buffer_append(&reason, event->reason.data, quotes_client ? event->reason.size : 0);
     const struct esk_problem_values values = {.detail = esk_problem_text(&reason),
-                                              .time = event->timeout_ms > 0 ? timeout.text : NULL};
+                                              .time =
+                                                  event->timeout_ms > 0 ? timeout.text : nullptr};
     esk_sentences_append(&words->outcome, rebalance_texts[event->cause].outcome, &values);
     esk_sentences_append(&words->advice, rebalance_texts[event->cause].advice, &values);
     esk_client_in_words(event->client_id.size > 0 ? event->client_id : event->member_id,
@@ -187,7 +188,7 @@ void eski_group_wording_add(struct eski_group_wording *wording, const struct esk
             add_empty_group(wording, view->name, diagnosis);
         } else if (kind < ESK_FINDING_FIRST_REMARK) {
             add_warning(wording, view, diagnosis, kind, &words);
-        } else if (wording->remarks != NULL) {
+        } else if (wording->remarks != nullptr) {
             esk_sentences_append(&words.outcome, remarks[kind], &words.values);
             esk_buffer_append(wording->remarks, words.outcome.data, words.outcome.size);
             esk_buffer_u8(wording->remarks, 0);

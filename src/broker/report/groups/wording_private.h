@@ -10,7 +10,7 @@
 /* The caller zeroes everything but the first three fields. */
 struct eski_group_wording {
     struct esk_problems *problems;
-    struct esk_buffer *remarks; /* Each remark ends with a zero byte. NULL if none are wanted. */
+    struct esk_buffer *remarks; /* Each remark ends with a zero byte. nullptr if none are wanted. */
     bool is_for_admin; /* Others get no texts of clients or errors, which can name any topic. */
     /* The groups without members share one warning, which names those that stopped last. */
     struct eski_empty_group {

@@ -143,9 +143,9 @@ static bool probe_http_absent(struct esk_session *session) {
         return false;
     }
     enum esk_err err =
-        esk_http_client_send(&session->client, "GET", "/healthz", esk_slice(NULL, 0), NULL);
+        esk_http_client_send(&session->client, "GET", "/healthz", esk_slice(nullptr, 0), nullptr);
     if (err == ESK_OK) {
-        err = esk_http_client_receive(&session->client, 0, NULL);
+        err = esk_http_client_receive(&session->client, 0, nullptr);
     }
     return err == ESK_ERR_UNAVAILABLE;
 }
@@ -219,7 +219,7 @@ static void make_variants(const struct esk_session *session, const char *topic,
     uint64_t seed = 1;
     for (uint32_t i = 0; i < load->variant_count; i++) {
         struct esk_produce_request request;
-        esk_produce_request_init(&request, NULL, 0);
+        esk_produce_request_init(&request, nullptr, 0);
         struct esk_tool_record record = ESK_TOOL_RECORD_EMPTY;
         record.partition = names ? (int64_t)i : -1;
         record.value = esk_slice(value, size);
@@ -288,7 +288,7 @@ int esk_bench_produce(struct esk_session *session) {
     struct esk_slice *variants = esk_alloc_zeroed(load.variant_count, sizeof(*variants));
     struct esk_buffer out;
     esk_buffer_init(&out);
-    struct esk_client_record *made = NULL;
+    struct esk_client_record *made = nullptr;
     if (esk_arguments_number(arguments, "binary")) {
         load.topic = topic;
         load.records = made = make_records(session, &load, &out);

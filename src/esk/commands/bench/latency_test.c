@@ -67,5 +67,5 @@ int main(void) {
         cmocka_unit_test(quantiles_are_those_of_the_sorted_durations),
         cmocka_unit_test(merging_is_recording_both),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -44,7 +44,7 @@ static void *run_thread(void *context) {
     } else {
         eski_load_loop(thread);
     }
-    return NULL;
+    return nullptr;
 }
 
 static void prepare(struct esk_load *load, struct eski_load_thread *threads, uint32_t count) {
@@ -78,14 +78,14 @@ static void wait_for(struct esk_load *load, struct eski_load_thread *threads, ui
             until.tv_nsec += PROGRESS_MS * 1000000L;
             until.tv_sec += until.tv_nsec / 1000000000L;
             until.tv_nsec %= 1000000000L;
-            if (pthread_timedjoin_np(ids[i], NULL, &until) == 0) {
+            if (pthread_timedjoin_np(ids[i], nullptr, &until) == 0) {
                 break;
             }
             fprintf(stderr, "\r%.0f s, %llu requests", (double)(eski_load_now_ns() - began) / 1e9,
                     (unsigned long long)atomic_load(&load->answered));
         }
         if (!load->shows_progress) {
-            pthread_join(ids[i], NULL);
+            pthread_join(ids[i], nullptr);
         }
         close_thread(&threads[i]);
     }
@@ -179,7 +179,7 @@ enum esk_err esk_load_run(struct esk_load *load, struct esk_load_result *result,
         thread->measure_ns = start_ns + (load->requests ? 0 : load->warmup_s * ESK_NS_PER_S);
         thread->end_ns =
             load->requests ? UINT64_MAX : thread->measure_ns + load->measured_s * ESK_NS_PER_S;
-        if (pthread_create(&ids[started], NULL, run_thread, thread) != 0) {
+        if (pthread_create(&ids[started], nullptr, run_thread, thread) != 0) {
             thread->quota = 0;
             err = esk_fail(error, ESK_ERR_UNAVAILABLE,
                            "a thread for the load could not be started; check ulimit -u");

@@ -38,7 +38,7 @@ struct esk_load {
     const char *consume_more; /* The query parameters after the offset. */
     uint32_t partitions;
 
-    /* The options for ES01, or NULL for HTTP. With ES01 each connection is a pipeline with
+    /* The options for ES01, or nullptr for HTTP. With ES01 each connection is a pipeline with
      * in_flight requests, and `records` holds the variants consecutively, records_per_request
      * records each. */
     const struct esk_client_options *binary;

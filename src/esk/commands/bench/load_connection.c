@@ -58,7 +58,7 @@ static struct esk_slice make_consume(const struct esk_load *load,
     snprintf(path, sizeof(path), "%s%" PRIu32 "&offset=%" PRIu64 "%s", load->consume_path,
              connection->variant % load->partitions, connection->offset, load->consume_more);
     connection->text.size = 0;
-    esk_http_request(&connection->text, load->server, "GET", path, esk_slice(NULL, 0));
+    esk_http_request(&connection->text, load->server, "GET", path, esk_slice(nullptr, 0));
     return esk_buffer_slice(&connection->text);
 }
 
@@ -168,7 +168,7 @@ static bool read_once(struct eski_load_thread *thread, struct eski_load_connecti
     enum esk_err err = ESK_ERR_CORRUPT;
     if (connection->is_busy) {
         err = esk_http_answer_feed(&connection->answer, esk_slice(thread->input, (size_t)count),
-                                   &consumed, NULL);
+                                   &consumed, nullptr);
     }
     if (err == ESK_OK && consumed == (size_t)count) {
         count_answer(thread, connection);

@@ -53,7 +53,7 @@ static void release_connection(struct eski_load_thread *thread,
 enum esk_err eski_load_open_epoll(struct eski_load_thread *thread) {
     thread->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     thread->timer_fd = timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
-    struct epoll_event event = {.events = EPOLLIN, .data.ptr = NULL};
+    struct epoll_event event = {.events = EPOLLIN, .data.ptr = nullptr};
     if (thread->epoll_fd < 0 || thread->timer_fd < 0 ||
         epoll_ctl(thread->epoll_fd, EPOLL_CTL_ADD, thread->timer_fd, &event) != 0) {
         return fail(thread, "cannot create the load's event loop (epoll)");
@@ -145,7 +145,7 @@ void eski_load_set_timer(struct eski_load_thread *thread, uint64_t at_ns) {
     }
     struct itimerspec spec = {
         .it_value = {(time_t)(at_ns / ESK_NS_PER_S), (long)(at_ns % ESK_NS_PER_S)}};
-    (void)timerfd_settime(thread->timer_fd, TFD_TIMER_ABSTIME, &spec, NULL);
+    (void)timerfd_settime(thread->timer_fd, TFD_TIMER_ABSTIME, &spec, nullptr);
     thread->timer_ns = at_ns;
 }
 

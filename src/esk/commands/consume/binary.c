@@ -61,7 +61,7 @@ static int print_batch(struct eski_consume_state *consumer, struct eski_cursor *
             .offset = (int64_t)message->offset,
             .timestamp_ms = message->timestamp_ms,
             .key = esk_slice(message->key, message->key_size),
-            .value = esk_slice(esk_client_value_is_null(message) ? NULL : message->value,
+            .value = esk_slice(esk_client_value_is_null(message) ? nullptr : message->value,
                                message->value_size),
             .key_format = consumer->printer.key_format,
         };
@@ -108,7 +108,7 @@ static int read_again_over_http(struct eski_consume_state *consumer, struct eski
     char *path = eski_consume_path(consumer, cursor, 0);
     int code;
     do {
-        code = esk_session_exchange(session, "GET", path, esk_slice(NULL, 0));
+        code = esk_session_exchange(session, "GET", path, esk_slice(nullptr, 0));
     } while (code == ESK_EXIT_DONE && answer->status == HTTP_THROTTLED &&
              (code = esk_session_pause(session, THROTTLED_PAUSE_MS)) == ESK_EXIT_DONE);
     free(path);

@@ -52,7 +52,7 @@ int eski_consume_print(struct eski_consume_state *consumer, struct eski_cursor *
         return ESK_EXIT_DONE;
     }
     const char *fault = esk_printer_find_fault(&consumer->printer, record);
-    if (fault != NULL) {
+    if (fault != nullptr) {
         cursor->offset = offset;
         cursor->is_stopped = consumer->has_stopped = true;
         (void)esk_print_error(ESK_EXIT_FAILED,
@@ -62,7 +62,7 @@ int eski_consume_print(struct eski_consume_state *consumer, struct eski_cursor *
         return ESK_EXIT_DONE;
     }
     int code = ESK_EXIT_DONE;
-    if (consumer->csv != NULL) {
+    if (consumer->csv != nullptr) {
         code = eski_csv_output_put(consumer->csv, record);
     } else {
         esk_printer_put(&consumer->printer, record);
@@ -98,7 +98,7 @@ static int print_records(struct eski_consume_state *consumer, struct eski_cursor
         sources = esk_json_source_open(esk_json_source_field(body, root, "records"));
     }
     while (consumer->left && esk_json_next_element(&each, &element)) {
-        struct esk_slice source = esk_slice(NULL, 0);
+        struct esk_slice source = esk_slice(nullptr, 0);
         if (decodes) {
             source = esk_json_source_next(&sources);
         }
@@ -167,7 +167,7 @@ int eski_consume_get(struct esk_session *session, const char *path, struct esk_j
                  esk_arguments_number(session->arguments, "follow");
     int code = ESK_EXIT_DONE;
     while (code == ESK_EXIT_DONE &&
-           (code = esk_session_exchange(session, "GET", path, esk_slice(NULL, 0))) ==
+           (code = esk_session_exchange(session, "GET", path, esk_slice(nullptr, 0))) ==
                ESK_EXIT_DONE) {
         if (answer->status != HTTP_THROTTLED || !waits) {
             return esk_session_read(session, answer, root);
@@ -187,7 +187,8 @@ int eski_consume_check_topic(struct eski_consume_state *consumer,
         esk_text_format("/consume?partition=%" PRIu32 "&offset=%" PRId64 "&with_topic_id=1",
                         cursor->partition, INT64_MAX);
     char *path = esk_path("/topics/", consumer->topic, query);
-    enum esk_err err = esk_session_try(session, "GET", path, esk_slice(NULL, 0), &was_sent, &error);
+    enum esk_err err =
+        esk_session_try(session, "GET", path, esk_slice(nullptr, 0), &was_sent, &error);
     free(path);
     free(query);
     if (err == ESK_OK) {
@@ -268,7 +269,7 @@ static int read_next(struct eski_consume_state *consumer, struct eski_cursor *cu
         return eski_consume_binary(consumer, cursor);
     }
     char *path = eski_consume_path(consumer, cursor, 0);
-    int code = esk_session_exchange(consumer->session, "GET", path, esk_slice(NULL, 0));
+    int code = esk_session_exchange(consumer->session, "GET", path, esk_slice(nullptr, 0));
     free(path);
     return code == ESK_EXIT_DONE
                ? eski_consume_take(consumer, cursor, &consumer->session->client.answer)
@@ -390,7 +391,7 @@ int esk_consume(struct esk_session *session) {
 
 int esk_topic_tail(struct esk_session *session) {
     struct eski_consume_state consumer;
-    int code = eski_consume_init(&consumer, session, NULL);
+    int code = eski_consume_init(&consumer, session, nullptr);
     code = code == ESK_EXIT_DONE ? eski_consume_follow(&consumer) : code;
     return eski_consume_fini(&consumer, code);
 }

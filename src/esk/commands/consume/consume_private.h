@@ -26,16 +26,16 @@ struct eski_cursor {
 
 struct eski_consume_state {
     struct esk_session *session;
-    struct esk_client *binary; /* The ES01 client; NULL for HTTP. */
+    struct esk_client *binary; /* The ES01 client; nullptr for HTTP. */
     const char *topic;
     uint64_t topic_id;          /* 0 until a response names it. */
-    const char *group;          /* NULL if offsets are not committed. */
-    struct eski_member *member; /* NULL unless consuming as a group member. */
+    const char *group;          /* nullptr if offsets are not committed. */
+    struct eski_member *member; /* nullptr unless consuming as a group member. */
     bool is_following;
     bool is_outdated; /* The group has rebalanced, so other members may own the partitions. */
     bool has_stopped; /* At least one cursor was stopped, or a partition was left out. */
     struct esk_printer printer;
-    struct eski_csv_output *csv; /* NULL without --csv */
+    struct eski_csv_output *csv; /* nullptr without --csv */
     uint64_t left;               /* records that may still be printed */
     uint64_t printed;
     bool shows_progress;
@@ -49,9 +49,9 @@ struct eski_consume_state {
      * command began. */
     struct esk_buffer blocked;
     /* Both have ESK_TOPIC_PARTITIONS_MAX entries, by partition. `listed` has each offset of an
-     * --offset such as 0=12,1=40 plus one, or 0. It is NULL for the other forms. */
+     * --offset such as 0=12,1=40 plus one, or 0. It is nullptr for the other forms. */
     uint64_t *log_starts, *listed;
-    char *listed_uuid;   /* The id of the topic that the listed offsets belong to, or NULL. */
+    char *listed_uuid;   /* The id of the topic that the listed offsets belong to, or nullptr. */
     uint64_t counted_ms; /* When the topic's partitions were last counted. */
 };
 
@@ -120,5 +120,5 @@ int eski_csv_output_check(const struct esk_arguments *arguments);
 int eski_csv_output_begin(struct eski_consume_state *consumer);
 /* Appends the record to the session's output. Fails if the record does not fit the header. */
 int eski_csv_output_put(struct eski_csv_output *csv, const struct esk_tool_record *record);
-/* Prints the header if there was no record, frees `csv`, and returns `code`. Accepts NULL. */
+/* Prints the header if there was no record, frees `csv`, and returns `code`. Accepts nullptr. */
 int eski_csv_output_end(struct eski_csv_output *csv, int code);

@@ -21,7 +21,7 @@ static const char *const letter_names[] = {"key", "value", "partition", "offset"
 
 struct column {
     struct esk_schema_column field;
-    /* The field as the current record's own schema declares it, or NULL. */
+    /* The field as the current record's own schema declares it, or nullptr. */
     const struct esk_schema_column *own;
     char letter; /* One of `letters`, or NUL for a field. */
     bool is_present;
@@ -65,14 +65,14 @@ static struct column *add_column(struct eski_csv_output *csv, struct esk_slice n
 static int take_chosen(struct eski_csv_output *csv, const char *list) {
     for (const char *at = list;; at++) {
         struct esk_slice name = esk_slice(at, strcspn(at, ","));
-        const char *letter = name.size == 2 && at[0] == '%' ? strchr(letters, at[1]) : NULL;
-        if (name.size == 0 || (name.size == 2 && at[0] == '%' && letter == NULL) ||
-            esk_map_get(&csv->by_name, name) != NULL) {
+        const char *letter = name.size == 2 && at[0] == '%' ? strchr(letters, at[1]) : nullptr;
+        if (name.size == 0 || (name.size == 2 && at[0] == '%' && letter == nullptr) ||
+            esk_map_get(&csv->by_name, name) != nullptr) {
             return esk_print_error(
                 ESK_EXIT_USAGE, "--columns: expected different names or %%k %%s %%p %%o %%T, with "
                                 "commas between them");
         }
-        if (letter != NULL) {
+        if (letter != nullptr) {
             (void)add_column(csv, esk_slice_text(letter_names[letter - letters]), *letter);
         } else {
             (void)add_column(csv, name, '\0');
@@ -96,14 +96,14 @@ static void take_schema(struct eski_csv_output *csv, const struct esk_tool_schem
     for (size_t i = 0; i < fields.count; i++) {
         const struct esk_schema_column *field = &fields.columns[i];
         struct column *column = esk_map_get(&csv->by_name, field->name);
-        column = column != NULL ? column : esk_map_get(&csv->by_name, field->json_name);
-        column = column != NULL || csv->is_chosen ? column : add_column(csv, field->name, '\0');
-        if (column != NULL && column->field.json_name.data == NULL) {
+        column = column != nullptr ? column : esk_map_get(&csv->by_name, field->json_name);
+        column = column != nullptr || csv->is_chosen ? column : add_column(csv, field->name, '\0');
+        if (column != nullptr && column->field.json_name.data == nullptr) {
             struct esk_slice name = column->field.name;
             column->field = *field;
             column->field.name = name;
         }
-        if (column != NULL && esk_map_get(&csv->by_name, field->json_name) == NULL) {
+        if (column != nullptr && esk_map_get(&csv->by_name, field->json_name) == nullptr) {
             esk_map_put(&csv->by_name, field->json_name, column);
         }
     }
@@ -128,7 +128,7 @@ static const struct esk_schema_columns *find_version(struct eski_csv_output *csv
         esk_buffer_append(key, message.data, message.size);
     }
     struct esk_schema_columns *fields = esk_map_get(&csv->versions, esk_buffer_slice(key));
-    if (fields != NULL) {
+    if (fields != nullptr) {
         return fields;
     }
     fields = esk_arena_alloc(&csv->arena, sizeof *fields);
@@ -158,11 +158,11 @@ static void take_version(struct eski_csv_output *csv, const struct esk_json_valu
     }
     csv->version = fields;
     for (size_t i = 0; i < csv->count; i++) {
-        csv->columns[i]->own = NULL;
+        csv->columns[i]->own = nullptr;
     }
     for (size_t i = 0; i < fields->count; i++) {
         struct column *column = esk_map_get(&csv->by_name, fields->columns[i].json_name);
-        if (column != NULL) {
+        if (column != nullptr) {
             column->own = &fields->columns[i];
         }
     }
@@ -175,7 +175,7 @@ static int fetch_schemas(struct eski_consume_state *consumer) {
     char *subject = esk_text_format("%s-value", consumer->topic);
     schemas->retry = &never;
     int code = esk_schema_list_fetch_subject(schemas, subject, true, &versions);
-    schemas->retry = NULL;
+    schemas->retry = nullptr;
     for (size_t i = 0; i < versions.count; i++) {
         versions.schemas[i]->is_of_values = true;
     }
@@ -210,10 +210,10 @@ int eski_csv_output_begin(struct eski_consume_state *consumer) {
     csv->document = esk_json_document_create();
     csv->guards = !esk_arguments_number(arguments, "no-formula-guard");
     csv->names_unions = esk_arguments_number(arguments, "unions") != 0;
-    csv->is_chosen = chosen != NULL;
+    csv->is_chosen = chosen != nullptr;
     csv->suggests_decode = !consumer->printer.decodes;
     int code = ESK_EXIT_DONE;
-    if (chosen != NULL) {
+    if (chosen != nullptr) {
         code = take_chosen(csv, chosen);
     }
     consumer->printer.prints_value = !csv->is_chosen;
@@ -245,7 +245,7 @@ static void put_header(struct eski_csv_output *csv) {
 }
 
 static void put_text(struct eski_csv_output *csv, struct esk_slice text) {
-    if (text.data != NULL) {
+    if (text.data != nullptr) {
         esk_csv_append_text(&csv->session->out, text, csv->guards);
     }
 }
@@ -264,11 +264,11 @@ static void put_formatted_key(struct eski_csv_output *csv, const struct esk_tool
 /* Returns the field as `esk produce --encode` will see it. Without a schema, it takes nothing. */
 static struct esk_schema_column field_of(const struct eski_csv_output *csv,
                                          const struct column *column) {
-    struct esk_schema_column field = column->own != NULL ? *column->own : column->field;
-    if (column->own == NULL) {
-        field.zero = esk_slice(NULL, 0);
+    struct esk_schema_column field = column->own != nullptr ? *column->own : column->field;
+    if (column->own == nullptr) {
+        field.zero = esk_slice(nullptr, 0);
     }
-    if (field.json_name.data == NULL && csv->version != NULL && csv->version->is_open) {
+    if (field.json_name.data == nullptr && csv->version != nullptr && csv->version->is_open) {
         field.takes = ESK_COLUMN_TEXT | ESK_COLUMN_ANY;
     }
     field.takes |= csv->names_unions ? ESK_COLUMN_NESTED : 0;
@@ -307,17 +307,17 @@ static void put_field(struct eski_csv_output *csv, const struct column *column) 
 }
 
 /* `esk produce` skips a row that repeats the header with all its quotes. Returns the column whose
- * cell must therefore go without quotes, or NULL. */
+ * cell must therefore go without quotes, or nullptr. */
 static const struct column *find_bare_column(const struct eski_csv_output *csv) {
-    const struct column *bare = NULL;
+    const struct column *bare = nullptr;
     for (size_t i = 0; i < csv->count; i++) {
         const struct column *column = csv->columns[i];
         const char *name = (const char *)column->field.name.data;
         if (!column->is_present || column->value.type != ESK_JSON_STRING ||
             !esk_slice_equal(column->value.string, column->field.name)) {
-            return NULL;
+            return nullptr;
         }
-        bare = isalnum((uint8_t)*name) && strpbrk(name, "\",;|\t\r\n") == NULL ? column : bare;
+        bare = isalnum((uint8_t)*name) && strpbrk(name, "\",;|\t\r\n") == nullptr ? column : bare;
     }
     return bare;
 }
@@ -325,7 +325,7 @@ static const struct column *find_bare_column(const struct eski_csv_output *csv) 
 static void put_row(struct eski_csv_output *csv, const struct esk_tool_record *record,
                     bool has_fields) {
     struct esk_buffer *out = &csv->session->out;
-    const struct column *bare = has_fields ? find_bare_column(csv) : NULL;
+    const struct column *bare = has_fields ? find_bare_column(csv) : nullptr;
     size_t start = out->size;
     for (size_t i = 0; i < csv->count; i++) {
         const struct column *column = csv->columns[i];
@@ -363,7 +363,7 @@ static bool parse_object(struct eski_csv_output *csv, struct esk_slice text,
     text = esk_text_without_bom(text);
     esk_buffer_append(&csv->text, text.data, text.size);
     memset(esk_buffer_grow(&csv->text, ESK_JSON_PADDING), 0, ESK_JSON_PADDING);
-    return esk_json_document_parse(csv->document, esk_buffer_slice(&csv->text), root, NULL) ==
+    return esk_json_document_parse(csv->document, esk_buffer_slice(&csv->text), root, nullptr) ==
                ESK_OK &&
            root->type == ESK_JSON_OBJECT;
 }
@@ -389,11 +389,11 @@ static int take_fields(struct eski_csv_output *csv, const struct esk_tool_record
     for (struct esk_json_value value; esk_json_next_field(&each, &name, &value);) {
         struct esk_slice source = esk_json_source_next(&rest);
         struct column *column = esk_map_get(&csv->by_name, name);
-        if (column == NULL && !csv->is_chosen && csv->has_header) {
+        if (column == nullptr && !csv->is_chosen && csv->has_header) {
             return refuse(record, name);
         }
-        column = column != NULL || csv->is_chosen ? column : add_column(csv, name, '\0');
-        if (column != NULL) {
+        column = column != nullptr || csv->is_chosen ? column : add_column(csv, name, '\0');
+        if (column != nullptr) {
             column->is_present = column->was_present = true;
             column->value = value;
             column->source = source;
@@ -413,7 +413,7 @@ static bool prints_whole_value(const struct eski_csv_output *csv) {
 
 int eski_csv_output_put(struct eski_csv_output *csv, const struct esk_tool_record *record) {
     struct esk_json_value root;
-    if (record->value.data == NULL && (!csv->is_chosen || csv->letter_count == 0)) {
+    if (record->value.data == nullptr && (!csv->is_chosen || csv->letter_count == 0)) {
         if (!csv->has_warned) {
             (void)esk_print_error(0,
                                   "tombstones are left out; --columns %%k,... prints their keys");
@@ -438,8 +438,8 @@ int eski_csv_output_put(struct eski_csv_output *csv, const struct esk_tool_recor
     if (csv->count == 0) {
         (void)add_column(csv, esk_slice_text("value"), 's');
     }
-    if (!has_fields && wants_fields && record->value.data != NULL && !prints_whole_value(csv)) {
-        code = refuse(record, esk_slice(NULL, 0));
+    if (!has_fields && wants_fields && record->value.data != nullptr && !prints_whole_value(csv)) {
+        code = refuse(record, esk_slice(nullptr, 0));
     }
     if (code == ESK_EXIT_DONE && !csv->has_header) {
         put_header(csv);
@@ -454,7 +454,7 @@ static void warn_of_absent_columns(const struct eski_csv_output *csv) {
     for (size_t i = 0; i < csv->count; i++) {
         const struct column *column = csv->columns[i];
         if (column->letter == '\0' && !column->was_present &&
-            column->field.json_name.data == NULL) {
+            column->field.json_name.data == nullptr) {
             (void)esk_print_error(0,
                                   "--columns: no record has the field '%s', so that column is "
                                   "empty; check its spelling",
@@ -464,14 +464,14 @@ static void warn_of_absent_columns(const struct eski_csv_output *csv) {
 }
 
 int eski_csv_output_end(struct eski_csv_output *csv, int code) {
-    if (csv == NULL) {
+    if (csv == nullptr) {
         return code;
     }
     if (code == ESK_EXIT_DONE && csv->has_header && csv->is_chosen) {
         warn_of_absent_columns(csv);
     }
     if (code == ESK_EXIT_DONE && !csv->has_header) {
-        take_schemas(csv, esk_slice(NULL, 0));
+        take_schemas(csv, esk_slice(nullptr, 0));
         if (csv->count > 0) {
             put_header(csv);
             code = esk_session_flush(csv->session);

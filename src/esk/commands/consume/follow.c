@@ -66,7 +66,7 @@ static void send_fetch(struct follow_state *state, struct follower *follower) {
     /* After a failure, or beyond the partition's end, even a response without records is news. */
     bool waits = follower->backoff_ms == 0 && cursor->offset <= cursor->end;
     char *path = eski_consume_path(state->consumer, cursor, waits ? follower->wait_ms : 0);
-    if (esk_http_client_send(&follower->client, "GET", path, esk_slice(NULL, 0), &error) ==
+    if (esk_http_client_send(&follower->client, "GET", path, esk_slice(nullptr, 0), &error) ==
         ESK_OK) {
         follower->phase = FETCHING;
         follower->due_ms = esk_steady_ms() + follower->client.timeout_ms + WAIT_MS;
@@ -102,7 +102,7 @@ static int commit_after_outage(struct follow_state *state, struct follower *foll
             return ESK_EXIT_FAILED;
         }
         /* Unlike a commit, this request fails without a message. */
-        if (esk_session_try(session, "GET", "/healthz", esk_slice(NULL, 0), &was_sent, &error) ==
+        if (esk_session_try(session, "GET", "/healthz", esk_slice(nullptr, 0), &was_sent, &error) ==
             ESK_OK) {
             code =
                 eski_consume_commit(state->consumer, &state->consumer->cursors[follower->cursor]);

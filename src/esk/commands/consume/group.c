@@ -93,6 +93,6 @@ int eski_consume_as_member(struct eski_consume_state *consumer) {
         }
     }
     eski_member_destroy(consumer->member);
-    consumer->member = NULL;
+    consumer->member = nullptr;
     return code;
 }

@@ -30,7 +30,7 @@ struct eski_member {
     uint64_t generation;
 };
 
-/* Builds a request body, which the caller frees. `topic` is NULL except for a join. */
+/* Builds a request body, which the caller frees. `topic` is nullptr except for a join. */
 static struct esk_buffer body_of(const struct eski_member *member, const char *topic) {
     struct esk_buffer body;
     esk_buffer_init(&body);
@@ -58,7 +58,7 @@ static struct esk_buffer body_of(const struct eski_member *member, const char *t
 static bool post(struct eski_member *member, const char *action, struct esk_json_value *root) {
     struct esk_http_client *client = &member->client;
     struct esk_error error;
-    struct esk_buffer body = body_of(member, NULL);
+    struct esk_buffer body = body_of(member, nullptr);
     char *path = esk_path("/groups/", member->group, action);
     client->is_repeatable = true;
     enum esk_err err = esk_http_client_send(client, "POST", path, esk_buffer_slice(&body), &error);
@@ -126,7 +126,7 @@ static void *send_heartbeat(void *context) {
     while (poll(&end, 1, ESKI_MEMBER_HEARTBEAT_MS) <= 0) {
         (void)eski_member_confirm(member);
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Starts the heartbeat thread with all signals blocked, so that they reach the command's thread.
@@ -136,8 +136,8 @@ static int start_thread(struct eski_member *member) {
     sigset_t before;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    int number = pthread_create(&member->thread, NULL, send_heartbeat, member);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    int number = pthread_create(&member->thread, nullptr, send_heartbeat, member);
+    pthread_sigmask(SIG_SETMASK, &before, nullptr);
     member->has_thread = number == 0;
     return number;
 }
@@ -146,7 +146,7 @@ struct eski_member *eski_member_create(struct esk_session *session, const char *
     struct eski_member *member = esk_alloc_zeroed(1, sizeof(*member));
     member->group = group;
     member->document = esk_json_document_create();
-    pthread_mutex_init(&member->lock, NULL);
+    pthread_mutex_init(&member->lock, nullptr);
     esk_http_client_init(&member->client, session->client.server, TIMEOUT_MS);
     member->end_fd = eventfd(0, EFD_CLOEXEC);
     member->outdated_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
@@ -155,7 +155,7 @@ struct eski_member *eski_member_create(struct esk_session *session, const char *
         (void)esk_print_error(ESK_EXIT_FAILED, "cannot start the heartbeat thread: %s",
                               strerror(number));
         eski_member_destroy(member);
-        return NULL;
+        return nullptr;
     }
     return member;
 }
@@ -164,7 +164,7 @@ void eski_member_destroy(struct eski_member *member) {
     struct esk_json_value root;
     if (member->has_thread) {
         (void)eventfd_write(member->end_fd, 1);
-        pthread_join(member->thread, NULL);
+        pthread_join(member->thread, nullptr);
     }
     if (member->id[0]) {
         (void)post(member, "/leave", &root);

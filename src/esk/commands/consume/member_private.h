@@ -12,7 +12,7 @@
 
 struct eski_member;
 
-/* Creates the member and its heartbeat thread. On failure, prints an error and returns NULL. */
+/* Creates the member and its heartbeat thread. On failure, prints an error and returns nullptr. */
 struct eski_member *eski_member_create(struct esk_session *session, const char *group);
 /* Leaves the group, if the broker is reachable, and frees the member. */
 void eski_member_destroy(struct eski_member *member);
@@ -20,7 +20,7 @@ void eski_member_destroy(struct eski_member *member);
 int eski_member_join(struct eski_member *member, struct esk_retry *retry, const char *topic,
                      struct esk_json_value *root);
 
-/* The next three functions accept a NULL member, which is never outdated. */
+/* The next three functions accept a nullptr member, which is never outdated. */
 bool eski_member_is_outdated(const struct eski_member *member);
 /* Sends a heartbeat immediately. Returns false if the member is outdated, which means that the
  * group has rebalanced since its last join. */

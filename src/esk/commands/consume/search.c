@@ -167,7 +167,7 @@ static void hint_at_decoding(const struct eski_consume_state *consumer) {
     }
     char *path = esk_path("/topics/", consumer->topic, "/schemas");
     struct esk_json_value root, part;
-    if (esk_session_exchange(session, "GET", path, esk_slice(NULL, 0)) == ESK_EXIT_DONE &&
+    if (esk_session_exchange(session, "GET", path, esk_slice(nullptr, 0)) == ESK_EXIT_DONE &&
         session->client.answer.status == 200 &&
         esk_session_read(session, &session->client.answer, &root) == ESK_EXIT_DONE &&
         ((esk_json_find(&root, "value", &part) && part.type == ESK_JSON_OBJECT) ||
@@ -199,7 +199,7 @@ int esk_search(struct esk_session *session) {
     if (code != ESK_EXIT_DONE) {
         return code;
     }
-    code = eski_consume_init(consumer, session, NULL);
+    code = eski_consume_init(consumer, session, nullptr);
     if (code == ESK_EXIT_DONE) {
         hint_at_decoding(consumer);
     }

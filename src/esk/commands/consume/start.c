@@ -78,7 +78,7 @@ static int find_partitions(struct eski_consume_state *consumer,
                        (command == &esk_tool_commands[ESK_TOOL_CONSUME] &&
                         !esk_arguments_number(session->arguments, "follow")));
     char *path = esk_path("/topics/", consumer->topic, is_partial ? "?partial=true" : "");
-    int code = esk_session_exchange(session, "GET", path, esk_slice(NULL, 0));
+    int code = esk_session_exchange(session, "GET", path, esk_slice(nullptr, 0));
     free(path);
     if (code == ESK_EXIT_DONE && session->client.answer.status == 503 && asked->count > 0) {
         return find_one_by_one(consumer, asked);
@@ -156,7 +156,8 @@ static size_t count_partitions(const struct eski_consume_state *consumer) {
     struct esk_error error;
     bool was_sent;
     char *path = esk_path("/topics/", consumer->topic, "");
-    enum esk_err err = esk_session_try(session, "GET", path, esk_slice(NULL, 0), &was_sent, &error);
+    enum esk_err err =
+        esk_session_try(session, "GET", path, esk_slice(nullptr, 0), &was_sent, &error);
     free(path);
     err = err ? err
               : esk_json_document_parse(session->document,
@@ -201,7 +202,7 @@ int eski_consume_from_commits(struct eski_consume_state *consumer, struct esk_re
     struct esk_json_value topics;
     struct esk_json_value commits;
     char *path = esk_path("/groups/", consumer->group, "/offsets");
-    int code = esk_retry_call(retry, "GET", path, esk_slice(NULL, 0), &root);
+    int code = esk_retry_call(retry, "GET", path, esk_slice(nullptr, 0), &root);
     free(path);
     if (code != ESK_EXIT_DONE || !esk_json_find(&root, "offsets", &topics) ||
         !esk_json_find(&topics, consumer->topic, &commits)) {
@@ -268,13 +269,13 @@ static int move_to(const struct eski_consume_state *consumer, struct start place
 static int read_list(struct eski_consume_state *consumer, const char *text) {
     char *copy = esk_text_copy(text), *uuid = copy, *rest = strsep(&uuid, "@");
     bool is_valid = true;
-    consumer->listed_uuid = uuid != NULL ? esk_text_copy(uuid) : NULL;
+    consumer->listed_uuid = uuid != nullptr ? esk_text_copy(uuid) : nullptr;
     consumer->listed = esk_alloc_zeroed(ESK_TOPIC_PARTITIONS_MAX, sizeof *consumer->listed);
-    for (char *item; is_valid && (item = strsep(&rest, ",")) != NULL;) {
+    for (char *item; is_valid && (item = strsep(&rest, ",")) != nullptr;) {
         uint64_t partition, offset;
         is_valid = esk_number_read(strsep(&item, "="), ESK_TOOL_INTEGER, &partition) &&
                    partition < ESK_TOPIC_PARTITIONS_MAX && consumer->listed[partition] == 0 &&
-                   item != NULL && esk_number_read(item, ESK_TOOL_INTEGER, &offset) &&
+                   item != nullptr && esk_number_read(item, ESK_TOOL_INTEGER, &offset) &&
                    offset <= INT64_MAX;
         if (is_valid) {
             consumer->listed[partition] = offset + 1;
@@ -289,7 +290,7 @@ static int read_list(struct eski_consume_state *consumer, const char *text) {
 }
 
 static int check_listed(const struct eski_consume_state *consumer) {
-    const bool knows_all = consumer->listed != NULL && !consumer->has_stopped;
+    const bool knows_all = consumer->listed != nullptr && !consumer->has_stopped;
     for (size_t i = consumer->cursor_count; knows_all && i < ESK_TOPIC_PARTITIONS_MAX; i++) {
         if (consumer->listed[i] > 0) {
             return esk_print_error(ESK_EXIT_FAILED, "%s has no partition %zu, which --offset names",
@@ -314,7 +315,7 @@ static int identify_topic(struct eski_consume_state *consumer) {
     }
     const struct esk_slice uuid = esk_json_field_text(&root, "topic_uuid");
     consumer->topic_id = esk_json_field_number(&root, "topic_id");
-    if (consumer->listed_uuid == NULL && uuid.size > 0) {
+    if (consumer->listed_uuid == nullptr && uuid.size > 0) {
         consumer->listed_uuid = esk_text_format("%.*s", (int)uuid.size, (const char *)uuid.data);
     }
     return uuid.size == 0 || esk_slice_equal(uuid, esk_slice_text(consumer->listed_uuid))
@@ -345,10 +346,10 @@ static int move_to_listed(const struct eski_consume_state *consumer, struct eski
 /* A listed partition that was not read keeps its offset. */
 int eski_consume_write_offsets(struct eski_consume_state *consumer) {
     const char *path = esk_arguments_text(consumer->session->arguments, "write-offsets");
-    if (path == NULL) {
+    if (path == nullptr) {
         return ESK_EXIT_DONE;
     }
-    if (consumer->listed == NULL) {
+    if (consumer->listed == nullptr) {
         consumer->listed = esk_alloc_zeroed(ESK_TOPIC_PARTITIONS_MAX, sizeof *consumer->listed);
     }
     for (size_t i = 0; i < consumer->cursor_count; i++) {
@@ -365,7 +366,7 @@ int eski_consume_write_offsets(struct eski_consume_state *consumer) {
                               consumer->listed[i] - 1);
         }
     }
-    if (consumer->listed_uuid != NULL) {
+    if (consumer->listed_uuid != nullptr) {
         esk_buffer_format(&text, "@%s", consumer->listed_uuid);
     }
     esk_buffer_u8(&text, '\n');
@@ -391,13 +392,13 @@ static int find_starts(struct eski_consume_state *consumer) {
     }
     const struct esk_tool_value *asked = esk_arguments_value(arguments, "partition");
     const char *text = esk_arguments_text(arguments, "offset");
-    int code = strchr(text, '=') != NULL ? read_list(consumer, text)
-                                         : read_place(arguments, "offset", &start);
+    int code = strchr(text, '=') != nullptr ? read_list(consumer, text)
+                                            : read_place(arguments, "offset", &start);
     code = code == ESK_EXIT_DONE && has_until ? read_place(arguments, "until", &until) : code;
     code = code == ESK_EXIT_DONE ? find_partitions(consumer, asked) : code;
     code = code == ESK_EXIT_DONE && asked->count == 0 ? check_listed(consumer) : code;
     code = code == ESK_EXIT_DONE ? choose_partitions(consumer, asked) : code;
-    bool needs_id = consumer->listed_uuid != NULL ||
+    bool needs_id = consumer->listed_uuid != nullptr ||
                     (arguments->command == &esk_tool_commands[ESK_TOOL_CONSUME] &&
                      esk_arguments_given(arguments, "write-offsets"));
     if (code == ESK_EXIT_DONE && needs_id && consumer->cursor_count > 0) {
@@ -410,7 +411,7 @@ static int find_starts(struct eski_consume_state *consumer) {
             cursor->until = cursor->offset;
         }
         code = code == ESK_EXIT_DONE ? move_to(consumer, start, cursor) : code;
-        if (code == ESK_EXIT_DONE && consumer->listed != NULL) {
+        if (code == ESK_EXIT_DONE && consumer->listed != nullptr) {
             code = move_to_listed(consumer, cursor);
         } else if (start.kind == AT_OFFSET) {
             warn_if_deleted(consumer, cursor);

@@ -48,7 +48,7 @@ static void advise_resuming(const struct eski_erase *erase, int code, const char
 
 static int describe_topic(struct eski_erase *erase, struct esk_json_value *root) {
     char *path = esk_path("/topics/", erase->topic, "");
-    int code = esk_retry_call(&erase->retry, "GET", path, esk_slice(NULL, 0), root);
+    int code = esk_retry_call(&erase->retry, "GET", path, esk_slice(nullptr, 0), root);
     free(path);
     return erase->session->is_unconfirmed ? ESK_EXIT_FAILED : code;
 }
@@ -228,7 +228,7 @@ int esk_topic_erase(struct esk_session *session) {
     if (code == ESK_EXIT_DONE) {
         code = eski_erase_read_keys(&erase);
     }
-    if (code == ESK_EXIT_DONE && position != NULL) {
+    if (code == ESK_EXIT_DONE && position != nullptr) {
         code = read_position(&erase, position);
     }
     if (code == ESK_EXIT_DONE) {

@@ -24,7 +24,7 @@ static bool add_key(struct key_reader *reader, struct esk_slice text, uint64_t l
     if (!esk_key_format_parse(reader->format, text, arena, &key.bytes)) {
         return false;
     }
-    if (esk_map_put(&reader->seen, key.bytes, reader) == NULL) {
+    if (esk_map_put(&reader->seen, key.bytes, reader) == nullptr) {
         esk_buffer_append(&reader->keys, &key, sizeof key);
     }
     return true;
@@ -40,9 +40,9 @@ static struct esk_slice without_spaces(struct esk_slice text) {
     return text;
 }
 
-/* Returns whether the line begins or ends with one of the marks, whose list ends with NULL. */
+/* Returns whether the line begins or ends with one of the marks, whose list ends with nullptr. */
 static bool has_at_an_end(struct esk_slice line, const char *const *marks) {
-    for (; *marks != NULL; marks++) {
+    for (; *marks != nullptr; marks++) {
         const size_t size = strlen(*marks);
         if (line.size >= size && (memcmp(line.data, *marks, size) == 0 ||
                                   memcmp(line.data + line.size - size, *marks, size) == 0)) {
@@ -52,13 +52,14 @@ static bool has_at_an_end(struct esk_slice line, const char *const *marks) {
     return false;
 }
 
-/* Returns why a line that is not empty may not be the intended text, or NULL. */
+/* Returns why a line that is not empty may not be the intended text, or nullptr. */
 static const char *find_doubt(struct esk_slice line) {
     /* Wide, no-break and zero-width spaces, direction marks, the byte order mark and Ctrl-Z. */
     static const char *const invisible[] = {"\xe3\x80\x80", "\xc2\xa0",     "\xe2\x80\xaf",
                                             "\xe2\x80\x8b", "\xe2\x80\x8e", "\xe2\x80\x8f",
-                                            "\xef\xbb\xbf", "\x1a",         NULL};
-    static const char *const quotes[] = {"\"", "'", "\u2018", "\u2019", "\u201c", "\u201d", NULL};
+                                            "\xef\xbb\xbf", "\x1a",         nullptr};
+    static const char *const quotes[] = {"\"",     "'",      "\u2018", "\u2019",
+                                         "\u201c", "\u201d", nullptr};
     const uint8_t last = line.data[line.size - 1];
     if (!esk_utf8_valid(line)) {
         return "is not UTF-8";
@@ -69,17 +70,17 @@ static const char *find_doubt(struct esk_slice line) {
     if (has_at_an_end(line, invisible)) {
         return "begins or ends with an invisible character";
     }
-    if (memchr(line.data, '\r', line.size) != NULL) {
+    if (memchr(line.data, '\r', line.size) != nullptr) {
         return "contains a CR, but lines must end in LF or CR LF";
     }
-    if (memchr(line.data, '\0', line.size) != NULL ||
-        memchr(line.data, '\x1b', line.size) != NULL) {
+    if (memchr(line.data, '\0', line.size) != nullptr ||
+        memchr(line.data, '\x1b', line.size) != nullptr) {
         return "contains a NUL or a terminal's escape code";
     }
     if (last == ',' || last == ';') {
         return "ends with a separator of cells";
     }
-    return has_at_an_end(line, quotes) ? "begins or ends with a quote" : NULL;
+    return has_at_an_end(line, quotes) ? "begins or ends with a quote" : nullptr;
 }
 
 static int take_line(struct key_reader *reader, const struct esk_lines *lines,
@@ -88,7 +89,7 @@ static int take_line(struct key_reader *reader, const struct esk_lines *lines,
         return ESK_EXIT_DONE;
     }
     const char *doubt = find_doubt(line);
-    if (reader->format == ESK_KEY_TEXT && doubt != NULL) {
+    if (reader->format == ESK_KEY_TEXT && doubt != nullptr) {
         return esk_print_error(ESK_EXIT_FAILED, "%s, line %" PRIu64 " %s; " REMEDY,
                                esk_lines_name(lines), lines->number, doubt);
     }
@@ -134,7 +135,7 @@ int eski_erase_read_keys(struct eski_erase *erase) {
                                    arguments->arguments[i], esk_key_format_name(reader.format));
         }
     }
-    if (code == ESK_EXIT_DONE && path != NULL) {
+    if (code == ESK_EXIT_DONE && path != nullptr) {
         code = read_file(&reader, path);
     }
     esk_map_fini(&reader.seen);
@@ -150,21 +151,21 @@ int eski_erase_read_keys(struct eski_erase *erase) {
 
 /* Keys may contain separators too, and one such key that was found shows that these do. */
 int eski_erase_refuse_rows(const struct eski_erase *erase) {
-    const struct eski_erased_key *first = NULL;
+    const struct eski_erased_key *first = nullptr;
     for (size_t i = 0; i < erase->key_count; i++) {
         const struct eski_erased_key *key = &erase->keys[i];
         const bool is_json_object = key->text[0] == '{';
-        if (key->line == 0 || is_json_object || strpbrk(key->text, ",;\t") == NULL) {
+        if (key->line == 0 || is_json_object || strpbrk(key->text, ",;\t") == nullptr) {
             continue;
         }
         if (key->is_found) {
             return ESK_EXIT_DONE;
         }
-        if (first == NULL) {
+        if (first == nullptr) {
             first = key;
         }
     }
-    if (first == NULL) {
+    if (first == nullptr) {
         return ESK_EXIT_DONE;
     }
     return esk_print_error(ESK_EXIT_FAILED,

@@ -15,7 +15,7 @@ static const char *const out_of_reach[] = {
     "earlier backups, and the disks of removed nodes",
     "mirrors, and copies in other topics or applications",
     "blocks that the file system has freed but not overwritten",
-    NULL,
+    nullptr,
 };
 
 static const char *plural(uint64_t count) {
@@ -77,7 +77,7 @@ static int64_t expiry_ms(const struct eski_erase *erase, const struct eski_key_p
 static void write_key_text(struct esk_json_writer *writer, const struct eski_erased_key *key) {
     const struct esk_slice text = esk_slice_text(key->text);
     esk_json_write_string(writer,
-                          esk_key_format_fits(ESK_KEY_TEXT, text) ? text : esk_slice(NULL, 0));
+                          esk_key_format_fits(ESK_KEY_TEXT, text) ? text : esk_slice(nullptr, 0));
 }
 
 static void write_place(struct esk_json_writer *writer, const struct eski_erase *erase,
@@ -120,7 +120,7 @@ static int print_json(const struct eski_erase *erase, const char *outcome) {
     esk_json_close_array(&writer);
     esk_json_write_key(&writer, "out_of_reach");
     esk_json_open_array(&writer);
-    for (const char *const *text = out_of_reach; *text != NULL; text++) {
+    for (const char *const *text = out_of_reach; *text != nullptr; text++) {
         esk_json_write_text(&writer, *text);
     }
     esk_json_close_array(&writer);
@@ -131,7 +131,7 @@ static int print_json(const struct eski_erase *erase, const char *outcome) {
 
 static void append_limits(struct esk_buffer *out) {
     esk_buffer_append_text(out, "An erasure cannot reach:\n");
-    for (const char *const *text = out_of_reach; *text != NULL; text++) {
+    for (const char *const *text = out_of_reach; *text != nullptr; text++) {
         esk_buffer_format(out, "  - %s\n", *text);
     }
 }
@@ -142,8 +142,8 @@ int eski_erase_print_plan(const struct eski_erase *erase) {
         return print_json(erase, "unchanged");
     }
     const char *const heads[] = {
-        "KEY", ">PARTITION", ">VALUES", ">LAST OFFSET", erase->is_compacted ? NULL : "EXPIRES",
-        NULL};
+        "KEY",  ">PARTITION", ">VALUES", ">LAST OFFSET", erase->is_compacted ? nullptr : "EXPIRES",
+        nullptr};
     struct esk_table table;
     bool has_values = false;
     esk_table_init(&table, heads);

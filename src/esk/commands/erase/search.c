@@ -42,14 +42,14 @@ static void add_integer_keys(struct search *search, struct esk_json_writer *writ
     }
 }
 
-/* Returns NULL unless the record has matched one of the integer keys. */
+/* Returns nullptr unless the record has matched one of the integer keys. */
 static const struct integer_key *integer_key_of(const struct search *search,
                                                 const struct esk_json_value *record) {
     const struct integer_key *keys = (const void *)search->integer_keys.data;
     const uint64_t index = esk_json_field_number(record, "key_index");
     const size_t first = search->erase->key_count;
     if (index < first || index - first >= search->integer_keys.size / sizeof *keys) {
-        return NULL;
+        return nullptr;
     }
     return &keys[index - first];
 }
@@ -76,8 +76,8 @@ static int take_record(struct search *search, uint32_t number,
     const struct esk_slice key = esk_json_field_text(record, "key");
     const uint64_t offset = esk_json_field_number(record, "offset");
     struct eski_key_place *place = esk_map_get(&search->by_key, key);
-    const bool had_later_record = place != NULL && place->last_offset >= partition->cutoff;
-    if (place == NULL) {
+    const bool had_later_record = place != nullptr && place->last_offset >= partition->cutoff;
+    if (place == nullptr) {
         const struct esk_json_value field = esk_listing_find(record, "key_index");
         uint64_t index;
         place = esk_arena_alloc(&erase->arena, sizeof *place);
@@ -141,7 +141,7 @@ static int search_page(struct search *search, uint32_t number, uint64_t *offset)
             return ESK_EXIT_DONE;
         }
         const struct integer_key *integer_key = integer_key_of(search, &record);
-        if (integer_key == NULL) {
+        if (integer_key == nullptr) {
             code = take_record(search, number, &record);
         } else if (has_value(&record)) {
             code = refuse_integer_key(integer_key);

@@ -56,7 +56,7 @@ static void delete_producer(struct esk_session *session, const char *producer) {
     bool was_sent;
     if (esk_session_is_admin(session)) {
         char *path = esk_path("/admin/producers/", producer, "");
-        (void)esk_session_try(session, "DELETE", path, esk_slice(NULL, 0), &was_sent, &error);
+        (void)esk_session_try(session, "DELETE", path, esk_slice(nullptr, 0), &was_sent, &error);
         free(path);
     }
 }
@@ -65,7 +65,7 @@ int eski_erase_write_tombstones(struct eski_erase *erase) {
     char *producer = esk_text_format(ESK_ERASURE_PRODUCER_PREFIX "%016" PRIx64, esk_random_id());
     struct esk_produce_request request;
     int code = ESK_EXIT_DONE;
-    esk_produce_request_init(&request, NULL, 0);
+    esk_produce_request_init(&request, nullptr, 0);
     for (size_t i = 0; code == ESK_EXIT_DONE && i < erase->place_count; i++) {
         const struct eski_key_place *place = erase->places[i];
         if (!eski_place_needs_tombstone(erase, place)) {

@@ -23,7 +23,7 @@ struct decode {
     bool lines;
     bool json;
     size_t value_chars_max;
-    const char *type; /* "request", "response" or "data"; NULL for self-describing requests. */
+    const char *type; /* "request", "response" or "data"; nullptr for self-describing requests. */
     const char *name;
     int version;  /* -1: not given */
     char **words; /* a file, or hex */
@@ -56,13 +56,13 @@ static int parse_decode(int argc, char **argv, struct decode *decode) {
     }
     if (decode->lines && !decode->json)
         return eski_kafka_usage_error("decode: --lines answers in JSON only: add --json");
-    if (decode->type != NULL && decode->version < 0 && strcmp(decode->type, "data") != 0)
+    if (decode->type != nullptr && decode->version < 0 && strcmp(decode->type, "data") != 0)
         return eski_kafka_usage_error("decode: --%s needs --version", decode->type);
     return 0;
 }
 
 static int each_line(FILE *file, struct esk_json_document *document, struct esk_atlas_sink *sink) {
-    char *line = NULL;
+    char *line = nullptr;
     size_t room = 0;
     ssize_t size;
     int status = 0;
@@ -81,9 +81,9 @@ static int each_line(FILE *file, struct esk_json_document *document, struct esk_
             room = (size_t)size + ESK_JSON_PADDING;
             line = esk_realloc(line, room);
         }
-        memset(line + size, 0, document != NULL ? ESK_JSON_PADDING : 1);
-        bool good = document == NULL ? esk_atlas_decode_line(line, (size_t)size, sink)
-                                     : esk_atlas_encode_line(line, (size_t)size, document, sink);
+        memset(line + size, 0, document != nullptr ? ESK_JSON_PADDING : 1);
+        bool good = document == nullptr ? esk_atlas_decode_line(line, (size_t)size, sink)
+                                        : esk_atlas_encode_line(line, (size_t)size, document, sink);
         if (!good)
             status = ESKI_EXIT_DAMAGED;
         esk_atlas_sink_flush(sink);
@@ -97,7 +97,7 @@ static int each_line(FILE *file, struct esk_json_document *document, struct esk_
 static bool print_message(const struct esk_atlas_input *input, size_t value_chars_max,
                           struct esk_atlas_sink *sink) {
     struct esk_atlas_problem problem;
-    if (input->message != NULL) {
+    if (input->message != nullptr) {
         esk_atlas_caption(input->message, input->version, input->bytes.size, sink);
         esk_atlas_text(sink, "\n\n");
     }
@@ -148,7 +148,7 @@ static void on_note(void *context, const char *text, bool problem) {
 static int version_of(const struct decode *decode, struct esk_slice bytes) {
     int16_t prefix;
     const struct esk_kafka_message *message = esk_kafka_message_named(decode->name, 0);
-    return message != NULL && message->type >= ESK_KAFKA_DATA &&
+    return message != nullptr && message->type >= ESK_KAFKA_DATA &&
                    message->type != ESK_KAFKA_COORDINATOR_KEY &&
                    esk_kafka_prefix(message, 0, &prefix) && bytes.size >= sizeof(prefix)
                ? esk_load_u16(bytes.data)
@@ -192,7 +192,7 @@ static int decode_input(const struct decode *decode, struct eski_kafka_input *in
     }
     if (!print->good) {
         /* The error is already reported. */
-    } else if (decode->type != NULL) {
+    } else if (decode->type != nullptr) {
         if (esk_capture_is(bytes)) {
             if (plain.size == 0)
                 esk_buffer_append(&plain, bytes.data, bytes.size);
@@ -202,7 +202,7 @@ static int decode_input(const struct decode *decode, struct eski_kafka_input *in
         status = decode_named(decode, bytes, print);
     } else if (esk_capture_is(bytes)) {
         esk_capture_walk(bytes, &visitor);
-    } else if (eski_kafka_compression(bytes) != NULL) {
+    } else if (eski_kafka_compression(bytes) != nullptr) {
         char *text = esk_text_format("the input is compressed with %s: unpack it first",
                                      eski_kafka_compression(bytes));
         on_note(print, text, true);
@@ -224,7 +224,7 @@ int eski_kafka_decode(int argc, char **argv) {
     free(decode.words);
     if (status != 0)
         return status;
-    if (decode.lines && input.file == NULL) {
+    if (decode.lines && input.file == nullptr) {
         eski_kafka_input_close(&input);
         return eski_kafka_usage_error("decode: --lines reads a file");
     }
@@ -232,7 +232,7 @@ int eski_kafka_decode(int argc, char **argv) {
     esk_atlas_sink_init(&sink, stdout);
     struct print print = {&sink, &input, decode.value_chars_max, true, decode.json};
     if (decode.lines)
-        status = each_line(input.file, NULL, &sink);
+        status = each_line(input.file, nullptr, &sink);
     else if (!eski_kafka_input_read(&input))
         status = ESKI_EXIT_DAMAGED;
     else

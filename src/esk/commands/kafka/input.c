@@ -34,7 +34,7 @@ int eski_kafka_input_open(struct eski_kafka_input *input, char **words, int coun
         input->file = stdin;
     else if (count == 1)
         input->file = fopen(words[0], "rb");
-    if (input->file != NULL)
+    if (input->file != nullptr)
         return 0;
     int reason = errno;
     if ((count > 1 || reason == ENOENT || reason == ENAMETOOLONG) && take_hex(input, words, count))
@@ -52,7 +52,7 @@ static bool map(struct eski_kafka_input *input) {
     if (fstat(descriptor, &status) != 0 || !S_ISREG(status.st_mode) || status.st_size == 0 ||
         ftello(input->file) != 0)
         return false;
-    void *memory = mmap(NULL, (size_t)status.st_size, PROT_READ, MAP_PRIVATE, descriptor, 0);
+    void *memory = mmap(nullptr, (size_t)status.st_size, PROT_READ, MAP_PRIVATE, descriptor, 0);
     if (memory == MAP_FAILED)
         return false;
     input->bytes = esk_slice(memory, (size_t)status.st_size);
@@ -68,7 +68,7 @@ static bool spool(struct eski_kafka_input *input, FILE *file) {
 }
 
 static bool read_pipe(struct eski_kafka_input *input) {
-    FILE *large = NULL;
+    FILE *large = nullptr;
     bool good = true;
     for (size_t size = 1; good && size > 0;) {
         uint8_t *room = esk_buffer_grow(&input->buffer, READ_BYTES);
@@ -76,11 +76,11 @@ static bool read_pipe(struct eski_kafka_input *input) {
         input->buffer.size += size;
         if (input->buffer.size < MEMORY_BYTES_MAX)
             continue;
-        large = large != NULL ? large : tmpfile();
-        good = large != NULL && spool(input, large);
+        large = large != nullptr ? large : tmpfile();
+        good = large != nullptr && spool(input, large);
     }
     good = good && !ferror(input->file);
-    if (large == NULL)
+    if (large == nullptr)
         return good;
     good = good && spool(input, large) && fseeko(large, 0, SEEK_SET) == 0;
     if (input->file != stdin)
@@ -90,9 +90,9 @@ static bool read_pipe(struct eski_kafka_input *input) {
 }
 
 bool eski_kafka_input_read(struct eski_kafka_input *input) {
-    if (input->file != NULL && map(input))
+    if (input->file != nullptr && map(input))
         return true;
-    bool good = input->file == NULL || read_pipe(input);
+    bool good = input->file == nullptr || read_pipe(input);
     if (input->is_mapped)
         return true;
     input->bytes = esk_buffer_slice(&input->buffer);
@@ -111,7 +111,7 @@ void eski_kafka_input_close(struct eski_kafka_input *input) {
     if (input->is_mapped)
         munmap((void *)(uintptr_t)input->bytes.data, input->bytes.size);
     esk_buffer_fini(&input->buffer);
-    if (input->file != NULL && input->file != stdin)
+    if (input->file != nullptr && input->file != stdin)
         fclose(input->file);
 }
 
@@ -126,5 +126,5 @@ const char *eski_kafka_compression(struct esk_slice bytes) {
         if (bytes.size > size && memcmp(bytes.data, formats[i].magic, size) == 0)
             return formats[i].name;
     }
-    return NULL;
+    return nullptr;
 }

@@ -51,17 +51,17 @@ static int list(int argc, char **argv) {
 }
 
 static int export_site(int argc, char **argv) {
-    const char *directory = NULL;
+    const char *directory = nullptr;
     bool removed = false;
     for (int i = 1; i < argc; i++) {
         if (strcmp(argv[i], "--removed") == 0)
             removed = true;
-        else if (argv[i][0] == '-' || directory != NULL)
+        else if (argv[i][0] == '-' || directory != nullptr)
             return eski_kafka_usage_error("export: unknown argument %s", argv[i]);
         else
             directory = argv[i];
     }
-    if (directory == NULL)
+    if (directory == nullptr)
         return eski_kafka_usage_error("export: a directory is needed");
     struct esk_error error;
     if (esk_atlas_export(directory, removed, &error) == ESK_OK)
@@ -108,7 +108,7 @@ static bool asks_for_help(int argc, char **argv) {
     return asks;
 }
 
-/* Prints the usage of one subcommand, or of all if `command` is NULL. */
+/* Prints the usage of one subcommand, or of all if `command` is nullptr. */
 static void print_help(const struct command *command) {
     fputs(command ? "Usage: esk kafka\n\n" : "Usage: esk kafka COMMAND\n\n", stdout);
     for (size_t i = 0; i < COMMAND_COUNT; i++)
@@ -124,7 +124,7 @@ int esk_kafka_command(int argc, char **argv) {
     if (argc < 2)
         return eski_kafka_usage_error("a command is needed");
     if (is_help(argv[1])) {
-        print_help(NULL);
+        print_help(nullptr);
         return 0;
     }
     for (size_t i = 0; i < COMMAND_COUNT; i++) {

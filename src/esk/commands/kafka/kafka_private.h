@@ -22,7 +22,7 @@ bool eski_kafka_number(const char *text, int *number);
  * because a capture may be larger than memory. */
 struct eski_kafka_input {
     const char *name;
-    FILE *file; /* NULL if the bytes come from the command line. */
+    FILE *file; /* nullptr if the bytes come from the command line. */
     struct esk_slice bytes;
     struct esk_buffer buffer; /* Holds `bytes` unless they are mapped. */
     bool is_mapped;
@@ -36,5 +36,5 @@ bool eski_kafka_input_read(struct eski_kafka_input *input);
 void eski_kafka_input_release(const struct eski_kafka_input *input);
 void eski_kafka_input_close(struct eski_kafka_input *input);
 /* Returns the name of the compression format, such as "gzip", whose magic number the bytes begin
- * with, or NULL. */
+ * with, or nullptr. */
 const char *eski_kafka_compression(struct esk_slice bytes);

@@ -19,9 +19,9 @@ static char folder[] = "/tmp/esk-kafka-test-XXXXXX";
 static char *run(const char *input, int status, const char *const *words) {
     char *argv[12];
     int argc = 0;
-    for (; words[argc] != NULL; argc++)
+    for (; words[argc] != nullptr; argc++)
         argv[argc] = strdup(words[argc]);
-    argv[argc] = NULL;
+    argv[argc] = nullptr;
     char *in = esk_text_format("%s/in", folder);
     char *out = esk_text_format("%s/out", folder);
     FILE *file = fopen(in, "wb");
@@ -50,11 +50,11 @@ static char *run(const char *input, int status, const char *const *words) {
 }
 
 #define RUN(input, status, ...)                                                                    \
-    run(input, status, (const char *const[]){"kafka", __VA_ARGS__, NULL})
+    run(input, status, (const char *const[]){"kafka", __VA_ARGS__, nullptr})
 
 static size_t count_of(const char *text, const char *part) {
     size_t count = 0;
-    for (const char *at = text; (at = strstr(at, part)) != NULL; at++)
+    for (const char *at = text; (at = strstr(at, part)) != nullptr; at++)
         count++;
     return count;
 }
@@ -225,7 +225,7 @@ static void export_writes_a_page_for_each_api(void **state) {
 
 static int make_folder(void **state) {
     (void)state;
-    return mkdtemp(folder) == NULL;
+    return mkdtemp(folder) == nullptr;
 }
 
 static int drop_folder(void **state) {

@@ -52,13 +52,13 @@ static int parse(int argc, char **argv, struct show *show) {
             show->form = FORM_JSON;
         } else if (strcmp(argv[i], "--schema") == 0) {
             show->form = FORM_SCHEMA;
-        } else if (argv[i][0] == '-' || show->name != NULL) {
+        } else if (argv[i][0] == '-' || show->name != nullptr) {
             return eski_kafka_usage_error("show: unknown argument %s", argv[i]);
         } else {
             show->name = argv[i];
         }
     }
-    if (show->name == NULL)
+    if (show->name == nullptr)
         return eski_kafka_usage_error("show: the name or the key of an API is needed");
     find_key(show);
     if (!show->request && !show->response)
@@ -72,9 +72,9 @@ static const struct esk_kafka_message *pick(const struct show *show,
                                             enum esk_kafka_message_type type) {
     const struct esk_kafka_message *now = esk_kafka_api_find(show->name, type, false);
     const struct esk_kafka_message *old = esk_kafka_api_find(show->name, type, true);
-    if (now == NULL || (old != NULL && show->removed && show->version < 0))
+    if (now == nullptr || (old != nullptr && show->removed && show->version < 0))
         return old;
-    if (old != NULL && show->version >= 0 && esk_kafka_has_version(old, show->version))
+    if (old != nullptr && show->version >= 0 && esk_kafka_has_version(old, show->version))
         return old;
     return now;
 }
@@ -107,7 +107,7 @@ static void show_one(const struct esk_kafka_message *message, int16_t version, e
 static int show_data(const struct show *show) {
     const struct esk_kafka_message *message =
         esk_kafka_message_named(show->name, (int16_t)show->version);
-    if (message == NULL || message->type <= ESK_KAFKA_HEADER)
+    if (message == nullptr || message->type <= ESK_KAFKA_HEADER)
         return eski_kafka_usage_error(
             "show: there is no API or data named %s; esk kafka list shows the APIs", show->name);
     int version = show->version < 0 ? message->version_stable : show->version;
@@ -127,7 +127,7 @@ int eski_kafka_show(int argc, char **argv) {
         return status;
     struct esk_atlas_page page = {pick(&show, ESK_KAFKA_REQUEST), pick(&show, ESK_KAFKA_RESPONSE),
                                   0, 0};
-    if (page.request == NULL)
+    if (page.request == nullptr)
         return show_data(&show);
     int version = show.version < 0 ? page.request->version_stable : show.version;
     if (!esk_kafka_has_version(page.request, version))
@@ -141,10 +141,10 @@ int eski_kafka_show(int argc, char **argv) {
         esk_atlas_text(&sink, "\n");
         esk_atlas_introduction(page.request, page.request_version, &sink);
     }
-    const struct esk_kafka_message *sides[] = {show.request ? page.request : NULL,
-                                               show.response ? page.response : NULL};
+    const struct esk_kafka_message *sides[] = {show.request ? page.request : nullptr,
+                                               show.response ? page.response : nullptr};
     for (unsigned i = 0; i < 2; i++) {
-        if (sides[i] == NULL)
+        if (sides[i] == nullptr)
             continue;
         if (show.form == FORM_ALL)
             esk_atlas_text(&sink, i == 0 ? "\nRequest\n\n" : "\nResponse\n\n");

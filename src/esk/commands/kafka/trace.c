@@ -143,7 +143,7 @@ static enum esk_err request_trace(struct esk_session *session, struct esk_error 
     }
     esk_buffer_u8(&path, 0);
     enum esk_err err = esk_http_client_send(&session->client, "GET", (const char *)path.data,
-                                            esk_slice(NULL, 0), error);
+                                            esk_slice(nullptr, 0), error);
     esk_buffer_fini(&path);
     return err;
 }

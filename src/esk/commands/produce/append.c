@@ -6,7 +6,7 @@
 #include "model/limits.h"
 
 static int send_input(struct eski_produce_state *producer) {
-    int code = producer->take_end != NULL ? producer->take_end(producer) : ESK_EXIT_DONE;
+    int code = producer->take_end != nullptr ? producer->take_end(producer) : ESK_EXIT_DONE;
     if (code != ESK_EXIT_DONE) {
         return code;
     }

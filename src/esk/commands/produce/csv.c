@@ -35,7 +35,7 @@ struct eski_csv_input {
 
     struct current {
         const char *name;
-        struct esk_csv_reader *reader;   /* NULL between files. */
+        struct esk_csv_reader *reader;   /* nullptr between files. */
         struct eski_csv_prescan prescan; /* It has a reader only for a pipe. */
         bool has_header;
         uint64_t from_line;
@@ -47,11 +47,11 @@ struct eski_csv_input {
 /* --- Options --- */
 
 static char delimiter_of(const char *text) {
-    if (text != NULL && (strcmp(text, "\\t") == 0 || strcmp(text, "tab") == 0)) {
+    if (text != nullptr && (strcmp(text, "\\t") == 0 || strcmp(text, "tab") == 0)) {
         return '\t';
     }
     bool is_valid =
-        text != NULL && strlen(text) == 1 && (uint8_t)*text < 0x80 && !strchr("\"\r\n", *text);
+        text != nullptr && strlen(text) == 1 && (uint8_t)*text < 0x80 && !strchr("\"\r\n", *text);
     return (char)(is_valid ? *text : '\0');
 }
 
@@ -74,7 +74,7 @@ int eski_csv_check_options(const struct esk_arguments *arguments, bool encodes) 
         return esk_print_error(ESK_EXIT_USAGE,
                                "--decimal-mark needs --encode; without a schema, cells stay text");
     }
-    if (delimiter != NULL && delimiter_of(delimiter) == '\0') {
+    if (delimiter != nullptr && delimiter_of(delimiter) == '\0') {
         return esk_print_error(ESK_EXIT_USAGE,
                                "--delimiter: expected one ASCII character other than a quote");
     }
@@ -89,7 +89,7 @@ static int fail(const struct eski_csv_input *input, const struct esk_error *erro
     bool has_several = producer->lines.path_count > 1;
     (void)esk_print_error(0, "%s%s %s", input->current.name,
                           strncmp(error->text, "line ", 5) ? ":" : ",", error->text);
-    if (producer->done.name == NULL) {
+    if (producer->done.name == nullptr) {
         return esk_print_error(ESK_EXIT_FAILED, "nothing was sent");
     }
     eski_produce_print_progress(producer, "stopped");
@@ -161,7 +161,7 @@ static void close_current(struct eski_csv_input *input) {
 }
 
 void eski_csv_input_destroy(struct eski_csv_input *input) {
-    if (input != NULL) {
+    if (input != nullptr) {
         close_current(input);
         eski_csv_table_destroy(input->table);
         free(input->files);
@@ -182,7 +182,7 @@ static int take_header(struct eski_csv_input *input, const struct esk_csv_row *r
         return fail(input, &error);
     }
     input->current.has_header = true;
-    return eski_csv_table_field(input->table, 0) != NULL
+    return eski_csv_table_field(input->table, 0) != nullptr
                ? ESK_EXIT_DONE
                : esk_print_error(ESK_EXIT_DONE,
                                  "%s: the first column has no name, and is left out; to keep it, "
@@ -208,7 +208,7 @@ static int take_value(struct eski_csv_input *input, const struct esk_csv_row *ro
     int code = value->schema_id != producer->request.schema_id ? eski_produce_send(producer)
                                                                : ESK_EXIT_DONE;
     producer->request.schema_id = value->schema_id;
-    return code == ESK_EXIT_DONE ? input->take_row(producer, value->json, NULL) : code;
+    return code == ESK_EXIT_DONE ? input->take_row(producer, value->json, nullptr) : code;
 }
 
 static int take_event(struct eski_csv_input *input, enum esk_csv_event event,
@@ -231,7 +231,7 @@ static int take_event(struct eski_csv_input *input, enum esk_csv_event event,
         bool is_record =
             current->has_header && eski_csv_table_convert_blank(input->table, row, &value);
         return is_record ? take_value(input, row, &value)
-                         : input->take_row(producer, esk_slice("", 0), NULL);
+                         : input->take_row(producer, esk_slice("", 0), nullptr);
     }
     if (event == ESK_CSV_ROW &&
         eski_csv_table_convert(input->table, row, current->prescan.mark, &value, error) == ESK_OK) {
@@ -262,7 +262,7 @@ static int take_bytes(struct eski_csv_input *input, struct esk_slice bytes, bool
     struct esk_csv_row row;
     struct esk_error error;
     esk_csv_reader_feed(input->current.reader, bytes, is_last);
-    if (prescan->reader != NULL &&
+    if (prescan->reader != nullptr &&
         eski_csv_prescan_feed(prescan, bytes, is_last, &error) != ESK_OK) {
         return fail(input, &error);
     }
@@ -286,7 +286,7 @@ static int take_bytes(struct eski_csv_input *input, struct esk_slice bytes, bool
 
 int eski_csv_input_end(struct eski_csv_input *input) {
     const struct current *current = &input->current;
-    int code = current->reader ? take_bytes(input, esk_slice(NULL, 0), true) : ESK_EXIT_DONE;
+    int code = current->reader ? take_bytes(input, esk_slice(nullptr, 0), true) : ESK_EXIT_DONE;
     if (code == ESK_EXIT_DONE && current->total_line != 0) {
         (void)esk_print_error(0,
                               "%s, line %" PRIu64 " looks like a sum, but it becomes a record too",

@@ -51,7 +51,7 @@ static enum esk_err take_cell(struct eski_csv_prescan *prescan,
         prescan->is_assumed = prescan->needs_proof = false;
     } else if (is_ambiguous && !prescan->needs_proof) {
         /* Spreadsheets write semicolons where the comma is the decimal mark. */
-        prescan->needs_proof = memchr(cell.data, ',', cell.size) != NULL ||
+        prescan->needs_proof = memchr(cell.data, ',', cell.size) != nullptr ||
                                (field->takes & ESK_COLUMN_FRACTION) == 0 ||
                                esk_csv_reader_dialect(prescan->reader).delimiter == ';';
         if (prescan->needs_proof || prescan->doubt.line == 0) {
@@ -78,7 +78,7 @@ enum esk_err eski_csv_prescan_feed(struct eski_csv_prescan *prescan, struct esk_
         }
         for (size_t i = 0; event == ESK_CSV_ROW && !is_given && i < row.count; i++) {
             const struct esk_schema_column *field = eski_csv_table_field(prescan->table, i);
-            if (field != NULL &&
+            if (field != nullptr &&
                 take_cell(prescan, field, row.cells[i], row.line, error) != ESK_OK) {
                 return ESK_ERR_INVALID;
             }

@@ -16,9 +16,9 @@
 #include <strings.h>
 
 struct version {
-    struct esk_tool_schema *schema; /* NULL without --encode. */
+    struct esk_tool_schema *schema; /* nullptr without --encode. */
     struct esk_schema_columns fields;
-    struct esk_schema_column *columns; /* For each column. The name is NULL if it is no field. */
+    struct esk_schema_column *columns; /* For each column. The name is nullptr if it is no field. */
 };
 
 struct eski_csv_table {
@@ -46,12 +46,12 @@ static int fetch_schema(struct eski_csv_table *table, struct esk_tool_schema **s
     struct esk_json_value root, value;
     if (frame.id == 0) {
         char *path = esk_path("/topics/", producer->topic, "");
-        int code = esk_retry_call(&producer->retry, "GET", path, esk_slice(NULL, 0), &root);
+        int code = esk_retry_call(&producer->retry, "GET", path, esk_slice(nullptr, 0), &root);
         free(path);
         path = esk_path("/subjects/", producer->topic, "-value/versions/latest");
-        code = code == ESK_EXIT_DONE
-                   ? esk_schema_list_call(&table->schemas, "GET", path, esk_slice(NULL, 0), &value)
-                   : code;
+        code = code == ESK_EXIT_DONE ? esk_schema_list_call(&table->schemas, "GET", path,
+                                                            esk_slice(nullptr, 0), &value)
+                                     : code;
         free(path);
         if (code != ESK_EXIT_DONE) {
             return code;
@@ -66,15 +66,15 @@ static int fetch_schema(struct eski_csv_table *table, struct esk_tool_schema **s
     }
     producer->request.schema_id = frame.id;
     int code = esk_schema_list_fetch_named(&table->schemas, &frame, schema);
-    return code == ESK_EXIT_DONE && *schema == NULL ? esk_schema_list_refuse(&table->schemas)
-                                                    : code;
+    return code == ESK_EXIT_DONE && *schema == nullptr ? esk_schema_list_refuse(&table->schemas)
+                                                       : code;
 }
 
 static enum esk_err add_version(struct eski_csv_table *table, struct esk_tool_schema *schema,
                                 struct esk_error *error) {
     struct esk_arena *arena = &table->schemas.arena;
     struct version version = {.schema = schema, .fields.is_open = true};
-    enum esk_err err = schema == NULL
+    enum esk_err err = schema == nullptr
                            ? ESK_OK
                            : esk_schema_columns(schema->type, esk_tool_schema_source(schema, arena),
                                                 table->message, arena, &version.fields, error);
@@ -104,14 +104,14 @@ static enum esk_err fetch_history(struct eski_csv_table *table, struct esk_error
 int eski_csv_table_create(struct eski_produce_state *producer, struct eski_csv_table **result) {
     const struct esk_produce_request *request = &producer->request;
     struct eski_csv_table *table = *result = esk_alloc(sizeof *table);
-    struct esk_tool_schema *schema = NULL;
+    struct esk_tool_schema *schema = nullptr;
     struct esk_error error;
     *table = (struct eski_csv_table){
         .producer = producer,
         /* A conditional append is one request, which names one schema. */
         .wants_history = request->encodes && request->schema_id == 0 && !request->is_conditional,
         .schemas.retry = &producer->retry,
-        .message = esk_slice_text(request->message != NULL ? request->message : ""),
+        .message = esk_slice_text(request->message != nullptr ? request->message : ""),
         .workspace.unions = eski_produce_unions(producer),
     };
     int code = request->encodes ? fetch_schema(table, &schema) : ESK_EXIT_DONE;
@@ -136,11 +136,11 @@ void eski_csv_table_destroy(struct eski_csv_table *table) {
 const struct esk_schema_column *eski_csv_table_field(const struct eski_csv_table *table,
                                                      size_t column) {
     for (size_t i = 0; i < table->bound_count; i++) {
-        if (table->versions[i].columns[column].name.data != NULL) {
+        if (table->versions[i].columns[column].name.data != nullptr) {
             return &table->versions[i].columns[column];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static struct esk_slice padded(struct esk_buffer *json) {
@@ -158,7 +158,7 @@ static enum esk_err check_key_column(struct eski_csv_table *table, struct esk_er
     esk_json_open_object(&writer);
     for (size_t i = 0; i < table->column_count; i++) {
         const struct esk_schema_column *field = eski_csv_table_field(table, i);
-        if (field == NULL) {
+        if (field == nullptr) {
             continue;
         }
         has_nested |= (field->takes & ESK_COLUMN_NESTED) != 0;
@@ -168,7 +168,7 @@ static enum esk_err check_key_column(struct eski_csv_table *table, struct esk_er
     esk_json_close_object(&writer);
     struct esk_slice json = padded(&table->json), key;
     struct esk_json_value root;
-    return path == NULL || has_nested ||
+    return path == nullptr || has_nested ||
                    (esk_json_document_parse(producer->document, json, &root, error) == ESK_OK &&
                     esk_json_path_text(path, json, &root, &producer->arena, &key, error) == ESK_OK)
                ? ESK_OK
@@ -181,7 +181,7 @@ static enum esk_err check_key_column(struct eski_csv_table *table, struct esk_er
 /* Another letter case matches only if the schema would refuse the name, and one field has it. */
 static const struct esk_schema_column *find_field(const struct esk_schema_columns *fields,
                                                   struct esk_slice name) {
-    const struct esk_schema_column *similar = NULL;
+    const struct esk_schema_column *similar = nullptr;
     size_t similar_count = 0;
     for (size_t i = 0; i < fields->count; i++) {
         const struct esk_schema_column *field = &fields->columns[i];
@@ -194,18 +194,18 @@ static const struct esk_schema_column *find_field(const struct esk_schema_column
             similar_count++;
         }
     }
-    return similar_count == 1 ? similar : NULL;
+    return similar_count == 1 ? similar : nullptr;
 }
 
 /* A name also matches without its surrounding blanks, and without the guard in '@type. */
 static struct esk_schema_column bind_column(struct eski_csv_table *table,
                                             const struct version *version, struct esk_slice name) {
     const struct esk_schema_column *field = find_field(&version->fields, name);
-    if (field == NULL) {
+    if (field == nullptr) {
         const char *word = esk_text_trim(esk_arena_text(&table->arena, name), ESK_BLANKS_INVISIBLE);
         field = find_field(&version->fields, esk_slice_text(word + (*word == '\'')));
     }
-    struct esk_schema_column column = field != NULL ? *field : (struct esk_schema_column){0};
+    struct esk_schema_column column = field != nullptr ? *field : (struct esk_schema_column){0};
     column.name = esk_slice_equal(column.json_name, name) ? column.json_name : column.name;
     column.takes |=
         table->is_typed && table->workspace.unions == ESK_UNIONS_NAMED ? ESK_COLUMN_NESTED : 0;
@@ -233,7 +233,7 @@ static enum esk_err bind_other(struct eski_csv_table *table, size_t column, stru
 
 enum esk_err eski_csv_table_bind(struct eski_csv_table *table, const struct esk_csv_row *header,
                                  struct esk_csv_dialect dialect, struct esk_error *error) {
-    bool has_schema = table->versions[0].schema != NULL;
+    bool has_schema = table->versions[0].schema != nullptr;
     bool uses_history = dialect.is_typed && !dialect.has_index;
     enum esk_err err = uses_history && table->wants_history ? fetch_history(table, error) : ESK_OK;
     esk_arena_reset(&table->arena);
@@ -276,9 +276,9 @@ static enum esk_err convert(struct eski_csv_table *table, const struct version *
                                                          : row->is_quoted[i] ? ESK_CSV_QUOTED
                                                                              : ESK_CSV_BARE};
         size_t size = table->json.size;
-        if (own->name.data == NULL) {
-            if (any == NULL || (cell.text.size == 0 && !(cell.quoting == ESK_CSV_QUOTED &&
-                                                         esk_csv_takes_empty_text(any)))) {
+        if (own->name.data == nullptr) {
+            if (any == nullptr || (cell.text.size == 0 && !(cell.quoting == ESK_CSV_QUOTED &&
+                                                            esk_csv_takes_empty_text(any)))) {
                 continue;
             }
             if (way != UNTYPED) {
@@ -287,23 +287,23 @@ static enum esk_err convert(struct eski_csv_table *table, const struct version *
             own = any; /* The codec judges the unknown field. */
         }
         struct esk_schema_column field = *own;
-        bool is_declared = field.json_name.data != NULL;
+        bool is_declared = field.json_name.data != nullptr;
         field.prefers_absence &= is_declared || way != UNTYPED;
         if (esk_csv_cell_to_json(&field, cell, mark, &writer, error) != ESK_OK) {
             esk_wrap(error, "%.*s", (int)own->name.size, (const char *)own->name.data);
             return ESK_ERR_INVALID;
         }
         if (way == EXACT && table->json.size == size &&
-            (!own->prefers_absence || own->zero.data != NULL)) {
+            (!own->prefers_absence || own->zero.data != nullptr)) {
             return ESK_ERR_NOT_FOUND;
         }
     }
     esk_json_close_object(&writer);
     const struct esk_schema_codec *codec =
-        version->schema ? esk_tool_schema_codec(version->schema) : NULL;
-    return codec == NULL ? ESK_OK
-                         : esk_schema_encode(codec, &table->workspace, padded(&table->json),
-                                             table->message, &table->encoded, error);
+        version->schema ? esk_tool_schema_codec(version->schema) : nullptr;
+    return codec == nullptr ? ESK_OK
+                            : esk_schema_encode(codec, &table->workspace, padded(&table->json),
+                                                table->message, &table->encoded, error);
 }
 
 static bool convert_any(struct eski_csv_table *table, enum way way, const struct esk_csv_row *row,

@@ -16,7 +16,7 @@ void eski_csv_table_destroy(struct eski_csv_table *table);
 /* Begins a file. Returns ESK_ERR_INVALID if the names fit neither the schema nor --key-field. */
 enum esk_err eski_csv_table_bind(struct eski_csv_table *table, const struct esk_csv_row *header,
                                  struct esk_csv_dialect dialect, struct esk_error *error);
-/* Returns the newest field for a column of the header, or NULL if the column is left out. */
+/* Returns the newest field for a column of the header, or nullptr if the column is left out. */
 const struct esk_schema_column *eski_csv_table_field(const struct eski_csv_table *table,
                                                      size_t column);
 

@@ -24,27 +24,27 @@ int eski_produce_find_key_schema(struct eski_produce_state *producer) {
     struct esk_produce_request *request = &producer->request;
     struct esk_json_value root, key;
     char *path = esk_path("/topics/", producer->topic, "/schemas");
-    int code = esk_retry_call(&producer->retry, "GET", path, esk_slice(NULL, 0), &root);
+    int code = esk_retry_call(&producer->retry, "GET", path, esk_slice(nullptr, 0), &root);
     free(path);
     if (code != ESK_EXIT_DONE || !esk_json_find(&root, "key", &key)) {
         return code;
     }
     if (key.type == ESK_JSON_NULL) {
-        request->has_plain_keys = request->key_message == NULL;
+        request->has_plain_keys = request->key_message == nullptr;
         return ESK_EXIT_DONE;
     }
     const struct esk_schema_frame frame = {.id = (uint32_t)esk_json_field_number(&key, "id")};
     struct eski_key_encoder *encoder = esk_alloc(sizeof *encoder);
     *encoder = (struct eski_key_encoder){
         .schemas.retry = &producer->retry,
-        .message = esk_slice_text(request->key_message != NULL ? request->key_message : ""),
+        .message = esk_slice_text(request->key_message != nullptr ? request->key_message : ""),
         .workspace.unions = eski_produce_unions(producer),
     };
     if (frame.id != 0) {
         code = esk_schema_list_fetch_named(&encoder->schemas, &frame, &encoder->schema);
     }
-    if (code != ESK_EXIT_DONE || encoder->schema == NULL ||
-        esk_tool_schema_codec(encoder->schema) == NULL) {
+    if (code != ESK_EXIT_DONE || encoder->schema == nullptr ||
+        esk_tool_schema_codec(encoder->schema) == nullptr) {
         eski_key_encoder_destroy(encoder);
         return code;
     }
@@ -60,7 +60,7 @@ static bool encode_json(struct eski_key_encoder *encoder, uint32_t id) {
     esk_buffer_append(&encoder->encoded, name.data, name.size);
     return esk_schema_encode(esk_tool_schema_codec(encoder->schema), &encoder->workspace,
                              esk_buffer_slice(&encoder->json), encoder->message, &encoder->encoded,
-                             NULL) == ESK_OK;
+                             nullptr) == ESK_OK;
 }
 
 struct esk_slice eski_produce_stored_key(struct eski_produce_state *producer,
@@ -68,11 +68,11 @@ struct esk_slice eski_produce_stored_key(struct eski_produce_state *producer,
     struct eski_key_encoder *encoder = producer->key_encoder;
     const uint32_t id = producer->request.key_schema_id;
     struct esk_json_fault fault;
-    if (encoder == NULL) {
+    if (encoder == nullptr) {
         return text;
     }
     if (text.size == 0) {
-        return esk_slice(NULL, 0);
+        return esk_slice(nullptr, 0);
     }
     if (esk_json_validate(text, &fault)) {
         const size_t mark = esk_text_bom_size(text);
@@ -91,7 +91,7 @@ struct esk_slice eski_produce_stored_key(struct eski_produce_state *producer,
 }
 
 void eski_key_encoder_destroy(struct eski_key_encoder *encoder) {
-    if (encoder != NULL) {
+    if (encoder != nullptr) {
         esk_buffer_fini(&encoder->json);
         esk_buffer_fini(&encoder->encoded);
         esk_schema_workspace_fini(&encoder->workspace);

@@ -39,20 +39,20 @@ static bool opens_document(struct esk_slice line) {
     return count == 1 ? first[0] == '[' || first[0] == '{' : first[0] == '[' && first[1] == '{';
 }
 
-/* Returns the warning for a line, or NULL if the line is not suspicious. */
+/* Returns the warning for a line, or nullptr if the line is not suspicious. */
 static const char *advice_for(struct eski_produce_state *producer, struct esk_slice line,
                               bool is_first) {
     struct esk_json_value root;
     struct esk_json_value element;
     bool is_json = producer->session->is_json;
     if (!is_json && !is_first) {
-        return NULL;
+        return nullptr;
     }
-    if (esk_json_document_parse(producer->document, line, &root, NULL) != ESK_OK) {
+    if (esk_json_document_parse(producer->document, line, &root, nullptr) != ESK_OK) {
         return is_first && opens_document(line)
                    ? "begins an invalid JSON document, and each line is stored as a record of its "
                      "own; --whole sends a file as one record"
-                   : NULL;
+                   : nullptr;
     }
     struct esk_json_iterator each = esk_json_each(&root);
     if (root.type == ESK_JSON_ARRAY && esk_json_next_element(&each, &element) &&
@@ -63,7 +63,7 @@ static const char *advice_for(struct eski_produce_state *producer, struct esk_sl
     return esk_tool_record_is_dumped(&root) || (is_json && looks_like_record(&root))
                ? "looks like a record, but the whole line is stored as the value, without a key; "
                  "--records reads key and value from such lines, and --raw ends this warning"
-               : NULL;
+               : nullptr;
 }
 
 void eski_hint_at_plain_line(struct eski_produce_hints *hints, struct eski_produce_state *producer,
@@ -72,7 +72,7 @@ void eski_hint_at_plain_line(struct eski_produce_hints *hints, struct eski_produ
         return;
     }
     const char *advice = advice_for(producer, line, hints->line_count++ == 0);
-    if (advice != NULL) {
+    if (advice != nullptr) {
         hints->has_warned = true;
         (void)esk_print_error(0, "%s, line %" PRIu64 " %s", esk_lines_name(&producer->lines),
                               producer->lines.number, advice);
@@ -83,7 +83,7 @@ void eski_hint_at_plain_line(struct eski_produce_hints *hints, struct eski_produ
 
 static struct esk_slice without_leading_space(struct esk_slice text) {
     size_t at = esk_text_bom_size(text);
-    while (at < text.size && text.data[at] != 0 && strchr(" \t\r\n", text.data[at]) != NULL) {
+    while (at < text.size && text.data[at] != 0 && strchr(" \t\r\n", text.data[at]) != nullptr) {
         at++;
     }
     return esk_slice(text.data + at, text.size - at);
@@ -97,7 +97,7 @@ enum esk_err eski_refuse_document(const char *name, struct esk_slice start, bool
         return ESK_OK;
     }
     const uint8_t *first_end = memchr(text.data, '\n', text.size);
-    if (first_end == NULL) {
+    if (first_end == nullptr) {
         return is_whole ? ESK_OK : ESK_ERR_AGAIN;
     }
     const struct esk_slice line = esk_slice(text.data, (size_t)(first_end - text.data));

@@ -22,7 +22,7 @@ static const char *const union_forms[] = {"strict", "plain",
 struct command {
     struct eski_produce_state producer;
     struct eski_produce_hints hints;
-    struct eski_csv_input *csv; /* NULL without --csv */
+    struct eski_csv_input *csv; /* nullptr without --csv */
     /* At most one of `separator`, record_key, key_field and takes_records is set. */
     const char *separator;
     const char *record_key;
@@ -30,7 +30,7 @@ struct command {
     bool takes_records;
     bool keeps_partitions;
     bool drops_failure_headers;
-    const char *partition_header; /* NULL without --partition-header */
+    const char *partition_header; /* nullptr without --partition-header */
     bool is_undecided;            /* The first non-blank line will decide takes_records. */
     int64_t partition;            /* -1 without --partition */
     uint64_t from_line;
@@ -69,7 +69,7 @@ static void warn_of_text(struct command *command, struct esk_slice line) {
 static enum esk_err split(const char *separator, struct esk_slice line,
                           struct esk_tool_record *record, struct esk_error *error) {
     size_t size = strlen(separator);
-    const uint8_t *found = line.size ? memmem(line.data, line.size, separator, size) : NULL;
+    const uint8_t *found = line.size ? memmem(line.data, line.size, separator, size) : nullptr;
     if (!found) {
         return esk_fail(error, ESK_ERR_INVALID, "no '%s' between key and value",
                         strcmp(separator, "\t") == 0 ? "\\t" : separator);
@@ -97,7 +97,7 @@ static void look_for_records(struct command *command, struct esk_slice line) {
     if (command->is_undecided && !esk_text_is_blank(line)) {
         command->is_undecided = false;
         command->takes_records =
-            esk_json_document_parse(producer->document, line, &root, NULL) == ESK_OK &&
+            esk_json_document_parse(producer->document, line, &root, nullptr) == ESK_OK &&
             is_consumed(&root);
     }
 }
@@ -155,7 +155,7 @@ static enum esk_err read_partition_header(struct command *command, struct esk_to
                                           struct esk_error *error) {
     const char *name = command->partition_header;
     struct esk_slice value = {0}, parsed;
-    if (name == NULL) {
+    if (name == nullptr) {
         return ESK_OK;
     }
     for (size_t i = 0; i < record->header_count; i++) {
@@ -212,7 +212,7 @@ static void drop_failure_headers(struct command *command, struct esk_tool_record
         if (command->drops_failure_headers && is_failure_header(name)) {
             continue;
         }
-        if (command->partition_header != NULL && !command->has_warned_attempts &&
+        if (command->partition_header != nullptr && !command->has_warned_attempts &&
             esk_slice_equal(name, esk_slice_text("retry_topic-attempts"))) {
             command->has_warned_attempts = true;
             (void)esk_print_error(0, "Spring will not retry records that keep the header "
@@ -229,7 +229,7 @@ static int take_record(struct eski_produce_state *producer, struct esk_slice lin
     struct command *command = ESK_CONTAINER(producer, struct command, producer);
     struct esk_tool_record record;
     struct esk_error error;
-    bool has_text = command->csv == NULL || line.size > 0;
+    bool has_text = command->csv == nullptr || line.size > 0;
     if (has_text && read_line(command, line, &record, &error) == ESK_OK &&
         read_partition_header(command, &record, &error) == ESK_OK &&
         check_for_encoding(producer, &record, &error) == ESK_OK) {
@@ -246,14 +246,14 @@ static int take_record(struct eski_produce_state *producer, struct esk_slice lin
         return eski_produce_add(producer, &record);
     }
     struct eski_input_line place = producer->origin;
-    if (fault == NULL && (!has_text || esk_text_is_blank(line))) {
+    if (fault == nullptr && (!has_text || esk_text_is_blank(line))) {
         if (command->empty == 0) {
             command->first_empty = place;
         }
         command->empty++;
     } else if (producer->refused++ < LISTED_MAX) {
         (void)esk_print_error(0, "%s, line %" PRIu64 ": %s; it was not sent", place.name,
-                              place.line, fault != NULL ? fault : error.text);
+                              place.line, fault != nullptr ? fault : error.text);
     }
     return ESK_EXIT_DONE;
 }
@@ -271,7 +271,7 @@ static int take_object(struct eski_produce_state *producer) {
     if (producer->lines.path_index == 1 && producer->origin.line < command->from_line) {
         return ESK_EXIT_DONE;
     }
-    return take_record(producer, esk_slice(command->object.data, size), NULL);
+    return take_record(producer, esk_slice(command->object.data, size), nullptr);
 }
 
 static bool opens_object(struct esk_slice line) {
@@ -315,7 +315,7 @@ static int take_line(struct eski_produce_state *producer, struct esk_slice line)
             ESK_EXIT_USAGE,
             "--binary would lose the times and headers of these records; leave out --binary");
     }
-    return take_record(producer, line, NULL);
+    return take_record(producer, line, nullptr);
 }
 
 static int take_csv_line(struct eski_produce_state *producer, struct esk_slice line) {
@@ -341,9 +341,9 @@ static int report_skipped_lines(const struct command *command) {
                               command->empty, command->empty == 1 ? " was" : "s were",
                               command->first_empty.name, command->first_empty.line);
     }
-    if (refused > 1 && command->csv != NULL) {
+    if (refused > 1 && command->csv != nullptr) {
         (void)esk_print_error(0, "%" PRIu64 " rows were not sent", refused);
-    } else if (refused > 1 && command->partition_header != NULL) {
+    } else if (refused > 1 && command->partition_header != nullptr) {
         (void)esk_print_error(0, "%" PRIu64 " lines were not sent", refused);
     } else if (refused > 1) {
         (void)esk_print_error(0, "%" PRIu64 " lines without a %s were not sent", refused,
@@ -391,13 +391,13 @@ static int check_partition_options(const struct esk_arguments *arguments) {
 static int check_delay_options(const struct esk_arguments *arguments) {
     const char *time = esk_arguments_text(arguments, "deliver-at");
     int64_t time_ms;
-    if (esk_arguments_given(arguments, "delay") + (time != NULL) +
+    if (esk_arguments_given(arguments, "delay") + (time != nullptr) +
             (esk_arguments_number(arguments, "binary") != 0) >
         1) {
         return esk_print_error(ESK_EXIT_USAGE,
                                "--delay, --deliver-at and --binary cannot be used together");
     }
-    if (time != NULL && !esk_timestamp_read(time, esk_now_ms(), &time_ms)) {
+    if (time != nullptr && !esk_timestamp_read(time, esk_now_ms(), &time_ms)) {
         return esk_print_error(ESK_EXIT_USAGE,
                                "--deliver-at '%s': expected a time such as 2026-12-24T08:00%s",
                                time, esk_timestamp_hint(time));
@@ -407,12 +407,12 @@ static int check_delay_options(const struct esk_arguments *arguments) {
 
 static int check_record_options(const struct esk_arguments *arguments) {
     const char *key = esk_arguments_text(arguments, "idempotency-key");
-    if (key != NULL && (esk_arguments_number(arguments, "binary") || arguments->count > 2)) {
+    if (key != nullptr && (esk_arguments_number(arguments, "binary") || arguments->count > 2)) {
         return esk_print_error(ESK_EXIT_USAGE,
                                "--idempotency-key cannot be used with --binary or several files");
     }
-    if (key != NULL && (*key == '\0' || !esk_utf8_valid(esk_slice_text(key)) ||
-                        strlen(key) > ESK_IDEMPOTENCY_KEY_BYTES_MAX - LINE_SUFFIX_BYTES)) {
+    if (key != nullptr && (*key == '\0' || !esk_utf8_valid(esk_slice_text(key)) ||
+                           strlen(key) > ESK_IDEMPOTENCY_KEY_BYTES_MAX - LINE_SUFFIX_BYTES)) {
         return esk_print_error(ESK_EXIT_USAGE, "--idempotency-key must be 1 to %d bytes of UTF-8",
                                ESK_IDEMPOTENCY_KEY_BYTES_MAX - LINE_SUFFIX_BYTES);
     }
@@ -440,7 +440,7 @@ static void read_record_options(const struct esk_arguments *arguments,
     request->expected_offset = esk_arguments_number(arguments, "expected-offset");
     if (esk_arguments_given(arguments, "delay")) {
         request->delay_ms = (int64_t)esk_arguments_number(arguments, "delay");
-    } else if (time != NULL) {
+    } else if (time != nullptr) {
         (void)esk_timestamp_read(time, esk_now_ms(), &request->deliver_at_ms);
     }
 }
@@ -476,7 +476,7 @@ static int check_options(const struct esk_arguments *arguments) {
             "--key-field '%s': expected a path such as .user.id, .items[0] or .\"a.b\"", field);
     }
     int key_sources =
-        (separator != NULL) + (field != NULL) + esk_arguments_given(arguments, "records");
+        (separator != nullptr) + (field != nullptr) + esk_arguments_given(arguments, "records");
     if (key_sources > 1) {
         return esk_print_error(
             ESK_EXIT_USAGE, "--key-separator, --key-field and --records cannot be used together");
@@ -544,11 +544,11 @@ int esk_produce(struct esk_session *session) {
         ESK_OK) {
         return esk_print_error(ESK_EXIT_FAILED, "%s; nothing was sent", error.text);
     }
-    struct esk_client *binary = NULL;
+    struct esk_client *binary = nullptr;
     if (esk_arguments_number(arguments, "binary") && !(binary = esk_binary_open(session))) {
         return ESK_EXIT_FAILED;
     }
-    session->was_reached = binary != NULL;
+    session->was_reached = binary != nullptr;
     const struct esk_tool_value *partition = esk_arguments_value(arguments, "partition");
     struct command command = {
         .separator = esk_separator(arguments),

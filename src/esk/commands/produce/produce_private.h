@@ -36,13 +36,13 @@ struct eski_topic_route {
 
 struct eski_produce_state {
     struct esk_session *session;
-    struct esk_client *binary; /* The ES01 client; NULL for HTTP. */
+    struct esk_client *binary; /* The ES01 client; nullptr for HTTP. */
     struct esk_retry retry;
     struct esk_progress progress;
     const char *topic;
     /* Handles one input line, usually by adding a record. Returns an enum esk_exit. */
     int (*take_line)(struct eski_produce_state *producer, struct esk_slice line);
-    /* Handles the end of the input, before the last request is sent. May be NULL. */
+    /* Handles the end of the input, before the last request is sent. May be nullptr. */
     int (*take_end)(struct eski_produce_state *producer);
     struct esk_lines lines;
     /* Where the next record begins. It is the last line read, unless take_line changes it. */
@@ -55,12 +55,12 @@ struct eski_produce_state {
     struct eski_input_line done; /* The last input line whose record the broker has acknowledged. */
     bool is_at_end;              /* The input is exhausted. */
     struct eski_topic_route route;
-    struct eski_key_encoder *key_encoder; /* NULL unless esk has the schema that encodes keys. */
+    struct eski_key_encoder *key_encoder; /* nullptr unless esk has the schema that encodes keys. */
     char producer_id[64];                 /* Empty if records have no sequences. */
     bool is_resumable;                    /* A rerun uses the same producer id and sequences. */
     bool is_import;
     /* With --idempotency-key, the first records get keys and the rest sequences; see route.c. */
-    const char *key_prefix; /* NULL without that option. */
+    const char *key_prefix; /* nullptr without that option. */
     uint64_t keyed_count;   /* The records that got a key from it. */
     uint64_t first_place;   /* Identifies the first record's partition and offset; 0 at first. */
     bool offers_from_line;  /* The command has --from-line. */
@@ -116,7 +116,7 @@ int eski_produce_find_key_schema(struct eski_produce_state *producer);
 /* Returns the bytes that the broker stores for a key, which are valid until the next call. */
 struct esk_slice eski_produce_stored_key(struct eski_produce_state *producer,
                                          struct esk_slice text);
-void eski_key_encoder_destroy(struct eski_key_encoder *encoder); /* Accepts NULL. */
+void eski_key_encoder_destroy(struct eski_key_encoder *encoder); /* Accepts nullptr. */
 /* Returns the choice of --unions. */
 static inline enum esk_schema_unions
 eski_produce_unions(const struct eski_produce_state *producer) {

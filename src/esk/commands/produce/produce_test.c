@@ -36,10 +36,10 @@ static void lines_are_whole_whatever_their_length(void **state) {
     struct esk_slice line;
     esk_lines_init(&lines, paths, 2);
     for (int i = 0; i < 10; i++) {
-        assert_int_equal(esk_lines_next(&lines, true, &line, NULL), ESK_LINES_LINE);
+        assert_int_equal(esk_lines_next(&lines, true, &line, nullptr), ESK_LINES_LINE);
         assert_int_equal(line.size, sizes[i % 5]);
     }
-    assert_int_equal(esk_lines_next(&lines, true, &line, NULL), ESK_LINES_END);
+    assert_int_equal(esk_lines_next(&lines, true, &line, nullptr), ESK_LINES_END);
     esk_lines_fini(&lines);
 }
 
@@ -54,14 +54,14 @@ static void slow_input_is_distinguished_from_end_of_input(void **state) {
     struct esk_slice line;
     esk_lines_init(&lines, paths, 1);
     assert_int_equal(write(ends[1], "one\ntw", 6), 6);
-    assert_int_equal(esk_lines_next(&lines, false, &line, NULL), ESK_LINES_LINE);
+    assert_int_equal(esk_lines_next(&lines, false, &line, nullptr), ESK_LINES_LINE);
     assert_int_equal(line.size, 3);
-    assert_int_equal(esk_lines_next(&lines, false, &line, NULL), ESK_LINES_WAIT);
+    assert_int_equal(esk_lines_next(&lines, false, &line, nullptr), ESK_LINES_WAIT);
     assert_int_equal(write(ends[1], "o", 1), 1);
     close(ends[1]);
-    assert_int_equal(esk_lines_next(&lines, false, &line, NULL), ESK_LINES_LINE);
+    assert_int_equal(esk_lines_next(&lines, false, &line, nullptr), ESK_LINES_LINE);
     assert_memory_equal(line.data, "two", 3);
-    assert_int_equal(esk_lines_next(&lines, false, &line, NULL), ESK_LINES_END);
+    assert_int_equal(esk_lines_next(&lines, false, &line, nullptr), ESK_LINES_END);
     esk_lines_fini(&lines);
     close(ends[0]);
 }
@@ -97,8 +97,8 @@ static void text_that_is_mostly_escaped_goes_in_base64(void **state) {
     uint8_t *value = esk_alloc(size);
     memset(value, 1, size); /* Each byte is escaped as six in JSON. */
     struct esk_produce_request request;
-    esk_produce_request_init(&request, NULL, 0);
-    add(&request, esk_slice(NULL, 0), esk_slice(value, size));
+    esk_produce_request_init(&request, nullptr, 0);
+    add(&request, esk_slice(nullptr, 0), esk_slice(value, size));
     struct esk_slice body = esk_produce_request_body(&request, "");
     assert_memory_equal(body.data, "{\"encoding\":\"base64\"", 20);
     assert_true(body.size < size * 3 / 2);
@@ -120,13 +120,13 @@ static void records_go_as_text_where_they_are(void **state) {
 static void one_byte_that_is_no_text_makes_a_request_base64(void **state) {
     (void)state;
     struct esk_produce_request request;
-    esk_produce_request_init(&request, NULL, 0);
-    add(&request, esk_slice(NULL, 0), esk_slice_text(""));
+    esk_produce_request_init(&request, nullptr, 0);
+    add(&request, esk_slice(nullptr, 0), esk_slice_text(""));
     add(&request, esk_slice("", 0), esk_slice_text("\xff"));
     assert_body(&request, "{\"encoding\":\"base64\",\"records\":[{\"value\":\"\"},"
                           "{\"key\":\"\",\"value\":\"/w==\"}]}");
     esk_produce_request_clear(&request);
-    add(&request, esk_slice(NULL, 0), esk_slice_text("x"));
+    add(&request, esk_slice(nullptr, 0), esk_slice_text("x"));
     assert_body(&request, "{\"records\":[{\"value\":\"x\"}]}");
     esk_produce_request_fini(&request);
 }
@@ -141,9 +141,9 @@ static void assert_read(const char *json, const char *expected) {
     struct esk_buffer out;
     esk_arena_init(&arena, 0);
     esk_buffer_init(&out);
-    assert_int_equal(esk_json_document_parse(document, esk_slice_text(padded), &root, NULL),
+    assert_int_equal(esk_json_document_parse(document, esk_slice_text(padded), &root, nullptr),
                      ESK_OK);
-    assert_int_equal(esk_tool_record_read(&root, true, &arena, &record, NULL),
+    assert_int_equal(esk_tool_record_read(&root, true, &arena, &record, nullptr),
                      expected ? ESK_OK : ESK_ERR_INVALID);
     if (expected) {
         esk_tool_record_line(&record, false, &out);
@@ -161,10 +161,10 @@ static void records_are_read_and_written_again(void **state) {
                 "\"value\":null,\"headers\":{\"a\":[\"\",null],\"b\":[]}}",
                 "{\"partition\":0,\"offset\":9223372036854775807,\"timestamp_ms\":-1,"
                 "\"key\":\"k\",\"value\":null,\"headers\":{\"a\":[\"\",null]}}\n");
-    assert_read("{\"key\":null,\"value\":\"no base64\"}", NULL);
-    assert_read("{\"value\":null,\"headers\":{\"a\":[[]]}}", NULL);
-    assert_read("{\"key\":null}", NULL);
-    assert_read("[]", NULL);
+    assert_read("{\"key\":null,\"value\":\"no base64\"}", nullptr);
+    assert_read("{\"value\":null,\"headers\":{\"a\":[[]]}}", nullptr);
+    assert_read("{\"key\":null}", nullptr);
+    assert_read("[]", nullptr);
 }
 
 static void columns_are_aligned(void **state) {
@@ -172,7 +172,7 @@ static void columns_are_aligned(void **state) {
     struct esk_table table;
     struct esk_buffer out;
     esk_buffer_init(&out);
-    esk_table_init(&table, (const char *const[]){"NAME", ">N", "END", NULL});
+    esk_table_init(&table, (const char *const[]){"NAME", ">N", "END", nullptr});
     esk_table_text(&table, esk_slice_text("\xc3\xa9\n\x1b"));
     esk_table_number(&table, 1234);
     esk_table_text(&table, esk_slice_text("x"));

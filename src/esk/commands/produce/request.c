@@ -34,7 +34,7 @@ void esk_produce_request_clear(struct esk_produce_request *request) {
 
 static struct esk_slice keep_bytes(struct esk_produce_request *request, struct esk_slice bytes) {
     return bytes.size ? esk_arena_copy(&request->arena, bytes)
-                      : esk_slice(bytes.data ? "" : NULL, 0);
+                      : esk_slice(bytes.data ? "" : nullptr, 0);
 }
 
 /* Inserts a NAME=VALUE header after the last header with the same name, or else at the end. */
@@ -95,7 +95,7 @@ static void write_if_given(struct esk_json_writer *writer, const char *name, int
 
 static void write_text_if_given(struct esk_json_writer *writer, const char *name,
                                 const char *text) {
-    if (text != NULL) {
+    if (text != nullptr) {
         esk_json_write_key(writer, name);
         esk_json_write_text(writer, text);
     }

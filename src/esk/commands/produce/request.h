@@ -7,7 +7,7 @@
 
 /* A file name and a line number, counted from 1. */
 struct eski_input_line {
-    const char *name; /* NULL if there is no line yet. */
+    const char *name; /* nullptr if there is no line yet. */
     uint64_t line;
 };
 
@@ -34,8 +34,8 @@ struct esk_produce_request {
     bool is_conditional; /* All records have the same partition, and expected_offset applies. */
     uint64_t expected_offset;
     int64_t delay_ms, deliver_at_ms; /* For every record without its own; 0 for none. */
-    const char *unions;              /* With `encodes`: the form of Avro unions, or NULL. */
-    const char *message;             /* With `encodes`: the Protobuf message, or NULL. */
+    const char *unions;              /* With `encodes`: the form of Avro unions, or nullptr. */
+    const char *message;             /* With `encodes`: the Protobuf message, or nullptr. */
     const char *key_message;
     struct esk_buffer body;
 };

@@ -58,7 +58,7 @@ static int refresh_route(struct eski_produce_state *producer) {
         return ESK_EXIT_DONE;
     }
     char *path = esk_path("/topics/", producer->topic, "?partial=true");
-    int code = esk_retry_call(&producer->retry, "GET", path, esk_slice(NULL, 0), &root);
+    int code = esk_retry_call(&producer->retry, "GET", path, esk_slice(nullptr, 0), &root);
     free(path);
     return code == ESK_EXIT_DONE ? eski_produce_take_route(producer, &root) : code;
 }
@@ -95,11 +95,11 @@ static int64_t partition_of(struct eski_produce_state *producer,
 static bool lacks_partition(const struct eski_produce_state *producer,
                             const struct esk_tool_record *record) {
     return producer->request.encodes && !producer->request.has_plain_keys &&
-           producer->key_encoder == NULL && record->key.data != NULL && record->partition < 0;
+           producer->key_encoder == nullptr && record->key.data != nullptr && record->partition < 0;
 }
 
 void eski_produce_give_key(struct eski_produce_state *producer, struct esk_tool_record *record) {
-    if (producer->key_prefix == NULL || record->idempotency_key.size > 0 ||
+    if (producer->key_prefix == nullptr || record->idempotency_key.size > 0 ||
         (producer->keyed_count >= KEYED_RECORDS_MAX && !producer->request.is_conditional &&
          !lacks_partition(producer, record))) {
         return;
@@ -130,7 +130,7 @@ static void derive_producer_id(struct eski_produce_state *producer) {
 int eski_produce_route(struct eski_produce_state *producer) {
     const struct esk_produce_request *request = &producer->request;
     const bool has_keys = esk_produce_request_has_keys(request);
-    const bool continues_keys = producer->key_prefix != NULL && !has_keys;
+    const bool continues_keys = producer->key_prefix != nullptr && !has_keys;
     const bool begins_several = producer->requests == 0 && !producer->is_at_end;
     if (begins_several && lacks_partition(producer, &request->records[0].record) &&
         eski_produce_find_key_schema(producer) != ESK_EXIT_DONE) {
@@ -138,7 +138,7 @@ int eski_produce_route(struct eski_produce_state *producer) {
     }
     if (begins_several && !producer->producer_id[0] &&
         !lacks_partition(producer, &request->records[0].record) && !producer->binary &&
-        producer->key_prefix == NULL && producer->retry.count_max) {
+        producer->key_prefix == nullptr && producer->retry.count_max) {
         snprintf(producer->producer_id, sizeof(producer->producer_id), "esk-produce-%016" PRIx64,
                  esk_random_id());
         producer->route.round_robin = (uint32_t)esk_random_id();
@@ -231,7 +231,7 @@ void eski_produce_forget(struct eski_produce_state *producer) {
     if (producer->producer_id[0] && producer->requests && !producer->is_resumable &&
         !producer->session->is_unreachable) {
         char *path = esk_path("/admin/producers/", producer->producer_id, "");
-        (void)esk_session_try(producer->session, "DELETE", path, esk_slice(NULL, 0), &was_sent,
+        (void)esk_session_try(producer->session, "DELETE", path, esk_slice(nullptr, 0), &was_sent,
                               &error);
         free(path);
     }

@@ -33,7 +33,7 @@ void eski_produce_init(struct eski_produce_state *producer, struct esk_session *
     };
     esk_arena_init(&producer->arena, 0);
     esk_lines_init(&producer->lines, paths, path_count);
-    esk_produce_request_init(&producer->request, NULL, 0);
+    esk_produce_request_init(&producer->request, nullptr, 0);
     uint64_t size = esk_lines_size(&producer->lines);
     /* Progress would interleave with typed lines. */
     bool is_typed = size == 0 && isatty(STDIN_FILENO);
@@ -93,7 +93,7 @@ static int stop_at_bad_input(struct eski_produce_state *producer, const struct e
         return code;
     }
     (void)esk_print_error(ESK_EXIT_FAILED, "%s", error->text);
-    if (producer->done.name == NULL) {
+    if (producer->done.name == nullptr) {
         return ESK_EXIT_FAILED;
     }
     return eski_produce_stop(producer, "stopped");

@@ -69,13 +69,13 @@ void eski_produce_print_progress(const struct eski_produce_state *producer, cons
 static void advise_resuming(const struct eski_produce_state *producer,
                             struct eski_input_line next) {
     const bool has_several = producer->lines.path_count > 1;
-    if (producer->key_prefix != NULL && producer->is_resumable) {
+    if (producer->key_prefix != nullptr && producer->is_resumable) {
         (void)esk_print_error(0,
                               "to resume, run the same command again within the topic's "
                               "idempotency_window_ms of its first start, or later with "
                               "--from-line %" PRIu64,
                               next.line);
-    } else if (producer->offers_from_line && producer->done.name != NULL) {
+    } else if (producer->offers_from_line && producer->done.name != nullptr) {
         (void)esk_print_error(0, "to resume, send the input again with --from-line %" PRIu64 "%s%s",
                               next.line, has_several ? ", and without any files before " : "",
                               has_several ? next.name : "");
@@ -117,11 +117,11 @@ static bool name_line(const struct eski_produce_state *producer, int64_t index, 
     describe_lines(origin, origin, line);
     snprintf(element, sizeof element, "records[%" PRId64 "]", index);
     const char *start = strstr(text, element);
-    const char *rest = start != NULL ? start + strlen(element) : text;
-    bool has_field = start != NULL && *rest == '.';
-    const char *between = start == NULL ? ": " : has_field ? ", " : "";
-    char *named = esk_text_format("%.*s%s%s%s", start != NULL ? (int)(start - text) : 0, text, line,
-                                  between, rest + has_field);
+    const char *rest = start != nullptr ? start + strlen(element) : text;
+    bool has_field = start != nullptr && *rest == '.';
+    const char *between = start == nullptr ? ": " : has_field ? ", " : "";
+    char *named = esk_text_format("%.*s%s%s%s", start != nullptr ? (int)(start - text) : 0, text,
+                                  line, between, rest + has_field);
     snprintf(text, size, "%s", named);
     free(named);
     return true;
@@ -131,7 +131,7 @@ static bool name_line(const struct eski_produce_state *producer, int64_t index, 
 
 static void warn_of_split_keys(struct eski_produce_state *producer) {
     const char *warning = strstr(producer->session->client.answer.warning, "keys_split");
-    if (warning != NULL && !producer->has_warned_of_keys) {
+    if (warning != nullptr && !producer->has_warned_of_keys) {
         producer->has_warned_of_keys = true;
         (void)esk_print_error(0, "warning: %s", warning);
     }
@@ -143,7 +143,8 @@ void eski_produce_fetch_warning(struct eski_produce_state *producer) {
     /* With only --binary-server, the default of --server may be another broker. */
     const bool is_default =
         option->count == 0 && strcmp(session->settings.server, option->text) == 0;
-    if (!producer->has_sent_binary_key || (is_default && session->settings.binary_server != NULL)) {
+    if (!producer->has_sent_binary_key ||
+        (is_default && session->settings.binary_server != nullptr)) {
         return;
     }
     struct esk_error error;
@@ -172,14 +173,15 @@ static void count_result(struct eski_produce_state *producer, uint64_t partition
  * would double the records, unless the write is conditional. */
 static bool may_be_stored_later(const struct eski_produce_state *producer,
                                 const struct esk_client_error *error) {
-    return error->code == ESK_CLIENT_LOST && strstr(error->text, ESK_SILENT_SERVER_TEXT) != NULL &&
+    return error->code == ESK_CLIENT_LOST &&
+           strstr(error->text, ESK_SILENT_SERVER_TEXT) != nullptr &&
            !producer->request.is_conditional;
 }
 
-/* Returns the headers of each record in the request's arena, or NULL if there are none. */
+/* Returns the headers of each record in the request's arena, or nullptr if there are none. */
 static const struct esk_client_headers *binary_headers(struct esk_produce_request *request) {
     if (request->header_count == 0) {
-        return NULL;
+        return nullptr;
     }
     struct esk_client_headers *all =
         esk_arena_alloc_array(&request->arena, request->record_count, sizeof(*all));
@@ -229,7 +231,7 @@ static int send_binary(struct eski_produce_state *producer) {
     esk_retry_reset(retry);
     do {
         if (producer->request.is_conditional) {
-            result = esk_client_append(producer->binary, &append, written, NULL, &error);
+            result = esk_client_append(producer->binary, &append, written, nullptr, &error);
         } else {
             result = esk_client_produce_with_headers(producer->binary, producer->topic, records,
                                                      append.headers, count, written, &error);
@@ -252,7 +254,7 @@ static int send_binary(struct eski_produce_state *producer) {
     }
     /* An error of ES01 has only a message, before which libesker may put words of its own. */
     const char *element = strstr(error.text, "records[");
-    if (element != NULL) {
+    if (element != nullptr) {
         (void)name_line(producer, esk_refused_record_of(element).index, error.text,
                         sizeof error.text);
     }
@@ -290,7 +292,7 @@ static int count_results(struct eski_produce_state *producer, const struct esk_j
     /* A broker before 0.10 ignores the fields of newer options. */
     const char *ignored =
         strstr(producer->session->client.answer.warning, "unknown field records[");
-    if (ignored != NULL && producer->requests == 1) {
+    if (ignored != nullptr && producer->requests == 1) {
         (void)esk_print_error(0, "warning: %s; upgrade the broker", ignored);
     }
     return ESK_EXIT_DONE;

@@ -27,7 +27,7 @@ static void share(void *context, struct esk_slice head, struct esk_block *rest) 
 
 void eski_tail_flush_snapshot_machine(struct eski_tail_flush *flush) {
     struct esk_state_machine *machine = flush->partition->machine;
-    if (machine->ops->snapshot_sharing != NULL) {
+    if (machine->ops->snapshot_sharing != nullptr) {
         machine->ops->snapshot_sharing(machine, emit, share, flush);
     } else {
         machine->ops->snapshot(machine, emit, flush);

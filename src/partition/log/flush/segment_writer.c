@@ -224,11 +224,11 @@ static void flush_done(struct eski_job *job) {
     eski_shard_advance(shard);
 }
 
-/* Returns a flush for the next tail that has reached tail_flush_bytes, or NULL. */
+/* Returns a flush for the next tail that has reached tail_flush_bytes, or nullptr. */
 static struct eski_tail_flush *pick_full(struct esk_log_shard *shard) {
-    struct eski_tail_flush *flush = NULL;
+    struct eski_tail_flush *flush = nullptr;
     struct esk_link *link;
-    while (flush == NULL && (link = esk_list_first(&shard->segment_writer.full)) != NULL) {
+    while (flush == nullptr && (link = esk_list_first(&shard->segment_writer.full)) != nullptr) {
         struct esk_partition *partition = ESK_CONTAINER(link, struct esk_partition, flush.full);
         esk_list_remove(link);
         if (partition->tail.bytes >= shard->options.tail_flush_bytes &&
@@ -255,10 +255,10 @@ static void make_durable(struct esk_partition *partition) {
 void eski_segment_writer_mark_clock(struct esk_partition *partition) {
     const struct esk_raft_group_state *stored =
         esk_journal_state(partition->shard->journal, partition->group_id);
-    if (stored == NULL || !eski_is_serving(partition)) {
+    if (stored == nullptr || !eski_is_serving(partition)) {
         return;
     }
-    if (partition->shard->options.peers != NULL) {
+    if (partition->shard->options.peers != nullptr) {
         if (eski_downtime_mark_is_stale(partition, &stored->clock)) {
             eski_downtime_store_mark(partition);
         }
@@ -277,7 +277,7 @@ void eski_segment_writer_follow_clock(struct esk_partition *partition, int64_t l
         return;
     }
     eski_clock_jump(partition, ahead_ms);
-    if (partition->machine == NULL && eski_active_segment(partition)->bytes == 0) {
+    if (partition->machine == nullptr && eski_active_segment(partition)->bytes == 0) {
         eski_active_segment(partition)->begun_ms = leader_ms;
     }
     eski_downtime_store_mark(partition);
@@ -296,23 +296,23 @@ void eski_segment_writer_raise_log_start(struct esk_partition *partition, uint64
 
 static struct eski_tail_flush *pick_checkpoint(struct esk_log_shard *shard,
                                                struct esk_deadline *first) {
-    if (first == NULL) {
-        return NULL;
+    if (first == nullptr) {
+        return nullptr;
     }
     struct esk_partition *partition = ESK_CONTAINER(first, struct esk_partition, flush.oldest);
     if (eski_file_lock_has(partition, ESKI_USE_ANY_FLUSH)) {
         /* The checkpoint stays due for when that flush ends. */
         shard->segment_writer.next_ns = 0;
-        return NULL;
+        return nullptr;
     }
     struct eski_tail_flush *flush =
         eski_tail_flush_create(partition, ESKI_TAIL_FLUSH_BYTES_MAX, true);
-    if (flush == NULL && eski_file_lock_allows(partition, ESKI_USE_CHECKPOINT) &&
+    if (flush == nullptr && eski_file_lock_allows(partition, ESKI_USE_CHECKPOINT) &&
         partition->applied_index == partition->checkpoint.applied_index) {
         /* Nothing was applied since the partition's checkpoint. */
         esk_deadlines_remove(&shard->segment_writer.oldest, first);
         eski_admission_wake(shard); /* A waiting write needs the next partition's checkpoint. */
-    } else if (flush == NULL) {
+    } else if (flush == nullptr) {
         make_durable(partition);
     } else {
         leave_queue(flush);
@@ -331,7 +331,7 @@ static void trim(struct esk_log_shard *shard, bool idle) {
     if (idle && shard->segment_writer.trim_due && !shard->stopping) {
         shard->segment_writer.trim_due = false;
         eski_direct_writer_trim(&shard->direct_writer);
-        eski_job_start(&shard->segment_writer.trim_job, shard->writer, trim_run, NULL);
+        eski_job_start(&shard->segment_writer.trim_job, shard->writer, trim_run, nullptr);
     }
 }
 
@@ -351,7 +351,7 @@ static bool is_worth_idle_checkpoint(const struct esk_partition *partition) {
                state_bytes;
 }
 
-/* Returns the partition that an idle shard should checkpoint now, or NULL. An idle shard flushes
+/* Returns the partition that an idle shard should checkpoint now, or nullptr. An idle shard flushes
  * its tails, so that memory returns to the system and a restart has little to replay. */
 static struct esk_deadline *try_begin_idle_checkpoint(struct esk_log_shard *shard, uint64_t now) {
     const struct esk_deadlines *oldest = &shard->segment_writer.oldest;
@@ -359,7 +359,7 @@ static struct esk_deadline *try_begin_idle_checkpoint(struct esk_log_shard *shar
     uint64_t due_ns = ESK_MAX(idle_ns, shard->segment_writer.next_ns);
     if (oldest->count > 0 && now < due_ns) {
         esk_timer_start(shard->loop, &shard->segment_writer.timer, due_ns);
-        return NULL;
+        return nullptr;
     }
     for (size_t i = 0; i < oldest->count; i++) {
         struct esk_deadline *next = esk_deadlines_at(oldest, i);
@@ -369,32 +369,32 @@ static struct esk_deadline *try_begin_idle_checkpoint(struct esk_log_shard *shar
         }
     }
     trim(shard, now >= idle_ns);
-    return NULL;
+    return nullptr;
 }
 
-/* Returns a flush for the next partition whose checkpoint cleaning has requested, or NULL. A
+/* Returns a flush for the next partition whose checkpoint cleaning has requested, or nullptr. A
  * partition whose last entries are not yet durable stays first in the list, and the segment writer
  * is kicked again when they are durable. */
 static struct eski_tail_flush *pick_requested(struct esk_log_shard *shard) {
     struct esk_link *link;
-    while ((link = esk_list_first(&shard->segment_writer.checkpoint_requests)) != NULL) {
+    while ((link = esk_list_first(&shard->segment_writer.checkpoint_requests)) != nullptr) {
         struct esk_partition *partition =
             ESK_CONTAINER(link, struct esk_partition, flush.checkpoint_requests);
         if (!eski_file_lock_allows(partition, ESKI_USE_FLUSH)) {
-            return NULL; /* Retry when that work is done. */
+            return nullptr; /* Retry when that work is done. */
         }
         if (partition->durable_index < partition->applied_index) {
             make_durable(partition);
-            return NULL;
+            return nullptr;
         }
         esk_list_remove(link);
         struct eski_tail_flush *flush =
             eski_tail_flush_create(partition, ESKI_TAIL_FLUSH_BYTES_MAX, true);
-        if (flush != NULL) {
+        if (flush != nullptr) {
             return flush;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Returns the pacing factor: 1 up to CHECKPOINT_FULLNESS, falling to 0 at URGENT_FULLNESS. */
@@ -426,7 +426,7 @@ static struct esk_deadline *try_begin_checkpoint(struct esk_log_shard *shard) {
     if (would_exhaust_journal(shard)) {
         esk_timer_start(shard->loop, &shard->segment_writer.timer,
                         esk_loop_now_ns(shard->loop) + RETRY_NS);
-        return NULL;
+        return nullptr;
     }
     if (shard->stopping || is_room_awaited(shard) ||
         shard->admission.tail_bytes * 4 > shard->options.tail_bytes_max * 3) {
@@ -443,7 +443,7 @@ static struct esk_deadline *try_begin_checkpoint(struct esk_log_shard *shard) {
         return oldest;
     }
     esk_timer_start(shard->loop, &shard->segment_writer.timer, shard->segment_writer.next_ns);
-    return NULL;
+    return nullptr;
 }
 
 /* Lets a large flush bypass the page cache if the partition's consumers are served from memory.
@@ -462,22 +462,22 @@ static void choose_cache(struct eski_tail_flush *flush) {
 }
 
 static void start_flush(struct esk_log_shard *shard) {
-    struct eski_tail_flush *flush = NULL;
+    struct eski_tail_flush *flush = nullptr;
     bool urgent = esk_journal_fullness(shard->journal) >= URGENT_FULLNESS &&
                   !eski_shard_relies_on_compression(shard);
     if (!urgent) {
         flush = pick_full(shard);
     }
-    if (flush == NULL && !urgent) {
+    if (flush == nullptr && !urgent) {
         flush = pick_requested(shard);
     }
-    if (flush == NULL && shard->segment_writer.syncs_out < ESKI_SYNCS_OUT_MAX) {
+    if (flush == nullptr && shard->segment_writer.syncs_out < ESKI_SYNCS_OUT_MAX) {
         flush = pick_checkpoint(shard, try_begin_checkpoint(shard));
     }
-    if (flush == NULL) {
+    if (flush == nullptr) {
         flush = pick_full(shard);
     }
-    if (flush != NULL) {
+    if (flush != nullptr) {
         choose_cache(flush);
         shard->segment_writer.flushing = true;
         eski_tail_flush_start(flush, shard->writer, flush_done);
@@ -488,7 +488,7 @@ static void start_flush(struct esk_log_shard *shard) {
 
 struct esk_executor *eski_segment_writer_syncers(struct esk_log_shard *shard) {
     struct eski_segment_writer *writer = &shard->segment_writer;
-    if (writer->syncers == NULL) {
+    if (writer->syncers == nullptr) {
         writer->syncers = esk_worker_create(shard->platform, "syncer", SYNCER_THREADS);
     }
     return writer->syncers;
@@ -518,12 +518,12 @@ static bool try_start_sync(struct esk_partition *partition) {
     struct esk_log_shard *shard = partition->shard;
     struct eski_segment_writer *writer = &shard->segment_writer;
     bool is_suitable =
-        partition->machine == NULL && partition->tail.bytes < shard->options.tail_flush_bytes;
-    struct eski_tail_flush *flush = NULL;
+        partition->machine == nullptr && partition->tail.bytes < shard->options.tail_flush_bytes;
+    struct eski_tail_flush *flush = nullptr;
     if (is_suitable) {
         flush = eski_tail_flush_create_concurrent(partition);
     }
-    if (flush == NULL) {
+    if (flush == nullptr) {
         return false;
     }
     leave_queue(flush);
@@ -548,7 +548,7 @@ static void start_requested_syncs(struct esk_log_shard *shard) {
     struct eski_segment_writer *writer = &shard->segment_writer;
     struct esk_link *link;
     while (writer->syncs_out < ESKI_SYNCS_OUT_MAX &&
-           (link = esk_list_first(&writer->checkpoint_requests)) != NULL) {
+           (link = esk_list_first(&writer->checkpoint_requests)) != nullptr) {
         struct esk_partition *partition =
             ESK_CONTAINER(link, struct esk_partition, flush.checkpoint_requests);
         if (partition->durable_index < partition->applied_index ||
@@ -560,8 +560,8 @@ static void start_requested_syncs(struct esk_log_shard *shard) {
 }
 
 void eski_segment_writer_kick(struct esk_log_shard *shard) {
-    if (shard->failed || shard->segment_writer.stuck || shard->journal == NULL || shard->closing ||
-        shard->flushes_end) {
+    if (shard->failed || shard->segment_writer.stuck || shard->journal == nullptr ||
+        shard->closing || shard->flushes_end) {
         return;
     }
     if (!would_exhaust_journal(shard)) {

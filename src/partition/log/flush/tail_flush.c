@@ -40,7 +40,7 @@ static struct eski_segment_run *add_run(struct eski_tail_flush *flush,
         .segment = segment,
         .base_offset = segment->base_offset,
         .end_offset = segment->end_offset,
-        .file = segment->file == NULL ? NULL : esk_segment_retain(segment->file),
+        .file = segment->file == nullptr ? nullptr : esk_segment_retain(segment->file),
         .create = !segment->on_disk,
         .position = segment->written,
         /* Direct writes need the segment's index in memory. */
@@ -190,8 +190,9 @@ static void plan_snapshot(struct eski_tail_flush *flush, uint64_t index) {
     flush->snapshot_index = flush->checkpoint.snapshot_index = index;
     flush->kept_snapshots = (struct esk_kept_snapshots){
         .current = partition->checkpoint.snapshot_index,
-        .recovered =
-            partition->shard->journal == NULL ? partition->recovered.checkpoint.snapshot_index : 0,
+        .recovered = partition->shard->journal == nullptr
+                         ? partition->recovered.checkpoint.snapshot_index
+                         : 0,
     };
 }
 
@@ -270,22 +271,22 @@ static struct eski_tail_flush *create(struct esk_partition *partition, enum eski
                                       uint64_t bytes_max, bool sync) {
     if (!eski_file_lock_allows(partition, use) || eski_is_removed(partition) ||
         !eski_partition_dirty(partition)) {
-        return NULL;
+        return nullptr;
     }
-    if (partition->machine != NULL && flushable_index(partition) < partition->applied_index) {
+    if (partition->machine != nullptr && flushable_index(partition) < partition->applied_index) {
         /* A snapshot contains all applied entries, so it must not be named by an earlier index. */
-        return NULL;
+        return nullptr;
     }
     eski_tail_drop_direct_writes(partition);
     /* A flush of many segments always checkpoints: they are synced anyway, and a restart would
      * otherwise discard them. */
     bool many = false;
-    size_t count = partition->machine == NULL ? count_batches(partition, bytes_max, &many) : 0;
+    size_t count = partition->machine == nullptr ? count_batches(partition, bytes_max, &many) : 0;
     if (!sync && count == 0) {
-        return NULL;
+        return nullptr;
     }
     struct eski_tail_flush *flush = flush_begin(partition, use, sync || many);
-    if (partition->machine != NULL) {
+    if (partition->machine != nullptr) {
         set_snapshot(flush);
     } else {
         add_tail(flush, count, 0);

@@ -8,7 +8,7 @@
 
 struct eski_tail_flush;
 /* Creates a flush of up to bytes_max of the tail, or of a state machine's snapshot. With `sync`,
- * the files are synced so that a checkpoint may follow. Returns NULL if nothing can be flushed
+ * the files are synced so that a checkpoint may follow. Returns nullptr if nothing can be flushed
  * now. */
 struct eski_tail_flush *eski_tail_flush_create(struct esk_partition *partition, uint64_t bytes_max,
                                                bool sync);

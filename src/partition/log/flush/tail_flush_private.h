@@ -18,7 +18,7 @@
 struct eski_segment_run {
     struct eski_segment *segment; /* The worker only reads this segment's index, when sealing. */
     uint64_t base_offset, end_offset;
-    struct esk_segment *file; /* A reference; NULL if the worker must open or create the file. */
+    struct esk_segment *file; /* A reference; nullptr if the worker must open or create the file. */
     bool create;
     bool needs_repair; /* The segment's file was missing or damaged. */
     bool opened;       /* The worker opened the file, and eski_tail_flush_finish keeps it open. */

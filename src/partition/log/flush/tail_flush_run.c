@@ -20,7 +20,7 @@
 
 static enum esk_err execute_run(struct eski_tail_flush *flush, struct eski_segment_run *run) {
     enum esk_err err = atomic_load(&flush->partition->shard->flushes_end) ? ESK_ERR_AGAIN : ESK_OK;
-    if (err == ESK_OK && run->file == NULL) {
+    if (err == ESK_OK && run->file == nullptr) {
         if (run->create) {
             err = esk_segment_create(flush->storage, flush->group_id, run->base_offset, &run->file,
                                      &flush->error);
@@ -38,7 +38,7 @@ static enum esk_err execute_run(struct eski_tail_flush *flush, struct eski_segme
     }
     if (err == ESK_OK && run->slice_count > 0) {
         const struct esk_slice *slices = flush->slices + run->first_slice;
-        if (flush->stage != NULL) {
+        if (flush->stage != nullptr) {
             err = esk_segment_append_uncached(run->file, run->position, slices, run->slice_count,
                                               flush->stage, &flush->error);
         } else {
@@ -68,7 +68,7 @@ static enum esk_err execute_run(struct eski_tail_flush *flush, struct eski_segme
 
 static bool may_be_repaired(const struct eski_tail_flush *flush) {
     const struct esk_log_shard *shard = flush->partition->shard;
-    return shard->options.peers != NULL && shard->started;
+    return shard->options.peers != nullptr && shard->started;
 }
 
 /* Writes one segment's part of the flush. A missing or damaged file is padded with zeros, as
@@ -91,7 +91,7 @@ static enum esk_err execute_snapshot(struct eski_tail_flush *flush) {
         return ESK_OK;
     }
     /* If an older snapshot cannot be removed, the next checkpoint tries again. */
-    (void)esk_snapshot_prune(flush->storage, flush->group_id, flush->kept_snapshots, NULL);
+    (void)esk_snapshot_prune(flush->storage, flush->group_id, flush->kept_snapshots, nullptr);
     struct esk_buffer whole = {0};
     if (flush->shared_blocks.size > 0) {
         eski_tail_flush_fill_in(flush, &whole);
@@ -214,8 +214,8 @@ enum esk_err eski_tail_flush_finish(struct eski_tail_flush *flush, bool *checkpo
         finish_run(flush, &flush->runs[i]);
     }
     if (flush->err != ESK_OK) {
-        partition->machine_changed |= flush->store_snapshot && partition->machine != NULL;
-        partition->producers.changed |= flush->store_snapshot && partition->machine == NULL;
+        partition->machine_changed |= flush->store_snapshot && partition->machine != nullptr;
+        partition->producers.changed |= flush->store_snapshot && partition->machine == nullptr;
         partition->flush.names_dirty |= flush->sync_names;
         *error = flush->error;
         return flush->err;

@@ -44,7 +44,7 @@ static void state_durable(struct esk_journal_append *append) {
     partition->replica->stored_commit = write->state.commit_index;
     if (write->is_awaited && !eski_is_removed(partition) && !partition->shard->stopping) {
         esk_raft_group_state_stored(partition->group);
-        eski_partition_advance(partition, NULL);
+        eski_partition_advance(partition, nullptr);
     }
     eski_state_write_free(write);
     eski_partition_mark_ready(partition);
@@ -52,7 +52,7 @@ static void state_durable(struct esk_journal_append *append) {
 }
 
 static void store_state(struct esk_partition *partition, bool is_awaited) {
-    ESK_ASSERT(partition->replica != NULL);
+    ESK_ASSERT(partition->replica != nullptr);
     struct state_write *write = eski_state_write_alloc(partition->shard, sizeof *write);
     write->partition = partition;
     write->is_awaited = is_awaited;
@@ -71,7 +71,7 @@ static void store_state(struct esk_partition *partition, bool is_awaited) {
 }
 
 void eski_commit_store(struct esk_partition *partition, uint64_t index) {
-    if (partition->replica != NULL && partition->replica->storing_commit < index) {
+    if (partition->replica != nullptr && partition->replica->storing_commit < index) {
         store_state(partition, false);
     }
 }
@@ -79,7 +79,7 @@ void eski_commit_store(struct esk_partition *partition, uint64_t index) {
 /* --- Carrying out an update from Raft --- */
 
 static void append_arrived(const struct esk_raft_update *update, struct esk_link *arrived) {
-    ESK_ASSERT(arrived != NULL);
+    ESK_ASSERT(arrived != nullptr);
     for (uint32_t i = 0; i < update->append_count; i++) {
         ESK_ASSERT(!esk_list_empty(arrived));
         struct eski_pending_entry *pending =
@@ -91,7 +91,7 @@ static void append_arrived(const struct esk_raft_update *update, struct esk_link
 }
 
 static void append_term_entry(struct esk_partition *partition, uint64_t index) {
-    struct eski_pending_entry *pending = eski_pending_create(partition, ESK_ENTRY_TERM, NULL);
+    struct eski_pending_entry *pending = eski_pending_create(partition, ESK_ENTRY_TERM, nullptr);
     pending->append.strict = true;
     pending->entry.entry.index = index;
     pending->entry.entry.term = esk_raft_group_term(partition->group);
@@ -99,7 +99,7 @@ static void append_term_entry(struct esk_partition *partition, uint64_t index) {
 }
 
 static bool is_deposed(const struct esk_partition *partition) {
-    return partition->replica != NULL && eski_is_leading(partition) &&
+    return partition->replica != nullptr && eski_is_leading(partition) &&
            (esk_raft_group_role(partition->group) != ESK_ROLE_LEADER ||
             esk_raft_group_term(partition->group) != partition->leadership.term);
 }
@@ -131,31 +131,31 @@ static bool needs_stored_commit(const struct esk_partition *partition, uint8_t k
         ESK_MUTATED(ACTS_BEFORE_COMMIT_STORED)) {
         return false;
     }
-    return partition->machine != NULL
+    return partition->machine != nullptr
                ? partition->applies_durably
                : !esk_entry_has_batch(kind) && kind != ESK_ENTRY_SEGMENT_ROLL;
 }
 
-/* Returns the next entry to apply, or NULL if none can be applied now. After a loss of leadership
- * nothing is applied until the users of the leader's state have been notified. */
+/* Returns the next entry to apply, or nullptr if none can be applied now. After a loss of
+ * leadership nothing is applied until the users of the leader's state have been notified. */
 static struct eski_pending_entry *next_to_apply(struct esk_partition *partition) {
     struct eski_pending_entry *pending = eski_pending_at(partition, partition->unapplied);
     const struct eski_replica *replica = partition->replica;
-    if (pending == NULL || pending->entry.entry.index > partition->commit_index ||
+    if (pending == nullptr || pending->entry.entry.index > partition->commit_index ||
         partition->shard->failed) {
-        return NULL;
+        return nullptr;
     }
-    if (replica == NULL) {
+    if (replica == nullptr) {
         return pending;
     }
-    if (replica->install != NULL ||
+    if (replica->install != nullptr ||
         (partition->leadership.notified_leads && !eski_is_leading(partition))) {
-        return NULL;
+        return nullptr;
     }
     const struct esk_entry *entry = &pending->entry.entry;
     if (entry->index > replica->stored_commit && needs_stored_commit(partition, entry->kind)) {
         eski_commit_store(partition, entry->index);
-        return NULL;
+        return nullptr;
     }
     return pending;
 }
@@ -167,12 +167,12 @@ static enum esk_err apply_entry(struct esk_partition *partition,
     if (eski_is_removed(partition)) {
         eski_tail_bytes_release(partition->shard, pending->batch_bytes);
         esk_block_release(pending->entry.block);
-        pending->entry.block = NULL;
+        pending->entry.block = nullptr;
         return ESK_ERR_NOT_FOUND;
     }
     pending->entry.journal_position = pending->append.position;
     eski_segment_writer_track(partition, pending->append.position);
-    if (partition->replica != NULL) {
+    if (partition->replica != nullptr) {
         partition->replica->stuck_since_ns = 0;
         eski_backlog_keep(partition->replica);
     }
@@ -185,7 +185,7 @@ static enum esk_err apply_entry(struct esk_partition *partition,
     } else if (entry->kind == ESK_ENTRY_CONFIGURATION) {
         esk_raft_group_apply_configuration(partition->group, &partition->recovered.configuration);
         eski_replica_peers_update(partition);
-        take_update(partition, NULL);
+        take_update(partition, nullptr);
     } else {
         esk_raft_group_applied(partition->group, entry->index);
     }
@@ -194,10 +194,10 @@ static enum esk_err apply_entry(struct esk_partition *partition,
 
 static void apply_committed(struct esk_partition *partition) {
     struct eski_pending_entry *pending;
-    while ((pending = next_to_apply(partition)) != NULL) {
+    while ((pending = next_to_apply(partition)) != nullptr) {
         struct esk_link *next = pending->link.next;
         bool has_records = pending->batch_bytes > 0;
-        partition->unapplied = next == &partition->pending ? NULL : next;
+        partition->unapplied = next == &partition->pending ? nullptr : next;
         pending->applied = true;
         const enum esk_err err = apply_entry(partition, pending);
         if (pending->early.mark != 0) {
@@ -208,7 +208,7 @@ static void apply_committed(struct esk_partition *partition) {
             esk_list_remove(&pending->link);
             free(pending);
         }
-        if ((has_records || partition->machine != NULL) && !eski_is_removed(partition)) {
+        if ((has_records || partition->machine != nullptr) && !eski_is_removed(partition)) {
             eski_reads_wake(partition);
         }
     }
@@ -217,9 +217,9 @@ static void apply_committed(struct esk_partition *partition) {
 void eski_partition_report_started(struct esk_partition *partition) {
     struct esk_log_shard *shard = partition->shard;
     ESK_ASSERT(eski_is_serving(partition));
-    if (partition->creation != NULL) {
+    if (partition->creation != nullptr) {
         struct esk_partition_creation *creation = partition->creation;
-        partition->creation = NULL;
+        partition->creation = nullptr;
         if (--creation->waiting == 0) {
             creation->done(creation);
         }
@@ -233,7 +233,7 @@ void eski_partition_advance(struct esk_partition *partition, struct esk_link *ar
     take_update(partition, arrived);
     apply_committed(partition);
     /* With several replicas, entries are durable before they are applied. */
-    if (partition->replica != NULL) {
+    if (partition->replica != nullptr) {
         eski_tail_drop_direct_writes(partition);
     }
     if (!eski_is_leading(partition)) {
@@ -271,9 +271,9 @@ void eski_partition_create_raft_group(struct esk_partition *partition,
 }
 
 void eski_partition_begin(struct esk_partition *partition) {
-    if (partition->replica == NULL) {
+    if (partition->replica == nullptr) {
         esk_raft_group_state_stored(partition->group);
-        take_update(partition, NULL);
+        take_update(partition, nullptr);
     } else if (partition->state == ESKI_PARTITION_STARTING) {
         /* Below this level, a leader removed tombstones without waiting for this replica. Stored
          * replicas begin before the node connects, so they see the level that it had stored. */

@@ -22,7 +22,7 @@ struct eski_replica_peer *eski_replica_peer_find(const struct eski_replica *repl
             return &replica->peers[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 void eski_replica_peers_update(struct esk_partition *partition) {
@@ -35,7 +35,7 @@ void eski_replica_peers_update(struct esk_partition *partition) {
         const struct eski_replica_peer *known =
             eski_replica_peer_find(replica, members.replicas[i]);
         peers[i] =
-            known != NULL ? *known : (struct eski_replica_peer){.replica = members.replicas[i]};
+            known != nullptr ? *known : (struct eski_replica_peer){.replica = members.replicas[i]};
         peers[i].votes = esk_configuration_has_voter(&members, members.replicas[i]);
         peers[i].votes_in_old = esk_configuration_has_voter(&old, members.replicas[i]);
         peers[i].votes_in_new = esk_configuration_has_voter(&next, members.replicas[i]);
@@ -48,7 +48,7 @@ void eski_replica_peers_update(struct esk_partition *partition) {
 }
 
 void eski_replica_create(struct esk_partition *partition) {
-    ESK_ASSERT(partition->replica == NULL);
+    ESK_ASSERT(partition->replica == nullptr);
     struct eski_replica *replica = esk_alloc_zeroed(1, sizeof(*replica));
     partition->replica = replica;
     replica->partition = partition;
@@ -67,7 +67,7 @@ void eski_replica_create(struct esk_partition *partition) {
     eski_backlog_note_term_end(&replica->backlog, partition->applied_index,
                                partition->applied_term);
     for (struct eski_pending_entry *pending = eski_pending_at(partition, partition->unapplied);
-         pending != NULL; pending = eski_pending_at(partition, pending->link.next)) {
+         pending != nullptr; pending = eski_pending_at(partition, pending->link.next)) {
         eski_backlog_add(replica, &pending->entry);
     }
 }
@@ -80,19 +80,19 @@ void eski_replica_destroy(struct esk_partition *partition) {
     esk_list_remove(&replica->wait_link);
     free(replica->peers);
     free(replica);
-    partition->replica = NULL;
+    partition->replica = nullptr;
 }
 
 /* --- The backlog of entries kept for sending --- */
 
 static uint64_t memory_bytes(const struct eski_backlog_entry *entry) {
-    return 2 * sizeof(*entry) + (entry->block == NULL ? 0 : entry->block->capacity);
+    return 2 * sizeof(*entry) + (entry->block == nullptr ? 0 : entry->block->capacity);
 }
 
 const struct eski_backlog_entry *eski_backlog_at(const struct eski_backlog *backlog,
                                                  uint64_t index) {
     return index <= backlog->before_index || index - backlog->before_index > backlog->count
-               ? NULL
+               ? nullptr
                : &backlog->entries[backlog->head + (index - backlog->before_index - 1)];
 }
 
@@ -113,9 +113,9 @@ void eski_backlog_add(struct eski_replica *replica, const struct eski_entry *ent
     ESK_ASSERT(entry->entry.index == backlog->before_index + backlog->count + 1);
     const struct eski_backlog_entry *last = eski_backlog_at(backlog, entry->entry.index - 1);
     const struct eski_backlog_entry added = {
-        .block = entry->block == NULL ? NULL : esk_block_retain(entry->block),
+        .block = entry->block == nullptr ? nullptr : esk_block_retain(entry->block),
         .term = entry->entry.term,
-        .position = last == NULL ? 0 : last->position + last->size,
+        .position = last == nullptr ? 0 : last->position + last->size,
         .size = (uint32_t)entry->entry.payload.size,
         .kind = entry->entry.kind,
         .is_proposed =
@@ -163,7 +163,7 @@ void eski_backlog_note_term_end(struct eski_backlog *backlog, uint64_t index, ui
 void eski_backlog_keep(struct eski_replica *replica) {
     struct eski_backlog *backlog = &replica->backlog;
     const struct eski_backlog_entry *entry = eski_backlog_at(backlog, ++backlog->applied_index);
-    ESK_ASSERT(entry != NULL);
+    ESK_ASSERT(entry != nullptr);
     if (entry->kind != ESK_ENTRY_TERM) { /* Elections alone must not displace terms with records. */
         eski_backlog_note_term_end(backlog, backlog->applied_index, entry->term);
     }
@@ -194,7 +194,7 @@ static void drop_kept(struct eski_replica *replica, uint64_t index) {
     }
     if (backlog->count == 0) {
         free(backlog->entries);
-        backlog->entries = NULL;
+        backlog->entries = nullptr;
         backlog->head = backlog->capacity = 0;
     }
 }

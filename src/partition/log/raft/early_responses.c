@@ -29,7 +29,7 @@
 static struct eski_pending_entry *early_at(const struct esk_log_shard *shard,
                                            struct esk_link *link) {
     return link == &shard->early.batches
-               ? NULL
+               ? nullptr
                : ESK_CONTAINER(link, struct eski_pending_entry, early.link);
 }
 
@@ -41,7 +41,7 @@ static uint64_t age_ns(const struct eski_pending_entry *pending) {
 
 bool eski_partition_caches_writes(const struct esk_partition *partition) {
     const struct esk_log_shard *shard = partition->shard;
-    return partition->settings.write_caching && partition->machine == NULL && !shard->no_waits &&
+    return partition->settings.write_caching && partition->machine == nullptr && !shard->no_waits &&
            !shard->failed &&
            (!eski_shard_lacks_disk_space(shard) || ESK_MUTATED(EARLY_WITHOUT_SPACE));
 }
@@ -51,8 +51,8 @@ bool eski_partition_caches_writes(const struct esk_partition *partition) {
 static bool has_settled_members(const struct esk_partition *partition) {
     const struct eski_replica *replica = partition->replica;
     bool is_settled =
-        partition->leadership.wanted == NULL || partition->leadership.notified_membership;
-    for (uint32_t i = 0; replica != NULL && i < replica->peer_count; i++) {
+        partition->leadership.wanted == nullptr || partition->leadership.notified_membership;
+    for (uint32_t i = 0; replica != nullptr && i < replica->peer_count; i++) {
         is_settled &= replica->peers[i].votes_in_old && replica->peers[i].votes_in_new;
     }
     return is_settled || ESK_MUTATED(EARLY_DURING_MOVE);
@@ -85,7 +85,7 @@ uint64_t eski_receipt_lapse_count(const struct esk_log_shard *shard,
 static uint64_t index_of_all_voters(const struct esk_partition *partition) {
     const struct eski_replica *replica = partition->replica;
     uint64_t lowest = UINT64_MAX, second_lowest = UINT64_MAX;
-    for (uint32_t i = 0; replica != NULL && i < replica->peer_count; i++) {
+    for (uint32_t i = 0; replica != nullptr && i < replica->peer_count; i++) {
         uint64_t index =
             replica->peers[i].votes ? receipt_index(partition, &replica->peers[i]) : UINT64_MAX;
         second_lowest = ESK_MIN(second_lowest, ESK_MAX(index, lowest));
@@ -96,7 +96,7 @@ static uint64_t index_of_all_voters(const struct esk_partition *partition) {
 
 static bool has_old_early_batch(const struct esk_log_shard *shard) {
     const struct eski_pending_entry *oldest = early_at(shard, shard->early.batches.next);
-    return oldest != NULL && age_ns(oldest) >= ESKI_EARLY_AGE_MS_MAX * ESK_NS_PER_MS &&
+    return oldest != nullptr && age_ns(oldest) >= ESKI_EARLY_AGE_MS_MAX * ESK_NS_PER_MS &&
            !ESK_MUTATED(EARLY_UNBOUNDED);
 }
 
@@ -117,10 +117,10 @@ static void acknowledge(struct eski_pending_entry *pending) {
     esk_list_append(&shard->early.batches, &pending->early.link);
     partition->early.last = pending;
     partition->early.last_index = pending->entry.entry.index;
-    pending->submit = NULL;
+    pending->submit = nullptr;
     submit->base_offset = pending->entry.base_offset;
     submit->is_early = true;
-    if (partition->replica == NULL && !is_awaited(partition)) {
+    if (partition->replica == nullptr && !is_awaited(partition)) {
         ESK_REACHED(FLUSH_DEFERRED);
         esk_journal_defer(shard->journal, &pending->append);
     }
@@ -135,18 +135,18 @@ void eski_early_responses_send(struct esk_partition *partition) {
     const uint64_t index = index_of_all_voters(partition);
     const struct eski_pending_entry *last = partition->early.last;
     for (struct eski_pending_entry *pending =
-             eski_pending_at(partition, last != NULL ? last->link.next : partition->unapplied);
-         pending != NULL && pending->entry.entry.index <= index;
+             eski_pending_at(partition, last != nullptr ? last->link.next : partition->unapplied);
+         pending != nullptr && pending->entry.entry.index <= index;
          pending = eski_pending_at(partition, pending->link.next)) {
-        if (pending->submit != NULL && pending->may_be_early) {
+        if (pending->submit != nullptr && pending->may_be_early) {
             acknowledge(pending);
-        } else if (pending->submit != NULL ||
+        } else if (pending->submit != nullptr ||
                    pending->entry.entry.kind == ESK_ENTRY_CONFIGURATION) {
             break;
         }
     }
     /* A fetch session examines only the partitions whose watches have been called. */
-    if (last == NULL && partition->early.last != NULL) {
+    if (last == nullptr && partition->early.last != nullptr) {
         eski_watches_notify(partition);
     }
 }
@@ -159,10 +159,10 @@ uint64_t esk_log_shard_early_mark(const struct esk_log_shard *shard) {
 
 static const struct eski_pending_entry *first_early(const struct esk_partition *partition) {
     const struct eski_pending_entry *pending = eski_pending_at(partition, partition->unapplied);
-    while (pending != NULL && pending->early.mark == 0) {
+    while (pending != nullptr && pending->early.mark == 0) {
         pending = eski_pending_at(partition, pending->link.next);
     }
-    ESK_ASSERT(pending != NULL);
+    ESK_ASSERT(pending != nullptr);
     return pending;
 }
 
@@ -170,14 +170,14 @@ bool esk_partition_has_early_batches(const struct esk_partition *partition, uint
     if (partition->early.last_index <= partition->applied_index) {
         return false;
     }
-    return partition->early.last != NULL ? first_early(partition)->early.mark <= mark
-                                         : !ESK_MUTATED(EARLY_FORGOTTEN_BY_FOLLOWER);
+    return partition->early.last != nullptr ? first_early(partition)->early.mark <= mark
+                                            : !ESK_MUTATED(EARLY_FORGOTTEN_BY_FOLLOWER);
 }
 
 struct esk_partition *esk_log_shard_find_early_batches(const struct esk_log_shard *shard,
                                                        uint64_t mark) {
     const struct eski_pending_entry *oldest = early_at(shard, shard->early.batches.next);
-    return oldest != NULL && oldest->early.mark <= mark ? oldest->partition : NULL;
+    return oldest != nullptr && oldest->early.mark <= mark ? oldest->partition : nullptr;
 }
 
 /* The bytes are estimated from the active segment, with a margin for records of unequal size. */
@@ -194,7 +194,7 @@ bool esk_partition_is_near_end(const struct esk_partition *partition, const stru
 
 static struct esk_read_barrier *first_wait(const struct esk_partition *partition) {
     struct esk_link *link = esk_list_first(&partition->early.waits);
-    return link != NULL ? ESK_CONTAINER(link, struct esk_read_barrier, link) : NULL;
+    return link != nullptr ? ESK_CONTAINER(link, struct esk_read_barrier, link) : nullptr;
 }
 
 static void finish_wait(struct esk_partition *partition, struct esk_read_barrier *wait,
@@ -210,7 +210,7 @@ static void finish_wait(struct esk_partition *partition, struct esk_read_barrier
 static void end_waits(struct esk_partition *partition, uint64_t index, enum esk_err err) {
     struct esk_log_shard *shard = partition->shard;
     struct esk_read_barrier *wait;
-    while ((wait = first_wait(partition)) != NULL && wait->early_index <= index) {
+    while ((wait = first_wait(partition)) != nullptr && wait->early_index <= index) {
         esk_list_remove(&wait->link);
         if (--shard->early.wait_count == 0) {
             esk_timer_stop(shard->loop, &shard->early.timer);
@@ -220,14 +220,14 @@ static void end_waits(struct esk_partition *partition, uint64_t index, enum esk_
 }
 
 static enum esk_err overdue_err(const struct esk_partition *partition) {
-    return partition->replica == NULL ? ESK_ERR_UNAVAILABLE : ESK_ERR_NO_QUORUM;
+    return partition->replica == nullptr ? ESK_ERR_UNAVAILABLE : ESK_ERR_NO_QUORUM;
 }
 
 static void fail_overdue_waits(struct esk_timer *timer) {
     struct esk_log_shard *shard = ESK_CONTAINER(timer, struct esk_log_shard, early.timer);
     esk_timer_start(shard->loop, timer, esk_loop_now_ns(shard->loop) + OVERDUE_POLL_NS);
     for (const struct eski_pending_entry *pending = early_at(shard, shard->early.batches.next);
-         pending != NULL && age_ns(pending) >= OVERDUE_NS;
+         pending != nullptr && age_ns(pending) >= OVERDUE_NS;
          pending = early_at(shard, pending->early.link.next)) {
         end_waits(pending->partition, UINT64_MAX, overdue_err(pending->partition));
     }
@@ -239,7 +239,7 @@ void eski_early_batches_await(struct esk_partition *partition, struct esk_read_b
     esk_list_init(&wait->link);
     if (!esk_partition_has_early_batches(partition, ESK_EARLY_MARK_NOW)) {
         finish_wait(partition, wait, ESK_OK);
-    } else if (partition->early.last == NULL) {
+    } else if (partition->early.last == nullptr) {
         finish_wait(partition, wait, eski_leadership_refusal(partition));
     } else if (age_ns(first_early(partition)) >= OVERDUE_NS) {
         finish_wait(partition, wait, overdue_err(partition));
@@ -274,7 +274,7 @@ static void forget_batch(struct eski_pending_entry *pending) {
     pending->early.mark = 0;
     esk_list_remove(&pending->early.link);
     if (partition->early.last == pending) {
-        partition->early.last = NULL;
+        partition->early.last = nullptr;
     }
 }
 
@@ -285,7 +285,7 @@ void eski_early_batch_on_applied(struct eski_pending_entry *pending) {
 
 void eski_early_batches_end(struct esk_partition *partition, enum esk_err why) {
     for (struct eski_pending_entry *pending = eski_pending_at(partition, partition->unapplied);
-         pending != NULL && partition->early.last != NULL;
+         pending != nullptr && partition->early.last != nullptr;
          pending = eski_pending_at(partition, pending->link.next)) {
         forget_batch(pending);
     }

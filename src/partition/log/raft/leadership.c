@@ -13,10 +13,10 @@
 void eski_partition_mark_ready(struct esk_partition *partition) {
     struct esk_log_shard *shard = partition->shard;
     if (!esk_list_empty(&partition->leadership.ready) || eski_is_removed(partition) ||
-        shard->stopping || (shard->options.peers == NULL && partition->replica == NULL)) {
+        shard->stopping || (shard->options.peers == nullptr && partition->replica == nullptr)) {
         return;
     }
-    if (partition->machine != NULL) { /* The catalogue and the offset partitions go first. */
+    if (partition->machine != nullptr) { /* The catalogue and the offset partitions go first. */
         esk_list_prepend(&shard->replicas.ready, &partition->leadership.ready);
     } else {
         esk_list_append(&shard->replicas.ready, &partition->leadership.ready);
@@ -65,7 +65,7 @@ static bool lives(const struct esk_partition *partition, uint64_t replica) {
 }
 
 bool eski_majority_lives(const struct esk_partition *partition) {
-    return partition->replica == NULL || eski_majority_passes(partition, lives);
+    return partition->replica == nullptr || eski_majority_passes(partition, lives);
 }
 
 static bool is_full(const struct esk_partition *partition, uint64_t replica) {
@@ -84,7 +84,7 @@ static bool can_store(const struct esk_partition *partition, uint64_t replica) {
 
 bool eski_majority_lacks_room(const struct esk_partition *partition) {
     const struct eski_replica *replica = partition->replica;
-    for (uint32_t i = 0; replica != NULL && i < replica->peer_count; i++) {
+    for (uint32_t i = 0; replica != nullptr && i < replica->peer_count; i++) {
         if (replica->peers[i].votes && is_full(partition, replica->peers[i].replica)) {
             return !eski_majority_passes(partition, can_store) && eski_majority_lives(partition);
         }
@@ -98,7 +98,7 @@ bool esk_partition_leads(const struct esk_partition *partition) {
 
 bool eski_partition_takes_entries(const struct esk_partition *partition) {
     return eski_is_leading(partition) &&
-           (partition->replica == NULL || esk_raft_group_can_submit(partition->group));
+           (partition->replica == nullptr || esk_raft_group_can_submit(partition->group));
 }
 
 static bool has_led_this_term(const struct esk_partition *partition) {
@@ -113,7 +113,7 @@ uint32_t esk_partition_leader(const struct esk_partition *partition) {
 }
 
 enum esk_err eski_leadership_refusal(const struct esk_partition *partition) {
-    if (partition->replica == NULL) {
+    if (partition->replica == nullptr) {
         return ESK_ERR_UNAVAILABLE;
     }
     return !eski_is_leading(partition) && has_led_this_term(partition) ? ESK_ERR_NO_QUORUM
@@ -137,12 +137,13 @@ void eski_leadership_begin(struct esk_partition *partition) {
     struct eski_leader_state *leadership = &partition->leadership;
     if (!esk_raft_group_can_submit(partition->group) || leadership->notified_leads ||
         eski_is_removed(partition) ||
-        (partition->unapplied != NULL && !ESK_MUTATED(LEADS_BEFORE_APPLIED)) ||
+        (partition->unapplied != nullptr && !ESK_MUTATED(LEADS_BEFORE_APPLIED)) ||
         !eski_majority_lives(partition)) {
         return;
     }
     /* Clients must not see records that the other replicas have deleted. */
-    if (partition->replica != NULL && partition->replica->raised_log_start > partition->log_start &&
+    if (partition->replica != nullptr &&
+        partition->replica->raised_log_start > partition->log_start &&
         eski_log_start_commit(partition)) {
         return;
     }
@@ -154,7 +155,7 @@ void eski_leadership_begin(struct esk_partition *partition) {
     eski_partition_set_state(partition, ESKI_PARTITION_LEADING);
     eski_downtime_confirm(partition);
     leadership->term = esk_raft_group_term(partition->group);
-    if (partition->machine == NULL) {
+    if (partition->machine == nullptr) {
         const struct eski_segment *open = eski_active_segment(partition);
         partition->submit.offset = partition->next_offset;
         partition->submit.undelayed_offset = partition->next_offset;
@@ -183,8 +184,8 @@ void esk_partition_refuse(struct esk_partition *partition, struct esk_submit *su
                           enum esk_err why) {
     submit->partition = partition;
     esk_block_release(submit->block);
-    submit->block = NULL;
-    if (partition->replica == NULL || why == ESK_OK || ESK_MUTATED(REFUSES_UNCONFIRMED)) {
+    submit->block = nullptr;
+    if (partition->replica == nullptr || why == ESK_OK || ESK_MUTATED(REFUSES_UNCONFIRMED)) {
         eski_submit_end(submit, why);
     } else {
         eski_submit_end_confirmed(partition, submit, why);
@@ -201,16 +202,16 @@ void eski_submit_end_confirmed(struct esk_partition *partition, struct esk_submi
 
 static void abandon_in_flight(struct esk_partition *partition) {
     for (struct eski_pending_entry *pending = eski_pending_at(partition, partition->unapplied);
-         pending != NULL; pending = eski_pending_at(partition, pending->link.next)) {
-        if (pending->submit != NULL) {
+         pending != nullptr; pending = eski_pending_at(partition, pending->link.next)) {
+        if (pending->submit != nullptr) {
             ESK_REACHED(OUTCOME_UNKNOWN);
             eski_submit_end(pending->submit, ESK_ERR_OUTCOME_UNKNOWN);
         }
-        pending->submit = NULL;
-        pending->entry.producer = NULL;
+        pending->submit = nullptr;
+        pending->entry.producer = nullptr;
     }
     eski_awaits_end(partition, ESK_ERR_OUTCOME_UNKNOWN);
-    if (partition->unapplied != NULL && !ESK_MUTATED(IN_FLIGHT_KEPT)) {
+    if (partition->unapplied != nullptr && !ESK_MUTATED(IN_FLIGHT_KEPT)) {
         eski_producers_discard(&partition->producers);
     }
 }
@@ -230,11 +231,11 @@ void eski_leadership_end(struct esk_partition *partition, enum esk_err why) {
     eski_proposals_close_grants(replica, UINT64_MAX);
     /* A submit of this period of leadership must not become an entry of the next. */
     eski_admission_drop(partition, why);
-    while ((link = esk_list_first(&replica->in_sync_waits)) != NULL) {
+    while ((link = esk_list_first(&replica->in_sync_waits)) != nullptr) {
         eski_read_barrier_complete(partition, ESK_CONTAINER(link, struct esk_read_barrier, link),
                                    ESK_ERR_OUTCOME_UNKNOWN);
     }
-    while ((link = esk_list_first(&replica->read_barriers)) != NULL) {
+    while ((link = esk_list_first(&replica->read_barriers)) != nullptr) {
         eski_read_barrier_complete(partition, ESK_CONTAINER(link, struct esk_read_barrier, link),
                                    why);
     }

@@ -25,10 +25,10 @@ struct eski_pending_entry *eski_pending_copy(struct esk_partition *partition,
                                              const struct esk_entry *entry) {
     struct esk_batch_header header = {0};
     bool has_batch = esk_entry_has_batch(entry->kind);
-    if (has_batch &&
-        (partition->machine != NULL || esk_batch_parse(entry->payload, &header, NULL) != ESK_OK ||
-         header.last_offset_delta < 0)) {
-        return NULL;
+    if (has_batch && (partition->machine != nullptr ||
+                      esk_batch_parse(entry->payload, &header, nullptr) != ESK_OK ||
+                      header.last_offset_delta < 0)) {
+        return nullptr;
     }
     struct esk_block *block = esk_block_copy(entry->payload);
     struct eski_pending_entry *pending = eski_pending_create(partition, entry->kind, block);
@@ -53,7 +53,7 @@ void eski_pending_destroy(struct eski_pending_entry *pending) {
  * the loop that persists entries, because the node's counter must rise after the last of them. */
 static void record_active(struct esk_log_shard *shard) {
     uint64_t now = esk_loop_now_ns(shard->loop);
-    if (shard->options.active_ns != NULL && shard->segment_writer.active_ns != now) {
+    if (shard->options.active_ns != nullptr && shard->segment_writer.active_ns != now) {
         atomic_store_explicit(shard->options.active_ns, now, memory_order_relaxed);
     }
     shard->segment_writer.active_ns = now;
@@ -68,8 +68,8 @@ static void on_persisted(struct esk_journal_append *append) {
     partition->shard->admission.persisted++;
     record_active(partition->shard);
     esk_raft_group_entry_stored(partition->group);
-    if (partition->replica == NULL) {
-        eski_partition_advance(partition, NULL);
+    if (partition->replica == nullptr) {
+        eski_partition_advance(partition, nullptr);
     } else {
         eski_partition_mark_ready(partition);
     }
@@ -105,8 +105,8 @@ static void on_durable(struct esk_journal_append *append) {
 
 /* Returns the byte position that the next batch will have in its segment. */
 static uint64_t end_position(const struct esk_partition *partition) {
-    if (partition->unapplied == NULL) {
-        return partition->machine == NULL ? eski_active_segment(partition)->bytes : 0;
+    if (partition->unapplied == nullptr) {
+        return partition->machine == nullptr ? eski_active_segment(partition)->bytes : 0;
     }
     const struct eski_pending_entry *last =
         ESK_CONTAINER(partition->pending.previous, struct eski_pending_entry, link);
@@ -118,7 +118,7 @@ void eski_pending_link(struct eski_pending_entry *pending) {
     struct esk_partition *partition = pending->partition;
     pending->position = end_position(partition);
     esk_list_append(&partition->pending, &pending->link);
-    if (partition->unapplied == NULL) {
+    if (partition->unapplied == nullptr) {
         partition->unapplied = &pending->link;
     }
 }
@@ -126,7 +126,7 @@ void eski_pending_link(struct eski_pending_entry *pending) {
 void eski_pending_reposition(struct esk_partition *partition) {
     uint64_t position = eski_active_segment(partition)->bytes;
     for (struct eski_pending_entry *pending = eski_pending_at(partition, partition->unapplied);
-         pending != NULL; pending = eski_pending_at(partition, pending->link.next)) {
+         pending != nullptr; pending = eski_pending_at(partition, pending->link.next)) {
         pending->position = position;
         position = pending->entry.entry.kind == ESK_ENTRY_SEGMENT_ROLL
                        ? 0
@@ -146,7 +146,7 @@ void eski_pending_store(struct eski_pending_entry *pending) {
     pending->append.durable = on_durable;
     esk_counter_add(&partition->shard->metrics.received_bytes, pending->batch_bytes);
     eski_pending_link(pending);
-    if (partition->replica != NULL) {
+    if (partition->replica != nullptr) {
         pending->append.strict = !ESK_MUTATED(REPLICA_COUNTS_UNDURABLE);
         eski_backlog_add(partition->replica, &pending->entry);
         eski_partition_mark_ready(partition);
@@ -156,17 +156,17 @@ void eski_pending_store(struct eski_pending_entry *pending) {
 
 void eski_pending_cut(struct esk_partition *partition, uint64_t index) {
     struct eski_pending_entry *pending;
-    if (eski_backlog_at(&partition->replica->backlog, index) == NULL) {
+    if (eski_backlog_at(&partition->replica->backlog, index) == nullptr) {
         return;
     }
     eski_direct_writer_cut(partition, index);
     partition->early.last_index = ESK_MIN(partition->early.last_index, index - 1);
-    while ((pending = eski_pending_at(partition, partition->pending.previous)) != NULL &&
+    while ((pending = eski_pending_at(partition, partition->pending.previous)) != nullptr &&
            pending->entry.entry.index >= index) {
         ESK_ASSERT(!pending->applied);
-        ESK_ASSERT(pending->submit == NULL);
+        ESK_ASSERT(pending->submit == nullptr);
         if (partition->unapplied == &pending->link) {
-            partition->unapplied = NULL;
+            partition->unapplied = nullptr;
         }
         esk_list_remove(&pending->link);
         pending->is_void = true;
@@ -177,7 +177,7 @@ void eski_pending_cut(struct esk_partition *partition, uint64_t index) {
     if (partition->durable_index >= index) {
         partition->durable_index = index - 1;
         partition->durable_term =
-            pending == NULL ? partition->applied_term : pending->entry.entry.term;
+            pending == nullptr ? partition->applied_term : pending->entry.entry.term;
     }
     eski_backlog_cut(partition->replica, index);
 }
@@ -185,7 +185,7 @@ void eski_pending_cut(struct esk_partition *partition, uint64_t index) {
 struct esk_entry *eski_pending_entries(const struct esk_partition *partition, size_t *count) {
     struct esk_buffer entries = {0};
     for (struct eski_pending_entry *pending = eski_pending_at(partition, partition->unapplied);
-         pending != NULL; pending = eski_pending_at(partition, pending->link.next)) {
+         pending != nullptr; pending = eski_pending_at(partition, pending->link.next)) {
         esk_buffer_append(&entries, &pending->entry.entry, sizeof(struct esk_entry));
     }
     *count = entries.size / sizeof(struct esk_entry);

@@ -26,9 +26,9 @@ struct eski_pending_entry {
     struct esk_journal_append append;
     struct esk_link link; /* The link in the partition's `pending` list, in index order. */
     struct esk_partition *partition;
-    struct esk_submit *submit; /* The submit to complete when the entry is applied, or NULL. */
+    struct esk_submit *submit; /* The submit to complete when the entry is applied, or nullptr. */
     struct eski_entry entry;
-    /* The batch reference that the journal gets instead of the payload, or NULL. */
+    /* The batch reference that the journal gets instead of the payload, or nullptr. */
     struct esk_block *reference;
     uint64_t position;    /* The byte position of the batch in its segment. */
     uint32_t batch_bytes; /* 0 if the entry has no batch. */

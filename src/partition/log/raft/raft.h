@@ -19,7 +19,7 @@ static inline bool eski_awaits_snapshot(const struct esk_partition *partition) {
 
 struct eski_pending_entry *eski_pending_create(struct esk_partition *partition, uint8_t kind,
                                                struct esk_block *block);
-/* Copies an entry from the journal or from another replica. Returns NULL if the entry's kind
+/* Copies an entry from the journal or from another replica. Returns nullptr if the entry's kind
  * requires a batch and the batch is invalid. */
 struct eski_pending_entry *eski_pending_copy(struct esk_partition *partition,
                                              const struct esk_entry *entry);
@@ -42,15 +42,15 @@ bool eski_pending_relocate(struct esk_partition *partition);
 
 static inline struct eski_pending_entry *eski_pending_at(const struct esk_partition *partition,
                                                          struct esk_link *link) {
-    return link == NULL || link == &partition->pending
-               ? NULL
+    return link == nullptr || link == &partition->pending
+               ? nullptr
                : ESK_CONTAINER(link, struct eski_pending_entry, link);
 }
 
 /* --- advance.c: carrying out Raft's updates --- */
 
 /* Carries out Raft's pending update: stores state, truncates, appends and applies. `arrived` lists
- * the entries of the message just passed to Raft, or is NULL. The entries that Raft accepted are
+ * the entries of the message just passed to Raft, or is nullptr. The entries that Raft accepted are
  * taken from that list. */
 void eski_partition_advance(struct esk_partition *partition, struct esk_link *arrived);
 /* Fills in the partition's complete current state, as the journal stores it. */
@@ -125,13 +125,13 @@ void eski_early_batches_end(struct esk_partition *partition, enum esk_err why);
 /* Creates the replication state, for a partition that has other replicas from now on. */
 void eski_replica_create(struct esk_partition *partition);
 void eski_replica_destroy(struct esk_partition *partition);
-/* Returns the member with this replica id, or NULL. */
+/* Returns the member with this replica id, or nullptr. */
 struct eski_replica_peer *eski_replica_peer_find(const struct eski_replica *replica, uint64_t id);
 /* Rebuilds the list of peers after a change of the configuration. */
 void eski_replica_peers_update(struct esk_partition *partition);
 
 void eski_backlog_add(struct eski_replica *replica, const struct eski_entry *entry);
-/* Returns the entry with this index, or NULL if it is not in the backlog. */
+/* Returns the entry with this index, or nullptr if it is not in the backlog. */
 const struct eski_backlog_entry *eski_backlog_at(const struct eski_backlog *backlog,
                                                  uint64_t index);
 void eski_backlog_cut(struct eski_replica *replica, uint64_t index);

@@ -36,7 +36,7 @@ void eski_read_barrier_confirm(struct esk_partition *partition,
     read_barrier->round = 0;
     if (!eski_is_leading(partition)) {
         eski_read_barrier_complete(partition, read_barrier, eski_leadership_refusal(partition));
-    } else if (partition->replica == NULL) {
+    } else if (partition->replica == nullptr) {
         eski_read_barrier_complete(partition, read_barrier, ESK_OK);
     } else {
         esk_list_append(&partition->replica->read_barriers, &read_barrier->link);
@@ -46,7 +46,7 @@ void eski_read_barrier_confirm(struct esk_partition *partition,
 
 static struct esk_read_barrier *read_barrier_at(struct eski_replica *replica,
                                                 struct esk_link *link) {
-    return link == &replica->read_barriers ? NULL
+    return link == &replica->read_barriers ? nullptr
                                            : ESK_CONTAINER(link, struct esk_read_barrier, link);
 }
 
@@ -54,17 +54,18 @@ bool eski_read_barriers_advance(struct esk_partition *partition) {
     struct eski_replica *replica = partition->replica;
     struct esk_read_barrier *read = read_barrier_at(replica, replica->read_barriers.previous);
     uint64_t round =
-        read != NULL && read->round == 0 ? esk_raft_group_read_index(partition->group) : 0;
-    for (; read != NULL && read->round == 0; read = read_barrier_at(replica, read->link.previous)) {
+        read != nullptr && read->round == 0 ? esk_raft_group_read_index(partition->group) : 0;
+    for (; read != nullptr && read->round == 0;
+         read = read_barrier_at(replica, read->link.previous)) {
         read->round = round;
     }
     if (round != 0) {
         /* A sole voter gets no response to trigger completion. */
         eski_partition_mark_ready(partition);
     }
-    while ((read = read_barrier_at(replica, replica->read_barriers.next)) != NULL &&
+    while ((read = read_barrier_at(replica, replica->read_barriers.next)) != nullptr &&
            read->round != 0 && read->round <= esk_raft_group_confirmed_round(partition->group)) {
-        if (partition->unapplied == NULL) {
+        if (partition->unapplied == nullptr) {
             replica->stuck_since_ns = 0;
         }
         eski_read_barrier_complete(partition, read, ESK_OK);

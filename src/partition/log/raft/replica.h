@@ -10,7 +10,7 @@
 struct eski_leader_state {
     uint64_t term; /* The last term in which this replica was leader. */
     struct esk_link ready;
-    /* The target membership, owned; NULL keeps the current members. */
+    /* The target membership, owned; nullptr keeps the current members. */
     struct esk_configuration *wanted;
     /* The notified_* members hold the values last reported through esk_peer_ops. */
     bool notified_leads, notified_membership;
@@ -20,7 +20,7 @@ struct eski_leader_state {
 
 /* An entry that is held in memory for sending to followers. */
 struct eski_backlog_entry {
-    struct esk_block *block; /* A reference; NULL if there is no payload. */
+    struct esk_block *block; /* A reference; nullptr if there is no payload. */
     uint64_t term;
     uint64_t position; /* The sum of the sizes of the preceding entries. */
     uint32_t size; /* The payload's size, which exceeds the block's size if there is a trailer. */
@@ -163,7 +163,7 @@ struct eski_replica {
     uint64_t overdraw_index;
     bool prepares_seal; /* A journal write of trimmed_records.c is in progress. */
     struct esk_link offered;
-    /* The snapshot installation in progress, or NULL. Nothing is applied meanwhile. */
+    /* The snapshot installation in progress, or nullptr. Nothing is applied meanwhile. */
     struct eski_install_snapshot *install;
     uint64_t installed_ns;     /* When the last installation completed. */
     uint64_t install_after_ns; /* The earliest time for another installation after a failed one. */
@@ -182,7 +182,7 @@ struct eski_known_node {
 
 /* An append with a large batch that waits for room (replication/receive.c). */
 struct eski_held_append {
-    struct esk_block *message; /* NULL if there is none. */
+    struct esk_block *message; /* nullptr if there is none. */
     uint64_t group_id;
     uint32_t node;
     uint64_t deadline_ns;

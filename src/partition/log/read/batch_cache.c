@@ -24,7 +24,7 @@ static uint64_t now_ns(const struct esk_partition *partition) {
 
 void eski_batch_cache_note_read(struct esk_partition *partition) {
     partition->cached.read_until_ns = now_ns(partition) + READ_NS;
-    if (partition->early.last != NULL) { /* Its flush may be deferred (early_responses.c). */
+    if (partition->early.last != nullptr) { /* Its flush may be deferred (early_responses.c). */
         esk_journal_expedite(partition->shard->journal);
     }
 }
@@ -55,7 +55,7 @@ const struct esk_tail *eski_batches_in_memory(const struct esk_partition *partit
         return &partition->tail;
     }
     return begins_at_or_below(&partition->cached.batches, offset) ? &partition->cached.batches
-                                                                  : NULL;
+                                                                  : nullptr;
 }
 
 /* --- Adding and evicting batches --- */
@@ -100,7 +100,7 @@ static bool is_too_large(const struct esk_log_shard *shard) {
 
 void eski_batch_cache_trim(struct esk_log_shard *shard) {
     struct esk_deadline *first;
-    while ((first = esk_deadlines_min(&shard->batch_cache.expiries)) != NULL &&
+    while ((first = esk_deadlines_min(&shard->batch_cache.expiries)) != nullptr &&
            (is_too_large(shard) || first->due_ns <= esk_loop_now_ns(shard->loop))) {
         struct esk_partition *partition = ESK_CONTAINER(first, struct esk_partition, cached.expiry);
         evict_below(partition, esk_tail_at(&partition->cached.batches, 0)->end_offset);

@@ -41,7 +41,7 @@ bool eski_partition_is_read(const struct esk_partition *partition);
  * cache. */
 bool eski_partition_has_lagging_reader(const struct esk_partition *partition);
 /* Returns the batches in memory that begin with or include `offset`: the tail, the cached batches,
- * or NULL if only a file has that offset. */
+ * or nullptr if only a file has that offset. */
 const struct esk_tail *eski_batches_in_memory(const struct esk_partition *partition,
                                               uint64_t offset);
 /* Drops the batches below partition->flush.offset from the tail. Caches them if `may_cache` is

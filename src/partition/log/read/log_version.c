@@ -21,7 +21,7 @@ uint64_t esk_partition_log_version(struct esk_partition *partition) {
 bool esk_partition_read_cached(struct esk_partition *partition, struct esk_read *read,
                                struct esk_block *batch) {
     struct esk_batch_header header;
-    ESK_ASSERT(esk_batch_parse(esk_slice(batch->data, batch->size), &header, NULL) == ESK_OK);
+    ESK_ASSERT(esk_batch_parse(esk_slice(batch->data, batch->size), &header, nullptr) == ESK_OK);
     read->partition = partition;
     read->start_offset = partition->log_start;
     read->high_watermark = eski_read_end(read);

@@ -76,7 +76,7 @@ static bool step(struct esk_read *read) {
         return false;
     }
     const struct esk_tail *batches = eski_batches_in_memory(partition, read->next_offset);
-    if (batches != NULL) {
+    if (batches != nullptr) {
         enum esk_read_path path =
             batches == &partition->tail ? ESK_READ_PATH_TAIL : ESK_READ_PATH_BATCH_CACHE;
         esk_counter_add(&partition->shard->metrics.reads[path], 1);
@@ -114,9 +114,9 @@ static void reads_go_on(struct esk_mail *mail) {
     while (!queue->posted && (link = esk_list_first(&queue->later))) {
         struct esk_read *read = ESK_CONTAINER(link, struct esk_read, link);
         esk_list_remove(link);
-        if (read->io == NULL && eski_is_removed(read->partition)) {
+        if (read->io == nullptr && eski_is_removed(read->partition)) {
             eski_read_finish(read, ESK_ERR_NOT_FOUND);
-        } else if (read->io == NULL || eski_read_copy(read)) {
+        } else if (read->io == nullptr || eski_read_copy(read)) {
             read_on(read);
         }
     }
@@ -134,21 +134,21 @@ struct esk_read_queue *esk_log_shard_read_queue(struct esk_log_shard *shard) {
 void esk_partition_read(struct esk_partition *partition, struct esk_read *read) {
     eski_assert_in_loop(partition->shard);
     read->partition = partition;
-    read->parts = NULL;
+    read->parts = nullptr;
     read->part_count = read->part_capacity = 0;
     read->bytes = 0;
     read->records = read->content = 0;
     read->waiting = read->away = read->is_backlog = false;
     read->memory.memory = partition->shard->options.read_memory;
     read->memory.wanted_bytes = 0;
-    read->io = NULL;
+    read->io = nullptr;
     read->aborted = (struct esk_aborted){0};
     read->deadline_ns =
         esk_loop_now_ns(partition->shard->loop) + (uint64_t)read->wait_ms * ESK_NS_PER_MS;
     read->next_offset = read->offset;
     esk_list_init(&read->link);
     eski_partition_retain(partition);
-    if (!eski_is_serving(partition) || partition->machine != NULL ||
+    if (!eski_is_serving(partition) || partition->machine != nullptr ||
         esk_raft_group_is_lost(partition->group) || eski_awaits_snapshot(partition)) {
         eski_read_finish(read, ESK_ERR_UNAVAILABLE);
         return;
@@ -169,7 +169,7 @@ void esk_partition_read_cancel(struct esk_read *read) {
 
 void eski_watches_notify(struct esk_partition *partition) {
     struct esk_link *link;
-    while ((link = esk_list_first(&partition->watches)) != NULL) {
+    while ((link = esk_list_first(&partition->watches)) != nullptr) {
         struct esk_watch *watch = ESK_CONTAINER(link, struct esk_watch, link);
         esk_list_remove(link);
         watch->changed(watch);
@@ -192,7 +192,7 @@ void eski_reads_wake(struct esk_partition *partition) {
 void eski_reads_end(struct esk_partition *partition, enum esk_err err) {
     struct esk_link *link;
     eski_watches_notify(partition);
-    while ((link = esk_list_first(&partition->reads)) != NULL) {
+    while ((link = esk_list_first(&partition->reads)) != nullptr) {
         struct esk_read *read = ESK_CONTAINER(link, struct esk_read, link);
         stop_waiting(read);
         eski_read_finish(read, err);

@@ -193,7 +193,7 @@ static void check_helper(struct esk_timer *timer) {
         return;
     }
     read->memory.used[io->pool] -= io->block_bytes_max;
-    io->read = NULL;
+    io->read = nullptr;
     eski_read_finish(read, esk_fail(&read->error, ESK_ERR_NOT_LEADER,
                                     "this node's disk does not respond; retry at the leader"));
 }
@@ -204,7 +204,7 @@ static void io_done(struct eski_job *job) {
     struct eski_segment_read *io = ESK_CONTAINER(job, struct eski_segment_read, job);
     struct esk_read *read = io->read;
     esk_timer_stop(io->shard->loop, &io->timer);
-    if (read == NULL) {
+    if (read == nullptr) {
         eski_segment_read_destroy(io);
     } else if (io->err == ESK_ERR_TOO_LARGE && io->needed_bytes > io->block_bytes_max) {
         to_helper(io);
@@ -225,7 +225,7 @@ static void to_helper(struct eski_segment_read *io) {
         return;
     }
     io->from = io->to = io->records = io->content = 0;
-    if (io->partition->replica != NULL) {
+    if (io->partition->replica != nullptr) {
         struct esk_loop *loop = io->shard->loop;
         io->timer.run = check_helper;
         esk_timer_start(loop, &io->timer, esk_loop_now_ns(loop) + HELPER_CHECK_NS);
@@ -263,8 +263,8 @@ static struct eski_segment_read *io_create(struct esk_read *read, struct eski_se
     io->read = read;
     io->block_bytes_max = 0;
     io->flags = ESK_READ_ONCE;
-    if (segment->file == NULL) {
-        io->file = NULL;
+    if (segment->file == nullptr) {
+        io->file = nullptr;
     } else {
         io->file = esk_segment_retain(segment->file);
     }
@@ -320,7 +320,7 @@ static void reader_returned(struct esk_mail *mail) {
 /* Ends the copying, when `io` yields no more or the read needs no more. Returns true if the read
  * continues now. */
 static bool copied(struct esk_read *read, struct eski_segment_read *io) {
-    read->io = NULL;
+    read->io = nullptr;
     if (!read->away) {
         if (io->err != ESK_ERR_AGAIN) {
             esk_counter_add(&io->shard->metrics.reads[ESK_READ_PATH_PAGE_CACHE], 1);
@@ -387,7 +387,7 @@ bool eski_read_from_segment(struct esk_read *read) {
     struct eski_segment *segment = eski_segment_at(read->partition, read->next_offset);
     struct eski_segment_read *io = io_create(read, segment);
     eski_batch_cache_note_miss(read->partition);
-    if (io->file == NULL || io->load_index) {
+    if (io->file == nullptr || io->load_index) {
         to_helper(io);
         return false;
     }
@@ -395,7 +395,7 @@ bool eski_read_from_segment(struct esk_read *read) {
     esk_list_append(&shard->files.recent, &segment->recent);
     eski_segment_touch_index(shard, segment);
     read->io = io;
-    if (read->reader == NULL || read->reader == &shard->reads.queue ||
+    if (read->reader == nullptr || read->reader == &shard->reads.queue ||
         io->size <= ESKI_SEGMENT_READ_BYTES_MIN) {
         return eski_read_copy(read);
     }

@@ -17,11 +17,11 @@ static enum esk_err look_up(struct esk_partition *partition, struct esk_tier_cac
     const struct esk_log_shard *shard = partition->shard;
     lookup->manifest = eski_manifest_of(partition);
     lookup->end_offset = partition->segments[0]->base_offset;
-    if (esk_manifest_item_at(lookup->manifest, lookup->offset) == NULL) {
+    if (esk_manifest_item_at(lookup->manifest, lookup->offset) == nullptr) {
         lookup->offset = lookup->end_offset; /* Only a restore's gap precedes the local files. */
         return ESK_OK;
     }
-    if (shard->reads.tier == NULL) {
+    if (shard->reads.tier == nullptr) {
         esk_fail(
             error, ESK_ERR_COLD_STORAGE,
             "offset %" PRIu64 " is in tiered storage, and %s runs without --tier", lookup->offset,
@@ -40,7 +40,7 @@ bool esk_partition_watch_remote(struct esk_partition *partition, uint64_t offset
                                 struct esk_watch *watch) {
     struct esk_tier_cache_lookup lookup = {.offset = offset};
     if (!eski_is_serving(partition) || !eski_is_remote(partition, offset) ||
-        look_up(partition, &lookup, NULL) != ESK_ERR_AGAIN) {
+        look_up(partition, &lookup, nullptr) != ESK_ERR_AGAIN) {
         return false;
     }
     esk_list_append(&lookup.waiters->watches, &watch->link);
@@ -55,12 +55,12 @@ static void end_wait(struct esk_read *read) {
 
 void eski_remote_wake(struct esk_tier_cache_waiters *waiters) {
     struct esk_link *link;
-    while ((link = esk_list_first(&waiters->reads)) != NULL) {
+    while ((link = esk_list_first(&waiters->reads)) != nullptr) {
         struct esk_read *read = ESK_CONTAINER(link, struct esk_read, link);
         end_wait(read);
         eski_read_later(&read->partition->shard->reads.queue, read);
     }
-    while ((link = esk_list_first(&waiters->watches)) != NULL) {
+    while ((link = esk_list_first(&waiters->watches)) != nullptr) {
         struct esk_watch *watch = ESK_CONTAINER(link, struct esk_watch, link);
         esk_list_remove(link);
         watch->changed(watch);
@@ -104,7 +104,7 @@ bool eski_read_remote(struct esk_read *read) {
     } else if (err != ESK_OK) {
         /* Return the batches found so far, because other partitions wait for this read. */
         eski_read_finish(read, err);
-    } else if (lookup.block != NULL) {
+    } else if (lookup.block != nullptr) {
         ESK_REACHED(TIER_READ);
         esk_counter_add(&read->partition->shard->metrics.reads[ESK_READ_PATH_TIER], 1);
         eski_read_add_block(read, lookup.block);

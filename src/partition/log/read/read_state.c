@@ -17,7 +17,7 @@ void esk_read_release(struct esk_read *read) {
         esk_block_release(read->parts[i].block);
     }
     free(read->parts);
-    read->parts = NULL;
+    read->parts = nullptr;
     read->part_count = read->part_capacity = 0;
     const struct esk_read_origin *origins = (const void *)read->origins.data;
     for (size_t i = 0; i < read->origins.size / sizeof *origins; i++) {
@@ -71,7 +71,7 @@ void eski_read_finish(struct esk_read *read, enum esk_err err) {
         partition->records_out += read->records;
         partition->bytes_out += read->bytes;
     }
-    if (read->reader == NULL || read->reader == &partition->shard->reads.queue) {
+    if (read->reader == nullptr || read->reader == &partition->shard->reads.queue) {
         read->done(read, err);
     } else {
         read->result = err;
@@ -119,7 +119,8 @@ static void add_committed(struct esk_read *read, struct esk_block *block, uint64
     struct stretch shown = {.position = position};
     struct esk_batch_header batch;
     for (; position < end && read->part_count < ESK_READ_PARTS_MAX; position += batch.size_bytes) {
-        ESK_ASSERT(esk_batch_parse_stored(block->data + position, end - position, &batch) == NULL);
+        ESK_ASSERT(esk_batch_parse_stored(block->data + position, end - position, &batch) ==
+                   nullptr);
         uint64_t base = (uint64_t)batch.base_offset;
         if (base >= read->high_watermark) {
             read->next_offset = read->high_watermark;
@@ -157,7 +158,7 @@ void eski_read_add_block(struct esk_read *read, struct esk_block *block) {
     uint64_t from = 0, records = 0, content = 0, end = 0;
     struct esk_batch_header header;
     for (uint32_t at = 0; at < block->size; at += header.size_bytes) {
-        ESK_ASSERT(esk_batch_parse_stored(block->data + at, block->size - at, &header) == NULL);
+        ESK_ASSERT(esk_batch_parse_stored(block->data + at, block->size - at, &header) == nullptr);
         uint64_t base = (uint64_t)header.base_offset, count = (uint64_t)header.record_count;
         uint64_t before = read->next_offset > base ? read->next_offset - base : 0;
         end = base + (uint64_t)header.last_offset_delta + 1;

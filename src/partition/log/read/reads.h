@@ -8,7 +8,7 @@
 struct eski_reads {
     struct esk_read_queue queue;
     bool is_impaired;      /* See esk_log_shard_set_impaired. */
-    struct esk_tier *tier; /* This member and the next are NULL without tiered storage. */
+    struct esk_tier *tier; /* This member and the next are nullptr without tiered storage. */
     struct esk_tier_cache *tier_cache;
 };
 

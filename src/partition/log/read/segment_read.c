@@ -47,7 +47,7 @@ struct esk_batch_cursor eski_segment_read_cursor(const struct eski_segment_read 
 }
 
 /* Passes the batch at position `at` of the block, whose header the cursor has accepted, and adds it
- * to the result if it is wanted. Returns NULL, or a description of the fault. */
+ * to the result if it is wanted. Returns nullptr, or a description of the fault. */
 static const char *take_batch(struct eski_segment_read *io, struct esk_batch_cursor *cursor,
                               uint64_t at) {
     const struct esk_batch_header *header = &cursor->header;
@@ -55,13 +55,13 @@ static const char *take_batch(struct eski_segment_read *io, struct esk_batch_cur
     /* Unless the index has verified the header, a wrong length or last offset in a skipped batch
      * would look like a compaction gap. */
     bool may_hide_records = cursor->allows_gaps && io->index.head_count == 0;
-    const char *fault = NULL;
+    const char *fault = nullptr;
     if ((wanted || may_hide_records) && !ESK_MUTATED(NO_CRC_CHECK)) {
         fault = esk_batch_cursor_take(cursor, io->block->data + at);
     } else {
         esk_batch_cursor_skip(cursor);
     }
-    if (wanted && fault == NULL) {
+    if (wanted && fault == nullptr) {
         uint64_t records = records_from(header, io->offset);
         io->from = io->to == io->from ? at : io->from;
         io->to = at + header->size_bytes;
@@ -77,26 +77,26 @@ static const char *take_batch(struct eski_segment_read *io, struct esk_batch_cur
  * io->from, and io->position and io->size are set for the next read. */
 static enum esk_err take_batches(struct eski_segment_read *io, uint64_t got) {
     struct esk_batch_cursor cursor = eski_segment_read_cursor(io);
-    const char *fault = NULL;
+    const char *fault = nullptr;
     cursor.wanted_offset = io->offset;
-    for (uint64_t at = 0; fault == NULL && at < got; at = cursor.position - io->position) {
+    for (uint64_t at = 0; fault == nullptr && at < got; at = cursor.position - io->position) {
         if (got - at < ESK_BATCH_HEADER_BYTES) {
             io->size = ESKI_SEGMENT_READ_BYTES_MIN;
             break;
         }
         fault = esk_batch_cursor_peek(&cursor, io->block->data + at);
-        if (fault == NULL && cursor.header.size_bytes > got - at) {
+        if (fault == nullptr && cursor.header.size_bytes > got - at) {
             io->size = cursor.header.size_bytes;
             break;
         }
-        fault = fault == NULL ? take_batch(io, &cursor, at) : fault;
+        fault = fault == nullptr ? take_batch(io, &cursor, at) : fault;
     }
     io->due_offset = cursor.next_offset;
     if (io->to > io->from) {
         return ESK_OK; /* The next read reports any damage after these batches. */
     }
     io->position = cursor.position;
-    return fault == NULL ? ESK_OK : damaged(io, io->position, fault);
+    return fault == nullptr ? ESK_OK : damaged(io, io->position, fault);
 }
 
 /* Returns the position after the batches of an entry of the read's index. */
@@ -227,7 +227,7 @@ static enum esk_err read_batches(struct eski_segment_read *io, unsigned flags) {
             io->needed_bytes = size;
             return ESK_ERR_TOO_LARGE;
         }
-        if (io->block == NULL || io->block->capacity < size) {
+        if (io->block == nullptr || io->block->capacity < size) {
             esk_block_release(io->block);
             io->block = esk_block_create((uint32_t)size);
         }
@@ -267,15 +267,15 @@ bool eski_segment_read_advance(struct eski_segment_read *io) {
     io->offset = io->next_offset;
     io->from = io->to = io->records = io->content = io->needed_bytes = 0;
     esk_block_release(io->block);
-    io->block = NULL;
+    io->block = nullptr;
     return io->position < io->bytes_end;
 }
 
 static bool has_later_revision(const struct eski_segment_read *io) {
-    struct esk_segment_file *files = NULL;
+    struct esk_segment_file *files = nullptr;
     size_t count = 0;
     bool is_found = false;
-    if (esk_segment_list(io->storage, io->group_id, &files, &count, NULL) == ESK_OK) {
+    if (esk_segment_list(io->storage, io->group_id, &files, &count, nullptr) == ESK_OK) {
         for (size_t i = 0; i < count; i++) {
             is_found |= files[i].base_offset == io->base_offset && files[i].revision > io->revision;
         }
@@ -295,7 +295,7 @@ static enum esk_err load_index(struct eski_segment_read *io) {
         if (err == ESK_OK && summary.revision == io->revision && summary.bytes != io->bytes_end &&
             !io->index.is_rebuilt) {
             /* The files were replaced by hand, and the start took their size from a summary. */
-            (void)esk_summaries_remove(io->storage, io->group_id, NULL);
+            (void)esk_summaries_remove(io->storage, io->group_id, nullptr);
             return damaged(io, 0, "an index of another size than at the start of the broker");
         }
         if (err == ESK_OK && summary.revision == io->revision) {
@@ -310,7 +310,7 @@ static enum esk_err load_index(struct eski_segment_read *io) {
 
 enum esk_err eski_segment_read_blocking(struct eski_segment_read *io) {
     enum esk_err err = ESK_OK;
-    if (io->file == NULL) {
+    if (io->file == nullptr) {
         err = esk_segment_open_revision(io->storage, io->group_id, io->base_offset, io->revision,
                                         &io->file, &io->error);
         io->opened = err == ESK_OK;

@@ -16,7 +16,7 @@
 struct eski_segment_read {
     struct eski_job job;  /* The read in a helper. */
     struct esk_mail mail; /* Moves the read to the reader's loop and back. */
-    /* A helper uses neither of these two members. `read` is NULL once it was abandoned. */
+    /* A helper uses neither of these two members. `read` is nullptr once it was abandoned. */
     struct esk_read *read;
     struct esk_timer timer;
     struct esk_partition *partition;
@@ -26,7 +26,7 @@ struct eski_segment_read {
     uint64_t base_offset; /* The segment's base offset. */
     uint64_t end_offset;  /* The segment's end offset (exclusive). */
     uint32_t revision;    /* Above 0, the segment was compacted and its offsets may have gaps. */
-    struct esk_segment *file; /* A reference; NULL if the file must be opened. */
+    struct esk_segment *file; /* A reference; nullptr if the file must be opened. */
     unsigned flags;           /* The esk_read_flags of a blocking read. */
     bool opened;
     /* The index must be loaded from its file if `sealed`, or else built from the batches. */

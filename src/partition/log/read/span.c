@@ -59,7 +59,8 @@ static bool feed_cached(struct copy *copy, struct esk_batch_stream *stream, size
             size_t got, asked = ESK_MIN(size + (position - copy->span_start), CHECK_BYTES);
             asked = ESK_MIN(asked, copy->span_end - position);
             if (esk_segment_read(copy->segment->file, copy->bytes, asked, position,
-                                 copy->segment->written, ESK_READ_NOWAIT, &got, NULL) != ESK_OK ||
+                                 copy->segment->written, ESK_READ_NOWAIT, &got,
+                                 nullptr) != ESK_OK ||
                 got == 0) {
                 return false;
             }
@@ -70,7 +71,7 @@ static bool feed_cached(struct copy *copy, struct esk_batch_stream *stream, size
         copy->unfed = esk_slice(copy->unfed.data + part, copy->unfed.size - part);
         size -= part;
     }
-    return stream->fault == NULL;
+    return stream->fault == nullptr;
 }
 
 /* Verifies the batches from `first` on, of which the first must hold `offset`. Returns the cursor
@@ -135,25 +136,25 @@ static uint64_t lendable_bytes(const struct esk_partition *partition,
 }
 
 /* Returns the segment from whose file `offset` must be read, if its index shows where the batches
- * are. Otherwise returns NULL. */
+ * are. Otherwise returns nullptr. */
 static struct eski_segment *find_indexed(struct esk_partition *partition, uint64_t offset) {
     eski_assert_in_loop(partition->shard);
     ESK_ASSERT(offset >= partition->log_start);
     ESK_ASSERT(offset < partition->next_offset);
-    if (eski_batches_in_memory(partition, offset) != NULL) {
-        return NULL;
+    if (eski_batches_in_memory(partition, offset) != nullptr) {
+        return nullptr;
     }
     struct eski_segment *segment = eski_segment_at(partition, offset);
-    return offset >= segment->base_offset && segment->file != NULL &&
+    return offset >= segment->base_offset && segment->file != nullptr &&
                    eski_segment_begin_read(segment, offset) && segment->revision == 0
                ? segment
-               : NULL;
+               : nullptr;
 }
 
 uint32_t esk_partition_fitting_bytes(struct esk_partition *partition, uint64_t offset,
                                      uint32_t bytes_max) {
     const struct eski_segment *segment = find_indexed(partition, offset);
-    if (segment == NULL) {
+    if (segment == nullptr) {
         return bytes_max;
     }
     uint64_t start = esk_index_find(&segment->index, offset - segment->base_offset).position;
@@ -164,11 +165,11 @@ uint32_t esk_partition_fitting_bytes(struct esk_partition *partition, uint64_t o
 
 uint32_t esk_partition_expect_read(struct esk_partition *partition, uint64_t offset,
                                    uint32_t bytes_max) {
-    bool is_in_log = partition != NULL && eski_is_serving(partition) &&
-                     partition->machine == NULL && offset >= partition->log_start &&
+    bool is_in_log = partition != nullptr && eski_is_serving(partition) &&
+                     partition->machine == nullptr && offset >= partition->log_start &&
                      offset < partition->next_offset;
-    const struct eski_segment *segment = is_in_log ? find_indexed(partition, offset) : NULL;
-    if (segment == NULL) {
+    const struct eski_segment *segment = is_in_log ? find_indexed(partition, offset) : nullptr;
+    if (segment == nullptr) {
         return bytes_max;
     }
     uint64_t start = esk_index_find(&segment->index, offset - segment->base_offset).position;
@@ -180,7 +181,7 @@ uint32_t esk_partition_expect_read(struct esk_partition *partition, uint64_t off
 enum esk_err esk_partition_span(struct esk_partition *partition, uint64_t offset,
                                 uint32_t bytes_max, struct esk_span *span) {
     struct eski_segment *segment = find_indexed(partition, offset);
-    if (segment == NULL || bytes_max < SPAN_BYTES_MIN) {
+    if (segment == nullptr || bytes_max < SPAN_BYTES_MIN) {
         return ESK_ERR_NOT_FOUND;
     }
     struct esk_index_entry first = esk_index_find(&segment->index, offset - segment->base_offset);

@@ -11,7 +11,7 @@ uint64_t esk_partition_stable_offset(const struct esk_partition *partition) {
                           ? partition->next_offset
                           : eski_transactions_stable_offset(&partition->producers.transactions,
                                                             partition->next_offset);
-    if (partition->producers.copy != NULL) {
+    if (partition->producers.copy != nullptr) {
         stable = eski_mirrored_stable_offset(partition->producers.copy, stable);
     }
     return ESK_MAX(stable, partition->log_start);

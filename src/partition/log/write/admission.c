@@ -31,7 +31,7 @@ static bool is_urgent(const struct esk_submit *submit) {
 }
 
 static struct esk_submit *submit_at(struct esk_link *link) {
-    return link != NULL ? ESK_CONTAINER(link, struct esk_submit, link) : NULL;
+    return link != nullptr ? ESK_CONTAINER(link, struct esk_submit, link) : nullptr;
 }
 
 /* --- Deciding whether batches must take turns --- */
@@ -179,8 +179,8 @@ static struct esk_link *place_in_group(const struct esk_submit *submit) {
 /* Moves the submit to its group's queue and returns true, unless the group can take it now. */
 static bool enter_group_queue(struct esk_submit *submit) {
     struct eski_replica *replica = submit->partition->replica;
-    struct esk_link *place = replica != NULL ? place_in_group(submit) : NULL;
-    if (replica == NULL ||
+    struct esk_link *place = replica != nullptr ? place_in_group(submit) : nullptr;
+    if (replica == nullptr ||
         (place == replica->queue.next && eski_proposal_check(submit) == ESKI_PROPOSAL_FITS)) {
         return false;
     }
@@ -192,14 +192,14 @@ static bool enter_group_queue(struct esk_submit *submit) {
 
 void eski_admission_drop(struct esk_partition *partition, enum esk_err why) {
     struct esk_link *link;
-    while (partition->replica != NULL && (link = esk_list_first(&partition->replica->queue))) {
+    while (partition->replica != nullptr && (link = esk_list_first(&partition->replica->queue))) {
         esk_list_remove(link);
         eski_submit_fail(submit_at(link), why);
     }
-    if (partition->replica != NULL) {
+    if (partition->replica != nullptr) {
         esk_list_remove(&partition->replica->wait_link);
     }
-    while ((link = esk_list_first(&partition->waiting)) != NULL) {
+    while ((link = esk_list_first(&partition->waiting)) != nullptr) {
         struct esk_submit *submit = ESK_CONTAINER(link, struct esk_submit, partition_link);
         leave_queue(submit);
         eski_submit_fail(submit, why);
@@ -232,7 +232,7 @@ static enum esk_err find_refusal(const struct esk_submit *submit) {
         return eski_mirrored_refusal(partition);
     }
     if (!eski_is_leading(partition) || partition->shard->stopping ||
-        (submit->sequences != NULL && eski_sequences_are_stale(submit->sequences))) {
+        (submit->sequences != nullptr && eski_sequences_are_stale(submit->sequences))) {
         return eski_leadership_refusal(partition);
     }
     return is_above_level(partition->shard, submit) ? ESK_ERR_UNAVAILABLE : ESK_OK;
@@ -252,7 +252,7 @@ static bool try_to_admit(struct esk_submit *submit, bool is_first_in_group) {
         return true;
     }
     /* This precedes the room, so that a full disk does not hide that a record was written. */
-    if (submit->keyed != NULL && !eski_keyed_batch_check(submit)) {
+    if (submit->keyed != nullptr && !eski_keyed_batch_check(submit)) {
         leave_queue(submit);
         eski_keyed_batch_end(submit);
         return true;
@@ -300,7 +300,7 @@ static void serve_group(struct esk_partition *partition) {
 
 /* Serves the list's groups in turn. Returns false if the first one must go on waiting. */
 static bool serve_groups(struct esk_link *list) {
-    for (struct esk_link *link; (link = esk_list_first(list)) != NULL;) {
+    for (struct esk_link *link; (link = esk_list_first(list)) != nullptr;) {
         struct esk_partition *partition =
             ESK_CONTAINER(link, struct eski_replica, wait_link)->partition;
         serve_group(partition);
@@ -330,14 +330,14 @@ void eski_admission_serve_group(struct esk_partition *partition) {
 static bool serve_queues(struct esk_log_shard *shard) {
     struct eski_write_admission *admission = &shard->admission;
     struct esk_submit *submit;
-    while ((submit = submit_at(esk_list_first(&admission->urgent))) != NULL) {
+    while ((submit = submit_at(esk_list_first(&admission->urgent))) != nullptr) {
         if (!try_to_admit(submit, false)) {
             return false;
         }
     }
     serve_waiting_groups(admission);
     while (esk_list_empty(&admission->groups) &&
-           (submit = submit_at(eski_flow_queue_first(&admission->batches))) != NULL &&
+           (submit = submit_at(eski_flow_queue_first(&admission->batches))) != nullptr &&
            !is_busy(shard, submit)) {
         const uint64_t flow = flow_of(submit), bytes = submit->block->size;
         if (!try_to_admit(submit, false)) {
@@ -377,8 +377,8 @@ static bool try_to_pass(struct esk_log_shard *shard, const struct esk_submit *su
 void esk_partition_submit(struct esk_partition *partition, struct esk_submit *submit) {
     struct esk_log_shard *shard = partition->shard;
     eski_assert_in_loop(shard);
-    ESK_ASSERT(esk_entry_has_batch(submit->kind) || partition->machine != NULL);
-    ESK_ASSERT((submit->kind == ESK_ENTRY_PRODUCER) == (submit->sequences != NULL));
+    ESK_ASSERT(esk_entry_has_batch(submit->kind) || partition->machine != nullptr);
+    ESK_ASSERT((submit->kind == ESK_ENTRY_PRODUCER) == (submit->sequences != nullptr));
     submit->partition = partition;
     submit->refuse_deadline_ns = 0;
     esk_list_init(&submit->link);

@@ -47,7 +47,7 @@ enum esk_err eski_batch_reference_decode(struct esk_slice payload,
     reference->head = esk_read_bytes(&reader, ESK_BATCH_HEADER_BYTES);
     reference->trailer = esk_read_bytes(&reader, esk_reader_left(&reader));
     if (reader.failed ||
-        esk_batch_parse_stored(reference->head.data, UINT32_MAX, &header) != NULL ||
+        esk_batch_parse_stored(reference->head.data, UINT32_MAX, &header) != nullptr ||
         reference->edge.size >= ESK_FILE_ALIGNMENT || reference->edge.size > header.size_bytes) {
         return esk_fail(error, ESK_ERR_CORRUPT, "a reference of %zu bytes does not parse",
                         payload.size);

@@ -26,7 +26,7 @@ static void a_reference_has_its_golden_bytes(void **state) {
     (void)state;
     uint8_t bytes[GOLDEN_BYTES + 1];
     struct eski_batch_reference reference;
-    assert_int_equal(eski_batch_reference_decode(golden(bytes), &reference, NULL), ESK_OK);
+    assert_int_equal(eski_batch_reference_decode(golden(bytes), &reference, nullptr), ESK_OK);
     assert_int_equal(reference.kind, ESK_ENTRY_PRODUCER);
     assert_int_equal(reference.segment_offset, 1000);
     assert_int_equal(reference.position, 8192);
@@ -45,11 +45,11 @@ static void short_references_and_unknown_kinds_are_refused(void **state) {
     struct eski_batch_reference reference;
     struct esk_slice whole = golden(bytes);
     for (size_t size = 0; size < GOLDEN_BYTES - TRAILER_BYTES; size++) {
-        assert_int_equal(eski_batch_reference_decode(esk_slice(bytes, size), &reference, NULL),
+        assert_int_equal(eski_batch_reference_decode(esk_slice(bytes, size), &reference, nullptr),
                          ESK_ERR_CORRUPT);
     }
     bytes[0] = ESK_ENTRY_BATCH_REFERENCE;
-    assert_int_equal(eski_batch_reference_decode(whole, &reference, NULL), ESK_ERR_VERSION);
+    assert_int_equal(eski_batch_reference_decode(whole, &reference, nullptr), ESK_ERR_VERSION);
 }
 
 int main(void) {
@@ -57,5 +57,5 @@ int main(void) {
         cmocka_unit_test(a_reference_has_its_golden_bytes),
         cmocka_unit_test(short_references_and_unknown_kinds_are_refused),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -57,7 +57,7 @@ static uint64_t recent_bytes(const struct esk_partition *partition, uint64_t byt
 
 static struct esk_space files_to_write(const struct esk_partition *partition) {
     struct esk_space files = {STATE_BYTES + partition->claims.snapshot_bytes, 0};
-    if (partition->machine != NULL) {
+    if (partition->machine != nullptr) {
         return sum(files, (struct esk_space){2 * BLOCK_BYTES, 2}); /* A folder and a snapshot. */
     }
     files.bytes += eski_keys_count(&partition->producers) * ESKI_KEY_SNAPSHOT_BYTES;
@@ -75,7 +75,7 @@ static struct esk_space files_to_write(const struct esk_partition *partition) {
 static uint64_t blocked_claim(const struct esk_log_shard *shard, uint64_t replicated_bytes) {
     uint64_t least = esk_ballast_step_bytes(shard->options.storage->ballast) / ESK_BLOCKED_SHARE;
     uint64_t bytes = ESK_MIN(replicated_bytes, eski_shard_open_bytes_max(shard));
-    return shard->options.peers != NULL ? ESK_MAX(bytes, least) : bytes;
+    return shard->options.peers != nullptr ? ESK_MAX(bytes, least) : bytes;
 }
 
 static uint64_t blocked_bytes_max(const struct esk_log_shard *shard) {
@@ -93,7 +93,8 @@ static bool should_await_trim(const struct esk_partition *partition, uint64_t ba
     const struct esk_log_shard *shard = partition->shard;
     uint64_t bytes = shard->admission.tail_bytes + batch_bytes + partition->claims.files.bytes;
     return bytes > esk_storage_writable_bytes(shard->options.storage) &&
-           bytes < eski_active_segment(partition)->written && eski_manifest_of(partition) == NULL;
+           bytes < eski_active_segment(partition)->written &&
+           eski_manifest_of(partition) == nullptr;
 }
 
 /* A disk that is too full for a batch may have room for a part, which then needs no claim. */
@@ -135,7 +136,7 @@ static void set_shared(struct esk_partition *partition, uint64_t compaction_byte
 
 /* Most offset partitions never get a file, so a state machine's inodes count as spare. */
 static void set_files(struct esk_partition *partition, struct esk_space files) {
-    if (partition->machine != NULL) {
+    if (partition->machine != nullptr) {
         esk_account_count_spare_inodes(partition->shard->options.storage->account,
                                        (int64_t)files.inodes -
                                            (int64_t)partition->claims.files.inodes);
@@ -146,7 +147,7 @@ static void set_files(struct esk_partition *partition, struct esk_space files) {
 void eski_claims_update(struct esk_partition *partition) {
     const struct esk_topic_config *settings = &partition->settings;
     bool is_compacted = (settings->cleanup_policy & ESK_CLEANUP_COMPACT) != 0;
-    uint64_t replicated_max = partition->replica != NULL ? ESKI_OPEN_BYTES_MAX : 0;
+    uint64_t replicated_max = partition->replica != nullptr ? ESKI_OPEN_BYTES_MAX : 0;
     partition->claims.has_records |= partition->next_offset > 0;
     set_files(partition, files_to_write(partition));
     set_shared(partition, recent_bytes(partition, is_compacted ? settings->segment_bytes : 0),

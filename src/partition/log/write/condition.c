@@ -55,14 +55,14 @@ void eski_condition_refuse(struct esk_submit *submit) {
     submit->base_offset = partition->submit.offset;
     eski_tail_bytes_release(partition->shard, submit->block->size);
     esk_block_release(submit->block);
-    submit->block = NULL;
+    submit->block = nullptr;
     if (partition->next_offset < partition->submit.offset) {
         mismatch->waiting++;
         mismatch->last_record.base_offset = partition->submit.offset - 1;
         eski_await_original(&mismatch->last_record);
     }
     esk_partition_read_barrier(partition, &mismatch->read_barrier);
-    if (submit->sequences != NULL) {
+    if (submit->sequences != nullptr) {
         esk_sequences_unlock(submit->sequences);
     }
 }

@@ -94,8 +94,8 @@ uint64_t eski_topic_flow(struct esk_partition *partition) {
 
 static struct eski_pending_entry *pending_at(const struct esk_partition *partition,
                                              struct esk_link *link) {
-    return link == NULL || link == &partition->pending
-               ? NULL
+    return link == nullptr || link == &partition->pending
+               ? nullptr
                : ESK_CONTAINER(link, struct eski_pending_entry, link);
 }
 
@@ -141,7 +141,8 @@ static bool journal_has_room(const struct esk_log_shard *shard) {
 static bool try_enter_journal(const struct eski_pending_entry *pending, bool has_turn) {
     struct esk_partition *partition = pending->partition;
     struct eski_flow_queue *turns = &partition->shard->direct_writer.journal_turns;
-    if (journal_has_room(partition->shard) && (has_turn || eski_flow_queue_first(turns) == NULL)) {
+    if (journal_has_room(partition->shard) &&
+        (has_turn || eski_flow_queue_first(turns) == nullptr)) {
         eski_flow_charge(turns, eski_topic_flow(partition), pending->batch_bytes);
         return true;
     }
@@ -152,9 +153,9 @@ static void to_journal(struct eski_pending_entry *pending) {
     struct eski_direct_writer *direct_writer = &pending->partition->shard->direct_writer;
     struct eski_direct_write_state *direct_write = &pending->partition->direct_write;
     if (direct_write->held == &pending->link) {
-        direct_write->held = next_pending(pending) == NULL ? NULL : pending->link.next;
+        direct_write->held = next_pending(pending) == nullptr ? nullptr : pending->link.next;
         direct_writer->own_held_bytes -= pending->is_own ? pending->batch_bytes : 0;
-        direct_writer->holding_count -= direct_write->held == NULL;
+        direct_writer->holding_count -= direct_write->held == nullptr;
         eski_admission_wake(pending->partition->shard);
     }
     if (is_relaxed(pending)) {
@@ -165,7 +166,7 @@ static void to_journal(struct eski_pending_entry *pending) {
     }
     /* The commit index ensures that recovery applies the segment's roll before a reference into
      * it. */
-    if (pending->partition->replica != NULL) {
+    if (pending->partition->replica != nullptr) {
         pending->append.commit_index = pending->partition->commit_index;
     }
     eski_partition_append(pending->partition, &pending->append);
@@ -173,7 +174,7 @@ static void to_journal(struct eski_pending_entry *pending) {
 
 void eski_direct_writer_drain(struct esk_partition *partition) {
     esk_list_remove(&partition->direct_write.queue_link);
-    while (partition->direct_write.held != NULL) {
+    while (partition->direct_write.held != nullptr) {
         to_journal(first_held(partition));
     }
 }
@@ -203,7 +204,7 @@ static void make_reference(struct eski_pending_entry *pending, const struct eski
 uint8_t *eski_stage_take(struct esk_partition *partition) {
     struct eski_direct_writer *direct_writer = &partition->shard->direct_writer;
     if (eski_partition_has_lagging_reader(partition)) {
-        return NULL;
+        return nullptr;
     }
     if (direct_writer->stage_count == 0) {
         return esk_huge_page_create();
@@ -214,7 +215,7 @@ uint8_t *eski_stage_take(struct esk_partition *partition) {
 }
 
 void eski_stage_return(struct eski_direct_writer *direct_writer, uint8_t *stage) {
-    if (stage != NULL) {
+    if (stage != nullptr) {
         ESK_ASSERT(direct_writer->stage_count < ESKI_STAGES_MAX);
         ESK_POISON(stage, ESK_HUGE_PAGE_BYTES);
         direct_writer->stages[direct_writer->stage_count++] = stage;
@@ -231,17 +232,17 @@ void eski_direct_writer_trim(struct eski_direct_writer *direct_writer) {
 
 static void serve_queue(struct eski_job *job);
 
-/* Returns the link of the next partition that can go on, or NULL. Sets *turns to the flow queue
- * whose turn it has, or to NULL. */
+/* Returns the link of the next partition that can go on, or nullptr. Sets *turns to the flow queue
+ * whose turn it has, or to nullptr. */
 static struct esk_link *next_to_serve(struct esk_log_shard *shard, struct eski_flow_queue **turns) {
     struct eski_direct_writer *direct_writer = &shard->direct_writer;
     struct esk_link *link = esk_list_first(&direct_writer->queue);
-    *turns = NULL;
-    if (link == NULL && direct_writer->out < ESKI_RANGES_OUT_MAX) {
+    *turns = nullptr;
+    if (link == nullptr && direct_writer->out < ESKI_RANGES_OUT_MAX) {
         *turns = &direct_writer->range_turns;
         link = eski_flow_queue_first(*turns);
     }
-    if (link == NULL && journal_has_room(shard)) {
+    if (link == nullptr && journal_has_room(shard)) {
         *turns = &direct_writer->journal_turns;
         link = eski_flow_queue_first(*turns);
     }
@@ -253,13 +254,13 @@ static struct esk_link *next_to_serve(struct esk_log_shard *shard, struct eski_f
 static void enqueue(struct esk_partition *partition) {
     struct eski_direct_writer *direct_writer = &partition->shard->direct_writer;
     struct eski_direct_write_state *direct_write = &partition->direct_write;
-    if (direct_write->held != NULL && !eski_file_lock_has(partition, ESKI_USE_DIRECT_WRITE) &&
+    if (direct_write->held != nullptr && !eski_file_lock_has(partition, ESKI_USE_DIRECT_WRITE) &&
         esk_list_empty(&direct_write->queue_link)) {
         esk_list_append(&direct_writer->queue, &direct_write->queue_link);
     }
     struct eski_flow_queue *turns;
     if (!direct_writer->posted && direct_writer->holding_count > 0 &&
-        next_to_serve(partition->shard, &turns) != NULL) {
+        next_to_serve(partition->shard, &turns) != nullptr) {
         direct_writer->posted = true;
         direct_writer->job = eski_shard_job(partition->shard);
         eski_job_defer(&direct_writer->job, serve_queue);
@@ -280,7 +281,7 @@ static void range_done(struct eski_job *job) {
         eski_direct_writer_drain(partition);
     }
     struct eski_pending_entry *pending;
-    while (!shard->failed && (pending = first_held(partition)) != NULL &&
+    while (!shard->failed && (pending = first_held(partition)) != nullptr &&
            pending->entry.entry.index <= reference_index) {
         ESK_REACHED(BATCH_PLACED);
         make_reference(pending, eski_active_segment(partition));
@@ -292,7 +293,7 @@ static void range_done(struct eski_job *job) {
 
 static void start_range(struct esk_partition *partition, const struct eski_pending_entry *last) {
     struct esk_log_shard *shard = partition->shard;
-    if (shard->direct_writer.workers == NULL) {
+    if (shard->direct_writer.workers == nullptr) {
         shard->direct_writer.workers =
             esk_worker_create(shard->platform, "direct writer", ESKI_RANGES_OUT_MAX);
     }
@@ -331,7 +332,7 @@ static struct eski_pending_entry *select_range(const struct esk_partition *parti
         most = RANGE_BYTES_MAX; /* The window would split a producer's requests in flight. */
     }
     while ((*bytes < most || *bytes < partition->shard->options.range_bytes_min) &&
-           (next = next_pending(last)) != NULL && !passes_freely(next)) {
+           (next = next_pending(last)) != nullptr && !passes_freely(next)) {
         last = next;
         *bytes += last->batch_bytes;
     }
@@ -379,13 +380,13 @@ static bool is_worth_a_range(const struct esk_partition *partition, uint64_t byt
 }
 
 /* Starts a direct write of the held entries, or passes them to the journal. `turns` is the queue
- * whose turn the partition has, or NULL. If entries stay held outside of a queue, the journal is
+ * whose turn the partition has, or nullptr. If entries stay held outside of a queue, the journal is
  * writing other entries, and the partition is queued again when one of those is durable. */
 static void write_held_entries(struct esk_partition *partition, struct eski_flow_queue *turns) {
     struct eski_direct_writer *direct_writer = &partition->shard->direct_writer;
     struct eski_direct_write_state *direct_write = &partition->direct_write;
     uint64_t least = partition->shard->options.range_bytes_min;
-    while (direct_write->held != NULL) {
+    while (direct_write->held != nullptr) {
         if (passes_freely(first_held(partition))) {
             to_journal(first_held(partition));
             continue;
@@ -397,8 +398,8 @@ static void write_held_entries(struct esk_partition *partition, struct eski_flow
         }
         uint64_t bytes;
         const struct eski_pending_entry *last = select_range(partition, &bytes);
-        if (bytes < least && next_pending(last) == NULL && direct_write->journal_bytes >= least &&
-            !prefers_journal(partition)) {
+        if (bytes < least && next_pending(last) == nullptr &&
+            direct_write->journal_bytes >= least && !prefers_journal(partition)) {
             return; /* More batches are likely to arrive while the journal is writing. */
         }
         bool is_wanted = is_worth_a_range(partition, bytes) && allows_ranges(partition) &&
@@ -422,12 +423,12 @@ static void write_held_entries(struct esk_partition *partition, struct eski_flow
             /* With several replicas, do not wait: committing the earlier entries may need the held
              * ones. */
             if (eski_file_lock_has(partition, ESKI_USE_DIRECT_WRITE) ||
-                partition->replica == NULL) {
+                partition->replica == nullptr) {
                 return;
             }
         }
         while (first_held(partition) != next_pending(last)) {
-            if (!try_enter_journal(first_held(partition), turns != NULL)) {
+            if (!try_enter_journal(first_held(partition), turns != nullptr)) {
                 ESK_REACHED(JOURNAL_WINDOW_FULL);
                 eski_flow_wait(&direct_writer->journal_turns, eski_topic_flow(partition),
                                &direct_write->queue_link);
@@ -443,7 +444,7 @@ static void serve_queue(struct eski_job *job) {
     struct eski_flow_queue *turns;
     struct esk_link *link;
     shard->direct_writer.posted = false;
-    while (!shard->failed && (link = next_to_serve(shard, &turns)) != NULL) {
+    while (!shard->failed && (link = next_to_serve(shard, &turns)) != nullptr) {
         esk_list_remove(link);
         write_held_entries(ESK_CONTAINER(link, struct esk_partition, direct_write.queue_link),
                            turns);
@@ -524,12 +525,12 @@ void eski_direct_writer_take(struct eski_pending_entry *pending) {
     }
     struct esk_log_shard *shard = pending->partition->shard;
     struct eski_direct_write_state *direct_write = &pending->partition->direct_write;
-    if (direct_write->held == NULL && !must_hold(pending)) {
+    if (direct_write->held == nullptr && !must_hold(pending)) {
         direct_write->needs_files = false;
         to_journal(pending);
         return;
     }
-    if (direct_write->held == NULL) {
+    if (direct_write->held == nullptr) {
         direct_write->held = &pending->link;
         if (++shard->direct_writer.holding_count > MANY_HOLDING) {
             load_of(shard)->compression.has_many_waiting = true;
@@ -550,9 +551,9 @@ void eski_direct_writer_on_durable(struct eski_pending_entry *pending) {
         set_backlog(shard, shard->direct_writer.backlog_bytes - pending->batch_bytes);
         backlog_of(pending->partition)->bytes -= pending->batch_bytes;
     }
-    if (pending->reference != NULL) {
+    if (pending->reference != nullptr) {
         esk_block_release(pending->reference);
-        pending->reference = NULL;
+        pending->reference = nullptr;
         eski_tail_drop_direct_writes(pending->partition);
     }
     enqueue(pending->partition);
@@ -562,10 +563,10 @@ void eski_direct_writer_cut(struct esk_partition *partition, uint64_t index) {
     ESK_ASSERT(!eski_file_lock_has(partition, ESKI_USE_DIRECT_WRITE) || eski_is_removed(partition));
     const struct eski_pending_entry *pending = pending_at(partition, partition->unapplied);
     eski_direct_writer_drain(partition);
-    while (pending != NULL && pending->batch_bytes > 0 && pending->entry.entry.index < index) {
+    while (pending != nullptr && pending->batch_bytes > 0 && pending->entry.entry.index < index) {
         pending = next_pending(pending);
     }
-    if (pending != NULL && pending->batch_bytes > 0 &&
+    if (pending != nullptr && pending->batch_bytes > 0 &&
         pending->position < eski_active_segment(partition)->direct_end &&
         !ESK_MUTATED(CUT_RANGE_COUNTS)) {
         ESK_REACHED(RANGE_REPLACED);

@@ -19,7 +19,7 @@ struct eski_pending_entry;
 
 /* The direct write state of a partition. */
 struct eski_direct_write_state {
-    struct esk_link *held; /* The first pending entry not yet passed to the journal, or NULL. */
+    struct esk_link *held; /* The first pending entry not yet passed to the journal, or nullptr. */
     struct esk_link queue_link; /* The link in one of the direct writer's three queues. */
     uint64_t topic_flow;        /* See eski_topic_flow; 0 until it is needed. */
     /* The batch bytes of entries that the journal has but that are not yet durable. */
@@ -90,12 +90,12 @@ void eski_direct_writer_cut(struct esk_partition *partition, uint64_t index);
 /* Passes all entries that were held for a direct write to the journal with their batches, as needed
  * before a stop or the removal of the partition. */
 void eski_direct_writer_drain(struct esk_partition *partition);
-/* Returns a staging buffer for a write that bypasses the page cache, or NULL if the partition's
+/* Returns a staging buffer for a write that bypasses the page cache, or nullptr if the partition's
  * next write should use the page cache. New cache pages cost several times the CPU of an uncached
  * write, which pays off only for a reader that is behind the batch cache and gets no direct reads.
  */
 uint8_t *eski_stage_take(struct esk_partition *partition);
-/* Keeps a buffer from eski_stage_take for reuse. `stage` may be NULL. */
+/* Keeps a buffer from eski_stage_take for reuse. `stage` may be nullptr. */
 void eski_stage_return(struct eski_direct_writer *direct_writer, uint8_t *stage);
 /* Frees the unused staging buffers. */
 void eski_direct_writer_trim(struct eski_direct_writer *direct_writer);

@@ -23,7 +23,7 @@ void eski_flow_queue_init(struct eski_flow_queue *queue, uint64_t allowance_byte
 
 void eski_flow_queue_fini(struct eski_flow_queue *queue) {
     void *flow;
-    for (size_t position = 0; esk_u64_map_next(&queue->flows, &position, NULL, &flow);) {
+    for (size_t position = 0; esk_u64_map_next(&queue->flows, &position, nullptr, &flow);) {
         free(flow);
     }
     esk_u64_map_fini(&queue->flows);
@@ -33,7 +33,7 @@ void eski_flow_queue_fini(struct eski_flow_queue *queue) {
 
 static struct flow *obtain(struct eski_flow_queue *queue, uint64_t flow_id) {
     struct flow *flow = esk_u64_map_get(&queue->flows, flow_id);
-    if (flow == NULL) {
+    if (flow == nullptr) {
         flow = esk_alloc(sizeof(*flow));
         *flow = (struct flow){.id = flow_id, .heap = &queue->idle};
         esk_list_init(&flow->items);
@@ -77,7 +77,7 @@ struct esk_link *eski_flow_queue_first(struct eski_flow_queue *queue) {
         }
         place(queue, flow, 0);
     }
-    return NULL;
+    return nullptr;
 }
 
 void eski_flow_charge(struct eski_flow_queue *queue, uint64_t flow_id, uint64_t bytes) {
@@ -90,7 +90,7 @@ void eski_flow_charge(struct eski_flow_queue *queue, uint64_t flow_id, uint64_t 
     }
     queue->virtual_time += sharing_count > 0 ? (bytes + sharing_count - 1) / sharing_count : bytes;
     struct esk_deadline *tag;
-    while ((tag = esk_deadlines_pop(&queue->idle, queue->virtual_time)) != NULL) {
+    while ((tag = esk_deadlines_pop(&queue->idle, queue->virtual_time)) != nullptr) {
         free(esk_u64_map_remove(&queue->flows, ESK_CONTAINER(tag, struct flow, tag)->id));
     }
 }

@@ -25,7 +25,7 @@ void eski_flow_queue_fini(struct eski_flow_queue *queue);
 bool eski_flow_try_pass(struct eski_flow_queue *queue, uint64_t flow_id, uint64_t bytes);
 /* Appends an item to its flow. esk_list_remove takes it out at any time. */
 void eski_flow_wait(struct eski_flow_queue *queue, uint64_t flow_id, struct esk_link *item);
-/* Returns the item that is to be served next, or NULL. */
+/* Returns the item that is to be served next, or nullptr. */
 struct esk_link *eski_flow_queue_first(struct eski_flow_queue *queue);
 /* Charges a flow for bytes that the resource had room for. */
 void eski_flow_charge(struct eski_flow_queue *queue, uint64_t flow_id, uint64_t bytes);

@@ -60,5 +60,5 @@ int main(void) {
         cmocka_unit_test(waiting_flows_get_equal_bytes_and_a_lighter_one_never_waits),
         cmocka_unit_test(a_flow_above_its_share_must_wait),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

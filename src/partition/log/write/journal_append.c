@@ -12,8 +12,8 @@
 void eski_pending_answer(struct eski_pending_entry *pending, enum esk_err err) {
     struct esk_submit *submit = pending->submit;
     ESK_ASSERT(err != ESK_OK || pending->applied); /* Only an applied entry is acknowledged. */
-    pending->submit = NULL;
-    if (submit != NULL) {
+    pending->submit = nullptr;
+    if (submit != nullptr) {
         submit->base_offset = pending->entry.base_offset;
         submit->done(submit, err);
     }
@@ -57,15 +57,15 @@ void eski_state_writes_fini(struct esk_log_shard *shard) {
 
 /* Notifies the submitters of all unapplied entries, so that none waits for space indefinitely. */
 static void notify_late(struct esk_partition *partition) {
-    for (struct esk_link *link = partition->unapplied; link != NULL && link != &partition->pending;
-         link = link->next) {
+    for (struct esk_link *link = partition->unapplied;
+         link != nullptr && link != &partition->pending; link = link->next) {
         struct eski_pending_entry *pending = ESK_CONTAINER(link, struct eski_pending_entry, link);
         struct esk_submit *submit = pending->submit;
-        if (submit != NULL && submit->late == NULL) {
+        if (submit != nullptr && submit->late == nullptr) {
             eski_pending_answer(pending, ESK_ERR_AGAIN);
-        } else if (submit != NULL) {
+        } else if (submit != nullptr) {
             void (*late)(struct esk_submit *) = submit->late;
-            submit->late = NULL;
+            submit->late = nullptr;
             late(submit);
         }
     }

@@ -14,12 +14,12 @@
  * wrote it, and each replica's clock may differ from that leader's in either direction. */
 static uint32_t expired_s(const struct esk_partition *partition) {
     int64_t kept_ms = partition->settings.idempotency_window_ms +
-                      (partition->shard->options.peers != NULL ? 2 * ESKI_CLOCK_SLACK_MS : 0);
+                      (partition->shard->options.peers != nullptr ? 2 * ESKI_CLOCK_SLACK_MS : 0);
     return (uint32_t)((esk_partition_time_ms(partition) - kept_ms) / 1000);
 }
 
 size_t eski_partition_expire_keys(struct esk_partition *partition, size_t most) {
-    return partition->producers.keys != NULL
+    return partition->producers.keys != nullptr
                ? eski_keys_expire(&partition->producers, expired_s(partition), most)
                : 0;
 }
@@ -42,7 +42,7 @@ static void find_duplicates(struct esk_submit *submit) {
     struct esk_keyed_records *keyed = submit->keyed;
     const uint32_t expired = expired_s(submit->partition);
     keyed->has_duplicates = false;
-    keyed->conflict = NULL;
+    keyed->conflict = nullptr;
     submit->base_offset = 0;
     for (uint32_t i = 0; i < keyed->count; i++) {
         struct esk_keyed_record *item = &keyed->items[i];
@@ -53,13 +53,13 @@ static void find_duplicates(struct esk_submit *submit) {
         const struct eski_key *original =
             item->state == ESK_KEYED_NEW
                 ? eski_keys_find(producers, submit->owner, &item->hash, expired)
-                : NULL;
-        if (original != NULL) {
+                : nullptr;
+        if (original != nullptr) {
             item->state = ESK_KEYED_DUPLICATE;
             item->offset = original->offset;
             submit->base_offset = ESK_MAX(submit->base_offset, original->offset);
             keyed->has_duplicates = true;
-            if (keyed->conflict == NULL && original->hash.contents != item->hash.contents) {
+            if (keyed->conflict == nullptr && original->hash.contents != item->hash.contents) {
                 keyed->conflict = item;
             }
         }
@@ -88,7 +88,7 @@ void eski_keyed_batch_end(struct esk_submit *submit) {
         return;
     }
     esk_block_release(submit->block);
-    submit->block = NULL;
+    submit->block = nullptr;
     eski_await_original(submit);
 }
 

@@ -21,15 +21,15 @@
 void eski_submit_log_start(struct esk_partition *partition, uint64_t offset,
                            struct esk_submit *submit) {
     /* If this replica has sealed its segment alone, the others still have theirs. */
-    bool may_differ = partition->replica != NULL;
+    bool may_differ = partition->replica != nullptr;
     if (offset == partition->submit.offset && (partition->submit.segment_bytes > 0 || may_differ)) {
-        eski_submit_roll(partition, NULL); /* Retention never deletes the active segment. */
+        eski_submit_roll(partition, nullptr); /* Retention never deletes the active segment. */
     }
     eski_submit_internal(partition, ESK_ENTRY_LOG_START, eski_offset_payload(offset), submit);
 }
 
 bool esk_partition_is_blocked_leader(const struct esk_partition *partition) {
-    return partition->replica != NULL && partition->replica->blocked_since_ns != 0 &&
+    return partition->replica != nullptr && partition->replica->blocked_since_ns != 0 &&
            esk_raft_group_role(partition->group) == ESK_ROLE_LEADER;
 }
 
@@ -47,11 +47,11 @@ uint64_t esk_partition_trim_end(struct esk_partition *partition, int64_t before_
     const bool knows_end = partition->applied_term == esk_raft_group_term(partition->group) &&
                            (eski_is_leading(partition) ||
                             !esk_partition_has_early_batches(partition, ESK_EARLY_MARK_NOW));
-    if (partition->replica == NULL || knows_end) {
+    if (partition->replica == nullptr || knows_end) {
         return end;
     }
     for (struct eski_pending_entry *pending = eski_pending_at(partition, partition->unapplied);
-         pending != NULL; pending = eski_pending_at(partition, pending->link.next)) {
+         pending != nullptr; pending = eski_pending_at(partition, pending->link.next)) {
         if (pending->batch_bytes == 0) {
             continue;
         }
@@ -65,7 +65,7 @@ uint64_t esk_partition_trim_end(struct esk_partition *partition, int64_t before_
 }
 
 void eski_log_start_want(struct esk_partition *partition, uint64_t offset) {
-    if (partition->replica != NULL && offset > partition->replica->wanted_log_start) {
+    if (partition->replica != nullptr && offset > partition->replica->wanted_log_start) {
         partition->replica->wanted_log_start = offset;
     }
 }
@@ -74,7 +74,7 @@ void esk_partition_trim(struct esk_partition *partition, uint64_t offset,
                         struct esk_submit *submit) {
     struct esk_log_shard *shard = partition->shard;
     eski_assert_in_loop(shard);
-    ESK_ASSERT(partition->machine == NULL);
+    ESK_ASSERT(partition->machine == nullptr);
     *submit = (struct esk_submit){.partition = partition, .done = submit->done};
     if (esk_partition_is_blocked_leader(partition) && !eski_is_leading(partition) &&
         !esk_partition_is_mirrored(partition) &&
@@ -95,7 +95,7 @@ void esk_partition_trim(struct esk_partition *partition, uint64_t offset,
     const bool is_confirmed = true;
     enum esk_err err = esk_offset_check(offset, 0, partition->next_offset, is_confirmed);
     /* A replica may have raised its log start alone, so only an entry confirms a trim up to it. */
-    bool is_done = offset == 0 || (offset <= partition->log_start && partition->replica == NULL);
+    bool is_done = offset == 0 || (offset <= partition->log_start && partition->replica == nullptr);
     if (err != ESK_OK || is_done) {
         esk_partition_refuse(partition, submit, err);
         return;
@@ -104,7 +104,7 @@ void esk_partition_trim(struct esk_partition *partition, uint64_t offset,
     eski_log_start_want(partition, offset);
     if (ESK_MUTATED(TRIM_BEFORE_DURABLE)) {
         eski_submit_fail(submit, ESK_OK);
-        submit = NULL;
+        submit = nullptr;
     }
     eski_submit_log_start(partition, offset, submit);
 }
@@ -114,7 +114,7 @@ void esk_partition_trim(struct esk_partition *partition, uint64_t offset,
 uint64_t eski_log_start_to_report(const struct esk_partition *partition) {
     /* A follower that has discarded its segments starts beyond records that must stay. */
     bool may_have_discarded = partition->recovered.install_index == ESK_SNAPSHOT_AWAITED ||
-                              partition->replica->install != NULL ||
+                              partition->replica->install != nullptr ||
                               esk_raft_group_is_lost(partition->group);
     return may_have_discarded ? 0 : partition->log_start;
 }
@@ -122,14 +122,15 @@ uint64_t eski_log_start_to_report(const struct esk_partition *partition) {
 void eski_log_start_compare(struct esk_partition *partition, uint64_t reported) {
     struct eski_replica *replica = partition->replica;
     const uint64_t own = eski_log_start_to_report(partition);
-    if (reported != own && partition->machine == NULL && partition->producers.manifest == NULL) {
+    if (reported != own && partition->machine == nullptr &&
+        partition->producers.manifest == nullptr) {
         replica->raised_log_start = ESK_MAX(replica->raised_log_start, ESK_MAX(own, reported));
     }
 }
 
 static bool has_log_start_in_flight(struct esk_partition *partition) {
     for (struct eski_pending_entry *pending = eski_pending_at(partition, partition->unapplied);
-         pending != NULL; pending = eski_pending_at(partition, pending->link.next)) {
+         pending != nullptr; pending = eski_pending_at(partition, pending->link.next)) {
         if (pending->entry.entry.kind == ESK_ENTRY_LOG_START) {
             return true;
         }
@@ -139,7 +140,7 @@ static bool has_log_start_in_flight(struct esk_partition *partition) {
 
 bool eski_log_start_commit(struct esk_partition *partition) {
     struct eski_replica *replica = partition->replica;
-    if (replica == NULL || replica->raised_log_start <= replica->committed_log_start ||
+    if (replica == nullptr || replica->raised_log_start <= replica->committed_log_start ||
         partition->shard->stopping || partition->shard->failed ||
         has_log_start_in_flight(partition)) {
         return false;
@@ -149,7 +150,7 @@ bool eski_log_start_commit(struct esk_partition *partition) {
         return false;
     }
     eski_append_internal(partition, ESK_ENTRY_LOG_START,
-                         eski_offset_payload(replica->raised_log_start), NULL);
+                         eski_offset_payload(replica->raised_log_start), nullptr);
     eski_partition_mark_ready(partition);
     return true;
 }

@@ -8,7 +8,7 @@
 
 void esk_partition_write_marker(struct esk_partition *partition, const struct esk_marker *marker,
                                 struct esk_submit *submit) {
-    ESK_ASSERT(partition->machine == NULL);
+    ESK_ASSERT(partition->machine == nullptr);
     ESK_ASSERT(marker->serial > 0);
     /* The partition has refused the transaction's batches, so there is nothing to end. */
     if (eski_is_leading(partition) && esk_partition_is_mirrored(partition)) {

@@ -39,14 +39,14 @@ struct job_entry {
 
 const struct esk_mirrored_state *
 esk_partition_mirrored_state(const struct esk_partition *partition) {
-    return partition->producers.copy != NULL ? &partition->producers.copy->state : NULL;
+    return partition->producers.copy != nullptr ? &partition->producers.copy->state : nullptr;
 }
 
 /* The log decides where it can, because this node's catalogue may be older or newer. */
 bool esk_partition_is_mirrored(const struct esk_partition *partition) {
     const struct esk_mirrored_state *state = esk_partition_mirrored_state(partition);
-    return state != NULL ? state->stage != ESK_MIRRORED_ENDED
-                         : partition->settings.mirror_phase == ESK_MIRROR_FOLLOWING;
+    return state != nullptr ? state->stage != ESK_MIRRORED_ENDED
+                            : partition->settings.mirror_phase == ESK_MIRROR_FOLLOWING;
 }
 
 int64_t esk_partition_mirrored_time_ms(const struct esk_partition *partition) {
@@ -68,7 +68,7 @@ static bool has_lost_position(const struct esk_partition *partition) {
 
 bool esk_partition_mirrored_is_due(const struct esk_partition *partition) {
     return esk_partition_is_mirrored(partition) &&
-           (partition->producers.copy == NULL || must_end(partition) ||
+           (partition->producers.copy == nullptr || must_end(partition) ||
             has_lost_position(partition));
 }
 
@@ -164,7 +164,7 @@ static void step_end(struct job *job) {
     }
     if (job->waiting == 0) {
         if (job->offset - eski_active_segment(partition)->base_offset > ESK_BATCH_OFFSETS_MAX) {
-            eski_submit_roll(partition, NULL); /* The segment holds only the gap. */
+            eski_submit_roll(partition, nullptr); /* The segment holds only the gap. */
         }
         state.stage = state.resume_offset > job->offset ? ESK_MIRRORED_ENDING : ESK_MIRRORED_ENDED;
         submit_state(job, &state);
@@ -200,7 +200,7 @@ static void submit_start(struct job *job) {
         state.skipped_end_offset = job->write->source_start_offset;
     }
     if (job->offset > job->partition->log_start) {
-        eski_submit_log_start(job->partition, job->offset, NULL);
+        eski_submit_log_start(job->partition, job->offset, nullptr);
     }
     state.has_started = true;
     state.end_offset = job->offset == 0 ? first_offset(job) : job->offset;
@@ -220,12 +220,12 @@ static bool lacks_marker(const struct job *job) {
          i < write->batch_count && ended.count < aborting->by_id.count && !lacks; i++) {
         struct esk_block *block = write->batches[i].block;
         struct esk_batch_header header;
-        ESK_ASSERT(esk_batch_parse_stored(block->data, block->size, &header) == NULL);
+        ESK_ASSERT(esk_batch_parse_stored(block->data, block->size, &header) == nullptr);
         uint64_t id = (uint64_t)header.producer_id;
         if ((header.attributes & ESK_BATCH_TRANSACTIONAL) && header.record_count > 0 &&
             write->batches[i].role != ESK_MIRRORED_ABORTED &&
-            esk_participants_find_open(aborting, id) != NULL &&
-            esk_u64_map_put(&ended, id, block) == NULL) {
+            esk_participants_find_open(aborting, id) != nullptr &&
+            esk_u64_map_put(&ended, id, block) == nullptr) {
             lacks = write->batches[i].role != ESK_MIRRORED_ABORT_MARKER;
         }
     }
@@ -280,7 +280,7 @@ static void step(struct job *job) {
     const struct esk_mirrored_state *state = esk_partition_mirrored_state(partition);
     ESK_ASSERT(partition->submit.offset == partition->next_offset);
     job->offset = partition->next_offset;
-    if (state == NULL) {
+    if (state == nullptr) {
         submit_state(job, &(struct esk_mirrored_state){
                               .stage = ESK_MIRRORED_FOLLOWING,
                               .complete_ms = esk_partition_mirrored_time_ms(partition)});
@@ -292,7 +292,7 @@ static void step(struct job *job) {
         if (job->write->is_from_source) {
             step_follow(job);
         }
-        if (job->waiting == 0 && job->write->failure != NULL) {
+        if (job->waiting == 0 && job->write->failure != nullptr) {
             submit_failure(job, job->write->failure);
         }
     }

@@ -47,7 +47,7 @@ bool eski_offset_gap_append(struct esk_partition *partition) {
     const uint64_t span = active->end_offset - active->base_offset;
     if (active->bytes != span / ESK_BATCH_OFFSETS_MAX * ESK_BATCH_HEADER_BYTES) {
         eski_append_internal(partition, ESK_ENTRY_SEGMENT_ROLL,
-                             eski_offset_payload(partition->next_offset), NULL);
+                             eski_offset_payload(partition->next_offset), nullptr);
     }
     uint64_t offset = partition->next_offset;
     while (offset < end) {
@@ -55,7 +55,7 @@ bool eski_offset_gap_append(struct esk_partition *partition) {
         append_filler(partition, offset, count);
         offset += count;
     }
-    eski_append_internal(partition, ESK_ENTRY_SEGMENT_ROLL, eski_offset_payload(offset), NULL);
+    eski_append_internal(partition, ESK_ENTRY_SEGMENT_ROLL, eski_offset_payload(offset), nullptr);
     eski_partition_mark_ready(partition);
     return true;
 }

@@ -31,7 +31,7 @@ bool esk_sequences_lock(struct esk_partition *partition, struct esk_sequences *s
     eski_assert_in_loop(partition->shard);
     sequences->partition = partition;
     sequences->resignations = partition->producers.resignations;
-    if (partition->replica != NULL && !eski_is_leading(partition)) {
+    if (partition->replica != nullptr && !eski_is_leading(partition)) {
         notify(sequences, eski_leadership_refusal(partition));
         return false;
     }
@@ -39,7 +39,7 @@ bool esk_sequences_lock(struct esk_partition *partition, struct esk_sequences *s
         eski_producer_obtain(&partition->producers, sequences->producer_id);
     sequences->producer = producer;
     eski_partition_retain(partition);
-    if (producer->holder == NULL) {
+    if (producer->holder == nullptr) {
         producer->holder = sequences;
         return true;
     }
@@ -53,8 +53,8 @@ void esk_sequences_unlock(struct esk_sequences *sequences) {
     struct eski_producer *producer = sequences->producer;
     ESK_ASSERT(producer->holder == sequences);
     struct esk_link *link = esk_list_first(&producer->queue);
-    producer->holder = NULL;
-    if (link != NULL) {
+    producer->holder = nullptr;
+    if (link != nullptr) {
         producer->holder = ESK_CONTAINER(link, struct esk_sequences, link);
         esk_list_remove(link);
         sequences->partition->queued--;
@@ -96,8 +96,8 @@ void esk_sequences_await(struct esk_sequences *sequences, struct esk_submit *sub
 
 static bool is_original_applied(const struct esk_submit *submit) {
     const struct esk_sequences *sequences = submit->sequences;
-    return sequences == NULL ? submit->base_offset < submit->partition->next_offset
-                             : sequences->producer->applied_next >= sequences->awaited;
+    return sequences == nullptr ? submit->base_offset < submit->partition->next_offset
+                                : sequences->producer->applied_next >= sequences->awaited;
 }
 
 void eski_await_original(struct esk_submit *submit) {
@@ -125,7 +125,7 @@ void eski_awaits_wake(struct esk_partition *partition) {
 
 void eski_awaits_end(struct esk_partition *partition, enum esk_err err) {
     struct esk_link *link;
-    while ((link = esk_list_first(&partition->awaits)) != NULL) {
+    while ((link = esk_list_first(&partition->awaits)) != nullptr) {
         esk_list_remove(link);
         eski_submit_end(ESK_CONTAINER(link, struct esk_submit, link), err);
         eski_partition_release(partition);
@@ -141,7 +141,7 @@ void eski_sequences_end(struct esk_partition *partition) {
         struct eski_producer *producer = ESK_CONTAINER(link, struct eski_producer, link);
         struct esk_link *waiting;
         next = link->next;
-        while ((waiting = esk_list_first(&producer->queue)) != NULL) {
+        while ((waiting = esk_list_first(&producer->queue)) != nullptr) {
             struct esk_sequences *sequences = ESK_CONTAINER(waiting, struct esk_sequences, link);
             esk_list_remove(waiting);
             partition->queued--;

@@ -53,7 +53,7 @@ static bool majority_grants(const struct esk_partition *partition, uint64_t byte
 
 bool eski_proposal_is_too_large(const struct esk_submit *submit) {
     const struct esk_partition *partition = submit->partition;
-    return partition->replica != NULL && !ESK_MUTATED(FOLLOWER_OVERDRAWS) &&
+    return partition->replica != nullptr && !ESK_MUTATED(FOLLOWER_OVERDRAWS) &&
            !majority_grants(partition, submit->block->size, esk_room_grants_fit) &&
            eski_majority_passes(partition, takes_batches);
 }
@@ -75,7 +75,7 @@ enum eski_proposal_verdict eski_proposal_check(const struct esk_submit *submit) 
     const struct esk_log_shard *shard = partition->shard;
     const uint64_t shard_max = eski_shard_open_bytes_max(shard);
     const uint64_t open_bytes = partition->replica->backlog.open_bytes;
-    const uint64_t bytes = submit->block != NULL ? submit->block->size : 0;
+    const uint64_t bytes = submit->block != nullptr ? submit->block->size : 0;
     if (partition->replica->transferee != 0 || !eski_majority_lives(partition)) {
         return ESKI_PROPOSAL_AWAITS_GROUP;
     }

@@ -111,12 +111,13 @@ static bool has_records_to_end(const struct esk_submit *marker) {
     struct esk_partition *partition = marker->partition;
     const uint64_t id = producer_of(marker->block);
     for (struct eski_pending_entry *pending = eski_pending_at(partition, partition->unapplied);
-         pending != NULL; pending = eski_pending_at(partition, pending->link.next)) {
+         pending != nullptr; pending = eski_pending_at(partition, pending->link.next)) {
         if (pending->batch_bytes > 0 && producer_of(pending->entry.block) == id) {
             return true;
         }
     }
-    return esk_participants_find_open(&partition->producers.transactions.participants, id) != NULL;
+    return esk_participants_find_open(&partition->producers.transactions.participants, id) !=
+           nullptr;
 }
 
 /* Returns whether the submit is the marker of a transaction that has records here. Consumers and
@@ -137,7 +138,7 @@ static void refuse_for_space(struct esk_submit *submit) {
     eski_transactions_skip_marker(&partition->producers.transactions, producer_of(submit->block),
                                   submit->verification_guard.serial);
     esk_block_release(submit->block);
-    submit->block = NULL;
+    submit->block = nullptr;
     eski_submit_end_confirmed(partition, submit, ESK_OK);
 }
 
@@ -248,7 +249,7 @@ enum esk_err eski_admit_arrived(const struct eski_pending_entry *pending) {
     struct esk_partition *partition = pending->partition;
     uint8_t kind = pending->entry.entry.kind;
     bool may_free_room =
-        pending->batch_bytes == 0 && (partition->machine == NULL || partition->applies_durably ||
+        pending->batch_bytes == 0 && (partition->machine == nullptr || partition->applies_durably ||
                                       kind == ESK_ENTRY_CONFIGURATION);
     enum esk_err err = kind == ESK_ENTRY_TERM
                            ? ESK_OK

@@ -25,11 +25,11 @@ void eski_submit_end(struct esk_submit *submit, enum esk_err err) {
 }
 
 void eski_submit_fail(struct esk_submit *submit, enum esk_err err) {
-    if (submit->sequences != NULL) {
+    if (submit->sequences != nullptr) {
         esk_sequences_unlock(submit->sequences);
     }
     esk_block_release(submit->block);
-    submit->block = NULL;
+    submit->block = nullptr;
     eski_submit_end(submit, err);
 }
 
@@ -38,7 +38,7 @@ void eski_append_pending(struct eski_pending_entry *pending, size_t trailer) {
     struct esk_entry *entry = &pending->entry.entry;
     entry->index = esk_raft_group_submit(partition->group);
     entry->term = esk_raft_group_term(partition->group);
-    if (pending->entry.block != NULL) {
+    if (pending->entry.block != nullptr) {
         entry->payload =
             esk_slice(pending->entry.block->data, pending->entry.block->size + trailer);
     }
@@ -55,12 +55,12 @@ void eski_append_internal(struct esk_partition *partition, uint8_t kind, struct 
 
 void eski_submit_internal(struct esk_partition *partition, uint8_t kind, struct esk_block *block,
                           struct esk_submit *submit) {
-    if (submit != NULL) {
+    if (submit != nullptr) {
         submit->partition = partition;
     }
     if (!eski_partition_takes_entries(partition)) {
         esk_block_release(block);
-        if (submit != NULL) {
+        if (submit != nullptr) {
             eski_submit_end(submit, eski_leadership_refusal(partition));
         }
         return;
@@ -90,7 +90,7 @@ void eski_submit_roll(struct esk_partition *partition, struct esk_submit *submit
 static void roll_if_full(struct esk_partition *partition, uint32_t size) {
     if (partition->submit.segment_bytes > 0 &&
         partition->submit.segment_bytes + size > partition->submit.segment_limit) {
-        eski_submit_roll(partition, NULL);
+        eski_submit_roll(partition, nullptr);
     }
 }
 
@@ -105,7 +105,7 @@ static void roll_if_wide(struct esk_partition *partition, const struct esk_submi
         submit->block->size == ESK_BATCH_HEADER_BYTES &&
         log->segment_bytes == span / ESK_BATCH_OFFSETS_MAX * ESK_BATCH_HEADER_BYTES;
     if (span + submit->record_count > ESK_BATCH_OFFSETS_MAX && !continues_gap) {
-        eski_submit_roll(partition, NULL);
+        eski_submit_roll(partition, nullptr);
     }
 }
 
@@ -117,7 +117,7 @@ static bool admit_idempotent(struct esk_submit *submit, size_t *trailer_bytes) {
     struct esk_block *block = submit->block;
     struct esk_batch_header header;
     ESK_ASSERT(submit->kind == ESK_ENTRY_BATCH);
-    ESK_ASSERT(esk_batch_parse(esk_slice(block->data, block->size), &header, NULL) == ESK_OK);
+    ESK_ASSERT(esk_batch_parse(esk_slice(block->data, block->size), &header, nullptr) == ESK_OK);
     if (header.producer_id < 0) {
         return true;
     }
@@ -142,7 +142,7 @@ static bool admit_idempotent(struct esk_submit *submit, size_t *trailer_bytes) {
     }
     if (verdict == ESKI_BATCH_DUPLICATE) {
         esk_block_release(block);
-        submit->block = NULL;
+        submit->block = nullptr;
         eski_await_original(submit);
     } else {
         esk_partition_refuse(partition, submit, eski_batch_verdict_err(verdict));
@@ -157,7 +157,7 @@ static void submit_keep_empty_values(struct esk_partition *partition) {
         !partition->submit.keeps_empty_values) {
         partition->submit.keeps_empty_values = true;
         eski_submit_internal(partition, ESK_ENTRY_KEEP_EMPTY_VALUES,
-                             eski_offset_payload(partition->submit.offset), NULL);
+                             eski_offset_payload(partition->submit.offset), nullptr);
     }
 }
 
@@ -220,7 +220,7 @@ void eski_submit_now(struct esk_submit *submit) {
     pending->append.strict = submit->strict || submit->is_conditional || trailer_bytes > 0 ||
                              (batch && topic_wants_flush(partition, submit->record_count));
     pending->may_be_early = may_be_early(submit);
-    submit->block = NULL;
+    submit->block = nullptr;
     pending->submit = submit;
     pending->entry.timestamp_ms = esk_partition_time_ms(partition);
     pending->entry.record_count = submit->record_count;
@@ -236,7 +236,7 @@ void eski_submit_now(struct esk_submit *submit) {
             partition->submit.undelayed_offset = partition->submit.offset;
         }
     }
-    if (submit->sequences != NULL) {
+    if (submit->sequences != nullptr) {
         const struct esk_sequences *sequences = submit->sequences;
         const struct eski_sequence_trailer trailer = {sequences->producer_id, sequences->first,
                                                       sequences->low};
@@ -249,7 +249,7 @@ void eski_submit_now(struct esk_submit *submit) {
         return;
     }
     eski_append_pending(pending, trailer_bytes);
-    if (pending->may_be_early && partition->replica == NULL) {
+    if (pending->may_be_early && partition->replica == nullptr) {
         eski_early_responses_send(partition);
     }
 }

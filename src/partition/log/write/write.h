@@ -23,7 +23,7 @@ bool eski_journal_is_stalled(const struct esk_log_shard *shard);
 
 /* --- log_start.c: advancing the log start --- */
 
-/* Submits a new log start, and a roll if that frees the active segment. `submit` may be NULL. */
+/* Submits a new log start, and a roll if that frees the active segment. `submit` may be nullptr. */
 void eski_submit_log_start(struct esk_partition *partition, uint64_t offset,
                            struct esk_submit *submit);
 /* Notes a log start that a blocked leader may adopt without an entry. */
@@ -49,7 +49,7 @@ void eski_room_overdraw(struct esk_log_shard *shard, uint64_t size);
 /* Assigns the entry's index and stores the entry. `trailer` counts the bytes after its batch. */
 void eski_append_pending(struct eski_pending_entry *pending, size_t trailer);
 /* Appends an entry that the broker itself generates, bypassing admission. Takes `block`, and calls
- * submit->done unless `submit` is NULL. All kinds except a segment roll are strict, because they
+ * submit->done unless `submit` is nullptr. All kinds except a segment roll are strict, because they
  * cause files to be deleted or are included in snapshots. */
 void eski_submit_internal(struct esk_partition *partition, uint8_t kind, struct esk_block *block,
                           struct esk_submit *submit);
@@ -58,7 +58,7 @@ void eski_append_internal(struct esk_partition *partition, uint8_t kind, struct 
                           struct esk_submit *submit);
 /* Returns the payload of a segment roll or log start entry: the offset as a u64. */
 struct esk_block *eski_offset_payload(uint64_t offset);
-/* Submits a segment roll. Calls submit->done unless `submit` is NULL. */
+/* Submits a segment roll. Calls submit->done unless `submit` is nullptr. */
 void eski_submit_roll(struct esk_partition *partition, struct esk_submit *submit);
 /* Returns the error for a client's submit to a mirrored partition. */
 enum esk_err eski_mirrored_refusal(const struct esk_partition *partition);

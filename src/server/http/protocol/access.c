@@ -36,8 +36,8 @@ void eski_refuse(struct esk_request *request, enum esk_err err) {
 
 /* Returns Basic credentials as UTF-8. Some clients, such as Python's requests, send ISO-8859-1. */
 static struct esk_slice as_utf8(struct esk_slice text, struct esk_arena *arena) {
-    uint8_t *out = esk_utf8_valid(text) ? NULL : esk_arena_alloc(arena, 2 * text.size);
-    return out != NULL ? esk_slice(out, esk_utf8_from_latin1(text, out)) : text;
+    uint8_t *out = esk_utf8_valid(text) ? nullptr : esk_arena_alloc(arena, 2 * text.size);
+    return out != nullptr ? esk_slice(out, esk_utf8_from_latin1(text, out)) : text;
 }
 
 /* Reads Basic authentication (RFC 7617), which most schema registry clients use, into the login.
@@ -56,15 +56,15 @@ static enum esk_err read_basic(struct esk_request *request, const struct esk_htt
     }
     uint8_t *bytes = esk_arena_alloc(&request->arena, value.size);
     bool is_decoded =
-        bytes != NULL &&
+        bytes != nullptr &&
         esk_base64_decode(esk_slice(value.data + start, value.size - start), bytes, &size);
     const struct esk_slice text =
         is_decoded ? as_utf8(esk_slice(bytes, size), &request->arena) : esk_slice("", 0);
     const uint8_t *colon = memchr(text.data, ':', text.size);
-    if (colon != NULL && text.size == 1) {
+    if (colon != nullptr && text.size == 1) {
         return ESK_OK;
     }
-    if (colon == NULL || colon + 1 == text.data + text.size) {
+    if (colon == nullptr || colon + 1 == text.data + text.size) {
         return esk_fail(&request->error, ESK_ERR_UNAUTHENTICATED,
                         "Authorization: Basic must have USER:PASSWORD in base64, with a password");
     }
@@ -87,13 +87,13 @@ static bool is_hook(const struct esk_request *request, const struct esk_http_hea
     const struct esk_route *route = request->route;
     const struct esk_rescue *rescue = request->shard->http->options.rescue;
     const uint64_t now_s = esk_monotonic_ns(request->shard->http->options.platform) / ESK_NS_PER_S;
-    struct esk_slice token = esk_slice(NULL, 0);
+    struct esk_slice token = esk_slice(nullptr, 0);
     struct esk_error ignored;
     return route->operation == ESK_OPERATION_RESCUE_CHALLENGE ||
            ((route->operation == ESK_OPERATION_STOP_RESERVE ||
              route->operation == ESK_OPERATION_STOP_OVERRIDE ||
              route->operation == ESK_OPERATION_CLUSTER) &&
-            esk_http_token_find(head, &token, &ignored) == ESK_OK && rescue != NULL &&
+            esk_http_token_find(head, &token, &ignored) == ESK_OK && rescue != nullptr &&
             esk_cluster_token_is_valid(rescue, token, now_s));
 }
 
@@ -101,7 +101,7 @@ bool eski_access_check_certificate(struct esk_request *request, const struct esk
     const struct esk_client_certificate *certificate =
         esk_connection_certificate(request->connection);
     const struct esk_route *route = request->route;
-    if (certificate == NULL || certificate->subject != NULL ||
+    if (certificate == nullptr || certificate->subject != nullptr ||
         (route && (is_probe(route) || is_hook(request, head)))) {
         return true;
     }
@@ -134,7 +134,7 @@ static void on_logged_in(void *context, enum esk_err err, const struct esk_error
 
 static bool accepts_basic(const struct esk_request *request) {
     return eski_path_is_registry(request->path) ||
-           (request->route != NULL && request->route->operation == ESK_OPERATION_SESSION_CREATE);
+           (request->route != nullptr && request->route->operation == ESK_OPERATION_SESSION_CREATE);
 }
 
 static enum esk_err log_in(struct esk_request *request, const struct esk_http_head *head,
@@ -144,7 +144,7 @@ static enum esk_err log_in(struct esk_request *request, const struct esk_http_he
                               .shard = request->broker,
                               .connection = request->connection,
                               .secret = secret,
-                              .mechanism = secret.size > 0 ? "Bearer" : NULL,
+                              .mechanism = secret.size > 0 ? "Bearer" : nullptr,
                               .caller = &request->caller,
                               .error = &request->error,
                               .done = on_logged_in,
@@ -156,7 +156,8 @@ static enum esk_err log_in(struct esk_request *request, const struct esk_http_he
         (accepts_basic(request) || esk_login_needs_no_secret(request->connection))) {
         /* The console sends this header, so that the browser does not ask for a password. */
         request->response.offers_basic =
-            accepts_basic(request) && esk_http_header_find(head, "x-requested-with").data == NULL;
+            accepts_basic(request) &&
+            esk_http_header_find(head, "x-requested-with").data == nullptr;
         err = read_basic(request, head, &login);
     }
     /* A browser that has been given a password sends it for the pages of other sites too. */
@@ -176,9 +177,9 @@ static enum esk_err log_in(struct esk_request *request, const struct esk_http_he
 }
 
 bool eski_access_authenticate(struct esk_request *request, const struct esk_http_head *head) {
-    struct esk_slice token = esk_slice(NULL, 0);
+    struct esk_slice token = esk_slice(nullptr, 0);
     enum esk_err err = ESK_OK;
-    if (esk_connection_claimed_user(request->connection) != NULL) {
+    if (esk_connection_claimed_user(request->connection) != nullptr) {
         /* The failed login was that of an earlier request, which a proxy may have sent for another
          * user. */
         esk_connection_claim_user(request->connection, esk_slice("", 0));

@@ -7,12 +7,12 @@
 #include "server/connection/account.h"
 
 static bool writes_records(const struct esk_route *route) {
-    return route != NULL &&
+    return route != nullptr &&
            (route->operation == ESK_OPERATION_PRODUCE || route->operation == ESK_OPERATION_APPEND);
 }
 
 static bool consumes_records(const struct esk_route *route) {
-    return route != NULL &&
+    return route != nullptr &&
            (route->operation == ESK_OPERATION_CONSUME || route->operation == ESK_OPERATION_TAIL ||
             route->operation == ESK_OPERATION_GROUP_CONSUME ||
             route->operation == ESK_OPERATION_TAKE);
@@ -27,16 +27,16 @@ static bool browses_records(const struct esk_route *route) {
 /* On the routes of the registry, request->topic is a subject. */
 static struct esk_slice topic_of(const struct esk_request *request) {
     const struct esk_route *route = request->route;
-    const char *first = route != NULL && route->segment_count > 1 ? route->segments[0] : NULL;
-    if (first != NULL && strcmp(first, "topics") == 0 && route->segments[1] == NULL) {
+    const char *first = route != nullptr && route->segment_count > 1 ? route->segments[0] : nullptr;
+    if (first != nullptr && strcmp(first, "topics") == 0 && route->segments[1] == nullptr) {
         return request->parameters[0];
     }
-    return request->group.data != NULL ? request->topic : esk_slice("", 0);
+    return request->group.data != nullptr ? request->topic : esk_slice("", 0);
 }
 
 void eski_account_records(struct esk_request *request, size_t piece_bytes) {
     const struct esk_route *route = request->route;
-    if (route == NULL || request->response.status != 200) {
+    if (route == nullptr || request->response.status != 200) {
         return;
     }
     if (writes_records(route) && !request->is_head_sent) {
@@ -51,7 +51,7 @@ void eski_account_records(struct esk_request *request, size_t piece_bytes) {
 /* Some clients look for a group, a schema or a feature all the time, and expect not to find it. */
 static bool needs_missing_thing(const struct esk_request *request, struct esk_slice topic) {
     struct esk_topic_view view;
-    if (request->route == NULL) {
+    if (request->route == nullptr) {
         return request->content_length > 0 && !eski_path_is_registry(request->path);
     }
     return (writes_records(request->route) || consumes_records(request->route)) && topic.size > 0 &&
@@ -60,19 +60,19 @@ static bool needs_missing_thing(const struct esk_request *request, struct esk_sl
 
 void esk_request_count_error(struct esk_request *request, enum esk_err err, const char *text) {
     const struct esk_route *route = request->route;
-    bool is_public = route != NULL ? route->access == ESK_ACCESS_NONE
-                                   : request->content_length == 0 && request->path.size > 0;
+    bool is_public = route != nullptr ? route->access == ESK_ACCESS_NONE
+                                      : request->content_length == 0 && request->path.size > 0;
     if (is_public && err != ESK_ERR_UNAUTHENTICATED) {
         return;
     }
-    bool has_user = request->caller.admin || request->caller.acls != NULL;
+    bool has_user = request->caller.admin || request->caller.acls != nullptr;
     if (err == ESK_ERR_THROTTLED && has_user) {
         esk_connection_count_throttle(request->connection,
                                       (uint64_t)request->response.retry_after_s * 1000, text);
         return;
     }
     struct esk_clients_error error = esk_clients_error_of(
-        err, esk_operation_names[route != NULL ? route->operation : ESK_OPERATION_NONE], text);
+        err, esk_operation_names[route != nullptr ? route->operation : ESK_OPERATION_NONE], text);
     if (err != ESK_ERR_UNAUTHENTICATED) {
         error.topic = topic_of(request);
         error.group = request->group;
@@ -82,12 +82,12 @@ void esk_request_count_error(struct esk_request *request, enum esk_err err, cons
     if (err == ESK_ERR_NOT_FOUND) {
         error.is_transient = !needs_missing_thing(request, error.topic);
     }
-    if (route != NULL && route->operation == ESK_OPERATION_COMMIT) {
+    if (route != nullptr && route->operation == ESK_OPERATION_COMMIT) {
         error.is_transient &= err != ESK_ERR_CONFLICT && err != ESK_ERR_NOT_FOUND;
     }
     /* esk 0.7 asks for the refused clients of every topic that it describes, whoever runs it. */
-    error.is_transient |=
-        err == ESK_ERR_FORBIDDEN && route != NULL && route->operation == ESK_OPERATION_CLIENT_LIST;
+    error.is_transient |= err == ESK_ERR_FORBIDDEN && route != nullptr &&
+                          route->operation == ESK_OPERATION_CLIENT_LIST;
     /* Many clients send a password only after the broker has asked for one. */
     error.is_transient |= request->is_challenged;
     /* The console has shown the error to the person who caused it. */

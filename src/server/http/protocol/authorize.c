@@ -12,15 +12,15 @@ static const struct esk_need *need_of(const struct esk_request *request) {
 
 /* Returns whether the route's path begins with this segment and then a parameter. */
 static bool names_one_of(const struct esk_route *route, const char *collection) {
-    return route->segment_count > 1 && route->segments[1] == NULL && route->segments[0] != NULL &&
-           strcmp(route->segments[0], collection) == 0;
+    return route->segment_count > 1 && route->segments[1] == nullptr &&
+           route->segments[0] != nullptr && strcmp(route->segments[0], collection) == 0;
 }
 
 bool eski_access_needs_login(const struct esk_request *request) {
     const struct esk_route *route = request->route;
     const char *first = route->segments[0];
     return need_of(request)->login ||
-           (route->method != ESK_HTTP_GET && route->access != ESK_ACCESS_NONE && first != NULL &&
+           (route->method != ESK_HTTP_GET && route->access != ESK_ACCESS_NONE && first != nullptr &&
             (strcmp(first, "admin") == 0 || strcmp(first, "cluster") == 0));
 }
 
@@ -35,7 +35,7 @@ static enum esk_err check_admin_route(const struct esk_request *request, struct 
     const struct esk_caller *caller = &request->caller;
     if (need->subject != ESK_ACL_NONE) {
         /* A subject in the body is checked by the handler. */
-        return request->topic.data == NULL &&
+        return request->topic.data == nullptr &&
                        esk_caller_has_allow(caller, need->subject, ESK_RESOURCE_SUBJECT)
                    ? ESK_OK
                    : esk_need_check_subject(need, caller, request->topic, error);
@@ -43,7 +43,7 @@ static enum esk_err check_admin_route(const struct esk_request *request, struct 
     if (need->topic == ESK_ACL_NONE) {
         return esk_need_check_cluster(need, caller, error);
     }
-    if (names_one_of(request->route, "topics") || request->topic.data != NULL) {
+    if (names_one_of(request->route, "topics") || request->topic.data != nullptr) {
         return esk_need_check_topic(need, caller, request->topic, error);
     }
     /* The topic is in the body, and the handler checks it. */
@@ -58,7 +58,7 @@ static enum esk_err check_route(const struct esk_request *request, struct esk_er
     if (route->access == ESK_ACCESS_ADMIN) {
         return check_admin_route(request, error);
     }
-    if (route->access == ESK_ACCESS_KEY && request->topic.data == NULL) {
+    if (route->access == ESK_ACCESS_KEY && request->topic.data == nullptr) {
         return ESK_OK;
     }
     if (esk_route_is_registry(route)) {
@@ -118,16 +118,16 @@ enum esk_err esk_request_authorize_again(struct esk_request *request, struct esk
         return esk_caller_ended_error(&request->caller, error);
     }
     uint64_t version = esk_caller_acl_version(&request->caller);
-    if (version == request->acl_version || request->caller.admin || request->route == NULL ||
+    if (version == request->acl_version || request->caller.admin || request->route == nullptr ||
         request->route->access == ESK_ACCESS_NONE) {
         return ESK_OK;
     }
     enum esk_err err = check_route(request, error);
     err = err ? err : check_group(request, error);
     /* Without its ALLOW, a key may have lost a group that belongs to another key. */
-    if (err == ESK_OK && request->group.data != NULL &&
+    if (err == ESK_OK && request->group.data != nullptr &&
         esk_broker_authorize(request->broker, &request->caller, need_of(request)->group,
-                             ESK_RESOURCE_GROUP, request->group, NULL) == ESK_RULE_OTHER_OWNER) {
+                             ESK_RESOURCE_GROUP, request->group, nullptr) == ESK_RULE_OTHER_OWNER) {
         err = esk_fail(error, ESK_ERR_FORBIDDEN, "the group belongs to another key");
     }
     if (err == ESK_OK) {

@@ -64,7 +64,7 @@ static bool is_own_page(uint16_t own, const struct esk_http_head *head) {
         return false;
     }
     struct esk_slice forwarded = esk_http_header_find(head, "x-forwarded-host");
-    const uint8_t *comma = forwarded.size ? memchr(forwarded.data, ',', forwarded.size) : NULL;
+    const uint8_t *comma = forwarded.size ? memchr(forwarded.data, ',', forwarded.size) : nullptr;
     if (comma) { /* The first entry is the host that the browser connected to. */
         forwarded.size = (size_t)(comma - forwarded.data);
     }
@@ -101,7 +101,7 @@ static bool is_allowed_name(const char *list, struct esk_slice name) {
     for (size_t size; *(list += strspn(list, ", ")) != '\0'; list += size) {
         size = strcspn(list, ", ");
         size_t star = *list == '*';
-        if (star && size == 2 && memchr(name.data, '.', name.size) != NULL) {
+        if (star && size == 2 && memchr(name.data, '.', name.size) != nullptr) {
             continue;
         }
         const struct esk_slice pattern =
@@ -132,15 +132,16 @@ static bool is_exempt(const struct esk_request *request, bool needs_no_key) {
         [ESK_OPERATION_CLUSTER_HEALTH] = true, [ESK_OPERATION_CLUSTER_READY] = true,
         [ESK_OPERATION_MAY_STOP] = true,       [ESK_OPERATION_METRICS] = true};
     return !needs_no_key || esk_connection_is_tls(request->connection) ||
-           (request->route != NULL && is_probe[request->route->operation]);
+           (request->route != nullptr && is_probe[request->route->operation]);
 }
 
 bool eski_guard_admits_host(struct esk_request *request, struct esk_slice host, bool needs_no_key) {
     const struct esk_http *http = request->shard->http;
     const char *allowed = http->options.allowed_hosts;
-    const bool is_automatic = allowed != NULL && has_word(allowed, "auto");
+    const bool is_automatic = allowed != nullptr && has_word(allowed, "auto");
     struct esk_http_authority at;
-    if (allowed == NULL || host.size == 0 || (is_automatic && is_exempt(request, needs_no_key)) ||
+    if (allowed == nullptr || host.size == 0 ||
+        (is_automatic && is_exempt(request, needs_no_key)) ||
         (esk_http_authority_read(host, &at) &&
          (esk_http_name_is_fixed(at.name) || is_allowed_name(allowed, at.name) ||
           (is_automatic && is_allowed_name(CONTAINER_NAMES, at.name))))) {
@@ -179,7 +180,7 @@ static bool check_host(struct esk_request *request, struct esk_slice host) {
     const struct esk_http *http = request->shard->http;
     uint16_t own = own_port(request);
     if (!esk_connection_listener(request->connection)->is_loopback || host.size == 0 ||
-        http->options.allowed_hosts != NULL || is_known(request, host)) {
+        http->options.allowed_hosts != nullptr || is_known(request, host)) {
         return false;
     }
     struct esk_http_authority at;
@@ -247,11 +248,11 @@ static void on_looked_up(struct esk_mail *mail) {
 
 static bool is_in_hosts(const struct esk_http_options *options, struct esk_slice host) {
     struct esk_http_authority at;
-    uint8_t *file = NULL;
+    uint8_t *file = nullptr;
     size_t size = 0;
     bool is_loopback = esk_http_authority_read(host, &at) &&
                        esk_file_load(options->platform, options->hosts_path, HOSTS_BYTES_MAX, &file,
-                                     &size, NULL) == ESK_OK &&
+                                     &size, nullptr) == ESK_OK &&
                        eski_hosts_is_loopback(esk_slice(file, size), at.name);
     free(file);
     return is_loopback;

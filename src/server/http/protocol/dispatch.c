@@ -68,8 +68,8 @@ static bool is_guarded(const struct esk_request *request) {
 uint64_t eski_body_bytes_max(const struct esk_request *request) {
     const struct esk_route *route = request->route;
     uint64_t limit = request->shard->http->options.body_bytes_max;
-    bool has_records = route != NULL && (route->operation == ESK_OPERATION_PRODUCE ||
-                                         route->operation == ESK_OPERATION_APPEND);
+    bool has_records = route != nullptr && (route->operation == ESK_OPERATION_PRODUCE ||
+                                            route->operation == ESK_OPERATION_APPEND);
     return has_records ? limit : ESK_MIN(limit, ESK_CONTROL_BODY_BYTES_MAX);
 }
 
@@ -80,7 +80,7 @@ static uint64_t content_length_max(struct esk_request *request) {
     struct esk_slice query = request->query, value;
     struct esk_topic_view topic;
     if (request->content_length <= limit || limit != ESK_DEFAULT_MAX_REQUEST_BODY_BYTES ||
-        request->route == NULL || request->route->operation != ESK_OPERATION_PRODUCE ||
+        request->route == nullptr || request->route->operation != ESK_OPERATION_PRODUCE ||
         !request->caller.admin || !esk_query_next_of(request, &query, "import", &value) ||
         !esk_slice_equal(value, esk_slice_text("true")) ||
         !esk_broker_topic_find(request->broker, request->parameters[0], &topic)) {
@@ -114,7 +114,7 @@ static void route_authenticated(struct esk_request *request, const struct esk_ht
     }
     if (!request->route && head->expects_continue) { /* Respond without asking for the body. */
         request->keep_alive = false;
-        eski_request_dispatch(request, esk_slice(NULL, 0));
+        eski_request_dispatch(request, esk_slice(nullptr, 0));
         return;
     }
     if (head->is_chunked) {
@@ -149,7 +149,7 @@ void eski_request_route(struct esk_request *request, const struct esk_http_head 
         request->proxy_encoding =
             eski_rest_proxy_encoding(esk_http_header_find(head, "content-type"));
         const struct esk_slice key = esk_http_header_find(head, "idempotency-key");
-        request->idempotency_key = key.data != NULL ? esk_arena_copy(&request->arena, key) : key;
+        request->idempotency_key = key.data != nullptr ? esk_arena_copy(&request->arena, key) : key;
     }
     request->accepts_gzip = request->route && request->route->operation == ESK_OPERATION_METRICS &&
                             esk_http_accepts_gzip(head);
@@ -187,7 +187,7 @@ void eski_request_route(struct esk_request *request, const struct esk_http_head 
 void eski_request_route_after_login(struct esk_request *request) {
     struct esk_http_head *head = &request->shard->head;
     size_t scanned = 0;
-    if (request->head_text.data == NULL ||
+    if (request->head_text.data == nullptr ||
         esk_http_head_parse(request->head_text, &scanned, head, &request->error) != ESK_OK) {
         eski_respond_busy(request); /* The request's arena had no room for the copy. */
         return;
@@ -278,13 +278,13 @@ static void read_here(struct esk_request *request, struct esk_slice text) {
 static void run_without_body(struct esk_request *request) {
     struct esk_error error;
     error.text[0] = '\0';
-    enum esk_err err = eski_request_read(request, NULL, &error);
+    enum esk_err err = eski_request_read(request, nullptr, &error);
     run(request, err, &error);
 }
 
 static void on_permit_granted(struct esk_mail *mail) {
     struct esk_request *request = ESK_CONTAINER(mail, struct esk_request, permit.granted);
-    request->cancel = NULL;
+    request->cancel = nullptr;
     if (esk_connection_is_open(request->connection)) {
         run_without_body(request);
     } else {

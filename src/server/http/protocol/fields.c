@@ -69,13 +69,13 @@ enum esk_err esk_body_integer(const char *name, const struct esk_json_value *val
 /* The search for the known name that is closest to a misspelt name. */
 struct guess {
     struct esk_slice name;
-    const char *nearest; /* NULL if no name is close. */
+    const char *nearest; /* nullptr if no name is close. */
     unsigned distance;
 };
 
 static struct guess guess_begin(struct esk_slice name) {
     name.size = ESK_MIN(name.size, NAME_BYTES_SHOWN);
-    return (struct guess){name, NULL, ESK_EDIT_DISTANCE_MAX + 1 + (unsigned)name.size / 8};
+    return (struct guess){name, nullptr, ESK_EDIT_DISTANCE_MAX + 1 + (unsigned)name.size / 8};
 }
 
 static void guess_try(struct guess *guess, const char *known) {
@@ -98,7 +98,7 @@ bool esk_name_is_among(struct esk_slice name, const char *const *known) {
     while (*known && !esk_slice_equal(name, esk_slice_text(*known))) {
         known++;
     }
-    return *known != NULL;
+    return *known != nullptr;
 }
 
 enum esk_err esk_name_refuse(const char *kind, const char *where, struct esk_slice name,
@@ -106,7 +106,7 @@ enum esk_err esk_name_refuse(const char *kind, const char *where, struct esk_sli
     const char *nearest = esk_name_nearest(name, known);
     const int shown = (int)ESK_MIN(name.size, NAME_BYTES_SHOWN);
     const char *text = (const char *)name.data;
-    if (nearest != NULL) {
+    if (nearest != nullptr) {
         return esk_fail(error, ESK_ERR_INVALID, "unknown %s %s%.*s, perhaps %s is meant", kind,
                         where, shown, text, nearest);
     }
@@ -133,7 +133,7 @@ enum esk_err esk_body_check(const char *where, const struct esk_json_value *obje
 }
 
 bool esk_request_names_member(const struct esk_request *request, struct esk_slice name) {
-    static const char *const names[] = {"member_id", "generation", NULL};
+    static const char *const names[] = {"member_id", "generation", nullptr};
     return strcmp(request->route->segments[0], "groups") == 0 && esk_name_is_among(name, names);
 }
 
@@ -141,18 +141,18 @@ bool esk_request_names_member(const struct esk_request *request, struct esk_slic
 
 static bool is_warning_full(const struct esk_request *request) {
     const char *text = request->response.warning;
-    return text != NULL && strlen(text) == ESK_HTTP_WARNING_BYTES_MAX;
+    return text != nullptr && strlen(text) == ESK_HTTP_WARNING_BYTES_MAX;
 }
 
 void esk_request_warn(struct esk_request *request, const char *format, ...) {
     const size_t room = ESK_HTTP_WARNING_BYTES_MAX + 1;
     char *text = (char *)(uintptr_t)request->response.warning;
     size_t size = 0;
-    if (text != NULL) {
+    if (text != nullptr) {
         size = strlen(text);
         (void)snprintf(text + size, room - size, "; ");
         size = strlen(text);
-    } else if ((text = esk_arena_alloc(&request->arena, room)) == NULL) {
+    } else if ((text = esk_arena_alloc(&request->arena, room)) == nullptr) {
         return;
     }
     va_list arguments;

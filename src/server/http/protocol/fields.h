@@ -18,10 +18,10 @@ enum esk_err esk_body_object(const struct esk_json_value *body, struct esk_error
 bool esk_body_find(const struct esk_json_value *object, const char *name,
                    struct esk_json_value *value);
 
-/* In the next functions, `known` is a NULL-terminated list, and `where` prefixes the name in the
+/* In the next functions, `known` is a nullptr-terminated list, and `where` prefixes the name in the
  * message, such as "config." or "". */
 bool esk_name_is_among(struct esk_slice name, const char *const *known);
-/* Returns the known name of which `name` is probably a misspelling, or NULL. */
+/* Returns the known name of which `name` is probably a misspelling, or nullptr. */
 const char *esk_name_nearest(struct esk_slice name, const char *const *known);
 /* Fails with a message that suggests a known name. `kind` is "field" or "parameter". */
 enum esk_err esk_name_refuse(const char *kind, const char *where, struct esk_slice name,

@@ -36,5 +36,5 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(hosts_files_are_read_as_they_are),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -27,13 +27,13 @@ void eski_metrics_register(struct eski_http_shard *shard) {
     esk_metrics_add(shard->metrics, ESK_METRIC_TLS_HANDSHAKES_TOTAL, failed,
                     &shard->handshakes_failed);
     if (shard->number == 0 && shard->http->options.certificate_expiry_ns) {
-        esk_metrics_add(shard->metrics, ESK_METRIC_TLS_CERTIFICATE_EXPIRY_TIMESTAMP_SECONDS, NULL,
-                        shard->http->options.certificate_expiry_ns);
+        esk_metrics_add(shard->metrics, ESK_METRIC_TLS_CERTIFICATE_EXPIRY_TIMESTAMP_SECONDS,
+                        nullptr, shard->http->options.certificate_expiry_ns);
     }
     const struct esk_loop *loop = esk_broker_shard_loop(shard->broker);
-    esk_metrics_add(shard->metrics, ESK_METRIC_LOOP_TURN_MAX_SECONDS, NULL,
+    esk_metrics_add(shard->metrics, ESK_METRIC_LOOP_TURN_MAX_SECONDS, nullptr,
                     esk_loop_iteration_max_ns(loop));
-    esk_metrics_add(shard->metrics, ESK_METRIC_LOOP_TURN_RECENT_MAX_SECONDS, NULL,
+    esk_metrics_add(shard->metrics, ESK_METRIC_LOOP_TURN_RECENT_MAX_SECONDS, nullptr,
                     esk_loop_iteration_recent_max_ns(loop));
 }
 
@@ -56,7 +56,7 @@ void esk_http_write_metrics(struct esk_http *http, struct esk_buffer *text) {
 void esk_request_write_metrics(struct esk_request *request, struct esk_buffer *text) {
     struct esk_http *http = request->shard->http;
     esk_http_write_metrics(http, text);
-    if (http->options.telemetry != NULL) {
+    if (http->options.telemetry != nullptr) {
         esk_telemetry_write(http->options.telemetry,
                             esk_monotonic_ns(http->options.platform) / ESK_NS_PER_MS, text);
     }

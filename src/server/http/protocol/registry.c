@@ -18,7 +18,7 @@ static bool is_own(struct esk_slice segment) {
 bool esk_route_is_registry(const struct esk_route *route) {
     const char *first = route->segments[0];
     /* /schemas and /schemas/:id are Esker's own API. */
-    return first != NULL && is_own(esk_slice_text(first)) &&
+    return first != nullptr && is_own(esk_slice_text(first)) &&
            (strcmp(first, "schemas") != 0 || route->segment_count > 2);
 }
 
@@ -27,7 +27,7 @@ bool eski_path_is_registry(struct esk_slice path) {
         return false;
     }
     const uint8_t *slash = memchr(path.data + 1, '/', path.size - 1);
-    size_t size = slash != NULL ? (size_t)(slash - path.data) : path.size;
+    size_t size = slash != nullptr ? (size_t)(slash - path.data) : path.size;
     return is_own(esk_slice(path.data + 1, size - 1));
 }
 
@@ -63,7 +63,7 @@ bool esk_registry_limits_fields(const struct esk_request *request) {
     if (!request->shard->http->options.limits_registry_fields || request->accepts_all_fields) {
         return false;
     }
-    return route == NULL
+    return route == nullptr
                ? eski_path_is_registry(request->path)
                : esk_route_is_registry(route) ||
                      (request->is_registry_client && route->operation == ESK_OPERATION_SCHEMA_LIST);

@@ -52,7 +52,7 @@ struct esk_request {
     struct eski_http_shard *shard; /* Private to the protocol layer. */
     struct esk_broker_shard *broker;
     struct esk_connection *connection;
-    const struct esk_route *route; /* NULL if no route matches. */
+    const struct esk_route *route; /* nullptr if no route matches. */
     enum esk_request_state state;
     bool keep_alive;
     bool is_head;
@@ -62,7 +62,7 @@ struct esk_request {
     bool accepts_all_fields; /* The registry's client is known to accept unknown fields. */
     bool accepts_gzip;       /* Set only for /metrics. */
     bool is_http_1_0;
-    /* The encoding that a REST Proxy's Content-Type of a produce stands for; NULL if none. */
+    /* The encoding that a REST Proxy's Content-Type of a produce stands for; nullptr if none. */
     const char *proxy_encoding;
     bool expects_continue;
     bool is_chunked;
@@ -94,9 +94,9 @@ struct esk_request {
     enum esk_err refusal;
     /* The target of an administrative action for the audit log; empty to log the path. */
     struct esk_slice target;
-    const char *error_extent; /* For the error of an unfinished trim; otherwise NULL. */
+    const char *error_extent; /* For the error of an unfinished trim; otherwise nullptr. */
     bool skips_audit; /* The request is a dry run or a look-up, or already has its audit line. */
-    /* The read memory of a response with records, which takes no request memory; or NULL. */
+    /* The read memory of a response with records, which takes no request memory; or nullptr. */
     const struct esk_reservation *read_memory;
     uint64_t started_ns;
     uint64_t charged_bytes;                         /* Memory charged to the broker's budget. */
@@ -139,7 +139,7 @@ struct esk_request {
     struct esk_buffer text;
     void (*cancel)(struct esk_request *request);
     /* Called when the caller loses its access during the response. If it returns true, `fill`
-     * reports the refusal and ends the response. If it returns false or is NULL, the connection
+     * reports the refusal and ends the response. If it returns false or is nullptr, the connection
      * is aborted. */
     bool (*cut_off)(struct esk_request *request);
     /* Frees the handler's resources when the request is destroyed. */
@@ -177,7 +177,7 @@ bool esk_request_refuse_if_denied(struct esk_request *request, enum esk_acl_oper
                                   enum esk_acl_resource resource, struct esk_slice name);
 /* Checks that the caller's key has not been revoked, and that ACLs have not changed so as to refuse
  * the request. Call it before sending records that the request has waited for. Returns
- * ESK_ERR_UNAUTHENTICATED or ESK_ERR_FORBIDDEN. `error` may be NULL. */
+ * ESK_ERR_UNAUTHENTICATED or ESK_ERR_FORBIDDEN. `error` may be nullptr. */
 enum esk_err esk_request_authorize_again(struct esk_request *request, struct esk_error *error);
 /* Makes a revocation of the caller's key wake the connection, which then cancels a waiting
  * request. */

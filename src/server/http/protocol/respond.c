@@ -70,7 +70,7 @@ static void answer(struct esk_request *request, int status, esk_request_fill fil
     }
     request->fill = fill;
     request->position = 0;
-    request->cancel = NULL;
+    request->cancel = nullptr;
     if (!esk_connection_is_open(request->connection)) {
         request->mail.run = on_orphaned;
         esk_post(&esk_broker_shard_loop(request->broker)->executor, &request->mail);
@@ -117,22 +117,22 @@ void esk_request_log_internal(struct esk_request *request, enum esk_err err, con
 void esk_error_write_code(struct esk_json_writer *writer, const struct esk_request *request,
                           enum esk_err err) {
     bool is_internal = esk_err_http_status(err) == 500;
-    bool may_write = request->route != NULL && request->route->method != ESK_HTTP_GET;
+    bool may_write = request->route != nullptr && request->route->method != ESK_HTTP_GET;
     bool is_unknown = is_internal || err == ESK_ERR_OUTCOME_UNKNOWN || err == ESK_ERR_AGAIN;
     esk_json_write_key(writer, "code");
     esk_json_write_text(writer, esk_err_name(is_internal ? ESK_ERR_INTERNAL : err));
     esk_json_write_key(writer, "maybe_written");
-    esk_json_write_bool(writer, request->is_written_in_part || request->error_extent != NULL ||
+    esk_json_write_bool(writer, request->is_written_in_part || request->error_extent != nullptr ||
                                     (may_write && is_unknown));
     if (request->is_written_in_part) {
         esk_json_write_key(writer, "written_in_part");
         esk_json_write_bool(writer, true);
     }
-    if (request->error_extent != NULL) {
+    if (request->error_extent != nullptr) {
         esk_json_write_key(writer, "extent");
         esk_json_write_text(writer, request->error_extent);
     }
-    if (request->error_resource != NULL) {
+    if (request->error_resource != nullptr) {
         esk_json_write_key(writer, "resource");
         esk_json_write_text(writer, request->error_resource);
     }
@@ -250,7 +250,7 @@ static void send_head(struct esk_request *request, bool is_whole, size_t size) {
     request->is_head_sent = true;
     bool has_body = response->status != 204;
     response->has_length = is_whole && has_body;
-    response->content_type = has_body ? response->content_type : NULL;
+    response->content_type = has_body ? response->content_type : nullptr;
     response->content_length = size;
     response->is_stream = !is_whole && strcmp(response->content_type, "text/event-stream") == 0;
     response->is_chunked = !is_whole && !request->is_http_1_0;
@@ -296,7 +296,7 @@ static void send_chunk(struct esk_request *request, const struct esk_buffer *pie
 /* Returns whether the response must stop because the caller lost its access after the request
  * began. This applies to reads; the result of a write is still reported. */
 static bool is_cut_off(struct esk_request *request, struct esk_error *error) {
-    return request->route != NULL && request->response.status < 400 &&
+    return request->route != nullptr && request->response.status < 400 &&
            (request->route->method == ESK_HTTP_GET || request->route->access == ESK_ACCESS_READ) &&
            esk_request_authorize_again(request, error) != ESK_OK;
 }
@@ -336,7 +336,7 @@ bool eski_answer_continue(struct esk_request *request) {
         esk_buffer_u8(out, '\n');
     }
     if (!request->is_head_sent) {
-        if (!is_last && request->read_memory == NULL &&
+        if (!is_last && request->read_memory == nullptr &&
             !esk_request_charge(request, ANSWER_BYTES)) {
             return false; /* The failed charge replaced the response with 503. */
         }

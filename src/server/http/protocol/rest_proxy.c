@@ -47,7 +47,7 @@ const char *eski_rest_proxy_replacement(struct esk_slice path) {
             return paths[i].replacement;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool remove_prefix(struct esk_slice *text, const char *prefix) {
@@ -73,5 +73,5 @@ const char *eski_rest_proxy_encoding(struct esk_slice content_type) {
             return formats[i].encoding;
         }
     }
-    return NULL;
+    return nullptr;
 }

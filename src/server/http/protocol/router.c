@@ -24,10 +24,10 @@ static bool matches(const struct esk_route *route, const struct esk_slice *segme
     return true;
 }
 
-/* Returns the methods of all routes with this path, such as "GET, HEAD, DELETE", or NULL. */
+/* Returns the methods of all routes with this path, such as "GET, HEAD, DELETE", or nullptr. */
 static const char *allowed(const struct esk_route *routes, const struct esk_slice *segments,
                            unsigned count, struct esk_arena *arena) {
-    static const char *const names[] = {"GET, HEAD", NULL, "POST", "PUT", "DELETE"};
+    static const char *const names[] = {"GET, HEAD", nullptr, "POST", "PUT", "DELETE"};
     struct esk_slice ignored[ESK_ROUTE_PARAMETERS_MAX];
     char text[64];
     size_t size = 0;
@@ -42,14 +42,14 @@ static const char *allowed(const struct esk_route *routes, const struct esk_slic
             }
         }
     }
-    return size ? esk_arena_text(arena, esk_slice(text, size)) : NULL;
+    return size ? esk_arena_text(arena, esk_slice(text, size)) : nullptr;
 }
 
 const struct esk_route *eski_router_find(const struct esk_route *routes,
                                          enum esk_http_method method, struct esk_slice path,
                                          struct esk_slice parameters[ESK_ROUTE_PARAMETERS_MAX],
                                          struct esk_arena *arena, const char **allow) {
-    *allow = NULL;
+    *allow = nullptr;
     struct esk_slice segments[ESK_ROUTE_SEGMENTS_MAX];
     unsigned count = 0;
     const uint8_t *end = path.data + path.size;
@@ -59,7 +59,7 @@ const struct esk_route *eski_router_find(const struct esk_route *routes,
     for (const uint8_t *at = path.data + 1;; at++) {
         const uint8_t *slash = memchr(at, '/', (size_t)(end - at));
         if (count == ESK_ROUTE_SEGMENTS_MAX) {
-            return NULL;
+            return nullptr;
         }
         segments[count++] = esk_slice(at, (size_t)((slash ? slash : end) - at));
         if (!slash) {
@@ -76,5 +76,5 @@ const struct esk_route *eski_router_find(const struct esk_route *routes,
         }
     }
     *allow = allowed(routes, segments, count, arena);
-    return NULL;
+    return nullptr;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The HTTP callbacks for the connection layer. A connection serves one request at a time. Pipelined
- * requests wait in its input, so responses stay in order. The connection's data is NULL between
+ * requests wait in its input, so responses stay in order. The connection's data is nullptr between
  * requests, &head_mark while a head is incomplete, and otherwise the request.
  *
  * If a client disconnects while the broker executes its request, the request completes and the
@@ -44,7 +44,7 @@ static struct eski_http_shard *shard_of(const struct esk_connection *connection)
 
 static struct esk_request *request_of(const struct esk_connection *connection) {
     void *data = esk_connection_data(connection);
-    return data == &head_mark ? NULL : data;
+    return data == &head_mark ? nullptr : data;
 }
 
 static const struct esk_http_options *options_of(const struct esk_connection *connection) {
@@ -78,8 +78,8 @@ static void wait_for_head(struct esk_connection *connection, bool has_begun) {
         return;
     }
     esk_connection_want_input(connection, true);
-    void *data = has_begun ? &head_mark : NULL;
-    if (!has_begun || esk_connection_data(connection) == NULL) {
+    void *data = has_begun ? &head_mark : nullptr;
+    if (!has_begun || esk_connection_data(connection) == nullptr) {
         const struct esk_http_options *options = options_of(connection);
         esk_connection_set_deadline(connection, has_begun ? options->head_ms : idle_ms(connection));
     }
@@ -139,7 +139,7 @@ static bool begin_request(struct esk_connection *connection) {
 static void leave(struct esk_request *request) {
     if (request->cancel) {
         void (*cancel)(struct esk_request *) = request->cancel;
-        request->cancel = NULL;
+        request->cancel = nullptr;
         cancel(request);
     }
 }
@@ -147,7 +147,7 @@ static void leave(struct esk_request *request) {
 static void leave_if_ending(struct esk_request *request) {
     if (esk_connection_input_ending(request->connection) ||
         esk_connection_stopping(request->connection) ||
-        esk_request_authorize_again(request, NULL) != ESK_OK) {
+        esk_request_authorize_again(request, nullptr) != ESK_OK) {
         leave(request);
     }
 }
@@ -155,7 +155,7 @@ static void leave_if_ending(struct esk_request *request) {
 /* Beside a spill file, a response goes on only until it has released its read memory. */
 static bool is_output_full(const struct esk_request *request) {
     if (esk_connection_has_spill(request->connection) &&
-        (request->read_memory == NULL || !esk_reservation_is_held(request->read_memory))) {
+        (request->read_memory == nullptr || !esk_reservation_is_held(request->read_memory))) {
         return true;
     }
     return esk_connection_unspilled_bytes(request->connection) >= ESK_CONNECTION_OUTPUT_BYTES_MAX;
@@ -166,7 +166,7 @@ static bool is_output_full(const struct esk_request *request) {
 static bool send_answer(struct esk_request *request, unsigned *served) {
     struct esk_connection *connection = request->connection;
     if (esk_connection_has_spill(connection) &&
-        esk_request_authorize_again(request, NULL) != ESK_OK) {
+        esk_request_authorize_again(request, nullptr) != ESK_OK) {
         esk_connection_abort(connection);
         return false;
     }
@@ -188,12 +188,12 @@ static bool send_answer(struct esk_request *request, unsigned *served) {
     if (esk_connection_has_spill(connection)) {
         /* Only the records are released, so that a revocation still ends the response. */
         request->clean(request);
-        request->clean = NULL;
+        request->clean = nullptr;
         esk_buffer_fini(&request->text);
         return false;
     }
     bool keep_alive = request->keep_alive;
-    esk_connection_set_data(connection, NULL);
+    esk_connection_set_data(connection, nullptr);
     esk_request_destroy(request);
     if (!keep_alive) {
         esk_connection_finish(connection);
@@ -241,7 +241,7 @@ static void on_serve(struct esk_connection *connection) {
         struct esk_request *request = request_of(connection);
         goes_on = request ? serve_request(request, &served) : begin_request(connection);
     }
-    shard->serving = NULL;
+    shard->serving = nullptr;
 }
 
 static void on_opened(struct esk_connection *connection) {
@@ -249,7 +249,7 @@ static void on_opened(struct esk_connection *connection) {
 }
 
 static void on_expired(struct esk_connection *connection) {
-    if (esk_connection_data(connection) == NULL) {
+    if (esk_connection_data(connection) == nullptr) {
         if (esk_connection_is_overflow(connection)) {
             /* Nothing was exchanged, so close at once to make room for another overflow
              * connection. */
@@ -306,8 +306,8 @@ static void on_closed(struct esk_connection *connection) {
 /* Other threads use the reservation while the request is still reading. */
 static uint64_t awaited_bytes(struct esk_connection *connection) {
     const struct esk_request *request = request_of(connection);
-    return request != NULL && request->state == ESK_REQUEST_ANSWERING && !request->is_waiting &&
-                   request->read_memory != NULL
+    return request != nullptr && request->state == ESK_REQUEST_ANSWERING && !request->is_waiting &&
+                   request->read_memory != nullptr
                ? esk_reservation_awaited_bytes(request->read_memory)
                : 0;
 }
@@ -315,8 +315,8 @@ static uint64_t awaited_bytes(struct esk_connection *connection) {
 /* Responses without records may hold a permit or a backup that other clients wait for. */
 static bool may_pause(struct esk_connection *connection) {
     const struct esk_request *request = request_of(connection);
-    return request == NULL ||
-           (request->state == ESK_REQUEST_ANSWERING && request->read_memory != NULL);
+    return request == nullptr ||
+           (request->state == ESK_REQUEST_ANSWERING && request->read_memory != nullptr);
 }
 
 static void on_handshake_ended(struct esk_connection *connection, bool succeeded) {

@@ -86,8 +86,8 @@ void eski_request_dispatch(struct esk_request *request, struct esk_slice body);
  * input or for memory. */
 bool eski_body_collect(struct esk_request *request);
 
-/* router.c: returns the matching route, or NULL. If only the method is wrong, *allow is set to the
- * path's methods (a static or arena string). `parameters` receives the path parameters, still
+/* router.c: returns the matching route, or nullptr. If only the method is wrong, *allow is set to
+ * the path's methods (a static or arena string). `parameters` receives the path parameters, still
  * percent-encoded. */
 const struct esk_route *eski_router_find(const struct esk_route *routes,
                                          enum esk_http_method method, struct esk_slice path,

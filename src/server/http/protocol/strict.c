@@ -35,10 +35,10 @@ static enum esk_err check_query(struct esk_request *request, bool is_strict,
             esk_request_names_member(request, name)) {
             continue;
         }
-        if (route->fields != NULL && esk_name_is_among(name, route->fields)) {
+        if (route->fields != nullptr && esk_name_is_among(name, route->fields)) {
             return refuse_place(name, "JSON body", "query", error);
         }
-        if (is_strict || esk_name_nearest(name, route->query) != NULL) {
+        if (is_strict || esk_name_nearest(name, route->query) != nullptr) {
             return esk_name_refuse("parameter", "", name, route->query, error);
         }
     }
@@ -54,7 +54,7 @@ static enum esk_err check_field(const struct esk_request *request, struct esk_sl
     }
     /* In a PUT, null often removes a setting, so a misspelt name would keep that setting. */
     if (value->type == ESK_JSON_NULL &&
-        (route->method != ESK_HTTP_PUT || esk_name_nearest(name, route->fields) == NULL)) {
+        (route->method != ESK_HTTP_PUT || esk_name_nearest(name, route->fields) == nullptr)) {
         return ESK_OK;
     }
     if (esk_name_is_among(name, route->query)) {
@@ -71,14 +71,14 @@ static enum esk_err check_field(const struct esk_request *request, struct esk_sl
 
 static enum esk_err check_body(const struct esk_request *request, const struct esk_json_value *body,
                                struct esk_error *error) {
-    if (body == NULL || (body->type == ESK_JSON_NULL && !request->route->has_body)) {
+    if (body == nullptr || (body->type == ESK_JSON_NULL && !request->route->has_body)) {
         return ESK_OK;
     }
     enum esk_err err = esk_body_object(body, error);
     struct esk_json_iterator fields = esk_json_each(body);
     struct esk_slice name;
     struct esk_json_value value;
-    while (err == ESK_OK && request->route->fields != NULL &&
+    while (err == ESK_OK && request->route->fields != nullptr &&
            esk_json_next_field(&fields, &name, &value)) {
         err = check_field(request, name, &value, error);
     }
@@ -96,6 +96,7 @@ enum esk_err eski_request_read(struct esk_request *request, const struct esk_jso
         /* An EventSource cannot send headers, so pages add parameters for their own proxies. */
         err = check_query(request, false, error);
     }
-    return err || route->read == NULL ? err
-                                      : route->read(request, route->has_body ? body : NULL, error);
+    return err || route->read == nullptr
+               ? err
+               : route->read(request, route->has_body ? body : nullptr, error);
 }

@@ -53,7 +53,7 @@ static void report(struct esk_kafka_call *call, struct eski_entry_result result,
 
 static void audit_row(struct esk_acl_change *change, const struct esk_acl_row *row) {
     char text[ESK_ACL_FORMATTED_BYTES] = "";
-    if (row->err == ESK_OK || esk_acl_check(&row->acl, NULL) == ESK_OK) {
+    if (row->err == ESK_OK || esk_acl_check(&row->acl, nullptr) == ESK_OK) {
         esk_acl_format(&row->acl, text);
     }
     esk_kafka_audit(ESK_CONTAINER(change, struct acl_call, change)->call, esk_slice_text(text),
@@ -95,18 +95,19 @@ static bool has_same_pattern(const struct esk_acl *a, const struct esk_acl *b) {
            esk_slice_equal(a->name, b->name);
 }
 
-/* Returns the tagged field by which a mirror asks for its own list, or NULL. */
+/* Returns the tagged field by which a mirror asks for its own list, or nullptr. */
 static const struct esk_kafka_unknown_tag *mirror_tag(const struct esk_kafka_call *call) {
     static const struct esk_kafka_unknown_tag tag = {
-        NULL, ESK_MIRROR_ACL_TAG, {(const void *)"", 0}};
+        nullptr, ESK_MIRROR_ACL_TAG, {(const void *)"", 0}};
     const struct esk_kafka_describe_acls_request *request = call->request;
-    return request->unknown_tags != NULL && request->unknown_tags->tag == tag.tag ? &tag : NULL;
+    return request->unknown_tags != nullptr && request->unknown_tags->tag == tag.tag ? &tag
+                                                                                     : nullptr;
 }
 
 static const void *list_by_resource(struct esk_kafka_call *call) {
     const struct esk_acl_rows *rows = &((const struct acl_call *)call->state)->search.rows;
     struct esk_kafka_describe_acls_response *response = esk_kafka_alloc(call, 1, sizeof *response);
-    struct esk_kafka_describe_acls_response_describe_acls_resource *resources, *resource = NULL;
+    struct esk_kafka_describe_acls_response_describe_acls_resource *resources, *resource = nullptr;
     struct esk_kafka_describe_acls_response_acl_description *shown;
     response->resources.items = ESK_KAFKA_NEW(call, resources, rows->count);
     ESK_KAFKA_NEW(call, shown, rows->count);
@@ -116,7 +117,7 @@ static const void *list_by_resource(struct esk_kafka_call *call) {
         if (i > 0 && esk_acl_compare(&rows->items[i - 1].acl, acl) == 0) {
             continue; /* A grant looks the same as a stored ACL. */
         }
-        if (resource == NULL || !has_same_pattern(&rows->items[i - 1].acl, acl)) {
+        if (resource == nullptr || !has_same_pattern(&rows->items[i - 1].acl, acl)) {
             resource = &resources[response->resources.count++];
             resource->resource_type = (int8_t)acl->resource;
             resource->resource_name = acl->name;
@@ -128,7 +129,7 @@ static const void *list_by_resource(struct esk_kafka_call *call) {
         shown->host = acl->host;
         shown->operation = (int8_t)acl->operation;
         shown->permission_type = (int8_t)acl->permission;
-        shown->unknown_tags = rows->items[i].key_id != 0 ? response->unknown_tags : NULL;
+        shown->unknown_tags = rows->items[i].key_id != 0 ? response->unknown_tags : nullptr;
         shown++;
     }
     return response;
@@ -136,7 +137,7 @@ static const void *list_by_resource(struct esk_kafka_call *call) {
 
 static void on_listed(struct esk_acl_search *search) {
     struct esk_kafka_call *call = ESK_CONTAINER(search, struct acl_call, search)->call;
-    if (mirror_tag(call) != NULL) {
+    if (mirror_tag(call) != nullptr) {
         search->rows = esk_broker_acls_for_mirror(call->broker, search->rows, &call->arena);
     }
     esk_kafka_charge(call, call->arena.bytes);
@@ -153,11 +154,11 @@ void esk_kafka_describe_acls(struct esk_kafka_call *call) {
         esk_kafka_answer(call, &response);
         return;
     }
-    struct esk_acl_search *search = &open_call(call, NULL)->search;
+    struct esk_acl_search *search = &open_call(call, nullptr)->search;
     search->filters.count = 1;
     ESK_KAFKA_NEW(call, search->filters.items, 1);
-    search->filters.items->acl = mirror_tag(call) != NULL ? ESK_ACL_FILTER_ALL : filter;
-    search->omits_subjects = mirror_tag(call) == NULL;
+    search->filters.items->acl = mirror_tag(call) != nullptr ? ESK_ACL_FILTER_ALL : filter;
+    search->omits_subjects = mirror_tag(call) == nullptr;
     search->done = on_listed;
     esk_broker_acl_search(call->broker, search);
 }
@@ -199,7 +200,7 @@ void esk_kafka_create_acls(struct esk_kafka_call *call) {
                     (enum esk_acl_permission)given->permission_type, given->resource_name,
                     given->principal, given->host},
             .err = err,
-            .message = err != ESK_OK ? error->text : NULL,
+            .message = err != ESK_OK ? error->text : nullptr,
         };
     }
     esk_kafka_charge(call, call->arena.bytes);

@@ -53,7 +53,7 @@ static const described_user *describe_named_users(struct esk_kafka_call *call, i
     for (int32_t i = 0; i < request->users.count; i++) {
         struct esk_slice user = request->users.items[i].name;
         described_user *result = esk_map_get(&by_user, user);
-        if (result != NULL) {
+        if (result != nullptr) {
             *result = (described_user){.user = user};
             eski_entry_result_refuse(ESKI_ENTRY_RESULT(result), ESK_KAFKA_ERR_DUPLICATE_RESOURCE,
                                      NAMED_TWICE);
@@ -63,7 +63,7 @@ static const described_user *describe_named_users(struct esk_kafka_call *call, i
         result->user = user;
         esk_map_put(&by_user, user, result);
         struct esk_key *key;
-        if (esk_broker_key_find(call->broker, user, &key, NULL) == ESK_OK) {
+        if (esk_broker_key_find(call->broker, user, &key, nullptr) == ESK_OK) {
             list_credentials(call, key, result);
         }
         if (result->credential_infos.count == 0) {
@@ -98,7 +98,7 @@ struct alteration {
 static struct eski_entry_result open_entry_result(struct alteration *alteration,
                                                   struct esk_slice user, int8_t mechanism) {
     altered_user *result = esk_map_get(&alteration->by_user, user);
-    if (result != NULL) {
+    if (result != nullptr) {
         eski_entry_result_refuse(ESKI_ENTRY_RESULT(result), ESK_KAFKA_ERR_DUPLICATE_RESOURCE,
                                  NAMED_TWICE);
         return ESKI_ENTRY_RESULT(result);
@@ -119,7 +119,7 @@ static struct eski_entry_result open_entry_result(struct alteration *alteration,
     return entry_result;
 }
 
-/* Returns why the credential is unacceptable, or NULL if it is valid. */
+/* Returns why the credential is unacceptable, or nullptr if it is valid. */
 static const char *problem_of(const upsertion *given) {
     if (given->iterations < ESK_SCRAM_ITERATIONS_MIN ||
         given->iterations > ESK_SCRAM_ITERATIONS_MAX) {
@@ -131,7 +131,7 @@ static const char *problem_of(const upsertion *given) {
     /* Kafka accepts a length that no password can yield, and clients' tests send one. */
     return given->salted_password.size == 0 || given->salted_password.size > SALTED_BYTES_MAX
                ? "the salted password must have 1 to 1024 bytes"
-               : NULL;
+               : nullptr;
 }
 
 static void queue_upsertion(struct alteration *alteration, const upsertion *given) {
@@ -142,7 +142,7 @@ static void queue_upsertion(struct alteration *alteration, const upsertion *give
     }
     enum esk_scram_hash hash = (enum esk_scram_hash)(given->mechanism - FIRST_MECHANISM);
     const char *problem = problem_of(given);
-    if (problem != NULL) {
+    if (problem != nullptr) {
         eski_entry_result_refuse(entry_result, ESK_KAFKA_ERR_UNACCEPTABLE_CREDENTIAL, problem);
         return;
     }
@@ -179,5 +179,5 @@ void esk_kafka_alter_user_scram_credentials(struct esk_kafka_call *call) {
     }
     response->results.count = (int32_t)alteration.by_user.count;
     esk_map_fini(&alteration.by_user);
-    eski_edits_run(call, NULL, response);
+    eski_edits_run(call, nullptr, response);
 }

@@ -47,7 +47,7 @@ void esk_kafka_create_delegation_token(struct esk_kafka_call *call) {
         .token_id = esk_slice_text(""),
         .hmac = esk_slice_text(""),
     };
-    if (request->owner_principal_name.size > 0 && request->owner_principal_type.data != NULL) {
+    if (request->owner_principal_name.size > 0 && request->owner_principal_type.data != nullptr) {
         response.principal_type = request->owner_principal_type;
         response.principal_name = request->owner_principal_name;
     }

@@ -15,13 +15,14 @@ enum { ENTITY_USER, ENTITY_CLIENT_ID, ENTITY_IP };
 
 #define RATE_MAX 0x1p63 /* Java's Long.MAX_VALUE, rounded to a double. */
 
-static const char *const entity_types[] = {"user", "client-id", "ip", NULL};
-static const char *const rate_names[] = {
-    [ESK_QUOTA_PRODUCE] = "producer_byte_rate", [ESK_QUOTA_CONSUME] = "consumer_byte_rate", NULL};
+static const char *const entity_types[] = {"user", "client-id", "ip", nullptr};
+static const char *const rate_names[] = {[ESK_QUOTA_PRODUCE] = "producer_byte_rate",
+                                         [ESK_QUOTA_CONSUME] = "consumer_byte_rate",
+                                         nullptr};
 
-/* Returns the index of `name` in the NULL-terminated array, or -1 if it is absent. */
+/* Returns the index of `name` in the nullptr-terminated array, or -1 if it is absent. */
 static int index_of_name(const char *const *names, struct esk_slice name) {
-    for (int i = 0; names[i] != NULL; i++) {
+    for (int i = 0; names[i] != nullptr; i++) {
         if (esk_slice_equal(name, esk_slice_text(names[i]))) {
             return i;
         }
@@ -48,7 +49,7 @@ static void check_components(const struct esk_kafka_describe_client_quotas_reque
                                      "an entity type is given twice");
         }
         if (component->match_type < MATCH_EXACT || component->match_type > MATCH_ANY ||
-            (component->match_type == MATCH_EXACT) != (component->match.data != NULL)) {
+            (component->match_type == MATCH_EXACT) != (component->match.data != nullptr)) {
             eski_entry_result_refuse(entry_result, ESK_KAFKA_ERR_INVALID_REQUEST,
                                      "the match type must be 0 with a name, or 1 or 2 without one");
         }
@@ -104,7 +105,7 @@ static int32_t describe_quota(struct esk_kafka_call *call, const struct esk_clie
         if (matches[type] != ESK_QUOTA_MATCH_NONE) {
             parts[entry->entity.count].entity_type = esk_slice_text(entity_types[type]);
             parts[entry->entity.count++].entity_name =
-                matches[type] == ESK_QUOTA_MATCH_NAME ? names[type] : esk_slice(NULL, 0);
+                matches[type] == ESK_QUOTA_MATCH_NAME ? names[type] : esk_slice(nullptr, 0);
         }
     }
     entry->values.items = ESK_KAFKA_NEW(call, values, 2 + ESK_UNENFORCED_COUNT);
@@ -195,7 +196,7 @@ struct quota_edit {
     bool edits_key;
 };
 
-/* Reads a request entry's entity. Returns NULL, or the reason why it is invalid. */
+/* Reads a request entry's entity. Returns nullptr, or the reason why it is invalid. */
 static const char *read_entity(const altered_entry *entry, struct esk_quota_entity *entity) {
     for (int32_t i = 0; i < entry->entity.count; i++) {
         const struct esk_slice name = entry->entity.items[i].entity_name;
@@ -208,18 +209,18 @@ static const char *read_entity(const altered_entry *entry, struct esk_quota_enti
         if (*match != ESK_QUOTA_MATCH_NONE) {
             return "an entity type is given twice";
         }
-        *match = name.data != NULL ? ESK_QUOTA_MATCH_NAME : ESK_QUOTA_MATCH_DEFAULT;
+        *match = name.data != nullptr ? ESK_QUOTA_MATCH_NAME : ESK_QUOTA_MATCH_DEFAULT;
         *(type == ENTITY_USER ? &entity->user : &entity->client_id) = name;
     }
-    return NULL;
+    return nullptr;
 }
 
-/* Reads an operation on an unenforced quota. Returns NULL, or the reason why it is invalid. */
+/* Reads an operation on an unenforced quota. Returns nullptr, or the reason why it is invalid. */
 static const char *read_unenforced(const struct esk_kafka_alter_client_quotas_request_op_data *op,
                                    struct esk_client_quota_change *change) {
     int quota = index_of_name(esk_unenforced_quota_names, op->key);
     if (quota < 0) {
-        return op->remove ? NULL
+        return op->remove ? nullptr
                           : "the quota must be producer_byte_rate, consumer_byte_rate, "
                             "request_percentage or controller_mutation_rate";
     }
@@ -231,10 +232,10 @@ static const char *read_unenforced(const struct esk_kafka_alter_client_quotas_re
     }
     change->changes_unenforced[quota] = true;
     change->quota.unenforced[quota] = op->remove ? 0 : op->value;
-    return NULL;
+    return nullptr;
 }
 
-/* Reads a request entry's operations. Returns NULL, or the reason why one is invalid. */
+/* Reads a request entry's operations. Returns nullptr, or the reason why one is invalid. */
 static const char *read_rates(const altered_entry *entry, struct esk_client_quota_change *change) {
     uint64_t *rates = change->quota.rates;
     rates[ESK_QUOTA_PRODUCE] = rates[ESK_QUOTA_CONSUME] = ESK_QUOTA_UNCHANGED;
@@ -243,7 +244,7 @@ static const char *read_rates(const altered_entry *entry, struct esk_client_quot
         int quota = index_of_name(rate_names, op->key);
         if (quota < 0) {
             const char *problem = read_unenforced(op, change);
-            if (problem != NULL) {
+            if (problem != nullptr) {
                 return problem;
             }
             continue;
@@ -256,7 +257,7 @@ static const char *read_rates(const altered_entry *entry, struct esk_client_quot
         }
         rates[quota] = op->remove ? 0 : (uint64_t)op->value;
     }
-    return NULL;
+    return nullptr;
 }
 
 static void quota_changed(struct esk_change *change, enum esk_err err);
@@ -276,10 +277,10 @@ static bool alter_quota(struct esk_kafka_entries *entries) {
                                                   .change.done = quota_changed};
     eski_entry_result_require_admin(call, entry_result);
     const char *problem = read_entity(entry, &quota->entity);
-    if (problem == NULL) {
+    if (problem == nullptr) {
         problem = read_rates(entry, operation);
     }
-    if (problem != NULL) {
+    if (problem != nullptr) {
         eski_entry_result_refuse(entry_result, ESK_KAFKA_ERR_INVALID_REQUEST, problem);
     }
     if (*entry_result.code != 0 ||

@@ -45,8 +45,8 @@ struct refusal {
 static void send_refusal(struct esk_timer *delay) {
     struct refusal *refusal = ESK_CONTAINER(delay, struct refusal, delay);
     /* A frame without a header cannot carry an error. */
-    bool is_bare = refusal->call->session->bare_handler != NULL;
-    esk_kafka_answer(refusal->call, is_bare ? NULL : &refusal->response);
+    bool is_bare = refusal->call->session->bare_handler != nullptr;
+    esk_kafka_answer(refusal->call, is_bare ? nullptr : &refusal->response);
 }
 
 static void refuse_token(struct esk_kafka_call *call, int16_t code, const char *reason) {
@@ -67,7 +67,7 @@ static void refuse_token(struct esk_kafka_call *call, int16_t code, const char *
 static uint64_t session_lifetime_ms(const struct eski_sasl_step *step, uint64_t now_ns) {
     uint64_t lifetime_ms = step->call->options->session_ms;
     const struct esk_expiry *expiry = step->caller.expiry;
-    if (expiry == NULL) {
+    if (expiry == nullptr) {
         return lifetime_ms;
     }
     uint64_t left_ms =
@@ -81,15 +81,15 @@ static enum esk_err begin_session(struct eski_sasl_step *step, uint64_t *lifetim
         esk_caller_release(&step->caller);
         return esk_fail(
             &step->error, ESK_ERR_UNAUTHENTICATED,
-            session->caller.key != NULL
+            session->caller.key != nullptr
                 ? "a connection can reauthenticate only with the same key or its replacement"
                 : "a connection cannot change its user");
     }
     uint64_t now_ns = esk_loop_now_ns(esk_broker_shard_loop(step->call->broker));
     *lifetime_ms = session_lifetime_ms(step, now_ns);
     free(session->sasl);
-    session->sasl = NULL;
-    session->bare_handler = NULL;
+    session->sasl = nullptr;
+    session->bare_handler = nullptr;
     session->expires_ns = *lifetime_ms != 0 ? now_ns + *lifetime_ms * ESK_NS_PER_MS : 0;
     esk_kafka_session_admit(session, &step->caller);
     return ESK_OK;
@@ -97,7 +97,7 @@ static enum esk_err begin_session(struct eski_sasl_step *step, uint64_t *lifetim
 
 static void end_step(struct eski_sasl_step *step, enum esk_err err) {
     struct esk_kafka_call *call = step->call;
-    bool is_bare = call->session->bare_handler != NULL;
+    bool is_bare = call->session->bare_handler != nullptr;
     uint64_t lifetime_ms = 0;
     if (err == ESK_OK && step->is_last) {
         err = begin_session(step, &lifetime_ms);
@@ -106,7 +106,7 @@ static void end_step(struct eski_sasl_step *step, enum esk_err err) {
         /* Clients give up after SASL_AUTHENTICATION_FAILED, but retry after a disconnect. */
         (void)esk_kafka_fail(call, err, step->error.text);
         esk_kafka_close_after_response(call, step->error.text);
-        esk_kafka_answer(call, NULL);
+        esk_kafka_answer(call, nullptr);
     } else if (err != ESK_OK) {
         refuse_token(call, ESK_KAFKA_ERR_SASL_AUTHENTICATION_FAILED, step->error.text);
     } else {
@@ -131,7 +131,7 @@ static enum esk_err log_in(struct eski_sasl_step *step, const char *mechanism, e
                                     .connection = step->call->session->connection,
                                     .secret = step->secret,
                                     .mechanism = mechanism,
-                                    .has_user = step->user.data != NULL,
+                                    .has_user = step->user.data != nullptr,
                                     .user = step->user,
                                     .acts_as = step->acts_as,
                                     .caller = &step->caller,
@@ -170,7 +170,7 @@ static void answer_bare_token(struct esk_kafka_call *call) {
 
 void esk_kafka_sasl_authenticate(struct esk_kafka_call *call) {
     const struct esk_kafka_sasl_authenticate_request *request = call->request;
-    if (call->session->sasl == NULL) {
+    if (call->session->sasl == nullptr) {
         refuse_token(call, ESK_KAFKA_ERR_ILLEGAL_SASL_STATE,
                      "the client sent a token without a SaslHandshake");
     } else {
@@ -181,32 +181,33 @@ void esk_kafka_sasl_authenticate(struct esk_kafka_call *call) {
 void esk_kafka_sasl_handshake(struct esk_kafka_call *call) {
     const struct esk_kafka_sasl_handshake_request *request = call->request;
     struct esk_kafka_session *session = call->session;
-    const struct mechanism *chosen = NULL;
+    const struct mechanism *chosen = nullptr;
     struct esk_slice names[MECHANISM_COUNT];
     struct esk_kafka_sasl_handshake_response response = {.mechanisms = {names, 0}};
     const char *offered = esk_connection_listener(session->connection)->mechanisms;
     for (size_t i = 0; i < MECHANISM_COUNT; i++) {
         const struct esk_slice name = esk_slice_text(mechanisms[i].name);
-        if (offered == NULL || strstr(offered, mechanisms[i].name) != NULL) {
+        if (offered == nullptr || strstr(offered, mechanisms[i].name) != nullptr) {
             names[response.mechanisms.count++] = name;
             chosen = esk_slice_equal(name, request->mechanism) ? &mechanisms[i] : chosen;
         }
     }
-    if (session->sasl != NULL) {
+    if (session->sasl != nullptr) {
         response.error_code = ESK_KAFKA_ERR_ILLEGAL_SASL_STATE;
         esk_kafka_close_after_response(call,
                                        "the client sent a SaslHandshake during authentication");
-    } else if (chosen == NULL) {
+    } else if (chosen == nullptr) {
         response.error_code = ESK_KAFKA_ERR_UNSUPPORTED_SASL_MECHANISM;
         esk_kafka_close_after_response(
-            call, offered != NULL ? "the listener does not offer this SASL mechanism; change the "
-                                    "client's sasl.mechanism"
-                                  : "the SASL mechanism must be PLAIN, SCRAM or OAUTHBEARER");
+            call, offered != nullptr
+                      ? "the listener does not offer this SASL mechanism; change the "
+                        "client's sasl.mechanism"
+                      : "the SASL mechanism must be PLAIN, SCRAM or OAUTHBEARER");
     } else {
         struct exchange *exchange = esk_alloc_zeroed(1, sizeof *exchange);
         exchange->mechanism = chosen;
         session->sasl = exchange;
-        session->bare_handler = call->version == 0 ? answer_bare_token : NULL;
+        session->bare_handler = call->version == 0 ? answer_bare_token : nullptr;
         session->expires_ns = esk_loop_now_ns(esk_broker_shard_loop(call->broker));
     }
     esk_kafka_answer(call, &response);

@@ -23,12 +23,13 @@ struct eski_sasl_step {
     struct esk_slice token;
     enum esk_scram_hash hash;
     struct eski_scram *scram;
-    const struct esk_file_user *file_users; /* Those of the listener; may be NULL. */
+    const struct esk_file_user *file_users; /* Those of the listener; may be nullptr. */
     /* The mechanism sets the remaining members. */
     struct esk_slice reply;
     bool is_last; /* The client has sent its last token. */
     /* After the last token, either `caller` identifies the client, or `secret` is not empty and
-     * must still be checked. `user` goes with a password or a proof; its `data` is NULL otherwise.
+     * must still be checked. `user` goes with a password or a proof; its `data` is nullptr
+     * otherwise.
      */
     struct esk_slice secret, user;
     struct esk_slice acts_as; /* The authorization id that came with a bearer token, or empty. */

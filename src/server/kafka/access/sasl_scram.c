@@ -101,9 +101,9 @@ static enum esk_err answer_first(struct eski_sasl_step *step) {
     struct esk_key *key;
     step->user = eski_sasl_unescape(step->call, user);
     const struct esk_file_user *listed = esk_file_user_find(step->file_users, step->user);
-    bool has_key = esk_broker_key_find(step->call->broker, step->user, &key, NULL) == ESK_OK;
+    bool has_key = esk_broker_key_find(step->call->broker, step->user, &key, nullptr) == ESK_OK;
     /* As in Kafka, a user of the configuration may have another password for SCRAM. */
-    if (listed != NULL && !(has_key && key->about.verifiers[step->hash].is_from_client)) {
+    if (listed != nullptr && !(has_key && key->about.verifiers[step->hash].is_from_client)) {
         step->scram->file_user = listed;
         return challenge(step, &listed->verifiers[step->hash], header_bytes, user, nonce);
     }
@@ -150,16 +150,16 @@ static enum esk_err answer_final(struct eski_sasl_step *step) {
         esk_slice(step->token.data, step->token.size - rest.size - strlen(",p="));
     struct esk_slice transcript = concatenate(call, scram->transcript, ",", proved);
     char id[ESK_KEY_ID_BYTES];
-    struct esk_key *key = NULL;
+    struct esk_key *key = nullptr;
     esk_key_id_format(scram->key_id, id);
-    const struct esk_scram_verifier *verifiers = NULL;
-    if (scram->file_user != NULL) {
+    const struct esk_scram_verifier *verifiers = nullptr;
+    if (scram->file_user != nullptr) {
         verifiers = scram->file_user->verifiers;
-    } else if (esk_broker_key_find(call->broker, esk_slice_text(id), &key, NULL) == ESK_OK) {
+    } else if (esk_broker_key_find(call->broker, esk_slice_text(id), &key, nullptr) == ESK_OK) {
         verifiers = key->about.verifiers;
     }
-    if (verifiers == NULL || !esk_scram_is_proof(step->hash, &verifiers[step->hash], transcript,
-                                                 esk_slice(proof, proof_bytes))) {
+    if (verifiers == nullptr || !esk_scram_is_proof(step->hash, &verifiers[step->hash], transcript,
+                                                    esk_slice(proof, proof_bytes))) {
         return refuse_credentials(step);
     }
     uint8_t signature[ESK_SCRAM_DIGEST_BYTES_MAX];
@@ -168,7 +168,7 @@ static enum esk_err answer_final(struct eski_sasl_step *step) {
         concatenate(call, esk_slice_text("v"), "=",
                     to_base64(call, esk_slice(signature, esk_scram_digest_bytes(step->hash))));
     step->is_last = true;
-    if (key == NULL) {
+    if (key == nullptr) {
         return esk_broker_caller_keyless(call->broker, ESK_PRINCIPAL_FILE, step->user,
                                          &step->caller, &step->error);
     }

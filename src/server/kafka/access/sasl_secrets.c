@@ -8,7 +8,7 @@
 struct esk_slice eski_sasl_take_field(struct esk_slice *text, char separator) {
     const uint8_t *end = memchr(text->data, separator, text->size);
     struct esk_slice field = esk_slice(text->data, end ? (size_t)(end - text->data) : text->size);
-    size_t taken = field.size + (end != NULL);
+    size_t taken = field.size + (end != nullptr);
     *text = esk_slice(text->data + taken, text->size - taken);
     return field;
 }

@@ -35,7 +35,7 @@ struct esk_slice eski_user_id(struct esk_kafka_call *call, const struct esk_key 
 
 struct esk_slice eski_user_name(struct esk_kafka_call *call, const struct esk_key *key) {
     struct esk_key *found;
-    (void)esk_broker_key_find(call->broker, key->about.name, &found, NULL);
+    (void)esk_broker_key_find(call->broker, key->about.name, &found, nullptr);
     return found == key ? esk_arena_copy(&call->arena, key->about.name) : eski_user_id(call, key);
 }
 
@@ -78,7 +78,7 @@ bool eski_entries_admit(struct esk_kafka_call *call, int32_t count, int32_t most
         esk_fail(&error, ESK_ERR_TOO_LARGE,
                  "a request about users has %d entries, but the limit is %d", count, most);
         esk_kafka_close_after_response(call, error.text);
-        esk_kafka_answer(call, NULL);
+        esk_kafka_answer(call, nullptr);
     }
     return count <= most;
 }
@@ -87,7 +87,7 @@ bool eski_entries_admit(struct esk_kafka_call *call, int32_t count, int32_t most
 
 static struct edits *open_edits(struct esk_kafka_call *call) {
     struct edits *edits = call->state;
-    if (edits == NULL) {
+    if (edits == nullptr) {
         call->state = ESK_KAFKA_NEW(call, edits, 1);
         edits->call = call;
         esk_list_init(&edits->queue);
@@ -159,7 +159,7 @@ static void on_edited(struct esk_key_editing *editing, enum esk_err err) {
         *queued->entry_result.code = code;
         *queued->entry_result.message = esk_kafka_format(edits->call, "%s", text);
     } else if (editing->key.id != 0 &&
-               memchr(queued->edit.user.data, ':', queued->edit.user.size) != NULL) {
+               memchr(queued->edit.user.data, ':', queued->edit.user.size) != nullptr) {
         *queued->entry_result.message = esk_slice_text(ESK_COLON_IN_NAME_WARNING);
     }
     if (!queued->edit.is_dry_run) {
@@ -173,10 +173,10 @@ void eski_edits_run(struct esk_kafka_call *call, const struct esk_kafka_entries 
     struct edits *edits = open_edits(call);
     edits->response = response;
     esk_kafka_charge(call, call->arena.bytes);
-    if (check_caller(call, NULL) != ESK_OK) {
+    if (check_caller(call, nullptr) != ESK_OK) {
         esk_kafka_audit(edits->call, esk_slice_text(""), ESK_ERR_FORBIDDEN);
     }
-    if (earlier != NULL) {
+    if (earlier != nullptr) {
         edits->entries = *earlier;
     }
     static const struct esk_kafka_entries_ops steps = {begin_edit, skip_edit,

@@ -40,6 +40,6 @@ struct esk_key_edit *eski_edits_add(struct esk_kafka_call *call,
                                     struct eski_entry_result entry_result);
 /* Runs, in order, the queued edits whose results have no error yet, then sends `response`. The
  * response and the results must be in the call's arena. `earlier` is a loop that the call has
- * finished, or NULL. */
+ * finished, or nullptr. */
 void eski_edits_run(struct esk_kafka_call *call, const struct esk_kafka_entries *earlier,
                     const void *response);

@@ -56,7 +56,7 @@ static void show_group(struct esk_kafka_call *call, const struct esk_group_view 
     for (uint32_t i = 0; i < view->member_count; i++) {
         const struct esk_member_view *member = &view->members[i];
         members[i].member_id = keep_text(call, member->id);
-        if (member->instance_id.data != NULL) {
+        if (member->instance_id.data != nullptr) {
             members[i].group_instance_id = keep_text(call, member->instance_id);
         }
         members[i].client_id = keep_text(call, member->client_id);
@@ -183,7 +183,7 @@ static const void *build_list(struct esk_kafka_call *call) {
 }
 
 static bool sees_all_groups(const struct esk_kafka_call *call) {
-    return esk_authorize_cluster(call->caller, call->need->or_cluster, NULL) == ESK_OK;
+    return esk_authorize_cluster(call->caller, call->need->or_cluster, nullptr) == ESK_OK;
 }
 
 static void listed(struct esk_group_listing *listing, enum esk_err err) {
@@ -241,7 +241,7 @@ static bool delete_group(struct esk_kafka_entries *entries) {
     if (esk_kafka_entries_postpone_repeat(entries, esk_hash64(name.data, name.size))) {
         return false;
     }
-    const struct esk_group_request asked = eski_kafka_group_request(own->call, name, NULL);
+    const struct esk_group_request asked = eski_kafka_group_request(own->call, name, nullptr);
     *deletion = (struct group_deletion){
         .operation = {.group = asked.group,
                       .owner = asked.owner,

@@ -56,9 +56,9 @@ static void set_group(struct commit_call *own, struct esk_slice group,
     struct esk_kafka_call *call = own->call;
     own->batch.request = eski_kafka_group_request(call, group, done);
     if (own->refusal == 0 &&
-        esk_broker_group_access(call->broker, call->caller, call->need->group, group, NULL)
+        esk_broker_group_access(call->broker, call->caller, call->need->group, group, nullptr)
             .is_refused) {
-        own->refusal = eski_kafka_group_code(call, ESK_ERR_FORBIDDEN, NULL);
+        own->refusal = eski_kafka_group_code(call, ESK_ERR_FORBIDDEN, nullptr);
     }
 }
 
@@ -76,7 +76,7 @@ static void fill_codes(const struct commit_call *own, int16_t group_code) {
     for (size_t i = 0; i < own->batch.count; i++) {
         enum esk_err err = own->batch.items[i].err;
         int16_t *code = own->codes[i];
-        *code = esk_kafka_fail(own->call, err, NULL);
+        *code = esk_kafka_fail(own->call, err, nullptr);
         if (group_code != 0 && err != ESK_ERR_NOT_FOUND) {
             *code = group_code;
         } else if (err == ESK_ERR_TOO_LARGE) {
@@ -119,7 +119,7 @@ add_commits(struct commit_call *own,
     topic->partitions.count = asked->partitions.count;
     topic->partitions.items = ESK_KAFKA_NEW(own->call, partitions, asked->partitions.count);
     int16_t code = eski_kafka_commit_topic(
-        own->call, own->call->version >= ESKI_TOPIC_IDS_VERSION ? &asked->topic_id : NULL,
+        own->call, own->call->version >= ESKI_TOPIC_IDS_VERSION ? &asked->topic_id : nullptr,
         &topic->name);
     for (int32_t p = 0; p < asked->partitions.count; p++) {
         const struct esk_kafka_offset_commit_request_offset_commit_request_partition *commit =
@@ -232,7 +232,7 @@ add_staged(struct commit_call *own,
     topic->partitions.count = asked->partitions.count;
     topic->partitions.items = ESK_KAFKA_NEW(own->call, partitions, asked->partitions.count);
     int16_t code = eski_kafka_commit_topic(
-        own->call, own->call->version >= STAGED_IDS_VERSION ? &asked->topic_id : NULL,
+        own->call, own->call->version >= STAGED_IDS_VERSION ? &asked->topic_id : nullptr,
         &topic->name);
     for (int32_t p = 0; p < asked->partitions.count; p++) {
         const struct esk_kafka_txn_offset_commit_request_txn_offset_commit_request_partition
@@ -310,7 +310,7 @@ add_removals(struct commit_call *own,
     topic->name = asked->name;
     topic->partitions.count = asked->partitions.count;
     topic->partitions.items = ESK_KAFKA_NEW(own->call, partitions, asked->partitions.count);
-    int16_t code = eski_kafka_commit_topic(own->call, NULL, &topic->name);
+    int16_t code = eski_kafka_commit_topic(own->call, nullptr, &topic->name);
     for (int32_t p = 0; p < asked->partitions.count; p++) {
         partitions[p].partition_index = asked->partitions.items[p].partition_index;
         partitions[p].error_code = code;

@@ -23,7 +23,7 @@ struct coordinator_call {
 };
 
 static bool is_group_refused(struct esk_kafka_call *call, struct esk_slice group) {
-    const struct esk_group_request request = eski_kafka_group_request(call, group, NULL);
+    const struct esk_group_request request = eski_kafka_group_request(call, group, nullptr);
     return esk_broker_group_is_foreign(call->broker, &request);
 }
 
@@ -36,17 +36,17 @@ find(struct coordinator_call *own, int8_t type, struct esk_slice key) {
         esk_kafka_node(own->nodes, esk_coordinator_lookup_node(&own->lookup, key));
     struct esk_error error;
     if (type != KEY_GROUP && type != KEY_TRANSACTION) {
-        found.error_code = esk_kafka_fail(call, ESK_ERR_INVALID, NULL);
+        found.error_code = esk_kafka_fail(call, ESK_ERR_INVALID, nullptr);
         found.error_message = esk_slice_text("only groups and transactions have coordinators");
     } else if (type == KEY_GROUP && is_group_refused(call, key)) {
-        found.error_code = eski_kafka_group_code(call, ESK_ERR_FORBIDDEN, NULL);
+        found.error_code = eski_kafka_group_code(call, ESK_ERR_FORBIDDEN, nullptr);
         found.error_message = esk_slice_text(ESKI_GROUP_REFUSED);
     } else if (type == KEY_TRANSACTION &&
                esk_rule_refuses(esk_kafka_authorize_transactional_id(call, key, &error))) {
         found.error_code = esk_kafka_transaction_code(call, error.code, error.text);
         found.error_message = esk_kafka_format(call, "%s", error.text);
-    } else if (node == NULL) {
-        found.error_code = eski_kafka_group_code(call, ESK_ERR_UNAVAILABLE, NULL);
+    } else if (node == nullptr) {
+        found.error_code = eski_kafka_group_code(call, ESK_ERR_UNAVAILABLE, nullptr);
         found.error_message = esk_slice_text("the coordinator is being elected; try again");
     } else {
         found.node_id = node->id;

@@ -23,7 +23,7 @@ static void answered(struct esk_group_request *request, enum esk_err err) {
     struct member_call *own = ESK_CONTAINER(request, struct member_call, operation.request);
     /* Copied because responding frees `own`. */
     struct esk_arena arena = own->operation.call.answer.arena;
-    own->call->expedite = NULL;
+    own->call->expedite = nullptr;
     own->respond(own->call, &own->operation.call,
                  eski_kafka_group_code(own->call, err, &request->error));
     esk_arena_fini(&arena);
@@ -48,7 +48,7 @@ static void new_member_call(struct esk_kafka_call *call, struct esk_slice group,
     call->state = &own->operation;
     call->expedite = classic->action == ESK_CLASSIC_JOIN || classic->action == ESK_CLASSIC_SYNC
                          ? expedite
-                         : NULL;
+                         : nullptr;
     esk_broker_classic_call(call->broker, &own->operation);
 }
 
@@ -73,7 +73,7 @@ static void respond_join(struct esk_kafka_call *call, const struct esk_classic_c
                              : answer->protocol,
         .leader = code == 0 ? answer->leader : esk_slice_text(""),
         .skip_assignment = answer->skips_assignment,
-        .member_id = answer->member_id.data != NULL ? answer->member_id : classic->member.id,
+        .member_id = answer->member_id.data != nullptr ? answer->member_id : classic->member.id,
         .members = {members, (int32_t)answer->member_count},
     };
     esk_kafka_answer(call, &response);
@@ -131,8 +131,8 @@ void esk_kafka_sync_group(struct esk_kafka_call *call) {
         .peer_count = (uint32_t)request->assignments.count,
     };
     if (call->version >= SYNC_PROTOCOL_VERSION &&
-        (classic.protocol_type.data == NULL || classic.protocol.data == NULL)) {
-        respond_sync(call, &classic, eski_kafka_group_code(call, ESK_ERR_GROUP_PROTOCOL, NULL));
+        (classic.protocol_type.data == nullptr || classic.protocol.data == nullptr)) {
+        respond_sync(call, &classic, eski_kafka_group_code(call, ESK_ERR_GROUP_PROTOCOL, nullptr));
         return;
     }
     ESK_KAFKA_NEW(call, classic.peers, classic.peer_count);
@@ -171,7 +171,7 @@ static void respond_leave(struct esk_kafka_call *call, const struct esk_classic_
     for (int32_t i = 0; i < response.members.count; i++) {
         members[i].member_id = classic->peers[i].id;
         members[i].group_instance_id = classic->peers[i].instance_id;
-        members[i].error_code = eski_kafka_group_code(call, classic->peers[i].err, NULL);
+        members[i].error_code = eski_kafka_group_code(call, classic->peers[i].err, nullptr);
     }
     if (call->version < LEAVE_MANY_VERSION && code == 0) {
         response.error_code = members[0].error_code;

@@ -31,7 +31,7 @@ struct group_read {
     struct esk_offset_queries log_starts; /* Of the view's added partitions, in their order. */
 };
 
-/* Returns a partition's response entry. `offset` is NULL if nothing is committed. */
+/* Returns a partition's response entry. `offset` is nullptr if nothing is committed. */
 static found_partition show_offset(struct group_read *own, int32_t partition,
                                    const struct esk_offset_view *offset) {
     found_partition found = {
@@ -40,9 +40,9 @@ static found_partition show_offset(struct group_read *own, int32_t partition,
         .committed_leader_epoch = -1,
         .metadata = esk_slice_text(""),
     };
-    if (offset != NULL && offset->offset == ESK_UNSTABLE_COMMIT) {
+    if (offset != nullptr && offset->offset == ESK_UNSTABLE_COMMIT) {
         found.error_code = ESK_KAFKA_ERR_UNSTABLE_OFFSET_COMMIT;
-    } else if (offset != NULL) {
+    } else if (offset != nullptr) {
         found.committed_offset =
             offset->offset == ESK_NO_COMMIT ? offset->negative_offset : (int64_t)offset->offset;
         found.committed_leader_epoch = offset->leader_epoch;
@@ -65,7 +65,7 @@ static void show_asked(struct group_read *own, const asked_group *asked, found_g
                                   .partitions = {partitions, topic->partition_indexes.count}};
         int16_t code = eski_kafka_commit_topic(
             own->read.call,
-            own->read.call->version >= ESKI_TOPIC_IDS_VERSION ? &topic->topic_id : NULL,
+            own->read.call->version >= ESKI_TOPIC_IDS_VERSION ? &topic->topic_id : nullptr,
             &topics[t].name);
         for (int32_t p = 0; p < topic->partition_indexes.count; p++) {
             int32_t index = topic->partition_indexes.items[p];
@@ -77,7 +77,7 @@ static void show_asked(struct group_read *own, const asked_group *asked, found_g
             }
             partitions[p] =
                 show_offset(own, index,
-                            code != 0 ? NULL
+                            code != 0 ? nullptr
                                       : esk_group_view_offset(&own->description.view,
                                                               topics[t].name, (uint32_t)index));
             if (code != 0) {
@@ -259,7 +259,7 @@ void esk_kafka_offset_fetch(struct esk_kafka_call *call) {
         .negative_offsets = true,
         .offsets_view =
             esk_kafka_check_offsets_view(call, ESK_ACL_DESCRIBE,
-                                         esk_slice_text(ESK_OFFSETS_VIEW_NAME), NULL) == ESK_OK,
+                                         esk_slice_text(ESK_OFFSETS_VIEW_NAME), nullptr) == ESK_OK,
         .caller = call->caller,
     };
     ESK_KAFKA_NEW(call, fetch->passed_barriers,

@@ -17,7 +17,7 @@ struct esk_group_request
 eski_kafka_group_request(struct esk_kafka_call *call, struct esk_slice group,
                          void (*done)(struct esk_group_request *request, enum esk_err err)) {
     const struct esk_group_access access =
-        esk_broker_group_access(call->broker, call->caller, call->need->group, group, NULL);
+        esk_broker_group_access(call->broker, call->caller, call->need->group, group, nullptr);
     const struct esk_group_request request = {.group = group,
                                               .owner = access.owner,
                                               .admin = access.admin,
@@ -41,7 +41,7 @@ int32_t eski_kafka_group_operations(const struct esk_kafka_call *call, struct es
     uint64_t owner = esk_broker_group_owner(call->broker, group);
     bool is_owner = owner != 0 ? owner == call->caller->owner
                                : !esk_acl_table_is_reserved(call->caller->acls, ESK_RESOURCE_GROUP,
-                                                            group, NULL);
+                                                            group, nullptr);
     const bool may_delete =
         esk_broker_may_control_group(call->broker, call->caller, ESK_ACL_DELETE, group);
     return esk_caller_operations(call->caller, ESK_RESOURCE_GROUP, group, is_owner) &
@@ -53,7 +53,7 @@ int16_t eski_kafka_group_code(struct esk_kafka_call *call, enum esk_err err,
     bool is_usual =
         err == ESK_OK || err == ESK_ERR_MEMBER_ID_REQUIRED || err == ESK_ERR_REBALANCING;
     if (!is_usual) {
-        esk_kafka_fail(call, err, error != NULL ? error->text : NULL);
+        esk_kafka_fail(call, err, error != nullptr ? error->text : nullptr);
     }
     switch (err) {
     case ESK_ERR_FORBIDDEN:
@@ -80,7 +80,7 @@ int16_t eski_kafka_group_code(struct esk_kafka_call *call, enum esk_err err,
 
 int16_t eski_kafka_commit_topic(struct esk_kafka_call *call, const struct esk_kafka_uuid *id,
                                 struct esk_slice *name) {
-    if (id != NULL) {
+    if (id != nullptr) {
         struct esk_topic_view topic;
         if (!esk_kafka_find_topic_uuid(call, id->bytes, &topic)) {
             return ESK_KAFKA_ERR_UNKNOWN_TOPIC_ID;
@@ -89,7 +89,7 @@ int16_t eski_kafka_commit_topic(struct esk_kafka_call *call, const struct esk_ka
     }
     struct esk_error error;
     enum esk_err err = esk_kafka_authorize_topic_or_view(call, *name, &error);
-    return esk_kafka_fail(call, err, err == ESK_OK ? NULL : error.text);
+    return esk_kafka_fail(call, err, err == ESK_OK ? nullptr : error.text);
 }
 
 static bool add_rule(void *rules, const struct esk_acl *acl) {
@@ -107,9 +107,9 @@ static void add_open_topics(const struct esk_kafka_call *call, struct esk_buffer
     const struct esk_acl *acl;
     esk_texts_add(rules, esk_slice_text("*"));
     for (size_t at = 0; rules->size <= READABLE_BYTES_MAX &&
-                        (acl = esk_acl_table_next(caller->acls, &at)) != NULL;) {
+                        (acl = esk_acl_table_next(caller->acls, &at)) != nullptr;) {
         if (acl->resource == ESK_RESOURCE_TOPIC &&
-            esk_authorize_topic(caller, call->need->topic, acl->name, NULL) != ESK_OK) {
+            esk_authorize_topic(caller, call->need->topic, acl->name, nullptr) != ESK_OK) {
             struct esk_acl denied = *acl;
             denied.permission = ESK_ACL_DENY;
             (void)add_rule(rules, &denied);
@@ -121,7 +121,7 @@ struct esk_slice eski_kafka_readable(struct esk_kafka_call *call) {
     const struct esk_caller *caller = call->caller;
     const struct esk_key *key = caller->key;
     struct esk_buffer rules = {0};
-    for (uint32_t i = 0; key != NULL && i < key->about.grant_count; i++) {
+    for (uint32_t i = 0; key != nullptr && i < key->about.grant_count; i++) {
         /* Every grant includes read access. */
         esk_texts_add(&rules, key->about.grants[i].prefix);
     }
@@ -130,7 +130,7 @@ struct esk_slice eski_kafka_readable(struct esk_kafka_call *call) {
         add_open_topics(call, &rules);
     }
     /* An admin has no such grant if it is a super user, or if authentication is off. */
-    if ((caller->admin && (key == NULL || !key->admin)) || rules.size > READABLE_BYTES_MAX) {
+    if ((caller->admin && (key == nullptr || !key->admin)) || rules.size > READABLE_BYTES_MAX) {
         rules.size = 0;
         esk_texts_add(&rules, esk_slice_text("*"));
     }

@@ -10,7 +10,7 @@
 #define ESKI_TOPIC_IDS_VERSION 10 /* First OffsetCommit and OffsetFetch version with topic ids. */
 
 static inline struct esk_slice eski_never_null(struct esk_slice text) {
-    return text.data != NULL ? text : esk_slice("", 0);
+    return text.data != nullptr ? text : esk_slice("", 0);
 }
 
 /* Returns a request that carries the decision about the operation that the API needs on the group.
@@ -25,12 +25,12 @@ struct esk_group_request eski_kafka_group_read(const struct esk_kafka_read *read
                                                             enum esk_err err));
 #define ESKI_GROUP_REFUSED "the group belongs to another key, or the ACLs do not allow its use"
 /* Returns the Kafka error for the result of a group operation, and counts a failure in the metrics.
- * `error` may be NULL. */
+ * `error` may be nullptr. */
 int16_t eski_kafka_group_code(struct esk_kafka_call *call, enum esk_err err,
                               const struct esk_error *error);
 /* Checks that the caller may read or change a topic's committed offsets. Returns NONE,
- * UNKNOWN_TOPIC_ID or TOPIC_AUTHORIZATION_FAILED. In versions with topic ids, `id` is not NULL and
- * *name is set to the topic's name. */
+ * UNKNOWN_TOPIC_ID or TOPIC_AUTHORIZATION_FAILED. In versions with topic ids, `id` is not nullptr
+ * and *name is set to the topic's name. */
 int16_t eski_kafka_commit_topic(struct esk_kafka_call *call, const struct esk_kafka_uuid *id,
                                 struct esk_slice *name);
 

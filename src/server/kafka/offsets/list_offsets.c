@@ -27,7 +27,7 @@ static const struct special_time {
 #define READ_COMMITTED 1
 
 static const struct special_time *special_time_of(int64_t timestamp) {
-    return timestamp < 0 && timestamp >= -SPECIAL_TIMES ? &special_times[-timestamp - 1] : NULL;
+    return timestamp < 0 && timestamp >= -SPECIAL_TIMES ? &special_times[-timestamp - 1] : nullptr;
 }
 
 static struct esk_offset_query query_of(int16_t version, struct esk_slice topic,
@@ -36,7 +36,7 @@ static struct esk_offset_query query_of(int16_t version, struct esk_slice topic,
     struct esk_offset_query query = {
         .topic = topic,
         .partition = (uint32_t)asked->partition_index,
-        .kind = special == NULL ? ESK_OFFSET_TIME : special->kind,
+        .kind = special == nullptr ? ESK_OFFSET_TIME : special->kind,
         .value = asked->timestamp,
         .checks_epoch = version >= EPOCHS_SINCE_VERSION,
         .current_epoch = asked->current_leader_epoch,
@@ -47,7 +47,7 @@ static struct esk_offset_query query_of(int16_t version, struct esk_slice topic,
         query.kind = ESK_OFFSET_EPOCH_END;
         query.value = -1;
     }
-    if (asked->timestamp < 0 && (special == NULL || version < special->since_version)) {
+    if (asked->timestamp < 0 && (special == nullptr || version < special->since_version)) {
         query.err = ESK_ERR_UNSUPPORTED;
     }
     return query;

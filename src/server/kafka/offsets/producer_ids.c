@@ -52,13 +52,13 @@ static void id_taken(struct esk_producer_ids *ids, enum esk_err err) {
  * Otherwise the caller must be able to write to some topic. */
 static enum esk_err authorize_init(struct esk_kafka_call *call, struct esk_error *error) {
     const struct esk_kafka_init_producer_id_request *request = call->request;
-    if (request->transactional_id.data != NULL) {
+    if (request->transactional_id.data != nullptr) {
         enum esk_rule rule =
             esk_kafka_authorize_transactional_id(call, request->transactional_id, error);
         if (rule != ESK_RULE_OWNERSHIP) {
             return esk_rule_permits(rule) ? ESK_OK : ESK_ERR_FORBIDDEN;
         }
-    } else if (esk_authorize_cluster(call->caller, call->need->or_cluster, NULL) == ESK_OK) {
+    } else if (esk_authorize_cluster(call->caller, call->need->or_cluster, nullptr) == ESK_OK) {
         return ESK_OK;
     }
     return esk_caller_may_write_somewhere(call->caller)
@@ -69,7 +69,7 @@ static enum esk_err authorize_init(struct esk_kafka_call *call, struct esk_error
 
 void esk_kafka_init_producer_id(struct esk_kafka_call *call) {
     const struct esk_kafka_init_producer_id_request *request = call->request;
-    bool is_transactional = request->transactional_id.data != NULL;
+    bool is_transactional = request->transactional_id.data != nullptr;
     struct esk_error error;
     if (authorize_init(call, &error) != ESK_OK) {
         refuse_init(call, ESK_ERR_FORBIDDEN,

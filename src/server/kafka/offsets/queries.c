@@ -13,7 +13,7 @@
 
 struct queries_call {
     struct esk_offset_queries queries;
-    struct esk_trim *trim; /* NULL unless the queries are a trim's. */
+    struct esk_trim *trim; /* nullptr unless the queries are a trim's. */
     size_t capacity;
     bool refuses_repeats;
     struct esk_kafka_call *call;
@@ -37,7 +37,7 @@ void eski_offset_queries_add(struct esk_kafka_call *call, struct esk_offset_quer
 static void authorize(void *context, int32_t index) {
     const struct queries_call *queries_call = context;
     struct esk_offset_query *query = &queries_call->queries.items[index];
-    if (esk_kafka_authorize_topic_or_view(queries_call->call, query->topic, NULL) != ESK_OK) {
+    if (esk_kafka_authorize_topic_or_view(queries_call->call, query->topic, nullptr) != ESK_OK) {
         query->err = ESK_ERR_FORBIDDEN;
     }
     /* Truncate an overlong name, so that it stays invalid but is cheap to compare. */
@@ -107,7 +107,7 @@ static void run_queries(void *context) {
     if (queries_call->refuses_repeats) {
         refuse_repeats(queries_call);
     }
-    if (queries_call->trim != NULL) {
+    if (queries_call->trim != nullptr) {
         queries_call->trim->queries = queries_call->queries;
         esk_broker_trim(queries_call->call->broker, queries_call->trim);
     } else {
@@ -130,5 +130,5 @@ int16_t eski_offset_queries_code(struct esk_kafka_call *call,
     if (result->err == ESK_OK) {
         return ESK_KAFKA_ERR_NONE;
     }
-    return esk_kafka_fail(call, result->err, NULL);
+    return esk_kafka_fail(call, result->err, nullptr);
 }

@@ -44,25 +44,25 @@ struct scope {
 };
 
 static bool is_entity(const struct esk_kafka_op *op, const char *entity) {
-    return op->field->entity_type != NULL && strcmp(op->field->entity_type, entity) == 0;
+    return op->field->entity_type != nullptr && strcmp(op->field->entity_type, entity) == 0;
 }
 
 /* Fills in what the error still lacks from the fields of the structs. */
 static void describe_error(const struct scope *scope, struct eski_kafka_error *error) {
-    for (; scope != NULL; scope = scope->outer) {
+    for (; scope != nullptr; scope = scope->outer) {
         const struct esk_kafka_op *op = scope->layout->ops;
         for (; op < scope->layout->ops + scope->layout->plain_count; op++) {
             const void *member = scope->body + op->offset;
-            struct esk_slice *text = NULL;
+            struct esk_slice *text = nullptr;
             if (op->kind == ESK_KAFKA_STRING || op->kind == ESK_KAFKA_COMPACT_STRING) {
                 text = is_entity(op, "topicName")                     ? &error->topic
                        : is_entity(op, "groupId")                     ? &error->group
                        : strcmp(op->field->name, "ErrorMessage") == 0 ? &error->text
-                                                                      : NULL;
+                                                                      : nullptr;
             } else if (op->kind == ESK_KAFKA_UUID && strcmp(op->field->name, "TopicId") == 0) {
                 error->topic_id = member;
             }
-            if (text != NULL && text->size == 0) {
+            if (text != nullptr && text->size == 0) {
                 memcpy(text, member, sizeof *text);
             }
         }
@@ -76,12 +76,12 @@ static void find_errors(const struct scope *scope, struct eski_kafka_errors *err
         if (op->kind == ESK_KAFKA_INT16) {
             int16_t code;
             memcpy(&code, member, sizeof code);
-            if (code != ESK_KAFKA_ERR_NONE && strstr(op->field->name, "ErrorCode") != NULL) {
+            if (code != ESK_KAFKA_ERR_NONE && strstr(op->field->name, "ErrorCode") != nullptr) {
                 struct eski_kafka_error error = {.code = code};
                 describe_error(scope, &error);
                 add_error(errors, &error);
             }
-        } else if (op->layout != NULL && op->kind != ESK_KAFKA_STRUCT) {
+        } else if (op->layout != nullptr && op->kind != ESK_KAFKA_STRUCT) {
             struct esk_kafka_array array;
             memcpy(&array, member, sizeof array);
             for (int32_t i = 0; i < array.count; i++) {
@@ -97,7 +97,7 @@ void eski_kafka_errors_find(const struct eski_kafka_request *request,
                             struct eski_kafka_errors *errors) {
     errors->count = 0;
     if (request->key != PRODUCE_KEY) {
-        find_errors(&(struct scope){NULL, layout, response}, errors);
+        find_errors(&(struct scope){nullptr, layout, response}, errors);
     }
 }
 
@@ -107,7 +107,7 @@ void eski_kafka_errors_find(const struct eski_kafka_request *request,
 static struct esk_slice group_of_request(const struct eski_kafka_request *request) {
     const struct esk_kafka_call *call = &request->call;
     struct eski_kafka_error found = {0};
-    if (call->request == NULL) {
+    if (call->request == nullptr) {
         return found.group;
     }
     if (request->key == FIND_COORDINATOR_KEY) {
@@ -119,7 +119,8 @@ static struct esk_slice group_of_request(const struct eski_kafka_request *reques
     const struct esk_kafka_message *message =
         esk_kafka_message_find(ESK_KAFKA_REQUEST, request->key, call->version);
     describe_error(
-        &(struct scope){NULL, esk_kafka_layout_of(message, call->version), call->request}, &found);
+        &(struct scope){nullptr, esk_kafka_layout_of(message, call->version), call->request},
+        &found);
     return found.group;
 }
 
@@ -139,9 +140,9 @@ static bool refuses_commit(int code) {
 /* A member recovers by joining again. A client that commits without a member id never does. */
 static bool commits_keep_failing(const struct eski_kafka_request *request) {
     const struct esk_kafka_offset_commit_request *commit =
-        request->key == OFFSET_COMMIT_KEY ? request->call.request : NULL;
+        request->key == OFFSET_COMMIT_KEY ? request->call.request : nullptr;
     return request->client->refused_commit_count > REFUSED_COMMITS_MAX ||
-           (commit != NULL && commit->member_id.size == 0);
+           (commit != nullptr && commit->member_id.size == 0);
 }
 
 static bool is_transient(const struct eski_kafka_request *request,
@@ -170,7 +171,7 @@ static struct esk_slice text_of(const struct eski_kafka_request *request,
         return error->text;
     }
     /* Most APIs have no field for a message, and the authorizer's says the most. */
-    if (request->forbidden_text.size > 0 && strstr(kind->name, "AUTHORIZATION") != NULL) {
+    if (request->forbidden_text.size > 0 && strstr(kind->name, "AUTHORIZATION") != nullptr) {
         return request->forbidden_text;
     }
     return request->close_reason.size > 0 ? request->close_reason : esk_slice_text(kind->about);
@@ -188,10 +189,10 @@ void eski_kafka_errors_count(struct eski_kafka_request *request,
         const struct eski_kafka_error *error = &errors->items[i];
         const struct esk_kafka_error *kind = esk_kafka_error_of(error->code);
         struct esk_topic_view view = {.name = error->topic};
-        if (error->topic.size == 0 && error->topic_id != NULL) {
+        if (error->topic.size == 0 && error->topic_id != nullptr) {
             (void)esk_kafka_find_topic_uuid(call, error->topic_id->bytes, &view);
         }
-        if (kind == NULL) {
+        if (kind == nullptr) {
             kind = esk_kafka_error_of(ESK_KAFKA_ERR_UNKNOWN_SERVER_ERROR);
         }
         const struct esk_clients_error counted = {
@@ -274,7 +275,7 @@ void eski_kafka_count_throttle(struct esk_kafka_call *call, enum esk_quota quota
         esk_client_quota_find(call->broker, call->caller, call->client_id, quota);
     const char *direction = quota == ESK_QUOTA_PRODUCE ? "produce" : "consume";
     char reason[160];
-    if (found == NULL) {
+    if (found == nullptr) {
         (void)snprintf(reason, sizeof reason, "it is over the %s quota of its user", direction);
     } else {
         const char *user = owners[found->entity.user_match][0];

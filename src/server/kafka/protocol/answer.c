@@ -13,7 +13,7 @@
 void eski_kafka_answers_write(struct eski_kafka_client *client) {
     struct esk_connection *connection = client->session.connection;
     struct esk_link *first;
-    while ((first = esk_list_first(&client->requests)) != NULL) {
+    while ((first = esk_list_first(&client->requests)) != nullptr) {
         struct eski_kafka_request *request = ESK_CONTAINER(first, struct eski_kafka_request, link);
         if (!request->is_ended) {
             return;
@@ -64,7 +64,7 @@ static void end_call(struct eski_kafka_request *request) {
     }
     esk_permit_release(&request->permit);
     request->is_ended = true;
-    request->call.expedite = NULL;
+    request->call.expedite = nullptr;
     if (esk_connection_is_open(client->session.connection)) {
         eski_kafka_client_wake(client);
     } else {
@@ -79,7 +79,7 @@ const struct esk_kafka_layout *eski_kafka_write_head(const struct eski_kafka_req
         esk_kafka_message_find(ESK_KAFKA_RESPONSE, request->key, version);
     esk_buffer_u32(out, 0);
     esk_buffer_u32(out, (uint32_t)request->correlation_id);
-    if (esk_kafka_header_layout(message, version, NULL)->flexible) {
+    if (esk_kafka_header_layout(message, version, nullptr)->flexible) {
         esk_buffer_u8(out, 0); /* no tagged fields */
     }
     return esk_kafka_layout_of(message, version);
@@ -130,7 +130,7 @@ static void encode_answer(struct eski_kafka_request *request, const void *respon
 
 void esk_kafka_answer(struct esk_kafka_call *call, const void *response) {
     struct eski_kafka_request *request = eski_kafka_request_of(call);
-    if (response != NULL) {
+    if (response != nullptr) {
         eski_kafka_audit_answer(request, response);
         encode_answer(request, response);
     }
@@ -213,7 +213,7 @@ void esk_kafka_send_records(struct esk_kafka_call *call, const void *response,
         const struct esk_kafka_piece *piece = (const void *)pieces.pieces.data;
         const uint8_t *own = pieces.bytes.data;
         for (size_t left = pieces.pieces.size / sizeof *piece; left > 0; left--, piece++) {
-            if (piece->borrowed != NULL) {
+            if (piece->borrowed != nullptr) {
                 send(connection, esk_slice(piece->borrowed, piece->size));
             } else {
                 esk_connection_write(connection, own, piece->size);
@@ -229,14 +229,14 @@ int16_t esk_kafka_fail(struct esk_kafka_call *call, enum esk_err err, const char
     struct eski_kafka_request *request = eski_kafka_request_of(call);
     struct eski_kafka_shard *shard = request->client->shard;
     request->is_forbidden |= err == ESK_ERR_FORBIDDEN;
-    if (err == ESK_ERR_FORBIDDEN && text != NULL && request->forbidden_text.size == 0) {
+    if (err == ESK_ERR_FORBIDDEN && text != nullptr && request->forbidden_text.size == 0) {
         request->forbidden_text = esk_arena_copy(&call->arena, esk_slice_text(text));
     }
     if (err != ESK_OK && !request->is_failed) {
         struct esk_peer peer = esk_connection_peer(call->session->connection);
         const struct esk_refusal refusal = {
             .err = err,
-            .text = text != NULL ? text : esk_err_name(err),
+            .text = text != nullptr ? text : esk_err_name(err),
             .protocol = "kafka",
             .operation = shard->kafka->by_key[request->key]->name,
             .caller = call->caller,

@@ -51,7 +51,7 @@ static bool is_software_name(struct esk_slice name) {
  * only one is given, and REBOOTSTRAP_REQUIRED if they do not match this node. */
 static int16_t check_addressee(const struct esk_kafka_call *call) {
     const struct esk_kafka_api_versions_request *request = call->request;
-    bool is_named = request->cluster_id.data != NULL;
+    bool is_named = request->cluster_id.data != nullptr;
     if (is_named != (request->node_id != -1)) {
         return ESK_KAFKA_ERR_INVALID_REQUEST;
     }
@@ -63,7 +63,7 @@ static int16_t check_addressee(const struct esk_kafka_call *call) {
 
 static int16_t check_request(const struct esk_kafka_call *call) {
     const struct esk_kafka_api_versions_request *request = call->request;
-    if (request == NULL) { /* The request has an unsupported version and was not decoded. */
+    if (request == nullptr) { /* The request has an unsupported version and was not decoded. */
         return ESK_KAFKA_ERR_UNSUPPORTED_VERSION;
     }
     if (call->version >= 3 && (!is_software_name(request->client_software_name) ||
@@ -120,12 +120,12 @@ void esk_kafka_api_versions(struct esk_kafka_call *call) {
     if (response.error_code == ESK_KAFKA_ERR_NONE && call->version >= 3) {
         record_software(call);
     }
-    bool reports = response.error_code == ESK_KAFKA_ERR_NONE || call->request == NULL;
+    bool reports = response.error_code == ESK_KAFKA_ERR_NONE || call->request == nullptr;
     for (int16_t key = 0; key < ESKI_KAFKA_KEYS && reports; key++) {
         const struct esk_kafka_api *api = kafka->by_key[key];
-        if (api != NULL) {
+        if (api != nullptr) {
             keys[response.api_keys.count++] = (struct esk_kafka_api_versions_response_api_version){
-                key, api->version_min, api->version_max, NULL};
+                key, api->version_min, api->version_max, nullptr};
         }
     }
     if (response.error_code == ESK_KAFKA_ERR_NONE && call->version >= 3) {

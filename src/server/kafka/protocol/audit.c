@@ -58,7 +58,7 @@ enum esk_rule esk_kafka_authorize_transactional_id(struct esk_kafka_call *call, 
                                                    struct esk_error *error) {
     const enum esk_acl_operation operation = call->need->transactional_id;
     enum esk_rule rule =
-        esk_authorize(call->caller, operation, ESK_RESOURCE_TRANSACTIONAL_ID, id, NULL);
+        esk_authorize(call->caller, operation, ESK_RESOURCE_TRANSACTIONAL_ID, id, nullptr);
     if (esk_rule_refuses(rule)) {
         esk_kafka_note_refused(call, id);
         esk_rule_refuse(rule, call->caller, operation, ESK_RESOURCE_TRANSACTIONAL_ID, error);

@@ -46,7 +46,7 @@ static void summarize(const struct esk_kafka_layout *layout, const uint8_t *body
                 summary->is_dry_run |=
                     *value && strcmp(op->field->snake_name, "validate_only") == 0;
             } else if ((kind == ESK_KAFKA_STRING || kind == ESK_KAFKA_COMPACT_STRING) &&
-                       op->field->entity_type != NULL) {
+                       op->field->entity_type != nullptr) {
                 add_name(&summary->names, value);
             }
         }

@@ -66,7 +66,7 @@ struct esk_kafka_session {
         uint32_t responses_left; /* Until the order is forgotten. */
     } fetch_order;
     struct esk_u64_map unwritten_batches; /* See records/batch_order_private.h. */
-    void *fetch;                          /* The fetch session, or NULL; freed by end_fetch. */
+    void *fetch;                          /* The fetch session, or nullptr; freed by end_fetch. */
     void (*end_fetch)(struct esk_kafka_session *session);
     struct esk_fetch_reader *reader; /* See esk_kafka_fetch_reader. */
 };
@@ -90,7 +90,7 @@ struct esk_kafka_call {
     const struct esk_need *need;     /* What the API needs from the authorizer. */
     struct esk_broker_shard *broker;
     const struct esk_kafka_options *options; /* See server.h. */
-    struct esk_arena arena;                  /* Allocations from this arena never return NULL. */
+    struct esk_arena arena;                  /* Allocations from this arena never return nullptr. */
     void *state;                             /* For the handler's own use. */
     /* Set by a handler that may wait a long time. Called at most once, when the client has
      * disconnected, the broker is stopping or memory is short. The handler must then end the call
@@ -113,14 +113,14 @@ struct esk_slice esk_kafka_format(struct esk_kafka_call *call, const char *forma
 
 /* Returns the Kafka error for a broker error, as mapped in definitions/errors.toml. Unless `err` is
  * ESK_OK, marks the call as failed and records a refusal as the other protocols do. `text` may be
- * NULL. */
+ * nullptr. */
 int16_t esk_kafka_fail(struct esk_kafka_call *call, enum esk_err err, const char *text);
 /* Checks the operation that the API needs on a topic. Returns ESK_OK or ESK_ERR_FORBIDDEN, which
- * the handler passes to esk_kafka_fail. `error` may be NULL. */
+ * the handler passes to esk_kafka_fail. `error` may be nullptr. */
 enum esk_err esk_kafka_authorize_topic(struct esk_kafka_call *call, struct esk_slice topic,
                                        struct esk_error *error);
 /* Returns the rule for the operation that the API needs on a transactional id. If the rule refuses,
- * fills in `error`, which may be NULL. */
+ * fills in `error`, which may be nullptr. */
 enum esk_rule esk_kafka_authorize_transactional_id(struct esk_kafka_call *call, struct esk_slice id,
                                                    struct esk_error *error);
 /* Names the resource for the audit line of a call that fails with ESK_ERR_FORBIDDEN. The first name
@@ -130,8 +130,8 @@ void esk_kafka_note_refused(struct esk_kafka_call *call, struct esk_slice name);
 void esk_kafka_audit(struct esk_kafka_call *call, struct esk_slice target, enum esk_err err);
 
 /* Ends the call with the API's response struct, which is encoded before this function returns. If
- * `response` is NULL, nothing is sent. A zeroed slice is encoded as null. A null in a field that is
- * not nullable in this version is a broker bug: it is logged and the connection closes. */
+ * `response` is nullptr, nothing is sent. A zeroed slice is encoded as null. A null in a field that
+ * is not nullable in this version is a broker bug: it is logged and the connection closes. */
 void esk_kafka_answer(struct esk_kafka_call *call, const void *response);
 /* Runs `start`, at once or after earlier listings have ended. A listing's memory grows with the
  * broker's contents and is not charged while it is collected, so only a few may run at a time. */
@@ -144,7 +144,7 @@ void esk_kafka_answer_listing(struct esk_kafka_call *call, size_t entry_count,
                               const void *(*build)(struct esk_kafka_call *call));
 /* Sends a response whose record data is stored elsewhere. Each non-empty `records` slice is a
  * placeholder that is passed to `send`, which must queue records.size bytes on the connection. End
- * the call afterwards with esk_kafka_answer(call, NULL). Not allowed after esk_kafka_overlap. */
+ * the call afterwards with esk_kafka_answer(call, nullptr). Not allowed after esk_kafka_overlap. */
 void esk_kafka_send_records(struct esk_kafka_call *call, const void *response,
                             void (*send)(struct esk_connection *connection,
                                          struct esk_slice records));

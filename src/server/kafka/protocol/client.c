@@ -23,7 +23,7 @@ static void set_addresses(struct esk_kafka_session *session, const char *adverti
     struct esk_peer peer = esk_connection_peer(session->connection);
     session->client_host[0] = '/';
     esk_peer_format(&peer, session->client_host + 1);
-    if (advertised == NULL) {
+    if (advertised == nullptr) {
         struct esk_peer local;
         session->port = esk_connection_local(session->connection, &local);
         esk_peer_format(&local, session->host);
@@ -41,7 +41,7 @@ static void set_addresses(struct esk_kafka_session *session, const char *adverti
 static void expire_session(struct eski_kafka_client *client) {
     struct eski_kafka_request *newest = eski_kafka_newest(client);
     client->session.expires_ns = esk_loop_now_ns(client->shard->loop);
-    if (newest != NULL && (newest->key == FETCH_KEY || newest->key == SHARE_FETCH_KEY)) {
+    if (newest != nullptr && (newest->key == FETCH_KEY || newest->key == SHARE_FETCH_KEY)) {
         eski_kafka_request_expedite(newest);
     }
 }
@@ -108,7 +108,7 @@ void eski_kafka_client_release(struct eski_kafka_client *client) {
     esk_u64_map_fini(&client->session.fetch_order.turns);
     esk_request_memory_release(client->shard->broker, ESK_BUDGET_FETCHES,
                                client->session.fetch_order.charged_bytes);
-    if (client->session.fetch != NULL) {
+    if (client->session.fetch != nullptr) {
         client->session.end_fetch(&client->session);
     }
     esk_fetch_reader_destroy(client->session.reader);
@@ -151,10 +151,10 @@ void esk_kafka_session_admit(struct esk_kafka_session *session, struct esk_calle
     esk_caller_set_address(&session->caller, esk_connection_peer(session->connection).bytes);
     esk_connection_set_user(session->connection, esk_caller_name(&session->caller));
     session->is_admitted = true;
-    if (session->caller.key != NULL) {
+    if (session->caller.key != nullptr) {
         esk_key_watch(session->caller.key, &client->key_watch);
     }
-    if (session->caller.expiry != NULL) {
+    if (session->caller.expiry != nullptr) {
         esk_expiry_watch(session->caller.expiry, &client->token_watch);
     }
 }
@@ -170,7 +170,7 @@ void esk_kafka_close_after_response(struct esk_kafka_call *call, const char *rea
 
 struct esk_fetch_reader *esk_kafka_fetch_reader(const struct esk_kafka_call *call) {
     struct esk_kafka_session *session = call->session;
-    if (session->reader == NULL) {
+    if (session->reader == nullptr) {
         session->reader = esk_fetch_reader_create(
             call->broker, esk_client_key(call->client_id, esk_slice_text(session->client_host)));
     }

@@ -40,13 +40,13 @@ static enum esk_err decode_frame(struct eski_kafka_request *request, struct esk_
     struct esk_slice bytes = esk_buffer_slice(&request->frame);
     const void *decoded;
     size_t used;
-    enum esk_err err = esk_kafka_decode(esk_kafka_header_layout(message, call->version, NULL),
+    enum esk_err err = esk_kafka_decode(esk_kafka_header_layout(message, call->version, nullptr),
                                         bytes, &call->arena, &decoded, &used, error);
     if (err != ESK_OK) {
         return err;
     }
     const struct esk_kafka_request_header *header = decoded;
-    if (header->client_id.data != NULL) {
+    if (header->client_id.data != nullptr) {
         call->client_id = header->client_id;
     }
     esk_connection_set_client_id(call->session->connection, call->client_id);
@@ -91,8 +91,8 @@ static bool is_given_up(const struct eski_kafka_request *request) {
         return false;
     }
     const struct esk_kafka_produce_request *produce =
-        request->key == PRODUCE_KEY ? request->call.request : NULL;
-    return produce == NULL || produce->acks != 0;
+        request->key == PRODUCE_KEY ? request->call.request : nullptr;
+    return produce == nullptr || produce->acks != 0;
 }
 
 void eski_kafka_dispatch(struct eski_kafka_request *request) {
@@ -124,7 +124,7 @@ void eski_kafka_dispatch(struct eski_kafka_request *request) {
     call->arena.limit_bytes = DECODED_BYTES_MAX;
     enum esk_err err = decode_frame(request, &error);
     call->arena.limit_bytes = 0;
-    eski_kafka_trace_request(request, err == ESK_OK ? NULL : error.text);
+    eski_kafka_trace_request(request, err == ESK_OK ? nullptr : error.text);
     if (request->started_ns >= client->session.next_arrival_ns && err == ESK_OK) {
         esk_kafka_note_arrival(call, request->key);
         eski_kafka_infer_software(request);
@@ -133,9 +133,9 @@ void eski_kafka_dispatch(struct eski_kafka_request *request) {
     if (err != ESK_OK) {
         request->is_failed = true;
         esk_kafka_close_after_response(call, error.text);
-        esk_kafka_answer(call, NULL);
+        esk_kafka_answer(call, nullptr);
     } else if (is_given_up(request)) {
-        esk_kafka_answer(call, NULL);
+        esk_kafka_answer(call, nullptr);
     } else if (api->grant == ESK_KAFKA_ADMIN &&
                (esk_need_check_cluster(call->need, call->caller, &error) != ESK_OK ||
                 esk_need_check_login(call->need, call->broker, call->caller, &error) != ESK_OK)) {

@@ -26,7 +26,7 @@ static void await_current_entry(struct esk_kafka_call *call) {
 }
 
 bool esk_kafka_entries_are_expedited(const struct esk_kafka_entries *entries) {
-    return entries->call->expedite == NULL; /* Expediting a call clears its callback. */
+    return entries->call->expedite == nullptr; /* Expediting a call clears its callback. */
 }
 
 /* A request that has only computed so far is not interrupted. */
@@ -45,7 +45,7 @@ static void check_interruption(struct esk_kafka_entries *entries) {
 }
 
 void *esk_kafka_entries_state(struct esk_kafka_entries *entries, size_t size) {
-    if (*entries->free_slot == NULL) {
+    if (*entries->free_slot == nullptr) {
         *entries->free_slot = esk_kafka_alloc(entries->call, 1, sizeof(struct eski_entry_slot));
         (*entries->free_slot)->state = esk_kafka_alloc(entries->call, 1, size);
     }
@@ -74,7 +74,7 @@ static bool occupy_slot(struct esk_kafka_entries *entries) {
     entries->running++;
     entries->free_slot = &(*entries->free_slot)->next;
     return entries->running < entries->width && entries->index + 1 < entries->count &&
-           (*entries->free_slot != NULL || esk_kafka_charge_concurrent(entries->call));
+           (*entries->free_slot != nullptr || esk_kafka_charge_concurrent(entries->call));
 }
 
 /* During a round, `index` is that of its last entry. */
@@ -88,7 +88,7 @@ void esk_kafka_entries_run(struct esk_kafka_entries *entries) {
     for (; entries->index < entries->count && entries->index < end; entries->index++) {
         check_interruption(entries);
         if (entries->refusal.code != ESK_OK) {
-            if (entries->ops->skip != NULL) {
+            if (entries->ops->skip != nullptr) {
                 entries->ops->skip(entries);
             }
         } else if (entries->ops->begin(entries)) {
@@ -144,7 +144,7 @@ void esk_kafka_entries_init(struct esk_kafka_entries *entries, struct esk_kafka_
     entries->index = 0;
     entries->count = count;
     entries->width = 1;
-    entries->slots = NULL;
+    entries->slots = nullptr;
     entries->mail.run = on_next_step;
     call->expedite = await_current_entry;
 }

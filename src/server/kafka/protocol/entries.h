@@ -19,7 +19,7 @@ struct esk_kafka_entries_ops {
      * esk_kafka_entries_resume. With a width above 1, `index` has changed by then, and the
      * operation must not end inside this call. */
     bool (*begin)(struct esk_kafka_entries *entries);
-    /* Replaces `begin` for a skipped entry. NULL if the response already has the error. */
+    /* Replaces `begin` for a skipped entry. nullptr if the response already has the error. */
     void (*skip)(struct esk_kafka_entries *entries);
     void (*finish)(struct esk_kafka_entries *entries); /* Ends the call, now or later. */
     /* If false, an expedited call still runs its first ESK_KAFKA_STEP_ENTRIES entries. */

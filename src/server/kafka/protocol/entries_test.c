@@ -116,11 +116,11 @@ static void slow_results_and_quick_refusals_skip_nothing(void **state) {
 static void an_expedited_call_ends_sooner_if_its_entries_are_costly(void **state) {
     (void)state;
     start(&costly, 30);
-    world.call.expedite = NULL;
+    world.call.expedite = nullptr;
     end_entry(1, ESK_OK);
     expect_end(1, 29);
     start(&cheap, ESK_KAFKA_STEP_ENTRIES + 5);
-    world.call.expedite = NULL;
+    world.call.expedite = nullptr;
     while (world.finished == 0) {
         end_entry(1, ESK_OK);
     }
@@ -168,5 +168,5 @@ int main(void) {
         cmocka_unit_test(slow_results_and_quick_refusals_skip_nothing),
         cmocka_unit_test(an_expedited_call_ends_sooner_if_its_entries_are_costly),
     };
-    return cmocka_run_group_tests_name("server.kafka.protocol.entries", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("server.kafka.protocol.entries", tests, nullptr, nullptr);
 }

@@ -46,15 +46,15 @@
 /* Detaches and returns the incoming request, and stops socket reads into its buffer. */
 static struct eski_kafka_request *take_incoming(struct eski_kafka_client *client) {
     struct eski_kafka_request *request = client->incoming;
-    client->incoming = NULL;
+    client->incoming = nullptr;
     client->partial_since_ns = 0;
-    esk_connection_read_into(client->session.connection, NULL, 0);
+    esk_connection_read_into(client->session.connection, nullptr, 0);
     return request;
 }
 
 void eski_kafka_frames_drop(struct eski_kafka_client *client) {
     struct eski_kafka_request *request = take_incoming(client);
-    if (request != NULL) {
+    if (request != nullptr) {
         eski_kafka_request_destroy(request);
     }
 }
@@ -142,7 +142,7 @@ static bool collect_frame(struct eski_kafka_client *client) {
     struct esk_buffer *frame = &request->frame;
     struct esk_slice input = esk_connection_input(connection);
     frame->size += esk_connection_read_count(connection);
-    esk_connection_read_into(connection, NULL, 0);
+    esk_connection_read_into(connection, nullptr, 0);
     size_t size = ESK_MIN(input.size, request->frame_bytes - frame->size);
     if (!make_room(request, frame->size + size)) {
         return false;
@@ -170,7 +170,7 @@ static bool collect_frame(struct eski_kafka_client *client) {
 
 /* Returns whether the client needs no SASL, because of its certificate or its listener. */
 static bool may_skip_sasl(const struct esk_kafka_session *session) {
-    return session->sasl == NULL && esk_login_needs_no_secret(session->connection);
+    return session->sasl == nullptr && esk_login_needs_no_secret(session->connection);
 }
 
 /* Admits a client that has not used SASL. This happens only at its first request that needs a user,
@@ -194,7 +194,7 @@ static enum esk_err admit_without_sasl(struct eski_kafka_client *client, struct 
 static enum esk_err check_size(const struct eski_kafka_client *client, const uint8_t *head,
                                struct esk_error *error) {
     uint32_t size = esk_load_u32(head);
-    bool is_bare = client->session.bare_handler != NULL;
+    bool is_bare = client->session.bare_handler != nullptr;
     bool is_known = client->session.is_admitted || may_skip_sasl(&client->session);
     uint32_t most = is_known && !is_bare ? ESK_KAFKA_REQUEST_BYTES_MAX : UNAUTHENTICATED_BYTES_MAX;
     if (size <= most && (size >= HEADER_BYTES_MIN || is_bare)) {
@@ -221,8 +221,8 @@ static enum esk_err check_size(const struct eski_kafka_client *client, const uin
 static enum esk_err check_api(struct eski_kafka_client *client, int16_t key, int16_t version,
                               struct esk_error *error) {
     const struct esk_kafka_api *api =
-        key >= 0 && key < ESKI_KAFKA_KEYS ? client->shard->kafka->by_key[key] : NULL;
-    if (api == NULL) {
+        key >= 0 && key < ESKI_KAFKA_KEYS ? client->shard->kafka->by_key[key] : nullptr;
+    if (api == nullptr) {
         return esk_fail(error, ESK_ERR_UNSUPPORTED,
                         "API key %d is not supported; ApiVersions lists the supported keys", key);
     }
@@ -251,7 +251,7 @@ static enum esk_err check_api(struct eski_kafka_client *client, int16_t key, int
  * client if the size, API or version is not acceptable. */
 static void open_frame(struct eski_kafka_client *client) {
     struct esk_slice input = esk_connection_input(client->session.connection);
-    bool is_bare = client->session.bare_handler != NULL;
+    bool is_bare = client->session.bare_handler != nullptr;
     struct esk_error error;
     if (!client->has_requested && esk_is_proxy_header(input)) {
         client->is_ending = true; /* The connection layer has reported the cause. */
@@ -290,7 +290,7 @@ static void open_frame(struct eski_kafka_client *client) {
 /* Returns whether the broker is holding back the next request, as opposed to waiting for input. */
 static bool is_held_back(const struct eski_kafka_client *client) {
     const struct esk_connection *connection = client->session.connection;
-    if (client->incoming != NULL) {
+    if (client->incoming != nullptr) {
         return client->incoming->is_reserving;
     }
     if (client->is_throttled ||
@@ -298,7 +298,7 @@ static bool is_held_back(const struct eski_kafka_client *client) {
         return true;
     }
     const struct eski_kafka_request *newest = eski_kafka_newest(client);
-    if (newest == NULL) {
+    if (newest == nullptr) {
         return false;
     }
     struct esk_slice input = esk_connection_input(connection);
@@ -313,16 +313,16 @@ void eski_kafka_frames_take(struct eski_kafka_client *client) {
             esk_connection_wake(connection);
             return;
         }
-        if (client->incoming == NULL) {
+        if (client->incoming == nullptr) {
             open_frame(client);
         }
-        if (client->incoming == NULL || !collect_frame(client)) {
+        if (client->incoming == nullptr || !collect_frame(client)) {
             break;
         }
         eski_kafka_answers_write(client);
     }
     bool awaits_client = !client->is_ending && !is_held_back(client);
-    bool is_partial = client->incoming != NULL || esk_connection_input(connection).size > 0;
+    bool is_partial = client->incoming != nullptr || esk_connection_input(connection).size > 0;
     client->is_ending |= awaits_client && esk_connection_input_ended(connection);
     esk_connection_want_input(connection, awaits_client);
     if (client->is_ending) {

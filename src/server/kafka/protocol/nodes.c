@@ -61,7 +61,7 @@ static const struct esk_kafka_nodes *list_nodes(struct esk_kafka_call *call, boo
     uint32_t count = esk_broker_nodes(call->broker, views);
     for (uint32_t i = 0; i < count; i++) {
         const struct esk_kafka_node node = locate_node(call, &views[i]);
-        if ((lists_absent || !is_omitted(call, &views[i])) && node.host.data != NULL) {
+        if ((lists_absent || !is_omitted(call, &views[i])) && node.host.data != nullptr) {
             nodes->items[nodes->count++] = node;
         }
     }
@@ -82,13 +82,13 @@ const struct esk_kafka_node *esk_kafka_node(const struct esk_kafka_nodes *nodes,
             return &nodes->items[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 const struct esk_node_set *esk_kafka_nodes_in_rack(struct esk_kafka_call *call,
                                                    struct esk_slice rack) {
     if (rack.size == 0) {
-        return NULL;
+        return nullptr;
     }
     const struct esk_kafka_nodes *nodes = esk_kafka_nodes(call);
     struct esk_node_set *set = esk_kafka_alloc(call, 1, sizeof(*set));
@@ -97,7 +97,7 @@ const struct esk_node_set *esk_kafka_nodes_in_rack(struct esk_kafka_call *call,
             esk_node_set_add(set, (uint32_t)nodes->items[i].id);
         }
     }
-    return set->count > 0 ? set : NULL;
+    return set->count > 0 ? set : nullptr;
 }
 
 bool esk_kafka_name_leader(const struct esk_kafka_call *call, uint64_t group_id, enum esk_err err,
@@ -136,8 +136,8 @@ void esk_kafka_note_arrival(struct esk_kafka_call *call, int16_t api_key) {
         }
     }
     const struct esk_kafka_init_producer_id_request *init =
-        api_key == INIT_PRODUCER_ID_KEY ? call->request : NULL;
-    if (init != NULL && init->transactional_id.data == NULL) {
+        api_key == INIT_PRODUCER_ID_KEY ? call->request : nullptr;
+    if (init != nullptr && init->transactional_id.data == nullptr) {
         return; /* Any node serves an idempotent producer's first request. */
     }
     const struct esk_referred_client client = client_of(call);
@@ -147,7 +147,7 @@ void esk_kafka_note_arrival(struct esk_kafka_call *call, int16_t api_key) {
 
 void esk_kafka_note_referral(struct esk_kafka_call *call, const struct esk_kafka_node *node,
                              enum esk_referral_kind kind) {
-    bool is_v6 = memchr(node->host.data, ':', node->host.size) != NULL;
+    bool is_v6 = memchr(node->host.data, ':', node->host.size) != nullptr;
     const struct esk_referral referral = {
         .node = (uint32_t)node->id,
         .kind = kind,

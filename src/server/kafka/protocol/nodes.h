@@ -24,10 +24,10 @@ struct esk_kafka_nodes {
 const struct esk_kafka_nodes *esk_kafka_nodes(struct esk_kafka_call *call);
 /* Like esk_kafka_nodes, but includes the nodes that it omits. */
 const struct esk_kafka_nodes *esk_kafka_registered_nodes(struct esk_kafka_call *call);
-/* Returns the broker with this id, or NULL if `nodes` does not contain it. */
+/* Returns the broker with this id, or nullptr if `nodes` does not contain it. */
 const struct esk_kafka_node *esk_kafka_node(const struct esk_kafka_nodes *nodes, uint32_t id);
 
-/* Returns the advertised brokers in `rack`, in the call's arena, or NULL if there are none. */
+/* Returns the advertised brokers in `rack`, in the call's arena, or nullptr if there are none. */
 const struct esk_node_set *esk_kafka_nodes_in_rack(struct esk_kafka_call *call,
                                                    struct esk_slice rack);
 

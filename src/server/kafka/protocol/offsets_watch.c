@@ -104,7 +104,7 @@ static void schedule_query(struct eski_offsets_watch *watch) {
 static void on_queried(struct esk_rpc *rpc, enum esk_err err) {
     struct eski_offsets_watch *watch = ESK_CONTAINER(rpc, struct eski_offsets_watch, query.rpc);
     watch->is_querying = false;
-    if (watch->client == NULL) {
+    if (watch->client == nullptr) {
         free(watch);
     } else if (err == ESK_OK) {
         schedule_query(watch);
@@ -124,10 +124,10 @@ static void send_query(struct esk_timer *timer) {
 
 static void end_watch(struct eski_kafka_client *client) {
     struct eski_offsets_watch *watch = client->offsets_watch;
-    client->offsets_watch = NULL;
-    if (watch != NULL && watch->is_querying) {
-        watch->client = NULL; /* on_queried frees the watch. */
-    } else if (watch != NULL) {
+    client->offsets_watch = nullptr;
+    if (watch != nullptr && watch->is_querying) {
+        watch->client = nullptr; /* on_queried frees the watch. */
+    } else if (watch != nullptr) {
         esk_timer_stop(client->shard->loop, &watch->timer);
         free(watch);
     }
@@ -135,23 +135,23 @@ static void end_watch(struct eski_kafka_client *client) {
 
 void eski_offsets_watch_end(struct eski_kafka_client *client) {
     end_watch(client);
-    if (client->offsets_slot != NULL) {
+    if (client->offsets_slot != nullptr) {
         atomic_fetch_add(&client->offsets_slot->closures, 1);
     }
 }
 
-/* Returns NULL unless the remedy applies. */
+/* Returns nullptr unless the remedy applies. */
 static struct eski_kafka_client *affected_client(struct esk_kafka_call *call, struct esk_slice id) {
     if (!esk_kafka_has_remedy(call, ESK_REMEDY_CLOSE_FOR_OVERDUE_OFFSETS) ||
-        esk_transactional_id_check(id, NULL) != ESK_OK) {
-        return NULL;
+        esk_transactional_id_check(id, nullptr) != ESK_OK) {
+        return nullptr;
     }
     return eski_kafka_request_of(call)->client;
 }
 
 void esk_kafka_note_new_producer(struct esk_kafka_call *call, struct esk_slice id) {
     struct eski_kafka_client *client = affected_client(call, id);
-    if (client != NULL) {
+    if (client != nullptr) {
         client->safe_groups = no_safe_groups(client, id);
         client->safe_groups.count = ESKI_CACHED_COORDINATORS;
     }
@@ -159,14 +159,14 @@ void esk_kafka_note_new_producer(struct esk_kafka_call *call, struct esk_slice i
 
 void esk_kafka_note_offsets_sent(struct esk_kafka_call *call, struct esk_slice id) {
     struct eski_kafka_client *client = affected_client(call, id);
-    if (client != NULL) {
+    if (client != nullptr) {
         client->offsets_slot = slot_of(client, id);
     }
 }
 
 void esk_kafka_note_transaction_end(struct esk_kafka_call *call, struct esk_slice id) {
     struct eski_kafka_client *client = affected_client(call, id);
-    if (client != NULL) {
+    if (client != nullptr) {
         inherit_safe_groups(client, id);
     }
 }
@@ -174,7 +174,7 @@ void esk_kafka_note_transaction_end(struct esk_kafka_call *call, struct esk_slic
 void esk_kafka_watch_offsets(struct esk_kafka_call *call, struct esk_slice id,
                              struct esk_slice group) {
     struct eski_kafka_client *client = affected_client(call, id);
-    if (client == NULL) {
+    if (client == nullptr) {
         return;
     }
     inherit_safe_groups(client, id);

@@ -50,7 +50,7 @@ static void skip_entry(struct esk_kafka_entries *entries) {
 static bool begin_entry(struct esk_kafka_entries *entries) {
     struct eski_reads *reads = ESK_CONTAINER(entries, struct eski_reads, entries);
     struct esk_kafka_read *read = esk_kafka_entries_state(entries, reads->ops->read_bytes);
-    if (read->reads == NULL) {
+    if (read->reads == nullptr) {
         *read = (struct esk_kafka_read){.call = entries->call,
                                         .is_one_of_many = entries->count > 1,
                                         .reads = reads,
@@ -74,11 +74,11 @@ void esk_kafka_read_end(struct esk_kafka_read *read, enum esk_err err) {
         reads->kept_bytes += bytes;
         read->kept_bytes = 0;
     }
-    if (read->arena != NULL && read->arena->bytes > SMALL_ARENA_BYTES) {
+    if (read->arena != nullptr && read->arena->bytes > SMALL_ARENA_BYTES) {
         bytes += read->arena->bytes;
         reads->copied_bytes += read->arena->bytes;
         esk_arena_fini(read->arena);
-    } else if (read->arena != NULL) {
+    } else if (read->arena != nullptr) {
         esk_arena_reset(read->arena);
     }
     reads->largest_bytes = ESK_MAX(bytes, reads->largest_bytes);
@@ -88,8 +88,8 @@ void esk_kafka_read_end(struct esk_kafka_read *read, enum esk_err err) {
 
 static void finish_reads(struct esk_kafka_entries *entries) {
     struct eski_reads *reads = ESK_CONTAINER(entries, struct eski_reads, entries);
-    for (struct esk_kafka_read *read = reads->all; read != NULL; read = read->next) {
-        if (read->arena != NULL) {
+    for (struct esk_kafka_read *read = reads->all; read != nullptr; read = read->next) {
+        if (read->arena != nullptr) {
             esk_arena_fini(read->arena);
         }
     }

@@ -20,7 +20,7 @@ struct eski_kafka_request *eski_kafka_request_create(struct eski_kafka_client *c
     struct eski_kafka_shard *shard = client->shard;
     struct esk_link *pooled = esk_list_first(&shard->pool);
     struct eski_kafka_request *request;
-    if (pooled != NULL) {
+    if (pooled != nullptr) {
         esk_list_remove(pooled);
         shard->pool_count--;
         request = ESK_CONTAINER(pooled, struct eski_kafka_request, link);
@@ -79,8 +79,8 @@ void eski_kafka_request_destroy(struct eski_kafka_request *request) {
 
 void eski_kafka_request_expedite(struct eski_kafka_request *request) {
     void (*expedite)(struct esk_kafka_call *call) = request->call.expedite;
-    if (expedite != NULL) {
-        request->call.expedite = NULL;
+    if (expedite != nullptr) {
+        request->call.expedite = nullptr;
         esk_connection_wake(request->call.session->connection);
         expedite(&request->call);
     }
@@ -95,7 +95,7 @@ void eski_kafka_pool_fini(struct eski_kafka_shard *shard) {
 
 void *esk_kafka_alloc(struct esk_kafka_call *call, size_t count, size_t size) {
     void *room = esk_arena_alloc_array(&call->arena, count, size);
-    ESK_ASSERT(room != NULL); /* Also catches a count of -1, taken from a null array. */
+    ESK_ASSERT(room != nullptr); /* Also catches a count of -1, taken from a null array. */
     struct eski_kafka_request *request = eski_kafka_request_of(call);
     if (call->arena.bytes > request->arena_charged_bytes + UNCHARGED_BYTES_MAX) {
         esk_kafka_charge(call, call->arena.bytes - request->arena_charged_bytes);
@@ -141,7 +141,7 @@ static void on_permit_granted(struct esk_mail *mail) {
     if (esk_connection_is_open(request->call.session->connection)) {
         request->work(&request->call);
     } else {
-        esk_kafka_answer(&request->call, NULL);
+        esk_kafka_answer(&request->call, nullptr);
     }
 }
 
@@ -162,7 +162,7 @@ void esk_kafka_overlap(struct esk_kafka_call *call, uint32_t requests_max) {
 }
 
 void esk_kafka_release_request(struct esk_kafka_call *call) {
-    call->request = NULL;
+    call->request = nullptr;
     empty_buffer(&eski_kafka_request_of(call)->frame);
 }
 

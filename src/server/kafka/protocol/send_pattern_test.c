@@ -119,5 +119,5 @@ int main(void) {
         cmocka_unit_test(a_round_trip_is_no_pause),
         cmocka_unit_test(only_a_producer_that_reached_its_limit_is_expected_to_send_more),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

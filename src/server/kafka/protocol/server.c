@@ -48,7 +48,7 @@ static void on_opened(struct esk_connection *connection) {
 
 static void expedite_newest(struct eski_kafka_client *client) {
     struct eski_kafka_request *request = eski_kafka_newest(client);
-    if (request != NULL) {
+    if (request != nullptr) {
         eski_kafka_request_expedite(request);
     }
 }
@@ -82,8 +82,8 @@ static uint32_t read_timeout_ms(const struct eski_kafka_client *client) {
     }
     uint32_t frame_ms =
         esk_connection_receive_ms(esk_loop_now_ns(client->shard->loop) - client->partial_since_ns,
-                                  FRAME_MS, incoming != NULL && incoming->reservation.is_granted,
-                                  incoming != NULL ? incoming->frame.size : 0);
+                                  FRAME_MS, incoming != nullptr && incoming->reservation.is_granted,
+                                  incoming != nullptr ? incoming->frame.size : 0);
     /* However many bytes have arrived, a client that stops sending times out. */
     uint32_t inactive_ms = ESK_MIN(idle_ms, FRAME_MS);
     return ESK_MIN(frame_ms, inactive_ms);
@@ -118,7 +118,7 @@ static void on_expired(struct esk_connection *connection) {
 static void on_blocked(struct esk_connection *connection) {
     struct eski_kafka_client *client = esk_connection_data(connection);
     struct esk_link *oldest = esk_list_first(&client->requests);
-    if (oldest != NULL) {
+    if (oldest != nullptr) {
         eski_kafka_request_await_client(ESK_CONTAINER(oldest, struct eski_kafka_request, link));
     }
 }
@@ -144,7 +144,7 @@ static bool may_pause(struct esk_connection *connection) {
 static void on_handshake_ended(struct esk_connection *connection, bool succeeded) {
     struct eski_kafka_shard *shard = shard_of(connection);
     esk_counter_add(succeeded ? &shard->handshakes_done : &shard->handshakes_failed, 1);
-    if (succeeded && esk_connection_listener(connection)->advertised == NULL) {
+    if (succeeded && esk_connection_listener(connection)->advertised == nullptr) {
         /* Advertise the TLS server name: the client checks the certificate against the host in
          * Metadata. */
         struct eski_kafka_client *client = esk_connection_data(connection);
@@ -182,7 +182,7 @@ static void init_shard(struct esk_kafka *kafka, uint32_t number) {
 static void index_api(struct esk_kafka *kafka, const struct esk_kafka_api *api) {
     const struct esk_kafka_message *message =
         esk_kafka_api_find(api->name, ESK_KAFKA_REQUEST, false);
-    ESK_ASSERT(message != NULL);
+    ESK_ASSERT(message != nullptr);
     ESK_ASSERT(message->api_key < ESKI_KAFKA_KEYS);
     ESK_ASSERT(api->version_max <= message->version_max);
     ESK_ASSERT(esk_kafka_message_find(ESK_KAFKA_REQUEST, message->api_key, api->version_min));
@@ -201,10 +201,10 @@ struct esk_kafka *esk_kafka_create(const struct esk_kafka_options *options) {
     kafka->protocol.awaited_bytes = awaited_bytes;
     kafka->protocol.may_pause = may_pause;
     kafka->protocol.handshake_ended = on_handshake_ended;
-    for (const struct esk_kafka_api *api = options->apis; api->name != NULL; api++) {
+    for (const struct esk_kafka_api *api = options->apis; api->name != nullptr; api++) {
         index_api(kafka, api);
     }
-    pthread_mutex_init(&kafka->producers_lock, NULL);
+    pthread_mutex_init(&kafka->producers_lock, nullptr);
     kafka->share_sessions = eski_share_sessions_create();
     kafka->addresses = esk_addresses_create(options->connections_per_address_max,
                                             ESK_LIMIT_KAFKA_CONNECTIONS_PER_ADDRESS);

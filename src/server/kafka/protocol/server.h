@@ -43,15 +43,15 @@ struct esk_kafka_options {
     struct esk_broker *broker; /* Must already be started. */
     uint32_t shard_count;      /* Must equal the esk_server's shard count. */
     const struct esk_log *log;
-    struct esk_logins *logins;        /* Checks passwords and tokens; borrowed, and may be NULL. */
-    const struct esk_kafka_api *apis; /* Ends with an entry whose name is NULL; borrowed. */
+    struct esk_logins *logins; /* Checks passwords and tokens; borrowed, and may be nullptr. */
+    const struct esk_kafka_api *apis; /* Ends with an entry whose name is nullptr; borrowed. */
     /* Partitions of a topic that Metadata creates; 0 disables automatic creation. */
     uint32_t auto_create_partitions;
     uint32_t default_partitions; /* For CreateTopics; 0 selects auto_create_partitions, or 1. */
     uint32_t connections_per_address_max;
     uint32_t idle_ms;                /* A connection closes after this long without a request. */
     uint32_t session_ms;             /* Time until a client must re-authenticate; 0 means never. */
-    struct esk_trace *trace;         /* The live protocol trace; borrowed, and may be NULL. */
+    struct esk_trace *trace;         /* The live protocol trace; borrowed, and may be nullptr. */
     struct esk_telemetry *telemetry; /* The store of client metrics; borrowed. */
     /* Interval at which every client must push all its metrics (KIP-714); 0 means never. */
     uint32_t client_metrics_ms;

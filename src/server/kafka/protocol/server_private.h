@@ -53,7 +53,7 @@ struct eski_kafka_request {
     /* For each slot of a tap (one reader of the live trace): the tap's id if it selected this
      * request, UINT64_MAX if it had no capacity for the request, and otherwise 0. */
     uint64_t taps[ESK_TRACE_TAPS_MAX];
-    struct esk_trace_event *traced; /* NULL if no tap traces this request. */
+    struct esk_trace_event *traced; /* nullptr if no tap traces this request. */
 
     uint32_t frame_bytes;          /* The length from the frame's size prefix. */
     struct esk_buffer frame;       /* The bytes received so far. */
@@ -79,9 +79,9 @@ struct eski_kafka_client {
     struct eski_kafka_shard *shard;
     /* The share sessions opened on this connection; guarded by the session table's lock. */
     struct esk_link share_sessions;
-    struct eski_offsets_watch *offsets_watch; /* See offsets_watch.c; may be NULL. */
+    struct eski_offsets_watch *offsets_watch; /* See offsets_watch.c; may be nullptr. */
     struct eski_safe_groups safe_groups;
-    struct eski_producer_slot *offsets_slot; /* Of the last TxnOffsetCommit here; may be NULL. */
+    struct eski_producer_slot *offsets_slot; /* Of the last TxnOffsetCommit here; may be nullptr. */
     struct esk_key_watch key_watch, token_watch;
     bool is_counted; /* The connection counts towards its address's connection limit. */
     bool is_ending;  /* No more input is read; the connection closes after the last response. */
@@ -95,7 +95,7 @@ struct eski_kafka_client {
     bool has_small_buffer;     /* The socket's receive buffer is limited for a produce quota. */
     uint64_t partial_since_ns; /* When the current incomplete frame began; 0 if there is none. */
     size_t usual_frame_bytes;  /* The largest of the recent complete frames. */
-    struct eski_kafka_request *incoming; /* The request whose frame is being read, or NULL. */
+    struct eski_kafka_request *incoming; /* The request whose frame is being read, or nullptr. */
     struct esk_link requests; /* Requests whose responses are not yet sent, in arrival order. */
     uint32_t holds; /* Reference count: one per request, plus one until the connection closes. */
 };
@@ -147,11 +147,11 @@ static inline struct eski_kafka_request *eski_kafka_request_of(struct esk_kafka_
     return ESK_CONTAINER(call, struct eski_kafka_request, call);
 }
 
-/* Returns the client's newest request, or NULL. All older requests have let later requests start
+/* Returns the client's newest request, or nullptr. All older requests have let later requests start
  * (esk_kafka_overlap). */
 static inline struct eski_kafka_request *eski_kafka_newest(const struct eski_kafka_client *client) {
     return esk_list_empty(&client->requests)
-               ? NULL
+               ? nullptr
                : ESK_CONTAINER(client->requests.previous, struct eski_kafka_request, link);
 }
 
@@ -201,7 +201,7 @@ void eski_kafka_answers_write(struct eski_kafka_client *client);
 const struct esk_kafka_layout *eski_kafka_write_head(const struct eski_kafka_request *request,
                                                      struct esk_buffer *out);
 
-/* Traces a request (tracing.c). `problem` is the reason why decoding failed, or NULL. */
+/* Traces a request (tracing.c). `problem` is the reason why decoding failed, or nullptr. */
 void eski_kafka_trace_request(struct eski_kafka_request *request, const char *problem);
 /* Traces a response. request->answer must already begin with the frame's size. */
 void eski_kafka_trace_response(struct eski_kafka_request *request, const void *response,

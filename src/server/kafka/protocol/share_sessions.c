@@ -42,7 +42,7 @@ struct eski_share_sessions {
 struct eski_share_sessions *eski_share_sessions_create(void) {
     struct eski_share_sessions *table = esk_alloc_zeroed(1, sizeof *table);
     esk_limit_set(ESK_LIMIT_SHARE_SESSIONS, 0, SESSIONS_MAX);
-    pthread_mutex_init(&table->lock, NULL);
+    pthread_mutex_init(&table->lock, nullptr);
     esk_map_init(&table->by_key);
     return table;
 }
@@ -107,7 +107,7 @@ static int16_t step_session(struct eski_share_sessions *table, struct esk_kafka_
     memcpy(key.group, step->group.data, step->group.size);
     struct share_session *session = esk_map_get(&table->by_key, esk_slice(&key, sizeof key));
     if (step->epoch == ESK_SHARE_OPENS) {
-        if (session != NULL) {
+        if (session != nullptr) {
             end_session(table, session);
         } else if (table->by_key.count == SESSIONS_MAX) {
             return ESK_KAFKA_ERR_SHARE_SESSION_LIMIT_REACHED;
@@ -117,7 +117,7 @@ static int16_t step_session(struct eski_share_sessions *table, struct esk_kafka_
         esk_map_init(&session->topic_partitions);
         esk_map_put(&table->by_key, esk_slice(&key, sizeof key), session);
         esk_list_append(&eski_kafka_request_of(call)->client->share_sessions, &session->link);
-    } else if (session == NULL) {
+    } else if (session == nullptr) {
         return ESK_KAFKA_ERR_SHARE_SESSION_NOT_FOUND;
     } else if (step->epoch != ESK_SHARE_CLOSES && step->epoch != session->epoch) {
         return ESK_KAFKA_ERR_INVALID_SHARE_SESSION_EPOCH;
@@ -175,7 +175,7 @@ static void release_records(const struct eski_kafka_client *client,
     const struct esk_slice group =
         esk_arena_copy(arena, esk_slice(session->key.group, session->key.group_size));
     const struct esk_group_access access = esk_broker_group_access(
-        client->shard->broker, &client->session.caller, ESK_ACL_READ, group, NULL);
+        client->shard->broker, &client->session.caller, ESK_ACL_READ, group, nullptr);
     release->call = (struct esk_queue_call){
         .rpc = {.arena = arena, .done = on_released},
         .request = {group, access.owner, .admin = access.admin},

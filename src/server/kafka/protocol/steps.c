@@ -47,7 +47,7 @@ void esk_kafka_answer_entries(struct esk_kafka_call *call, int32_t count, const 
         esk_kafka_answer(call, response);
         return;
     }
-    call->expedite = NULL;
+    call->expedite = nullptr;
     call->state = (void *)(uintptr_t)response;
     esk_kafka_answer_listing(call, (size_t)count, response_of);
 }

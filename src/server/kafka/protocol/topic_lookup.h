@@ -18,7 +18,7 @@ bool esk_kafka_find_topic_uuid(const struct esk_kafka_call *call,
 
 /* Returns ESK_ERR_FORBIDDEN if `topic` is the offsets view and no ACL with exactly that name allows
  * the operation. The view shows every group's commits, so grants, prefixes and "*" are not enough.
- * Returns ESK_OK for other topics, and for an admin key. `error` may be NULL. */
+ * Returns ESK_OK for other topics, and for an admin key. `error` may be nullptr. */
 enum esk_err esk_kafka_check_offsets_view(const struct esk_kafka_call *call,
                                           enum esk_acl_operation operation, struct esk_slice topic,
                                           struct esk_error *error);

@@ -33,12 +33,12 @@ static bool passes_filter(const struct eski_kafka_request *request,
         (client_id.size > 0 && !esk_slice_equal(client_id, request->call.client_id))) {
         return false;
     }
-    if (name.size == 0 || body == NULL) {
+    if (name.size == 0 || body == nullptr) {
         return name.size == 0;
     }
     bool exists = esk_broker_topic_find(request->call.broker, name, &topic);
     return esk_message_names_topic(layout_of(request, type), body, name,
-                                   exists ? topic.uuid.bytes : NULL);
+                                   exists ? topic.uuid.bytes : nullptr);
 }
 
 /* Selects the taps (trace readers) whose filters match this message and that were not selected yet,
@@ -110,10 +110,10 @@ static void write_request(const struct eski_kafka_request *request, struct esk_t
         .client_id = esk_slice_text(event->client_id),
     };
     const struct esk_kafka_layout *header_layout =
-        esk_kafka_header_layout(message_of(request, ESK_KAFKA_REQUEST), call->version, NULL);
+        esk_kafka_header_layout(message_of(request, ESK_KAFKA_REQUEST), call->version, nullptr);
     struct esk_excerpt excerpt = {0};
     esk_buffer_u32(frame, 0);
-    if (esk_kafka_encode(header_layout, &header, frame, NULL) != ESK_OK ||
+    if (esk_kafka_encode(header_layout, &header, frame, nullptr) != ESK_OK ||
         esk_excerpt_encode(&excerpt, layout_of(request, ESK_KAFKA_REQUEST), call->request, frame) !=
             ESK_OK) {
         frame->size = 0;
@@ -136,7 +136,7 @@ static void show_request(struct eski_kafka_request *request, unsigned taps, cons
     struct esk_trace_event event = *request->traced;
     struct esk_buffer frame = {0};
     event.wire_bytes = ESKI_KAFKA_SIZE_BYTES + request->frame_bytes;
-    if (problem == NULL) {
+    if (problem == nullptr) {
         write_request(request, &event, &frame);
     } else { /* Omit the bytes: secrets cannot be located in a frame that was not decoded. */
         (void)snprintf(event.note, sizeof event.note, "not understood: %.480s", problem);
@@ -146,7 +146,7 @@ static void show_request(struct eski_kafka_request *request, unsigned taps, cons
 
 void eski_kafka_trace_request(struct eski_kafka_request *request, const char *problem) {
     if (esk_trace_is_watched(request->call.options->trace)) {
-        const void *body = problem == NULL ? request->call.request : NULL;
+        const void *body = problem == nullptr ? request->call.request : nullptr;
         show_request(request, choose_taps(request, ESK_KAFKA_REQUEST, body), problem);
     }
 }
@@ -157,10 +157,10 @@ void eski_kafka_trace_response(struct eski_kafka_request *request, const void *r
     if (!esk_trace_is_watched(call->options->trace) || request->is_bare) {
         return;
     }
-    if (call->request != NULL) {
-        show_request(request, choose_taps(request, ESK_KAFKA_RESPONSE, response), NULL);
+    if (call->request != nullptr) {
+        show_request(request, choose_taps(request, ESK_KAFKA_RESPONSE, response), nullptr);
     }
-    if (request->traced == NULL) {
+    if (request->traced == nullptr) {
         return;
     }
     unsigned taps = 0;

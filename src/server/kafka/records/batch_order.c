@@ -44,7 +44,7 @@ bool eski_batch_order_arrive(struct esk_kafka_call *call, struct eski_batch_orde
 
 void eski_batch_order_written(struct esk_kafka_call *call, struct eski_batch_order batch) {
     struct esk_u64_map *rows = &call->session->unwritten_batches;
-    if (batch.key != 0 && esk_u64_map_remove(rows, batch.key) != NULL && rows->count == 0 &&
+    if (batch.key != 0 && esk_u64_map_remove(rows, batch.key) != nullptr && rows->count == 0 &&
         rows->capacity > IDLE_SLOTS_MAX) {
         esk_u64_map_fini(rows);
     }

@@ -110,7 +110,7 @@ static void on_unwatched(struct esk_fetch *broker_fetch) {
 }
 
 void eski_fetch_discard(struct eski_fetch *fetch) {
-    if (fetch != NULL) {
+    if (fetch != nullptr) {
         fetch->broker_fetch.done = on_unwatched;
         esk_fetch_unwatch(&fetch->broker_fetch);
     }
@@ -133,7 +133,7 @@ static bool may_continue(const struct eski_fetch *fetch, const struct esk_kafka_
     for (size_t i = 0; may && i < list->updated_count; i++) {
         may = is_where_asked(fetch, list->updated[i]);
     }
-    for (const struct esk_fetch_item *item = fetch->broker_fetch.examined; may && item != NULL;
+    for (const struct esk_fetch_item *item = fetch->broker_fetch.examined; may && item != nullptr;
          item = item->next) {
         may = is_where_asked(fetch, row_of(fetch, item)->entry);
     }
@@ -172,10 +172,10 @@ static struct eski_fetch *create_fetch(struct esk_kafka_call *call,
 /* Releases the answered fetch's batches, and leaves the fetch to its session or discards it. */
 static void end_fetch(struct eski_fetch *fetch) {
     struct esk_fetch *broker_fetch = &fetch->broker_fetch;
-    for (struct esk_fetch_item *item = broker_fetch->examined; item != NULL; item = item->next) {
+    for (struct esk_fetch_item *item = broker_fetch->examined; item != nullptr; item = item->next) {
         esk_fetch_item_release(item);
     }
-    if (fetch->list.progress != NULL) {
+    if (fetch->list.progress != nullptr) {
         fetch->list.progress->is_caught_up = broker_fetch->is_caught_up;
     }
     if (broker_fetch->keeps_watches && broker_fetch->is_caught_up) {
@@ -209,19 +209,19 @@ static void send_item(struct esk_connection *connection, struct esk_slice record
     struct esk_fetch_part *part = esk_fetch_parts((const void *)records.data, &count);
     for (; count > 0; count--, part++) {
         struct esk_read_part *memory = &part->memory;
-        if (memory->block == NULL) {
+        if (memory->block == nullptr) {
             const struct esk_file_bytes bytes = {part->span.descriptor, part->span.position,
-                                                 return_segment, part->span.segment, NULL};
+                                                 return_segment, part->span.segment, nullptr};
             esk_connection_write_file(connection, &bytes, part->span.size);
-            part->span.segment = NULL;
+            part->span.segment = nullptr;
         } else if (memory->size <= COPIED_BYTES_MAX) {
             esk_connection_write(connection, memory->block->data + memory->position, memory->size);
-        } else if (part->origin != NULL) {
+        } else if (part->origin != nullptr) {
             const struct esk_file_bytes origin = {-1, part->origin_position, release_segment,
                                                   part->origin, read_segment};
             esk_connection_write_evictable(connection, &memory->block, memory->position,
                                            memory->size, &origin);
-            part->origin = NULL;
+            part->origin = nullptr;
         } else {
             esk_connection_write_block(connection, &memory->block, memory->position, memory->size);
         }
@@ -259,9 +259,9 @@ describe_item(const struct eski_fetch *fetch, const struct esk_fetch_item *item)
         .high_watermark = is_read ? (int64_t)item->high_watermark : -1,
         .last_stable_offset = is_read ? (int64_t)item->stable_offset : -1,
         .log_start_offset = is_read ? (int64_t)item->start_offset : -1,
-        .diverging_epoch = {-1, -1, NULL},
-        .current_leader = {-1, -1, NULL},
-        .snapshot_id = {-1, -1, NULL},
+        .diverging_epoch = {-1, -1, nullptr},
+        .current_leader = {-1, -1, nullptr},
+        .snapshot_id = {-1, -1, nullptr},
         .aborted_transactions.count =
             row->code != 0 || (is_read && request->isolation_level == READ_COMMITTED) ? 0 : -1,
         .preferred_read_replica = item->preferred_node != 0 ? (int32_t)item->preferred_node : -1,
@@ -327,12 +327,12 @@ static int32_t settle_quota(struct eski_fetch *fetch) {
     struct esk_fetch_yield yield = {.is_caught_up = broker_fetch->is_caught_up};
     struct esk_fetch_item *item;
     int32_t throttle_ms;
-    for (item = broker_fetch->examined; item != NULL; item = item->next) {
+    for (item = broker_fetch->examined; item != nullptr; item = item->next) {
         yield.bytes += item->bytes;
     }
     if (!esk_kafka_settle_fetch(fetch->call, yield, &throttle_ms)) {
         broker_fetch->is_caught_up = false;
-        for (item = broker_fetch->examined; item != NULL; item = item->next) {
+        for (item = broker_fetch->examined; item != nullptr; item = item->next) {
             esk_fetch_item_release(item);
         }
     }
@@ -342,7 +342,7 @@ static int32_t settle_quota(struct eski_fetch *fetch) {
 static void note_positions(const struct eski_fetch *fetch) {
     struct esk_fetch_reader *reader = esk_kafka_fetch_reader(fetch->call);
     bool notes_all = esk_fetch_reader_begin(reader, !fetch->broker_fetch.is_continued);
-    for (const struct esk_fetch_item *item = fetch->broker_fetch.examined; item != NULL;
+    for (const struct esk_fetch_item *item = fetch->broker_fetch.examined; item != nullptr;
          item = item->next) {
         bool is_refused = item->err != ESK_OK || item->preferred_node != 0;
         if (notes_all || item->bytes > 0 || is_refused) {
@@ -366,7 +366,7 @@ static void restore_order(struct eski_fetch *fetch) {
         *end = &fetch->broker_fetch.items[fetch->list.entries[i]->row];
         end = &(*end)->next;
     }
-    *end = NULL;
+    *end = nullptr;
 }
 
 static void answer_fetch(struct esk_kafka_call *call) {
@@ -381,14 +381,14 @@ static void answer_fetch(struct esk_kafka_call *call) {
         restore_order(fetch);
     }
     struct esk_fetch_item *examined = fetch->broker_fetch.examined;
-    for (const struct esk_fetch_item *item = examined; item != NULL; item = item->next) {
+    for (const struct esk_fetch_item *item = examined; item != nullptr; item = item->next) {
         listed_count += is_listed(fetch, item);
     }
     response.responses.items = ESK_KAFKA_NEW(call, topics, listed_count);
     ESK_KAFKA_NEW(call, data, listed_count);
     check_isolation(fetch);
-    const struct eski_fetch_entry *last = NULL;
-    for (const struct esk_fetch_item *item = examined; item != NULL; item = item->next) {
+    const struct eski_fetch_entry *last = nullptr;
+    for (const struct esk_fetch_item *item = examined; item != nullptr; item = item->next) {
         if (!is_listed(fetch, item)) {
             continue;
         }
@@ -399,10 +399,10 @@ static void answer_fetch(struct esk_kafka_call *call) {
         if (data->current_leader.leader_id >= 0 && response.node_endpoints.count == 0) {
             ESK_KAFKA_FILL_NODES(call, response.node_endpoints, node_id);
         }
-        if (last == NULL || !is_same_topic(last, entry)) {
+        if (last == nullptr || !is_same_topic(last, entry)) {
             topics[response.responses.count++] =
                 (struct esk_kafka_fetch_response_fetchable_topic_response){
-                    entry->name, entry->id, {data, 0}, NULL};
+                    entry->name, entry->id, {data, 0}, nullptr};
         }
         topics[response.responses.count - 1].partitions.count++;
         last = entry;
@@ -416,7 +416,7 @@ static void answer_fetch(struct esk_kafka_call *call) {
     esk_kafka_hold_records(call, &fetch->broker_fetch.memory);
     esk_kafka_send_records(call, &response, send_item);
     end_fetch(fetch);
-    esk_kafka_answer(call, NULL);
+    esk_kafka_answer(call, nullptr);
 }
 
 /* Converts the fetched batches to message sets, on a helper thread. Decompressed records can be far
@@ -494,7 +494,7 @@ static void authorize_again(struct eski_fetch *fetch) {
         *end = item;
         end = &item->next;
     }
-    *end = NULL;
+    *end = nullptr;
 }
 
 static void start_fetch(struct eski_fetch *fetch, uint32_t wait_ms);
@@ -511,13 +511,13 @@ static void fetch_again(struct eski_fetch *fetch, uint32_t wait_ms) {
     } else {
         (void)settle_quota(fetch); /* Other connections may share the reserved quota. */
         esk_reservation_release(&fetch->broker_fetch.memory);
-        esk_kafka_answer(fetch->call, NULL);
+        esk_kafka_answer(fetch->call, nullptr);
     }
 }
 
 static void on_memory(struct esk_mail *mail) {
     struct eski_fetch *fetch = ESK_CONTAINER(mail, struct eski_fetch, broker_fetch.memory.mail);
-    fetch->call->expedite = NULL;
+    fetch->call->expedite = nullptr;
     fetch->has_waited = true;
     fetch_again(fetch, 0);
 }
@@ -569,7 +569,7 @@ static void on_fetched(struct esk_fetch *broker_fetch) {
     struct esk_kafka_call *call =
         ESK_CONTAINER(broker_fetch, struct eski_fetch, broker_fetch)->call;
     struct eski_fetch *fetch = call->state;
-    call->expedite = NULL;
+    call->expedite = nullptr;
     if (awaits_memory(fetch)) {
         return;
     }
@@ -667,10 +667,10 @@ void esk_kafka_fetch(struct esk_kafka_call *call) {
         esk_kafka_answer(call, &(struct esk_kafka_fetch_response){.error_code = code});
         return;
     }
-    struct eski_fetch *kept = NULL;
-    if (list.progress != NULL) {
+    struct eski_fetch *kept = nullptr;
+    if (list.progress != nullptr) {
         kept = list.progress->kept;
-        list.progress->kept = NULL;
+        list.progress->kept = nullptr;
     }
     int32_t throttle_ms;
     /* As in Kafka, a throttled Fetch returns no partitions and no new session. */
@@ -683,8 +683,8 @@ void esk_kafka_fetch(struct esk_kafka_call *call) {
     }
     /* With a rack, each Fetch must choose the replicas anew. */
     const struct esk_node_set *rack_nodes = esk_kafka_nodes_in_rack(call, request->rack_id);
-    bool continues = kept != NULL && rack_nodes == NULL && may_continue(kept, call, &list);
-    struct eski_fetch *fetch = continues ? kept : create_fetch(call, &list, rack_nodes == NULL);
+    bool continues = kept != nullptr && rack_nodes == nullptr && may_continue(kept, call, &list);
+    struct eski_fetch *fetch = continues ? kept : create_fetch(call, &list, rack_nodes == nullptr);
     uint32_t wait_ms = not_negative(request->max_wait_ms);
     call->state = fetch;
     fetch->call = call;

@@ -40,18 +40,18 @@ static void free_entry(struct session *session, struct eski_fetch_entry *entry) 
 
 static void end_session(struct esk_kafka_session *connection) {
     struct session *session = connection->fetch;
-    if (session == NULL) {
+    if (session == nullptr) {
         return;
     }
     eski_fetch_discard(session->progress.kept);
     void *entry;
-    for (size_t at = 0; esk_map_next(&session->by_key, &at, NULL, &entry);) {
+    for (size_t at = 0; esk_map_next(&session->by_key, &at, nullptr, &entry);) {
         free_entry(session, entry);
     }
     esk_map_fini(&session->by_key);
     esk_buffer_fini(&session->entries);
     free(session);
-    connection->fetch = NULL;
+    connection->fetch = nullptr;
 }
 
 static struct session *begin_session(struct esk_kafka_call *call) {
@@ -77,14 +77,14 @@ static struct esk_slice key_of(struct esk_slice name, const struct esk_kafka_uui
     return esk_slice(key, esk_writer_size(&writer));
 }
 
-/* Adds or updates a partition, and returns the session's entry. Returns NULL if the session is full
- * or memory is short. */
+/* Adds or updates a partition, and returns the session's entry. Returns nullptr if the session is
+ * full or memory is short. */
 static struct eski_fetch_entry *remember(struct session *session,
                                          const struct eski_fetch_entry *asked) {
     uint8_t room[KEY_BYTES_MAX];
     struct esk_slice key = key_of(asked->name, &asked->id, asked->partition, room);
     struct eski_fetch_entry *entry = esk_map_get(&session->by_key, key);
-    if (entry != NULL) {
+    if (entry != nullptr) {
         entry->leader_epoch = asked->leader_epoch;
         entry->bytes_max = asked->bytes_max;
         entry->offset = asked->offset;
@@ -92,7 +92,7 @@ static struct eski_fetch_entry *remember(struct session *session,
     }
     if (session->by_key.count == ENTRIES_MAX ||
         !esk_request_memory_acquire_spare(session->broker, ESK_BUDGET_FETCHES, bytes_of(asked))) {
-        return NULL;
+        return nullptr;
     }
     entry = esk_alloc(sizeof *entry + asked->name.size);
     *entry = *asked;
@@ -109,7 +109,7 @@ static void forget_topic(struct session *session,
         struct eski_fetch_entry *entry =
             esk_map_remove(&session->by_key, key_of(topic->topic, &topic->topic_id,
                                                     topic->partitions.items[i], room));
-        if (entry != NULL) {
+        if (entry != nullptr) {
             entry->is_forgotten = true;
         }
     }
@@ -169,7 +169,7 @@ static struct eski_fetch_list list_request(struct esk_kafka_call *call) {
 
 static int16_t check_incremental(const struct esk_kafka_call *call, const struct session *session) {
     const struct esk_kafka_fetch_request *request = call->request;
-    if (session == NULL || session->id != request->session_id) {
+    if (session == nullptr || session->id != request->session_id) {
         return ESK_KAFKA_ERR_FETCH_SESSION_ID_NOT_FOUND;
     }
     if (session->epoch != request->session_epoch) {
@@ -186,7 +186,7 @@ int16_t eski_fetch_list_of(struct esk_kafka_call *call, struct eski_fetch_list *
     struct session *session = call->session->fetch;
     *list = list_request(call);
     if (request->session_epoch == EPOCH_NONE) {
-        if (session != NULL && session->id == request->session_id) {
+        if (session != nullptr && session->id == request->session_id) {
             end_session(call->session);
         }
         return ESK_KAFKA_ERR_NONE;
@@ -203,7 +203,7 @@ int16_t eski_fetch_list_of(struct esk_kafka_call *call, struct eski_fetch_list *
         (struct eski_fetch_entry **)esk_kafka_alloc(call, list->count, sizeof(void *));
     for (size_t i = 0; i < list->count; i++) {
         updated[i] = remember(session, list->entries[i]);
-        if (updated[i] == NULL) {
+        if (updated[i] == nullptr) {
             end_session(call->session);
             return is_incremental ? ESK_KAFKA_ERR_FETCH_SESSION_ID_NOT_FOUND : ESK_KAFKA_ERR_NONE;
         }

@@ -24,10 +24,10 @@ struct eski_fetch_entry {
 /* What a session remembers of its last Fetch. */
 struct eski_fetch_progress {
     bool is_caught_up;
-    struct eski_fetch *kept; /* The last fetch, if it still watches its partitions; or NULL. */
+    struct eski_fetch *kept; /* The last fetch, if it still watches its partitions; or nullptr. */
 };
 
-/* Frees a fetch that a session has kept. Does nothing for NULL. */
+/* Frees a fetch that a session has kept. Does nothing for nullptr. */
 void eski_fetch_discard(struct eski_fetch *fetch);
 
 struct eski_fetch_list {
@@ -41,7 +41,7 @@ struct eski_fetch_list {
     bool has_same_partitions;
     struct eski_fetch_entry **updated;
     size_t updated_count;
-    struct eski_fetch_progress *progress; /* The session's, or NULL. */
+    struct eski_fetch_progress *progress; /* The session's, or nullptr. */
 };
 
 /* Fills `list`, which stays valid until the call ends. Returns NONE, or a fetch session error for

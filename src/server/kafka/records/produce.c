@@ -95,7 +95,7 @@ static void answer_produce(struct esk_kafka_call *call) {
     struct produce *produce = call->state;
     esk_send_pattern_answer(&call->session->produces, now_ns(call));
     if (produce->has_failure) {
-        (void)esk_kafka_fail(call, ESK_ERR_INVALID, NULL);
+        (void)esk_kafka_fail(call, ESK_ERR_INVALID, nullptr);
         esk_kafka_count_refused_batches(call, &produce->response, produce->record_counts);
         eski_batch_order_limit(call);
     }
@@ -106,7 +106,7 @@ static void answer_produce(struct esk_kafka_call *call) {
             "a Produce with acks=0 failed; with acks=1 or acks=all, the client gets the reason");
     }
     esk_kafka_answer_entries(call, produce->acks == 0 ? 0 : produce->response.responses.count,
-                             produce->acks == 0 ? NULL : &produce->response);
+                             produce->acks == 0 ? nullptr : &produce->response);
 }
 
 static const char *log_text(struct esk_kafka_call *call, struct esk_slice name) {
@@ -208,8 +208,8 @@ static uint64_t memory_holder(const struct esk_kafka_call *call) {
 static void append_parts(struct esk_kafka_call *call) {
     struct produce *produce = call->state;
     uint64_t client_id = memory_holder(call);
-    for (struct part *part = produce->parts; part != NULL; part = part->next) {
-        if (part->validation.batch == NULL) {
+    for (struct part *part = produce->parts; part != nullptr; part = part->next) {
+        if (part->validation.batch == nullptr) {
             produce->has_failure = true;
             continue;
         }
@@ -217,7 +217,7 @@ static void append_parts(struct esk_kafka_call *call) {
             esk_split_keys_note_kafka(call->broker, part->append.group_id,
                                       part->validation.config->partitioner);
         }
-        if (part->validation.evidence != NULL && part->validation.evidence->count > 0) {
+        if (part->validation.evidence != nullptr && part->validation.evidence->count > 0) {
             esk_adoption_report(call->broker, part->append.group_id, part->validation.evidence);
         }
         part->append.batch = part->validation.batch;
@@ -245,13 +245,13 @@ static void append_parts(struct esk_kafka_call *call) {
 
 static bool needs_verification(const struct part *part) {
     const struct esk_block *batch = part->validation.batch;
-    return batch != NULL &&
+    return batch != nullptr &&
            (esk_load_u16(batch->data + ESK_BATCH_AT_ATTRIBUTES) & ESK_BATCH_TRANSACTIONAL);
 }
 
 static void refuse_part(struct part *part, int16_t code, const char *text) {
     esk_block_release(part->validation.batch);
-    part->validation.batch = NULL;
+    part->validation.batch = nullptr;
     part->validation.result->error_code = code;
     part->validation.result->error_message = esk_slice_text(text);
     part->validation.result->log_append_time_ms = -1;
@@ -268,7 +268,7 @@ static void on_verified(struct esk_kafka_call *call, const struct esk_transactio
          * producer would accept the next batch as the producer's first. */
         esk_kafka_close_after_response(call, "the coordinator of a transaction is not available");
     }
-    for (struct part *part = produce->parts; part != NULL; part = part->next) {
+    for (struct part *part = produce->parts; part != nullptr; part = part->next) {
         if (needs_verification(part) && code == ESK_KAFKA_ERR_NONE) {
             part->append.verification_guard =
                 (struct esk_verification_guard){result->serial, has_own_epoch};
@@ -289,7 +289,7 @@ static void request_verification(struct part *part, struct esk_transaction_comma
     const struct esk_producer_id_and_epoch producer = {
         (int64_t)esk_load_u64(head + ESK_BATCH_AT_PRODUCER_ID),
         (int16_t)esk_load_u16(head + ESK_BATCH_AT_PRODUCER_EPOCH)};
-    if (request->transactional_id.data == NULL) {
+    if (request->transactional_id.data == nullptr) {
         refuse_part(part, ESK_KAFKA_ERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
                     "a batch of a transaction needs a transactional id");
     } else if (command->group_count > 0 &&
@@ -311,15 +311,15 @@ static void admit_parts(struct esk_kafka_call *call) {
     if (produce->stored_bytes > produce->received_bytes) {
         esk_kafka_charge(call, produce->stored_bytes - produce->received_bytes);
     }
-    for (struct part *part = produce->parts; part != NULL; part = part->next) {
+    for (struct part *part = produce->parts; part != nullptr; part = part->next) {
         esk_schema_validator_release(part->validation.schemas);
-        if (part->validation.batch != NULL) {
+        if (part->validation.batch != nullptr) {
             part->append.has_predecessor = eski_batch_order_arrive(call, part->order);
         }
         if (!needs_verification(part)) {
             continue;
         }
-        if (command.groups == NULL) {
+        if (command.groups == nullptr) {
             ESK_KAFKA_NEW(call, command.groups, produce->part_count);
         }
         request_verification(part, &command);
@@ -336,7 +336,7 @@ static void admit_parts(struct esk_kafka_call *call) {
 /* Validates the partitions' remaining batches. Returns false if *effort or the turn runs out
  * before the last batch. */
 static bool check_parts(struct produce *produce, size_t *effort) {
-    for (; produce->unchecked != NULL; produce->unchecked = produce->unchecked->next) {
+    for (; produce->unchecked != nullptr; produce->unchecked = produce->unchecked->next) {
         struct eski_batch_validation *validation = &produce->unchecked->validation;
         uint64_t inflated_bytes = produce->costs.inflated_bytes;
         if (produce->stored_bytes > ESK_KAFKA_REQUEST_BYTES_MAX ||
@@ -346,13 +346,13 @@ static bool check_parts(struct produce *produce, size_t *effort) {
             produce->costs.inflated_bytes = inflated_bytes; /* A batch counts only once. */
             return false;
         }
-        produce->stored_bytes += validation->batch != NULL ? validation->batch->size : 0;
+        produce->stored_bytes += validation->batch != nullptr ? validation->batch->size : 0;
     }
     return true;
 }
 
 static enum esk_work_class work_class_of(const struct produce *produce) {
-    for (const struct part *part = produce->unchecked; part != NULL; part = part->next) {
+    for (const struct part *part = produce->unchecked; part != nullptr; part = part->next) {
         if (esk_schema_validator_needs_helper(part->validation.schemas)) {
             return ESK_WORK_SCHEMAS;
         }
@@ -362,14 +362,14 @@ static enum esk_work_class work_class_of(const struct produce *produce) {
 
 static void check_on_helper(struct esk_kafka_call *call) {
     struct produce *produce = call->state;
-    (void)check_parts(produce, NULL);
+    (void)check_parts(produce, nullptr);
     esk_schema_workspace_fini(&produce->costs.workspace);
 }
 
 /* Queues the next turn of validation behind the other clients' work, unless the client has left. */
 static void on_turn_ended(struct esk_kafka_call *call) {
     struct produce *produce = call->state;
-    if (produce->unchecked != NULL) {
+    if (produce->unchecked != nullptr) {
         const struct esk_connection *connection = call->session->connection;
         bool is_stopped =
             esk_connection_stopping(connection) && !esk_connection_is_open(connection);
@@ -380,7 +380,7 @@ static void on_turn_ended(struct esk_kafka_call *call) {
             return;
         }
         static const char reason[] = "the connection ended during schema validation";
-        for (struct part *part = produce->parts; part != NULL; part = part->next) {
+        for (struct part *part = produce->parts; part != nullptr; part = part->next) {
             refuse_part(part, ESK_KAFKA_ERR_REQUEST_TIMED_OUT, reason);
         }
         esk_kafka_close_after_response(call, reason); /* Later batches must not leave a gap. */
@@ -461,7 +461,7 @@ static partition_result *begin_topic_response(struct esk_kafka_call *call, int32
             .base_offset = -1,
             .log_append_time_ms = -1,
             .log_start_offset = -1,
-            .current_leader = {-1, -1, NULL},
+            .current_leader = {-1, -1, nullptr},
         };
     }
     produce->topics[index].name = name;
@@ -525,9 +525,9 @@ static void on_topics_added(void *context) {
     /* A transaction's commit waits for the responses. */
     produce->may_wait = esk_send_pattern_request(&call->session->produces, produce->part_count,
                                                  produce->received_bytes, now_ns(call), delay_ns) &&
-                        request->transactional_id.data == NULL;
+                        request->transactional_id.data == nullptr;
     produce->expects_next =
-        call->session->produces.expects_next && request->transactional_id.data == NULL;
+        call->session->produces.expects_next && request->transactional_id.data == nullptr;
     produce->response.throttle_time_ms = esk_kafka_throttle_produce(call, produce->received_bytes);
     size_t effort = LOOP_EFFORT;
     produce->unchecked = produce->parts;

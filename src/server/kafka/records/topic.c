@@ -10,14 +10,14 @@ int16_t eski_kafka_open_topic(struct esk_kafka_call *call, struct esk_slice name
     bool has_id = call->version >= ESKI_KAFKA_TOPIC_ID_VERSION;
     struct esk_error error;
     if (has_id && !esk_kafka_find_topic_uuid(call, id->bytes, view)) {
-        (void)esk_kafka_fail(call, ESK_ERR_NOT_FOUND, NULL);
+        (void)esk_kafka_fail(call, ESK_ERR_NOT_FOUND, nullptr);
         return ESK_KAFKA_ERR_UNKNOWN_TOPIC_ID;
     }
     if (esk_kafka_authorize_topic_or_view(call, has_id ? view->name : name, &error) != ESK_OK) {
         return esk_kafka_fail(call, error.code, error.text);
     }
     if (!has_id && !esk_kafka_find_topic(call, name, view)) {
-        return esk_kafka_fail(call, ESK_ERR_NOT_FOUND, NULL);
+        return esk_kafka_fail(call, ESK_ERR_NOT_FOUND, nullptr);
     }
     return ESK_KAFKA_ERR_NONE;
 }
@@ -25,7 +25,7 @@ int16_t eski_kafka_open_topic(struct esk_kafka_call *call, struct esk_slice name
 /* Returns the Kafka error for a partition. Uses only errors that Kafka itself returns for a
  * partition in this version, because clients treat other errors as fatal. */
 int16_t eski_kafka_partition_code(struct esk_kafka_call *call, enum esk_err err) {
-    int16_t code = esk_kafka_fail(call, err, NULL);
+    int16_t code = esk_kafka_fail(call, err, nullptr);
     if (err == ESK_ERR_CORRUPT || err == ESK_ERR_VERSION || err == ESK_ERR_LIMIT) {
         code = ESK_KAFKA_ERR_KAFKA_STORAGE_ERROR;
     }

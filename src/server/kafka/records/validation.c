@@ -59,7 +59,7 @@ static bool check_size(struct eski_batch_validation *validation, size_t size) {
     return err == ESK_OK || reject(validation, ESK_KAFKA_ERR_MESSAGE_TOO_LARGE, error.text);
 }
 
-/* Returns why no producer may send this batch header, or NULL if the header is acceptable. */
+/* Returns why no producer may send this batch header, or nullptr if the header is acceptable. */
 static const char *fault_of_head(const struct esk_batch_header *header) {
     if (header->base_offset != 0) {
         return "the base offset of a new batch must be 0";
@@ -70,7 +70,7 @@ static const char *fault_of_head(const struct esk_batch_header *header) {
     if (header->producer_id >= 0 && (header->base_sequence < 0 || header->producer_epoch < 0)) {
         return "a batch with a producer id needs an epoch and a sequence";
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool check_head(struct eski_batch_validation *validation, struct candidate *batch) {
@@ -92,7 +92,7 @@ static bool check_head(struct eski_batch_validation *validation, struct candidat
         return reject(validation, ESK_KAFKA_ERR_UNSUPPORTED_COMPRESSION_TYPE,
                       "this version of Produce does not support the batch's compression codec");
     }
-    if (fault_of_head(header) != NULL) {
+    if (fault_of_head(header) != nullptr) {
         return reject(validation, ESK_KAFKA_ERR_INVALID_RECORD, fault_of_head(header));
     }
     if (header->attributes & ESK_BATCH_LOG_APPEND_TIME) {
@@ -133,9 +133,9 @@ static bool check_records(struct eski_batch_validation *validation, const struct
     bool has_untimely = false;
     while (count < most && esk_record_next(&iterator, &record)) {
         int64_t timestamp_ms = esk_record_timestamp_ms(&batch->header, &record);
-        bool lacks_key = needs_keys && record.key.data == NULL;
+        bool lacks_key = needs_keys && record.key.data == nullptr;
         if (lacks_key || (timestamp_ms != -1 && !is_in_time(validation, timestamp_ms))) {
-            errors[count].unknown_tags = NULL;
+            errors[count].unknown_tags = nullptr;
             errors[count].batch_index = record.offset_delta;
             errors[count++].batch_index_error_message =
                 esk_slice_text(lacks_key ? keyless : untimely);
@@ -196,14 +196,14 @@ static bool check_decompressed_sizes(struct eski_batch_validation *validation,
  */
 static bool check_schemas(struct eski_batch_validation *validation, struct candidate *batch) {
     uint64_t prefix = batch->stats.value_prefix;
-    if (validation->schemas == NULL ||
+    if (validation->schemas == nullptr ||
         (prefix <= UINT32_MAX &&
          esk_schema_validator_accepts_id(validation->schemas, (uint32_t)prefix))) {
         return true;
     }
     struct esk_schema_workspace *workspace = esk_schema_validator_needs_helper(validation->schemas)
                                                  ? &validation->costs->workspace
-                                                 : NULL;
+                                                 : nullptr;
     struct esk_record_iterator iterator =
         esk_record_iterator(batch->records, batch->header.record_count);
     struct esk_record record;
@@ -212,7 +212,7 @@ static bool check_schemas(struct eski_batch_validation *validation, struct candi
         if (record.offset_delta < validation->checked_count) {
             continue;
         }
-        if (workspace != NULL &&
+        if (workspace != nullptr &&
             workspace->steps > ESK_SCHEMA_TURN_STEPS + batch->records.size / 2) {
             validation->checked_count = record.offset_delta;
             batch->is_paused = true;
@@ -220,7 +220,7 @@ static bool check_schemas(struct eski_batch_validation *validation, struct candi
         }
         const char *refused =
             esk_schema_validator_refused_part(validation->schemas, workspace, &record, &error);
-        if (refused != NULL) {
+        if (refused != nullptr) {
             struct esk_kafka_produce_response_batch_index_and_error_message *item =
                 esk_kafka_alloc(validation->call, 1, sizeof *item);
             esk_wrap(&error, "the %s of record %d", refused, record.offset_delta);
@@ -341,8 +341,8 @@ static bool take_records(struct eski_batch_validation *validation, struct candid
     if (validation->config->compression_type != ESK_COMPRESSION_PRODUCER) {
         batch->codec = (enum esk_codec)validation->config->compression_type;
     }
-    size_t inflatable = effort != NULL ? *effort / INFLATING_EFFORT : ESK_INFLATED_BYTES_MAX;
-    if (effort != NULL &&
+    size_t inflatable = effort != nullptr ? *effort / INFLATING_EFFORT : ESK_INFLATED_BYTES_MAX;
+    if (effort != nullptr &&
         (batch->codec != esk_batch_codec(&batch->header) ||
          (batch->codec != ESK_CODEC_NONE && batch->bytes.size > inflatable / 4))) {
         return false;
@@ -350,13 +350,13 @@ static bool take_records(struct eski_batch_validation *validation, struct candid
     const struct esk_batch_limits limits = {
         .record_bytes = validation->record_bytes_max,
         .dense = true,
-        .compares_prefixes = validation->schemas != NULL,
+        .compares_prefixes = validation->schemas != nullptr,
     };
     struct esk_buffer inflated = {0};
     struct esk_error error;
     enum esk_err err = inflate_records(validation, batch, inflatable, &inflated, &error);
-    bool is_decided = effort == NULL || (err == ESK_OK && !batch->needs_compressing);
-    if (effort != NULL) {
+    bool is_decided = effort == nullptr || (err == ESK_OK && !batch->needs_compressing);
+    if (effort != nullptr) {
         *effort -= inflated.size * INFLATING_EFFORT;
     }
     if (err == ESK_OK) {
@@ -372,7 +372,7 @@ static bool take_records(struct eski_batch_validation *validation, struct candid
         validation->key_routing = esk_key_routing_sample(
             batch->records, batch->header.record_count, validation->config->partitioner,
             (uint32_t)validation->result->index, validation->partition_count);
-        if (validation->evidence != NULL && validation->key_routing != ESK_KEYS_NOT_SAMPLED) {
+        if (validation->evidence != nullptr && validation->key_routing != ESK_KEYS_NOT_SAMPLED) {
             esk_key_evidence_collect(batch->records, batch->header.record_count,
                                      (uint32_t)validation->result->index,
                                      validation->partition_count, validation->evidence);
@@ -402,7 +402,7 @@ static bool take_message_set(struct eski_batch_validation *validation) {
         err = esk_batch_parse(batch.bytes, &batch.header, &error);
     }
     if (err == ESK_OK) {
-        (void)take_records(validation, &batch, NULL);
+        (void)take_records(validation, &batch, nullptr);
     } else {
         (void)reject(validation, (enum esk_kafka_code)esk_err_kafka_code(err), error.text);
     }
@@ -418,7 +418,7 @@ bool eski_batch_validate(struct eski_batch_validation *validation, size_t *effor
     if (!check_size(validation, batch.bytes.size)) {
         return true;
     }
-    if (effort != NULL) {
+    if (effort != nullptr) {
         if (is_message_set || batch.bytes.size > *effort ||
             esk_schema_validator_needs_helper(validation->schemas)) {
             return false;

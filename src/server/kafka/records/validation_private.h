@@ -20,7 +20,7 @@ struct eski_batch_validation {
     struct eski_validation_costs *costs;
     struct esk_kafka_call *call;
     const struct esk_topic_config *config; /* Only the numeric fields are read. */
-    struct esk_schema_validator *schemas;  /* NULL if schema_validation is off. */
+    struct esk_schema_validator *schemas;  /* nullptr if schema_validation is off. */
     uint32_t record_bytes_max;             /* The result of esk_topic_record_bytes_max. */
     uint32_t partition_count;
     uint64_t topic_id;
@@ -31,11 +31,11 @@ struct eski_batch_validation {
     struct esk_kafka_produce_response_partition_produce_response *result;
     struct esk_block *batch;
     enum esk_key_routing key_routing;
-    struct esk_key_evidence *evidence; /* Filled if it is not NULL and the batch has keys. */
+    struct esk_key_evidence *evidence; /* Filled if it is not nullptr and the batch has keys. */
     bool lacks_delays;                 /* As in struct esk_submit. */
 };
 
 /* Validates one batch. *effort is roughly the number of bytes that may still be examined, and is
- * reduced by the work done; NULL means no limit. Returns false, with no result, if the batch needs
- * more effort than is left, or another turn for its schema validation. */
+ * reduced by the work done; nullptr means no limit. Returns false, with no result, if the batch
+ * needs more effort than is left, or another turn for its schema validation. */
 bool eski_batch_validate(struct eski_batch_validation *validation, size_t *effort);

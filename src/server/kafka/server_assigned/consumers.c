@@ -32,7 +32,7 @@ static struct eski_outcome check_stored_names(struct esk_kafka_call *call,
 static void respond_to_consumer(struct eski_heartbeat *heartbeat, struct eski_outcome outcome) {
     const struct esk_server_assigned_operation *operation = &heartbeat->operation;
     const struct esk_member_state member_state = esk_member_state_of(&operation->member);
-    bool stays = operation->member.member_state != NULL;
+    bool stays = operation->member.member_state != nullptr;
     if (outcome.code == 0 && stays && operation->call.epoch >= 0) {
         outcome = check_stored_names(heartbeat->call, &member_state);
     }
@@ -72,7 +72,7 @@ static struct esk_slice owned_partitions(struct esk_kafka_call *call,
             esk_partition_set_add(&heap, topic.groups.first, (uint32_t)owned->partitions.items[p]);
         }
     }
-    return request->topic_partitions.count < 0 ? esk_slice(NULL, 0)
+    return request->topic_partitions.count < 0 ? esk_slice(nullptr, 0)
                                                : esk_partition_set_seal(&heap, &call->arena);
 }
 
@@ -83,7 +83,7 @@ static struct esk_slice subscribed_names(struct esk_kafka_call *call,
         esk_texts_add(&names, request->subscribed_topic_names.items[t]);
     }
     return request->subscribed_topic_names.count < 0
-               ? esk_slice(NULL, 0)
+               ? esk_slice(nullptr, 0)
                : esk_buffer_move_to_arena(&names, &call->arena);
 }
 
@@ -91,18 +91,18 @@ static struct eski_outcome check_subscription(struct esk_kafka_call *call,
                                               const heartbeat_request *request) {
     struct eski_outcome outcome = ESKI_ACCEPTED;
     if (request->member_epoch == ESK_EPOCH_JOIN && request->subscribed_topic_names.count < 0 &&
-        request->subscribed_topic_regex.data == NULL) {
+        request->subscribed_topic_regex.data == nullptr) {
         return eski_outcome_refused(call, ESK_KAFKA_ERR_INVALID_REQUEST,
                                     "a join needs SubscribedTopicNames or SubscribedTopicRegex");
     }
-    if (request->server_assignor.data != NULL &&
+    if (request->server_assignor.data != nullptr &&
         !esk_slice_equal(request->server_assignor, esk_slice_text(ESK_ASSIGNOR_UNIFORM)) &&
         !esk_slice_equal(request->server_assignor, esk_slice_text(ESK_ASSIGNOR_RANGE))) {
         return eski_outcome_refused(call, ESK_KAFKA_ERR_UNSUPPORTED_ASSIGNOR,
                                     "group.remote.assignor must be uniform or range");
     }
     if (request->subscribed_topic_regex.size > 0) {
-        struct esk_regex *pattern = NULL;
+        struct esk_regex *pattern = nullptr;
         struct esk_error error;
         outcome = eski_outcome_of(
             call, esk_regex_compile(request->subscribed_topic_regex, &pattern, &error), &error,
@@ -172,13 +172,13 @@ shown_member_state(struct esk_kafka_call *call,
     for (uint32_t i = 0; i < member->topic_count; i++) {
         const struct esk_listed_topic *topic = esk_u64_map_get(
             &operation->directory->by_id, operation->membership.topics[member->topics[i]].id);
-        if (topic != NULL) {
+        if (topic != nullptr) {
             esk_texts_add(&names, topic->name);
         }
     }
     member_state.attributes[ESK_ATTRIBUTE_TOPICS] = esk_buffer_move_to_arena(&names, &call->arena);
     member_state.name = esk_kafka_format(call, "m_%016" PRIx64, member->id);
-    if (member->member_state == NULL) {
+    if (member->member_state == nullptr) {
         member_state.epoch = esk_epoch_of(operation->generation);
         member_state.assigned = share;
     }

@@ -48,7 +48,7 @@ struct eski_heartbeat *eski_heartbeat_create(struct esk_kafka_call *call, struct
 }
 
 static bool is_given_empty(struct esk_slice text) {
-    return text.data != NULL && text.size == 0;
+    return text.data != nullptr && text.size == 0;
 }
 
 struct eski_outcome eski_heartbeat_check(const struct eski_heartbeat *heartbeat, bool needs_name) {
@@ -64,7 +64,7 @@ struct eski_outcome eski_heartbeat_check(const struct eski_heartbeat *heartbeat,
         {is_given_empty(member_call->attributes[ESK_ATTRIBUTE_RACK]), "RackId is empty"},
         {member_call->epoch < ESK_EPOCH_STATIC_LEAVE, "MemberEpoch is below -2"},
         {member_call->epoch == ESK_EPOCH_STATIC_LEAVE &&
-             member_call->attributes[ESK_ATTRIBUTE_INSTANCE].data == NULL,
+             member_call->attributes[ESK_ATTRIBUTE_INSTANCE].data == nullptr,
          "only a member with an InstanceId can leave temporarily"},
         {joins && member_call->rebalance_timeout_ms < 0, "a join needs RebalanceTimeoutMs"},
         {joins && !is_given_empty(member_call->owned),
@@ -120,7 +120,7 @@ bool eski_heartbeat_sends_assignment(const struct eski_heartbeat *heartbeat,
                                      const struct esk_member_state *member_state) {
     const struct esk_server_assigned_call *member_call = &heartbeat->operation.call;
     return member_call->assignment_changed ||
-           (member_call->owned.data != NULL &&
+           (member_call->owned.data != nullptr &&
             (member_call->rebalance_timeout_ms >= 0 ||
              !esk_slice_equal(member_call->owned, member_state->assigned)));
 }

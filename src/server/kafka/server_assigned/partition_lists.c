@@ -35,7 +35,7 @@ struct eski_partition_lists eski_topic_partition_lists(struct esk_kafka_call *ca
          at.topic_partition != ESK_PARTITION_SET_END; esk_partition_set_skip_topic(&at)) {
         const struct esk_listed_topic *topic =
             esk_u64_map_get(&directory->by_id, esk_topic_partition_topic(at.topic_partition));
-        if (topic != NULL && esk_caller_may_describe(call->caller, topic->name)) {
+        if (topic != nullptr && esk_caller_may_describe(call->caller, topic->name)) {
             memcpy(add_list(call, &runs, topic->name, at)->uuid.bytes, topic->uuid.bytes,
                    ESK_UUID_BYTES);
         }

@@ -22,7 +22,7 @@ static const shown_pair *show_pairs(struct esk_kafka_call *call, struct esk_slic
     *count /= 2;
     ESK_KAFKA_NEW(call, pairs, *count);
     for (int32_t i = 0; i < *count; i++, texts += 2) {
-        pairs[i] = (shown_pair){texts[0], texts[1], NULL};
+        pairs[i] = (shown_pair){texts[0], texts[1], nullptr};
     }
     return pairs;
 }
@@ -77,7 +77,7 @@ static const shown_tasks *show_tasks(struct esk_kafka_call *call,
     ESK_KAFKA_NEW(call, tasks, runs.count);
     for (int32_t i = 0; i < runs.count; i++) {
         tasks[i] = (shown_tasks){
-            runs.items[i].name, {runs.items[i].partitions, runs.items[i].count}, NULL};
+            runs.items[i].name, {runs.items[i].partitions, runs.items[i].count}, nullptr};
     }
     return tasks;
 }

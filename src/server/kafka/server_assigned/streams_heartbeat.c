@@ -29,7 +29,7 @@ static const response_tasks *fill_tasks(const struct eski_heartbeat *heartbeat,
     ESK_KAFKA_NEW(heartbeat->call, reported, runs.count);
     for (int32_t i = 0; i < runs.count; i++) {
         reported[i] = (response_tasks){
-            runs.items[i].name, {runs.items[i].partitions, runs.items[i].count}, NULL};
+            runs.items[i].name, {runs.items[i].partitions, runs.items[i].count}, nullptr};
     }
     *count = runs.count;
     return reported;
@@ -47,7 +47,7 @@ static const response_topic *fill_inputs(const struct eski_heartbeat *heartbeat,
     ESK_KAFKA_NEW(heartbeat->call, reported, runs.count);
     for (int32_t i = 0; i < runs.count; i++) {
         reported[i] = (response_topic){
-            runs.items[i].name, {runs.items[i].partitions, runs.items[i].count}, NULL};
+            runs.items[i].name, {runs.items[i].partitions, runs.items[i].count}, nullptr};
     }
     *count = runs.count;
     return reported;
@@ -100,12 +100,12 @@ static void fill_status(struct esk_kafka_call *call,
                                 (const char *)refusal.message.data);
     }
     if (group_metadata->streams_status != ESK_STREAMS_STATUS_NONE) {
-        *status++ = (response_status){(int8_t)group_metadata->streams_status, text, NULL};
+        *status++ = (response_status){(int8_t)group_metadata->streams_status, text, nullptr};
     }
     if (group_metadata->is_shutting_down) {
         *status = (response_status){
             STATUS_SHUTDOWN, esk_slice_text("a member asked the whole application to shut down"),
-            NULL};
+            nullptr};
     }
 }
 
@@ -147,7 +147,7 @@ static void respond_to_member(struct eski_heartbeat *heartbeat, struct eski_outc
                                     heartbeat);
         return;
     }
-    if (operation->member.member_state != NULL) {
+    if (operation->member.member_state != nullptr) {
         answer_member(heartbeat, ESKI_ACCEPTED);
         return;
     }
@@ -203,7 +203,7 @@ static void read_changes(struct esk_kafka_call *call,
     if (request->task_offsets.count >= 0) {
         member_call->task_offsets = read_task_offsets(call);
     }
-    if (request->user_endpoint != NULL) {
+    if (request->user_endpoint != nullptr) {
         esk_buffer_u16(&bytes, request->user_endpoint->port);
         esk_buffer_append(&bytes, request->user_endpoint->host.data,
                           request->user_endpoint->host.size);
@@ -223,16 +223,16 @@ static void read_changes(struct esk_kafka_call *call,
 static struct eski_outcome read_topology(struct esk_kafka_call *call,
                                          struct esk_server_assigned_call *member_call) {
     const heartbeat_request *request = call->request;
-    if ((request->topology != NULL) != (request->member_epoch == ESK_EPOCH_JOIN)) {
+    if ((request->topology != nullptr) != (request->member_epoch == ESK_EPOCH_JOIN)) {
         return eski_outcome_refused(
             call, ESK_KAFKA_ERR_INVALID_REQUEST,
             "Topology is required when joining and not allowed in other heartbeats");
     }
-    if (request->topology == NULL) {
+    if (request->topology == nullptr) {
         return ESKI_ACCEPTED;
     }
     member_call->topology_epoch = request->topology->epoch;
-    if (request->process_id.data == NULL) {
+    if (request->process_id.data == nullptr) {
         member_call->attributes[ESK_ATTRIBUTE_PROCESS] = request->member_id;
     }
     return eski_topology_read(call, request->topology, &member_call->topology);

@@ -129,7 +129,8 @@ eski_topology_read(struct esk_kafka_call *call,
     for (int32_t i = 0; i < topology->subtopologies.count && reading.outcome.code == 0; i++) {
         reading.subtopology = topology->subtopologies.items[i].subtopology_id;
         require_that(&reading,
-                     esk_u64_map_put(&ids, esk_subtopology_id(reading.subtopology), &ids) == NULL,
+                     esk_u64_map_put(&ids, esk_subtopology_id(reading.subtopology), &ids) ==
+                         nullptr,
                      "it is listed twice");
         add_subtopology(&reading, &topology->subtopologies.items[i]);
     }
@@ -225,7 +226,7 @@ static bool create_topic(struct esk_kafka_entries *entries) {
 
 static void finish_creations(struct esk_kafka_entries *entries) {
     struct creations *own = ESK_CONTAINER(entries, struct creations, series.entries);
-    entries->call->expedite = NULL;
+    entries->call->expedite = nullptr;
     own->done(own->context, own->refusal);
 }
 

@@ -7,7 +7,7 @@ static void answer_acknowledge(struct eski_share_exchange *exchange) {
     struct esk_kafka_share_acknowledge_response response = {.error_code = exchange->code,
                                                             .error_message = exchange->message};
     struct esk_kafka_share_acknowledge_response_share_acknowledge_topic_response *topics,
-        *topic = NULL;
+        *topic = nullptr;
     struct esk_kafka_share_acknowledge_response_partition_data *data;
     if (exchange->code != ESK_KAFKA_ERR_NONE) {
         esk_kafka_answer(call, &response);
@@ -22,7 +22,7 @@ static void answer_acknowledge(struct eski_share_exchange *exchange) {
         if (!row->has_acknowledgements) {
             continue;
         }
-        if (topic == NULL ||
+        if (topic == nullptr ||
             memcmp(&topic->topic_id, &row->topic_partition.topic, sizeof topic->topic_id) != 0) {
             topic = &topics[response.responses.count++];
             topic->topic_id = row->topic_partition.topic;

@@ -21,7 +21,7 @@ struct change {
 
 static struct named_topic look_up_topic(struct esk_kafka_call *call, struct esk_slice name) {
     struct esk_topic_view view;
-    if (esk_kafka_authorize_topic(call, name, NULL) != ESK_OK) {
+    if (esk_kafka_authorize_topic(call, name, nullptr) != ESK_OK) {
         return (struct named_topic){.err = ESK_ERR_FORBIDDEN};
     }
     if (!esk_broker_topic_find(call->broker, name, &view)) {
@@ -39,7 +39,7 @@ static struct change *begin_change(struct esk_kafka_call *call, struct esk_slice
     struct change *change = esk_kafka_alloc(call, 1, sizeof *change);
     change->call = call;
     change->queue.rpc = (struct esk_rpc){.arena = &call->arena, .done = done};
-    change->queue.request = eski_kafka_group_request(call, group, NULL);
+    change->queue.request = eski_kafka_group_request(call, group, nullptr);
     ESK_KAFKA_NEW(call, change->topics, topic_count);
     return change;
 }
@@ -68,7 +68,7 @@ static void on_moved(struct esk_rpc *rpc, enum esk_err err) {
         topics[t].partitions.items = ESK_KAFKA_NEW(call, reported, topics[t].partitions.count);
         for (int32_t p = 0; p < topics[t].partitions.count; p++, item++) {
             reported[p].partition_index = (int32_t)item->partition;
-            reported[p].error_code = esk_kafka_fail(call, item->err, NULL);
+            reported[p].error_code = esk_kafka_fail(call, item->err, nullptr);
         }
     }
     esk_kafka_answer(call, &response);
@@ -129,7 +129,7 @@ static void on_forgotten(struct esk_rpc *rpc, enum esk_err err) {
         }
         topics[t].topic_name = request->topics.items[t].topic_name;
         topics[t].topic_id = outcome == ESK_OK ? topic->uuid : (struct esk_kafka_uuid){0};
-        topics[t].error_code = esk_kafka_fail(call, outcome, NULL);
+        topics[t].error_code = esk_kafka_fail(call, outcome, nullptr);
         if (outcome != topic->err) {
             topics[t].error_message = esk_slice_text("the group has no offsets of this topic");
         }

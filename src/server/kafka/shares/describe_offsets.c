@@ -58,13 +58,13 @@ static void on_ends(struct esk_offset_queries *ends) {
     response_group *group = own->read.result;
     response_partition *partitions =
         esk_kafka_alloc(own->read.call, ends->count, sizeof *partitions);
-    response_topic *topics, *topic = NULL;
+    response_topic *topics, *topic = nullptr;
     bool lacks_leader = false;
     group->topics.items = ESK_KAFKA_NEW(own->read.call, topics, ends->count);
     for (size_t i = 0; i < ends->count; i++) {
         const struct esk_offset_query *end = &ends->items[i];
         struct esk_topic_view view;
-        if (topic == NULL || topic->topic_name.data != end->topic.data) {
+        if (topic == nullptr || topic->topic_name.data != end->topic.data) {
             topic = &topics[group->topics.count++];
             topic->topic_name = end->topic;
             topic->partitions.items = &partitions[i];
@@ -97,7 +97,7 @@ static void describe_windows(struct group_read *own, size_t count) {
     own->ends = (struct esk_offset_queries){.done = on_ends};
     own->window_call = (struct esk_queue_call){
         .rpc = {.arena = own->read.arena, .done = on_windows_described},
-        .request = eski_kafka_group_read(&own->read, NULL),
+        .request = eski_kafka_group_read(&own->read, nullptr),
         .action = ESK_QUEUE_DESCRIBE,
     };
     ESK_KAFKA_NEW(own->read.call, own->ends.items, count);
@@ -109,7 +109,7 @@ static void look_up_partition(void *context, int32_t index) {
     struct esk_queue_item *item = &own->window_call.items[index];
     struct esk_offset_query *end = &own->ends.items[index];
     struct esk_topic_view view;
-    if (esk_kafka_authorize_topic(own->read.call, end->topic, NULL) != ESK_OK) {
+    if (esk_kafka_authorize_topic(own->read.call, end->topic, nullptr) != ESK_OK) {
         item->err = ESK_ERR_FORBIDDEN;
     } else if (end->topic.size > ESK_TOPIC_NAME_BYTES_MAX ||
                !esk_broker_topic_find(own->read.call->broker, end->topic, &view)) {

@@ -47,8 +47,8 @@ void eski_share_row_acknowledge(const struct eski_share_exchange *exchange,
     }
     row->has_acknowledgements = true;
     if (!is_valid) {
-        row->acknowledge_code = esk_kafka_fail(exchange->call, ESK_ERR_INVALID, NULL);
-    } else if (memchr(types, ESK_ACK_TYPE_RENEW, (size_t)type_count) != NULL &&
+        row->acknowledge_code = esk_kafka_fail(exchange->call, ESK_ERR_INVALID, nullptr);
+    } else if (memchr(types, ESK_ACK_TYPE_RENEW, (size_t)type_count) != nullptr &&
                eski_share_setting(exchange, ESK_GROUP_SHARE_RENEW_ACKNOWLEDGE_ENABLE) == 0) {
         row->acknowledge_code = esk_kafka_fail(
             exchange->call, ESK_ERR_NOT_HELD,
@@ -70,8 +70,8 @@ int16_t eski_share_exchange_fail(struct eski_share_exchange *exchange, enum esk_
     case ESK_ERR_GROUP_NAME:
     case ESK_ERR_INVALID:
         exchange->message =
-            esk_kafka_format(exchange->call, "%s", text != NULL ? text : esk_err_name(err));
-        return exchange->code = eski_kafka_group_code(exchange->call, err, NULL);
+            esk_kafka_format(exchange->call, "%s", text != nullptr ? text : esk_err_name(err));
+        return exchange->code = eski_kafka_group_code(exchange->call, err, nullptr);
     case ESK_ERR_CORRUPT:
     case ESK_ERR_IO:
         return ESK_KAFKA_ERR_KAFKA_STORAGE_ERROR;
@@ -153,7 +153,7 @@ void eski_share_exchange_record_acks(struct eski_share_exchange *exchange,
          row++) {
         if (awaits_ack(row)) {
             row->acknowledge_code = eski_share_exchange_fail(
-                exchange, item->err, item->err == error->code ? error->text : NULL);
+                exchange, item->err, item->err == error->code ? error->text : nullptr);
             item++;
         }
     }
@@ -225,7 +225,7 @@ static enum esk_err check_exchange(const struct eski_share_exchange *exchange,
 void eski_share_exchange_open(struct eski_share_exchange *exchange) {
     struct esk_error error;
     exchange->queue_call.request =
-        eski_kafka_group_request(exchange->call, exchange->step.group, NULL);
+        eski_kafka_group_request(exchange->call, exchange->step.group, nullptr);
     enum esk_err err = check_exchange(exchange, &error);
     if (err != ESK_OK) {
         (void)eski_share_exchange_fail(exchange, err, error.text);

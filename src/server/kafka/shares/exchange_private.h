@@ -94,5 +94,5 @@ static inline int64_t eski_share_setting(const struct eski_share_exchange *excha
 /* Returns the ErrorMessage for a response, which is null for ESK_OK. */
 static inline struct esk_slice eski_share_message(struct esk_kafka_call *call, enum esk_err err,
                                                   const struct esk_error *error) {
-    return err == ESK_OK ? esk_slice(NULL, 0) : esk_kafka_format(call, "%s", error->text);
+    return err == ESK_OK ? esk_slice(nullptr, 0) : esk_kafka_format(call, "%s", error->text);
 }

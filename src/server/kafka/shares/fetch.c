@@ -48,16 +48,16 @@ static void fill_records(struct share_fetch *fetch, const struct esk_queue_take_
     }
 }
 
-/* Returns a partition's response entry. `item` is NULL if the partition was not fetched. */
+/* Returns a partition's response entry. `item` is nullptr if the partition was not fetched. */
 static response_partition fill_partition(struct share_fetch *fetch,
                                          const struct eski_share_row *row,
                                          const struct esk_queue_take_item *item) {
     response_partition data = {.partition_index = row->topic_partition.partition,
                                .acknowledge_error_code = row->acknowledge_code,
                                .records = esk_slice("", 0)};
-    if (item != NULL && row->code != ESK_KAFKA_ERR_NONE) {
+    if (item != nullptr && row->code != ESK_KAFKA_ERR_NONE) {
         data.error_code = row->code;
-    } else if (item != NULL) {
+    } else if (item != nullptr) {
         fill_records(fetch, item, &data);
     }
     if (data.error_code == ESK_KAFKA_ERR_NOT_LEADER_OR_FOLLOWER ||
@@ -77,13 +77,13 @@ static void answer_share_fetch(struct share_fetch *fetch) {
     struct esk_kafka_share_fetch_response response = {
         .acquisition_lock_timeout_ms =
             (int32_t)eski_share_setting(exchange, ESK_GROUP_SHARE_RECORD_LOCK_DURATION_MS)};
-    struct esk_kafka_share_fetch_response_share_fetchable_topic_response *topics, *topic = NULL;
+    struct esk_kafka_share_fetch_response_share_fetchable_topic_response *topics, *topic = nullptr;
     response_partition *data = esk_kafka_alloc(call, exchange->count, sizeof *data);
     const struct esk_queue_take_item *next_item = fetch->take.items;
     response.responses.items = ESK_KAFKA_NEW(call, topics, exchange->count);
     for (const struct eski_share_row *row = exchange->rows; row < exchange->rows + exchange->count;
          row++) {
-        const struct esk_queue_take_item *item = NULL;
+        const struct esk_queue_take_item *item = nullptr;
         if (fetch->take.count > 0 && is_fetched(fetch, row)) {
             item = next_item++;
         }
@@ -92,7 +92,7 @@ static void answer_share_fetch(struct share_fetch *fetch) {
             data->records.size == 0 && data->error_code == ESK_KAFKA_ERR_NONE) {
             continue;
         }
-        if (topic == NULL ||
+        if (topic == nullptr ||
             memcmp(&topic->topic_id, &row->topic_partition.topic, sizeof topic->topic_id) != 0) {
             topic = &topics[response.responses.count++];
             topic->topic_id = row->topic_partition.topic;
@@ -101,7 +101,7 @@ static void answer_share_fetch(struct share_fetch *fetch) {
         if (data->current_leader.leader_id > 0 && response.node_endpoints.count == 0) {
             ESK_KAFKA_FILL_NODES(call, response.node_endpoints, node_id);
         }
-        esk_kafka_count_consumed(call, esk_slice(NULL, 0), &topic->topic_id, data->records.size);
+        esk_kafka_count_consumed(call, esk_slice(nullptr, 0), &topic->topic_id, data->records.size);
         topic->partitions.count++;
         data++;
     }
@@ -124,15 +124,15 @@ static void authorize_again(struct share_fetch *fetch) {
     struct eski_share_exchange *exchange = &fetch->exchange;
     struct esk_kafka_call *call = exchange->call;
     const struct esk_group_request request =
-        eski_kafka_group_request(call, exchange->step.group, NULL);
+        eski_kafka_group_request(call, exchange->step.group, nullptr);
     if (esk_broker_group_is_foreign(call->broker, &request)) {
-        (void)eski_share_exchange_fail(exchange, ESK_ERR_FORBIDDEN, NULL);
+        (void)eski_share_exchange_fail(exchange, ESK_ERR_FORBIDDEN, nullptr);
     }
     for (struct eski_share_row *row = exchange->rows; row < exchange->rows + exchange->count;
          row++) {
         if (row->code == ESK_KAFKA_ERR_NONE) {
             row->code =
-                esk_kafka_fail(call, esk_kafka_authorize_topic(call, row->topic, NULL), NULL);
+                esk_kafka_fail(call, esk_kafka_authorize_topic(call, row->topic, nullptr), nullptr);
         }
     }
 }
@@ -189,7 +189,7 @@ static void refuse_partitions_led_elsewhere(struct eski_share_exchange *exchange
         }
         uint32_t leader = esk_broker_leader(call->broker, row->group_id);
         if (leader != 0 && leader != esk_broker_node(call->broker)) {
-            row->code = eski_share_exchange_fail(exchange, ESK_ERR_NOT_LEADER, NULL);
+            row->code = eski_share_exchange_fail(exchange, ESK_ERR_NOT_LEADER, nullptr);
         }
     }
 }

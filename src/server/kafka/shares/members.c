@@ -84,7 +84,7 @@ static enum esk_err check_heartbeat(struct esk_kafka_call *call, struct esk_erro
     const struct esk_kafka_share_group_heartbeat_request *request = call->request;
     int32_t count = request->subscribed_topic_names.count;
     if (request->group_id.size == 0 || request->member_id.size == 0 ||
-        (request->rack_id.data != NULL && request->rack_id.size == 0) ||
+        (request->rack_id.data != nullptr && request->rack_id.size == 0) ||
         request->member_id.size > ESKI_SHARE_NAME_BYTES_MAX ||
         request->rack_id.size > ESKI_SHARE_NAME_BYTES_MAX) {
         return esk_fail(error, ESK_ERR_INVALID,
@@ -133,7 +133,7 @@ void esk_kafka_share_group_heartbeat(struct esk_kafka_call *call) {
     if (check_heartbeat(call, &error) != ESK_OK) {
         /* As in Kafka, a refused group is reported before any other error. */
         const struct esk_group_request group =
-            eski_kafka_group_request(call, request->group_id, NULL);
+            eski_kafka_group_request(call, request->group_id, nullptr);
         if (esk_broker_group_is_foreign(call->broker, &group)) {
             esk_fail(&error, ESK_ERR_FORBIDDEN, ESKI_GROUP_REFUSED);
             refuse_heartbeat(call, eski_kafka_group_code(call, error.code, &error), &error);

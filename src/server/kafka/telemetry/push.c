@@ -110,7 +110,7 @@ void esk_kafka_get_telemetry_subscriptions(struct esk_kafka_call *call) {
 
 static void answer_push(struct esk_kafka_call *call, int16_t code) {
     if (code != ESK_KAFKA_ERR_NONE) {
-        (void)esk_kafka_fail(call, ESK_ERR_INVALID, NULL);
+        (void)esk_kafka_fail(call, ESK_ERR_INVALID, nullptr);
     }
     esk_kafka_answer(call, &(struct esk_kafka_push_telemetry_response){.error_code = code});
 }
@@ -122,7 +122,7 @@ static void store_push(struct esk_kafka_call *call) {
     struct esk_buffer inflated = {0};
     if (request->compression_type != ESK_CODEC_NONE && request->metrics.size > 0) {
         pushing->err = esk_inflate((enum esk_codec)request->compression_type, request->metrics,
-                                   INFLATED_BYTES_MAX, &inflated, NULL);
+                                   INFLATED_BYTES_MAX, &inflated, nullptr);
         pushing->push.metrics = esk_buffer_slice(&inflated);
     }
     if (pushing->err == ESK_OK) {

@@ -72,7 +72,7 @@ static struct eski_outcome add_edit(struct eski_topic_series *series, struct esk
     if (edit < ESKI_CONFIG_SET || edit > ESKI_CONFIG_SUBTRACT) {
         return eski_outcome_refused(call, invalid, "%d is not a valid config operation", edit);
     }
-    if (edit != ESKI_CONFIG_DELETE && value.data == NULL) {
+    if (edit != ESKI_CONFIG_DELETE && value.data == nullptr) {
         return eski_outcome_refused(call, invalid, "a config's value cannot be null");
     }
     if (is_about_group(series)) {
@@ -85,7 +85,7 @@ static struct eski_outcome add_edit(struct eski_topic_series *series, struct esk
         return eski_broker_edits_add(series, name, edit, value);
     }
     /* A logger has no configs, so a delete succeeds. */
-    if (series->item->operation.name.data == NULL) {
+    if (series->item->operation.name.data == nullptr) {
         if (edit == ESKI_CONFIG_DELETE) {
             return ESKI_ACCEPTED;
         }
@@ -110,7 +110,7 @@ static struct eski_outcome end_resource(struct eski_topic_series *series,
         esk_offsets_view_groups(series->call->broker, resource.name).count == 0) {
         return outcome;
     }
-    series->item->operation.name = esk_slice(NULL, 0);
+    series->item->operation.name = esk_slice(nullptr, 0);
     if (series->item->change.values.given &
         ~(ESK_SETTING_BIT(ESK_SETTING_LEADER_REPLICATION_THROTTLED_REPLICAS) |
           ESK_SETTING_BIT(ESK_SETTING_FOLLOWER_REPLICATION_THROTTLED_REPLICAS))) {
@@ -159,7 +159,7 @@ static struct eski_outcome prepare_replacement(struct eski_topic_series *series)
 static void record_replacement(struct eski_topic_series *series, struct eski_outcome outcome) {
     const struct eski_subject resource = replaced_subject(series->call, series->item->index);
     ((replaced_result *)series->results)[series->item->result_index] = (replaced_result){
-        code_of(series, outcome), outcome.message, resource.kind, resource.name, NULL};
+        code_of(series, outcome), outcome.message, resource.kind, resource.name, nullptr};
 }
 
 static void answer_replacements(struct eski_topic_series *series) {
@@ -212,7 +212,7 @@ static struct eski_outcome prepare_edits(struct eski_topic_series *series) {
 static void record_edits(struct eski_topic_series *series, struct eski_outcome outcome) {
     const struct eski_subject resource = edited_subject(series->call, series->item->index);
     ((edited_result *)series->results)[series->item->result_index] = (edited_result){
-        code_of(series, outcome), outcome.message, resource.kind, resource.name, NULL};
+        code_of(series, outcome), outcome.message, resource.kind, resource.name, nullptr};
 }
 
 static void answer_edits(struct eski_topic_series *series) {

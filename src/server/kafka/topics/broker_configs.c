@@ -79,7 +79,7 @@ static void add_listener(struct config_list *list) {
     struct esk_kafka_call *call = list->call;
     const struct esk_kafka_session *session = call->session;
     bool is_plain = esk_connection_sends_files(session->connection);
-    bool is_ipv6 = strchr(session->host, ':') != NULL;
+    bool is_ipv6 = strchr(session->host, ':') != nullptr;
     const struct esk_listener *listener = esk_connection_listener(session->connection);
     bool needs_sasl = esk_broker_auth_required(call->broker) && !listener->allows_anonymous;
     const char *security =
@@ -109,7 +109,7 @@ static void add_server_configs(struct config_list *list) {
 }
 
 static struct esk_slice rate_text(struct esk_kafka_call *call, int64_t rate) {
-    return rate == ESK_RATE_UNSET ? esk_slice(NULL, 0)
+    return rate == ESK_RATE_UNSET ? esk_slice(nullptr, 0)
                                   : esk_kafka_format(call, "%lld", (long long)rate);
 }
 
@@ -130,7 +130,7 @@ static struct eski_config throttle_config(struct esk_kafka_call *call, uint32_t 
     if (node != ESK_WHOLE_CLUSTER && own != ESK_RATE_UNSET) {
         config.value = rate_text(call, own);
         config.source = ESKI_SOURCE_NODE;
-    } else if (config.cluster_value.data != NULL) {
+    } else if (config.cluster_value.data != nullptr) {
         config.value = config.cluster_value;
         config.source = ESKI_SOURCE_CLUSTER;
     }
@@ -157,9 +157,9 @@ struct eski_configs eski_broker_configs(struct esk_kafka_call *call, bool is_of_
                 : throttle_config(call, node, (enum esk_throttle)(i - defaults.count));
         config.name = config.synonym;
         if (is_of_cluster) {
-            config.preset = esk_slice(NULL, 0); /* Kafka lists no further source here. */
+            config.preset = esk_slice(nullptr, 0); /* Kafka lists no further source here. */
         }
-        if (config.name != NULL && config.value.data != NULL &&
+        if (config.name != nullptr && config.value.data != nullptr &&
             (!is_of_cluster || config.source == ESKI_SOURCE_CLUSTER)) {
             list.configs.items[list.configs.count++] = config;
         }

@@ -30,7 +30,7 @@ static void settings_changed(struct esk_broker_settings_change *asked, enum esk_
 }
 
 void eski_broker_edits_begin(struct eski_topic_series *series, bool is_of_cluster) {
-    if (series->item->broker_edits == NULL) {
+    if (series->item->broker_edits == nullptr) {
         ESK_KAFKA_NEW(series->call, series->item->broker_edits, 1);
     }
     uint32_t node = is_of_cluster ? ESK_WHOLE_CLUSTER : esk_broker_node(series->call->broker);
@@ -105,7 +105,7 @@ struct eski_outcome eski_broker_edits_add(struct eski_topic_series *series, stru
     }
     for (enum esk_setting_id id = 0; id < ESK_SETTING_COUNT; id++) {
         const char *synonym = esk_topic_settings[id].kafka_synonym;
-        if (synonym != NULL && esk_slice_equal(name, esk_slice_text(synonym))) {
+        if (synonym != nullptr && esk_slice_equal(name, esk_slice_text(synonym))) {
             return edit_default(series, id, edit, text);
         }
     }

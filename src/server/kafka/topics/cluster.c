@@ -11,7 +11,7 @@ enum { ENDPOINT_OF_BROKERS = 1, ENDPOINT_OF_CONTROLLERS = 2 };
 int32_t eski_controller(struct esk_kafka_call *call) {
     const struct esk_kafka_node *leader =
         esk_kafka_node(esk_kafka_nodes(call), esk_broker_leader(call->broker, ESK_CATALOGUE_GROUP));
-    return leader != NULL ? leader->id : (int32_t)esk_broker_node(call->broker);
+    return leader != nullptr ? leader->id : (int32_t)esk_broker_node(call->broker);
 }
 
 /* A dead node is reported as fenced (KIP-1073). A client that asks for fenced brokers also gets the

@@ -41,9 +41,9 @@ struct eski_configs eski_topic_configs(struct esk_kafka_call *call,
                                        const struct esk_setting_values *values) {
     struct eski_configs configs = {0};
     struct esk_setting_values presets, defaults;
-    ESK_ASSERT(esk_setting_values_read(esk_slice("", 0), &presets, NULL) == ESK_OK);
+    ESK_ASSERT(esk_setting_values_read(esk_slice("", 0), &presets, nullptr) == ESK_OK);
     ESK_ASSERT(esk_setting_values_read(esk_topic_defaults(esk_broker_settings(call->broker)),
-                                       &defaults, NULL) == ESK_OK);
+                                       &defaults, nullptr) == ESK_OK);
     if (values->given & ESK_SETTING_BIT(ESK_SETTING_DEFAULT_RETENTION_MS)) {
         presets.of[ESK_SETTING_RETENTION_MS] = values->of[ESK_SETTING_DEFAULT_RETENTION_MS];
     }
@@ -54,7 +54,7 @@ struct eski_configs eski_topic_configs(struct esk_kafka_call *call,
         const struct esk_setting *setting = &esk_topic_settings[id];
         /* Tools copy a topic's listed configs to Kafka, which refuses write.caching. */
         const bool is_set = ((defaults.given | values->given) & ESK_SETTING_BIT(id)) != 0;
-        if (setting->kafka_name == NULL || (id == ESK_SETTING_WRITE_CACHING && !is_set)) {
+        if (setting->kafka_name == nullptr || (id == ESK_SETTING_WRITE_CACHING && !is_set)) {
             continue;
         }
         struct eski_config config = {
@@ -117,7 +117,7 @@ struct eski_outcome eski_require_resource(struct esk_kafka_call *call,
 bool eski_config_find(struct esk_slice name, enum esk_setting_id *id) {
     for (*id = 0; *id < ESK_SETTING_COUNT; (*id)++) {
         const char *known = esk_topic_settings[*id].kafka_name;
-        if (known != NULL && esk_slice_equal(name, esk_slice_text(known))) {
+        if (known != nullptr && esk_slice_equal(name, esk_slice_text(known))) {
             return true;
         }
     }
@@ -213,7 +213,7 @@ struct eski_outcome eski_setting_edit(struct esk_kafka_call *call, enum esk_sett
         return eski_outcome_refused(
             call, invalid, "%s is not a list, so it does not support append or subtract", name);
     }
-    if (text.data == NULL || text.size > INT16_MAX) {
+    if (text.data == nullptr || text.size > INT16_MAX) {
         return eski_outcome_refused(call, invalid, "the value of %s is null or too long", name);
     }
     struct esk_slice plain = normalized(call, text, setting->type == ESK_SETTING_TYPE_FLAG);

@@ -44,7 +44,7 @@ struct eski_config {
     struct esk_slice value;
     const char *about;
     enum eski_config_source source;
-    const char *synonym;            /* The broker config that supplies the default, or NULL. */
+    const char *synonym;            /* The broker config that supplies the default, or nullptr. */
     struct esk_slice preset;        /* The built-in default. */
     struct esk_slice cluster_value; /* The default that was set for the cluster, or null. */
 };

@@ -62,7 +62,7 @@ static uint32_t *begin_assignment(struct eski_topic_series *series, int32_t coun
     }
     uint32_t *nodes = esk_kafka_alloc(series->call, (size_t)count * (size_t)width, sizeof(*nodes));
     series->item->operation.assignment = (struct esk_replica_assignment){
-        eski_node_count(series->call) > 1 ? nodes : NULL, (uint32_t)count, (uint32_t)width};
+        eski_node_count(series->call) > 1 ? nodes : nullptr, (uint32_t)count, (uint32_t)width};
     return nodes;
 }
 
@@ -202,7 +202,7 @@ struct eski_outcome eski_prepare_creation(struct eski_topic_series *series,
      * topic setting, so that the topic can gain replicas when the cluster grows, unless the client
      * has chosen between two nodes. */
     if (outcome.code == 0 && requested_factor(topic) > 0 &&
-        (eski_default_replicas(call) > 1 || series->item->operation.assignment.nodes != NULL)) {
+        (eski_default_replicas(call) > 1 || series->item->operation.assignment.nodes != nullptr)) {
         esk_setting_give(&series->item->change.values, ESK_SETTING_REPLICAS,
                          esk_replication_factor_rounded((uint32_t)requested_factor(topic)));
     }
@@ -227,7 +227,8 @@ static void record_creation(struct eski_topic_series *series, struct eski_outcom
         return;
     }
     memcpy(result->topic_id.bytes, series->item->operation.uuid.bytes, ESK_UUID_BYTES);
-    if (esk_authorize_topic(call->caller, ESK_ACL_DESCRIBE_CONFIGS, result->name, NULL) != ESK_OK) {
+    if (esk_authorize_topic(call->caller, ESK_ACL_DESCRIBE_CONFIGS, result->name, nullptr) !=
+        ESK_OK) {
         result->topic_config_error_code = ESK_KAFKA_ERR_TOPIC_AUTHORIZATION_FAILED;
         return;
     }
@@ -298,7 +299,7 @@ static struct eski_outcome prepare_growth(struct eski_topic_series *series) {
             "the request has %d assignments for %d new partitions; give one for each",
             topic->assignments.count, more);
     }
-    uint32_t *nodes = NULL;
+    uint32_t *nodes = nullptr;
     if (topic->assignments.count > 0) {
         nodes = begin_assignment(series, more, topic->assignments.items[0].broker_ids.count);
     }

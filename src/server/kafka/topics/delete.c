@@ -18,7 +18,7 @@ static topic_to_delete deleted_topic_at(const struct esk_kafka_call *call, int32
 static struct eski_subject deleted_subject(const struct esk_kafka_call *call, int32_t index) {
     const struct esk_kafka_delete_topics_request *request = call->request;
     struct esk_slice name = deleted_topic_at(call, index).name;
-    if (name.data != NULL) {
+    if (name.data != nullptr) {
         return (struct eski_subject){0, name};
     }
     return (struct eski_subject){1,
@@ -29,12 +29,12 @@ static struct eski_outcome prepare_deletion(struct eski_topic_series *series) {
     struct esk_kafka_call *call = series->call;
     const topic_to_delete topic = deleted_topic_at(call, series->item->index);
     struct esk_topic_view view;
-    if ((topic.name.data == NULL) == esk_uuid_is_none(topic.topic_id.bytes)) {
+    if ((topic.name.data == nullptr) == esk_uuid_is_none(topic.topic_id.bytes)) {
         return eski_outcome_refused(call, ESK_KAFKA_ERR_INVALID_REQUEST,
                                     "give either the topic's name or its id");
     }
     series->item->operation.name = topic.name;
-    if (topic.name.data != NULL) {
+    if (topic.name.data != nullptr) {
         return eski_require_topic(call, topic.name);
     }
     if (!esk_broker_topic_find_uuid(call->broker, topic.topic_id.bytes, &view)) {
@@ -59,7 +59,7 @@ static void record_deletion(struct eski_topic_series *series, struct eski_outcom
         result->name = series->item->operation.name;
         memcpy(result->topic_id.bytes, series->item->operation.uuid.bytes, ESK_UUID_BYTES);
     } else if (outcome.code == ESK_KAFKA_ERR_UNKNOWN_TOPIC_OR_PARTITION &&
-               topic.name.data == NULL) {
+               topic.name.data == nullptr) {
         result->error_code = ESK_KAFKA_ERR_UNKNOWN_TOPIC_ID;
     }
 }

@@ -67,7 +67,7 @@ static struct eski_outcome find_configs(struct esk_kafka_call *call, struct eski
     if (!esk_broker_topic_find(call->broker, resource.name, &view)) {
         return eski_require_partition(call, resource.name, 0);
     }
-    ESK_ASSERT(esk_setting_values_read(view.settings, &values, NULL) == ESK_OK);
+    ESK_ASSERT(esk_setting_values_read(view.settings, &values, nullptr) == ESK_OK);
     *configs = eski_topic_configs(call, &values);
     return ESKI_ACCEPTED;
 }
@@ -110,12 +110,12 @@ static response_config fill_config(struct esk_kafka_call *call, const struct esk
         synonyms[count++] = (response_synonym){
             .name = reported.name, .value = reported.value, .source = reported.config_source};
     }
-    if (config->synonym != NULL && config->cluster_value.data != NULL) {
+    if (config->synonym != nullptr && config->cluster_value.data != nullptr) {
         synonyms[count++] = (response_synonym){.name = esk_slice_text(config->synonym),
                                                .value = keep(call, config->cluster_value),
                                                .source = ESKI_SOURCE_CLUSTER};
     }
-    if (config->synonym != NULL && config->preset.data != NULL) {
+    if (config->synonym != nullptr && config->preset.data != nullptr) {
         synonyms[count++] = (response_synonym){.name = esk_slice_text(config->synonym),
                                                .value = config->preset,
                                                .source = ESKI_SOURCE_DEFAULT};

@@ -117,7 +117,7 @@ static void skip_to(struct eski_topic_listing *listing, struct esk_slice name, u
     }
 }
 
-/* Truncates the listing to one page. Returns the cursor of the next page, or NULL on the last
+/* Truncates the listing to one page. Returns the cursor of the next page, or nullptr on the last
  * page. */
 static page_cursor *cut_page(struct eski_topic_listing *listing, int32_t limit) {
     uint32_t room = limit < 1                     ? 1
@@ -135,18 +135,18 @@ static page_cursor *cut_page(struct eski_topic_listing *listing, int32_t limit) 
         }
         room -= topic->count;
     }
-    return NULL;
+    return nullptr;
 }
 
 void esk_kafka_describe_topic_partitions(struct esk_kafka_call *call) {
     const page_request *request = call->request;
-    if (request->cursor != NULL && !is_cursor_valid(request)) {
+    if (request->cursor != nullptr && !is_cursor_valid(request)) {
         refuse_cursor(call);
         return;
     }
     struct eski_topic_listing *listing =
         request->topics.count == 0 ? list_all(call) : list_named(call);
-    if (request->cursor != NULL) {
+    if (request->cursor != nullptr) {
         skip_to(listing, request->cursor->topic_name, (uint32_t)request->cursor->partition_index);
     }
     call->state = cut_page(listing, request->response_partition_limit);

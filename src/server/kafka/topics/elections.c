@@ -65,7 +65,7 @@ static void plan_named(struct elections *own,
         struct eski_outcome outcome = of_request.code != 0
                                           ? of_request
                                           : eski_require_partition(call, topic->topic, partition);
-        results[p] = (partition_election){partition, outcome.code, outcome.message, NULL};
+        results[p] = (partition_election){partition, outcome.code, outcome.message, nullptr};
         if (outcome.code == 0) {
             plan_election(own, esk_partition_group(&view.groups, (uint32_t)partition), &results[p]);
         }

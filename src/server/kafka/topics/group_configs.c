@@ -47,17 +47,17 @@ struct eski_configs eski_group_configs(struct esk_kafka_call *call, struct esk_s
         const struct esk_group_setting_row *row = &esk_group_setting_rows[id];
         struct esk_slice text =
             esk_group_setting_text(esk_broker_group_settings(call->broker), group, id);
-        if (id >= ESK_GROUP_KAFKA_SETTING_COUNT && text.data == NULL) {
+        if (id >= ESK_GROUP_KAFKA_SETTING_COUNT && text.data == nullptr) {
             continue;
         }
         configs.items[configs.count++] = (struct eski_config){
             .name = row->name,
             .type = types[row->type],
-            .value = text.data != NULL ? text : esk_slice_text(row->preset),
+            .value = text.data != nullptr ? text : esk_slice_text(row->preset),
             .about = row->about,
-            .synonym = has_synonyms ? synonym_of(call, id) : NULL,
+            .synonym = has_synonyms ? synonym_of(call, id) : nullptr,
             .preset = esk_slice_text(row->preset),
-            .source = text.data != NULL ? ESKI_SOURCE_GROUP : ESKI_SOURCE_DEFAULT,
+            .source = text.data != nullptr ? ESKI_SOURCE_GROUP : ESKI_SOURCE_DEFAULT,
         };
     }
     return configs;
@@ -78,7 +78,7 @@ struct eski_outcome eski_require_group(struct esk_kafka_call *call, struct esk_s
                                     "the group has no name; give a group id as the resource name");
     }
     enum esk_rule rule = esk_broker_authorize(call->broker, call->caller, call->need->group,
-                                              ESK_RESOURCE_GROUP, group, NULL);
+                                              ESK_RESOURCE_GROUP, group, nullptr);
     if (!esk_rule_refuses(rule)) {
         return ESKI_ACCEPTED;
     }
@@ -97,8 +97,8 @@ struct eski_outcome eski_group_edits_begin(struct eski_topic_series *series) {
     struct esk_kafka_call *call = series->call;
     const struct esk_slice group = series->item->operation.name;
     const struct esk_group_access access =
-        esk_broker_group_access(call->broker, call->caller, call->need->group, group, NULL);
-    if (series->item->group_edits == NULL) {
+        esk_broker_group_access(call->broker, call->caller, call->need->group, group, nullptr);
+    if (series->item->group_edits == nullptr) {
         ESK_KAFKA_NEW(call, series->item->group_edits, 1);
     }
     *series->item->group_edits = (struct eski_group_edits){
@@ -158,7 +158,8 @@ struct eski_outcome eski_group_edits_add(struct eski_topic_series *series, struc
                                     esk_group_setting_rows[id].name);
     }
     configuration->is_named[id] = true;
-    configuration->values[id] = edit == ESKI_CONFIG_SET ? eski_trimmed(text) : esk_slice(NULL, 0);
+    configuration->values[id] =
+        edit == ESKI_CONFIG_SET ? eski_trimmed(text) : esk_slice(nullptr, 0);
     if (edit == ESKI_CONFIG_SET) {
         return check_new_value(series->call, id, configuration->values[id]);
     }

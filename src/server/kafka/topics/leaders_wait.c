@@ -24,14 +24,14 @@ struct leaders_wait {
     struct esk_timer timer;
     uint64_t began_ns;
     size_t row;
-    struct node_check *check; /* NULL unless the wait is for this check. */
+    struct node_check *check; /* nullptr unless the wait is for this check. */
 };
 
 /* Frees itself, because it can outlive the call. */
 struct node_check {
     struct esk_rpc_round round;
     struct esk_node_set nodes;
-    struct leaders_wait *wait; /* NULL once the wait has gone on without the check. */
+    struct leaders_wait *wait; /* nullptr once the wait has gone on without the check. */
 };
 
 static void poll_leaders(struct esk_timer *timer) {
@@ -39,9 +39,9 @@ static void poll_leaders(struct esk_timer *timer) {
     struct esk_stats_query *query = &wait->listing->query;
     struct esk_broker_shard *shard = wait->listing->call->broker;
     struct esk_loop *loop = esk_broker_shard_loop(shard);
-    if (wait->check != NULL) {
-        wait->check->wait = NULL;
-        wait->check = NULL;
+    if (wait->check != nullptr) {
+        wait->check->wait = nullptr;
+        wait->check = nullptr;
     }
     while (wait->row < query->count &&
            !esk_broker_expects_leader(shard, query->rows[wait->row].group_id)) {
@@ -69,7 +69,7 @@ static void ignore_result(struct esk_rpc_round *round, size_t index, struct esk_
 
 static void on_checked(struct esk_rpc_round *round) {
     struct node_check *check = ESK_CONTAINER(round, struct node_check, round);
-    if (check->wait != NULL) {
+    if (check->wait != nullptr) {
         esk_timer_stop(esk_broker_shard_loop(round->home), &check->wait->timer);
         poll_leaders(&check->wait->timer);
     }

@@ -31,10 +31,10 @@ static void copy_view(struct esk_kafka_call *call, const struct esk_topic_view *
 static enum esk_err check_visible(const struct esk_kafka_call *call, struct esk_slice topic,
                                   struct esk_error *error) {
     enum esk_rule rule =
-        esk_authorize(call->caller, ESK_ACL_DESCRIBE, ESK_RESOURCE_TOPIC, topic, NULL);
+        esk_authorize(call->caller, ESK_ACL_DESCRIBE, ESK_RESOURCE_TOPIC, topic, nullptr);
     if (esk_rule_permits(rule) ||
         (rule != ESK_RULE_DENY &&
-         esk_need_check_cluster(call->need, call->caller, NULL) == ESK_OK)) {
+         esk_need_check_cluster(call->need, call->caller, nullptr) == ESK_OK)) {
         return esk_kafka_check_offsets_view(call, ESK_ACL_DESCRIBE, topic, error);
     }
     return esk_rule_refuse(rule, call->caller, ESK_ACL_DESCRIBE, ESK_RESOURCE_TOPIC, error);
@@ -42,7 +42,7 @@ static enum esk_err check_visible(const struct esk_kafka_call *call, struct esk_
 
 static void add_if_visible(void *context, const struct esk_topic_view *view) {
     struct eski_topic_listing *listing = context;
-    if (check_visible(listing->call, view->name, NULL) == ESK_OK) {
+    if (check_visible(listing->call, view->name, nullptr) == ESK_OK) {
         copy_view(listing->call, view, &listing->topics[listing->count++]);
     }
 }
@@ -75,7 +75,7 @@ struct eski_listed_topic *eski_listing_add_name(struct eski_topic_listing *listi
         topic->code = esk_kafka_fail(call, error.code, error.text);
     } else if (esk_kafka_find_topic(call, name, &view)) {
         copy_view(call, &view, topic);
-    } else if (esk_topic_name_check(name, NULL) == ESK_OK) {
+    } else if (esk_topic_name_check(name, nullptr) == ESK_OK) {
         topic->code = ESK_KAFKA_ERR_UNKNOWN_TOPIC_OR_PARTITION;
     } else {
         topic->code = ESK_KAFKA_ERR_INVALID_TOPIC_EXCEPTION;
@@ -164,12 +164,12 @@ struct eski_replicas eski_replicas_of(const struct eski_topic_listing *listing,
     if (leader == 0) {
         leader = esk_broker_outgoing_leader(call->broker, row->group_id);
     }
-    bool is_led = esk_kafka_node(listing->nodes, leader) != NULL;
+    bool is_led = esk_kafka_node(listing->nodes, leader) != nullptr;
     struct esk_node_set offline = {0};
     for (uint32_t i = 0; i < replica_set.replicas.count; i++) {
         const struct esk_kafka_node *node =
             esk_kafka_node(listing->nodes, replica_set.replicas.nodes[i]);
-        if (node == NULL || !node->is_alive) {
+        if (node == nullptr || !node->is_alive) {
             offline.nodes[offline.count++] = replica_set.replicas.nodes[i];
         }
     }

@@ -32,14 +32,15 @@ static void collect_asked(const struct esk_kafka_call *call, struct esk_u64_map 
     }
 }
 
-/* Returns the sizes of the topic's partitions that are in `asked`, or of all if `asked` is NULL. */
+/* Returns the sizes of the topic's partitions that are in `asked`, or of all if `asked` is nullptr.
+ */
 static response_topic fill_sizes(struct esk_kafka_call *call, const struct eski_listed_topic *topic,
                                  const struct esk_u64_map *asked) {
     response_partition *partitions = esk_kafka_alloc(call, topic->count, sizeof(*partitions));
     response_topic reported = {.name = topic->name, .partitions = {partitions, 0}};
     for (uint32_t p = 0; p < topic->count; p++) {
         if (topic->rows[p].is_found &&
-            (asked == NULL || esk_u64_map_get(asked, topic->rows[p].group_id) != NULL)) {
+            (asked == nullptr || esk_u64_map_get(asked, topic->rows[p].group_id) != nullptr)) {
             partitions[reported.partitions.count++] =
                 (response_partition){.partition_index = (int32_t)p,
                                      .partition_size = (int64_t)topic->rows[p].stats.size_bytes};
@@ -59,7 +60,7 @@ static void answer_sizes(struct eski_topic_listing *listing) {
     folder->topics.items = topics;
     for (int32_t t = 0; t < listing->count; t++) {
         response_topic reported =
-            fill_sizes(call, &listing->topics[t], request->topics.count < 0 ? NULL : &asked);
+            fill_sizes(call, &listing->topics[t], request->topics.count < 0 ? nullptr : &asked);
         if (reported.partitions.count > 0) {
             topics[folder->topics.count++] = reported;
         }

@@ -110,7 +110,7 @@ static void answer_metadata(struct eski_topic_listing *listing) {
 }
 
 static bool is_by_uuid(const asked_topic *topic) {
-    return topic->name.data == NULL || !esk_uuid_is_none(topic->topic_id.bytes);
+    return topic->name.data == nullptr || !esk_uuid_is_none(topic->topic_id.bytes);
 }
 
 static struct eski_subject asked_subject(const struct esk_kafka_call *call, int32_t index) {
@@ -139,7 +139,7 @@ static bool asks_for_creation(const struct esk_kafka_call *call, const asked_top
     struct esk_topic_view view;
     return request->allow_auto_topic_creation && call->options->auto_create_partitions > 0 &&
            !is_by_uuid(topic) && !esk_broker_topic_find(call->broker, topic->name, &view) &&
-           esk_topic_name_check(topic->name, NULL) == ESK_OK && !is_kafkas_own(topic->name);
+           esk_topic_name_check(topic->name, nullptr) == ESK_OK && !is_kafkas_own(topic->name);
 }
 
 static struct eski_outcome prepare_missing(struct eski_topic_series *series) {
@@ -152,7 +152,7 @@ static struct eski_outcome prepare_missing(struct eski_topic_series *series) {
     }
     if (series->partitions_made < CREATED_PARTITIONS_MAX && asks_for_creation(call, topic) &&
         esk_caller_may_describe(call->caller, topic->name) &&
-        eski_authorize_creation(call, topic->name, NULL) == ESK_OK) {
+        eski_authorize_creation(call, topic->name, nullptr) == ESK_OK) {
         series->item->operation.name = topic->name;
         series->item->operation.is_automatic = true;
         series->item->operation.partition_count = call->options->auto_create_partitions;
@@ -183,7 +183,7 @@ static void list_asked(struct eski_topic_listing *listing, const asked_topic *as
         listing->topics[listing->count++] = (struct eski_listed_topic){
             .code = esk_kafka_fail(call, ESK_ERR_INVALID,
                                    "this version of Metadata needs topic names, not ids"),
-            .name = asked->name.data != NULL ? asked->name : esk_slice_text(""),
+            .name = asked->name.data != nullptr ? asked->name : esk_slice_text(""),
             .uuid = asked->topic_id,
         };
     }

@@ -96,7 +96,7 @@ uint32_t eski_node_count(const struct esk_kafka_call *call) {
 
 int32_t eski_topic_operations(const struct esk_kafka_call *call, struct esk_slice topic,
                               bool is_asked) {
-    return is_asked && topic.data != NULL && esk_caller_may_describe(call->caller, topic)
+    return is_asked && topic.data != nullptr && esk_caller_may_describe(call->caller, topic)
                ? esk_caller_operations(call->caller, ESK_RESOURCE_TOPIC, topic, false)
                : INT32_MIN;
 }
@@ -105,8 +105,8 @@ int32_t eski_cluster_operations(const struct esk_kafka_call *call, bool is_asked
     if (!is_asked) {
         return INT32_MIN;
     }
-    return esk_authorize_cluster(call->caller, ESK_ACL_DESCRIBE, NULL) == ESK_OK
-               ? esk_caller_operations(call->caller, ESK_RESOURCE_CLUSTER, esk_slice(NULL, 0),
+    return esk_authorize_cluster(call->caller, ESK_ACL_DESCRIBE, nullptr) == ESK_OK
+               ? esk_caller_operations(call->caller, ESK_RESOURCE_CLUSTER, esk_slice(nullptr, 0),
                                        false)
                : 0;
 }

@@ -156,7 +156,7 @@ static bool begin_move(struct esk_kafka_entries *entries) {
     }
     own->results[entries->index].partition_index = asked->partition_index;
     struct eski_outcome outcome = prepare_move(running, topic, asked);
-    if (running->move.done == NULL) {
+    if (running->move.done == nullptr) {
         record_move(own, entries->index, outcome);
         return false;
     }
@@ -229,7 +229,7 @@ void esk_kafka_alter_partition_reassignments(struct esk_kafka_call *call) {
     partition_move *results = ESK_KAFKA_NEW(call, own->results, count);
     for (int32_t t = 0; t < request->topics.count; t++) {
         const moved_topic *topic = &request->topics.items[t];
-        own->topics[t] = (topic_move){topic->name, {results, topic->partitions.count}, NULL};
+        own->topics[t] = (topic_move){topic->name, {results, topic->partitions.count}, nullptr};
         results += topic->partitions.count;
     }
     static const struct esk_kafka_entries_ops steps = {begin_move, skip_move, finish_moves,
@@ -252,13 +252,13 @@ typedef struct esk_kafka_list_partition_reassignments_response_ongoing_partition
     moving_partition;
 
 /* Returns the moves in progress among the partitions in `indexes`, or among all partitions if
- * `indexes` is NULL. */
+ * `indexes` is nullptr. */
 static moving_topic list_moves(struct esk_kafka_call *call, const struct eski_listed_topic *topic,
                                const int32_t *indexes, size_t count) {
     moving_partition *rows = esk_kafka_alloc(call, count, sizeof(*rows));
     moving_topic reported = {.name = topic->name, .partitions = {rows, 0}};
     for (uint32_t i = 0; i < count; i++) {
-        uint32_t partition = indexes != NULL ? (uint32_t)indexes[i] : i;
+        uint32_t partition = indexes != nullptr ? (uint32_t)indexes[i] : i;
         if (partition >= topic->count) {
             continue;
         }
@@ -294,7 +294,7 @@ void esk_kafka_list_partition_reassignments(struct esk_kafka_call *call) {
         const struct eski_listed_topic *topic = &listing->topics[t];
         moving_topic *reported = &topics[response.topics.count];
         *reported = is_of_all
-                        ? list_moves(call, topic, NULL, topic->count)
+                        ? list_moves(call, topic, nullptr, topic->count)
                         : list_moves(call, topic, request->topics.items[t].partition_indexes.items,
                                      (size_t)request->topics.items[t].partition_indexes.count);
         response.topics.count += reported->partitions.count > 0;

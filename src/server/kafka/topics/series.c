@@ -46,7 +46,7 @@ eski_mentions(struct esk_kafka_call *call, int32_t count,
  * log. */
 static void audit_item(struct eski_topic_series *series, enum esk_err err) {
     const struct esk_topic_operation *operation = &series->item->operation;
-    bool is_change = err == ESK_OK && operation->name.data != NULL;
+    bool is_change = err == ESK_OK && operation->name.data != nullptr;
     bool is_first_failure = err != ESK_OK && !series->has_audited_refusal;
     if (!operation->is_dry_run && (is_change || is_first_failure)) {
         esk_kafka_audit(series->call, operation->name, err);
@@ -56,7 +56,7 @@ static void audit_item(struct eski_topic_series *series, enum esk_err err) {
 
 static void record_item(struct eski_topic_series *series, struct eski_outcome outcome) {
     audit_item(series, outcome.err);
-    if (series->ops->record != NULL) {
+    if (series->ops->record != nullptr) {
         series->ops->record(series, outcome);
     }
 }
@@ -115,7 +115,7 @@ static bool begin_item(struct esk_kafka_entries *entries) {
         series->result_count--;
         return false;
     }
-    if (outcome.code != 0 || series->item->operation.name.data == NULL) {
+    if (outcome.code != 0 || series->item->operation.name.data == nullptr) {
         record_item(series, outcome);
         return false;
     }
@@ -127,7 +127,7 @@ static void skip_item(struct esk_kafka_entries *entries) {
     struct eski_topic_series *series = ESK_CONTAINER(entries, struct eski_topic_series, entries);
     if (entries->is_interrupted) {
         series->has_dropped_items |= series->mentions[entries->index] != ESKI_MENTION_REPEATED;
-    } else if (series->ops->record != NULL && open_item(series)) {
+    } else if (series->ops->record != nullptr && open_item(series)) {
         record_item(series,
                     eski_outcome_of(series->call, entries->refusal.code, &entries->refusal, 0));
     }
@@ -137,7 +137,7 @@ static void finish_items(struct esk_kafka_entries *entries) {
     struct eski_topic_series *series = ESK_CONTAINER(entries, struct eski_topic_series, entries);
     if (series->has_dropped_items) {
         esk_kafka_close_after_response(series->call, "a change of several topics was interrupted");
-        esk_kafka_answer(series->call, NULL);
+        esk_kafka_answer(series->call, nullptr);
     } else {
         series->ops->finish(series);
     }
@@ -162,7 +162,7 @@ void eski_topic_series_run(struct esk_kafka_call *call, const struct eski_topic_
     series->entries.width = ESK_BATCHED_CHANGES_MAX;
     /* `prepare` validates items against this shard's copy of the catalogue, so the copy must be
      * current. */
-    if (ops->record != NULL &&
+    if (ops->record != nullptr &&
         (call->caller->admin || esk_acl_table_count(call->caller->acls) > 0) &&
         esk_catalogue_barrier_is_needed(call->broker)) {
         series->barrier.done = catalogue_is_current;

@@ -46,7 +46,7 @@ static void on_subscribed(struct esk_change *change, enum esk_err err) {
 }
 
 void eski_subscription_edits_begin(struct eski_topic_series *series) {
-    if (series->item->subscription_edits == NULL) {
+    if (series->item->subscription_edits == nullptr) {
         ESK_KAFKA_NEW(series->call, series->item->subscription_edits, 1);
     }
     *series->item->subscription_edits = (struct eski_subscription_edits){

@@ -37,7 +37,7 @@ struct eski_outcome eski_outcome_of(struct esk_kafka_call *call, enum esk_err er
  * operation that the API needs. */
 struct eski_outcome eski_require_cluster(struct esk_kafka_call *call);
 struct eski_outcome eski_require_topic(struct esk_kafka_call *call, struct esk_slice topic);
-/* Checks what CreateTopics needs, for any API that creates topics. `error` may be NULL. */
+/* Checks what CreateTopics needs, for any API that creates topics. `error` may be nullptr. */
 enum esk_err eski_authorize_creation(const struct esk_kafka_call *call, struct esk_slice topic,
                                      struct esk_error *error);
 /* Returns UNKNOWN_TOPIC_OR_PARTITION unless the partition exists. */
@@ -81,7 +81,7 @@ struct eski_topic_series_ops {
     void (*operate)(struct esk_broker_shard *shard, struct esk_topic_operation *operation);
     int16_t invalid_code; /* The Kafka error for an operation that fails with ESK_ERR_INVALID. */
     /* Writes results[item->result_index]. A subject that is named twice has one result. May be
-     * NULL. */
+     * nullptr. */
     void (*record)(struct eski_topic_series *series, struct eski_outcome outcome);
     size_t result_bytes;
     void (*finish)(struct eski_topic_series *series); /* Ends the call, now or later. */

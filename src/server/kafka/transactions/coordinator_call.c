@@ -13,7 +13,7 @@ struct coordinator_call {
 
 int16_t esk_kafka_transaction_code(struct esk_kafka_call *call, enum esk_err err,
                                    const char *text) {
-    int16_t code = esk_kafka_fail(call, err, err == ESK_OK ? NULL : text);
+    int16_t code = esk_kafka_fail(call, err, err == ESK_OK ? nullptr : text);
     switch (err) {
     case ESK_OK:
     case ESK_ERR_TRANSACTION_STATE:

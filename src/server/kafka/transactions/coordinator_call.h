@@ -21,7 +21,7 @@ void esk_kafka_transact(struct esk_kafka_call *call, struct esk_slice id,
 void esk_kafka_transact_here(struct esk_kafka_call *call, struct esk_slice id,
                              struct esk_transaction_command command, esk_kafka_transacted *done);
 /* Returns the Kafka error for any error from broker/transactions, and counts a failure. `text` may
- * be NULL. */
+ * be nullptr. */
 int16_t esk_kafka_transaction_code(struct esk_kafka_call *call, enum esk_err err, const char *text);
 /* Converts a coordinator's error to the error for a write whose verification failed.
  * `knows_abortable` is true if the client supports TRANSACTION_ABORTABLE (KIP-890). `later` is the

@@ -93,7 +93,7 @@ static topic_result add_topic(struct esk_kafka_call *call, const asked_topic *as
     struct addition *addition = call->state;
     partition_result *results = &addition->results[addition->count];
     struct esk_topic_view topic;
-    bool may_write = esk_kafka_authorize_topic(call, asked->name, NULL) == ESK_OK;
+    bool may_write = esk_kafka_authorize_topic(call, asked->name, nullptr) == ESK_OK;
     bool is_found = may_write && esk_broker_topic_find(call->broker, asked->name, &topic);
     for (int32_t p = 0; p < asked->partitions.count; p++, addition->count++) {
         uint32_t partition = (uint32_t)asked->partitions.items[p];
@@ -103,10 +103,10 @@ static topic_result add_topic(struct esk_kafka_call *call, const asked_topic *as
                 esk_partition_group(&topic.groups, partition);
         } else {
             results[p].partition_error_code =
-                esk_kafka_fail(call, may_write ? ESK_ERR_NOT_FOUND : ESK_ERR_FORBIDDEN, NULL);
+                esk_kafka_fail(call, may_write ? ESK_ERR_NOT_FOUND : ESK_ERR_FORBIDDEN, nullptr);
         }
     }
-    return (topic_result){asked->name, {results, asked->partitions.count}, NULL};
+    return (topic_result){asked->name, {results, asked->partitions.count}, nullptr};
 }
 
 static transaction_result begin_addition(struct esk_kafka_call *call,
@@ -128,7 +128,7 @@ static transaction_result begin_addition(struct esk_kafka_call *call,
     for (int32_t t = 0; t < asked->topics.count; t++) {
         topics[t] = add_topic(call, &asked->topics.items[t]);
     }
-    return (transaction_result){asked->transactional_id, {topics, asked->topics.count}, NULL};
+    return (transaction_result){asked->transactional_id, {topics, asked->topics.count}, nullptr};
 }
 
 static void add_on(struct esk_kafka_call *call, const struct esk_transaction_request *result,
@@ -141,10 +141,10 @@ static void add_on(struct esk_kafka_call *call, const struct esk_transaction_req
         const asked_transaction *asked = &addition->asked[addition->begun];
         addition->answers[addition->begun++] = begin_addition(call, asked);
         if (esk_rule_refuses(
-                esk_kafka_authorize_transactional_id(call, asked->transactional_id, NULL))) {
+                esk_kafka_authorize_transactional_id(call, asked->transactional_id, nullptr))) {
             for (size_t i = 0; i < addition->count; i++) {
                 addition->results[i].partition_error_code =
-                    esk_kafka_transaction_code(call, ESK_ERR_FORBIDDEN, NULL);
+                    esk_kafka_transaction_code(call, ESK_ERR_FORBIDDEN, nullptr);
             }
         } else if (addition->command.group_count == addition->count &&
                    addition->begun <= TRANSACTIONS_MAX) {
@@ -180,7 +180,7 @@ void esk_kafka_add_partitions_to_txn(struct esk_kafka_call *call) {
         addition->asked_count = 1;
     }
     ESK_KAFKA_NEW(call, addition->answers, addition->asked_count);
-    add_on(call, NULL, ESK_KAFKA_ERR_NONE);
+    add_on(call, nullptr, ESK_KAFKA_ERR_NONE);
 }
 
 /* --- AddOffsetsToTxn --- */
@@ -199,16 +199,16 @@ static void answer_offsets_added(struct esk_kafka_call *call,
 void esk_kafka_add_offsets_to_txn(struct esk_kafka_call *call) {
     const struct esk_kafka_add_offsets_to_txn_request *request = call->request;
     const struct esk_group_access access = esk_broker_group_access(
-        call->broker, call->caller, call->need->group, request->group_id, NULL);
+        call->broker, call->caller, call->need->group, request->group_id, nullptr);
     const struct esk_group_request group = {
         .group = request->group_id, .owner = access.owner, .admin = access.admin};
     /* As in Kafka, a refused transactional id is reported before a refused group. */
     if (!esk_rule_refuses(
-            esk_kafka_authorize_transactional_id(call, request->transactional_id, NULL)) &&
+            esk_kafka_authorize_transactional_id(call, request->transactional_id, nullptr)) &&
         esk_broker_group_is_foreign(call->broker, &group)) {
         esk_kafka_note_refused(call, request->group_id);
-        (void)esk_kafka_fail(call, ESK_ERR_FORBIDDEN, NULL);
-        answer_offsets_added(call, NULL, ESK_KAFKA_ERR_GROUP_AUTHORIZATION_FAILED);
+        (void)esk_kafka_fail(call, ESK_ERR_FORBIDDEN, nullptr);
+        answer_offsets_added(call, nullptr, ESK_KAFKA_ERR_GROUP_AUTHORIZATION_FAILED);
         return;
     }
     const struct esk_transaction_command command = {

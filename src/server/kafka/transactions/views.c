@@ -42,7 +42,7 @@ static void describe_state(struct esk_kafka_call *call, const struct esk_transac
     for (size_t t = 0; t < found.count; t++) {
         const struct esk_slice name = found.topics[t].name;
         enum esk_rule rule =
-            esk_authorize(call->caller, call->need->topic, ESK_RESOURCE_TOPIC, name, NULL);
+            esk_authorize(call->caller, call->need->topic, ESK_RESOURCE_TOPIC, name, nullptr);
         /* A grant shows only the topics that the key may write. */
         if (rule == ESK_RULE_GRANT ? esk_caller_may(call->caller, ESK_ACTION_WRITE, name)
                                    : esk_rule_permits(rule)) {
@@ -71,15 +71,15 @@ static void on_described(struct esk_transaction_listing *listing, enum esk_err e
     } else if (err == ESK_OK) {
         describe_state(read->call, &listing->views->state, described);
     }
-    described->error_code = esk_kafka_transaction_code(read->call, err, NULL);
+    described->error_code = esk_kafka_transaction_code(read->call, err, nullptr);
     esk_kafka_read_end(read, err);
 }
 
 static bool describe_id(struct esk_kafka_read *read) {
     struct id_read *own = (struct id_read *)read;
     described_id *described = read->result;
-    if (esk_rule_refuses(esk_kafka_authorize_transactional_id(read->call, read->name, NULL))) {
-        described->error_code = esk_kafka_transaction_code(read->call, ESK_ERR_FORBIDDEN, NULL);
+    if (esk_rule_refuses(esk_kafka_authorize_transactional_id(read->call, read->name, nullptr))) {
+        described->error_code = esk_kafka_transaction_code(read->call, ESK_ERR_FORBIDDEN, nullptr);
         return false;
     }
     if (read->name.size == 0) {
@@ -164,7 +164,7 @@ static const void *build_list(struct esk_kafka_call *call) {
             (viewing->phases >> view->state.phase & 1) &&
             (int64_t)view->age_ms > request->duration_filter &&
             (producers.count == 0 ||
-             esk_u64_map_get(&producers, (uint64_t)view->state.producer.id) != NULL)) {
+             esk_u64_map_get(&producers, (uint64_t)view->state.producer.id) != nullptr)) {
             row->transactional_id = view->id;
             row->producer_id = view->state.producer.id;
             row->transaction_state = esk_slice_text(state_names[view->state.phase]);
@@ -204,7 +204,7 @@ static void keep_matching_ids(struct esk_kafka_call *call) {
 static void on_listed(struct esk_transaction_listing *listing, enum esk_err err) {
     struct viewing *viewing = (struct viewing *)listing;
     const struct esk_kafka_list_transactions_request *request = viewing->call->request;
-    viewing->list.error_code = esk_kafka_transaction_code(viewing->call, err, NULL);
+    viewing->list.error_code = esk_kafka_transaction_code(viewing->call, err, nullptr);
     if (request->transactional_id_pattern.size > 0) {
         esk_kafka_defer(viewing->call, ESK_WORK_ADMIN, keep_matching_ids, answer_list);
     } else {

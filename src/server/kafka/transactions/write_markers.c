@@ -30,7 +30,7 @@ struct aborting {
     struct esk_kafka_write_txn_markers_response response;
     /* The remaining partitions; the first is in progress. */
     struct topic_partition *topic_partitions;
-    /* The transactional id of that partition's producer; NULL if there is none. */
+    /* The transactional id of that partition's producer; nullptr if there is none. */
     struct esk_transaction_view *view;
     struct esk_kafka_entries entries;
     int32_t partition_count;
@@ -40,7 +40,8 @@ static void end_topic_partition(struct aborting *aborting, int16_t code) {
     *aborting->topic_partitions->code =
         esk_kafka_verification_code(code, false, ESK_KAFKA_ERR_NOT_LEADER_OR_FOLLOWER);
     esk_kafka_audit(aborting->call,
-                    aborting->view != NULL ? aborting->view->id : aborting->topic_partitions->topic,
+                    aborting->view != nullptr ? aborting->view->id
+                                              : aborting->topic_partitions->topic,
                     code == 0 ? ESK_OK : ESK_ERR_CONFLICT);
     aborting->topic_partitions = aborting->topic_partitions->next;
     bool is_unavailable = code == ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE;
@@ -70,7 +71,7 @@ static struct esk_transaction_view *find_producer(const struct esk_transaction_l
             return &listing->views[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool begin_abort(struct esk_kafka_entries *entries) {
@@ -78,7 +79,7 @@ static bool begin_abort(struct esk_kafka_entries *entries) {
     const asked_marker *marker = aborting->topic_partitions->marker;
     const struct esk_transaction_view *view = aborting->view =
         find_producer(&aborting->listing, marker->producer_id);
-    if (view != NULL && esk_transaction_is_open(view->state.phase)) {
+    if (view != nullptr && esk_transaction_is_open(view->state.phase)) {
         const struct esk_transaction_command command = {
             .action = ESK_TRANSACTION_CANCEL,
             .producer = {marker->producer_id, marker->producer_epoch}};
@@ -88,7 +89,7 @@ static bool begin_abort(struct esk_kafka_entries *entries) {
     aborting->marking = (struct esk_marker_request){
         .rpc = {.group_id = aborting->topic_partitions->group_id,
                 .done = on_topic_partition_marked},
-        .marker = {(uint64_t)marker->producer_id, view != NULL ? view->state.serial : UINT64_MAX,
+        .marker = {(uint64_t)marker->producer_id, view != nullptr ? view->state.serial : UINT64_MAX,
                    marker->producer_epoch, false},
         .is_for_orphan = true,
     };
@@ -111,15 +112,15 @@ static void add_topic_partition(struct aborting *aborting, const asked_marker *m
     struct esk_kafka_call *call = aborting->call;
     uint32_t partition = (uint32_t)result->partition_index;
     struct esk_topic_view topic;
-    if (esk_need_check_cluster(call->need, call->caller, NULL) != ESK_OK ||
-        esk_need_check_login(call->need, call->broker, call->caller, NULL) != ESK_OK) {
-        (void)esk_kafka_fail(call, ESK_ERR_FORBIDDEN, NULL);
+    if (esk_need_check_cluster(call->need, call->caller, nullptr) != ESK_OK ||
+        esk_need_check_login(call->need, call->broker, call->caller, nullptr) != ESK_OK) {
+        (void)esk_kafka_fail(call, ESK_ERR_FORBIDDEN, nullptr);
         result->error_code = ESK_KAFKA_ERR_CLUSTER_AUTHORIZATION_FAILED;
     } else if (!esk_broker_topic_find(call->broker, name, &topic) ||
                partition >= topic.partition_count) {
-        result->error_code = esk_kafka_fail(call, ESK_ERR_NOT_FOUND, NULL);
+        result->error_code = esk_kafka_fail(call, ESK_ERR_NOT_FOUND, nullptr);
     } else if (marker->transaction_result || marker->producer_id < 0) {
-        result->error_code = esk_kafka_transaction_code(call, ESK_ERR_INVALID, NULL);
+        result->error_code = esk_kafka_transaction_code(call, ESK_ERR_INVALID, nullptr);
     } else {
         struct topic_partition *topic_partition =
             esk_kafka_alloc(call, 1, sizeof(*topic_partition));
@@ -139,13 +140,13 @@ static marker_result add_marker(struct aborting *aborting, const asked_marker *m
         int32_t count = marker->topics.items[t].partition_indexes.count;
         partition_result *partitions;
         ESK_KAFKA_NEW(aborting->call, partitions, count);
-        topics[t] = (topic_result){marker->topics.items[t].name, {partitions, count}, NULL};
+        topics[t] = (topic_result){marker->topics.items[t].name, {partitions, count}, nullptr};
         for (int32_t p = 0; p < count; p++) {
             partitions[p].partition_index = marker->topics.items[t].partition_indexes.items[p];
             add_topic_partition(aborting, marker, topics[t].name, &partitions[p]);
         }
     }
-    return (marker_result){marker->producer_id, {topics, marker->topics.count}, NULL};
+    return (marker_result){marker->producer_id, {topics, marker->topics.count}, nullptr};
 }
 
 void esk_kafka_write_txn_markers(struct esk_kafka_call *call) {
@@ -158,7 +159,7 @@ void esk_kafka_write_txn_markers(struct esk_kafka_call *call) {
     for (int32_t i = 0; i < request->markers.count; i++) {
         results[i] = add_marker(aborting, &request->markers.items[i]);
     }
-    if (aborting->topic_partitions == NULL) {
+    if (aborting->topic_partitions == nullptr) {
         esk_kafka_answer(call, &aborting->response);
         return;
     }

@@ -12,7 +12,7 @@ struct acceptance_call {
 
 enum esk_err eski_accept_loss_read(struct esk_request *request, const struct esk_json_value *body,
                                    struct esk_error *error) {
-    static const char *const names[] = {"topic", "partition", "empty", NULL};
+    static const char *const names[] = {"topic", "partition", "empty", nullptr};
     struct acceptance_call *call = esk_request_call(request, sizeof *call);
     struct esk_json_value values[3];
     int64_t partition = 0;

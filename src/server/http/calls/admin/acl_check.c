@@ -106,9 +106,9 @@ enum esk_err eski_acl_check_read(struct esk_request *request, const struct esk_j
 }
 
 /* Returns the need of a route that accepts an operation on the cluster instead of the checked
- * operation, or NULL. */
+ * operation, or nullptr. */
 static const struct esk_need *find_alternative(const struct check_call *call) {
-    for (const struct esk_named_need *row = esk_named_needs; row->name != NULL; row++) {
+    for (const struct esk_named_need *row = esk_named_needs; row->name != nullptr; row++) {
         const struct esk_need *need = &row->need;
         if (row->protocol == ESK_NEED_HTTP && need->or_cluster != ESK_ACL_NONE &&
             ((call->resource == ESK_RESOURCE_TOPIC && need->topic == call->operation) ||
@@ -116,7 +116,7 @@ static const struct esk_need *find_alternative(const struct check_call *call) {
             return need;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static enum esk_rule decide(struct check_call *call) {
@@ -124,7 +124,7 @@ static enum esk_rule decide(struct check_call *call) {
     const struct esk_caller *user = &call->caller;
     const struct esk_need *need = find_alternative(call);
     struct esk_topic_view topic;
-    if (need != NULL) {
+    if (need != nullptr) {
         return esk_need_decide(need, user, call->resource, call->name, &call->acl);
     }
     enum esk_rule rule =
@@ -223,7 +223,8 @@ void eski_acl_check_run(struct esk_request *request) {
     request->clean = clean;
     esk_caller_set_address(&call->caller, call->client.address);
     int64_t now_ms = esk_wall_ms(esk_request_options(request)->platform);
-    call->has_expired = call->caller.key != NULL && esk_key_has_expired(call->caller.key, now_ms);
+    call->has_expired =
+        call->caller.key != nullptr && esk_key_has_expired(call->caller.key, now_ms);
     call->rule = call->has_expired ? ESK_RULE_NONE : decide(call);
     if (call->rule != ESK_RULE_OWNERSHIP || call->resource != ESK_RESOURCE_GROUP ||
         call->operation == ESK_ACL_DESCRIBE_CONFIGS) {

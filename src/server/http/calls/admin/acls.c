@@ -15,12 +15,12 @@
 
 /* The first members are those of enum esk_acl_field. */
 enum { MEMBER_NAME = ESK_ACL_FIELD_PERMISSION + 1, MEMBER_PRINCIPAL, MEMBER_HOST, MEMBER_COUNT };
-static const char *const members[MEMBER_COUNT + 1] = {
-    "resource_type", "pattern_type", "operation", "permission",
-    "resource_name", "principal",    "host",      NULL};
+static const char *const members[MEMBER_COUNT + 1] = {"resource_type", "pattern_type",  "operation",
+                                                      "permission",    "resource_name", "principal",
+                                                      "host",          nullptr};
 static const char *const filter_members[] = {"resource_type", "pattern_type",  "operation",
                                              "permission",    "resource_name", "principal",
-                                             "host",          "key_id",        NULL};
+                                             "host",          "key_id",        nullptr};
 
 struct acl_call {
     struct esk_request *request;
@@ -40,7 +40,7 @@ enum esk_err eski_acl_value_read(enum esk_acl_field field, struct esk_slice text
     }
     struct esk_buffer names = {0};
     const char *name;
-    for (int i = ESK_ACL_ANY + 1; (name = esk_acl_value_name(field, i)) != NULL; i++) {
+    for (int i = ESK_ACL_ANY + 1; (name = esk_acl_value_name(field, i)) != nullptr; i++) {
         esk_buffer_format(&names, "%s%s", names.size > 0 ? ", " : "", name);
     }
     esk_fail(error, ESK_ERR_INVALID, "%s must be one of %.*s", members[field], (int)names.size,
@@ -49,13 +49,13 @@ enum esk_err eski_acl_value_read(enum esk_acl_field field, struct esk_slice text
     return ESK_ERR_INVALID;
 }
 
-/* Makes a filter from the members' texts, which are NULL if absent. */
+/* Makes a filter from the members' texts, which are nullptr if absent. */
 static enum esk_err parse_members(const struct esk_slice texts[MEMBER_COUNT], struct esk_acl *acl,
                                   struct esk_error *error) {
     int values[MEMBER_NAME];
     for (enum esk_acl_field field = 0; field <= ESK_ACL_FIELD_PERMISSION; field++) {
         values[field] = ESK_ACL_ANY;
-        if (texts[field].data != NULL &&
+        if (texts[field].data != nullptr &&
             eski_acl_value_read(field, texts[field], &values[field], error) != ESK_OK) {
             return ESK_ERR_INVALID;
         }
@@ -70,8 +70,8 @@ static enum esk_err parse_members(const struct esk_slice texts[MEMBER_COUNT], st
         .host = texts[MEMBER_HOST],
     };
     /* Such a filter would match nothing, and so hide the mistake. */
-    if (acl->principal.data != NULL &&
-        memchr(acl->principal.data, ':', acl->principal.size) == NULL) {
+    if (acl->principal.data != nullptr &&
+        memchr(acl->principal.data, ':', acl->principal.size) == nullptr) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "the principal must have a type and a name, as in User:alice");
     }
@@ -123,14 +123,14 @@ static enum esk_err parse_new_acl(struct esk_slice texts[MEMBER_COUNT], struct e
                       ESK_RESOURCE_CLUSTER;
     const char *const defaults[MEMBER_COUNT] = {
         [ESK_ACL_FIELD_PATTERN] = "literal",
-        [MEMBER_NAME] = is_cluster ? ESK_CLUSTER_RESOURCE_NAME : NULL,
+        [MEMBER_NAME] = is_cluster ? ESK_CLUSTER_RESOURCE_NAME : nullptr,
         [MEMBER_HOST] = "*",
     };
     for (size_t i = 0; i < MEMBER_COUNT; i++) {
-        if (texts[i].data == NULL && defaults[i] == NULL) {
+        if (texts[i].data == nullptr && defaults[i] == nullptr) {
             return esk_body_missing(members[i], error);
         }
-        texts[i] = texts[i].data != NULL ? texts[i] : esk_slice_text(defaults[i]);
+        texts[i] = texts[i].data != nullptr ? texts[i] : esk_slice_text(defaults[i]);
     }
     enum esk_err err = parse_members(texts, acl, error);
     err = err ? err : esk_acl_check(acl, error);
@@ -139,7 +139,7 @@ static enum esk_err parse_new_acl(struct esk_slice texts[MEMBER_COUNT], struct e
 
 static enum esk_err parse_deletion(struct esk_slice texts[MEMBER_COUNT], struct esk_acl *filter,
                                    struct esk_error *error) {
-    return texts[MEMBER_NAME].data == NULL && texts[MEMBER_PRINCIPAL].data == NULL
+    return texts[MEMBER_NAME].data == nullptr && texts[MEMBER_PRINCIPAL].data == nullptr
                ? esk_body_missing("principal or resource_name", error)
                : parse_members(texts, filter, error);
 }
@@ -198,7 +198,7 @@ static enum esk_err read_array(struct esk_request *request, const struct esk_jso
     struct esk_acl_rows *rows = &call->given;
     rows->items =
         esk_arena_alloc_array(&request->arena, esk_json_count(&array), sizeof *rows->items);
-    if (rows->items == NULL) {
+    if (rows->items == nullptr) {
         return esk_request_out_of_memory(error);
     }
     for (struct esk_json_iterator each = esk_json_each(&array);
@@ -236,7 +236,7 @@ enum esk_err eski_acl_list_read(struct esk_request *request, const struct esk_js
     struct esk_slice texts[MEMBER_COUNT];
     (void)body;
     call->given.items = esk_arena_alloc(&request->arena, sizeof *call->given.items);
-    if (call->given.items == NULL) {
+    if (call->given.items == nullptr) {
         return esk_request_out_of_memory(error);
     }
     for (size_t i = 0; i < MEMBER_COUNT; i++) {
@@ -244,7 +244,7 @@ enum esk_err eski_acl_list_read(struct esk_request *request, const struct esk_js
     }
     enum esk_err err = esk_query_read(request, query, MEMBER_COUNT, error);
     for (size_t i = 0; i < MEMBER_COUNT; i++) {
-        texts[i] = query[i].is_given ? query[i].text : esk_slice(NULL, 0);
+        texts[i] = query[i].is_given ? query[i].text : esk_slice(nullptr, 0);
     }
     call->given.count = 1;
     *call->given.items = (struct esk_acl_row){0};
@@ -257,7 +257,7 @@ void eski_acl_write_key_id(struct esk_json_writer *writer, uint64_t key_id) {
     char text[ESK_KEY_ID_BYTES];
     esk_key_id_format(key_id, text);
     esk_json_write_key(writer, "key_id");
-    esk_json_write_string(writer, key_id != 0 ? esk_slice_text(text) : esk_slice(NULL, 0));
+    esk_json_write_string(writer, key_id != 0 ? esk_slice_text(text) : esk_slice(nullptr, 0));
 }
 
 void eski_acl_write(struct esk_json_writer *writer, const struct esk_acl *acl, uint64_t key_id) {
@@ -318,17 +318,17 @@ static void audit_row(struct esk_acl_change *change, const struct esk_acl_row *r
 
 static void changed(struct esk_acl_change *change) {
     struct esk_request *request = ESK_CONTAINER(change, struct acl_call, change)->request;
-    const struct esk_acl_row *failed = NULL;
+    const struct esk_acl_row *failed = nullptr;
     size_t done = 0;
     for (size_t i = 0; i < change->rows.count; i++) {
         const struct esk_acl_row *row = &change->rows.items[i];
         if (row->err == ESK_OK) {
             done++;
-        } else if (failed == NULL) {
+        } else if (failed == nullptr) {
             failed = row;
         }
     }
-    if (failed == NULL) {
+    if (failed == nullptr) {
         esk_respond_fill_status(request, change->missing.count > 0 ? 202 : 200, fill_rows);
     } else if (done == 0) {
         esk_respond_error_text(request, failed->err, "%s", failed->message);

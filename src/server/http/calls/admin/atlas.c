@@ -24,7 +24,7 @@
 struct atlas_call {
     struct esk_request *request;
     char *bytes; /* Hex or base64. All these strings are in the request's arena. */
-    char *type;  /* NULL to detect the message type from the bytes. */
+    char *type;  /* nullptr to detect the message type from the bytes. */
     char *name;
     int version;
     bool is_hex;
@@ -65,7 +65,7 @@ static void page_made(struct esk_mail *mail) {
     struct esk_request *request = ESK_CONTAINER(mail, struct esk_request, mail);
     struct atlas_call *call = esk_request_call(request, sizeof *call);
     if (!call->is_found) {
-        request->response.content_type = NULL;
+        request->response.content_type = nullptr;
         esk_respond_error_text(request, ESK_ERR_NOT_FOUND, "no such path");
         return;
     }
@@ -77,7 +77,7 @@ static void make_page(struct esk_mail *mail) {
     struct esk_request *request = ESK_CONTAINER(mail, struct esk_request, mail);
     struct atlas_call *call = esk_request_call(request, sizeof *call);
     struct esk_atlas_sink sink;
-    esk_atlas_sink_init(&sink, NULL);
+    esk_atlas_sink_init(&sink, nullptr);
     call->is_found = esk_atlas_file(request->parameters[0], &sink, &request->response.content_type);
     (void)esk_respond_begin(request);
     esk_buffer_append(&request->text, sink.buffer.data, sink.buffer.size);
@@ -104,7 +104,7 @@ static enum esk_err read_text(struct esk_request *request, const struct esk_json
     enum esk_err err = esk_body_text(name, &value, &slice, error);
     if (err == ESK_OK) {
         *text = esk_arena_text(&request->arena, slice);
-        err = *text == NULL ? esk_request_out_of_memory(error) : ESK_OK;
+        err = *text == nullptr ? esk_request_out_of_memory(error) : ESK_OK;
     }
     return err;
 }
@@ -114,8 +114,8 @@ enum esk_err eski_atlas_decode_read(struct esk_request *request, const struct es
     struct atlas_call *call = esk_request_call(request, sizeof *call);
     struct esk_json_value value;
     int64_t version = -1;
-    char *hex = NULL;
-    char *base64 = NULL;
+    char *hex = nullptr;
+    char *base64 = nullptr;
     enum esk_err err = esk_body_object(body, error);
     if (err == ESK_OK) {
         err = read_text(request, body, "hex", &hex, error);
@@ -123,7 +123,7 @@ enum esk_err eski_atlas_decode_read(struct esk_request *request, const struct es
     if (err == ESK_OK) {
         err = read_text(request, body, "base64", &base64, error);
     }
-    if (err == ESK_OK && (hex == NULL) == (base64 == NULL)) {
+    if (err == ESK_OK && (hex == nullptr) == (base64 == nullptr)) {
         err = esk_fail(error, ESK_ERR_INVALID, "one of hex and base64 is required");
     }
     if (err == ESK_OK) {
@@ -135,11 +135,11 @@ enum esk_err eski_atlas_decode_read(struct esk_request *request, const struct es
     if (err == ESK_OK && esk_json_find(body, "version", &value)) {
         err = esk_body_integer("version", &value, 0, INT16_MAX, &version, error);
     }
-    if (err == ESK_OK && call->type != NULL && (call->name == NULL || version < 0)) {
+    if (err == ESK_OK && call->type != nullptr && (call->name == nullptr || version < 0)) {
         err = esk_fail(error, ESK_ERR_INVALID, "name and version are required with type");
     }
-    call->bytes = hex != NULL ? hex : base64;
-    call->is_hex = hex != NULL;
+    call->bytes = hex != nullptr ? hex : base64;
+    call->is_hex = hex != nullptr;
     call->version = (int)version;
     return err;
 }
@@ -183,11 +183,11 @@ static void write_sink(struct esk_json_writer *writer, struct esk_atlas_sink *si
 }
 
 static void write_lines(struct esk_json_writer *writer, struct esk_atlas_sink *sink) {
-    char *save = NULL;
+    char *save = nullptr;
     esk_buffer_u8(&sink->buffer, '\0');
     esk_json_open_array(writer);
-    for (char *line = strtok_r((char *)sink->buffer.data, "\n", &save); line != NULL;
-         line = strtok_r(NULL, "\n", &save)) {
+    for (char *line = strtok_r((char *)sink->buffer.data, "\n", &save); line != nullptr;
+         line = strtok_r(nullptr, "\n", &save)) {
         esk_json_write_text(writer, line);
     }
     esk_json_close_array(writer);
@@ -202,7 +202,7 @@ static void on_message(void *context, const struct esk_atlas_input *input) {
     if (writer->buffer->size > ANSWER_BYTES_MAX) {
         return;
     }
-    esk_atlas_sink_init(&sink, NULL);
+    esk_atlas_sink_init(&sink, nullptr);
     esk_atlas_input_title(input, title, sizeof title);
     esk_json_open_object(writer);
     esk_json_write_key(writer, "title");
@@ -247,7 +247,7 @@ static enum esk_err decode_bytes(struct esk_request *request, struct esk_buffer 
         .context = output, .message = on_message, .note = on_note};
     struct esk_atlas_problem problem;
     struct esk_atlas_input input;
-    if (call->type == NULL) {
+    if (call->type == nullptr) {
         struct esk_slice all = esk_buffer_slice(bytes);
         if (esk_capture_is(all)) {
             esk_capture_walk(all, &visitor);

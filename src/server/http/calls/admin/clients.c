@@ -75,7 +75,7 @@ static void write_remarks(struct clients_call *call, struct esk_json_writer *wri
     esk_json_write_key(writer, "remarks");
     esk_json_open_array(writer);
     const char *known_bug = esk_client_software_remark(row->software);
-    if (known_bug != NULL) {
+    if (known_bug != nullptr) {
         esk_json_write_text(writer, known_bug);
     }
     for (size_t i = 0; i < own.count; i++) {

@@ -83,7 +83,7 @@ static void write_node(struct esk_json_writer *writer, const struct esk_node_ove
     if (node->listeners[0] != '\0') {
         write_listeners(writer, node->listeners);
     }
-    if (member->security != NULL) {
+    if (member->security != nullptr) {
         esk_json_add_text(writer, "security", member->security);
     }
     esk_json_add_text_or_null(writer, "version", is_self ? ESK_VERSION : member->version);
@@ -99,7 +99,7 @@ void eski_write_placement(struct esk_json_writer *writer,
                           const struct esk_raft_group_overview *group) {
     bool is_catalogue = group->group_id == ESK_CATALOGUE_GROUP;
     const char *internal = is_catalogue ? "$catalogue" : ESK_OFFSETS_TOPIC;
-    esk_json_add_text(writer, "topic", group->topic != NULL ? group->topic : internal);
+    esk_json_add_text(writer, "topic", group->topic != nullptr ? group->topic : internal);
     esk_json_add_uint64(writer, "partition", is_catalogue ? 0 : group->partition);
     esk_json_write_key(writer, "leader");
     if (group->replica_set.leader != 0) {
@@ -119,7 +119,7 @@ void eski_write_placement(struct esk_json_writer *writer,
     if (group->remaining_s > 0) {
         esk_json_add_uint64(writer, "remaining_seconds", group->remaining_s);
     }
-    if (group->reason != NULL) {
+    if (group->reason != nullptr) {
         esk_json_add_text(writer, "reason", group->reason);
     }
 }
@@ -137,7 +137,7 @@ static void write_groups(const struct esk_caller *caller, struct esk_json_writer
     esk_json_write_key(writer, name);
     esk_json_open_array(writer);
     for (uint32_t i = 0; i < count && i < ESK_OVERVIEW_ROWS_MAX; i++) {
-        if (groups[i].topic == NULL ||
+        if (groups[i].topic == nullptr ||
             !esk_caller_is_denied(caller, ESK_ACL_DESCRIBE, ESK_RESOURCE_TOPIC,
                                   esk_slice_text(groups[i].topic))) {
             write_group(writer, &groups[i]);
@@ -165,7 +165,7 @@ static void write_disks(struct esk_json_writer *writer, const struct esk_node_di
     esk_json_close_array(writer);
 }
 
-/* `disks` is NULL unless the request asked for them. */
+/* `disks` is nullptr unless the request asked for them. */
 static void respond_overview(struct esk_request *request, const struct esk_node_disks *disks) {
     struct esk_cluster_overview overview;
     enum esk_plan_blocker blockers[ESK_NODES_MAX];
@@ -201,7 +201,7 @@ static void respond_overview(struct esk_request *request, const struct esk_node_
     write_groups(&request->caller, &writer, "unavailable", overview.outages, overview.unavailable);
     write_groups(&request->caller, &writer, "moves", overview.moves, overview.moving);
     write_groups(&request->caller, &writer, "catching_up", overview.copies, overview.catching_up);
-    if (disks != NULL) {
+    if (disks != nullptr) {
         write_disks(&writer, disks);
     }
     esk_json_close_object(&writer);
@@ -234,7 +234,7 @@ void eski_cluster_run(struct esk_request *request) {
         call->disks.done = on_disks;
         esk_broker_collect_node_disks(request->broker, &call->disks);
     } else {
-        respond_overview(request, NULL);
+        respond_overview(request, nullptr);
     }
 }
 
@@ -342,12 +342,12 @@ static enum esk_err read_nodes(const struct esk_json_value *array, struct esk_no
 
 enum esk_err eski_move_read(struct esk_request *request, const struct esk_json_value *body,
                             struct esk_error *error) {
-    static const char *const names[] = {"topic", "partition", "nodes", NULL};
+    static const char *const names[] = {"topic", "partition", "nodes", nullptr};
     struct move_call *call = esk_request_call(request, sizeof *call);
     struct esk_json_value values[3];
     int64_t partition = 0;
     enum esk_err err = ESK_OK;
-    for (size_t i = 0; !err && names[i] != NULL; i++) {
+    for (size_t i = 0; !err && names[i] != nullptr; i++) {
         err =
             esk_json_find(body, names[i], &values[i]) ? ESK_OK : esk_body_missing(names[i], error);
     }

@@ -44,7 +44,7 @@ static void respond_provider(struct esk_request *request) {
     const struct esk_oidc_options *oidc = esk_request_options(request)->oidc;
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_buffer_append_text(&request->text, "export const provider = ");
-    if (oidc != NULL && oidc->console_client != NULL) {
+    if (oidc != nullptr && oidc->console_client != nullptr) {
         esk_json_open_object(&writer);
         esk_json_add_text(&writer, "issuer", oidc->policy.issuer);
         esk_json_add_text(&writer, "client", oidc->console_client);
@@ -62,7 +62,7 @@ static void respond_provider(struct esk_request *request) {
 
 static bool accepts(const struct esk_request *request, const char *type) {
     struct esk_slice accept = request->accept;
-    return accept.size > 0 && memmem(accept.data, accept.size, type, strlen(type)) != NULL;
+    return accept.size > 0 && memmem(accept.data, accept.size, type, strlen(type)) != nullptr;
 }
 
 void eski_console_run(struct esk_request *request) {

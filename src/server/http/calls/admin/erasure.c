@@ -22,7 +22,7 @@ static enum esk_err read_offsets(struct erasure_call *call, const struct esk_jso
     struct esk_json_value list, value;
     *offsets =
         esk_arena_alloc_array(&call->request->arena, call->offset_count + 1, sizeof **offsets);
-    if (*offsets == NULL) {
+    if (*offsets == nullptr) {
         return esk_request_out_of_memory(error);
     }
     if (!esk_json_find(body, name, &list)) {
@@ -93,7 +93,7 @@ static void respond(struct esk_erasure *erasure) {
     esk_json_open_object(&writer);
     esk_json_add_uint64(&writer, "topic_id", erasure->scope.groups.first);
     esk_json_write_key(&writer, "done");
-    esk_json_write_bool(&writer, erasure->scope.offsets != NULL && call->waits.size == 0);
+    esk_json_write_bool(&writer, erasure->scope.offsets != nullptr && call->waits.size == 0);
     esk_json_write_key(&writer, "waits");
     esk_json_open_array(&writer);
     if (call->waits.size > 0) {
@@ -117,8 +117,9 @@ static enum esk_err check_topic(const struct erasure_call *call, const struct es
                         "the topic is not compacted, so only retention or a trim removes records");
     }
     /* Partitions that were added during the erasure have no older records. */
-    if (call->erasure.scope.offsets != NULL && (call->offset_count > topic->partition_count ||
-                                                call->offset_count < topic->groups.first_count)) {
+    if (call->erasure.scope.offsets != nullptr &&
+        (call->offset_count > topic->partition_count ||
+         call->offset_count < topic->groups.first_count)) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "offsets has %" PRIu32 " elements, but the topic has %" PRIu32
                         " partitions",
@@ -146,7 +147,7 @@ void eski_run_erasure_run(struct esk_request *request) {
     erasure->scope.groups.count = call->offset_count;
     erasure->waits = add_wait;
     erasure->done = respond;
-    if (erasure->scope.offsets == NULL) {
+    if (erasure->scope.offsets == nullptr) {
         respond(erasure);
     } else {
         esk_broker_run_erasure(request->broker, erasure);

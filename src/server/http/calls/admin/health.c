@@ -59,7 +59,7 @@ void eski_readyz_run(struct esk_request *request) {
 struct metrics_call {
     struct esk_request *request;
     struct esk_metrics_scrape scrape;
-    struct esk_es01_deflater *deflater; /* NULL unless the response is compressed. */
+    struct esk_es01_deflater *deflater; /* nullptr unless the response is compressed. */
 };
 
 static void clean_health(struct esk_request *request) {
@@ -75,7 +75,7 @@ static bool fill_metrics(struct esk_request *request, struct esk_buffer *out) {
     size_t size = ESK_MIN(left, ESK_FILL_BYTES);
     const struct esk_slice piece = esk_slice(text->data + request->position, size);
     request->position += size;
-    if (call->deflater == NULL) {
+    if (call->deflater == nullptr) {
         esk_buffer_append(out, piece.data, piece.size);
         return size == left;
     }

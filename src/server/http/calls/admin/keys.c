@@ -74,7 +74,7 @@ static enum esk_err read_acl(struct esk_request *request, const struct esk_json_
                         index);
     }
     char where[32];
-    static const char *const known[] = {"action", "topic_prefix", NULL};
+    static const char *const known[] = {"action", "topic_prefix", nullptr};
     (void)snprintf(where, sizeof where, "acls[%" PRIu32 "].", index);
     grant->prefix = prefix.string;
     enum esk_err err = esk_body_check(where, object, known, error);
@@ -196,7 +196,7 @@ void eski_respond_existing(struct esk_request *request, uint64_t key_id) {
     char id[ESK_KEY_ID_BYTES];
     struct esk_key *key;
     esk_key_id_format(key_id, id);
-    if (esk_broker_key_find(request->broker, esk_slice_text(id), &key, NULL) == ESK_OK &&
+    if (esk_broker_key_find(request->broker, esk_slice_text(id), &key, nullptr) == ESK_OK &&
         esk_key_has_expired(key, esk_wall_ms(esk_request_options(request)->platform))) {
         esk_request_warn(request, "the key %s has this name, but has expired; replace or revoke it",
                          id);
@@ -213,13 +213,13 @@ void eski_respond_existing(struct esk_request *request, uint64_t key_id) {
 }
 
 void eski_warn_of_login_name(struct esk_request *request, struct esk_slice name) {
-    if (memchr(name.data, ':', name.size) != NULL) {
+    if (memchr(name.data, ':', name.size) != nullptr) {
         esk_request_warn(request, ESK_COLON_IN_NAME_WARNING);
     }
 }
 
 void eski_write_warning(struct esk_json_writer *writer, const struct esk_request *request) {
-    if (request->response.warning != NULL) {
+    if (request->response.warning != nullptr) {
         esk_json_add_text(writer, "warning", request->response.warning);
     }
 }
@@ -250,7 +250,7 @@ static void warn_of_lost_grants(struct esk_request *request,
     struct esk_key *old;
     esk_key_id_format(creation->replaces, id);
     if (creation->grant_count == 0 && creation->replaces != 0 &&
-        esk_broker_key_find(request->broker, esk_slice_text(id), &old, NULL) == ESK_OK &&
+        esk_broker_key_find(request->broker, esk_slice_text(id), &old, nullptr) == ESK_OK &&
         old->about.grant_count > 0) {
         esk_request_warn(request, "the new key does not inherit the grants of %s, and has none",
                          id);
@@ -482,7 +482,7 @@ void eski_whoami_run(struct esk_request *request) {
     if (!esk_broker_is_standalone(request->broker)) {
         write_node_names(&writer, request->broker);
     }
-    if (request->caller.keyless_name != NULL) {
+    if (request->caller.keyless_name != nullptr) {
         write_user(&writer, &request->caller);
     }
     esk_json_write_key(&writer, "key");

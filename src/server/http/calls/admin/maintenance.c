@@ -23,7 +23,7 @@ static void respond_yes(struct esk_request *request, const char *question) {
     esk_respond(request, 200);
 }
 
-/* Writes the groups that still exist and whose topics no ACL hides. `losses` may be NULL. */
+/* Writes the groups that still exist and whose topics no ACL hides. `losses` may be nullptr. */
 static void write_sample(struct esk_request *request, struct esk_json_writer *writer,
                          const char *name, const struct esk_group_sample *sample,
                          const enum esk_stop_loss *losses) {
@@ -33,14 +33,14 @@ static void write_sample(struct esk_request *request, struct esk_json_writer *wr
         const struct esk_raft_group_overview group =
             esk_broker_raft_group_overview(request->broker, sample->ids[i]);
         if (group.replica_set.replicas.count == 0 ||
-            (group.topic != NULL &&
+            (group.topic != nullptr &&
              esk_authorize(&request->caller, ESK_ACL_DESCRIBE, ESK_RESOURCE_TOPIC,
-                           esk_slice_text(group.topic), NULL) == ESK_RULE_DENY)) {
+                           esk_slice_text(group.topic), nullptr) == ESK_RULE_DENY)) {
             continue;
         }
         esk_json_open_object(writer);
         eski_write_placement(writer, &group);
-        if (losses != NULL) {
+        if (losses != nullptr) {
             static const char *const names[] = {[ESK_STOP_LOSES_LEAD_DELAY] = "lead-delay",
                                                 [ESK_STOP_LOSES_MIN_IN_SYNC] =
                                                     "min.insync.replicas",
@@ -75,7 +75,7 @@ void eski_ready_partitions_run(struct esk_request *request) {
                     !esk_broker_is_leaving(esk_request_options(request)->broker);
     struct esk_json_writer writer = begin_answer(request, "ready", is_ready);
     esk_json_add_uint64(&writer, "blocking_count", awaited.count);
-    write_sample(request, &writer, "blocking", &awaited, NULL);
+    write_sample(request, &writer, "blocking", &awaited, nullptr);
     esk_json_close_object(&writer);
     esk_respond(request, 200);
 }

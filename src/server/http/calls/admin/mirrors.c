@@ -153,7 +153,7 @@ static void write_comparison(struct esk_json_writer *writer,
     }
     esk_json_close_array(writer);
     struct esk_buffer cursor = {0};
-    if (next->topic != NULL) {
+    if (next->topic != nullptr) {
         esk_buffer_format(&cursor, "%s:%u:%u", next->topic, next->partition, next->checksum);
         for (size_t i = 0; i < next->count; i++) {
             esk_buffer_format(&cursor, ":%" PRIu64, next->offsets[i]);
@@ -182,7 +182,7 @@ static void respond(struct esk_mirror_operation *operation, enum esk_err err) {
     } else {
         write_settings(&writer, &operation->settings);
     }
-    if (operation->partitions != NULL) {
+    if (operation->partitions != nullptr) {
         write_status(&writer, operation);
     }
     esk_json_close_object(&writer);

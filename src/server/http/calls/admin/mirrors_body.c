@@ -63,7 +63,7 @@ static enum esk_err read_list(struct esk_request *request, const struct esk_json
     }
     *list = esk_slice(esk_arena_text(&request->arena, esk_buffer_slice(&lines)), lines.size);
     esk_buffer_fini(&lines);
-    return list->data != NULL ? ESK_OK : esk_request_out_of_memory(error);
+    return list->data != nullptr ? ESK_OK : esk_request_out_of_memory(error);
 }
 
 static enum esk_err fail_name(struct esk_error *error) {
@@ -72,7 +72,7 @@ static enum esk_err fail_name(struct esk_error *error) {
                     "'.' or '..'");
 }
 
-/* Reads the mirror's name from the path and, unless `flag` is NULL, that query parameter. */
+/* Reads the mirror's name from the path and, unless `flag` is nullptr, that query parameter. */
 static enum esk_err read_target(struct esk_request *request, const char *flag, bool *is_set,
                                 struct esk_error *error) {
     struct esk_query_parameter query = {
@@ -81,8 +81,8 @@ static enum esk_err read_target(struct esk_request *request, const char *flag, b
         return fail_name(error);
     }
     request->target = eski_mirror_operation(request)->settings.name = request->parameters[0];
-    enum esk_err err = esk_query_read(request, &query, flag != NULL, error);
-    if (err != ESK_OK || flag == NULL) {
+    enum esk_err err = esk_query_read(request, &query, flag != nullptr, error);
+    if (err != ESK_OK || flag == nullptr) {
         return err;
     }
     *is_set = is_word(query.text, "true");
@@ -128,10 +128,10 @@ enum esk_err eski_mirror_create_read(struct esk_request *request, const struct e
                                      struct esk_error *error) {
     const struct esk_catalogue_mirror_defined *settings = &eski_mirror_operation(request)->settings;
     enum esk_err err = read_settings(request, body, error);
-    if (err != ESK_OK || settings->name.data == NULL) {
+    if (err != ESK_OK || settings->name.data == nullptr) {
         return err ? err : esk_body_missing("name", error);
     }
-    if (esk_topic_name_check(settings->name, NULL) != ESK_OK) {
+    if (esk_topic_name_check(settings->name, nullptr) != ESK_OK) {
         return fail_name(error);
     }
     request->target = settings->name;
@@ -140,7 +140,7 @@ enum esk_err eski_mirror_create_read(struct esk_request *request, const struct e
 
 enum esk_err eski_mirror_put_read(struct esk_request *request, const struct esk_json_value *body,
                                   struct esk_error *error) {
-    enum esk_err err = read_target(request, NULL, NULL, error);
+    enum esk_err err = read_target(request, nullptr, nullptr, error);
     return err ? err : read_settings(request, body, error);
 }
 
@@ -171,16 +171,16 @@ static enum esk_err read_flag(const struct esk_json_value *body, const char *nam
                : esk_fail(error, ESK_ERR_INVALID, "%s must be true or false", name);
 }
 
-/* Reads `topics` and, unless `field` is NULL, the text of that field. */
+/* Reads `topics` and, unless `field` is nullptr, the text of that field. */
 static enum esk_err read_action(struct esk_request *request, const struct esk_json_value *body,
                                 const char *field, struct esk_slice *text,
                                 struct esk_error *error) {
     struct esk_slice *topics = &eski_mirror_operation(request)->topics;
     enum esk_err err = read_list(request, body, "topics", topics, error);
-    if (err == ESK_OK && topics->data != NULL && topics->size == 0) {
+    if (err == ESK_OK && topics->data != nullptr && topics->size == 0) {
         return esk_fail(error, ESK_ERR_INVALID, "topics is empty; omit it to choose all topics");
     }
-    return err || field == NULL ? err : read_text(request, body, field, true, text, error);
+    return err || field == nullptr ? err : read_text(request, body, field, true, text, error);
 }
 
 static bool take_number(struct esk_slice *rest, int64_t high, uint64_t *number,
@@ -197,7 +197,7 @@ static bool take_number(struct esk_slice *rest, int64_t high, uint64_t *number,
 enum esk_err eski_mirror_verify_read(struct esk_request *request, const struct esk_json_value *body,
                                      struct esk_error *error) {
     struct esk_slice rest = {0}, topic = {0};
-    enum esk_err err = read_target(request, NULL, NULL, error);
+    enum esk_err err = read_target(request, nullptr, nullptr, error);
     err = err ? err : read_action(request, body, "cursor", &rest, error);
     if (err != ESK_OK || rest.size == 0) {
         return err;
@@ -207,7 +207,7 @@ enum esk_err eski_mirror_verify_read(struct esk_request *request, const struct e
     bool is_valid = esk_setting_split(&rest, ':', &topic) &&
                     take_number(&rest, INT32_MAX, &partition, error) &&
                     take_number(&rest, UINT32_MAX, &checksum, error);
-    while (is_valid && rest.data != NULL) {
+    while (is_valid && rest.data != nullptr) {
         is_valid = cursor->count < ESK_MIRROR_CURSOR_PARTITIONS &&
                    take_number(&rest, INT64_MAX, &cursor->offsets[cursor->count++], error);
     }
@@ -217,13 +217,13 @@ enum esk_err eski_mirror_verify_read(struct esk_request *request, const struct e
     cursor->topic = esk_arena_text(&request->arena, topic);
     cursor->partition = (uint32_t)partition;
     cursor->checksum = (uint32_t)checksum;
-    return cursor->topic != NULL ? ESK_OK : esk_request_out_of_memory(error);
+    return cursor->topic != nullptr ? ESK_OK : esk_request_out_of_memory(error);
 }
 
 enum esk_err eski_mirror_promote_read(struct esk_request *request,
                                       const struct esk_json_value *body, struct esk_error *error) {
     struct esk_slice choice = {0};
-    enum esk_err err = read_target(request, NULL, NULL, error);
+    enum esk_err err = read_target(request, nullptr, nullptr, error);
     err = err ? err : read_action(request, body, "offsets", &choice, error);
     err =
         err ? err : read_flag(body, "dry_run", &eski_mirror_operation(request)->is_dry_run, error);
@@ -244,5 +244,5 @@ enum esk_err eski_mirror_failover_read(struct esk_request *request,
                                        const struct esk_json_value *body, struct esk_error *error) {
     enum esk_err err =
         read_target(request, "no_gap", &eski_mirror_operation(request)->has_no_gap, error);
-    return err ? err : read_action(request, body, NULL, NULL, error);
+    return err ? err : read_action(request, body, nullptr, nullptr, error);
 }

@@ -20,7 +20,7 @@ static void write_producer(struct esk_json_writer *writer, const struct esk_prod
     char key_id[ESK_KEY_ID_BYTES];
     esk_json_open_object(writer);
     esk_json_write_key(writer, "producer_id");
-    if (entry->producer_id != NULL) {
+    if (entry->producer_id != nullptr) {
         esk_json_write_text(writer, entry->producer_id);
     } else {
         esk_json_write_null(writer);

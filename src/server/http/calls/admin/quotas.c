@@ -15,7 +15,7 @@ static const char *const members[] = {
     "user",
     "client_id",
     "not_enforced", /* Ignored, so that a listed quota can be sent back. */
-    NULL};
+    nullptr};
 
 static void write_part(struct esk_json_writer *writer, const char *member,
                        enum esk_quota_match match, struct esk_slice name) {
@@ -163,7 +163,7 @@ static void on_key_edited(struct esk_key_editing *editing, enum esk_err err) {
 
 static void on_changed(struct esk_change *change, enum esk_err err) {
     struct put_call *call = ESK_CONTAINER(change, struct put_call, operation.change);
-    if (err == ESK_OK && call->editing.edit != NULL) {
+    if (err == ESK_OK && call->editing.edit != nullptr) {
         esk_broker_key_edit(call->request->broker, &call->editing);
     } else {
         eski_respond_to_change(call->request, change, err);
@@ -197,7 +197,7 @@ void eski_quota_put_run(struct esk_request *request) {
         quota->rates[0] = quota->rates[1] = ESK_QUOTA_UNCHANGED;
     }
     call->operation.change.done = on_changed;
-    if (call->editing.edit == NULL || call->operation.changes_unenforced[0]) {
+    if (call->editing.edit == nullptr || call->operation.changes_unenforced[0]) {
         esk_broker_client_quota_change(request->broker, &call->operation);
     } else {
         on_changed(&call->operation.change, ESK_OK);

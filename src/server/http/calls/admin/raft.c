@@ -41,7 +41,7 @@ static void write_group(struct esk_json_writer *writer, const struct esk_raft_st
     esk_json_open_object(writer);
     esk_json_add_uint64(writer, "group_id", group->group_id);
     esk_json_write_key(writer, "topic");
-    if (group->topic != NULL) {
+    if (group->topic != nullptr) {
         esk_json_write_text(writer, group->topic);
         esk_json_add_uint64(writer, "partition", group->partition);
     } else {

@@ -15,7 +15,7 @@ struct rescue_call {
 
 static struct esk_rescue *find_or_refuse(struct esk_request *request) {
     struct esk_rescue *rescue = esk_request_options(request)->rescue;
-    if (rescue == NULL) {
+    if (rescue == nullptr) {
         esk_respond_error_text(request, ESK_ERR_CONFLICT,
                                "a single broker has no cluster key; restart it with --auth off on "
                                "a loopback address, and create an admin key");
@@ -30,7 +30,7 @@ static uint64_t now_s(const struct esk_request *request) {
 void eski_rescue_challenge_run(struct esk_request *request) {
     const struct esk_rescue *rescue = find_or_refuse(request);
     char challenge[ESK_RESCUE_CHALLENGE_BYTES];
-    if (rescue != NULL) {
+    if (rescue != nullptr) {
         esk_rescue_challenge(rescue, now_s(request), challenge);
         struct esk_json_writer writer = esk_respond_begin(request);
         esk_json_open_object(&writer);
@@ -78,7 +78,7 @@ void eski_rescue_run(struct esk_request *request) {
     struct rescue_call *call = esk_request_call(request, sizeof *call);
     struct esk_rescue *rescue = find_or_refuse(request);
     uint64_t next;
-    if (rescue == NULL) {
+    if (rescue == nullptr) {
         return;
     }
     esk_random_bytes(esk_request_options(request)->platform, &next, sizeof next);

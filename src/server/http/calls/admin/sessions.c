@@ -7,9 +7,9 @@
 void eski_session_create_run(struct esk_request *request) {
     const struct esk_logins *logins = esk_request_options(request)->logins;
     /* A session that could open the next session would never end. */
-    if (logins == NULL ||
-        (request->caller.key == NULL && request->caller.source != ESK_PRINCIPAL_FILE) ||
-        request->caller.expiry != NULL) {
+    if (logins == nullptr ||
+        (request->caller.key == nullptr && request->caller.source != ESK_PRINCIPAL_FILE) ||
+        request->caller.expiry != nullptr) {
         esk_respond_error_text(request, ESK_ERR_INVALID,
                                "a session needs --auth required, and a password or a key's secret");
         return;

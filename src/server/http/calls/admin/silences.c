@@ -8,7 +8,7 @@
 #define TEXT_BYTES_MAX 255
 
 static const char *const members[] = {"group",   "topic",  "client_id", "user",
-                                      "address", "reason", NULL};
+                                      "address", "reason", nullptr};
 
 static struct esk_slice *member_of(struct esk_catalogue_silence_set *values, size_t index) {
     struct esk_slice *all[] = {&values->group, &values->topic,   &values->client_id,
@@ -20,7 +20,7 @@ static void write_silence(struct esk_json_writer *writer, struct esk_catalogue_s
     esk_json_open_object(writer);
     esk_json_write_key(writer, "name");
     esk_json_write_string(writer, values.name);
-    for (size_t i = 0; members[i] != NULL; i++) {
+    for (size_t i = 0; members[i] != nullptr; i++) {
         if (member_of(&values, i)->size > 0) {
             esk_json_write_key(writer, members[i]);
             esk_json_write_string(writer, *member_of(&values, i));
@@ -59,11 +59,11 @@ static enum esk_err read_member(struct esk_request *request, const char *member,
         return err;
     }
     if (text->size == 0 || text->size > TEXT_BYTES_MAX ||
-        memchr(text->data, 0, text->size) != NULL) {
+        memchr(text->data, 0, text->size) != nullptr) {
         return esk_fail(error, ESK_ERR_INVALID, "%s must have 1 to %d bytes, and no zero byte",
                         member, TEXT_BYTES_MAX);
     }
-    if (memchr(text->data, '*', text->size - 1) != NULL) {
+    if (memchr(text->data, '*', text->size - 1) != nullptr) {
         return esk_fail(error, ESK_ERR_INVALID, "%s may have * only at its end, after a prefix",
                         member);
     }
@@ -74,7 +74,7 @@ enum esk_err eski_silence_put_read(struct esk_request *request, const struct esk
                                    struct esk_error *error) {
     struct change_call *call = esk_request_call(request, sizeof *call);
     enum esk_err err = ESK_OK;
-    for (size_t i = 0; members[i] != NULL && err == ESK_OK; i++) {
+    for (size_t i = 0; members[i] != nullptr && err == ESK_OK; i++) {
         struct esk_json_value value;
         if (esk_json_find(body, members[i], &value)) {
             err = read_member(request, members[i], &value, member_of(&call->operation.values, i),

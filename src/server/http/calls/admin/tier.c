@@ -52,7 +52,7 @@ static void write_status(struct esk_json_writer *writer,
                          const struct esk_tier_operation *operation) {
     static const char *const standings[] = {"unreached", "claimed",   "contested",
                                             "missing",   "inquiring", "rehearsal"};
-    static const char *const phases[] = {NULL, "unfinished", "unadopted"};
+    static const char *const phases[] = {nullptr, "unfinished", "unadopted"};
     const struct esk_tier_status *status = &operation->status;
     const struct esk_tier_partition *rows = (const void *)operation->rows.data;
     bool has_failure = status->last_failure.time_ms != 0;
@@ -69,7 +69,8 @@ static void write_status(struct esk_json_writer *writer,
     write_cluster(writer, operation);
     esk_json_add_int64_or_null(writer, "clock_skew_ms", status->knows_skew, status->skew_ms);
     esk_json_add_uint64(writer, "deleted_topics", status->deleted_topics);
-    esk_json_add_text(writer, "last_error", has_failure ? status->last_failure.error.text : NULL);
+    esk_json_add_text(writer, "last_error",
+                      has_failure ? status->last_failure.error.text : nullptr);
     esk_json_add_int64_or_null(writer, "last_error_ms", has_failure, status->last_failure.time_ms);
     esk_json_write_key(writer, "partitions");
     esk_json_open_array(writer);
@@ -134,7 +135,7 @@ static void write_steps(struct esk_json_writer *writer,
         is_ok &= steps[i].error.code == ESK_OK;
         esk_json_open_object(writer);
         esk_json_add_text(writer, "step", steps[i].name);
-        esk_json_add_text(writer, "error", steps[i].error.code ? steps[i].error.text : NULL);
+        esk_json_add_text(writer, "error", steps[i].error.code ? steps[i].error.text : nullptr);
         esk_json_close_object(writer);
     }
     esk_json_close_array(writer);

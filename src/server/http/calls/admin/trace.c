@@ -64,11 +64,11 @@ enum esk_err eski_trace_read(struct esk_request *request, const struct esk_json_
         err = esk_topic_name_check(given[2].text, error);
     }
     const struct esk_kafka_message *message = esk_kafka_api_find(api, ESK_KAFKA_REQUEST, false);
-    if (err == ESK_OK && given[0].is_given && message == NULL) {
+    if (err == ESK_OK && given[0].is_given && message == nullptr) {
         err = esk_fail(error, ESK_ERR_INVALID,
                        "api: Kafka has no '%s'; esk kafka list shows the names", api);
     }
-    call->filter.api_key = (int16_t)(message != NULL ? message->api_key : -1);
+    call->filter.api_key = (int16_t)(message != nullptr ? message->api_key : -1);
     call->filter.rate = (uint32_t)given[3].number;
     return err;
 }
@@ -92,7 +92,7 @@ static void render_message(const struct esk_trace_event *event, struct esk_atlas
     if (event->note[0] != '\0') {
         esk_json_add_text(&writer, "note", event->note);
     }
-    if (event->frame != NULL) {
+    if (event->frame != nullptr) {
         const struct esk_atlas_input input = {
             esk_kafka_message_find(event->is_response ? ESK_KAFKA_RESPONSE : ESK_KAFKA_REQUEST,
                                    event->api_key, event->version),
@@ -112,7 +112,7 @@ static void drain_tap(struct trace_call *call, uint64_t now_ns) {
         esk_atlas_text(&call->text, ": tracing\n\n");
     }
     while (call->text.buffer.size < PIECE_BYTES &&
-           (event = esk_trace_next(call->trace, call->filter.tap)) != NULL) {
+           (event = esk_trace_next(call->trace, call->filter.tap)) != nullptr) {
         render_message(event, &call->text);
         esk_trace_event_destroy(event);
     }
@@ -170,7 +170,7 @@ static void close_tap(struct esk_request *request) {
 void eski_trace_run(struct esk_request *request) {
     struct trace_call *call = esk_request_call(request, sizeof *call);
     call->trace = esk_request_options(request)->trace;
-    if (call->trace == NULL) {
+    if (call->trace == nullptr) {
         esk_respond_error_text(request, ESK_ERR_CONFLICT,
                                "there is no Kafka listener to trace; set --bind-kafka");
         return;
@@ -180,7 +180,7 @@ void eski_trace_run(struct esk_request *request) {
                                ESK_TRACE_TAPS_MAX);
         return;
     }
-    esk_atlas_sink_init(&call->text, NULL);
+    esk_atlas_sink_init(&call->text, nullptr);
     call->timer.run = on_pause_over;
     request->clean = close_tap;
     request->response.content_type = "text/event-stream";

@@ -59,7 +59,7 @@ static void write_orphan(struct esk_json_writer *writer, const struct esk_broker
     esk_json_add_uint64(writer, "epoch", (uint64_t)orphan->epoch);
     esk_json_write_key(writer, "key_id");
     esk_json_write_null(writer);
-    if (topic != NULL) {
+    if (topic != nullptr) {
         esk_json_add_text(writer, "topic", topic);
         esk_json_add_uint64(writer, "partition", partition);
     }
@@ -131,7 +131,7 @@ static void on_listed(struct esk_transaction_listing *listing, enum esk_err err)
     struct esk_request *request = call->request;
     if (err != ESK_OK) {
         esk_respond_error(request, err, &listing->rpc.error);
-    } else if (listing->id.data == NULL) {
+    } else if (listing->id.data == nullptr) {
         call->orphans =
             (struct esk_orphan_listing){.arena = &call->arena, .done = on_orphans_listed};
         esk_broker_list_orphans(request->broker, &call->orphans);

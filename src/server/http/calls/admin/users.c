@@ -34,7 +34,7 @@ static enum esk_err read_text(struct esk_request *request, const struct esk_json
                            ? esk_body_text(name, &value, &given, error)
                            : esk_body_missing(name, error);
     err = err ? err : esk_request_keep(request, &given, error);
-    *text = err ? esk_slice(NULL, 0) : given;
+    *text = err ? esk_slice(nullptr, 0) : given;
     return err;
 }
 
@@ -146,7 +146,7 @@ static void on_revoked(struct esk_key_revocation *revocation, enum esk_err err) 
 void eski_user_delete_run(struct esk_request *request) {
     struct delete_call *call = esk_request_call(request, sizeof *call);
     struct esk_error error;
-    struct esk_key *key = NULL;
+    struct esk_key *key = nullptr;
     enum esk_err err = read_path_user(request, &error);
     err = err ? err : esk_broker_key_find(request->broker, request->target, &key, &error);
     if (err) {

@@ -25,7 +25,7 @@ void eski_group_config_run(struct esk_request *request) {
     esk_json_open_object(&writer);
     for (enum esk_group_setting_id id = 0; id < ESK_GROUP_SETTING_COUNT; id++) {
         struct esk_slice text = esk_group_setting_text(settings, request->parameters[0], id);
-        if (text.data != NULL) {
+        if (text.data != nullptr) {
             esk_json_write_key(&writer, esk_group_setting_rows[id].name);
             esk_json_write_string(&writer, text);
         }
@@ -66,7 +66,7 @@ static enum esk_err read_setting(struct config_call *call, struct esk_slice name
     }
     const char *kept = esk_arena_text(&call->request->arena, text);
     call->configuration.values[id] = esk_slice(kept, text.size);
-    return kept != NULL ? ESK_OK : esk_request_out_of_memory(error);
+    return kept != nullptr ? ESK_OK : esk_request_out_of_memory(error);
 }
 
 enum esk_err eski_group_configure_read(struct esk_request *request,

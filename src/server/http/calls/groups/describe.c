@@ -214,7 +214,7 @@ static void write_rebalances(struct esk_json_writer *writer, const struct esk_gr
         esk_json_add_string_or_null(writer, "client_id", event->client_id);
         esk_json_add_string_or_null(writer, "host", plain_host(event->host));
         esk_json_add_string_or_null(writer, "reason",
-                                    is_admin ? event->reason : esk_slice(NULL, 0));
+                                    is_admin ? event->reason : esk_slice(nullptr, 0));
         esk_json_close_object(writer);
     }
     esk_json_close_array(writer);
@@ -273,7 +273,7 @@ static void write_of_member(struct group_call *call) {
                             esk_consumer_partition(held, call->held_position++));
         esk_json_close_object(writer);
     } else if (esk_consumer_topics_next(held)) {
-        bool is_shown = esk_topic_name_check(held->name, NULL) == ESK_OK &&
+        bool is_shown = esk_topic_name_check(held->name, nullptr) == ESK_OK &&
                         esk_caller_sees_topic(call->progress.caller, held->name);
         call->held_position = is_shown ? 0 : held->partition_count;
     } else {
@@ -287,13 +287,14 @@ static void write_of_member(struct group_call *call) {
 static void write_row(struct esk_json_writer *writer, const struct esk_group_view *view,
                       const struct esk_progress_row *row) {
     static const struct esk_offset_view none;
-    const struct esk_offset_view *commit = row->commit != NULL ? row->commit : &none;
+    const struct esk_offset_view *commit = row->commit != nullptr ? row->commit : &none;
     esk_json_open_object(writer);
     esk_json_add_string(writer, "topic", row->topic);
     esk_json_add_uint64(writer, "partition", row->partition);
     esk_json_add_string(writer, "member_id",
-                        row->member != NULL ? row->member->id : esk_slice(NULL, 0));
-    esk_json_add_int64_or_null(writer, "committed", row->commit != NULL, (int64_t)commit->offset);
+                        row->member != nullptr ? row->member->id : esk_slice(nullptr, 0));
+    esk_json_add_int64_or_null(writer, "committed", row->commit != nullptr,
+                               (int64_t)commit->offset);
     esk_json_add_int64_or_null(writer, "committed_ms", commit->time_ms > 0, commit->time_ms);
     esk_json_add_string(writer, "metadata", commit->metadata);
     esk_json_add_uint64(writer, "start_offset", row->start_offset);

@@ -31,11 +31,11 @@ static enum esk_err limit_to_readable(struct eski_lease_access *access, struct e
     call->item_count = items.size / sizeof *call->items;
     call->items =
         esk_arena_alloc_array(&access->request->arena, call->item_count, sizeof *call->items);
-    if (call->items != NULL) {
+    if (call->items != nullptr) {
         memcpy(call->items, items.data, items.size);
     }
     esk_buffer_fini(&items);
-    return call->items != NULL ? ESK_OK : esk_request_out_of_memory(error);
+    return call->items != nullptr ? ESK_OK : esk_request_out_of_memory(error);
 }
 
 static void on_described(struct esk_group_request *asked, enum esk_err err) {

@@ -95,7 +95,7 @@ static enum esk_err read_topics(struct esk_request *request, const struct esk_js
                         ESK_MEMBER_TOPICS_MAX);
     }
     struct esk_slice *topics = esk_arena_alloc_array(&request->arena, count, sizeof(*topics));
-    if (topics == NULL) {
+    if (topics == nullptr) {
         return esk_request_out_of_memory(error);
     }
     struct esk_json_iterator iterator = esk_json_each(&value);

@@ -192,7 +192,7 @@ void eski_offsets_delete_run(struct esk_request *request) {
                                        sizeof(struct esk_commit_item)),
         .count = topic.partition_count,
     };
-    if (call->batch.items == NULL) {
+    if (call->batch.items == nullptr) {
         struct esk_error *error = &call->batch.request.error;
         esk_respond_error(request, esk_request_out_of_memory(error), error);
         return;

@@ -27,7 +27,7 @@ struct named_record {
 struct ack_call {
     struct esk_request *request;
     struct esk_queue_call queue_call;
-    struct named_record *records; /* Parallel to queue_call.items; NULL for the whole lease. */
+    struct named_record *records; /* Parallel to queue_call.items; nullptr for the whole lease. */
     uint32_t taken_ms;            /* The duration that the lease names, or 0. */
     bool has_delay, has_reason, has_cut_reason;
     bool renews;
@@ -45,10 +45,10 @@ static void read_lease(struct ack_call *call, struct eski_body_reader *reader) {
         memcpy(digits, text.data + 2, text.size - 2);
     }
     uint64_t holder =
-        strspn(digits, "0123456789abcdef") == LEASE_DIGITS ? strtoull(digits, NULL, 16) : 0;
+        strspn(digits, "0123456789abcdef") == LEASE_DIGITS ? strtoull(digits, nullptr, 16) : 0;
     size_t size = LEASE_DIGITS;
     if (digits[size] == '_') {
-        uint64_t taken_ms = strtoull(digits + size + 1, NULL, 10);
+        uint64_t taken_ms = strtoull(digits + size + 1, nullptr, 10);
         if (taken_ms >= ESK_LEASE_MS_MIN && taken_ms <= ESK_LEASE_MS_MAX) {
             call->taken_ms = (uint32_t)taken_ms;
             size += 1 + strspn(digits + size + 1, "0123456789");
@@ -141,7 +141,7 @@ static enum esk_err read_record(struct ack_call *call, const struct esk_json_val
                                         "value_error",
                                         "key_schema_message",
                                         "value_schema_message",
-                                        NULL};
+                                        nullptr};
     struct eski_body_reader reader = {call->request, value, error, ESK_OK};
     struct named_record *record = &call->records[call->queue_call.item_count];
     struct esk_queue_item *item = &call->queue_call.items[call->queue_call.item_count];
@@ -187,7 +187,7 @@ static enum esk_err read_records(struct ack_call *call, const struct esk_json_va
     call->records = esk_arena_alloc_array(&call->request->arena, count + 1, sizeof *call->records);
     queue_call->items =
         esk_arena_alloc_array(&call->request->arena, count + 1, sizeof *queue_call->items);
-    if (call->records == NULL || queue_call->items == NULL) {
+    if (call->records == nullptr || queue_call->items == nullptr) {
         return esk_request_out_of_memory(error);
     }
     for (; esk_json_next_element(&each, &value); queue_call->item_count++) {
@@ -228,7 +228,7 @@ enum esk_err eski_ack_read(struct esk_request *request, const struct esk_json_va
     unsigned action = read_action(&reader);
     call->queue_call.rest = action != 0 ? (enum esk_ack_type)action : ESK_ACK_TYPE_ACCEPT;
     call->queue_call.rest_delay = read_delay(call, &reader, action, (struct esk_queue_delay){0});
-    call->queue_call.rest_reason = read_reason(call, &reader, action, esk_slice(NULL, 0));
+    call->queue_call.rest_reason = read_reason(call, &reader, action, esk_slice(nullptr, 0));
     if (reader.err == ESK_OK && esk_json_find(body, "records", &list)) {
         reader.err = read_records(call, &list, error);
     } else {
@@ -250,7 +250,7 @@ static void on_acknowledged(struct esk_rpc *rpc, enum esk_err err) {
     if (err == ESK_OK && call->access.is_limited && call->queue_call.acknowledged == 0) {
         err = eski_lease_refuse(&rpc->error);
     }
-    if (err == ESK_OK && call->records == NULL && call->queue_call.acknowledged == 0) {
+    if (err == ESK_OK && call->records == nullptr && call->queue_call.acknowledged == 0) {
         err = esk_fail(&rpc->error, ESK_ERR_NOT_HELD,
                        "the lease holds no records: other workers have taken them, or they were "
                        "acknowledged or given up");
@@ -299,7 +299,7 @@ void eski_ack_run(struct esk_request *request) {
     queue_call->action = call->has_reason  ? ESK_QUEUE_ACK_EXPLAINED
                          : call->has_delay ? ESK_QUEUE_ACK_DELAYED
                                            : ESK_QUEUE_ACK_ALL;
-    if (call->records == NULL && !request->caller.admin) {
+    if (call->records == nullptr && !request->caller.admin) {
         eski_lease_authorize_and_call(&call->access, request, queue_call);
     } else {
         esk_broker_queue_call(request->broker, queue_call);

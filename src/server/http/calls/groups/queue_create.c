@@ -194,8 +194,8 @@ static void on_letter_topic(struct esk_topic_operation *operation, enum esk_err 
     }
     const struct esk_group_settings *settings = esk_broker_group_settings(request->broker);
     for (enum esk_group_setting_id id = 0; id < ESK_GROUP_SETTING_COUNT; id++) {
-        if (safe_settings[id] != NULL &&
-            esk_group_setting_text(settings, request->parameters[0], id).data == NULL) {
+        if (safe_settings[id] != nullptr &&
+            esk_group_setting_text(settings, request->parameters[0], id).data == nullptr) {
             asked->is_named[id] = true;
             asked->values[id] = esk_slice_text(safe_settings[id]);
         }

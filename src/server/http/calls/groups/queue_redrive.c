@@ -32,7 +32,7 @@ static enum esk_err read_ends(struct esk_request *request, const struct esk_json
         return esk_fail(error, ESK_ERR_INVALID, "until_offsets must be an array of offsets");
     }
     uint64_t *ends = esk_arena_alloc_array(&request->arena, esk_json_count(list) + 1, sizeof *ends);
-    enum esk_err err = ends != NULL ? ESK_OK : esk_request_out_of_memory(error);
+    enum esk_err err = ends != nullptr ? ESK_OK : esk_request_out_of_memory(error);
     struct esk_json_iterator elements = esk_json_each(list);
     for (struct esk_json_value element;
          err == ESK_OK && esk_json_next_element(&elements, &element);) {
@@ -46,12 +46,12 @@ static enum esk_err read_ends(struct esk_request *request, const struct esk_json
 
 static enum esk_err read_handled(struct esk_request *request, const struct esk_json_value *letter,
                                  struct esk_redrive *redrive, struct esk_error *error) {
-    static const char *const known[] = {"partition", "offset", NULL};
+    static const char *const known[] = {"partition", "offset", nullptr};
     struct eski_body_reader reader = {
         request, letter, error,
         esk_require_level(esk_broker_of(request->broker), ESK_LEVEL_HANDLED_LETTERS,
                           "the field handled", ESK_ERR_CONFLICT, error)};
-    if (redrive->ends != NULL || redrive->discards || redrive->sends_doubtful) {
+    if (redrive->ends != nullptr || redrive->discards || redrive->sends_doubtful) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "handled sends nothing, so it goes only with from and dry_run");
     }

@@ -113,7 +113,7 @@ static void on_taken(struct esk_group_request *taken, enum esk_err err) {
         return;
     }
     if (call->view.deferred.size > 0) {
-        request->cancel = NULL; /* The take has ended. */
+        request->cancel = nullptr; /* The take has ended. */
         eski_record_view_finish(&call->view, on_decoded);
         return;
     }

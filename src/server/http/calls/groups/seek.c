@@ -14,10 +14,10 @@ struct seek_call {
 
 static const struct target {
     const char *word;
-    const char *field; /* The body field with the target's value, or NULL. */
+    const char *field; /* The body field with the target's value, or nullptr. */
 } targets[] = {
-    [ESK_SEEK_START] = {"start", NULL},
-    [ESK_SEEK_END] = {"end", NULL},
+    [ESK_SEEK_START] = {"start", nullptr},
+    [ESK_SEEK_END] = {"end", nullptr},
     [ESK_SEEK_TIME] = {"time", "timestamp_ms"},
     [ESK_SEEK_OFFSET] = {"offset", "offset"},
 };
@@ -52,7 +52,7 @@ static enum esk_err read_move(struct esk_request *request, const struct esk_json
         return esk_fail(error, ESK_ERR_INVALID, "must be an object");
     }
     enum esk_err err = esk_body_check(
-        "", object, (const char *[]){"topic", "partition", "from", "to", NULL}, error);
+        "", object, (const char *[]){"topic", "partition", "from", "to", nullptr}, error);
     err = err ? err : read_topic(request, object, &topic, error);
     err = err ? err : read_number(object, "partition", INT32_MAX, &partition, error);
     err = err ? err : read_number(object, "to", INT64_MAX, &to, error);
@@ -78,7 +78,7 @@ static enum esk_err read_moves(struct seek_call *call, const struct esk_json_val
     seek->target = ESK_SEEK_MOVES;
     seek->moves =
         esk_arena_alloc_array(&call->request->arena, esk_json_count(array), sizeof(*seek->moves));
-    if (seek->moves == NULL) {
+    if (seek->moves == nullptr) {
         return esk_request_out_of_memory(error);
     }
     struct esk_json_iterator each = esk_json_each(array);
@@ -102,7 +102,7 @@ static enum esk_err read_partitions(struct seek_call *call, const struct esk_jso
                         ESK_TOPIC_PARTITIONS_MAX);
     }
     uint32_t *partitions = esk_arena_alloc_array(&call->request->arena, count, sizeof(*partitions));
-    if (partitions == NULL) {
+    if (partitions == nullptr) {
         return esk_request_out_of_memory(error);
     }
     struct esk_json_iterator each = esk_json_each(array);
@@ -125,14 +125,14 @@ static const struct target *find_target(const struct esk_json_value *body) {
             return &targets[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
-/* Refuses the fields of the NULL-terminated list, except `allowed`, which may be NULL. */
+/* Refuses the fields of the nullptr-terminated list, except `allowed`, which may be nullptr. */
 static enum esk_err refuse_others(const struct esk_json_value *body, const char *const *names,
                                   const char *allowed, const char *target,
                                   struct esk_error *error) {
-    for (struct esk_json_value value; *names != NULL; names++) {
+    for (struct esk_json_value value; *names != nullptr; names++) {
         if (esk_body_find(body, *names, &value) && (!allowed || strcmp(*names, allowed) != 0)) {
             return esk_fail(error, ESK_ERR_INVALID, "%s does not apply to a seek to %s", *names,
                             target);
@@ -144,13 +144,13 @@ static enum esk_err refuse_others(const struct esk_json_value *body, const char 
 static enum esk_err read_target(struct seek_call *call, const struct esk_json_value *body,
                                 struct esk_error *error) {
     const struct target *target = find_target(body);
-    if (target == NULL) {
+    if (target == nullptr) {
         return esk_fail(error, ESK_ERR_INVALID, "to must be start, end, time or offset");
     }
     call->seek.target = (enum esk_seek_target)(target - targets);
-    enum esk_err err = refuse_others(body, (const char *[]){"timestamp_ms", "offset", NULL},
+    enum esk_err err = refuse_others(body, (const char *[]){"timestamp_ms", "offset", nullptr},
                                      target->field, target->word, error);
-    if (err == ESK_OK && target->field != NULL) {
+    if (err == ESK_OK && target->field != nullptr) {
         err = read_number(body, target->field, INT64_MAX, &call->seek.value, error);
     }
     struct esk_json_value value;
@@ -185,8 +185,8 @@ enum esk_err eski_group_seek_read(struct esk_request *request, const struct esk_
         return read_target(call, body, error);
     }
     err = refuse_others(
-        body, (const char *[]){"to", "topic", "partitions", "timestamp_ms", "offset", NULL}, NULL,
-        "moves", error);
+        body, (const char *[]){"to", "topic", "partitions", "timestamp_ms", "offset", nullptr},
+        nullptr, "moves", error);
     return err ? err : read_moves(call, &value, error);
 }
 
@@ -245,7 +245,7 @@ static void moved(struct esk_group_seek *seek, enum esk_err err) {
     struct esk_request *request = ESK_CONTAINER(seek, struct seek_call, seek)->request;
     request->clean = clean_seek;
     if (err) {
-        request->error_resource = seek->lacks_group ? "group" : NULL;
+        request->error_resource = seek->lacks_group ? "group" : nullptr;
         esk_respond_error(request, err, &seek->error);
     } else {
         for (size_t i = 0; i < seek->move_count; i++) {

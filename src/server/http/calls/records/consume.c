@@ -143,7 +143,7 @@ static void consumed(struct esk_consume *consume, enum esk_err err) {
         esk_respond_error(request, err, &consume->error);
         return;
     }
-    if (call->decodes && consume->part_count > 0 && call->decoder.consume == NULL) {
+    if (call->decodes && consume->part_count > 0 && call->decoder.consume == nullptr) {
         eski_decoder_init(&call->decoder, request, consume->topic);
         eski_decoder_run(&call->decoder, consume);
         return;

@@ -49,7 +49,7 @@ void eski_consume_encoder_init(struct eski_consume_encoder *encoder,
 void eski_consume_encoder_fini(struct eski_consume_encoder *encoder) {
     esk_consume_walk_end(&encoder->walk);
     free(encoder->headers);
-    encoder->headers = NULL;
+    encoder->headers = nullptr;
 }
 
 /* --- Encoding bytes as text --- */
@@ -77,7 +77,7 @@ static void set_literal(struct eski_consume_encoder *encoder, const char *text) 
     set_token(encoder, ESKI_TOKEN_LITERAL, esk_slice_text(text));
 }
 
-/* Sets the token to a key, value or header value. A NULL slice becomes null. */
+/* Sets the token to a key, value or header value. A nullptr slice becomes null. */
 static void set_value(struct eski_consume_encoder *encoder, struct esk_slice bytes) {
     if (!bytes.data) {
         set_literal(encoder, "null");

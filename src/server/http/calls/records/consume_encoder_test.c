@@ -56,7 +56,7 @@ static void begin(struct esk_batch_builder builders[3]) {
 }
 
 static void add(struct esk_batch_builder *builder, struct esk_slice key, struct esk_slice value) {
-    assert_int_equal(esk_batch_builder_add(builder, key, value, NULL, 0), ESK_OK);
+    assert_int_equal(esk_batch_builder_add(builder, key, value, nullptr, 0), ESK_OK);
 }
 
 /* Encodes the whole response in pieces of `room` bytes. */
@@ -84,19 +84,20 @@ static void pieces_of_any_size_make_the_same(void **state) {
     for (int i = 0; i < 40; i++) { /* Enough headers to be grouped with the map. */
         headers[i] = (struct esk_record_header){i % 2 ? text("odd") : text("ev\"en"), text("v")};
     }
-    headers[39] = (struct esk_record_header){text("last"), esk_slice(NULL, 0)};
+    headers[39] = (struct esk_record_header){text("last"), esk_slice(nullptr, 0)};
     add(&builders[0], text("k\1"), text("v\n\xe2\x82\xac\"\\"));
     assert_int_equal(
-        esk_batch_builder_add(&builders[1], esk_slice(NULL, 0), text(""), headers + 36, 4), ESK_OK);
-    assert_int_equal(esk_batch_builder_add(&builders[1], text(""), esk_slice(NULL, 0), headers, 40),
-                     ESK_OK);
+        esk_batch_builder_add(&builders[1], esk_slice(nullptr, 0), text(""), headers + 36, 4),
+        ESK_OK);
+    assert_int_equal(
+        esk_batch_builder_add(&builders[1], text(""), esk_slice(nullptr, 0), headers, 40), ESK_OK);
     add(&builders[2], text("x"), text("0123456789012345678901234567890123456789"));
     struct esk_consume consume = make_consume(builders);
     struct esk_buffer whole;
     struct esk_buffer pieces;
     esk_buffer_init(&whole);
     esk_buffer_init(&pieces);
-    assert_int_equal(encode(&consume, false, 100000, &whole, NULL), ESK_OK);
+    assert_int_equal(encode(&consume, false, 100000, &whole, nullptr), ESK_OK);
     const char *start =
         "{\"records\":[{\"partition\":7,\"offset\":0,\"timestamp_ms\":-5,\"key\":\"k\\u0001\","
         "\"value\":\"v\\n\xe2\x82\xac\\\"\\\\\"},{\"partition\":7,\"offset\":100,"
@@ -107,9 +108,9 @@ static void pieces_of_any_size_make_the_same(void **state) {
     const char *end = "\"}],\"next_offset\":201,\"high_watermark\":300}";
     assert_string_equal((char *)whole.data + whole.size - 1 - strlen(end), end);
     for (int is_base64 = 0; is_base64 <= 1; is_base64++) {
-        assert_int_equal(encode(&consume, is_base64, 100000, &whole, NULL), ESK_OK);
+        assert_int_equal(encode(&consume, is_base64, 100000, &whole, nullptr), ESK_OK);
         for (size_t room = 20; room < 120; room++) {
-            assert_int_equal(encode(&consume, is_base64, room, &pieces, NULL), ESK_OK);
+            assert_int_equal(encode(&consume, is_base64, room, &pieces, nullptr), ESK_OK);
             assert_string_equal((char *)pieces.data, (char *)whole.data);
         }
     }
@@ -123,8 +124,8 @@ static void limits_and_gaps_move_the_next_offset(void **state) {
     struct esk_batch_builder builders[3];
     begin(builders);
     for (int i = 0; i < 3; i++) {
-        add(&builders[i], esk_slice(NULL, 0), text("0123456789"));
-        add(&builders[i], esk_slice(NULL, 0), text("0123456789"));
+        add(&builders[i], esk_slice(nullptr, 0), text("0123456789"));
+        add(&builders[i], esk_slice(nullptr, 0), text("0123456789"));
     }
     struct esk_consume consume = make_consume(builders);
     static const struct {
@@ -132,14 +133,14 @@ static void limits_and_gaps_move_the_next_offset(void **state) {
         uint64_t start_offset;
         uint32_t records_max;
         uint64_t bytes_max;
-        const char *first; /* The first record's offset; NULL if there is no record. */
+        const char *first; /* The first record's offset; nullptr if there is no record. */
         const char *next;
     } examples[] = {
-        {0, 0, 1, 1 << 20, "0", "1"},      {0, 0, 1000, 1, "0", "1"},
-        {1, 0, 1000, 20, "1", "101"},      {1, 0, 1000, 29, "1", "101"},
-        {2, 0, 1, 1 << 20, "100", "101"},  {0, 101, 2, 1 << 20, "101", "201"},
-        {202, 0, 9, 1 << 20, NULL, "202"}, {299, 0, 9, 1 << 20, NULL, "299"},
-        {400, 0, 9, 1 << 20, NULL, "300"},
+        {0, 0, 1, 1 << 20, "0", "1"},         {0, 0, 1000, 1, "0", "1"},
+        {1, 0, 1000, 20, "1", "101"},         {1, 0, 1000, 29, "1", "101"},
+        {2, 0, 1, 1 << 20, "100", "101"},     {0, 101, 2, 1 << 20, "101", "201"},
+        {202, 0, 9, 1 << 20, nullptr, "202"}, {299, 0, 9, 1 << 20, nullptr, "299"},
+        {400, 0, 9, 1 << 20, nullptr, "300"},
     };
     struct esk_buffer out;
     esk_buffer_init(&out);
@@ -148,7 +149,7 @@ static void limits_and_gaps_move_the_next_offset(void **state) {
         consume.start_offset = examples[i].start_offset;
         consume.records_max = examples[i].records_max;
         consume.bytes_max = examples[i].bytes_max;
-        assert_int_equal(encode(&consume, false, 100000, &out, NULL), ESK_OK);
+        assert_int_equal(encode(&consume, false, 100000, &out, nullptr), ESK_OK);
         char expected[64];
         (void)snprintf(expected, sizeof expected, "\"next_offset\":%s,", examples[i].next);
         assert_non_null(strstr((char *)out.data, expected));
@@ -165,10 +166,10 @@ static void an_empty_record_counts_against_no_limit_but_follows_none(void **stat
     (void)state;
     struct esk_batch_builder builders[3];
     begin(builders);
-    add(&builders[0], esk_slice(NULL, 0), text("0123456789"));
-    add(&builders[0], esk_slice(NULL, 0), text(""));
-    add(&builders[1], esk_slice(NULL, 0), text("0123456789"));
-    add(&builders[1], text(""), esk_slice(NULL, 0));
+    add(&builders[0], esk_slice(nullptr, 0), text("0123456789"));
+    add(&builders[0], esk_slice(nullptr, 0), text(""));
+    add(&builders[1], esk_slice(nullptr, 0), text("0123456789"));
+    add(&builders[1], text(""), esk_slice(nullptr, 0));
     add(&builders[2], text(""), text(""));
     struct esk_consume consume = make_consume(builders);
     static const struct {
@@ -182,7 +183,7 @@ static void an_empty_record_counts_against_no_limit_but_follows_none(void **stat
     for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
         consume.offset = examples[i].offset;
         consume.bytes_max = examples[i].bytes_max;
-        assert_int_equal(encode(&consume, false, 100000, &out, NULL), ESK_OK);
+        assert_int_equal(encode(&consume, false, 100000, &out, nullptr), ESK_OK);
         char expected[64];
         (void)snprintf(expected, sizeof expected, "\"next_offset\":%s,", examples[i].next);
         assert_non_null(strstr((char *)out.data, expected));
@@ -210,14 +211,14 @@ static void large_values_are_checked_in_steps(void **state) {
         for (size_t broken = 0; broken < 2; broken++) {
             struct esk_batch_builder builders[3];
             begin(builders);
-            add(&builders[0], esk_slice(NULL, 0), text("before"));
+            add(&builders[0], esk_slice(nullptr, 0), text("before"));
             value[valid - 1] = broken ? 'x' : 0xac;
-            add(&builders[1], esk_slice(NULL, 0), esk_slice(value, valid));
-            add(&builders[2], esk_slice(NULL, 0), text("after"));
+            add(&builders[1], esk_slice(nullptr, 0), esk_slice(value, valid));
+            add(&builders[2], esk_slice(nullptr, 0), text("after"));
             struct esk_consume consume = make_consume(builders);
-            assert_int_equal(encode(&consume, false, 65536, &out, NULL), ESK_OK);
+            assert_int_equal(encode(&consume, false, 65536, &out, nullptr), ESK_OK);
             assert_non_null(strstr((char *)out.data, "\"before\""));
-            assert_int_equal(strstr((char *)out.data, "\"after\"") != NULL, !broken);
+            assert_int_equal(strstr((char *)out.data, "\"after\"") != nullptr, !broken);
             assert_non_null(
                 strstr((char *)out.data, broken ? "\"next_offset\":1," : "\"next_offset\":201,"));
             consume.offset = 1;
@@ -237,7 +238,7 @@ static void damage_is_an_error(void **state) {
     struct esk_batch_builder builders[3];
     begin(builders);
     for (int i = 0; i < 3; i++) {
-        add(&builders[i], esk_slice(NULL, 0), text("0123456789"));
+        add(&builders[i], esk_slice(nullptr, 0), text("0123456789"));
     }
     struct esk_consume consume = make_consume(builders);
     struct esk_block *block = consume.parts[1].block;
@@ -260,5 +261,5 @@ int main(void) {
         cmocka_unit_test(large_values_are_checked_in_steps),
         cmocka_unit_test(damage_is_an_error),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

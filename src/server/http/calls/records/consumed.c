@@ -19,7 +19,7 @@ static const char *const names[FIELD_COUNT] = {"value_encoding", "key_encoding",
                                                "headers_encoding"};
 static const char *const without_effect[] = {"offset",    "key_schema_id", "value_schema_id",
                                              "key_error", "value_error",   "headers_error",
-                                             NULL};
+                                             nullptr};
 
 static bool is_word(struct esk_slice text, const char *word) {
     return esk_slice_equal(text, esk_slice_text(word));
@@ -51,10 +51,10 @@ static enum esk_err note_part(struct esk_request *request, struct eski_schema_en
                               uint32_t index, unsigned field, struct esk_slice text,
                               struct esk_error *error) {
     const size_t size = request->record_count * sizeof *encoding->consumed;
-    if (encoding->consumed == NULL && esk_request_try_charge(request, size)) {
+    if (encoding->consumed == nullptr && esk_request_try_charge(request, size)) {
         encoding->consumed = esk_arena_alloc(&request->arena, size);
     }
-    if (encoding->consumed == NULL) {
+    if (encoding->consumed == nullptr) {
         return esk_request_out_of_memory(error);
     }
     struct eski_consumed_part *part = &encoding->consumed[index][field % 2];
@@ -85,7 +85,7 @@ enum esk_err eski_consumed_field_read(struct esk_request *request,
                                                        [HEADERS_ENCODING] = &forms->headers};
     struct esk_slice text = {0};
     enum esk_err err = esk_body_text(names[field], value, &text, error);
-    if (err == ESK_OK && form_of[field] != NULL) {
+    if (err == ESK_OK && form_of[field] != nullptr) {
         err = read_form(field, text, encoding->is_pending, form_of[field], error);
     }
     if (err == ESK_OK && encoding->is_pending && field != HEADERS_ENCODING) {

@@ -42,7 +42,7 @@ void eski_decoder_clear(struct eski_decoder *decoder) {
     esk_buffer_fini(&decoder->json);
     esk_buffer_fini(&decoder->rendered);
     decoder->json = decoder->rendered = (struct esk_buffer){0};
-    decoder->consume = NULL;
+    decoder->consume = nullptr;
 }
 
 void eski_decoder_collect(struct eski_decoder *decoder, const struct esk_consume *consume) {
@@ -94,7 +94,7 @@ static bool is_embeddable(struct esk_slice text, struct esk_json_fault *fault) {
 static void write_plain_json(struct eski_decoder *decoder, struct esk_json_writer *writer,
                              struct esk_schema_part part, uint64_t preview_bytes) {
     const struct esk_slice bytes = part.bytes;
-    const bool is_parsed = !part.is_key && bytes.data != NULL;
+    const bool is_parsed = !part.is_key && bytes.data != nullptr;
     struct esk_json_fault fault;
     const bool is_json = is_parsed && is_embeddable(bytes, &fault);
     const char *encoding = "utf8";

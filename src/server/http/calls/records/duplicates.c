@@ -22,7 +22,7 @@ struct comparison {
     const struct esk_produce_record **sorted;
     uint32_t next; /* The first record of `sorted` that is still to be compared. */
     uint32_t duplicate_count;
-    const struct esk_produce_record *different; /* The first duplicate that differs, or NULL. */
+    const struct esk_produce_record *different; /* The first duplicate that differs, or nullptr. */
     struct esk_consume consume;
 };
 
@@ -52,41 +52,42 @@ static bool is_same(const struct comparison *comparison, struct esk_slice sent,
 static void compare_next(struct comparison *comparison, struct esk_slice key,
                          struct esk_slice value) {
     const struct esk_produce_record *record = comparison->sorted[comparison->next++];
-    if (comparison->different == NULL &&
+    if (comparison->different == nullptr &&
         !(is_same(comparison, record->key, key) && is_same(comparison, record->value, value))) {
         comparison->different = record;
     }
 }
 
-/* Passes the records whose original is in the request, and returns the next record or NULL. */
+/* Passes the records whose original is in the request, and returns the next record or nullptr. */
 static const struct esk_produce_record *next_to_read(struct comparison *comparison) {
-    while (comparison->different == NULL && comparison->next < comparison->produce->record_count) {
+    while (comparison->different == nullptr &&
+           comparison->next < comparison->produce->record_count) {
         const struct esk_produce_record *record = comparison->sorted[comparison->next];
         const struct esk_produce_record *before =
-            comparison->next > 0 ? comparison->sorted[comparison->next - 1] : NULL;
+            comparison->next > 0 ? comparison->sorted[comparison->next - 1] : nullptr;
         if (!record->duplicate) {
             comparison->next++;
-        } else if (before != NULL && before->written_partition == record->written_partition &&
+        } else if (before != nullptr && before->written_partition == record->written_partition &&
                    before->written_offset == record->written_offset) {
             compare_next(comparison, before->key, before->value);
         } else {
             return record;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Passes the duplicates of the read partition whose originals lie below `end`, and were deleted. */
 static const struct esk_produce_record *skip_deleted(struct comparison *comparison, uint64_t end) {
     const struct esk_produce_record *record;
-    while ((record = next_to_read(comparison)) != NULL &&
+    while ((record = next_to_read(comparison)) != nullptr &&
            record->written_partition == comparison->consume.partition) {
         if (record->written_offset >= end) {
             return record;
         }
         comparison->next++;
     }
-    return NULL;
+    return nullptr;
 }
 
 static void finish(struct comparison *comparison, enum esk_err err) {
@@ -101,7 +102,7 @@ static void finish(struct comparison *comparison, enum esk_err err) {
 
 static enum esk_err refuse_if_different(const struct comparison *comparison) {
     const struct esk_produce_record *record = comparison->different;
-    if (record == NULL) {
+    if (record == nullptr) {
         return ESK_OK;
     }
     return esk_fail(&comparison->produce->error, ESK_ERR_SEQUENCE_TOO_LOW,
@@ -115,7 +116,7 @@ static void on_read(struct esk_consume *consume, enum esk_err err);
 
 static void read_originals(struct comparison *comparison) {
     const struct esk_produce_record *record = next_to_read(comparison);
-    if (record == NULL) {
+    if (record == nullptr) {
         finish(comparison, refuse_if_different(comparison));
         return;
     }
@@ -141,7 +142,7 @@ static enum esk_err compare_read(struct comparison *comparison) {
     bool found;
     esk_consume_walk_begin(&walk, consume);
     while ((err = esk_consume_walk_next(&walk, &found, &consume->error)) == ESK_OK && found &&
-           (record = skip_deleted(comparison, walk.record_offset)) != NULL) {
+           (record = skip_deleted(comparison, walk.record_offset)) != nullptr) {
         if (record->written_offset == walk.record_offset) {
             compare_next(comparison, walk.record.key, walk.record.value);
         }

@@ -54,12 +54,12 @@ static enum eski_part_form form_of(const struct eski_schema_encoding *encoding, 
 
 /* The next two functions are about the record that is being encoded. */
 static bool is_plain(const struct eski_schema_encoding *encoding, bool is_key) {
-    return encoding->consumed != NULL &&
+    return encoding->consumed != nullptr &&
            encoding->consumed[encoding->encoded_count][is_key].is_plain;
 }
 
 static struct esk_slice message_of(const struct eski_schema_encoding *encoding, bool is_key) {
-    return encoding->consumed != NULL && encoding->messages[is_key].data == NULL
+    return encoding->consumed != nullptr && encoding->messages[is_key].data == nullptr
                ? encoding->consumed[encoding->encoded_count][is_key].message
                : encoding->messages[is_key];
 }
@@ -97,7 +97,7 @@ static enum esk_err append_text_key(struct esk_json_document *document, struct e
     struct esk_json_value value;
     memset(esk_buffer_grow(out, json.size + ESK_JSON_PADDING), 0, json.size + ESK_JSON_PADDING);
     memcpy(out->data, json.data, json.size);
-    if (esk_json_document_parse(document, esk_slice(out->data, json.size), &value, NULL) ||
+    if (esk_json_document_parse(document, esk_slice(out->data, json.size), &value, nullptr) ||
         value.type != ESK_JSON_STRING) {
         return esk_fail(error, ESK_ERR_SCHEMA_VIOLATION,
                         "must be a string or null, because the topic has no schema for keys");
@@ -111,7 +111,7 @@ static enum esk_err check_tombstone(struct eski_schema_encoding *encoding,
                                     struct esk_buffer *scratch, struct esk_error *error) {
     if (encoding->unions == ESK_UNIONS_STRICT &&
         esk_schema_set_encode(&encoding->schemas, false, encoding->ids[0], esk_slice_text("null"),
-                              encoding->messages[0], scratch, NULL) == ESK_OK) {
+                              encoding->messages[0], scratch, nullptr) == ESK_OK) {
         return esk_fail(error, ESK_ERR_SCHEMA_VIOLATION,
                         "null may be a tombstone or a value of schema %" PRIu32
                         "; set unions to plain for a tombstone",
@@ -128,7 +128,7 @@ static bool is_ambiguous_key(struct eski_schema_encoding *encoding, struct esk_s
     }
     encoding->schemas.workspace.unions = ESK_UNIONS_PLAIN;
     enum esk_err err = esk_schema_set_encode(&encoding->schemas, true, encoding->ids[true], json,
-                                             encoding->messages[true], scratch, NULL);
+                                             encoding->messages[true], scratch, nullptr);
     encoding->schemas.workspace.unions = ESK_UNIONS_STRICT;
     return err == ESK_OK;
 }
@@ -161,7 +161,7 @@ static enum esk_err append_from_text(struct eski_schema_encoding *encoding, bool
         json.size = 0;
         esk_json_write_string(&writer, text);
         err = esk_schema_set_encode(schemas, is_key, id, esk_buffer_slice(&json), message, out,
-                                    looks_like_json ? NULL : error);
+                                    looks_like_json ? nullptr : error);
     }
     esk_buffer_fini(&json);
     return err;
@@ -178,13 +178,14 @@ static enum esk_err encode_part(struct eski_schema_encoding *encoding,
     bool is_json = form_of(encoding, is_key) == ESKI_PART_JSON;
     if (form_of(encoding, is_key) == ESKI_PART_AUTO && encoding->ids[is_key] != 0 &&
         part->size == 0) {
-        part->data = NULL; /* esk prints a missing key like this, and an empty string in quotes. */
+        part->data =
+            nullptr; /* esk prints a missing key like this, and an empty string in quotes. */
     }
-    if (!is_json && (part->data == NULL || encoding->ids[is_key] == 0)) {
+    if (!is_json && (part->data == nullptr || encoding->ids[is_key] == 0)) {
         return ESK_OK;
     }
     scratch->size = 0;
-    if (part->data == NULL) {
+    if (part->data == nullptr) {
         return is_key ? ESK_OK : check_tombstone(encoding, scratch, error);
     }
     enum esk_err err =
@@ -202,9 +203,10 @@ static enum esk_err encode_part(struct eski_schema_encoding *encoding,
     if (scratch->size > part->size || !is_json) {
         bool is_allowed = request->arena.bytes < ESK_INFLATED_BYTES_MAX + request->content_length &&
                           esk_request_try_charge(request, scratch->size);
-        bytes = is_allowed ? esk_arena_alloc_uninitialized(&request->arena, scratch->size) : NULL;
+        bytes =
+            is_allowed ? esk_arena_alloc_uninitialized(&request->arena, scratch->size) : nullptr;
     }
-    if (bytes == NULL) {
+    if (bytes == nullptr) {
         return esk_request_out_of_memory(error);
     }
     *part = esk_slice(memcpy(bytes, scratch->data, scratch->size), scratch->size);
@@ -275,7 +277,7 @@ static void on_encoded(struct esk_schema_set *schemas) {
 }
 
 static bool has_only_plain_values(const struct eski_schema_encoding *encoding) {
-    bool is_so = encoding->consumed != NULL;
+    bool is_so = encoding->consumed != nullptr;
     for (uint32_t i = 0; is_so && i < encoding->produce->record_count; i++) {
         is_so = encoding->consumed[i][false].is_plain;
     }

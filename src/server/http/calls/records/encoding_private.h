@@ -20,7 +20,7 @@ struct eski_part_forms {
 /* What a consumed record says about its key or value. */
 struct eski_consumed_part {
     bool is_plain;            /* It was not decoded with a schema, and so is not encoded. */
-    struct esk_slice message; /* Its Protobuf message, unless the data is NULL. */
+    struct esk_slice message; /* Its Protobuf message, unless the data is nullptr. */
 };
 
 struct eski_schema_encoding {
@@ -30,7 +30,7 @@ struct eski_schema_encoding {
     uint32_t ids[2];
     struct esk_slice messages[2];
     enum esk_schema_unions unions;
-    /* NULL, or else indexed by the record and by is_key; in the arena. */
+    /* nullptr, or else indexed by the record and by is_key; in the arena. */
     struct eski_consumed_part (*consumed)[2];
     /* Internal state: */
     struct esk_request *request;

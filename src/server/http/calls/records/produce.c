@@ -77,7 +77,7 @@ static enum esk_err read_nullable(const struct location *location, const char *f
                                   enum eski_part_form form, const struct esk_json_value *value,
                                   struct esk_slice *bytes) {
     if (value->type == ESK_JSON_NULL) {
-        *bytes = esk_slice(NULL, 0);
+        *bytes = esk_slice(nullptr, 0);
         return ESK_OK;
     }
     if (value->type != ESK_JSON_STRING && form != ESKI_PART_JSON_TEXT &&
@@ -175,7 +175,7 @@ static enum esk_err read_headers(const struct location *location,
 static enum esk_err read_header_list(const struct location *location,
                                      const struct esk_json_value *list,
                                      struct esk_produce_record *record) {
-    if (record->headers != NULL) {
+    if (record->headers != nullptr) {
         return esk_fail(location->error, ESK_ERR_INVALID,
                         "records[%" PRIu32 "] has both headers and header_list; give only one",
                         location->record);
@@ -269,7 +269,7 @@ static enum esk_err read_consumed_field(struct location *location, struct esk_sl
     static const char *const known[] = {
         "value",       "key",      "partition",    "headers",
         "header_list", "sequence", "timestamp_ms", ESKI_RECORD_OPTION_NAMES,
-        NULL};
+        nullptr};
     struct produce_call *call = esk_request_call(location->request, sizeof *call);
     enum esk_err err =
         eski_consumed_field_read(location->request, &call->encoding, location->record, name, value,
@@ -445,7 +445,7 @@ static enum esk_err read_body(struct esk_request *request, const struct esk_json
     }
     if (err == ESK_OK && esk_body_find(body, "encoding", &value)) {
         err = read_encoding(&value, &location, error);
-    } else if (err == ESK_OK && request->proxy_encoding != NULL) {
+    } else if (err == ESK_OK && request->proxy_encoding != nullptr) {
         err = esk_fail(error, ESK_ERR_INVALID,
                        "the Content-Type of a REST Proxy does not choose the encoding; add "
                        "\"encoding\":\"%s\"",
@@ -572,7 +572,7 @@ static void respond_produced(struct esk_produce *produce, enum esk_err err) {
 
 static void on_produced(struct esk_produce *produce, enum esk_err err) {
     struct esk_request *request = ESK_CONTAINER(produce, struct produce_call, produce)->request;
-    if (err == ESK_OK && produce->producer_id.data != NULL &&
+    if (err == ESK_OK && produce->producer_id.data != nullptr &&
         !esk_broker_has_level(esk_broker_of(request->broker), ESK_LEVEL_ENCODED_RETRIES)) {
         eski_duplicates_verify(request, produce, respond_produced);
     } else {
@@ -592,7 +592,7 @@ void eski_produce_run(struct esk_request *request) {
     produce->owner = request->caller.owner;
     produce->caller = &request->caller;
     struct esk_topic_view view;
-    if (produce->record_count == 0 && produce->producer_id.data == NULL &&
+    if (produce->record_count == 0 && produce->producer_id.data == nullptr &&
         !produce->condition.is_set &&
         esk_broker_topic_find(request->broker, produce->topic, &view)) {
         if (esk_raft_group_splits_keys(request->broker, view.groups.first)) {
@@ -608,7 +608,7 @@ void eski_produce_run(struct esk_request *request) {
     produce->is_unordered = true;
     produce->done = on_produced;
     produce->is_abandoned = is_abandoned;
-    produce->is_encoded = call->encoding.request != NULL;
+    produce->is_encoded = call->encoding.request != nullptr;
     esk_broker_produce(request->broker, produce);
 }
 

@@ -38,7 +38,7 @@ static enum esk_err apply_idempotency_key(const struct esk_json_value *value,
                         index, ESK_IDEMPOTENCY_KEY_BYTES_MAX);
     }
     struct esk_idempotency_hash *hash = esk_arena_alloc(&request->arena, sizeof *hash);
-    if (hash == NULL) {
+    if (hash == nullptr) {
         return esk_request_out_of_memory(error);
     }
     *hash = esk_idempotency_hash(value->string, record->key, record->value);
@@ -49,7 +49,7 @@ static enum esk_err apply_idempotency_key(const struct esk_json_value *value,
 enum esk_err eski_idempotency_header_apply(struct esk_request *request, struct esk_produce *produce,
                                            struct esk_error *error) {
     struct esk_slice key = request->idempotency_key;
-    if (key.data == NULL || produce->producer_id.data != NULL || produce->record_count == 0) {
+    if (key.data == nullptr || produce->producer_id.data != nullptr || produce->record_count == 0) {
         return ESK_OK;
     }
     if (key.size == 0 || key.size > ESK_IDEMPOTENCY_KEY_BYTES_MAX) {
@@ -58,8 +58,8 @@ enum esk_err eski_idempotency_header_apply(struct esk_request *request, struct e
     }
     const size_t size = produce->record_count * sizeof(struct esk_idempotency_hash);
     struct esk_idempotency_hash *hashes =
-        esk_request_try_charge(request, size) ? esk_arena_alloc(&request->arena, size) : NULL;
-    if (hashes == NULL) {
+        esk_request_try_charge(request, size) ? esk_arena_alloc(&request->arena, size) : nullptr;
+    if (hashes == nullptr) {
         return esk_request_out_of_memory(error);
     }
     /* The first record's key is the header. The others add a line feed, which no header has, and
@@ -68,7 +68,7 @@ enum esk_err eski_idempotency_header_apply(struct esk_request *request, struct e
     memcpy(text, key.data, key.size);
     for (uint32_t i = 0; i < produce->record_count; i++) {
         struct esk_produce_record *record = &produce->records[i];
-        if (record->idempotency == NULL) {
+        if (record->idempotency == nullptr) {
             int added = i > 0 ? snprintf(text + key.size, 1 + DIGITS_BYTES, "\n%" PRIu32, i) : 0;
             hashes[i] = esk_idempotency_hash(esk_slice(text, key.size + (size_t)added), record->key,
                                              record->value);
@@ -83,7 +83,7 @@ static enum esk_err set_time_header(struct esk_request *request, int64_t time_ms
                                     struct esk_produce_record *record, struct esk_error *error) {
     const size_t size = ((size_t)record->header_count + 1) * sizeof *record->headers;
     struct esk_produce_header *headers = esk_arena_alloc(&request->arena, size + DIGITS_BYTES);
-    if (headers == NULL) {
+    if (headers == nullptr) {
         return esk_request_out_of_memory(error);
     }
     char *digits = (char *)headers + size;

@@ -59,7 +59,7 @@ enum esk_err eski_records_read(struct esk_request *request, const struct esk_jso
     browse->newest_first = true;
     browse->records_max = RECORDS_DEFAULT;
     call->view.preview_bytes = PREVIEW_BYTES_DEFAULT;
-    if (body == NULL) {
+    if (body == nullptr) {
         return eski_record_view_read(request, &call->view, error);
     }
     enum esk_err err = ESK_OK;
@@ -74,7 +74,7 @@ enum esk_err eski_records_read(struct esk_request *request, const struct esk_jso
         if (err == ESK_OK) {
             err = esk_request_keep(request, &browse->cursor, error);
         }
-    } else if (err == ESK_OK && call->view.keys == NULL) {
+    } else if (err == ESK_OK && call->view.keys == nullptr) {
         err = esk_body_missing("next", error);
     }
     return err;
@@ -105,7 +105,8 @@ static void page_found(struct esk_browse *browse, enum esk_err err) {
         esk_json_add_uint64(&writer, "next_offset", browse->position);
     }
     esk_json_write_key(&writer, "next");
-    esk_json_write_string(&writer, is_done ? esk_slice(NULL, 0) : esk_buffer_slice(&browse->next));
+    esk_json_write_string(&writer,
+                          is_done ? esk_slice(nullptr, 0) : esk_buffer_slice(&browse->next));
     esk_json_write_key(&writer, "done");
     esk_json_write_bool(&writer, is_done);
     if (call->request->response.is_unconfirmed) {
@@ -164,7 +165,7 @@ static void render_value(const struct esk_browse *browse, const struct esk_consu
     struct records_call *call = call_of(browse);
     if (walk->record_offset == (uint64_t)browse->offset) {
         call->is_there = true;
-        call->is_null = walk->record.value.data == NULL;
+        call->is_null = walk->record.value.data == nullptr;
         esk_buffer_append(out, walk->record.value.data, walk->record.value.size);
     }
 }

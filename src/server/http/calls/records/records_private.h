@@ -17,10 +17,10 @@ struct eski_record_view {
     bool decodes;           /* Show keys and values that have a schema as JSON. */
     bool checks;            /* Say why a key or value does not fit the topic's schema. */
     bool is_compacted;      /* With `checks`: an empty value is a tombstone. */
-    struct esk_schema_validator *validator; /* With `checks`; NULL if the topic has no schema. */
+    struct esk_schema_validator *validator; /* With `checks`; nullptr if the topic has no schema. */
     struct eski_condition *conditions;      /* In the request's arena. */
     size_t condition_count;
-    struct eski_listed_key *keys; /* The body's keys, in the request's arena; or NULL. */
+    struct eski_listed_key *keys; /* The body's keys, in the request's arena; or nullptr. */
     size_t key_count;
     bool are_keys_sorted;
     bool has_undecoded_keys; /* With `keys`: a key with a schema id could not be compared. */

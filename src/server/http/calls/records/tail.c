@@ -90,9 +90,9 @@ static enum esk_err read_last_event(struct esk_request *request, struct esk_erro
         return ESK_OK;
     }
     const uint8_t *at = memchr(text.data, '@', text.size);
-    size_t size = at != NULL ? (size_t)(at - text.data) : text.size;
+    size_t size = at != nullptr ? (size_t)(at - text.data) : text.size;
     if (esk_parameter_read(&offset, esk_slice(text.data, size), error) != ESK_OK ||
-        (at != NULL &&
+        (at != nullptr &&
          esk_parameter_read(&topic_id, esk_slice(at + 1, text.size - size - 1), error) != ESK_OK)) {
         return esk_fail(error, ESK_ERR_INVALID, "Last-Event-ID must be the id of an event");
     }
@@ -163,7 +163,7 @@ static void clean_tail(struct esk_request *request) {
  * returns false. */
 static bool end_wait(struct esk_request *request) {
     request->is_waiting = false;
-    request->cancel = NULL;
+    request->cancel = nullptr;
     if (!esk_connection_is_open(request->connection)) {
         esk_request_destroy(request);
         return false;
@@ -189,7 +189,7 @@ static void cancel_read(struct esk_request *request) {
 
 /* Returns true if a helper thread decodes the records first. The read's `done` then runs again. */
 static bool starts_decoding(struct tail_call *call) {
-    if (!call->decodes || call->consume.part_count == 0 || call->decoder.consume != NULL) {
+    if (!call->decodes || call->consume.part_count == 0 || call->decoder.consume != nullptr) {
         return false;
     }
     eski_decoder_init(&call->decoder, call->request, call->consume.topic);

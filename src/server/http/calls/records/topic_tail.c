@@ -138,7 +138,7 @@ static void keep_events(struct tail_call *call) {
 
 static void schedule_next_browse(struct esk_request *request) {
     request->is_waiting = false;
-    request->cancel = NULL;
+    request->cancel = nullptr;
     if (esk_connection_is_open(request->connection)) {
         esk_connection_wake(request->connection);
     } else {

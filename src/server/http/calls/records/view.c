@@ -175,7 +175,7 @@ void eski_record_view_clear(struct eski_record_view *view) {
     eski_decoder_clear(&view->decoder);
     eski_record_view_clear_search(view);
     esk_schema_validator_release(view->validator);
-    view->validator = NULL;
+    view->validator = nullptr;
 }
 
 /* --- Rendering a record as JSON --- */
@@ -233,7 +233,7 @@ void eski_record_view_render(const struct esk_browse *browse, const struct esk_c
     esk_json_write_key(&writer, "timestamp_ms");
     esk_json_write_int64(&writer, esk_record_timestamp_ms(&walk->batch, &walk->record));
     esk_json_add_uint64(&writer, "size_bytes", esk_record_size(&walk->record));
-    if (view->keys != NULL) {
+    if (view->keys != nullptr) {
         esk_json_write_key(&writer, "key_index");
         esk_json_write_int64(&writer, eski_record_view_find_key(view, &walk->record));
     }
@@ -249,7 +249,7 @@ void eski_record_view_render(const struct esk_browse *browse, const struct esk_c
         esk_json_write_key(&writer, "keep_empty");
         esk_json_write_bool(&writer, true);
     }
-    if (view->validator != NULL) {
+    if (view->validator != nullptr) {
         eski_record_view_check(view, &writer, esk_schema_part_of(&walk->record, of_key));
         eski_record_view_check(view, &writer, esk_schema_part_of(&walk->record, of_value));
     }

@@ -12,15 +12,15 @@ struct deferred_part {
 
 void eski_record_view_write_decoded(struct eski_record_view *view, struct esk_json_writer *writer,
                                     struct esk_schema_part part) {
-    if (view->deferred_out == NULL) {
+    if (view->deferred_out == nullptr) {
         eski_decoder_write(&view->decoder, writer, part, view->preview_bytes);
     } else {
         const struct deferred_part place = {.position = writer->buffer->size,
                                             .size = part.bytes.size,
                                             .header_size = part.header.size,
                                             .is_key = part.is_key,
-                                            .is_null = part.bytes.data == NULL,
-                                            .has_header = part.header.data != NULL};
+                                            .is_null = part.bytes.data == nullptr,
+                                            .has_header = part.header.data != nullptr};
         esk_buffer_append(&view->deferred, &place, sizeof place);
         esk_buffer_append(writer->buffer, part.bytes.data, part.bytes.size);
         esk_buffer_append(writer->buffer, part.header.data, part.header.size);
@@ -50,13 +50,13 @@ static void replace_deferred(struct esk_schema_set *schemas) {
     for (size_t i = 0; i < view->deferred.size / sizeof *parts; i++) {
         const uint8_t *start = raw->data + parts[i].position;
         const struct esk_schema_part part = {
-            parts[i].is_key, esk_slice(parts[i].is_null ? NULL : start, parts[i].size),
-            esk_slice(parts[i].has_header ? start + parts[i].size : NULL, parts[i].header_size)};
+            parts[i].is_key, esk_slice(parts[i].is_null ? nullptr : start, parts[i].size),
+            esk_slice(parts[i].has_header ? start + parts[i].size : nullptr, parts[i].header_size)};
         esk_buffer_append(&out, raw->data + copied, parts[i].position - copied);
         copied = parts[i].position + parts[i].size + parts[i].header_size;
         if ((schemas->workspace.steps > 4 * ESKI_DECODE_STEPS_MAX ||
              out.size > 4 * ESKI_DECODE_BYTES_MAX) &&
-            esk_schema_frame_read(part, &frame, NULL) == ESK_OK) {
+            esk_schema_frame_read(part, &frame, nullptr) == ESK_OK) {
             write_undecoded(&writer, part.is_key, part.bytes);
         } else {
             eski_decoder_write(&view->decoder, &writer, part, UINT64_MAX);

@@ -25,7 +25,7 @@ enum esk_err eski_record_view_read_keys(struct esk_request *request, struct eski
     }
     const size_t count = esk_json_count(list);
     view->keys = esk_arena_alloc_array(&request->arena, count + 1, sizeof *view->keys);
-    if (view->keys == NULL) {
+    if (view->keys == nullptr) {
         return esk_request_out_of_memory(error);
     }
     struct esk_json_iterator each = esk_json_each(list);
@@ -33,7 +33,7 @@ enum esk_err eski_record_view_read_keys(struct esk_request *request, struct eski
     for (size_t i = 0; i < count && esk_json_next_element(&each, &key); i++) {
         size_t size = key.type == ESK_JSON_STRING ? esk_base64_decoded_max(key.string.size) : 0;
         uint8_t *bytes = esk_arena_alloc(&request->arena, size + 1);
-        if (bytes == NULL) {
+        if (bytes == nullptr) {
             return esk_request_out_of_memory(error);
         }
         if (key.type != ESK_JSON_STRING || !esk_base64_decode(key.string, bytes, &size)) {
@@ -48,21 +48,21 @@ static int64_t index_of_key(const struct eski_record_view *view, struct esk_slic
     const struct eski_listed_key wanted = {.bytes = bytes};
     const struct eski_listed_key *found =
         bsearch(&wanted, view->keys, view->key_count, sizeof wanted, compare_keys);
-    return found != NULL ? (int64_t)found->index : -1;
+    return found != nullptr ? (int64_t)found->index : -1;
 }
 
 /* A small integer begins like a key with the schema id 0, which no registry assigns. */
 static bool names_a_schema(struct esk_schema_part key) {
     struct esk_schema_frame frame;
-    return esk_schema_frame_read(key, &frame, NULL) == ESK_OK &&
-           (frame.guid != NULL || frame.id != 0);
+    return esk_schema_frame_read(key, &frame, nullptr) == ESK_OK &&
+           (frame.guid != nullptr || frame.id != 0);
 }
 
 int64_t eski_record_view_find_key(struct eski_record_view *view, const struct esk_record *record) {
     struct esk_buffer *json = &view->decoder.json;
     const bool is_key = true;
     uint32_t id;
-    if (record->key.data == NULL) {
+    if (record->key.data == nullptr) {
         return -1;
     }
     if (!view->are_keys_sorted) { /* In the event loop, sorting would delay other requests. */
@@ -75,8 +75,8 @@ int64_t eski_record_view_find_key(struct eski_record_view *view, const struct es
     }
     const struct esk_schema_part key = esk_schema_part_of(record, is_key);
     json->size = 0;
-    if (esk_schema_set_decode(&view->decoder.schemas, key, json, &id, NULL) != ESK_OK) {
-        view->has_undecoded_keys |= record->value.data != NULL && names_a_schema(key);
+    if (esk_schema_set_decode(&view->decoder.schemas, key, json, &id, nullptr) != ESK_OK) {
+        view->has_undecoded_keys |= record->value.data != nullptr && names_a_schema(key);
         return -1;
     }
     index = index_of_key(view, esk_buffer_slice(json));

@@ -41,7 +41,7 @@ static bool decode(struct eski_decoder *decoder, const struct esk_record *record
     uint32_t id;
     decoder->json.size = 0;
     enum esk_err err = esk_schema_set_decode(&decoder->schemas, esk_schema_part_of(record, is_key),
-                                             &decoder->json, &id, NULL);
+                                             &decoder->json, &id, nullptr);
     *json = esk_buffer_slice(&decoder->json);
     return err == ESK_OK;
 }
@@ -54,7 +54,7 @@ static bool is_like(const struct eski_record_view *view, enum kind kind,
                              : esk_search_text_is_in(text, bytes);
     }
     return view->decodes ? esk_shown_text_equals(wanted, bytes, is_decoded)
-                         : bytes.data != NULL && esk_slice_equal(bytes, text);
+                         : bytes.data != nullptr && esk_slice_equal(bytes, text);
 }
 
 /* Compares the bytes as they are, and then without JSON's escapes and without capitals. */
@@ -99,7 +99,7 @@ static bool header_matches(struct eski_record_view *view, struct eski_condition 
                        ? matches(view, condition, header.name, false) ||
                              matches(view, condition, header.value, false)
                        : esk_slice_equal(header.name, condition->header_name) &&
-                             (condition->given.text.data == NULL ||
+                             (condition->given.text.data == nullptr ||
                               matches(view, condition, header.value, false));
     }
     return is_found;
@@ -152,7 +152,7 @@ static bool accepts(const struct esk_browse *browse, const struct esk_record *re
                     uint64_t *work_bytes) {
     struct eski_record_view *view = ESK_CONTAINER(browse, struct eski_record_view, browse);
     const struct esk_schema_workspace *workspace = &view->decoder.schemas.workspace;
-    bool is_accepted = view->keys == NULL || eski_record_view_find_key(view, record) >= 0;
+    bool is_accepted = view->keys == nullptr || eski_record_view_find_key(view, record) >= 0;
     bool has_key = false;
     for (size_t i = 0; is_accepted && i < view->condition_count; i++) {
         *work_bytes += i > 0 ? esk_record_size(record) : 0;
@@ -176,7 +176,7 @@ static bool accepts(const struct esk_browse *browse, const struct esk_record *re
 /* `storage` is zeroed, and longer than the text. */
 static enum esk_err parse_integer(struct esk_slice text, char *storage, int64_t *integer,
                                   struct esk_error *error) {
-    char *end = NULL;
+    char *end = nullptr;
     errno = 0;
     if (text.size > 0) {
         *integer = strtoll(memcpy(storage, text.data, text.size), &end, 10);
@@ -194,12 +194,12 @@ static enum esk_err add_condition(struct esk_request *request, struct eski_recor
         return esk_fail(error, ESK_ERR_INVALID, "a search can have at most %d conditions",
                         ESKI_CONDITIONS_MAX);
     }
-    if (view->conditions == NULL) {
+    if (view->conditions == nullptr) {
         view->conditions =
             esk_arena_alloc_array(&request->arena, ESKI_CONDITIONS_MAX, sizeof *view->conditions);
     }
     uint8_t *storage = esk_arena_alloc(&request->arena, text.size + 1);
-    if (storage == NULL || view->conditions == NULL) {
+    if (storage == nullptr || view->conditions == nullptr) {
         return esk_request_out_of_memory(error);
     }
     struct eski_condition *condition = &view->conditions[view->condition_count++];
@@ -211,10 +211,11 @@ static enum esk_err add_condition(struct esk_request *request, struct eski_recor
         return esk_field_filter_parse(text, storage, &condition->where, error);
     }
     if (kind == HEADER) {
-        const uint8_t *equals = text.size > 0 ? memchr(text.data, '=', text.size) : NULL;
-        size_t size = equals != NULL ? (size_t)(equals - text.data) : text.size;
+        const uint8_t *equals = text.size > 0 ? memchr(text.data, '=', text.size) : nullptr;
+        size_t size = equals != nullptr ? (size_t)(equals - text.data) : text.size;
         condition->header_name = esk_slice(text.data, size);
-        text = equals != NULL ? esk_slice(equals + 1, text.size - size - 1) : esk_slice(NULL, 0);
+        text =
+            equals != nullptr ? esk_slice(equals + 1, text.size - size - 1) : esk_slice(nullptr, 0);
     }
     if (text.size > 0) {
         esk_search_text_fold_case(memcpy(storage, text.data, text.size), text.size);
@@ -229,7 +230,7 @@ static enum esk_err add_condition(struct esk_request *request, struct eski_recor
 
 enum esk_err eski_record_view_search(struct esk_request *request, struct eski_record_view *view,
                                      struct esk_error *error) {
-    bool needs_schemas = view->decodes || view->checks || view->keys != NULL;
+    bool needs_schemas = view->decodes || view->checks || view->keys != nullptr;
     enum esk_err err = ESK_OK;
     for (enum kind kind = 0; kind < KIND_COUNT; kind++) {
         struct esk_slice query = request->query, text;
@@ -245,8 +246,8 @@ enum esk_err eski_record_view_search(struct esk_request *request, struct eski_re
         eski_decoder_init(&view->decoder, request, view->browse.topic);
         view->browse.prepare = prepare;
     }
-    view->browse.accepts = needs_schemas || view->condition_count > 0 ? accepts : NULL;
-    view->browse.is_selective = view->condition_count > 0 || view->keys != NULL;
+    view->browse.accepts = needs_schemas || view->condition_count > 0 ? accepts : nullptr;
+    view->browse.is_selective = view->condition_count > 0 || view->keys != nullptr;
     return err;
 }
 

@@ -6,7 +6,7 @@
 
 static enum esk_err read_link(const struct esk_json_value *value, bool is_lenient,
                               struct esk_schema_link *link, struct esk_error *error) {
-    static const char *const known[] = {"name", "subject", "version", NULL};
+    static const char *const known[] = {"name", "subject", "version", nullptr};
     struct esk_json_value name;
     struct esk_json_value subject;
     struct esk_json_value version;
@@ -68,7 +68,7 @@ enum esk_err eski_schema_references_read(struct esk_request *request,
     if (err == ESK_OK && links.size > 0) {
         struct esk_slice copy = esk_arena_copy(&request->arena, esk_buffer_slice(&links));
         call->operation.links = copy;
-        err = copy.data != NULL ? ESK_OK : esk_request_out_of_memory(error);
+        err = copy.data != nullptr ? ESK_OK : esk_request_out_of_memory(error);
     }
     esk_buffer_fini(&links);
     return err;

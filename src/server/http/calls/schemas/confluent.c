@@ -146,7 +146,7 @@ void eski_subject_register_run(struct esk_request *request) {
         }
         call->operation.may_replace =
             request->is_registry_client &&
-            esk_authorize_cluster(&request->caller, ESK_ACL_ALTER, NULL) == ESK_OK;
+            esk_authorize_cluster(&request->caller, ESK_ACL_ALTER, nullptr) == ESK_OK;
         call->operation.is_import = call->query.is_import;
         call->operation.id_min = call->query.id_min;
         call->operation.any_version = true;

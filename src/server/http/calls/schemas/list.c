@@ -87,7 +87,7 @@ static void convert(struct esk_mail *mail) {
     for (size_t i = 0; i < conversion->descriptors.size / sizeof *all; i++) {
         const struct esk_schema_source source = {views[all[i].index].text, all[i].references,
                                                  all[i].reference_count};
-        (void)esk_schema_proto_client_text(source, &request->body, NULL);
+        (void)esk_schema_proto_client_text(source, &request->body, nullptr);
         all[i].end = request->body.size;
     }
     mail->run = on_converted;

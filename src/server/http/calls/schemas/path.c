@@ -28,7 +28,7 @@ bool eski_subject_take(struct esk_request *request) {
     /* The handlers of the routes that any key may call check the subject themselves. */
     subject = call->operation.subject;
     enum esk_err err = request->route->access == ESK_ACCESS_ADMIN
-                           ? esk_request_check_subject(request, subject, NULL)
+                           ? esk_request_check_subject(request, subject, nullptr)
                        : request->route->access == ESK_ACCESS_KEY ||
                                esk_caller_may_read_subject(&request->caller, subject)
                            ? ESK_OK
@@ -182,8 +182,8 @@ bool eski_registry_query_take(struct esk_request *request, struct eski_registry_
         eski_registry_fail(request, 400, 400, "%s", error.text);
         return false;
     }
-    query->is_import =
-        query->is_import && esk_authorize_cluster(&request->caller, ESK_ACL_ALTER, NULL) == ESK_OK;
+    query->is_import = query->is_import &&
+                       esk_authorize_cluster(&request->caller, ESK_ACL_ALTER, nullptr) == ESK_OK;
     query->id_min = (uint32_t)parameters[MIN_ID].number;
     query->is_serialized = esk_slice_equal(parameters[FORMAT].text, esk_slice_text("serialized"));
     query->is_text = esk_slice_equal(parameters[FORMAT].text, esk_slice_text("text"));

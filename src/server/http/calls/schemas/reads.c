@@ -66,7 +66,7 @@ static void list_same(struct esk_request *request, bool with_versions) {
         if ((at.is_deleted && !query.is_deleted) ||
             (query.subject.size > 0 && !esk_slice_equal(at.subject, query.subject)) ||
             !esk_caller_may_read_subject(&request->caller, at.subject) ||
-            (!with_versions && esk_map_put(&seen, at.subject, &seen) != NULL) ||
+            (!with_versions && esk_map_put(&seen, at.subject, &seen) != nullptr) ||
             !eski_registry_query_shows(&query)) {
             continue;
         }

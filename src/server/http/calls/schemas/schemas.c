@@ -275,7 +275,7 @@ void eski_schema_get_run(struct esk_request *request) {
      * about its subject. */
     if (esk_broker_schema_find(broker, call->number, view) &&
         esk_broker_schema_may_read_id(broker, &request->caller, view)) {
-        eski_schema_choose_subject(request, esk_slice(NULL, 0));
+        eski_schema_choose_subject(request, esk_slice(nullptr, 0));
         eski_respond_schema_as(request, &call->query);
     } else {
         eski_registry_fail(request, 404, ESKI_REGISTRY_NO_SCHEMA, "schema %u does not exist",

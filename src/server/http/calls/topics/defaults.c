@@ -12,13 +12,13 @@ struct defaults_call {
 };
 
 static bool has_default(enum esk_setting_id id) {
-    return esk_topic_settings[id].kafka_synonym != NULL && !esk_topic_settings[id].is_kept_only;
+    return esk_topic_settings[id].kafka_synonym != nullptr && !esk_topic_settings[id].is_kept_only;
 }
 
 void eski_defaults_get_run(struct esk_request *request) {
     struct esk_topic_config config;
     esk_topic_config_resolve(&config, esk_topic_defaults(esk_broker_settings(request->broker)),
-                             esk_slice(NULL, 0));
+                             esk_slice(nullptr, 0));
     struct esk_error warning;
     if (esk_topic_size_is_unreachable(request->broker, &config, &warning)) {
         esk_request_warn(request, "%s", warning.text);
@@ -92,7 +92,8 @@ static void defaults_changed(struct esk_broker_settings_change *operation, enum 
         ESK_CONTAINER(operation, struct defaults_call, operation)->request;
     if (err) {
         esk_respond_error(request, err, &operation->change.error);
-    } else if (esk_authorize_cluster(&request->caller, ESK_ACL_DESCRIBE_CONFIGS, NULL) != ESK_OK) {
+    } else if (esk_authorize_cluster(&request->caller, ESK_ACL_DESCRIBE_CONFIGS, nullptr) !=
+               ESK_OK) {
         struct esk_json_writer writer = esk_respond_begin(request);
         esk_json_write_raw(&writer, esk_slice_text("{\"changed\":[],\"config\":{}}"));
         esk_respond(request, 200);

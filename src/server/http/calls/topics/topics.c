@@ -97,7 +97,8 @@ static void warn_of_size(struct esk_request *request, const struct esk_topic_con
 static void created(struct esk_topic_operation *operation, enum esk_err err) {
     struct esk_request *request = request_of(operation);
     if (err) {
-        request->error_resource = err == ESK_ERR_CONFLICT && operation->is_taken ? "topic" : NULL;
+        request->error_resource =
+            err == ESK_ERR_CONFLICT && operation->is_taken ? "topic" : nullptr;
         esk_respond_error(request, err, &operation->error);
         return;
     }
@@ -229,7 +230,7 @@ static void write_remarks(struct esk_request *request, struct esk_json_writer *w
                           struct esk_slice name) {
     const char *intended = esk_broker_topic_find_intended(request->broker, name,
                                                           esk_caller_sees_topic, &request->caller);
-    if (intended != NULL) {
+    if (intended != nullptr) {
         char *remark =
             esk_text_format("A Kafka client created this topic automatically, and its name is "
                             "close to that of the topic %s. Check the client for a misspelt name.",
@@ -245,7 +246,7 @@ static void write_remarks(struct esk_request *request, struct esk_json_writer *w
 /* Writes the topic's own settings, and the values to which a reset of each would return. */
 static void write_origins(struct esk_request *request, struct esk_json_writer *writer,
                           struct esk_slice name) {
-    const struct esk_slice none = esk_slice(NULL, 0);
+    const struct esk_slice none = esk_slice(nullptr, 0);
     struct esk_topic_view topic;
     struct esk_topic_config own, defaults;
     if (hides_settings(request) || !esk_broker_topic_find(request->broker, name, &topic)) {
