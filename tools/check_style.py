@@ -33,7 +33,8 @@ FORBIDDEN_WORDS = [
 ]
 SLEEP = re.compile(r"\b(?:u|nano|clock_nano|uv_|thrd_)?sleep\s*\(|Event\(\)\.wait\(\d")
 HOST = re.compile(r"\b[a-z][a-z0-9+.-]*://|\b[\w-]+\.(?:org|com|net|io|dev|cloud)\b")
-FUNCTION = re.compile(r"^(?:[\w*]|\[\[).*?\b(\w+)\((?:[^;{}]|\n)*?\)[^;{}=]*\{", re.MULTILINE)
+FUNCTION = re.compile(r"^(?:\[\[.*?\]\]\s*)?[\w*].*?\b(\w+)\((?:[^;{}]|\n)*?\)[^;{}=]*\{",
+                      re.MULTILINE)
 PUBLIC_NAME = re.compile(r"(?:esk_|eski_)\w+|main|LLVMFuzzer\w+")
 NOT_FUNCTIONS = {"if", "for", "while", "switch", "struct", "enum", "union", "sizeof"}
 
@@ -61,7 +62,7 @@ def functions(text):
             return
         first = bare.count("\n", 0, match.start()) + 1
         last = bare.count("\n", 0, end.start()) + 1
-        static = bool(re.match(r"(?:__\w+\S*\s+)?static\b", match[0]))
+        static = bool(re.match(r"(?:\[\[.*?\]\]\s*|[A-Z0-9]+ )?static\b", match[0]))
         yield match[1], static, first, last - first + 1
         at = end.end()
 

@@ -13,7 +13,7 @@ from generate import GENERATORS, ROOT, outputs_of
 NOT_CODE = re.compile(r"""/\*.*?\*/|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])'""", re.DOTALL)
 NAME = re.compile(r"\beski?_\w+")
 # A declaration or a definition begins in the first column, and a call never does.
-HEAD = re.compile(r"^(?!typedef)(?:\w[\w *]*[ *])?(eski?_\w+)\(", re.MULTILINE)
+HEAD = re.compile(r"^(?!typedef)(?:\[\[.*\]\] )?(?:\w[\w *]*[ *])?(eski?_\w+)\(", re.MULTILINE)
 
 
 def unused(sources: dict[str, str], callers: list[str]) -> list[str]:

@@ -9,7 +9,6 @@ HEADER = """/* SPDX-License-Identifier: Apache-2.0 */
 /* Generated from definitions/errors.toml; do not edit. */
 #pragma once
 
-#include <stdbool.h>
 
 enum esk_err {{
     ESK_OK = 0,

@@ -8,7 +8,6 @@ HEADER = """/* SPDX-License-Identifier: Apache-2.0 */
 /* Generated from definitions/esk.toml; do not edit. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum esk_tool_type {{

@@ -4,7 +4,6 @@
  * no response. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define ESKI_PAIRS_MAX 65536 /* The limit on requests queued at once. */

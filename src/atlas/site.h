@@ -6,8 +6,6 @@
 #include "atlas/sink.h"
 #include "base/error.h"
 
-#include <stdbool.h>
-
 /* Writes index.html, one page per API, RecordBatch.html, errors.html, atlas.css and atlas.js into
  * the directory, creating it if necessary. `removed` adds pages for the versions that Kafka 4.0
  * removed. Blocks on disk I/O. Returns ESK_ERR_IO or a similar error if a file cannot be written.

@@ -76,9 +76,9 @@ static void file_close(struct esk_file *file) {
 
 /* An operation that is left out is forwarded unseen, which would corrupt a backup if it changed a
  * file. */
-_Static_assert(sizeof(struct esk_file_ops) == 12 * sizeof(void *) &&
-                   sizeof(struct esk_platform_ops) == 15 * sizeof(void *),
-               "wrap the new operation here if it changes files, and then update the count");
+static_assert(sizeof(struct esk_file_ops) == 12 * sizeof(void *) &&
+                  sizeof(struct esk_platform_ops) == 15 * sizeof(void *),
+              "wrap the new operation here if it changes files, and then update the count");
 
 static const struct esk_file_ops file_ops = {
     .write = file_write,

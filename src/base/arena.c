@@ -16,7 +16,7 @@
 struct esk_arena_chunk {
     struct esk_arena_chunk *older;
     size_t bytes; /* The size of the chunk, including this header. */
-    _Alignas(ESK_ARENA_ALIGNMENT) uint8_t data[];
+    alignas(ESK_ARENA_ALIGNMENT) uint8_t data[];
 };
 
 static size_t data_bytes(size_t chunk_bytes) {

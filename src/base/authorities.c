@@ -2,7 +2,6 @@
 /* Finds the system's certificate authorities; see authorities.h. */
 #include "base/authorities.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 
 static bool is_readable(const char *path) {

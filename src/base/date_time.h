@@ -2,7 +2,6 @@
 /* Reads dates and times in the forms of ISO 8601. Any thread may call it. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct esk_date_time {

@@ -4,7 +4,6 @@
  * caller passes the current time. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

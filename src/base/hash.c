@@ -15,7 +15,7 @@
 
 #ifdef __x86_64__
 #include <nmmintrin.h>
-#define SSE42 __attribute__((target("sse4.2")))
+#define SSE42 [[gnu::target("sse4.2")]]
 #endif
 
 /* From this input size on, isa-l is faster than the processor's CRC instruction. */
@@ -36,7 +36,7 @@ uint32_t eski_crc32c_any(uint32_t state, const uint8_t *bytes, size_t size) {
 }
 
 #ifdef __x86_64__
-static SSE42 uint32_t short_run_sse42(uint32_t state, const uint8_t *bytes, size_t size) {
+SSE42 static uint32_t short_run_sse42(uint32_t state, const uint8_t *bytes, size_t size) {
     uint64_t wide = state;
     for (; size >= 8; bytes += 8, size -= 8) {
         uint64_t word;

@@ -3,14 +3,13 @@
 #include "base/large_work.h"
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 static struct esk_large_work_options limits = {1, SIZE_MAX, SIZE_MAX};
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t turn_ended = PTHREAD_COND_INITIALIZER;
 static uint64_t tickets, ended_count;
-static _Thread_local bool needs_turn, has_turn;
+static thread_local bool needs_turn, has_turn;
 
 void esk_large_work_configure(const struct esk_large_work_options *options) {
     limits = *options;

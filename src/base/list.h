@@ -3,7 +3,6 @@
  * thread-safe. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct esk_link {

@@ -9,7 +9,7 @@
 /* The number gives each use its own variables, so that a nested use shadows none. */
 #define ESKI_CHOOSE(a, comparison, b, number) ESKI_CHOOSE_NUMBERED(a, comparison, b, number)
 #define ESKI_CHOOSE_NUMBERED(a, comparison, b, number)                                             \
-    __extension__({                                                                                \
-        __typeof__((a) + (b)) one_##number = (a), other_##number = (b);                            \
+    ({                                                                                             \
+        typeof((a) + (b)) one_##number = (a), other_##number = (b);                                \
         one_##number comparison other_##number ? one_##number : other_##number;                    \
     })

@@ -3,7 +3,6 @@
  * reports an access to them. In other builds, these functions compile to nothing. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #if defined(__SANITIZE_ADDRESS__)

@@ -29,9 +29,8 @@ uint64_t esk_serde_number(struct esk_serde *serde, uint64_t value);
 /* Encodes or decodes a field of any integer, bool or enum type. Encoding does not modify the
  * field. */
 #define ESK_SERDE(serde, field)                                                                    \
-    (esk_serde_is_decoding(serde)                                                                  \
-         ? (void)((field) = (__typeof__(field))esk_serde_number(serde, 0))                         \
-         : (void)esk_serde_number(serde, (uint64_t)(field)))
+    (esk_serde_is_decoding(serde) ? (void)((field) = (typeof(field))esk_serde_number(serde, 0))    \
+                                  : (void)esk_serde_number(serde, (uint64_t)(field)))
 
 /* Encodes or decodes bytes. Decoding copies them to the arena. A nullptr slice decodes as nullptr.
  */
@@ -53,6 +52,6 @@ void *esk_serde_allocate(struct esk_serde *serde, size_t count, size_t size);
  * encodes or decodes each item. */
 #define ESK_SERDE_ARRAY(serde, items, count)                                                       \
     (esk_serde_is_decoding(serde)                                                                  \
-         ? (void)((count) = (__typeof__(count))esk_serde_count(serde, 0),                          \
+         ? (void)((count) = (typeof(count))esk_serde_count(serde, 0),                              \
                   (items) = esk_serde_allocate(serde, count, sizeof(*(items))))                    \
          : (void)esk_serde_count(serde, count))

@@ -3,4 +3,4 @@
  * cmake/commit.cmake generates, so a new commit relinks nothing else. */
 #include "base/version.h"
 
-__attribute__((weak)) const char esk_git_commit[] = "unknown";
+[[gnu::weak]] const char esk_git_commit[] = "unknown";

@@ -68,8 +68,8 @@ bool eski_raft_step(struct eski_raft *raft, const struct eski_raft_step *step,
 struct eski_raft_progress eski_raft_progress(const struct eski_raft *raft, uint64_t replica);
 void eski_raft_destroy(struct eski_raft *raft);
 
-_Static_assert(ESK_REPLICAS_MAX == 16 && ESK_ENTRY_CONFIGURATION == 7, "see interface.rs");
-_Static_assert(sizeof(struct esk_raft_message) == 88, "see interface.rs");
-_Static_assert(offsetof(struct esk_entry, payload) + sizeof(struct esk_slice) ==
-                   sizeof(struct esk_entry),
-               "see interface.rs");
+static_assert(ESK_REPLICAS_MAX == 16 && ESK_ENTRY_CONFIGURATION == 7, "see interface.rs");
+static_assert(sizeof(struct esk_raft_message) == 88, "see interface.rs");
+static_assert(offsetof(struct esk_entry, payload) + sizeof(struct esk_slice) ==
+                  sizeof(struct esk_entry),
+              "see interface.rs");

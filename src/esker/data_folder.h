@@ -5,8 +5,6 @@
 #include "observe/log.h"
 #include "platform/platform.h"
 
-#include <stdbool.h>
-
 /* Creates the directory if it is missing, holds it (runtime/data_directory.h) and has it watched.
  * Refuses a file, an unfinished restore, and the service's mount point without its file system.
  *

@@ -5,8 +5,6 @@
 #include "observe/log.h"
 #include "platform/platform.h"
 
-#include <stdbool.h>
-
 /* Opens the data directory `folder`, and unpacks the file `backup` into it, or standard input for
  * "-". Logs the partitions that the backup lacks, and sets *is_partial if there are any. */
 enum esk_err esk_restore_unpack(struct esk_platform *platform, const char *backup,

@@ -69,7 +69,7 @@ static bool is_starting(void) {
     return starts;
 }
 
-static _Noreturn void end(int code) {
+[[noreturn]] static void end(int code) {
     esk_log_output_flush();
     _exit(code);
 }

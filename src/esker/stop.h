@@ -10,8 +10,6 @@
 #include "base/error.h"
 #include "observe/log.h"
 
-#include <stdbool.h>
-
 /* Exit codes. */
 #define ESK_EXIT_CLEAN 0
 #define ESK_EXIT_FAILURE 1

@@ -7,8 +7,6 @@
 #include "observe/log.h"
 #include "observe/progress.h"
 
-#include <stdbool.h>
-
 /* Call this once, before the others. */
 void esk_systemd_begin(void);
 

@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-_Static_assert(ESK_TOPIC_PARTITIONS_MAX <= 1 << ESK_TOPIC_PARTITION_INDEX_BITS, "a partition fits");
+static_assert(ESK_TOPIC_PARTITIONS_MAX <= 1 << ESK_TOPIC_PARTITION_INDEX_BITS, "a partition fits");
 
 enum set_side { ONLY_LEFT = 1, ONLY_RIGHT = 2, IN_BOTH = 4 };
 

@@ -15,7 +15,7 @@
 #define BASE64URL "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 
 #define CJOSE_FUNCTIONS(X) X(jwk_import) X(jwk_release) X(jws_import) X(jws_verify) X(jws_release)
-#define CJOSE_POINTER(name) __typeof__(cjose_##name) *(name);
+#define CJOSE_POINTER(name) typeof(cjose_##name) *(name);
 struct cjose {
     CJOSE_FUNCTIONS(CJOSE_POINTER)
 };

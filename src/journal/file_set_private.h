@@ -3,7 +3,6 @@
  * lower numbers as members. A zeroed set is empty. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct eski_file_set {

@@ -7,8 +7,6 @@
 #include "journal/journal.h"
 #include "model/limits.h"
 
-#include <stdbool.h>
-
 #define ESKI_BLOCK_BYTES 4096u /* The unit of every write, as O_DIRECT requires. */
 #define ESKI_FORMAT_VERSION 2u
 /* A frame fits the largest entry plus relocated states. */

@@ -34,8 +34,8 @@ extern struct esk_arena *esk_tool_arena;
 extern const char *esk_tool_failure_prefix;
 
 /* Prints the message, and exits with 1. */
-_Noreturn void esk_tool_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
-char *esk_tool_format(const char *format, ...) __attribute__((format(printf, 1, 2)));
+[[gnu::format(printf, 1, 2)]] [[noreturn]] void esk_tool_fail(const char *format, ...);
+[[gnu::format(printf, 1, 2)]] char *esk_tool_format(const char *format, ...);
 char *esk_tool_text(struct esk_slice bytes); /* A null slice gives "". */
 /* Returns the text before the separator, and moves *rest behind it, or to nullptr if there is none.
  * Returns nullptr if *rest is nullptr. */
@@ -53,16 +53,15 @@ void esk_tool_random(void *bytes, size_t size);
 void *esk_tool_append(const void *items, int32_t *count, const void *item, size_t size);
 #define ESK_ADD(array, ...)                                                                        \
     ((array).items =                                                                               \
-         esk_tool_append((array).items, &(array).count,                                            \
-                         (__typeof__ (*(array).items)[]){__VA_ARGS__}, sizeof(*(array).items)))
+         esk_tool_append((array).items, &(array).count, (typeof (*(array).items)[]){__VA_ARGS__},  \
+                         sizeof(*(array).items)))
 /* NOLINTBEGIN(bugprone-macro-parentheses): `item` is declared here. */
 #define ESK_EACH(item, array)                                                                      \
-    for (__auto_type item = (array).items;                                                         \
-         item != nullptr && item - (array).items < (array).count; item++)
+    for (auto item = (array).items; item != nullptr && item - (array).items < (array).count; item++)
 /* NOLINTEND(bugprone-macro-parentheses) */
 /* Returns the last item without its const, which the comma removes. */
 #define ESK_LAST(array)                                                                            \
-    ((__typeof__(((void)0, *(array).items)) *)(uintptr_t)&(array).items[(array).count - 1])
+    ((typeof(((void)0, *(array).items)) *)(uintptr_t)&(array).items[(array).count - 1])
 #define ESK_SORT(array, compare)                                                                   \
     ((array).count > 1 ? qsort((void *)(uintptr_t)(array).items, (size_t)(array).count,            \
                                sizeof(*(array).items), compare)                                    \

@@ -2,7 +2,6 @@
 /* Matches a client's name and version against the remedies; see client_remedies.h. */
 #include "model/client_remedies.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 

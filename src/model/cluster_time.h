@@ -3,7 +3,6 @@
  * functions are pure. All times are milliseconds since 1970. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Wall clocks that differ by at most this much are considered to agree. */

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-_Static_assert(offsetof(struct esk_participant, link) == 0, "a link is its row");
+static_assert(offsetof(struct esk_participant, link) == 0, "a link is its row");
 
 void esk_participants_init(struct esk_participants *participants) {
     esk_u64_map_init(&participants->by_id);

@@ -10,7 +10,6 @@
  * Tagged ids stay below 2^53, so JavaScript reads them exactly. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define ESK_PRODUCER_ID_COUNTER_BITS 36

@@ -4,7 +4,6 @@
 #include "model/refused_record.h"
 
 #include <ctype.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -4,7 +4,6 @@
  * function is pure, and any thread may call it. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

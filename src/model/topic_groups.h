@@ -7,7 +7,6 @@
 
 #include "base/assert.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct esk_topic_groups {

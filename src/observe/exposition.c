@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-_Static_assert(ESK_METRIC_BUCKETS == ESK_HISTOGRAM_BUCKETS, "tools/generate_metrics.py disagrees");
+static_assert(ESK_METRIC_BUCKETS == ESK_HISTOGRAM_BUCKETS, "tools/generate_metrics.py disagrees");
 
 struct series {
     enum esk_metric metric;

@@ -14,7 +14,6 @@
 
 #include "observe/metrics.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

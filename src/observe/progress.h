@@ -6,7 +6,6 @@
  * blocks. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct esk_progress {

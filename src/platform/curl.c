@@ -5,7 +5,6 @@
 #include "base/authorities.h"
 
 #include <dlfcn.h>
-#include <stdbool.h>
 
 #define VERSION_MIN 0x075801 /* 7.88.1, the oldest that was tested */
 

@@ -7,7 +7,6 @@
 #include "base/error.h"
 
 #include <curl/curl.h>
-#include <stdbool.h>
 
 #define ESK_CURL_FUNCTIONS(X)                                                                      \
     X(global_init)                                                                                 \
@@ -33,7 +32,7 @@
     X(slist_append)                                                                                \
     X(slist_free_all)
 
-#define ESK_CURL_POINTER(name) __typeof__(curl_##name) *(name);
+#define ESK_CURL_POINTER(name) typeof(curl_##name) *(name);
 struct esk_curl {
     ESK_CURL_FUNCTIONS(ESK_CURL_POINTER)
 };

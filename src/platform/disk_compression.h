@@ -25,7 +25,6 @@
 #pragma once
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define ESK_DISK_USUAL_MB_PER_SECOND 125

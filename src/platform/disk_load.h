@@ -31,7 +31,6 @@
 #include "platform/disk_window.h"
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A disk counts as fast until this many flushes were slow, because a busy processor delays some. */

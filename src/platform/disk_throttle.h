@@ -16,7 +16,6 @@
 #include "platform/disk_window.h"
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct esk_disk_throttle {

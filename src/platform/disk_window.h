@@ -17,7 +17,6 @@
  * The functions are pure. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A window has at least one unit. A cloud volume transfers the idle window's 1 MiB in 8 ms. */

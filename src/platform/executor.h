@@ -15,7 +15,6 @@
 
 #include "base/deadlines.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

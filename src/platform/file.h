@@ -16,7 +16,6 @@
 #include "platform/executor.h"
 
 #include <stdatomic.h>
-#include <stdbool.h>
 
 struct esk_platform;
 

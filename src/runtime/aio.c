@@ -53,7 +53,7 @@ bool eski_aio_write(struct eski_aio *aio, int fd, struct esk_write *write) {
         return false;
     }
     /* The kernel copies the call, but Valgrind reads it again when the write has ended. */
-    static _Thread_local struct iocb call;
+    static thread_local struct iocb call;
     call = (struct iocb){
         .aio_data = (uintptr_t)write,
         .aio_lio_opcode = IOCB_CMD_PWRITE,

@@ -12,7 +12,6 @@
 #include <setjmp.h>
 #include <signal.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -65,7 +64,7 @@ static void start_alarm(void) {
 }
 
 /* Fills `frames`. The unwinder faults on a damaged stack, and after a call of a null pointer. */
-static __attribute__((noinline)) void unwind(void) {
+[[gnu::noinline]] static void unwind(void) {
     if (sigsetjmp(unwinding_failed, 1) == 0) {
         unwinding_thread = gettid();
         pthread_sigmask(SIG_UNBLOCK, &fatal_set, nullptr);

@@ -75,7 +75,7 @@ struct runtime_loop {
     pthread_t thread;
     char name[16];
     /* Senders access these members, so they have their own cache line. */
-    _Alignas(64) struct eski_mailbox mailbox;
+    alignas(64) struct eski_mailbox mailbox;
     atomic_bool sleeping;
 };
 

@@ -18,7 +18,7 @@
 #include <sys/random.h>
 #include <time.h>
 
-_Thread_local const struct esk_executor *eski_current_executor;
+thread_local const struct esk_executor *eski_current_executor;
 
 struct runtime_platform {
     struct esk_platform platform;

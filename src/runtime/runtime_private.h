@@ -8,7 +8,7 @@
 #include <pthread.h>
 
 /* The loop or worker that this thread serves; nullptr on other threads. */
-extern _Thread_local const struct esk_executor *eski_current_executor;
+extern thread_local const struct esk_executor *eski_current_executor;
 
 /* Starts a named thread with all signals blocked, so that signals go to the main thread. Returns
  * ESK_ERR_LIMIT if no more threads can be created. */

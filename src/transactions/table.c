@@ -11,7 +11,7 @@
 #define ID_BYTES 768
 #define SNAPSHOT_ID_BYTES 88 /* The size of an id in a snapshot, excluding its text. */
 
-_Static_assert(ESK_TRANSACTIONAL_ID_BYTES_MAX <= ESK_SORTED_KEY_BYTES_MAX, "an id is a key");
+static_assert(ESK_TRANSACTIONAL_ID_BYTES_MAX <= ESK_SORTED_KEY_BYTES_MAX, "an id is a key");
 
 static size_t count_groups_below(const struct esk_transaction *transaction, uint64_t group_id) {
     size_t low = 0;

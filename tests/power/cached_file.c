@@ -12,7 +12,6 @@
 #include <fcntl.h>
 #include <fuse.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -15,8 +15,8 @@
                            otherwise never end. */
 
 enum { KEPT, TRIMMED, RETAINED, COMPACTED, SINGLE };
-_Static_assert(SINGLE == CLUSTER_SINGLE_LOG, "it is the last one");
-_Static_assert(RETAINED == CLUSTER_RETAINED_LOG, "other files name it");
+static_assert(SINGLE == CLUSTER_SINGLE_LOG, "it is the last one");
+static_assert(RETAINED == CLUSTER_RETAINED_LOG, "other files name it");
 
 struct admin {
     struct cluster_actor actor;

@@ -6,7 +6,6 @@
 #pragma once
 
 #include <setjmp.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <ucontext.h>
 

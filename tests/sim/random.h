@@ -4,7 +4,6 @@
  * in one stream does not shift the others. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct sim_random {

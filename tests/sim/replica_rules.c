@@ -5,7 +5,6 @@
  * must fail when any one rule is broken. */
 #include "base/mutation.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

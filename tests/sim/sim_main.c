@@ -45,7 +45,7 @@ static const char *const count_names[] = {
     "MAIL_OVERTOOK",
     "NO_ROOM",
 };
-_Static_assert(sizeof(count_names) / sizeof(*count_names) == SIM_COUNT_COUNT, "a name for each");
+static_assert(sizeof(count_names) / sizeof(*count_names) == SIM_COUNT_COUNT, "a name for each");
 
 struct scenario {
     const char *name;

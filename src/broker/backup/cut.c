@@ -140,8 +140,8 @@ static void judge_sources(struct eski_cut_job *cut) {
 /* --- Offset partitions: delaying transaction decisions and fetching snapshots --- */
 
 static struct esk_rpc_round offsets_round(const struct eski_cut_job *cut,
-                                          __typeof__(cut->round.prepare) prepare,
-                                          __typeof__(cut->round.collect) collect) {
+                                          typeof(cut->round.prepare) prepare,
+                                          typeof(cut->round.collect) collect) {
     return (struct esk_rpc_round){.kind = &eski_backup_cut_rpc,
                                   .count = cut->home->broker->options.offset_partitions,
                                   .prepare = prepare,

@@ -565,7 +565,7 @@ static enum esk_err serve_action(struct call_batch *call_batch, struct esk_queue
         return ESK_OK;
     case ESK_QUEUE_ACK_AND_ACQUIRE:
         apply_acks(call_batch, call);
-        __attribute__((fallthrough));
+        [[fallthrough]];
     case ESK_QUEUE_ACQUIRE:
         apply_old_defaults(call_batch, call);
         acquire_records(call_batch, call);

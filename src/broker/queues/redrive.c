@@ -13,8 +13,8 @@
 #define LOCK_PAUSE_MS 20
 #define UNSENT_MAX 1000 /* No page begins once the report has this many rows. */
 
-_Static_assert(ESK_REDRIVE_METADATA_BYTES_MAX <= ESK_COMMIT_METADATA_BYTES_MAX,
-               "the kept letters must fit into a commit");
+static_assert(ESK_REDRIVE_METADATA_BYTES_MAX <= ESK_COMMIT_METADATA_BYTES_MAX,
+              "the kept letters must fit into a commit");
 
 static const struct {
     const char *reason, *outcome;

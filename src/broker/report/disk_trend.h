@@ -5,7 +5,6 @@
  * are pure. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define ESK_DISK_TREND_MINUTES 30

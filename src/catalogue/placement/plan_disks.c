@@ -14,7 +14,7 @@ struct candidate {
     bool is_moving; /* It was moving already, or has got a proposal in this plan. */
     bool is_chosen;
 };
-_Static_assert(ESK_NODES_MAX <= 16, "a set of nodes has 16 bits");
+static_assert(ESK_NODES_MAX <= 16, "a set of nodes has 16 bits");
 
 struct relief {
     struct esk_plan *plan;

@@ -12,7 +12,7 @@
 
 #include <stdlib.h>
 
-_Static_assert(ESK_TOPIC_PARTITIONS_MAX <= ESK_ADDED_GROUPS, "added partitions fit their block");
+static_assert(ESK_TOPIC_PARTITIONS_MAX <= ESK_ADDED_GROUPS, "added partitions fit their block");
 
 void esk_topic_cursor_retain(struct esk_topic_cursor *cursor) {
     atomic_fetch_add(&cursor->references, 1);

@@ -4,7 +4,6 @@
 #include "client/x509/paths.h"
 
 #include <gnutls/x509.h>
-#include <stdbool.h>
 
 #define PRESENTED_MAX 10
 /* The partial and the complete paths that one search may try. The peer chooses its certificates, so

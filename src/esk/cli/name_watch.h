@@ -3,7 +3,6 @@
  * address. Only a name server's answer counts, so a failure of DNS looks like no change. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/socket.h>
 

@@ -2,7 +2,6 @@
 /* A one-line progress display on a terminal for long commands. Only one can be shown at a time. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The progress of a command. `total` and `before` count work in a unit that the caller chooses. */

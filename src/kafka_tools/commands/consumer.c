@@ -151,7 +151,7 @@ static bool is_hidden(const fetched_partition *fetched, const struct esk_batch_h
                       bool *has_ended) {
     bool is_aborted = false;
     for (int32_t i = 0; i < fetched->aborted_transactions.count; i++) {
-        const __auto_type aborted = &fetched->aborted_transactions.items[i];
+        const auto aborted = &fetched->aborted_transactions.items[i];
         if (aborted->producer_id == header->producer_id &&
             aborted->first_offset <= header->base_offset) {
             has_ended[i] |= (header->attributes & ESK_BATCH_CONTROL) != 0;
@@ -214,7 +214,7 @@ static struct esk_status fetch(struct consumer *consumer, int32_t leader, int32_
                                               .rack_id = esk_slice_text("")};
     ESK_EACH(each, consumer->partitions) {
         if (each->leader == leader && each->offset >= 0) {
-            __auto_type topic = ESK_TOPIC_IN(request.topics, topic, each->topic);
+            auto topic = ESK_TOPIC_IN(request.topics, topic, each->topic);
             ESK_ADD(topic->partitions, {.partition = each->index,
                                         .current_leader_epoch = -1,
                                         .fetch_offset = each->offset,
@@ -224,7 +224,7 @@ static struct esk_status fetch(struct consumer *consumer, int32_t leader, int32_
         }
     }
     struct esk_status status;
-    const __auto_type response = ESK_CALL(leader, fetch, &request, &status);
+    const auto response = ESK_CALL(leader, fetch, &request, &status);
     if (response == nullptr) {
         return status;
     }

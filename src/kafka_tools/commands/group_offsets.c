@@ -157,11 +157,11 @@ void esk_groups_delete_offsets(void) {
     const struct esk_partitions scope = read_topics(esk_flag_values("topic"));
     struct esk_kafka_offset_delete_request request = {.group_id = esk_slice_text(group)};
     ESK_EACH(each, scope) {
-        __auto_type topic = ESK_TOPIC_IN(request.topics, name, each->topic);
+        auto topic = ESK_TOPIC_IN(request.topics, name, each->topic);
         ESK_ADD(topic->partitions, {.partition_index = each->index});
     }
     struct esk_status status;
-    const __auto_type response = ESK_ASK(group, offset_delete, &request, &status);
+    const auto response = ESK_ASK(group, offset_delete, &request, &status);
     if (status.code == ESK_KAFKA_ERR_NONE) {
         printf("Request succeeded for deleting offsets from group %s.\n\n", group);
     } else {

@@ -133,7 +133,7 @@ static void write_state(const struct esk_mirrored_state *state, struct esk_buffe
 
 /* Returns the version. */
 static uint8_t read_state(struct esk_reader *reader, struct esk_mirrored_state *state) {
-    _Static_assert(sizeof(state->failure) == UINT8_MAX + 1, "one byte holds the text's size");
+    static_assert(sizeof(state->failure) == UINT8_MAX + 1, "one byte holds the text's size");
     uint8_t version = esk_read_u8(reader);
     *state = (struct esk_mirrored_state){.stage = (enum esk_mirrored_stage)esk_read_u8(reader)};
     state->has_started = esk_read_u8(reader) != 0;

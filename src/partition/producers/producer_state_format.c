@@ -14,8 +14,8 @@
 #define WINDOW_HEAD_BYTES 57
 #define BATCH_BYTES 16
 
-_Static_assert(TRANSACTION_TRAILER_BYTES <= ESK_SEQUENCE_TRAILER_BYTES,
-               "submitters leave room for it");
+static_assert(TRANSACTION_TRAILER_BYTES <= ESK_SEQUENCE_TRAILER_BYTES,
+              "submitters leave room for it");
 
 size_t eski_producer_state_trailer_write(struct esk_block *block,
                                          const struct eski_producer_state_trailer *trailer) {

@@ -9,7 +9,6 @@
  * The functions are pure. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define ESKI_WINDOW_BYTES_MIN (32u << 10)

@@ -3,7 +3,6 @@
  * accepts. They never change, so any thread may read them. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct esk_connection;

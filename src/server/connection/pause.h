@@ -4,8 +4,6 @@
  * has no response chooses the requests to drop by itself. */
 #pragma once
 
-#include <stdbool.h>
-
 struct esk_connection;
 
 /* Keeps the connection from being aborted after a pause. Call it in `opened`. */

@@ -28,5 +28,5 @@ const struct eski_es01_call eski_es01_calls[ESKI_ES01_CALL_COUNT] = {
     {ESK_ES01_ACK, "ack", true, eski_es01_query, nullptr, eski_es01_ack},
     {0, "none", false, nullptr, nullptr, nullptr},
 };
-_Static_assert(ESK_ES01_PING + (ESK_ES01_ACK - ESK_ES01_APPEND + 1) + 1 == ESKI_ES01_CALL_COUNT,
-               "a row for each opcode, and one for the unknown ones");
+static_assert(ESK_ES01_PING + (ESK_ES01_ACK - ESK_ES01_APPEND + 1) + 1 == ESKI_ES01_CALL_COUNT,
+              "a row for each opcode, and one for the unknown ones");

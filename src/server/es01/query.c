@@ -9,8 +9,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-_Static_assert(ESK_ES01_QUERY_BYTES_MAX < ESKI_ES01_INFLATE_BYTES_MAX,
-               "no query goes to the helper to be inflated");
+static_assert(ESK_ES01_QUERY_BYTES_MAX < ESKI_ES01_INFLATE_BYTES_MAX,
+              "no query goes to the helper to be inflated");
 
 static enum esk_err check_rows(const struct esk_es01_query *parsed, struct esk_error *error) {
     const bool has_rows = parsed->opcode == ESK_ES01_WATCH ||

@@ -17,8 +17,8 @@
 
 /* After the prefix, a token has these fields in base64. */
 enum { AT_KEY_ID = 0, AT_EXPIRY = 8, AT_SIGNATURE = 16, FIELDS_BYTES = 48 };
-_Static_assert(PREFIX_BYTES + (size_t)FIELDS_BYTES / 3 * 4 == ESK_SESSION_TOKEN_BYTES,
-               "the size of a token");
+static_assert(PREFIX_BYTES + (size_t)FIELDS_BYTES / 3 * 4 == ESK_SESSION_TOKEN_BYTES,
+              "the size of a token");
 
 void esk_logins_share_sessions(struct esk_logins *logins, const struct esk_cluster_keys *keys) {
     for (size_t i = 0; i < keys->count; i++) {

@@ -16,7 +16,7 @@
  * cost no more memory. In a map of hundreds of MB, they save most of a lookup's time. */
 #define DENSE_SHARE 64
 
-_Static_assert(sizeof(struct esk_key_map_entry) == ESK_KEY_MAP_ENTRY_BYTES, "no padding");
+static_assert(sizeof(struct esk_key_map_entry) == ESK_KEY_MAP_ENTRY_BYTES, "no padding");
 
 uint64_t esk_key_map_bytes(uint64_t keys_max) {
     uint64_t keys = ESK_MIN(keys_max, UINT32_MAX);

@@ -9,8 +9,6 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 
-#include <stdbool.h>
-
 #define ESK_KEY_MAP_ENTRY_BYTES 16
 
 struct esk_key_map_entry {

@@ -10,7 +10,6 @@
 #pragma once
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A node's slot is its id modulo this number. Two nodes with one slot share the later grant. */

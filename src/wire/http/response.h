@@ -2,7 +2,6 @@
 /* Formats HTTP response heads and chunk framing. Does no I/O. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

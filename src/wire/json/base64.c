@@ -5,7 +5,7 @@
 
 #ifdef __x86_64__
 #include <tmmintrin.h>
-#define SSSE3 __attribute__((target("ssse3")))
+#define SSSE3 [[gnu::target("ssse3")]]
 #endif
 
 static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
@@ -13,14 +13,14 @@ static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuv
 #ifdef __x86_64__
 
 /* Returns a mask of the signed bytes of `v` that are in the inclusive range low to high. */
-static inline SSSE3 __m128i between(__m128i v, char low, char high) {
+SSSE3 static inline __m128i between(__m128i v, char low, char high) {
     return _mm_andnot_si128(
         _mm_or_si128(_mm_cmplt_epi8(v, _mm_set1_epi8(low)), _mm_cmpgt_epi8(v, _mm_set1_epi8(high))),
         _mm_set1_epi8(-1));
 }
 
 /* Encodes the first 12 bytes of a vector as 16 characters. */
-static inline SSSE3 __m128i encode_block(__m128i bytes) {
+SSSE3 static inline __m128i encode_block(__m128i bytes) {
     /* Shuffle each group of three bytes (a, b, c) into a 32-bit element as b, a, c, b. Two
      * multiplications then shift the four 6-bit digits into one byte each. */
     bytes =
@@ -42,7 +42,7 @@ static inline SSSE3 __m128i encode_block(__m128i bytes) {
 }
 
 /* Decodes 16 characters into 12 bytes. Returns false if any character is outside the alphabet. */
-static inline SSSE3 bool decode_block(__m128i text, __m128i *bytes) {
+SSSE3 static inline bool decode_block(__m128i text, __m128i *bytes) {
     __m128i upper = between(text, 'A', 'Z');
     __m128i lower = between(text, 'a', 'z');
     __m128i digit = between(text, '0', '9');
@@ -69,7 +69,7 @@ static inline SSSE3 bool decode_block(__m128i text, __m128i *bytes) {
 }
 
 /* Encodes whole blocks and returns the number of bytes consumed. `size` must be at least 16. */
-static SSSE3 size_t encode_blocks_ssse3(const uint8_t *at, size_t size, uint8_t *text) {
+SSSE3 static size_t encode_blocks_ssse3(const uint8_t *at, size_t size, uint8_t *text) {
     const uint8_t *first = at;
     const uint8_t *last = at + size - 16;
     for (; at <= last; at += 12, text += 16) { /* Loads 16 bytes and uses 12. */
@@ -81,7 +81,7 @@ static SSSE3 size_t encode_blocks_ssse3(const uint8_t *at, size_t size, uint8_t 
 
 /* Decodes whole blocks up to the first invalid block and returns the number of characters consumed.
  * `size` must be at least 24. */
-static SSSE3 size_t decode_blocks_ssse3(const uint8_t *at, size_t size, uint8_t *out) {
+SSSE3 static size_t decode_blocks_ssse3(const uint8_t *at, size_t size, uint8_t *out) {
     const uint8_t *first = at;
     const uint8_t *last = at + size - 24;
     for (; at <= last; at += 16, out += 12) { /* Stores 16 bytes, of which 12 are valid. */

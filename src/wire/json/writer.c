@@ -16,8 +16,8 @@
 #define REPLACEMENT "\xef\xbf\xbd" /* U+FFFD */
 #define NUMBER_BYTES_MAX 20
 #define CHARACTER_BYTES_MAX 4
-_Static_assert(ESK_JSON_ESCAPE_ROOM_MIN == CHARACTER_BYTES_MAX * ESCAPE_BYTES_MAX,
-               "the shortest run");
+static_assert(ESK_JSON_ESCAPE_ROOM_MIN == CHARACTER_BYTES_MAX * ESCAPE_BYTES_MAX,
+              "the shortest run");
 
 struct esk_json_writer esk_json_writer(struct esk_buffer *buffer) {
     return (struct esk_json_writer){buffer, false};
@@ -109,8 +109,8 @@ static inline uint8_t *escape_block(uint8_t *to, const uint8_t *from, size_t siz
 
 /* Escapes as much as fits, up to the first byte outside ASCII unless `is_utf8` is known. Returns
  * the number of bytes consumed. */
-__attribute__((always_inline)) static inline size_t
-escape_run(struct esk_slice text, bool is_utf8, uint8_t **at, const uint8_t *end_of_room) {
+[[gnu::always_inline]] static inline size_t escape_run(struct esk_slice text, bool is_utf8,
+                                                       uint8_t **at, const uint8_t *end_of_room) {
     uint8_t *to = *at, last[2 * BLOCK_BYTES];
     size_t done = 0;
     while (text.size - done >= ESK_VECTOR_BYTES && end_of_room - to >= BLOCK_ROOM_BYTES) {

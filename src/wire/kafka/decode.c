@@ -30,8 +30,8 @@ static inline void *take_bytes(struct decoder *d, size_t size) {
 }
 
 /* Decodes one fixed-size value. The caller has checked that its bytes are available. */
-static inline __attribute__((always_inline)) void decode_fixed(unsigned kind, void *out,
-                                                               const uint8_t *at) {
+[[gnu::always_inline]] static inline void decode_fixed(unsigned kind, void *out,
+                                                       const uint8_t *at) {
     switch (kind) {
     case ESK_KAFKA_BOOL:
         *(bool *)out = *at != 0;
@@ -70,7 +70,7 @@ static inline __attribute__((always_inline)) void decode_fixed(unsigned kind, vo
 }
 
 /* Reads the length prefix of a string, bytes, records or array. A negative length means null. */
-static inline __attribute__((always_inline)) const uint8_t *
+[[gnu::always_inline]] static inline const uint8_t *
 read_length(const struct decoder *d, unsigned kind, const uint8_t *at, int32_t *length) {
     switch (kind) {
     case ESK_KAFKA_STRING:
@@ -98,9 +98,10 @@ read_length(const struct decoder *d, unsigned kind, const uint8_t *at, int32_t *
     }
 }
 
-static inline __attribute__((always_inline)) const uint8_t *
-decode_slice(const struct decoder *d, unsigned kind, unsigned flags, struct esk_slice *out,
-             const uint8_t *at) {
+[[gnu::always_inline]] static inline const uint8_t *decode_slice(const struct decoder *d,
+                                                                 unsigned kind, unsigned flags,
+                                                                 struct esk_slice *out,
+                                                                 const uint8_t *at) {
     int32_t length;
     at = read_length(d, kind, at, &length);
     if (at == nullptr)
@@ -148,7 +149,7 @@ static const uint8_t *decode_elements(struct decoder *d, const struct esk_kafka_
     return at;
 }
 
-static inline __attribute__((always_inline)) const uint8_t *
+[[gnu::always_inline]] static inline const uint8_t *
 decode_array_of(struct decoder *d, const struct esk_kafka_op *op, unsigned kind,
                 struct esk_kafka_array *out, const uint8_t *at) {
     int32_t count;
@@ -263,7 +264,7 @@ static const uint8_t *decode_tags(struct decoder *d, const struct esk_kafka_layo
  * compiler turns into a jump. A separate jump per kind is predicted far better than the single jump
  * of a switch, and this dispatch dominates the decoding time. */
 
-static inline __attribute__((always_inline)) const uint8_t *
+[[gnu::always_inline]] static inline const uint8_t *
 next(struct decoder *d, const struct esk_kafka_op *op, const struct esk_kafka_op *ops_end,
      uint8_t *out, const uint8_t *at, const uint8_t *end) {
     if (at == nullptr || ++op == ops_end)
@@ -271,7 +272,7 @@ next(struct decoder *d, const struct esk_kafka_op *op, const struct esk_kafka_op
     return steps[op->kind](d, op, ops_end, out, at, end);
 }
 
-static inline __attribute__((always_inline)) const uint8_t *
+[[gnu::always_inline]] static inline const uint8_t *
 fixed(unsigned kind, ptrdiff_t size, struct decoder *d, const struct esk_kafka_op *op,
       const struct esk_kafka_op *ops_end, uint8_t *out, const uint8_t *at, const uint8_t *end) {
     if (end - at < size)

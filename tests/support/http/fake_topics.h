@@ -61,10 +61,10 @@ void esk_broker_topic_configure(struct esk_broker_shard *shard,
                                 struct esk_topic_operation *operation) {
     topic_operation(shard, operation, false);
 }
-void esk_broker_topic_grow(struct esk_broker_shard *shard, struct esk_topic_operation *operation)
-    __attribute__((alias("esk_broker_topic_configure")));
-void esk_broker_topic_delete(struct esk_broker_shard *shard, struct esk_topic_operation *operation)
-    __attribute__((alias("esk_broker_topic_configure")));
+[[gnu::alias("esk_broker_topic_configure")]] void
+esk_broker_topic_grow(struct esk_broker_shard *shard, struct esk_topic_operation *operation);
+[[gnu::alias("esk_broker_topic_configure")]] void
+esk_broker_topic_delete(struct esk_broker_shard *shard, struct esk_topic_operation *operation);
 
 static inline void describe_done(void *context, enum esk_err err) {
     struct esk_topic_description *description = context;

@@ -32,9 +32,9 @@ static struct {
 } world;
 
 /* If not nullptr, changes the HTTP options before the server is created. */
-static void (*adjust)(struct esk_http_options *options) __attribute__((unused));
+[[maybe_unused]] static void (*adjust)(struct esk_http_options *options);
 
-static char logged[4096] __attribute__((unused)); /* The last log line. */
+[[maybe_unused]] static char logged[4096]; /* The last log line. */
 
 static inline int64_t log_wall_ms(void *context) {
     (void)context;

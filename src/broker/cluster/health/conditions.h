@@ -7,7 +7,6 @@
  * add a row to definitions/health.toml. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct esk_broker;

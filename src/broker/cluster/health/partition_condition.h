@@ -7,7 +7,6 @@
  * - unreadable: no replica has responded to the request. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct esk_broker_shard;

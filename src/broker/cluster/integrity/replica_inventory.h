@@ -4,7 +4,6 @@
  * pure. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct eski_inventoried_replica {

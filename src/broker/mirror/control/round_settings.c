@@ -125,7 +125,7 @@ void eski_round_translate_settings(
         omit_validation(round, described->resource_name, change);
     }
     for (int32_t i = 0; i < described->configs.count; i++) {
-        const __auto_type config = &described->configs.items[i];
+        const auto config = &described->configs.items[i];
         enum esk_setting_id id = find_setting(config->name);
         enum esk_setting_mirrored mirrored =
             id < ESK_SETTING_COUNT ? esk_topic_settings[id].mirrored : ESK_MIRRORED_NEVER;

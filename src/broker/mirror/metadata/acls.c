@@ -288,7 +288,7 @@ static void on_probed(struct esk_source_call *call) {
     }
     bool is_known = false;
     for (int32_t i = 0; i < response->results.count; i++) {
-        const __auto_type result = &response->results.items[i];
+        const auto result = &response->results.items[i];
         is_known |= result->error_code == 0;
         copy->is_esker |= result->configs.count > 0 &&
                           esk_slice_equal(result->configs.items->name, copy->probed_key);

@@ -2,8 +2,6 @@
 /* What advice.c and remedies.c share. A list of kinds has a space before and after every name. */
 #pragma once
 
-#include <stdbool.h>
-
 #define ESKI_LOGIN_KINDS " UNAUTHENTICATED SASL_AUTHENTICATION_FAILED "
 
 bool eski_kind_is_among(const char *kinds, const char *kind);

@@ -86,7 +86,7 @@ static struct esk_batch_cursor verify_batches(const struct eski_segment *segment
                    .end_offset = end_offset}};
     const struct esk_batch_cursor *cursor = &stream.cursor;
     struct esk_batch_cursor verified = *cursor;
-    _Alignas(64) uint8_t bytes[CHECK_BYTES];
+    alignas(64) uint8_t bytes[CHECK_BYTES];
     struct copy copy = {
         .segment = segment, .span_start = first.position, .span_end = end, .bytes = bytes};
     for (uint64_t count = 0; cursor->position < end; count++) {

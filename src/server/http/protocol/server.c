@@ -33,7 +33,7 @@ static const char answer_without_tls[] = PLAIN_HEAD "\r\n" PLAIN_ANSWER;
 /* Used when CORS origins are configured. The request is not parsed, so any origin is allowed. */
 static const char answer_to_pages_without_tls[] =
     PLAIN_HEAD "Access-Control-Allow-Origin: *\r\n\r\n" PLAIN_ANSWER;
-_Static_assert(sizeof PLAIN_ANSWER - 1 == 82, "the Content-Length above");
+static_assert(sizeof PLAIN_ANSWER - 1 == 82, "the Content-Length above");
 
 static char head_mark; /* Its address is the connection's data while a head is incomplete. */
 

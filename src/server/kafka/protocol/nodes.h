@@ -35,7 +35,7 @@ const struct esk_node_set *esk_kafka_nodes_in_rack(struct esk_kafka_call *call,
 #define ESK_KAFKA_FILL_NODES(call, array, id_field)                                                \
     do {                                                                                           \
         const struct esk_kafka_nodes *all_ = esk_kafka_nodes(call);                                \
-        __typeof__(((void)0, *(array).items)) *out_;                                               \
+        typeof(((void)0, *(array).items)) *out_;                                                   \
         (array).count = all_->count;                                                               \
         (array).items = ESK_KAFKA_NEW(call, out_, all_->count);                                    \
         for (int32_t i_ = 0; i_ < all_->count; i_++) {                                             \

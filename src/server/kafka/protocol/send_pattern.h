@@ -14,7 +14,6 @@
  * other, and then share a write. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A new connection's pattern is all zeros. */

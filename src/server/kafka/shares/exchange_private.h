@@ -73,8 +73,7 @@ int16_t eski_share_exchange_fail(struct eski_share_exchange *exchange, enum esk_
                 row->topic_partition.topic = (topics).items[t].topic_id;                           \
                 row->topic_partition.partition =                                                   \
                     (topics).items[t].partitions.items[p].partition_index;                         \
-                __auto_type batches =                                                              \
-                    (topics).items[t].partitions.items[p].acknowledgement_batches;                 \
+                auto batches = (topics).items[t].partitions.items[p].acknowledgement_batches;      \
                 for (int32_t b = 0; b < batches.count; b++) {                                      \
                     eski_share_row_acknowledge((exchange), row, batches.items[b].first_offset,     \
                                                batches.items[b].last_offset,                       \

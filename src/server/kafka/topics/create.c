@@ -18,7 +18,7 @@ typedef struct esk_kafka_create_partitions_request_create_partitions_topic growi
 typedef struct esk_kafka_create_partitions_response_create_partitions_topic_result growth_result;
 
 static struct eski_outcome require_allowance(struct eski_topic_series *series, int64_t partitions) {
-    _Static_assert(REQUEST_PARTITIONS_MAX <= ESK_TOPIC_PARTITIONS_MAX, "it bounds a new topic too");
+    static_assert(REQUEST_PARTITIONS_MAX <= ESK_TOPIC_PARTITIONS_MAX, "it bounds a new topic too");
     if (series->partitions_made + series->partitions_begun + partitions <= REQUEST_PARTITIONS_MAX ||
         esk_kafka_entries_postpone(&series->entries)) {
         series->partitions_begun += partitions;
