@@ -6,6 +6,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -190,7 +191,7 @@ static void a_batch_that_contradicts_itself_is_shown_with_warnings(void **state)
     expect_batch(batch, size, "\"warnings\":[\"batches[0].Crc: expected CRC 0x");
     expect_batch(batch, size, " (offset 17)\"]");
     const uint32_t counts[] = {0, 1, 3, INT32_MAX, UINT32_MAX};
-    for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
+    for (size_t i = 0; i < countof(counts); i++) {
         char warning[120];
         size = make_batch(batch, 0, counts[i], two, sizeof(two));
         esk_store_u32(batch + 23, 1); /* last offset delta */

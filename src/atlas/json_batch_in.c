@@ -7,6 +7,7 @@
 #include "model/record_batch.h"
 #include "wire/kafka/uncompressed.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 static enum esk_err refuse_member(struct esk_error *error, const char *key, const char *wanted) {
@@ -140,7 +141,7 @@ static const struct {
 
 static enum esk_err put_numbers(const struct esk_json_value *batch, uint8_t *head,
                                 struct esk_error *error) {
-    for (unsigned i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
+    for (unsigned i = 0; i < countof(numbers); i++) {
         int64_t high = INT64_MAX >> (64 - numbers[i].bits);
         int64_t number;
         if (!integer(batch, numbers[i].key, -high - 1, high, numbers[i].missing, &number))

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/min_max.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -98,7 +99,7 @@ static void skip_packet(struct walk *walk, enum unread kind, uint32_t number) {
 }
 
 static const char *link_name(unsigned link) {
-    for (size_t i = 0; i < sizeof(other_links) / sizeof(other_links[0]); i++)
+    for (size_t i = 0; i < countof(other_links); i++)
         if (other_links[i].link == link)
             return other_links[i].name;
     return "unknown here";

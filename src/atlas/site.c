@@ -7,6 +7,7 @@
 #include "atlas/assets.inc"
 
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -142,7 +143,7 @@ static const struct format_page {
     const char *name;
     void (*put)(struct esk_atlas_sink *sink, bool live);
 } format_pages[] = {{"RecordBatch.html", eski_site_batch}, {"errors.html", eski_site_errors}};
-#define FORMAT_PAGE_COUNT (sizeof(format_pages) / sizeof(format_pages[0]))
+#define FORMAT_PAGE_COUNT countof(format_pages)
 
 static enum esk_err write_format_page(const char *directory, const struct format_page *page,
                                       struct esk_error *error) {
@@ -183,7 +184,7 @@ bool esk_atlas_file(struct esk_slice name, struct esk_atlas_sink *sink, const ch
         {"atlas.js", "text/javascript; charset=utf-8", atlas_js, sizeof(atlas_js)},
         {"decode.js", "text/javascript; charset=utf-8", decode_js, sizeof(decode_js)},
     };
-    for (size_t i = 0; i < sizeof(assets) / sizeof(assets[0]); i++) {
+    for (size_t i = 0; i < countof(assets); i++) {
         if (esk_slice_equal(name, esk_slice_text(assets[i].name))) {
             esk_atlas_put(sink, assets[i].bytes, assets[i].size);
             *content_type = assets[i].type;

@@ -5,6 +5,8 @@
 #include "base/assert.h"
 #include "model/record_batch.h"
 
+#include <stdcountof.h>
+
 #define EXAMPLE_TIMESTAMP_MS 1700000000000
 
 /* Returns a batch, which the caller owns, of a record with a header and a tombstone. */
@@ -43,7 +45,7 @@ static void put_attributes(struct esk_atlas_sink *sink) {
                          "role=\"region\" aria-label=\"Attribute bits\"><table class=\"index\">"
                          "<thead><tr><th scope=\"col\">Mask</th><th scope=\"col\">Name</th>"
                          "<th scope=\"col\">Meaning</th></tr></thead><tbody>\n");
-    for (size_t i = 0; i < sizeof(bits) / sizeof(bits[0]); i++) {
+    for (size_t i = 0; i < countof(bits); i++) {
         esk_atlas_format(sink, "<tr><td><code>0x%04x</code></td><td>%s</td><td class=\"about\">",
                          bits[i].mask, bits[i].name);
         esk_atlas_html(sink, bits[i].about);

@@ -5,6 +5,7 @@
 #include "atlas/site_private.h"
 #include "atlas/smallest.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -231,7 +232,7 @@ void eski_site_page(const struct esk_kafka_message *request,
     esk_atlas_text(sink, "<p>Kafka releases that speak it: ");
     esk_atlas_releases(request, ", ", sink);
     esk_atlas_text(sink, "</p>\n<ul class=\"legend\" aria-label=\"kinds of bytes\">");
-    for (unsigned i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++)
+    for (unsigned i = 0; i < countof(kinds); i++)
         esk_atlas_format(sink, "<li class=\"%c\">%s</li>", kinds[i].letter, kinds[i].name);
     esk_atlas_text(sink, "</ul>\n");
     put_message(request, sink);

@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -61,7 +62,7 @@ static bool is_in_scope(const struct esk_backup_scope *scope, const char *below,
 }
 
 static int is_wanted(const struct dirent *found) {
-    for (size_t i = 0; i < sizeof(left_out) / sizeof(*left_out); i++) {
+    for (size_t i = 0; i < countof(left_out); i++) {
         if (fnmatch(left_out[i], found->d_name, 0) == 0) {
             return 0;
         }
@@ -135,8 +136,7 @@ static enum esk_err add_all(struct walk *walk) {
     }
     walk->device = status.st_dev;
     enum esk_err err = ESK_OK;
-    for (size_t i = 0; (err == ESK_OK || walk->skips_errors) && i < sizeof(taken) / sizeof(*taken);
-         i++) {
+    for (size_t i = 0; (err == ESK_OK || walk->skips_errors) && i < countof(taken); i++) {
         err = add_entry(walk, esk_text_copy(taken[i]), nullptr);
     }
     return err;

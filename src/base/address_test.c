@@ -3,6 +3,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 
 #include <cmocka.h>
 
@@ -26,7 +27,7 @@ static void an_address_is_split_at_its_port(void **state) {
         {"a:+1", "a", ESK_ADDRESS_NO_PORT, false},
     };
     (void)state;
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         const struct esk_address address = esk_address_of(cases[i].text);
         if (!esk_slice_equal(address.host, esk_slice_text(cases[i].host)) ||
             address.port != cases[i].port || address.is_valid != cases[i].is_valid) {

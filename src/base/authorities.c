@@ -2,6 +2,7 @@
 /* Finds the system's certificate authorities; see authorities.h. */
 #include "base/authorities.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 
 static bool is_readable(const char *path) {
@@ -17,7 +18,7 @@ const char *esk_authorities_fallback(void) {
     if (is_readable("/etc/ssl/certs/ca-certificates.crt")) {
         return nullptr;
     }
-    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+    for (size_t i = 0; i < countof(files); i++) {
         if (is_readable(files[i])) {
             return files[i];
         }

@@ -3,6 +3,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stddef.h>
 
 #include <cmocka.h>
@@ -38,12 +39,12 @@ static void numbers_have_the_units_of_their_kind(void **state) {
         {"1 kB x", ESK_QUANTITY_BYTES}, {"5", ESK_QUANTITY_MS},
         {"1kB", ESK_QUANTITY_MS},       {"213503982335d", ESK_QUANTITY_MS},
     };
-    for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
+    for (size_t i = 0; i < countof(good); i++) {
         uint64_t number = 99;
         assert_true(esk_quantity_read(good[i].text, good[i].quantity, &number));
         assert_true(number == good[i].number);
     }
-    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+    for (size_t i = 0; i < countof(bad); i++) {
         uint64_t number;
         if (esk_quantity_read(bad[i].text, bad[i].quantity, &number)) {
             fail_msg("%s", bad[i].text);
@@ -62,7 +63,7 @@ static void words_differ_by_the_letters_to_change(void **state) {
         {"sharts", "shards", 1}, {"sh", "shards", 1},        {"s", "shards", 5},
         {"xyz", "shards", 6},    {"", "shards", UINT32_MAX},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         assert_int_equal(esk_edit_distance(esk_slice_text(cases[i].word), cases[i].known),
                          cases[i].unlike);
     }

@@ -9,6 +9,7 @@
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdint.h>
 #include <string.h>
 #include <sys/wait.h>
@@ -60,7 +61,7 @@ static void errno_values_have_their_codes(void **state) {
 static void a_limit_of_the_system_is_no_device_error(void **state) {
     (void)state;
     const int limits[] = {EMFILE, ENFILE, EAGAIN, ENOMEM, ENOBUFS, ENOLCK, EUSERS};
-    for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++) {
+    for (size_t i = 0; i < countof(limits); i++) {
         assert_int_equal(esk_err_from_errno(limits[i]), ESK_ERR_LIMIT);
     }
 }

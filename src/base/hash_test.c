@@ -6,6 +6,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 
 #include <cmocka.h>
 
@@ -58,7 +59,7 @@ static void murmur2_agrees_with_java(void **state) {
         {"lkjh234lh9fiuh90y23oiuhsafujhadof229phr9h19h89h8", -58897971},
         {"abc", 479470107},
     };
-    for (size_t i = 0; i < sizeof(vectors) / sizeof(vectors[0]); i++) {
+    for (size_t i = 0; i < countof(vectors); i++) {
         struct esk_slice key = esk_slice_text(vectors[i].key);
         assert_int_equal((int32_t)esk_murmur2(key.data, key.size), vectors[i].hash);
     }

@@ -4,6 +4,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -34,7 +35,7 @@ static void whole_names_match(void **state) {
         {"((a*)*)*b", "aab", "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"},
     };
     (void)state;
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         struct esk_regex *regex = nullptr;
         if (esk_regex_compile(esk_slice_text(cases[i][0]), &regex, nullptr) != ESK_OK ||
             !esk_regex_matches(regex, esk_slice_text(cases[i][1])) ||
@@ -53,7 +54,7 @@ static void syntax_errors_are_described(void **state) {
         {"(?!a)", "(?!"},    {"a{1001}", "{1001}"}, {"\\pL{999}", "too large"},
     };
     (void)state;
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         struct esk_regex *regex;
         struct esk_error error;
         assert_int_equal(esk_regex_compile(esk_slice_text(cases[i][0]), &regex, &error),

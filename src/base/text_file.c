@@ -2,6 +2,8 @@
 /* The lines and the NAME=VALUE pairs of text files. Nothing here can fail. */
 #include "base/text_file.h"
 
+#include <stdcountof.h>
+
 struct esk_slice esk_text_without_bom(struct esk_slice text) {
     const size_t size = esk_text_bom_size(text);
     return size > 0 ? esk_slice(text.data + size, text.size - size) : text;
@@ -17,7 +19,7 @@ static size_t blank_size(const char *text, size_t size, enum esk_blanks blanks, 
                  {"\xc2\xa0", ESK_BLANKS_NO_BREAK},
                  {"\xe2\x80\x8b", ESK_BLANKS_INVISIBLE},
                  {ESK_TEXT_BOM, ESK_BLANKS_INVISIBLE}};
-    for (size_t i = 0; i < sizeof table / sizeof *table && table[i].from <= blanks; i++) {
+    for (size_t i = 0; i < countof(table) && table[i].from <= blanks; i++) {
         const size_t blank = strlen(table[i].bytes);
         if (size >= blank &&
             memcmp(at_end ? text + size - blank : text, table[i].bytes, blank) == 0) {

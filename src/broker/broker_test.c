@@ -3,6 +3,8 @@
  * stops during pending changes, a changed shard count, and deletions. */
 #include "support/broker/scene.h"
 
+#include <stdcountof.h>
+
 #define PARTITIONS 40
 #define RECORDS 60
 
@@ -172,7 +174,7 @@ static void all_is_there_after_stops_with_any_number_of_shards(void **state) {
     static const uint32_t shards[] = {2, 1, 4, 4, 3, 2};
     start(scene);
     fill(scene);
-    for (size_t i = 0; i < sizeof(shards) / sizeof(shards[0]); i++) {
+    for (size_t i = 0; i < countof(shards); i++) {
         stop(scene);
         scene->options.shard_count = shards[i];
         start(scene);

@@ -6,6 +6,8 @@
 #include "base/time_units.h"
 #include "broker/transactions/transaction_coordinator_private.h"
 
+#include <stdcountof.h>
+
 static int setup(void **state) {
     struct scene *scene = scene_create();
     scene->options.shard_count = 1;
@@ -74,7 +76,7 @@ static void run_empty_transaction(struct scene *scene, const char *id) {
     static const enum esk_transaction_action actions[] = {
         ESK_TRANSACTION_INIT, ESK_TRANSACTION_ADD_PARTITIONS, ESK_TRANSACTION_COMMIT};
     uint64_t group_id = ESK_FIRST_OFFSET_GROUP;
-    for (size_t i = 0; i < sizeof actions / sizeof *actions; i++) {
+    for (size_t i = 0; i < countof(actions); i++) {
         struct esk_transaction_request request = {
             .rpc.done = note_outcome,
             .id = esk_slice_text(id),

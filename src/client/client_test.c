@@ -5,6 +5,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -269,7 +270,7 @@ static void errors_are_told_apart_by_their_phrase(void **state) {
         {"something that nobody has heard of", ESK_CLIENT_BROKER},
         {"", ESK_CLIENT_BROKER},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         struct fake_broker broker;
         char text[128];
         strcpy(text, cases[i].text);
@@ -294,7 +295,7 @@ static void wrong_options_and_requests_are_refused_here(void **state) {
     struct esk_client_error error;
     static const char *const addresses[] = {"",       "host",  "host:", ":9",   "h:0",  "h:70000",
                                             "[::1:9", "a b:9", "h:9/x", "h:9,", "h:9,i"};
-    for (size_t i = 0; i < sizeof(addresses) / sizeof(*addresses); i++) {
+    for (size_t i = 0; i < countof(addresses); i++) {
         options.address = addresses[i];
         assert_int_equal(esk_client_open(&options, &client, &error), ESK_CLIENT_INVALID);
     }

@@ -6,6 +6,7 @@
 #include <poll.h>
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -268,7 +269,7 @@ static void invalid_responses_close_the_connection(void **state) {
         {ESK_ES01_PONG, 1u << 16, "", 0},   {0x77, 0, "", 0},
         {ESK_ES01_PING, 0, "", 0},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         struct fake_broker broker;
         struct seen seen = {0};
         struct odd odd = cases[i];

@@ -3,6 +3,8 @@
  * cannot overflow. */
 #include "consensus/message.h"
 
+#include <stdcountof.h>
+
 enum { REJECTS = 1, TAKES_OVER = 2 };
 
 #define NUMBER_MAX (UINT64_C(1) << 62) /* The largest accepted index or term. */
@@ -19,7 +21,7 @@ void esk_raft_message_write(struct esk_writer *writer, const struct esk_raft_mes
     esk_write_u8(writer, message->kind);
     esk_write_u8(writer, (uint8_t)((message->rejects ? REJECTS : 0) |
                                    (message->takes_over ? TAKES_OVER : 0)));
-    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
+    for (size_t i = 0; i < countof(numbers); i++) {
         esk_write_uvarint(writer, numbers[i]);
     }
 }

@@ -10,6 +10,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <linux/magic.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -34,7 +35,7 @@ static bool has_device_per_snapshot(const char *folder) {
         (void)fstatfs(descriptor, &status);
         close(descriptor);
     }
-    for (size_t i = 0; i < sizeof(types) / sizeof(*types); i++) {
+    for (size_t i = 0; i < countof(types); i++) {
         if (types[i] == (uint32_t)status.f_type) {
             return true;
         }

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
@@ -16,7 +17,7 @@
 enum esk_err esk_ephemeral_check(const struct esk_options *options, struct esk_error *error) {
     static const enum esk_option refused[] = {ESK_OPTION_DATA_DIR, ESK_OPTION_RESTORE,
                                               ESK_OPTION_NEW_CLUSTER_FROM};
-    for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
+    for (size_t i = 0; i < countof(refused); i++) {
         const struct esk_option_value *value = &options->values[refused[i]];
         if (options->values[ESK_OPTION_EPHEMERAL].number && value->text && !value->is_default) {
             return esk_fail(error, ESK_ERR_INVALID,

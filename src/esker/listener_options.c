@@ -6,6 +6,7 @@
 #include "base/address.h"
 #include "esker/options_private.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -52,7 +53,7 @@ static const char *const key_names[KEY_COUNT] = {"name",
 
 /* In the order of enum esk_stored_passwords. */
 static const char *const password_choices[] = {"all", "no-scram", "none"};
-#define PASSWORD_CHOICES (sizeof password_choices / sizeof *password_choices)
+#define PASSWORD_CHOICES countof(password_choices)
 
 /* One listener as the user wrote it. A key that was not given has the value nullptr. */
 struct given {
@@ -175,7 +176,7 @@ static enum esk_err check_addresses(const char *const *values, struct esk_error 
 
 static bool are_mechanisms(const char *list) {
     static const char *const known[] = {"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"};
-    const unsigned count = sizeof known / sizeof *known;
+    const unsigned count = countof(known);
     char *copy = esk_text_copy(list), *rest = copy;
     bool is_valid = true;
     for (const char *name; is_valid && (name = strsep(&rest, "+")) != nullptr;) {
@@ -411,7 +412,7 @@ static void choose_main(struct esk_listener_plans *plans, uint32_t first) {
  * names the standard addresses, and dpkg would ask what to do if an upgrade changed that file. */
 static bool needs_ipv6_alias(const char *bind, const char *choice) {
     static const char *const standard[] = {"127.0.0.1:9000", "127.0.0.1:9001", KAFKA_ADDRESS};
-    const unsigned count = sizeof standard / sizeof *standard;
+    const unsigned count = countof(standard);
     return equals(choice, "all")
                ? strncmp(bind, "127.0.0.1:", strlen("127.0.0.1:")) == 0
                : equals(choice, "standard") && index_of(bind, standard, count) < count;

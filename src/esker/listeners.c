@@ -6,6 +6,7 @@
 #include "esker/node.h"
 #include "security/principal.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 static void log_open(const struct esk_listeners *listeners, const struct esk_listener_plan *plan,
@@ -95,7 +96,7 @@ static void add_remedy(const struct esk_listener_plan *plan, struct esk_error *e
         {"http", "--bind or ESKER_BIND"},
         {"binary", "--bind-binary or ESKER_BIND_BINARY"},
         {"registry", "--bind-registry or ESKER_BIND_REGISTRY"}};
-    for (size_t i = 0; i < sizeof remedies / sizeof *remedies; i++) {
+    for (size_t i = 0; i < countof(remedies); i++) {
         if (strcmp(plan->settings.name, remedies[i][0]) == 0) {
             const struct esk_error cause = *error;
             esk_fail(error, cause.code, "%.300s; choose another port with %s", cause.text,

@@ -13,6 +13,7 @@
 #include <linux/magic.h>
 #include <malloc.h>
 #include <sched.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -307,7 +308,7 @@ static bool has_cloud_model(const char *root, dev_t device, const char *disk) {
     char model[64];
     bool is_known = read_line(root, path, model, sizeof model);
     free(path);
-    for (size_t i = 0; is_known && i < sizeof models / sizeof *models; i++) {
+    for (size_t i = 0; is_known && i < countof(models); i++) {
         if (strstr(model, models[i]) != nullptr) {
             return true;
         }

@@ -7,6 +7,7 @@
 #include "model/names.h"
 #include "server/connection/endpoint.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -67,7 +68,7 @@ enum esk_err esk_node_options_check(const struct esk_options *options, struct es
                         "--no-gap is given without --restore, --new-cluster-from, "
                         "--declare-copy or --accept-data-loss");
     }
-    for (size_t i = 0; bind == nullptr && i < sizeof(dependent) / sizeof(*dependent); i++) {
+    for (size_t i = 0; bind == nullptr && i < countof(dependent); i++) {
         if (values[dependent[i]].text != nullptr) {
             return esk_fail(error, ESK_ERR_INVALID, "--%s is given without --cluster-bind",
                             esk_option_table[dependent[i]].name);

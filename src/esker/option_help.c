@@ -4,6 +4,7 @@
 #include "base/version.h"
 #include "esker/options_private.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #define HELP_COLUMN 34 /* The column at which descriptions begin. */
@@ -55,7 +56,7 @@ void esk_options_short_help(struct esk_buffer *out) {
         {ESK_OPTION_CONFIG, "A file with further options."},
     };
     esk_buffer_append_text(out, INTRODUCTION);
-    for (size_t i = 0; i < sizeof(usual) / sizeof(*usual); i++) {
+    for (size_t i = 0; i < countof(usual); i++) {
         const struct esk_option_description *option = &esk_option_table[usual[i].option];
         size_t line = out->size;
         esk_buffer_format(out, "  --%s %s", option->name, option->value);

@@ -10,6 +10,7 @@
 
 #include <arpa/inet.h>
 #include <ctype.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -119,7 +120,7 @@ static enum esk_err read_origins(const char *text, struct esk_error *error) {
 static const char *path_problem(const char *path) {
     static const char *const odd_quotes[] = {"\u201c", "\u201d", "\u201e", "\u2018",
                                              "\u2019", "\u201a", "\u00ab", "\u00bb"};
-    for (size_t i = 0; i < sizeof(odd_quotes) / sizeof(odd_quotes[0]); i++) {
+    for (size_t i = 0; i < countof(odd_quotes); i++) {
         if (strncmp(path, odd_quotes[i], strlen(odd_quotes[i])) == 0) {
             return "the value has typographic quotes; remove them";
         }

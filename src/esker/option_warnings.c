@@ -2,6 +2,7 @@
 /* Warnings about settings that have no effect; see option_warnings.h. */
 #include "esker/option_warnings.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #define ONLY_LAST "only the last value of this option is used; "
@@ -55,7 +56,7 @@ static bool turns_off(const struct esk_options *options, enum esk_option option)
 }
 
 static void warn_of_unused(const struct esk_options *options, const struct esk_log *log) {
-    for (size_t i = 0; i < sizeof(needs) / sizeof(*needs); i++) {
+    for (size_t i = 0; i < countof(needs); i++) {
         if (!turns_off(options, needs[i].option) &&
             differs_from_default(options, needs[i].option) &&
             !differs_from_default(options, needs[i].needed)) {

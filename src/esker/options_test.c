@@ -3,6 +3,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -80,7 +81,7 @@ static void both_forms_and_all_units_are_read(void **state) {
     } sizes[] = {{"40000000", 40000000}, {"50000kB", 50000000}, {"50MB", 50000000},
                  {"1GB", 1000000000},    {"65536KiB", 1 << 26}, {"33 MiB", 33 << 20},
                  {"1GiB", 1 << 30}};
-    for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+    for (size_t i = 0; i < countof(sizes); i++) {
         assert_int_equal(PARSE("--memory", sizes[i].text), ESK_OK);
         assert_int_equal(NUMBER(MEMORY), sizes[i].bytes);
     }
@@ -88,7 +89,7 @@ static void both_forms_and_all_units_are_read(void **state) {
         const char *text;
         uint64_t ms;
     } times[] = {{"15ms", 15}, {"3s", 3000}, {"1h", 3600000}, {"2d", 172800000}};
-    for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++) {
+    for (size_t i = 0; i < countof(times); i++) {
         assert_int_equal(PARSE("--retention-interval", times[i].text), ESK_OK);
         assert_int_equal(NUMBER(RETENTION_INTERVAL), times[i].ms);
     }
@@ -111,11 +112,11 @@ static void addresses_need_a_host_and_a_port(void **state) {
                          "127.0.0.1:-1",
                          "a b:1",
                          "127.0.0.1:000001"};
-    for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
+    for (size_t i = 0; i < countof(good); i++) {
         assert_int_equal(PARSE("--bind", good[i]), ESK_OK);
         assert_string_equal(TEXT(BIND), good[i]);
     }
-    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+    for (size_t i = 0; i < countof(bad); i++) {
         assert_refused(PARSE("--bind", bad[i]), "not an address; expected ADDR:PORT");
     }
 }
@@ -196,7 +197,7 @@ static void a_wrong_file_is_refused_with_its_line(void **state) {
         {"config = a", ":1: config: this option cannot be set in the file"},
         {"help = 1", ":1: help: this option cannot be set in the file"},
     };
-    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+    for (size_t i = 0; i < countof(files); i++) {
         write_file(files[i].text);
         /* The error is reported even if the command line overrides the value. */
         assert_refused(PARSE("--config", file_path, "--bind", "127.0.0.1:0"), files[i].refused);
@@ -231,7 +232,7 @@ static void a_file_means_the_same_however_it_was_saved(void **state) {
         "--data-dir=/a b\n--shards=3",
         "ESKER_DATA_DIR='/a b'\nESKER_SHARDS=3",
     };
-    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+    for (size_t i = 0; i < countof(files); i++) {
         write_file(files[i]);
         enum esk_err err = PARSE("--config", file_path);
         if (err != ESK_OK) {
@@ -262,7 +263,7 @@ static void ambiguous_lines_are_rejected_with_their_number(void **state) {
         {"data-dir = C:\\esker", "Windows paths"},
         {"data-dir = \"\"", "empty; expected a path"},
     };
-    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+    for (size_t i = 0; i < countof(files); i++) {
         write_file(files[i].text);
         assert_refused(PARSE("--config", file_path), files[i].refused);
     }

@@ -8,6 +8,7 @@
 #include "catalogue/nodes/node_security.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -86,7 +87,7 @@ static void add_listeners(struct esk_buffer *out, const struct esk_listener_plan
         counts[CLIENT_CA] += plans->all[i].tls.client_authorities != nullptr;
         is_mixed[USER_RULES] |= strcmp(rules_of(&plans->all[i]), rules_of(&plans->all[0])) != 0;
     }
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+    for (size_t i = 0; i < countof(names); i++) {
         is_mixed[i] = counts[i] > 0 && counts[i] < plans->count;
         if (counts[i] > 0) {
             add(out, names[i], is_mixed[i] ? "some" : "all");
@@ -106,7 +107,7 @@ char *esk_security_settings(const struct esk_options *options,
                             const struct esk_listener_plans *plans) {
     struct esk_buffer out = {0};
     esk_buffer_format(&out, "auth=%s", options->values[ESK_OPTION_AUTH].text);
-    for (size_t i = 0; i < sizeof compared / sizeof *compared; i++) {
+    for (size_t i = 0; i < countof(compared); i++) {
         const char *value = options->values[compared[i]].text;
         const char *usual = esk_option_table[compared[i]].default_text;
         if (value != nullptr && (usual == nullptr || strcmp(value, usual) != 0)) {

@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <netdb.h>
 #include <pthread.h>
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -125,7 +126,7 @@ static bool is_missing(const struct esk_error *error) {
                                   gai_strerror(EAI_NONAME), gai_strerror(EAI_NODATA),
                                   gai_strerror(EAI_AGAIN)};
     bool is_found = error->code == ESK_ERR_NOT_FOUND;
-    for (size_t i = 0; i < sizeof causes / sizeof *causes; i++) {
+    for (size_t i = 0; i < countof(causes); i++) {
         is_found |= strstr(error->text, causes[i]) != nullptr;
     }
     return is_found && error->code != ESK_ERR_CORRUPT;

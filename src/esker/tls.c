@@ -8,6 +8,7 @@
 #include "broker/cluster/health/conditions.h"
 #include "esker/systemd.h"
 
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -86,7 +87,7 @@ static void warn_of_validity(const struct esk_log *log, const struct esk_tls_ite
 static uint64_t fingerprint(const struct esk_certificate_files *files) {
     const char *const paths[] = {files->certificate, files->key, files->client_authorities};
     uint64_t hash = 0;
-    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
+    for (size_t i = 0; i < countof(paths); i++) {
         struct stat status;
         if (paths[i] != nullptr && stat(paths[i], &status) == 0) {
             const uint64_t parts[] = {hash,

@@ -10,6 +10,7 @@
 
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdcountof.h>
 #include <unistd.h>
 
 #define PROGRESS_LINE_TICKS 5
@@ -22,7 +23,7 @@ static void log_progress(const struct esk_progress *progress, const struct esk_l
         esk_field_u64("written_bytes", progress->written_bytes),
         esk_field_u64("done_bytes", ESK_MIN(progress->done_bytes, progress->total_bytes)),
         esk_field_u64("total_bytes", progress->total_bytes)};
-    const size_t count = sizeof fields / sizeof *fields;
+    const size_t count = countof(fields);
     esk_log_line(log, ESK_LOG_INFO, "start-progress",
                  "the broker is still starting, and opens its client ports afterwards", fields,
                  progress->total_bytes > 0 ? count : count - 2);

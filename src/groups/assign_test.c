@@ -9,6 +9,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -294,7 +295,7 @@ static void two_hundred_members_and_ten_thousand_partitions_are_assigned(void **
     (void)state;
     static const uint32_t shapes[][3] = {
         {1, 10000, 1}, {100, 100, 1}, {100, 100, 4}, {1000, 10, 12}};
-    for (size_t shape = 0; shape < sizeof(shapes) / sizeof(shapes[0]); shape++) {
+    for (size_t shape = 0; shape < countof(shapes); shape++) {
         random_state = shape;
         struct world world;
         world_init(&world, shapes[shape][0], 1);

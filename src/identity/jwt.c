@@ -8,6 +8,7 @@
 #include "wire/json/base64.h"
 
 #include <ctype.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 /* How far the provider's clock may be ahead of this one, as in Kafka. Expiry has no tolerance,
@@ -62,7 +63,7 @@ static bool take_object(struct esk_slice *rest, struct esk_json_document *docume
 static enum esk_err read_header(const struct esk_json_value *header, struct esk_jwt *jwt,
                                 struct esk_error *error) {
     struct esk_json_value value;
-    for (size_t i = 0; i < sizeof algorithms / sizeof *algorithms; i++) {
+    for (size_t i = 0; i < countof(algorithms); i++) {
         if (eski_json_member_is(header, "alg", algorithms[i].name)) {
             jwt->algorithm = &algorithms[i];
         }

@@ -6,6 +6,7 @@
 #include "identity/json_private.h"
 
 #include <dlfcn.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #include <cjose/jws.h>
@@ -52,7 +53,7 @@ enum esk_err esk_key_set_check_library(struct esk_error *error) {
 
 static const char *kind_of(const struct esk_json_value *key) {
     static const char *const curves[] = {"P-256", "P-384", "P-521"};
-    for (size_t i = 0; i < sizeof curves / sizeof *curves; i++) {
+    for (size_t i = 0; i < countof(curves); i++) {
         if (eski_json_member_is(key, "kty", "EC") && eski_json_member_is(key, "crv", curves[i])) {
             return curves[i];
         }

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 
 #include <gnutls/x509.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define URI_BYTES_MAX 2048 /* The longest SPIFFE id that must be accepted. */
@@ -66,7 +67,7 @@ static void append_encoded(struct esk_buffer *out, const gnutls_x509_ava_st *att
 static void append_attribute(struct esk_buffer *out, const gnutls_x509_ava_st *attribute) {
     const char *oid = (const char *)attribute->oid.data, *name = nullptr;
     struct esk_slice type = esk_slice(oid, strnlen(oid, attribute->oid.size));
-    for (size_t i = 0; i < sizeof attributes / sizeof *attributes; i++) {
+    for (size_t i = 0; i < countof(attributes); i++) {
         name = esk_slice_equal(type, esk_slice_text(attributes[i].oid)) ? attributes[i].name : name;
     }
     type = name != nullptr ? esk_slice_text(name) : type;

@@ -7,6 +7,7 @@
 #include "journal/journal_private.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 
 struct checked_file {
     uint64_t number;
@@ -36,7 +37,7 @@ void esk_journal_check_init(struct esk_journal_check *check, const struct esk_jo
                                         .folder = journal->folder};
     /* Recovery reads every numbered file, even one that no group needs. */
     const struct esk_link *const lists[] = {&journal->rotation.retiring, &journal->rotation.files};
-    for (size_t i = 0; i < sizeof(lists) / sizeof(*lists); i++) {
+    for (size_t i = 0; i < countof(lists); i++) {
         for (struct esk_link *link = lists[i]->next; link != lists[i]; link = link->next) {
             add_file(check, journal, ESK_CONTAINER(link, struct eski_file, link));
         }

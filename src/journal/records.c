@@ -6,6 +6,7 @@
 #include "base/assert.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 
 /* The on-disk kind of a state record is this plus its enum esk_state_part. */
 #define FIRST_PART_KIND 4
@@ -64,7 +65,7 @@ static void checkpoint_encode(struct esk_writer *writer, const struct esk_checkp
         (uint64_t)clock->monotonic_ms,
         (uint64_t)clock->segment_begun_ms,
     };
-    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
+    for (size_t i = 0; i < countof(fields); i++) {
         esk_write_u64(writer, fields[i]);
     }
 }

@@ -4,6 +4,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 
 #include <cmocka.h>
 
@@ -22,7 +23,7 @@ static void a_stem_has_no_trailing_number_or_uuid(void **state) {
         {"123e4567-e89b-12d3-a456-426614174000", ""},
         {"", ""},
     };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         struct esk_slice stem = esk_client_id_stem(esk_slice_text(cases[i][0]));
         if (!esk_slice_equal(stem, esk_slice_text(cases[i][1]))) {
             fail_msg("%s gave %.*s", cases[i][0], (int)stem.size, stem.data);

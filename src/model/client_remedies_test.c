@@ -4,6 +4,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stddef.h>
 
 #include <cmocka.h>
@@ -39,7 +40,7 @@ static void a_remedy_applies_unless_the_version_is_known_to_be_fixed(void **stat
         {"", "", 0},
     };
     (void)state;
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         assert_int_equal(esk_client_remedies_select(table, cases[i].name, cases[i].version),
                          cases[i].flags);
     }

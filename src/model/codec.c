@@ -10,6 +10,7 @@
 
 #include <lz4frame.h>
 #include <snappy-c.h>
+#include <stdcountof.h>
 #include <zlib.h>
 #include <zstd.h>
 #include <zstd_errors.h>
@@ -278,5 +279,5 @@ enum esk_err esk_inflate(enum esk_codec codec, struct esk_slice input, size_t li
 
 const char *esk_codec_name(enum esk_codec codec) {
     static const char *const names[] = {"none", "gzip", "snappy", "lz4", "zstd"};
-    return (size_t)codec < sizeof(names) / sizeof(names[0]) ? names[codec] : "unknown";
+    return (size_t)codec < countof(names) ? names[codec] : "unknown";
 }

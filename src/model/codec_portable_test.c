@@ -5,6 +5,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 
 #include <cmocka.h>
 
@@ -121,7 +122,7 @@ static void zstd_keeps_to_a_window_of_at_most_128_mib(void **state) {
         {SAMPLE_BYTES, 17, true},
     };
     struct esk_buffer packed = {0};
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         deflate_zstd(sample(cases[i].size), false, &packed);
         packed.data[5] = (uint8_t)((cases[i].window_log - 10) << 3);
         assert_int_equal(is_portable(ESK_CODEC_ZSTD, &packed), cases[i].is_portable);

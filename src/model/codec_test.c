@@ -4,6 +4,7 @@
 #include "model/codec.h"
 #include "support/model/compressors.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #include <setjmp.h>
@@ -44,7 +45,7 @@ static void each_codec_round_trips_up_to_its_exact_limit(void **state) {
     static uint8_t sample[SAMPLE_BYTES];
     fill_sample(sample);
     const size_t sizes[] = {1, 100, 4096, 4097, SAMPLE_BYTES};
-    for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+    for (size_t i = 0; i < countof(sizes); i++) {
         struct esk_slice plain = esk_slice(sample + SAMPLE_BYTES - sizes[i], sizes[i]);
         for (int codec = ESK_CODEC_NONE; codec <= ESK_CODEC_ZSTD; codec++) {
             struct esk_buffer packed;

@@ -11,6 +11,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 
 #include <cmocka.h>
 
@@ -170,7 +171,7 @@ static void a_damaged_lz4_frame_is_never_accepted_against_the_library(void **sta
         {.blockChecksumFlag = LZ4F_blockChecksumEnabled},
     };
     const struct esk_slice plain = make_text(300, 300, &text);
-    for (size_t i = 0; i < 2 * sizeof frames / sizeof *frames; i++) {
+    for (size_t i = 0; i < 2 * countof(frames); i++) {
         LZ4F_frameInfo_t frame = frames[i / 2];
         /* Ten bytes are stored as an uncompressed block. */
         pack_lz4(esk_slice(plain.data, i % 2 ? 10 : plain.size), frame, &packed);

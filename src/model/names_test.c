@@ -4,6 +4,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 
 #include <cmocka.h>
 
@@ -28,7 +29,7 @@ static void topic_names_have_their_alphabet_and_length(void **state) {
     assert_int_equal(topic("..."), ESK_OK);
     assert_int_equal(topic(".a"), ESK_OK);
     const char *refused[] = {"", ".", "..", "a/b", "../a", "a b", "a\n", "\xc3\xa4", "a%2f", "a:b"};
-    for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++) {
+    for (size_t i = 0; i < countof(refused); i++) {
         assert_int_equal(topic(refused[i]), ESK_ERR_INVALID);
     }
     assert_int_equal(esk_topic_name_check(esk_slice("a\0b", 3), nullptr), ESK_ERR_INVALID);
@@ -91,7 +92,7 @@ static void utf8_accepts_exactly_the_scalar_values(void **state) {
     }
     const char *refused[] = {"\xc0\x80",         "\xc1\xbf", "\xe0\x80\x80",         "\xe0\x9f\xbf",
                              "\xf0\x8f\xbf\xbf", "\x80",     "\xf8\x88\x80\x80\x80", "\xfe"};
-    for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++) {
+    for (size_t i = 0; i < countof(refused); i++) {
         assert_false(esk_utf8_valid(esk_slice_text(refused[i])));
     }
 }
@@ -129,7 +130,7 @@ static void misspellings_are_close_and_series_are_not(void **state) {
         {"a", "b", false},
         {"-", "orders", false},
     };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         const struct esk_slice a = esk_slice_text(cases[i].one), b = esk_slice_text(cases[i].other);
         assert_int_equal(esk_topic_names_are_close(a, b), cases[i].are_close);
         assert_int_equal(esk_topic_names_are_close(b, a), cases[i].are_close);

@@ -6,6 +6,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #include <cmocka.h>
@@ -239,7 +240,7 @@ static void counts_are_compared_with_bytes(void **state) {
     }
     esk_buffer_fini(&batch);
     const int32_t pairs[][2] = {{1, 1}, {1, 0}, {3, 2}, {2, 0}, {-1, 1}, {2, -1}, {0, 1}};
-    for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
+    for (size_t i = 0; i < countof(pairs); i++) {
         esk_store_u32(bytes + ESK_BATCH_AT_RECORD_COUNT, (uint32_t)pairs[i][0]);
         esk_store_u32(bytes + ESK_BATCH_AT_LAST_DELTA, (uint32_t)pairs[i][1]);
         fix_crc(bytes, sizeof(bytes));
@@ -284,7 +285,7 @@ static void malformed_records_stop_the_iterator(void **state) {
         {"\x0e\0\0\0\x01\x01\0\0", 8},                    /* a byte after the last field */
         {"\x0c\0\x80\x80\x80\x80\x80", 7}, /* a varint truncated by the record's end */
     };
-    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+    for (size_t i = 0; i < countof(bad); i++) {
         uint8_t *copy = esk_alloc(bad[i].size);
         memcpy(copy, bad[i].bytes, bad[i].size);
         struct esk_record_iterator iterator = esk_record_iterator(esk_slice(copy, bad[i].size), 1);

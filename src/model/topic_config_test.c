@@ -4,6 +4,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 
 #include <cmocka.h>
 
@@ -86,7 +87,7 @@ static void damaged_and_unknown_settings_give_different_errors(void **state) {
                                    "segment_ms=9223372036854775808\n",
                                    "partitioner=FNV1A\n"};
     struct esk_setting_values values;
-    for (size_t i = 0; i < sizeof(damaged) / sizeof(*damaged); i++) {
+    for (size_t i = 0; i < countof(damaged); i++) {
         assert_int_equal(esk_setting_values_read(esk_slice_text(damaged[i]), &values, nullptr),
                          ESK_ERR_CORRUPT);
     }

@@ -10,6 +10,7 @@
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -52,7 +53,7 @@ static void append_text(struct line *line, const char *text) {
 static bool is_hidden(uint32_t point) {
     static const unsigned ranges[][2] = {{0x80, 0x9f},     {0x61c, 0x61c},   {0x200b, 0x200f},
                                          {0x2028, 0x202e}, {0x2060, 0x206f}, {0xfeff, 0xfeff}};
-    for (size_t i = 0; i < sizeof ranges / sizeof *ranges && ranges[i][0] <= point; i++) {
+    for (size_t i = 0; i < countof(ranges) && ranges[i][0] <= point; i++) {
         if (point <= ranges[i][1]) {
             return true;
         }

@@ -4,6 +4,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -11,7 +12,7 @@
 static void shares_fit_into_the_limit(void **state) {
     (void)state;
     const uint64_t limits[] = {64, 256, 512, 1024, 4096, 65536, 1u << 20, UINT64_MAX};
-    for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++) {
+    for (size_t i = 0; i < countof(limits); i++) {
         for (uint32_t shards = 1; shards <= 256; shards *= 4) {
             struct esk_descriptors parts = esk_descriptors_divide(limits[i], shards);
             uint64_t sum = (uint64_t)parts.connections + parts.administration + parts.segments;

@@ -5,6 +5,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stddef.h>
 
 #include <cmocka.h>
@@ -75,7 +76,7 @@ static void a_load_that_needs_no_compression_is_not_even_sampled(void **state) {
                                  {80, 1, 0.02, 0.2, true, true, false},
                                  {80, 0.15, 0.02, 0.2, false, false, true},
                                  {33, 0.015, 0.02, 0.2, false, true, false}};
-    for (size_t i = 0; i < sizeof(loads) / sizeof(*loads); i++) {
+    for (size_t i = 0; i < countof(loads); i++) {
         setup(state);
         assert_int_equal(run_for(60, loads[i]), 0);
         assert_int_equal(frame_count, 0);

@@ -7,6 +7,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stddef.h>
 
 #include <cmocka.h>
@@ -79,7 +80,7 @@ static void other_causes_of_slow_flushes_compress_nothing(void **state) {
     const struct behaviour saturated = {900, 15, 1}, stalled = {10, 300, 1}, shared = {60, 15, 1},
                            without_cpu = {125, 25, 20};
     const struct behaviour causes[] = {saturated, stalled, shared, without_cpu};
-    for (size_t i = 0; i < sizeof(causes) / sizeof(*causes); i++) {
+    for (size_t i = 0; i < countof(causes); i++) {
         setup(state);
         run(50, calm);
         run(100, causes[i]);

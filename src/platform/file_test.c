@@ -8,6 +8,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #include <cmocka.h>
@@ -88,7 +89,7 @@ static void the_folder_of_a_path(void **state) {
     static const char *const pairs[][2] = {{"name", "."}, {"name/", "."}, {"/name", "/"},
                                            {"/", "/"},    {"a/b", "a"},   {"/a/b/", "/a"},
                                            {"a//b", "a"}, {"../b", ".."}, {"//a", "/"}};
-    for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
+    for (size_t i = 0; i < countof(pairs); i++) {
         char *folder = esk_folder_of(pairs[i][0]);
         assert_string_equal(folder, pairs[i][1]);
         free(folder);

@@ -5,6 +5,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #include <cmocka.h>
@@ -134,7 +135,7 @@ static void an_operation_on_a_full_window_decodes_a_few_blocks(void **state) {
     struct esk_buffer seen = {0};
     (void)state;
     fill(&replica, ESK_QUEUE_PENDING_MAX, 1);
-    for (size_t i = 0; i < sizeof ranges / sizeof *ranges; i++) {
+    for (size_t i = 0; i < countof(ranges); i++) {
         perform(&replica,
                 (struct operation){
                     first_rules(), {holders[i], LOCK_MS + i, .records_left = 2}, 0, ranges[i]},

@@ -5,6 +5,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #include <cmocka.h>
@@ -76,7 +77,7 @@ static void a_patch_that_reaches_beyond_its_input_is_refused(void **state) {
     (void)state;
     static const uint8_t patches[][3] = {{5, 0, 0}, {2, 3, 0}, {0, 0, 1}, {0, 0, 0x80}};
     struct esk_buffer next = {0};
-    for (size_t i = 0; i < sizeof patches / sizeof patches[0]; i++) {
+    for (size_t i = 0; i < countof(patches); i++) {
         assert_false(
             esk_queue_patch_apply(esk_slice_text("abcd"), esk_slice(patches[i], 3), &next));
     }

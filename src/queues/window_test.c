@@ -4,6 +4,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #include <cmocka.h>
@@ -187,7 +188,7 @@ static void the_back_off_grows_to_its_maximum_after_releases_and_expiries(void *
     struct esk_queue_window window = {0};
     (void)state;
     assert_int_equal(take(&window, &rules, 1), 1);
-    for (size_t i = 0; i < sizeof delays_ms / sizeof *delays_ms; i++) {
+    for (size_t i = 0; i < countof(delays_ms); i++) {
         if (i % 2 == 0) {
             acknowledge_all(&window, &rules, 2, ESK_ACK_TYPE_RELEASE);
         } else {

@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -118,7 +119,7 @@ static void kernel_results_map_to_error_codes(void **state) {
         {-EAGAIN, ESK_ERR_AGAIN}, {-EOPNOTSUPP, ESK_ERR_AGAIN}, {-EIO, ESK_ERR_IO},
         {-EINVAL, ESK_ERR_AGAIN}, {-ENOSPC, ESK_ERR_NO_SPACE},  {-EDQUOT, ESK_ERR_NO_SPACE},
     };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         eski_file_write_ended(&write, cases[i].said);
         assert_int_equal(write.result, cases[i].result);
     }

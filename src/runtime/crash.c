@@ -12,6 +12,7 @@
 #include <setjmp.h>
 #include <signal.h>
 #include <stdatomic.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -29,7 +30,7 @@ static const struct {
     const char *name;
 } fatal[] = {{SIGSEGV, "SIGSEGV"}, {SIGBUS, "SIGBUS"},   {SIGILL, "SIGILL"}, {SIGFPE, "SIGFPE"},
              {SIGABRT, "SIGABRT"}, {SIGTRAP, "SIGTRAP"}, {SIGSYS, "SIGSYS"}};
-#define FATAL_COUNT (sizeof fatal / sizeof *fatal)
+#define FATAL_COUNT countof(fatal)
 
 static void (*reporter)(const struct esk_crash *crash);
 static sigset_t fatal_set;

@@ -8,6 +8,7 @@
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
@@ -103,7 +104,7 @@ static void faults_are_reported_and_still_dump_core(void **state) {
     if (ESK_IS_SANITIZED) {
         skip();
     }
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         char text[64] = "";
         assert_int_equal(pipe(ends), 0);
         assert_int_equal(status_after(cases[i].fault, cases[i].reporter),

@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <fnmatch.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -79,7 +80,7 @@ static bool parse_operation(struct eski_fault_rule *rule, const char *text) {
 }
 
 static bool parse_what(struct eski_fault_rule *rule, const char *text) {
-    for (size_t i = 0; i < sizeof(what_names) / sizeof(what_names[0]); i++) {
+    for (size_t i = 0; i < countof(what_names); i++) {
         if (strcmp(text, what_names[i].name) == 0) {
             rule->what = what_names[i].what;
             return rule->what > 0 || rule->what == ESKI_FAULT_STALL ||

@@ -7,6 +7,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -108,7 +109,7 @@ static void wrong_rules_are_refused(void **state) {
     const char *wrong[] = {"sink:1:EIO",   "sync",         "sync:0:EIO",
                            "sync:1",       "sync:1:EWHAT", "sync:1:short",
                            "sync:1-x:EIO", "write:%:EIO",  "write:@:EIO"};
-    for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
+    for (size_t i = 0; i < countof(wrong); i++) {
         struct esk_platform *faulty = nullptr;
         struct esk_error error = {0};
         assert_int_equal(esk_faults_create(real, wrong[i], &faulty, &error), ESK_ERR_INVALID);

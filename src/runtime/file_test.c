@@ -10,6 +10,7 @@
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
@@ -306,7 +307,7 @@ static void a_failed_write_back_is_reported(void **state) {
         int number;
         enum esk_err err;
     } cases[] = {{ENOSPC, ESK_ERR_NO_SPACE}, {EIO, ESK_ERR_IO}, {EINVAL, ESK_OK}, {ENOMEM, ESK_OK}};
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         range_errno = cases[i].number;
         range_flags = SYNC_FILE_RANGE_WRITE;
         assert_int_equal(esk_file_write_back(file, 4096, 4096, 0, nullptr), cases[i].err);

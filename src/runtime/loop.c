@@ -23,6 +23,7 @@
 #include <errno.h>
 #include <limits.h>
 #include <stdatomic.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
@@ -347,7 +348,7 @@ static int open_descriptors(struct runtime_loop *l) {
 
 static void close_descriptors(const struct runtime_loop *l) {
     const int fds[] = {l->epoll_fd, l->wake.fd, l->completed.fd};
-    for (size_t i = 0; i < sizeof fds / sizeof *fds; i++) {
+    for (size_t i = 0; i < countof(fds); i++) {
         if (fds[i] >= 0) {
             close(fds[i]);
         }

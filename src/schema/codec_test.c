@@ -4,6 +4,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -89,7 +90,7 @@ static void check_all(const struct example *examples, size_t count) {
         }
     }
 }
-#define CHECK_ALL(examples) check_all(examples, sizeof(examples) / sizeof(examples)[0])
+#define CHECK_ALL(examples) check_all(examples, countof(examples))
 
 static void avro_is_plain_and_exact(void **state) {
     static const struct example examples[] = {
@@ -245,7 +246,7 @@ static void work_that_grows_with_the_schema_is_counted(void **state) {
     const struct example cheap = {
         JSON, VALIDATE, large_class, repeated(&arena, "'", "a", 50000, "z'"), "", nullptr};
     (void)state;
-    for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
+    for (size_t i = 0; i < countof(examples); i++) {
         assert_true(check_action(&examples[i], VALIDATE) > 1000000);
     }
     assert_true(check_action(&cheap, VALIDATE) < 1000000);

@@ -7,6 +7,7 @@
 #include "schema/json/codec_private.h"
 #include "schema/protobuf/codec_private.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define JSON_DEPTH_MAX 16
@@ -58,7 +59,7 @@ static unsigned avro_takes(const struct eski_avro *type) {
                       {"date", 0},
                       {"uuid", 0},
                       {"duration", ESK_COLUMN_NESTED}};
-    for (size_t i = 0; i < sizeof by_logical / sizeof *by_logical; i++) {
+    for (size_t i = 0; i < countof(by_logical); i++) {
         if (esk_slice_equal(type->logical, esk_slice_text(by_logical[i].name))) {
             return by_logical[i].takes;
         }

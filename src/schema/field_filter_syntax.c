@@ -6,6 +6,7 @@
 #include "wire/json/validate.h"
 
 #include <ctype.h>
+#include <stdcountof.h>
 
 #define SIGNS "=<>"
 
@@ -68,7 +69,7 @@ static bool unquote(struct esk_slice quoted, uint8_t **out) {
 
 static const struct comparison *split(struct esk_slice text, struct esk_field_filter *filter) {
     for (size_t at = 0; at < text.size; at = skip(text, at)) {
-        for (size_t i = 0; i < sizeof comparisons / sizeof *comparisons; i++) {
+        for (size_t i = 0; i < countof(comparisons); i++) {
             size_t size = strlen(comparisons[i].sign);
             if (size <= text.size - at && memcmp(text.data + at, comparisons[i].sign, size) == 0) {
                 filter->written_path = esk_slice(text.data, at);

@@ -2,6 +2,8 @@
 /* Tests schemas with references. Referenced definitions are compared as if they were inline. */
 #include "support/schema/compatibility_cases.h"
 
+#include <stdcountof.h>
+
 #define RECORD(name, fields) "{\"type\":\"record\",\"name\":\"" name "\",\"fields\":[" fields "]}"
 #define FIELD(name, type) "{\"name\":\"" name "\",\"type\":" type "}"
 #define ORDER RECORD("Order", FIELD("price", "\"common.Money\""))
@@ -20,7 +22,7 @@ static void avro_types_are_found_by_full_name(void **state) {
          RECORD("common.Money", FIELD("units", "\"long\"")), ORDER,
          "type of 'price' changes from record Price to record common.Money"},
     };
-    check_referring_pairs(ESK_SCHEMA_AVRO, pairs, sizeof pairs / sizeof pairs[0]);
+    check_referring_pairs(ESK_SCHEMA_AVRO, pairs, countof(pairs));
     check_refused(ESK_SCHEMA_AVRO, ORDER, "schema: unknown type 'common.Money'");
     check_refused_with(ESK_SCHEMA_AVRO, "common.Money", RECORD("common.Mony", ""), ORDER,
                        "schema: unknown type 'common.Money'");
@@ -54,7 +56,7 @@ static void json_schemas_are_found_by_uri_or_name(void **state) {
          "{\"$defs\":{\"m\":{\"$anchor\":\"here\",\"properties\":{}}}}", REFERS("money.json#here"),
          "new schema removes property 'price.a'"},
     };
-    check_referring_pairs(ESK_SCHEMA_JSON, pairs, sizeof pairs / sizeof pairs[0]);
+    check_referring_pairs(ESK_SCHEMA_JSON, pairs, countof(pairs));
     check_refused_with(ESK_SCHEMA_JSON, "money.json", MONEY(""), REFERS("money.json#/x"),
                        "schema: '$ref' cannot be resolved: 'money.json#/x'");
     check_refused_with(ESK_SCHEMA_JSON, "money.json", "7", REFERS("money.json"),
@@ -106,7 +108,7 @@ static void protobuf_imports_are_found_by_path(void **state) {
          "syntax = \"proto3\"; package common; import \"common/money.proto\"; message Order {}",
          nullptr},
     };
-    check_referring_pairs(ESK_SCHEMA_PROTOBUF, pairs, sizeof pairs / sizeof pairs[0]);
+    check_referring_pairs(ESK_SCHEMA_PROTOBUF, pairs, countof(pairs));
     check_refused_with(ESK_SCHEMA_PROTOBUF, "common/money.proto", "package common; message Mony {}",
                        ORDER_PROTO, "schema: unknown type 'common.Money'");
     check_refused_with(
@@ -128,7 +130,7 @@ static void texts_of_older_releases_are_still_compared(void **state) {
          "{\"properties\":{\"a\":{}}}"},
         {ESK_SCHEMA_AVRO, "{\"type\":{\"type\":\"int\"},\"logicalType\":\"date\"}", "\"int\""},
     };
-    for (size_t i = 0; i < sizeof table / sizeof table[0]; i++) {
+    for (size_t i = 0; i < countof(table); i++) {
         struct esk_error error = {0};
         if (esk_schema_backward(table[i].type,
                                 esk_schema_standalone(esk_slice_text(table[i].newer)),

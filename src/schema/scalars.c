@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <math.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define EXACT_REAL_MAX 9007199254740991.0 /* 2^53-1; a larger double may have been rounded. */
@@ -81,7 +82,7 @@ bool eski_real_of_word(struct esk_slice word, long double *number) {
         const char *name;
         double real;
     } words[] = {{"NaN", NAN}, {"Infinity", INFINITY}, {"-Infinity", -INFINITY}};
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
+    for (size_t i = 0; i < countof(words); i++) {
         if (esk_slice_equal(word, esk_slice_text(words[i].name))) {
             *number = words[i].real;
             return true;

@@ -5,6 +5,7 @@
 #include "base/text_file.h"
 
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -21,7 +22,7 @@ static const struct {
     {ESK_SCHEMA_AVRO, "avro", "AVRO", eski_avro_identify, eski_avro_backward},
     {ESK_SCHEMA_PROTOBUF, "protobuf", "PROTOBUF", eski_protobuf_identify, eski_protobuf_backward},
 };
-#define KIND_COUNT (sizeof kinds / sizeof kinds[0])
+#define KIND_COUNT countof(kinds)
 
 const char *esk_schema_type_name(enum esk_schema_type type) {
     for (size_t i = 0; i < KIND_COUNT; i++) {

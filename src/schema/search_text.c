@@ -6,6 +6,7 @@
 #include "base/hex.h"
 #include "base/utf8.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 /* After this many positions that only begin and end like the text, memmem keeps the time linear. */
@@ -101,7 +102,7 @@ static uint32_t small_letter(uint32_t point) {
         {0x400, 0x40f, 1, 80},   {0x410, 0x42f, 1, 32}, {0x460, 0x480, 2, 1},
         {0x48a, 0x4be, 2, 1},
     };
-    for (size_t i = 0; i < sizeof ranges / sizeof ranges[0] && ranges[i].first <= point; i++) {
+    for (size_t i = 0; i < countof(ranges) && ranges[i].first <= point; i++) {
         if (point <= ranges[i].last && (point - ranges[i].first) % ranges[i].step == 0) {
             return (uint32_t)((int32_t)point + ranges[i].shift);
         }

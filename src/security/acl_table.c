@@ -11,6 +11,7 @@
 
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define INDEXED_TYPES 5
@@ -470,7 +471,7 @@ static size_t make_cache_key(uint8_t key[CACHE_KEY_BYTES_MAX], const struct sear
                                       client->groups,
                                       name};
     size_t size = 0;
-    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
+    for (size_t i = 0; i < countof(parts); i++) {
         if (parts[i].size > CACHE_KEY_BYTES_MAX - size) {
             return 0;
         }

@@ -4,11 +4,12 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #include <cmocka.h>
 
-#define COUNT_OF(array) (sizeof(array) / sizeof *(array))
+#define COUNT_OF(array) (countof(array))
 
 static const char *const names[] = {"*", "a", "ab", "abc", "b"};
 static const char *const principals[] = {"User:*", "User:alice", "User:bob", "Group:alice"};

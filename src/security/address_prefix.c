@@ -3,6 +3,7 @@
 #include "security/address_prefix.h"
 
 #include <arpa/inet.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 static bool is_written_with(const char *text, struct esk_slice prefix) {
@@ -34,7 +35,7 @@ bool esk_address_prefix_valid(struct esk_slice prefix) {
     if (prefix.size >= INET6_ADDRSTRLEN) {
         return false;
     }
-    for (size_t i = 0; i < sizeof fillers / sizeof fillers[0]; i++) {
+    for (size_t i = 0; i < countof(fillers); i++) {
         if (can_complete(prefix, "", fillers[i]) || can_complete(prefix, "1", fillers[i]) ||
             can_complete(prefix, ":1", fillers[i])) {
             return true;

@@ -4,6 +4,7 @@
 
 #include "support/security/certificate_files.h"
 
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -81,7 +82,7 @@ static enum esk_err load(const char *certificate, const char *key, const char *a
 
 static void errors_describe_the_invalid_file(void **state) {
     (void)state;
-    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
+    for (size_t i = 0; i < countof(wrong); i++) {
         struct esk_certificates *loaded = nullptr;
         struct esk_error error = {0};
         enum esk_err err =

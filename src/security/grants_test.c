@@ -5,6 +5,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -118,7 +119,7 @@ static void invalid_grants_are_refused_with_the_field_name(void **state) {
         {ESK_ACTION_READ, "a b", false},
         {ESK_ACTION_READ, "\xc3\xa9", false},
     };
-    for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
+    for (size_t i = 0; i < countof(examples); i++) {
         const struct esk_grant grant = {examples[i].action, esk_slice_text(examples[i].prefix)};
         struct esk_error error = {0};
         enum esk_err err = esk_grant_check(&grant, &error);

@@ -6,6 +6,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #include <cmocka.h>
@@ -71,7 +72,7 @@ static void an_id_is_read_as_it_is_written(void **state) {
                                  "k_9f00",
                                  "9f00000000000abc00",
                                  "k_9f00000000000abcd"};
-    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
+    for (size_t i = 0; i < countof(wrong); i++) {
         assert_false(esk_key_id_parse(esk_slice_text(wrong[i]), &id));
     }
     assert_false(esk_key_id_parse(esk_slice("k_\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0", 18), &id));

@@ -4,6 +4,8 @@
 #include "base/assert.h"
 #include "wire/backup/batch_check.h"
 
+#include <stdcountof.h>
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static struct esk_batch_check batches;
@@ -45,7 +47,7 @@ static void read_as_segment(struct esk_slice bytes) {
         {ESK_ARCHIVE_DATA, 4096, bytes},
         {ESK_ARCHIVE_END, 0, esk_slice(nullptr, 0)}};
     struct esk_batch_check check = {0};
-    for (size_t i = 0; i < sizeof frames / sizeof *frames; i++) {
+    for (size_t i = 0; i < countof(frames); i++) {
         esk_batch_check_frame(&check, &frames[i]);
     }
     esk_batch_check_fini(&check);

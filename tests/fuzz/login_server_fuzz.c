@@ -9,6 +9,8 @@
 #include "support/broker/loopback.h"
 #include "wire/json/base64.h"
 
+#include <stdcountof.h>
+
 #define SASL_MESSAGES_MAX 8
 #define PROBE_ID 0x70726f62 /* The correlation id of a request that needs a login. */
 /* The claims of the only token that server_seeds.py signs. */
@@ -137,7 +139,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (loopback_prepare(&credentials)) {
         check_right_secrets();
     }
-    if (ways[data[0] % (sizeof ways / sizeof *ways)](text, &bytes)) {
+    if (ways[data[0] % (countof(ways))](text, &bytes)) {
         ESK_ASSERT(loopback_contains(text, credentials.admin_secret) ||
                    loopback_contains(text, credentials.password) ||
                    loopback_contains(text, SIGNED_CLAIMS));

@@ -11,6 +11,7 @@
 #include "server/connection/tls_private.h"
 
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -231,7 +232,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     for (unsigned i = 0; i < STEPS_MAX && esk_reader_left(&script) > 2; i++) {
         size_t choice = esk_read_u8(&script);
         size_t number = (size_t)esk_read_u16(&script) + 1;
-        actions[choice / 2 % (sizeof actions / sizeof *actions)](&links[choice % 2], number);
+        actions[choice / 2 % (countof(actions))](&links[choice % 2], number);
     }
     finish_link(&links[0]);
     finish_link(&links[1]);

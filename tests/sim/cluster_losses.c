@@ -8,6 +8,7 @@
 #include "base/time_units.h"
 #include "journal/evidence_private.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define EVIDENCE_NS                                                                                \
@@ -89,8 +90,7 @@ static void damage_files(struct cluster_node *node) {
                                            ".snapshot", ".segment", ".meta"};
     struct sim_random *random = node->cluster->random;
     struct found_files *found = esk_alloc_zeroed(1, sizeof(*found));
-    find_files(node->host->world.disk.root,
-               suffixes[sim_below(random, sizeof(suffixes) / sizeof(*suffixes))], found);
+    find_files(node->host->world.disk.root, suffixes[sim_below(random, countof(suffixes))], found);
     bool is_many = sim_one_in(random, 2);
     uint64_t chosen = sim_below(random, found->count + (found->count == 0));
     for (size_t i = 0; i < found->count; i++) {

@@ -7,6 +7,8 @@
 #include "broker/core/broker_private.h"
 #include "broker/metadata/replica_set.h"
 
+#include <stdcountof.h>
+
 #define POLL_NS (2 * ESK_NS_PER_MS)
 #define SPIN_NS (100 * ESK_NS_PER_MS)
 #define SPIN_POINTS 20000 /* The most platform calls allowed within SPIN_NS. */
@@ -46,7 +48,7 @@ static void read_log_line(void *world, enum esk_log_level level, const char *lin
     if (memmem(line, size, from_copy, strlen(from_copy)) != nullptr) {
         cluster->nodes[host - cluster->network.hosts].must_notice_copy = false;
     }
-    for (size_t i = 0; i < sizeof(events) / sizeof(*events); i++) {
+    for (size_t i = 0; i < countof(events); i++) {
         if (!cluster->nodes[host - cluster->network.hosts].may_lose_data &&
             memmem(line, size, events[i], strlen(events[i])) != nullptr) {
             esk_abort("%.*s", (int)size - 1, line);

@@ -11,6 +11,8 @@
 #include "broker/core/broker_private.h"
 #include "broker/metadata/replica_set.h"
 
+#include <stdcountof.h>
+
 /* The time to recover after faults; longer than a client's deadline. */
 #define RECOVERY_NS (30 * ESK_NS_PER_S)
 #define FAILOVER_NS (15 * ESK_NS_PER_S) /* A catalogue change waits 5 s for a node that lags. */
@@ -204,7 +206,7 @@ static void run_fault_phase(struct cluster *cluster) {
     struct sim_random *random = cluster->random;
     cluster_trace(cluster, "STORM", nullptr, 0);
     cluster->injects_faults = true;
-    cluster->crash_trigger = delicate[sim_below(random, sizeof(delicate) / sizeof(*delicate))];
+    cluster->crash_trigger = delicate[sim_below(random, countof(delicate))];
     cluster->crash_trigger_count = esk_reached_count[cluster->crash_trigger];
     cluster->triggered_crashes_left = 4;
     cluster->network.late_one_in = sim_one_in(random, 2) ? 0 : 10 * sim_scaled(random, 50);

@@ -5,6 +5,7 @@
  * must fail when any one rule is broken. */
 #include "base/mutation.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -49,7 +50,7 @@ static bool tests_pass_with(enum esk_mutation mutation) {
 int main(int argc, char **argv) {
     bool is_sound = argc > 1 || tests_pass_with(ESK_MUTATION_NONE);
     size_t tried = 0;
-    for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
+    for (size_t i = 0; i < countof(rules); i++) {
         if (argc > 1 && strcmp(argv[1], names[rules[i]]) != 0) {
             continue;
         }

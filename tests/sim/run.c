@@ -11,6 +11,7 @@
 
 #include <signal.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
@@ -179,6 +180,6 @@ void sim_run_plan_faults(struct sim_run *run, struct sim_world *world) {
         static const enum sim_fault hard[] = {
             SIM_FAULT_READ, SIM_FAULT_WRITE, SIM_FAULT_WRITE_NO_SPACE, SIM_FAULT_SYNC_NO_SPACE,
             SIM_FAULT_SYNC, SIM_FAULT_SYNC,  SIM_FAULT_WRITE_BACK,     SIM_FAULT_FOLDER};
-        faults[hard[sim_below(random, sizeof(hard) / sizeof(*hard))]] = sim_scaled(random, 100);
+        faults[hard[sim_below(random, countof(hard))]] = sim_scaled(random, 100);
     }
 }

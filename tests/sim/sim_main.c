@@ -3,6 +3,7 @@
 #include "run.h"
 
 #include <getopt.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -45,7 +46,7 @@ static const char *const count_names[] = {
     "MAIL_OVERTOOK",
     "NO_ROOM",
 };
-static_assert(sizeof(count_names) / sizeof(*count_names) == SIM_COUNT_COUNT, "a name for each");
+static_assert(countof(count_names) == SIM_COUNT_COUNT, "a name for each");
 
 struct scenario {
     const char *name;
@@ -121,7 +122,7 @@ static const enum esk_reached cluster_reaches[] = {ESK_CLUSTER_REACHED_TABLE(ESK
 static const enum esk_mutation cluster_notices[] = {
     ESK_REPLICA_MUTATION_TABLE(ESK_MUTATION_NAME) ESK_CLUSTER_MUTATION_TABLE(ESK_MUTATION_NAME)};
 
-#define LIST(array) array, sizeof(array) / sizeof(*(array))
+#define LIST(array) array, countof(array)
 static const struct scenario scenarios[] = {
     {"journal", sim_journal_scenario, LIST(journal_reaches), LIST(journal_notices), true},
     {"transactions", sim_transactions_scenario, LIST(transactions_reaches),
@@ -137,7 +138,7 @@ static const struct scenario scenarios[] = {
     {"bursts", sim_burst_scenario, LIST(burst_reaches), LIST(burst_notices), false},
     {"caching", sim_caching_scenario, LIST(caching_reaches), LIST(caching_notices), false},
 };
-#define SCENARIO_COUNT (sizeof(scenarios) / sizeof(*scenarios))
+#define SCENARIO_COUNT countof(scenarios)
 
 struct tally {
     uint64_t seeds, failures, points;
@@ -228,7 +229,7 @@ static bool can_notice(const struct scenario *scenario, unsigned mutation) {
 
 static bool is_staged(unsigned mutation) {
     static const enum esk_mutation staged[] = {ESK_REPLICA_MUTATION_TABLE(ESK_MUTATION_NAME)};
-    return mutation >= staged[0] && mutation < staged[0] + sizeof(staged) / sizeof(*staged);
+    return mutation >= staged[0] && mutation < staged[0] + countof(staged);
 }
 
 /* Checks that each mutation is detected. If `named` is not nullptr, only that scenario's mutations

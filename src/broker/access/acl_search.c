@@ -7,6 +7,7 @@
 #include "broker/access/keys_private.h"
 #include "broker/core/steps.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -84,7 +85,7 @@ static void offer(struct job *job, struct esk_acl_row row, struct esk_slice alia
                                         : nullptr,
                                     job->others};
     bool is_copied = false;
-    for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) {
+    for (size_t i = 0; i < countof(lists); i++) {
         for (struct filter *filter = lists[i]; filter != nullptr; filter = filter->next) {
             const struct esk_acl_row *wanted = &search->filters.items[filter->index];
             const uint64_t key_id = row.key_id != 0 ? row.key_id : ESK_ACL_NO_KEY;

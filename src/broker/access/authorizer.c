@@ -4,6 +4,7 @@
 #include "broker/access/authorizer.h"
 #include "catalogue/mirrors/mirrored_metadata.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 
 /* Returns the names by which ACLs know the caller. `key_id` is storage for the result. */
@@ -94,7 +95,7 @@ static enum esk_rule decide(const struct esk_caller *caller, enum esk_acl_operat
 /* Returns the topic of a subject under Confluent's default naming, or else the subject itself. */
 static struct esk_slice topic_of_subject(struct esk_slice subject) {
     static const char *const suffixes[] = {"-key", "-value"};
-    for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
+    for (size_t i = 0; i < countof(suffixes); i++) {
         size_t size = strlen(suffixes[i]);
         if (subject.size > size &&
             memcmp(subject.data + subject.size - size, suffixes[i], size) == 0) {
@@ -133,8 +134,7 @@ static enum esk_rule decide_subject(const struct esk_caller *caller,
     };
     const struct question *deciding = nullptr;
     /* The last three questions are repeats if the subject has no suffix. */
-    const size_t count =
-        sizeof questions / sizeof *questions - (topic.size == subject.size ? 3 : 0);
+    const size_t count = countof(questions) - (topic.size == subject.size ? 3 : 0);
     for (size_t i = 0; i < count; i++) {
         const struct question *asked = &questions[i];
         enum esk_rule rule =

@@ -6,6 +6,7 @@
 #include "base/time_units.h"
 #include "broker/backup/cut_private.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define ATTEMPTS_MAX 3
@@ -413,7 +414,7 @@ void eski_cut_fini(struct eski_cut_job *cut) {
 }
 
 static void next_stage(struct eski_cut_job *cut) {
-    const size_t count = sizeof(stages) / sizeof(*stages);
+    const size_t count = countof(stages);
     while (cut->stage < count && cut->err != ESK_OK && !stages[cut->stage].runs_after_error) {
         cut->stage++;
     }

@@ -7,6 +7,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stddef.h>
 
 #include <cmocka.h>
@@ -35,7 +36,7 @@ static void the_scarcest_resource_decides(void **state) {
         {64, 64, 900, 3000, 2, "faster"},       {64, 64, 900, 9000, 8, "faster"},
         {64, 64, 900, 0, 2, "not be measured"},
     };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         const struct esk_broker_options options =
             options_of(cases[i].shards, cases[i].memory_gib * GIB);
         const struct eski_journal_choice choice =

@@ -9,6 +9,7 @@
 #include "partition/transactions.h"
 #include "transactions/transitions.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 struct transaction_key {
@@ -182,7 +183,7 @@ static struct open_transaction *record_ended(struct resolution *resolution,
 static bool may_have_forgotten(const struct esk_participants *participants,
                                const struct open_transaction *open) {
     const struct esk_link *lists[] = {&participants->open, &participants->ended};
-    for (size_t i = 0; i < sizeof(lists) / sizeof(*lists) && open->opened_ms > 0; i++) {
+    for (size_t i = 0; i < countof(lists) && open->opened_ms > 0; i++) {
         const struct esk_participant *newest = (const void *)lists[i]->previous;
         if (!esk_list_empty(lists[i]) &&
             newest->changed_ms - open->opened_ms > ESK_PARTICIPANT_IDLE_MS / 2) {

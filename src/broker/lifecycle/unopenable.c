@@ -8,6 +8,7 @@
 #include "broker/lifecycle/start_private.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define JOURNAL_SUFFIX ".journal"
@@ -22,7 +23,7 @@ enum esk_err eski_unopenable_node_files_set_aside(const struct esk_broker *broke
                                                   struct esk_error *error) {
     static const char *const names[] = {ESKI_NODE_STATE_NAME, ESKI_NODE_COPY_NAME, "esker.meta"};
     enum esk_err err = ESK_OK;
-    for (size_t i = 0; i < sizeof(names) / sizeof(*names) && err == ESK_OK; i++) {
+    for (size_t i = 0; i < countof(names) && err == ESK_OK; i++) {
         char *path = esk_text_format("%s/%s", broker->data_folder, names[i]);
         bool was_moved;
         err = set_aside(broker, "unopenable", path, &was_moved, error);
@@ -64,7 +65,7 @@ static enum esk_err check_journal(const struct esk_broker *broker, uint32_t shar
     struct esk_buffer names = {0};
     enum esk_err err = esk_folder_list(platform, folder, collect_name, &names, error);
     err = err == ESK_ERR_NOT_FOUND ? ESK_OK : err;
-    for (size_t i = 0; i < sizeof(suffixes) / sizeof(*suffixes); i++) {
+    for (size_t i = 0; i < countof(suffixes); i++) {
         for (size_t at = 0; at < names.size && err == ESK_OK;) {
             const char *name = (const char *)names.data + at;
             char *path = esk_text_format("%s/%s", folder, name);

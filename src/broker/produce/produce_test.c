@@ -4,6 +4,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 
 #include <cmocka.h>
 
@@ -12,8 +13,8 @@ static void an_unknown_outcome_is_never_reported_as_a_refusal(void **state) {
     const enum esk_err unknown[] = {ESK_ERR_AGAIN, ESK_ERR_OUTCOME_UNKNOWN};
     const enum esk_err known[] = {ESK_OK, ESK_ERR_NO_SPACE, ESK_ERR_NOT_LEADER, ESK_ERR_NO_QUORUM,
                                   ESK_ERR_SEQUENCE_GAP};
-    for (size_t u = 0; u < sizeof unknown / sizeof *unknown; u++) {
-        for (size_t k = 0; k < sizeof known / sizeof *known; k++) {
+    for (size_t u = 0; u < countof(unknown); u++) {
+        for (size_t k = 0; k < countof(known); k++) {
             assert_int_equal(esk_produce_worse_error(known[k], unknown[u]), unknown[u]);
             assert_int_equal(esk_produce_worse_error(unknown[u], known[k]), unknown[u]);
         }

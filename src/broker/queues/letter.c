@@ -6,6 +6,7 @@
 #include "queues/redrive_progress.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 struct esk_slice eski_letter_written(const struct esk_consume_walk *walk,
@@ -36,7 +37,7 @@ bool eski_letter_parse(const struct esk_record *record, struct eski_letter *lett
     for (struct esk_record_header header; esk_record_header_next(&rest, &header);) {
         letter->has_copy |= header.name.size >= prefix_size &&
                             memcmp(header.name.data, ESKI_LETTER_HEADER_PREFIX, prefix_size) == 0;
-        for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
+        for (size_t i = 0; i < countof(fields); i++) {
             if (esk_slice_equal(header.name, esk_slice_text(fields[i].name))) {
                 *fields[i].value = header.value;
             }

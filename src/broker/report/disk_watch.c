@@ -6,6 +6,7 @@
 #include "base/time_units.h"
 #include "broker/report/disk_watch_private.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define RECOVERED_PERCENT 15
@@ -18,7 +19,7 @@
 /* The percentages of free disk space that cause a warning. 10 % matches the alert
  * DiskNearlyFull. */
 static const unsigned threshold_percents[] = {10, 5, 2};
-#define THRESHOLD_COUNT (sizeof threshold_percents / sizeof threshold_percents[0])
+#define THRESHOLD_COUNT countof(threshold_percents)
 
 /* Returns a threshold of free bytes. It counts from the point at which produces are refused, which
  * matters on a small disk. */

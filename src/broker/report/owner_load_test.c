@@ -5,6 +5,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stddef.h>
 
 #include <cmocka.h>
@@ -35,7 +36,7 @@ static void the_owners_are_the_bottleneck_only_if_more_journals_would_help(void 
     const struct esk_broker_options options = {
         .probe = &probe, .loops = all, .shard_count = SHARDS};
     struct eski_owner_load load = {0};
-    for (size_t i = 0; i < sizeof samples / sizeof *samples; i++) {
+    for (size_t i = 0; i < countof(samples); i++) {
         for (size_t shard = 0; shard < SHARDS; shard++) {
             cpu_ns[shard] += samples[i].percents[shard];
         }

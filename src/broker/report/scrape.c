@@ -25,6 +25,7 @@
 #include "platform/disk_scheduler.h"
 #include "storage/segment/readahead.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -135,7 +136,7 @@ static const struct {
     {ESK_METRIC_RAFT_TERM, figure_term},
     {ESK_METRIC_RAFT_COMMIT_INDEX, figure_commit_index},
 };
-#define FAMILY_COUNT (sizeof(families) / sizeof(families[0]))
+#define FAMILY_COUNT countof(families)
 
 /* Returns whether the caller may see all series. */
 static bool sees_all(const struct job *job) {

@@ -10,6 +10,8 @@
 #include "security/acl.h"
 #include "security/address_prefix.h"
 
+#include <stdcountof.h>
+
 const struct esk_silences *esk_broker_silences(const struct esk_broker_shard *shard) {
     return &shard->catalogue.silences;
 }
@@ -45,7 +47,7 @@ static unsigned options_of(struct esk_slice reason) {
         {"client_throttled", CLIENT_ID | USER | ADDRESS},
         {"kafka_address_unreached", CLIENT_ID | ADDRESS},
     };
-    for (size_t i = 0; i < sizeof reasons / sizeof reasons[0]; i++) {
+    for (size_t i = 0; i < countof(reasons); i++) {
         if (begins_with(reason, reasons[i].prefix)) {
             return reasons[i].options;
         }
@@ -59,7 +61,7 @@ static enum esk_err check_options(const struct esk_catalogue_silence_set *values
     const struct esk_slice given[] = {values->group, values->topic, values->client_id, values->user,
                                       values->address};
     const unsigned options = options_of(values->reason);
-    for (size_t i = 0; i < sizeof given / sizeof given[0]; i++) {
+    for (size_t i = 0; i < countof(given); i++) {
         if (given[i].size > 0 && (options & 1u << i) == 0) {
             return esk_fail(error, ESK_ERR_INVALID,
                             "the warning %.*s names no %s; leave out the %s or the reason",

@@ -9,6 +9,7 @@
 #include "broker/report/scrape_private.h"
 #include "observe/exposition.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 struct job {
@@ -35,7 +36,7 @@ static void on_clients(struct esk_health_query *query) {
                                               ESK_REASON_CLIENT_THROTTLED};
     struct job *job = ESK_CONTAINER(query, struct job, query);
     struct esk_metrics_scrape *scrape = job->scrape;
-    for (size_t i = 0; i < sizeof(reasons) / sizeof(*reasons); i++) {
+    for (size_t i = 0; i < countof(reasons); i++) {
         const struct esk_problem_cases *cases = &query->problems.by_reason[reasons[i]];
         const struct esk_slice name = esk_slice_text(esk_reason_table[reasons[i]].name);
         if (cases->silenced_count > 0 && cases->count == 0) {

@@ -2,6 +2,7 @@
 /* Runs the checks for the problems that the overview of the cluster does not show. */
 #include "broker/report/health_private.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 static const struct {
@@ -30,7 +31,7 @@ void eski_warnings_collect(struct esk_broker_shard *home, struct esk_health_quer
                            bool asks_coordinators) {
     struct eski_checks *checks = esk_alloc(sizeof(*checks));
     *checks = (struct eski_checks){.home = home, .query = query, .running_count = 1};
-    for (size_t i = 0; i < sizeof(checks_table) / sizeof(*checks_table); i++) {
+    for (size_t i = 0; i < countof(checks_table); i++) {
         if (asks_coordinators || !checks_table[i].asks_coordinators) {
             checks->running_count++;
             checks_table[i].start(checks);

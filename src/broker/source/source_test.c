@@ -8,6 +8,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 
 #include <cmocka.h>
 
@@ -192,7 +193,7 @@ static void names_a_malformed_response(void **state) {
                  {8, 0, ESK_ERR_CORRUPT, "its response to Fetch is malformed"},
                  {9, 0, ESK_ERR_UNAVAILABLE, "the stream ended"},
                  {1u << 30, 0, ESK_ERR_TOO_LARGE, "has 1073741824 bytes"}};
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         begin(state, "");
         script_handshake();
         esk_buffer_u32(&source.script, cases[i].size);
@@ -253,7 +254,7 @@ static void distrusts_the_other_side_of_scram(void **state) {
         {CHALLENGE, "", ESK_ERR_UNAUTHENTICATED, "signature is wrong"},
         {CHALLENGE "000", SIGNATURE, ESK_ERR_UNAUTHENTICATED, "4096000 SCRAM iterations"},
         {"r=B" NONCE ",s=c2FsdA==,i=4096", SIGNATURE, ESK_ERR_CORRUPT, "challenge is malformed"}};
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         begin(state, LOGIN "SCRAM-SHA-256");
         script_login(cases[i].challenge, cases[i].signature);
         fetch();
@@ -273,7 +274,7 @@ static void names_the_fault_of_a_credentials_file(void **state) {
         {"security.protocol=\"SSL\"", "without quotes"},
         {"# empty\n", "set security.protocol"},
         {"\xff\xfes.", "UTF-16"}};
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         begin(state, cases[i][0]);
         fetch();
         assert_int_equal(source.opens, 0);
@@ -302,7 +303,7 @@ static void checks_the_settings(void **state) {
     assert_int_equal(esk_source_check_servers("a:1, [::1]:65535", nullptr), ESK_OK);
     const char *servers[] = {"",     "a",     "a:0",       "a:65536", ":1",
                              "a:1x", "::1:9", "SSL://a:1", "u@a:1"};
-    for (size_t i = 0; i < sizeof servers / sizeof servers[0]; i++) {
+    for (size_t i = 0; i < countof(servers); i++) {
         assert_int_equal(esk_source_check_servers(servers[i], nullptr), ESK_ERR_INVALID);
     }
     assert_int_equal(esk_source_check_credentials(&source.shard, "a.properties", nullptr), ESK_OK);

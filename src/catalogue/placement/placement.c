@@ -4,6 +4,8 @@
 
 #include "base/assert.h"
 
+#include <stdcountof.h>
+
 enum { INITIAL = 1, MOVING = 2, REVERTING = 4, PINNED = 8, HAS_ORIGIN = 128 };
 enum { FACTOR_SHIFT = 4, FACTOR_MASK = 7 }; /* The replication factor shares the flags' byte. */
 enum { VOTES = 1, ADDING = 2, LEAVING = 4, KEEPS_LOG = 8 };
@@ -17,7 +19,7 @@ const char *esk_move_reason_name(uint8_t reason) {
         [ESK_MOVE_RACKS] = "racks",         [ESK_MOVE_DISK_USE] = "disk_use",
         [ESK_MOVE_BALANCE] = "balance",
     };
-    return reason < sizeof(names) / sizeof(*names) ? names[reason] : nullptr;
+    return reason < countof(names) ? names[reason] : nullptr;
 }
 
 const struct esk_placed_replica *esk_placement_on(const struct esk_placement *placement,

@@ -4,6 +4,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 #include <cmocka.h>
@@ -246,7 +247,7 @@ static void a_partition_returns_to_a_node_only_if_that_is_needed(void **state) {
         bool returns;
     } cases[] = {{77, true}, {85, false}, {93, true}};
     (void)state;
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         begin_anew();
         fill_three("aaa");
         world.totals[2] = world.totals[3] = 2 * DISK;

@@ -9,6 +9,7 @@
 #include "catalogue/kinds_private.h"
 #include "model/names.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -72,7 +73,7 @@ static uint32_t form_of_this_program(void) {
     struct esk_buffer forms;
     esk_buffer_init(&forms);
     esk_buffer_append_text(&forms, ESK_VERSION);
-    for (size_t i = 0; i < sizeof(samples) / sizeof(samples[0]); i++) {
+    for (size_t i = 0; i < countof(samples); i++) {
         enum esk_err err = esk_schema_canonical(
             samples[i].type, esk_schema_standalone(esk_slice_text(samples[i].text)), &forms,
             nullptr);

@@ -5,6 +5,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -185,7 +186,7 @@ static void settings_become_json(void **state) {
                         "\"segment_ms\":7200000}");
     const char *bad[] = {"retention=7d", "segment_bytes=unlimited", "segment_bytes=", "=1",
                          "retention_ms"};
-    for (size_t i = 0; i < sizeof(bad) / sizeof(*bad); i++) {
+    for (size_t i = 0; i < countof(bad); i++) {
         assert_null(settings(&bad[i], 1));
     }
 }

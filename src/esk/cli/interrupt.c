@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <signal.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -45,7 +46,7 @@ void esk_interrupt_begin(void) {
     /* Without SA_RESTART, blocking calls fail with EINTR. */
     struct sigaction action = {.sa_handler = handle};
     struct sigaction before;
-    for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++) {
+    for (size_t i = 0; i < countof(numbers); i++) {
         if (sigaction(numbers[i], nullptr, &before) == 0 &&
             (before.sa_handler != SIG_IGN || numbers[i] == SIGALRM)) {
             (void)sigaction(numbers[i], &action, nullptr);

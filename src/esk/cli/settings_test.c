@@ -5,6 +5,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -155,7 +156,7 @@ static void a_key_goes_to_the_server_it_was_set_for(void **state) {
         {{"--server", "https://d:1"}, "https://d:1", nullptr},
         {{"--profile", "bare"}, "http://e:1", "of-e"},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         assert_int_equal(READ(cases[i].words[0], cases[i].words[1]), ESK_OK);
         assert_string_equal(settings.server, cases[i].server);
         if (cases[i].key) {
@@ -214,7 +215,7 @@ static void unambiguous_profile_variants_are_accepted(void **state) {
         "[DEFAULT]\nserver = http://a:1 ; the one here\nkey =\xc2\xa0k \ninsecure = on # test\n",
         "[Default]\nserver = http://b:1\n[default]\nserver = http://a:1\nkey = k\ninsecure=1\n",
     };
-    for (size_t i = 0; i < sizeof(files) / sizeof(*files); i++) {
+    for (size_t i = 0; i < countof(files); i++) {
         write_profiles(files[i]);
         assert_int_equal(READ("--json"), ESK_OK);
         assert_string_equal(settings.server, "http://a:1");
@@ -249,7 +250,7 @@ static void malformed_profiles_are_rejected(void **state) {
         {"[Default]\n[DEFAULT]\n",
          ", line 2: an earlier section has the same name apart from case"},
     };
-    for (size_t i = 0; i < sizeof(files) / sizeof(*files); i++) {
+    for (size_t i = 0; i < countof(files); i++) {
         write_profiles(files[i].text);
         assert_int_equal(READ("--json"), ESK_ERR_INVALID);
         refuse(files[i].problem);

@@ -4,6 +4,8 @@
 
 #include "esk/cli/session.h"
 
+#include <stdcountof.h>
+
 /* In each row, `option` has no effect with, or without, `other`. */
 static const struct {
     enum esk_tool_command_id command;
@@ -30,7 +32,7 @@ static const struct {
 };
 
 void esk_warn_of_unused_options(const struct esk_arguments *arguments) {
-    for (size_t i = 0; i < sizeof(rules) / sizeof(*rules); i++) {
+    for (size_t i = 0; i < countof(rules); i++) {
         bool is_with = rules[i].condition == WITH;
         if (arguments->command == &esk_tool_commands[rules[i].command] &&
             esk_arguments_given(arguments, rules[i].option) &&

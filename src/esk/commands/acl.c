@@ -6,6 +6,7 @@
 #include "model/names.h"
 #include "wire/json/members.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 /* The option that names a resource is also the name of its type. */
@@ -20,7 +21,7 @@ static const struct resource_type {
     {"subject", {"write"}, {"read"}},
     {"cluster", {nullptr}, {nullptr}},
 };
-#define TYPE_COUNT (sizeof types / sizeof *types)
+#define TYPE_COUNT countof(types)
 #define CLUSTER (&types[TYPE_COUNT - 1])
 #define CLUSTER_NAME "kafka-cluster"
 
@@ -119,7 +120,7 @@ static const char *find_mistake(const struct esk_arguments *arguments, bool remo
         {GIVEN("idempotent") && !GIVEN("producer"), "--idempotent needs --producer"},
     };
 #undef GIVEN
-    for (size_t i = 0; i < sizeof mistakes / sizeof *mistakes; i++) {
+    for (size_t i = 0; i < countof(mistakes); i++) {
         if (mistakes[i].applies) {
             return mistakes[i].message;
         }
@@ -151,7 +152,7 @@ static void write_operation(struct expansion *expansion, const char *operation) 
     } sides[] = {{"allow", "allow-principal", "allow-host"},
                  {"deny", "deny-principal", "deny-host"}};
     struct esk_json_writer *writer = &expansion->writer;
-    for (size_t side = 0; side < sizeof sides / sizeof *sides; side++) {
+    for (size_t side = 0; side < countof(sides); side++) {
         const struct esk_tool_value *principals =
             esk_arguments_value(expansion->arguments, sides[side].principals);
         const struct esk_tool_value *hosts =
@@ -278,7 +279,7 @@ static int check_names(const struct esk_arguments *arguments) {
     for (uint32_t i = 0; i < topics->count && code == ESK_EXIT_DONE; i++) {
         code = check_topic(topics->texts[i], is_prefix);
     }
-    for (size_t i = 0; i < sizeof others / sizeof *others && code == ESK_EXIT_DONE; i++) {
+    for (size_t i = 0; i < countof(others) && code == ESK_EXIT_DONE; i++) {
         const struct esk_tool_value *names = esk_arguments_value(arguments, others[i][0]);
         for (uint32_t n = 0; n < names->count; n++) {
             const char *name = names->texts[n];
@@ -347,7 +348,7 @@ static void append_decision(struct esk_buffer *out, const char *verdict,
     struct esk_json_value acl;
     append_field(out, verdict, root, "reason");
     if (esk_json_find(root, "acl", &acl) && acl.type == ESK_JSON_OBJECT) {
-        for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
+        for (size_t i = 0; i < countof(parts); i++) {
             append_field(out, parts[i][0], &acl, parts[i][1]);
         }
     }

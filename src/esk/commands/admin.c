@@ -6,6 +6,7 @@
 #include "esk/output/terminal.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 int esk_group_list(struct esk_session *session) {
@@ -264,7 +265,7 @@ int esk_admin_catalogue(struct esk_session *session) {
     esk_buffer_init(&all);
     esk_buffer_append_text(&all, "{");
     int code = add_topics(session, &all);
-    for (size_t i = 0; i < sizeof(lists) / sizeof(*lists) && code == ESK_EXIT_DONE; i++) {
+    for (size_t i = 0; i < countof(lists) && code == ESK_EXIT_DONE; i++) {
         code = add_list(session, &all, lists[i].path, lists[i].name);
     }
     esk_buffer_append_text(&all, "}");

@@ -9,6 +9,7 @@
 #include "esk/output/sanitize.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define NAMED_CLIENTS_MAX 5
@@ -26,7 +27,7 @@ static char *with_parameter(char *path, const char *name, const char *value) {
 /* Gets the clients that the command's options select. Frees `path`. */
 static int get_clients(struct esk_session *session, char *path, struct esk_json_value *root) {
     static const char *const filters[] = {"user", "address"};
-    for (size_t i = 0; i < sizeof filters / sizeof *filters; i++) {
+    for (size_t i = 0; i < countof(filters); i++) {
         if (esk_arguments_given(session->arguments, filters[i])) {
             path = with_parameter(path, filters[i],
                                   esk_arguments_text(session->arguments, filters[i]));
@@ -147,7 +148,7 @@ static void append_summary(struct esk_buffer *out, const struct esk_json_value *
         {"out/s", "bytes_sent_per_sec"},
     };
     struct esk_buffer text = {0};
-    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
+    for (size_t i = 0; i < countof(fields); i++) {
         const struct esk_json_value value = esk_listing_find(client, fields[i][1]);
         text.size = 0;
         esk_listing_field(&text, esk_slice_text(fields[i][1]), &value);

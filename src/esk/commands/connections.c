@@ -5,6 +5,7 @@
 #include "esk/output/listing.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 /* Returns the request's path with its query. The caller frees it. */
@@ -17,7 +18,7 @@ static char *path_of(const struct esk_arguments *arguments) {
                    {"listener", "listener"}};
     char *path = esk_text_format("/admin/connections?limit=%" PRIu64,
                                  esk_arguments_number(arguments, "limit"));
-    for (size_t i = 0; i < sizeof filters / sizeof *filters; i++) {
+    for (size_t i = 0; i < countof(filters); i++) {
         if (esk_arguments_given(arguments, filters[i].option)) {
             char *before = esk_text_format("%s&%s=", path, filters[i].parameter);
             free(path);

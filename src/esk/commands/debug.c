@@ -7,6 +7,7 @@
 #include "esk/output/listing.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 struct bundle {
@@ -90,11 +91,11 @@ static void collect(struct bundle *bundle) {
     esk_json_open_object(&bundle->writer);
     esk_json_write_key(&bundle->writer, "esk");
     esk_json_write_text(&bundle->writer, ESK_VERSION);
-    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
+    for (size_t i = 0; i < countof(parts); i++) {
         struct esk_json_value root;
         add_part(bundle, parts[i][0], parts[i][1], &root);
     }
-    for (size_t i = 0; i < sizeof listings / sizeof *listings; i++) {
+    for (size_t i = 0; i < countof(listings); i++) {
         add_listing(bundle, &listings[i]);
     }
     esk_json_close_object(&bundle->writer);
@@ -153,7 +154,7 @@ static int print_levels(struct esk_session *session, const struct esk_json_value
 
 static bool is_level(const char *name) {
     static const char *const names[] = {"error", "warn", "info", "debug"};
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+    for (size_t i = 0; i < countof(names); i++) {
         if (strcmp(name, names[i]) == 0) {
             return true;
         }

@@ -11,6 +11,7 @@
 #include "wire/json/copy.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -115,7 +116,7 @@ static void print_pace(struct esk_buffer *out, const struct esk_json_value *root
 
 static void print_summary(struct esk_buffer *out, const struct esk_json_value *root) {
     static const char *const names[] = {"group", "state", "kind", "protocol", "generation", "lag"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++) {
+    for (size_t i = 0; i < countof(names); i++) {
         struct esk_json_value value = esk_listing_find(root, names[i]);
         esk_buffer_format(out, "%-12s", names[i]);
         esk_listing_value(out, &value);
@@ -158,7 +159,7 @@ static void print_members(struct esk_buffer *out, const struct esk_json_value *m
     struct esk_json_iterator each = esk_json_each(members);
     struct esk_json_value member;
     while (esk_json_next_element(&each, &member)) {
-        for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++) {
+        for (size_t i = 0; i < countof(names); i++) {
             struct esk_slice text = esk_json_field_text(&member, names[i]);
             esk_table_text(&table, text.size > 0 ? text : esk_slice_text("-"));
         }

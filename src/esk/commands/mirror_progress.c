@@ -9,6 +9,7 @@
 #include "esk/output/terminal.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define POLL_MS 200
@@ -224,7 +225,7 @@ static int post_action(struct esk_session *session, struct esk_retry *retry, con
         esk_json_write_string(&writer, text);
     }
     static const char *const flags[][2] = {{"dry-run", "dry_run"}, {"force", "force"}};
-    for (size_t i = 0; strcmp(action, "/promote") == 0 && i < sizeof flags / sizeof *flags; i++) {
+    for (size_t i = 0; strcmp(action, "/promote") == 0 && i < countof(flags); i++) {
         if (esk_arguments_given(arguments, flags[i][0])) {
             esk_json_write_key(&writer, flags[i][1]);
             esk_json_write_bool(&writer, true);

@@ -6,6 +6,7 @@
 #include "model/names.h"
 
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -77,7 +78,7 @@ static const struct schema_type {
 /* Returns the schema type from --type, or else from the file's extension. */
 static const struct schema_type *type_of(const struct esk_arguments *arguments) {
     const char *extension = arguments->count > 1 ? strrchr(arguments->arguments[1], '.') : nullptr;
-    for (size_t i = 0; extension != nullptr && i < sizeof types / sizeof types[0]; i++) {
+    for (size_t i = 0; extension != nullptr && i < countof(types); i++) {
         if (!esk_arguments_given(arguments, "type") &&
             strcasecmp(extension, types[i].extension) == 0) {
             return &types[i];

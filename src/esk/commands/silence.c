@@ -3,6 +3,7 @@
 #include "esk/commands/commands.h"
 #include "esk/output/listing.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 int esk_silence_list(struct esk_session *session) {
@@ -24,7 +25,7 @@ int esk_silence_set(struct esk_session *session) {
     struct esk_buffer body = {0};
     struct esk_json_writer writer = esk_json_writer(&body);
     esk_json_open_object(&writer);
-    for (size_t i = 0; i < sizeof(members) / sizeof(*members); i++) {
+    for (size_t i = 0; i < countof(members); i++) {
         if (esk_arguments_given(arguments, members[i].option)) {
             esk_json_write_key(&writer, members[i].name);
             esk_json_write_text(&writer, esk_arguments_text(arguments, members[i].option));

@@ -8,6 +8,7 @@
 #include "esk/output/terminal.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 #define PING_PAUSE_MS 1000
@@ -47,7 +48,7 @@ static void print_disk(struct esk_session *session, const struct esk_json_value 
         esk_buffer_append_text(out, "              to resume, they need room for a batch and 1 MiB "
                                     "more, free inodes and quota\n");
     }
-    for (size_t i = 0; i < sizeof(parts) / sizeof(*parts); i++) {
+    for (size_t i = 0; i < countof(parts); i++) {
         esk_buffer_format(out, "  %-12s%s\n", parts[i][0], size_of(disk, parts[i][1]).text);
     }
 }

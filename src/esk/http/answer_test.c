@@ -5,6 +5,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -57,7 +58,7 @@ static const struct {
 
 static void answers_are_read_in_pieces_of_any_size(void **state) {
     (void)state;
-    for (size_t i = 0; i < sizeof(good) / sizeof(*good); i++) {
+    for (size_t i = 0; i < countof(good); i++) {
         char text[512];
         snprintf(text, sizeof(text), "%s%s", good[i].text, good[i].next);
         for (size_t piece = 1; piece <= strlen(text); piece++) {
@@ -107,7 +108,7 @@ static void malformed_responses_are_rejected(void **state) {
         {"HTTP/1.1 200 OK\r\nTransfer-Encoding: gzip, chunked\r\n\r\n",
          "its Transfer-Encoding is repeated, or is not chunked"},
     };
-    for (size_t i = 0; i < sizeof(bad) / sizeof(*bad); i++) {
+    for (size_t i = 0; i < countof(bad); i++) {
         size_t taken;
         assert_int_equal(feed(bad[i].text, 7, &taken), ESK_ERR_CORRUPT);
         assert_string_equal(strchr(error.text, ':') + 2, bad[i].reason);
@@ -200,7 +201,7 @@ static void urls_name_a_server(void **state) {
     const char *const bad[] = {"",           "http://",      "ftp://a:1",   "http://a:0",
                                "http://a:x", "http://a:1/b", "http://[::1", "http://a:99999",
                                "http://u@a", "http://a b:1", "http://a:"};
-    for (size_t i = 0; i < sizeof(bad) / sizeof(*bad); i++) {
+    for (size_t i = 0; i < countof(bad); i++) {
         assert_int_equal(esk_http_server_parse(&server, bad[i], nullptr), ESK_ERR_INVALID);
     }
 }

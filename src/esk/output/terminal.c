@@ -6,6 +6,7 @@
 #include "esk/output/sanitize.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -35,7 +36,7 @@ struct esk_formatted esk_formatted_size(uint64_t bytes) {
     struct esk_formatted formatted;
     double count = (double)bytes;
     size_t unit = 0;
-    for (; count >= 1023.95 && unit + 1 < sizeof(units) / sizeof(*units); unit++) {
+    for (; count >= 1023.95 && unit + 1 < countof(units); unit++) {
         count /= 1024;
     }
     snprintf(formatted.text, sizeof(formatted.text), "%.*f %s", unit > 0, count, units[unit]);

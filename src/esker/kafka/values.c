@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <fnmatch.h>
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 /* Reads a whole number, and converts a time to milliseconds. Every negative number becomes -1. */
@@ -157,7 +158,7 @@ static void apply_log_level(struct esk_kafka_config *config) {
     struct eski_kafka_setting *setting = eski_kafka_take(config, "log4j.root.loglevel");
     if (setting != nullptr) {
         const char *level = eski_kafka_name(config, setting->value);
-        for (size_t i = 0; i < sizeof nearest / sizeof *nearest; i++) {
+        for (size_t i = 0; i < countof(nearest); i++) {
             level = strcmp(level, nearest[i][0]) == 0 ? nearest[i][1] : level;
         }
         eski_kafka_give(config, setting, ESK_OPTION_LOG_LEVEL, level);

@@ -10,6 +10,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -512,7 +513,7 @@ static void a_group_answers_as_its_model(void **state) {
         ESK_OK,           ESK_ERR_REBALANCING, ESK_ERR_UNKNOWN_MEMBER, ESK_ERR_FENCED_MEMBER,
         ESK_ERR_NO_SPACE, ESK_ERR_UNAVAILABLE};
     /* The seeds must cover each of these outcomes. */
-    for (size_t i = 0; i < sizeof(outcomes) / sizeof(*outcomes); i++) {
+    for (size_t i = 0; i < countof(outcomes); i++) {
         assert_true(seen[ESK_CLASSIC_JOIN][outcomes[i]] > 100);
         assert_true(seen[ESK_CLASSIC_SYNC][outcomes[i]] > 100);
     }

@@ -7,6 +7,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -122,7 +123,7 @@ static void a_malformed_list_of_negative_commits_is_refused(void **state) {
     const struct esk_committed commits[] = {{.topic = 1}, {.topic = 2}};
     /* The cases are: truncated, index out of range, value not negative, and out of order. */
     const char *const lists[] = {"\1", "\2\3", "\1\2", "\1\3\1\3"};
-    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+    for (size_t i = 0; i < countof(lists); i++) {
         struct esk_buffer bytes = {0};
         struct esk_committed *decoded;
         size_t count;

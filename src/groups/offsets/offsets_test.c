@@ -6,6 +6,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -319,7 +320,7 @@ static void a_group_lives_where_fnv1a_of_its_name_says(void **state) {
                  {"gr\xc3\xbc\xc3\x9f"
                   "e",
                   8}};
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         assert_int_equal(esk_offsets_partition(esk_slice_text(cases[i].group), 16),
                          cases[i].partition);
     }

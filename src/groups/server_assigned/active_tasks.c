@@ -13,6 +13,7 @@
 
 #include "base/min_max.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 enum claim_kind { OWNER, OWNERS_PROCESS, LOCAL_STATE };
@@ -166,7 +167,7 @@ static int compare_claims(const void *a, const void *b) {
                                {left->topic, right->topic},
                                {left->partition, right->partition},
                                {left->member, right->member}};
-    for (size_t i = 0; i < sizeof(keys) / sizeof(*keys); i++) {
+    for (size_t i = 0; i < countof(keys); i++) {
         if (keys[i][0] != keys[i][1]) {
             return keys[i][0] < keys[i][1] ? -1 : 1;
         }

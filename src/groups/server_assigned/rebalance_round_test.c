@@ -11,6 +11,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -121,12 +122,12 @@ static struct esk_slice make_topology(struct model *model) {
     static const enum esk_topology_role roles[] = {ESK_ROLE_TASKS, ESK_ROLE_SOURCE,
                                                    ESK_ROLE_CHANGELOG};
     struct esk_topology_row rows[3 * TOPICS];
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < countof(rows); i++) {
         struct esk_slice name = esk_slice_text(topic_names[i / 3]);
         rows[i] =
             (struct esk_topology_row){.role = roles[i % 3], .subtopology = name, .topic = name};
     }
-    return esk_topology_pack(rows, sizeof(rows) / sizeof(rows[0]), &model->arena);
+    return esk_topology_pack(rows, countof(rows), &model->arena);
 }
 
 /* --- client requests --- */

@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/serde.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define NAMES_BYTES_MAX 1000 /* No further names are appended to a status text of this length. */
@@ -51,7 +52,7 @@ static int compare_rows(const void *a, const void *b) {
     const struct esk_topology_row *right = b;
     const uint64_t lefts[] = {esk_subtopology_id(left->subtopology), left->role, left->set};
     const uint64_t rights[] = {esk_subtopology_id(right->subtopology), right->role, right->set};
-    for (size_t i = 0; i < sizeof(lefts) / sizeof(lefts[0]); i++) {
+    for (size_t i = 0; i < countof(lefts); i++) {
         if (lefts[i] != rights[i]) {
             return lefts[i] < rights[i] ? -1 : 1;
         }

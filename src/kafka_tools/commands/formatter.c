@@ -5,6 +5,7 @@
 #include "kafka_tools/program.h"
 
 #include <fnmatch.h>
+#include <stdcountof.h>
 
 static size_t read_deserializer(const char *part) {
     static const struct {
@@ -14,7 +15,7 @@ static size_t read_deserializer(const char *part) {
     const char *of_property =
         esk_property_value(ESK_OF_FORMAT, esk_tool_format("%s.deserializer", part), nullptr);
     const char *name = esk_flag_value(esk_tool_format("%s-deserializer", part)) ?: of_property;
-    for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
+    for (size_t i = 0; i < countof(known); i++) {
         if (name == nullptr ||
             strcmp(name, esk_tool_format("org.apache.kafka.common.serialization.%sDeserializer",
                                          known[i].name)) == 0) {

@@ -4,6 +4,8 @@
 
 #include "base/date_time.h"
 
+#include <stdcountof.h>
+
 #define SECONDS_MAX (INT64_C(1) << 40)
 
 /* Each text is TOPIC, or TOPIC:0,1 for some of its partitions. */
@@ -42,9 +44,8 @@ static int64_t read_duration_ms(const char *text) {
     } units[] = {{"", 'D', 86400}, {"T", 'H', 3600}, {"", 'M', 60}, {"", 'S', 1}};
     const char *at = text + (*text == 'P');
     int64_t seconds = -1;
-    for (size_t i = 0; i < sizeof units / sizeof *units &&
-                       strncmp(at, units[i].before, strlen(units[i].before)) == 0;
-         i++) {
+    for (size_t i = 0;
+         i < countof(units) && strncmp(at, units[i].before, strlen(units[i].before)) == 0; i++) {
         at += strlen(units[i].before);
         char *end;
         const int64_t number = strtoll(at, &end, 10);

@@ -2,6 +2,8 @@
 /* kafka-get-offsets: prints the offsets of partitions at a time. */
 #include "kafka_tools/partitions.h"
 
+#include <stdcountof.h>
+
 /* The partitions from `first` on and below `end`, of the topics that match. */
 struct rule {
     struct esk_regex *topics;
@@ -43,7 +45,7 @@ static struct rules read_rules(void) {
 static int64_t read_time(void) {
     static const char *const names[] = {"latest", "earliest", "max-timestamp", "earliest-local",
                                         "latest-tiered"};
-    const int64_t count = sizeof names / sizeof *names;
+    const int64_t count = countof(names);
     const char *text = esk_flag_value("time") ?: "latest";
     for (int64_t i = 0; i < count; i++) {
         if (strcmp(text, names[i]) == 0) {

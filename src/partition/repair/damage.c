@@ -11,6 +11,7 @@
 #include "base/time_units.h"
 #include "partition/log/name.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 /* The delay before a failed repair attempt is retried; doubles with each failure. */
@@ -91,7 +92,7 @@ static void log_file(const struct esk_log_shard *shard, enum esk_log_level level
         esk_field_u64("offset", damage->offset),
         esk_field_u64("segment_end", damage->end_offset),
     };
-    size_t count = sizeof(fields) / sizeof(*fields);
+    size_t count = countof(fields);
     esk_log_line(shard->options.log, level, event, text, fields,
                  file->is_snapshot ? count - 2 : count);
 }

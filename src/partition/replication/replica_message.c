@@ -6,6 +6,8 @@
 #include "base/min_max.h"
 #include "model/limits.h"
 
+#include <stdcountof.h>
+
 #define VERSION 1
 #define FIELDS_MAX 11
 #define SEGMENT_BYTES_MIN 7 /* The smallest encoding of a segment in a description. */
@@ -95,8 +97,8 @@ bool eski_replica_message_read(struct esk_slice bytes, struct eski_replica_messa
     struct esk_reader reader = esk_reader(bytes);
     uint8_t version = esk_read_u8(&reader);
     *message = (struct eski_replica_message){.kind = esk_read_u8(&reader)};
-    if (version != VERSION || message->kind == 0 ||
-        message->kind >= sizeof(fields) / sizeof(fields[0]) || fields[message->kind][0] == 0) {
+    if (version != VERSION || message->kind == 0 || message->kind >= countof(fields) ||
+        fields[message->kind][0] == 0) {
         return false;
     }
     for (const size_t *field = fields[message->kind]; *field != 0; field++) {

@@ -5,6 +5,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -84,7 +85,7 @@ static void repair_messages_have_their_golden_bytes(void **state) {
     assert_non_null(file);
     struct esk_reader reader = esk_reader(esk_slice(bytes, fread(bytes, 1, sizeof(bytes), file)));
     fclose(file);
-    for (size_t i = 0; i < sizeof(messages) / sizeof(*messages); i++) {
+    for (size_t i = 0; i < countof(messages); i++) {
         struct esk_slice golden = esk_read_bytes(&reader, esk_read_u8(&reader));
         struct esk_buffer written = {0};
         struct eski_replica_message read;

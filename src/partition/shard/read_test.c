@@ -5,6 +5,8 @@
 
 #include "partition/span.h"
 
+#include <stdcountof.h>
+
 #define RECORDS 100
 
 static size_t value_bytes;
@@ -271,7 +273,7 @@ static void a_damaged_batch_is_never_served_and_what_lies_before_it_is(void **st
     static const uint64_t places[] = {0, 7, 8, 11, 16, 17, 23, 40, 60, 61, 200};
     for (int uncached = 0; uncached < 2; uncached++) {
         world->fake.disk.uncached = uncached;
-        for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
+        for (size_t i = 0; i < countof(places); i++) {
             struct reading reading;
             uint64_t numbers[RECORDS];
             node->bytes[third + places[i]] ^= 0x40;

@@ -3,6 +3,8 @@
  * everything a checkpoint refers to is durable before the checkpoint. */
 #include "support/partition/shard_fixture.h"
 
+#include <stdcountof.h>
+
 #define GROUP_FOLDER "/data/groups/0000000000000064"
 
 static int setup(void **state) {
@@ -110,7 +112,7 @@ static void what_is_left_below_the_log_start_goes(void **state) {
         size_t segment;
         const char *suffix;
     } gone[] = {{0, ".index"}, {1, ".segment"}, {1, ".index"}};
-    for (size_t i = 0; i < sizeof(gone) / sizeof(gone[0]); i++) {
+    for (size_t i = 0; i < countof(gone); i++) {
         struct fake_disk *disk = &world->fake.disk;
         uint64_t bases[4];
         for (size_t s = 0; s < 4; s++) {

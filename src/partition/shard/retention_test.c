@@ -4,6 +4,8 @@
 #include "base/time_units.h"
 #include "support/partition/shard_fixture.h"
 
+#include <stdcountof.h>
+
 #define YEAR_MS (365 * ESK_MS_PER_DAY)
 #define PER_SEGMENT 4 /* Records of LARGE bytes per segment. */
 #define LARGE 900
@@ -72,7 +74,7 @@ static void settle_and_crash(struct world *world) {
 }
 
 static void (*const lives[])(struct world *) = {go_on, crash, settle_and_crash, restart, reboot};
-#define LIVES (sizeof(lives) / sizeof(*lives))
+#define LIVES countof(lives)
 
 /* --- Retention when the wall clock jumps --- */
 

@@ -2,6 +2,8 @@
 /* Tests producers' sequence windows: requests larger than a window, and the on-disk encoding. */
 #include "support/partition/sequences_fixture.h"
 
+#include <stdcountof.h>
+
 #define GOLDEN_1 "tests/golden/producers-v1.txt"
 #define GOLDEN_2 "tests/golden/producers-v2.txt"
 
@@ -55,7 +57,7 @@ static void a_large_request_is_known_when_it_comes_again(void **state) {
     struct world *world = *state;
     void (*const ends[])(struct world *) = {nullptr, crash, restart, settle_and_crash};
     expect_range(world, 0, 129, 0);
-    for (size_t i = 0; i < sizeof(ends) / sizeof(*ends); i++) {
+    for (size_t i = 0; i < countof(ends); i++) {
         if (ends[i] != nullptr) {
             ends[i](world);
         }
@@ -92,7 +94,7 @@ static void a_large_retry_that_brings_more_is_known_too(void **state) {
     check_range(&retry, 200, 0);
     check_range(&more, 200, 0);
     check_range(&again, 250, 0);
-    for (size_t i = 0; i < sizeof(ends) / sizeof(*ends); i++) {
+    for (size_t i = 0; i < countof(ends); i++) {
         if (ends[i] != nullptr) {
             ends[i](world);
         }

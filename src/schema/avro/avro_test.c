@@ -2,6 +2,7 @@
 /* Tests the validation, canonical form and compatibility rules of Avro schemas. */
 #include "support/schema/compatibility_cases.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 
 #define RECORD(fields) "{\"type\":\"record\",\"name\":\"R\",\"fields\":[" fields "]}"
@@ -110,12 +111,12 @@ static const struct pair pairs[] = {
 
 static void resolution(void **state) {
     (void)state;
-    check_pairs(ESK_SCHEMA_AVRO, pairs, sizeof pairs / sizeof pairs[0]);
+    check_pairs(ESK_SCHEMA_AVRO, pairs, countof(pairs));
 }
 
 static void a_schema_is_compatible_with_itself(void **state) {
     (void)state;
-    check_reflexive(ESK_SCHEMA_AVRO, pairs, sizeof pairs / sizeof pairs[0]);
+    check_reflexive(ESK_SCHEMA_AVRO, pairs, countof(pairs));
 }
 
 static void invalid_schemas_are_refused(void **state) {
@@ -147,7 +148,7 @@ static void invalid_schemas_are_refused(void **state) {
         {"{\"type\":\"fixed\",\"name\":\"F\",\"size\":-1}",
          "schema: 'size' must be 0 or more in fixed 'F'"},
     };
-    for (size_t i = 0; i < sizeof table / sizeof table[0]; i++) {
+    for (size_t i = 0; i < countof(table); i++) {
         check_refused(ESK_SCHEMA_AVRO, table[i][0], table[i][1]);
     }
 }
@@ -164,7 +165,7 @@ static void defaults_of_every_type_are_taken(void **state) {
         {"{\"type\":\"array\",\"items\":[\"null\",\"R\"]}", "[null]"},
         {"{\"type\":\"long\",\"logicalType\":\"timestamp-millis\"}", "0"},
     };
-    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
+    for (size_t i = 0; i < countof(fields); i++) {
         char text[512];
         (void)snprintf(text, sizeof text, RECORD(FIELD_OR("a", "%s", "%s")), fields[i][0],
                        fields[i][1]);
@@ -205,7 +206,7 @@ static void spellings_of_one_schema_are_the_same(void **state) {
                FIELD("x", "{\"type\":\"fixed\",\"name\":\"F\",\"namespace\":\"\",\"size\":1}")),
          false},
     };
-    for (size_t i = 0; i < sizeof table / sizeof table[0]; i++) {
+    for (size_t i = 0; i < countof(table); i++) {
         check_same(ESK_SCHEMA_AVRO, table[i].one, table[i].other, table[i].same);
     }
 }

@@ -4,6 +4,8 @@
  * stays a number. */
 #include "schema/avro/codec_private.h"
 
+#include <stdcountof.h>
+
 #define DAY_SECONDS 86400
 #define NANOS 1000000000
 #define UUID_BYTES 16
@@ -32,7 +34,7 @@ static bool is_logical(const struct eski_avro *type, const char *name) {
 }
 
 static const struct time_type *time_type_of(const struct eski_avro *type) {
-    for (size_t i = 0; type->logical.size > 0 && i < sizeof time_types / sizeof *time_types; i++) {
+    for (size_t i = 0; type->logical.size > 0 && i < countof(time_types); i++) {
         if (is_logical(type, time_types[i].name)) {
             return &time_types[i];
         }

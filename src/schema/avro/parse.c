@@ -5,6 +5,7 @@
  * depth. */
 #include "schema/avro/avro_private.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define ARENA_BYTES_MAX ((size_t)1 << 30)
@@ -147,7 +148,7 @@ static enum esk_err read_head(struct parser *parser, const struct esk_json_value
     if (!is_name(type->name)) {
         return refuse_schema(parser, "invalid name:", name);
     }
-    for (size_t i = 0; dot == 0 && i < sizeof primitives / sizeof primitives[0]; i++) {
+    for (size_t i = 0; dot == 0 && i < countof(primitives); i++) {
         if (esk_slice_equal(type->name, esk_slice_text(eski_avro_kind_names[i]))) {
             return refuse_schema(parser, "a type cannot have a primitive type's name:", type->name);
         }
@@ -166,7 +167,7 @@ static enum esk_err parse(struct parser *parser, const struct esk_json_value *va
 
 static enum esk_err find_named(struct parser *parser, struct esk_slice name, struct esk_slice space,
                                const struct eski_avro **type) {
-    for (size_t i = 0; i < sizeof primitives / sizeof primitives[0]; i++) {
+    for (size_t i = 0; i < countof(primitives); i++) {
         if (esk_slice_equal(name, esk_slice_text(eski_avro_kind_names[i]))) {
             *type = &primitives[i];
             return ESK_OK;
@@ -365,7 +366,7 @@ static void read_logical(struct eski_avro *type, const struct esk_json_value *ob
     };
     struct esk_json_value value;
     bool is_valid = esk_json_find(object, "logicalType", &value) && value.type == ESK_JSON_STRING;
-    for (size_t i = 0; is_valid && i < sizeof known / sizeof known[0]; i++) {
+    for (size_t i = 0; is_valid && i < countof(known); i++) {
         if (esk_slice_equal(value.string, esk_slice_text(known[i].name))) {
             is_valid = (type->kind == known[i].kinds[0] || type->kind == known[i].kinds[1]) &&
                        (type->kind != ESKI_AVRO_FIXED || known[i].size_bytes == 0 ||
@@ -461,7 +462,7 @@ static enum esk_err parse_object(struct parser *parser, const struct esk_json_va
                    : parse(parser, &value, space, found);
     }
     enum eski_avro_kind kind = ESKI_AVRO_UNION;
-    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+    for (size_t i = 0; i < countof(kinds); i++) {
         if (esk_slice_equal(value.string, esk_slice_text(eski_avro_kind_names[kinds[i]]))) {
             kind = kinds[i];
         }

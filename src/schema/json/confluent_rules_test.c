@@ -4,6 +4,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #include <cmocka.h>
@@ -64,7 +65,7 @@ static bool accepts(const char *older, const char *newer) {
 
 static void a_schema_may_widen_but_not_narrow(void **state) {
     (void)state;
-    for (size_t i = 0; i < sizeof widenings / sizeof *widenings; i++) {
+    for (size_t i = 0; i < countof(widenings); i++) {
         const char *narrow = widenings[i][0], *wide = widenings[i][1];
         if (!accepts(narrow, narrow) || !accepts(narrow, wide) || accepts(wide, narrow)) {
             fail_msg("{%s} should be narrower than {%s}", narrow, wide);

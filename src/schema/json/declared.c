@@ -6,6 +6,8 @@
  * nothing about the value, but a property that they declare is not new. */
 #include "schema/json/compare_private.h"
 
+#include <stdcountof.h>
+
 /* The levels of properties and items that eski_json_check_kept examines. */
 #define KEPT_DEPTH_MAX 6
 
@@ -126,7 +128,7 @@ struct eski_json_subschemas eski_json_item_schemas(struct eski_json_comparison *
     static const char *const keywords[] = {"items", "prefixItems", "additionalItems", "contains"};
     struct eski_json_subschemas found = {0};
     for (size_t i = 0; i < subschemas->count; i++) {
-        for (size_t j = 0; j < sizeof keywords / sizeof keywords[0]; j++) {
+        for (size_t j = 0; j < countof(keywords); j++) {
             add_keyword(comparison, &found, &subschemas->items[i], keywords[j], false);
         }
     }

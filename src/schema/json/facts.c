@@ -3,6 +3,8 @@
  * whether two schemas are disjoint. */
 #include "schema/json/compare_private.h"
 
+#include <stdcountof.h>
+
 #define DEPTH_MAX 8 /* The nesting of branches and references examined to determine types. */
 
 /* --- The types that a schema allows --- */
@@ -17,7 +19,7 @@ static unsigned type_of_name(struct esk_slice name) {
         {"string", ESKI_JSON_TYPE_STRING},   {"array", ESKI_JSON_TYPE_ARRAY},
         {"object", ESKI_JSON_TYPE_OBJECT},
     };
-    for (size_t i = 0; i < sizeof table / sizeof table[0]; i++) {
+    for (size_t i = 0; i < countof(table); i++) {
         if (esk_slice_equal(name, esk_slice_text(table[i].name))) {
             return table[i].types;
         }

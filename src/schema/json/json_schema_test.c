@@ -2,6 +2,7 @@
 /* Tests the validation of JSON Schemas and the rules for required and removed properties. */
 #include "support/schema/compatibility_cases.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 
 #define OBJECT(properties, required)                                                               \
@@ -54,12 +55,12 @@ static const struct pair pairs[] = {
 
 static void rules(void **state) {
     (void)state;
-    check_pairs(ESK_SCHEMA_JSON, pairs, sizeof pairs / sizeof pairs[0]);
+    check_pairs(ESK_SCHEMA_JSON, pairs, countof(pairs));
 }
 
 static void a_schema_is_compatible_with_itself(void **state) {
     (void)state;
-    check_reflexive(ESK_SCHEMA_JSON, pairs, sizeof pairs / sizeof pairs[0]);
+    check_reflexive(ESK_SCHEMA_JSON, pairs, countof(pairs));
 }
 
 static void invalid_schemas_are_refused(void **state) {

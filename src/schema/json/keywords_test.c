@@ -2,6 +2,8 @@
 /* Tests the backward compatibility rules of JSON Schema, keyword by keyword. */
 #include "support/schema/compatibility_cases.h"
 
+#include <stdcountof.h>
+
 #define A(schema) "{\"type\":\"object\",\"properties\":{\"a\":" schema "}}"
 #define DRAFT7 "\"$schema\":\"http://json-schema.org/draft-07/schema#\","
 #define DRAFT2019 "\"$schema\":\"https://json-schema.org/draft/2019-09/schema\","
@@ -235,8 +237,8 @@ static const struct pair declared[] = {
 
 static void declared_properties_are_not_new(void **state) {
     (void)state;
-    check_pairs(ESK_SCHEMA_JSON, declared, sizeof declared / sizeof declared[0]);
-    check_reflexive(ESK_SCHEMA_JSON, declared, sizeof declared / sizeof declared[0]);
+    check_pairs(ESK_SCHEMA_JSON, declared, countof(declared));
+    check_reflexive(ESK_SCHEMA_JSON, declared, countof(declared));
 }
 
 /* Writes the schema of a tree with 50 kinds of nodes that all refer to the root. `more` is added to
@@ -286,7 +288,7 @@ static void rules_with_values_of_the_wrong_type_are_refused(void **state) {
         {"{\"dependentRequired\":{\"a\":[1]}}",
          "schema: 'dependentRequired' must be an object with arrays of strings"},
     };
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         check_refused(ESK_SCHEMA_JSON, cases[i][0], cases[i][1]);
     }
     check_same(ESK_SCHEMA_JSON, "{\"properties\":{\"minimum\":{\"minItems\":2.0}}}",
@@ -295,20 +297,20 @@ static void rules_with_values_of_the_wrong_type_are_refused(void **state) {
 
 static void rules_of_values(void **state) {
     (void)state;
-    check_pairs(ESK_SCHEMA_JSON, values, sizeof values / sizeof values[0]);
-    check_reflexive(ESK_SCHEMA_JSON, values, sizeof values / sizeof values[0]);
+    check_pairs(ESK_SCHEMA_JSON, values, countof(values));
+    check_reflexive(ESK_SCHEMA_JSON, values, countof(values));
 }
 
 static void rules_of_members_and_branches(void **state) {
     (void)state;
-    check_pairs(ESK_SCHEMA_JSON, members, sizeof members / sizeof members[0]);
-    check_reflexive(ESK_SCHEMA_JSON, members, sizeof members / sizeof members[0]);
+    check_pairs(ESK_SCHEMA_JSON, members, countof(members));
+    check_reflexive(ESK_SCHEMA_JSON, members, countof(members));
 }
 
 static void references_lead_where_the_drafts_say(void **state) {
     (void)state;
-    check_pairs(ESK_SCHEMA_JSON, references, sizeof references / sizeof references[0]);
-    check_reflexive(ESK_SCHEMA_JSON, references, sizeof references / sizeof references[0]);
+    check_pairs(ESK_SCHEMA_JSON, references, countof(references));
+    check_reflexive(ESK_SCHEMA_JSON, references, countof(references));
 }
 
 /* Checks that looking up definitions does not take quadratic time. */

@@ -5,6 +5,8 @@
  * with a fresh name must be accepted. ESK_SEED=N runs other seeds. */
 #include "support/schema/compatibility_cases.h"
 
+#include <stdcountof.h>
+
 #define ROUNDS 3000
 #define VALUES_PER_ROUND 40
 #define NAMES 3 /* The number of property names. One more name serves only as the fresh name. */
@@ -183,7 +185,7 @@ static void write_node(struct esk_buffer *out, const struct node *node) {
     }
     esk_buffer_format(out, "{\"$id\":\"n%td\"", node - nodes); /* The base URI for its $ref. */
     write_rules(out, node);
-    for (size_t i = 0; i < sizeof keywords / sizeof keywords[0]; i++) {
+    for (size_t i = 0; i < countof(keywords); i++) {
         bool is_open = false;
         for (unsigned at = 0; at < keywords[i].count; at++) {
             if (node->slots[keywords[i].slot + at] != nullptr) {
@@ -272,7 +274,7 @@ static void apply(struct applied *applied, const struct node *parent, enum slot 
     applied->items[applied->count++].parent = parent;
     const enum slot chosen[] = {REFERENCE,        ALL_OF,         ALL_OF + 1, ANY_OF + draw(2),
                                 ONE_OF + draw(2), THEN + draw(2), DEPENDENT};
-    for (size_t i = 0; i < sizeof chosen / sizeof chosen[0]; i++) {
+    for (size_t i = 0; i < countof(chosen); i++) {
         bool is_conditional = chosen[i] == THEN || chosen[i] == ELSE;
         if (is_conditional ? node->slots[IF] != nullptr : chosen[i] != DEPENDENT || draw(2) == 0) {
             apply(applied, node, chosen[i], node->slots[chosen[i]]);

@@ -4,6 +4,7 @@
 #include "schema/json/codec_private.h"
 
 #include <ctype.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 struct translation {
@@ -54,7 +55,7 @@ static void translate_property(struct translation *translation, bool is_negated)
                                                 {"Control}", "Cc"},
                                                 {"InBasicLatin}", "ASCII"}};
     struct esk_reader *in = &translation->in;
-    for (size_t i = 0; i < sizeof posix / sizeof *posix; i++) {
+    for (size_t i = 0; i < countof(posix); i++) {
         if (take(in, posix[i][0])) {
             esk_buffer_format(translation->out,
                               translation->is_in_class ? "[:%s%s:]" : "[[:%s%s:]]",
@@ -64,7 +65,7 @@ static void translate_property(struct translation *translation, bool is_negated)
     }
     esk_buffer_append_text(translation->out, is_negated ? "\\P{" : "\\p{");
     (void)(take(in, "Is") || take(in, "gc=") || take(in, "General_Category="));
-    for (size_t i = 0; i < sizeof categories / sizeof *categories; i++) {
+    for (size_t i = 0; i < countof(categories); i++) {
         if (take(in, categories[i][0])) {
             esk_buffer_format(translation->out, "%s}", categories[i][1]);
             return;

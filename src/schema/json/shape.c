@@ -3,6 +3,8 @@
  * itself without consuming input, or exhausts the arena has an unknown shape. */
 #include "schema/json/shape_private.h"
 
+#include <stdcountof.h>
+
 #define DEPTH_MAX 100
 #define PARTS_MAX 16
 
@@ -36,7 +38,7 @@ static const struct {
     {ESKI_SHAPE_ANY_OF, nullptr, {"anyOf"}},
     {ESKI_SHAPE_ONE_OF, nullptr, {"oneOf"}},
 };
-#define KIND_COUNT (sizeof kinds / sizeof kinds[0])
+#define KIND_COUNT countof(kinds)
 
 void eski_shapes_init(struct eski_shapes *shapes, struct eski_json_schema *schema) {
     struct esk_json_value dialect;

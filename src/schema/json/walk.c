@@ -4,6 +4,8 @@
  * value. The JSON parser limits the depth. */
 #include "schema/json/schema_private.h"
 
+#include <stdcountof.h>
+
 static enum esk_err refuse_shape(const struct eski_json_schema *schema, const char *keyword,
                                  const char *wanted) {
     return schema->is_lenient ? ESK_OK
@@ -16,7 +18,7 @@ static enum esk_err refuse_shape(const struct eski_json_schema *schema, const ch
 static bool is_type_name(const struct esk_json_value *value) {
     static const char *const names[] = {"null",    "boolean", "object", "array",
                                         "integer", "number",  "string", "any"};
-    for (size_t i = 0; value->type == ESK_JSON_STRING && i < sizeof names / sizeof names[0]; i++) {
+    for (size_t i = 0; value->type == ESK_JSON_STRING && i < countof(names); i++) {
         if (esk_slice_equal(value->string, esk_slice_text(names[i]))) {
             return true;
         }
@@ -132,7 +134,7 @@ static enum esk_err check_rules(const struct eski_json_schema *schema,
         {"dependentRequired", is_map_of_names, "an object with arrays of strings"},
     };
     struct esk_json_value value;
-    for (size_t i = 0; !schema->is_lenient && i < sizeof rules / sizeof rules[0]; i++) {
+    for (size_t i = 0; !schema->is_lenient && i < countof(rules); i++) {
         if (esk_json_find(object, rules[i].keyword, &value) && !rules[i].fits(&value)) {
             return refuse_shape(schema, rules[i].keyword, rules[i].wanted);
         }
@@ -157,7 +159,7 @@ static enum eski_json_draft draft_of(struct eski_json_schema *schema,
     if (!esk_json_find(object, "$schema", &value) || value.type != ESK_JSON_STRING) {
         return otherwise;
     }
-    for (size_t i = 0; i < sizeof drafts / sizeof drafts[0]; i++) {
+    for (size_t i = 0; i < countof(drafts); i++) {
         if (memmem(value.string.data, value.string.size, "json-schema.org/", 16) != nullptr &&
             memmem(value.string.data, value.string.size, drafts[i].mark, strlen(drafts[i].mark)) !=
                 nullptr) {
@@ -344,7 +346,7 @@ static const struct {
     {"pattern", ESKI_JSON_ASSERTION},
     {"format", ESKI_JSON_ASSERTION},
 };
-#define KEYWORD_COUNT (sizeof keywords / sizeof keywords[0])
+#define KEYWORD_COUNT countof(keywords)
 
 enum eski_json_form eski_json_form_of(struct esk_slice keyword) {
     for (size_t i = 0; i < KEYWORD_COUNT; i++) {

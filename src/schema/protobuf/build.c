@@ -3,6 +3,8 @@
  * order; options and reserved ranges are listed in reverse. */
 #include "schema/protobuf/build_private.h"
 
+#include <stdcountof.h>
+
 static const char *const kind_names[] = {
     [ESKI_PROTO_DOUBLE] = "double",     [ESKI_PROTO_FLOAT] = "float",
     [ESKI_PROTO_INT64] = "int64",       [ESKI_PROTO_UINT64] = "uint64",
@@ -15,7 +17,7 @@ static const char *const kind_names[] = {
     [ESKI_PROTO_SINT32] = "sint32",     [ESKI_PROTO_SINT64] = "sint64",
     [ESKI_PROTO_NAMED] = "type",        [ESKI_PROTO_MAP] = "map",
 };
-#define KIND_COUNT (sizeof kind_names / sizeof kind_names[0])
+#define KIND_COUNT countof(kind_names)
 
 const char *eski_proto_kind_name(enum eski_proto_kind kind) {
     return (size_t)kind < KIND_COUNT ? kind_names[kind] : nullptr;

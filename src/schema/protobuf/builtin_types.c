@@ -4,6 +4,7 @@
 #include "schema/protobuf/build_private.h"
 #include "schema/protobuf/codec_private.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 
 #include "schema/protobuf/descriptor_types.inc"
@@ -119,8 +120,7 @@ static const char well_known[] =
     "message BytesValue { bytes value = 1; }";
 
 struct esk_schema_source eski_proto_builtin_options(void) {
-    return (struct esk_schema_source){TEXT(well_known), common_types,
-                                      sizeof common_types / sizeof common_types[0]};
+    return (struct esk_schema_source){TEXT(well_known), common_types, countof(common_types)};
 }
 
 struct esk_schema_source eski_proto_builtin_types(bool with_descriptor) {
@@ -155,7 +155,7 @@ bool eski_proto_is_builtin_type(struct esk_slice full_name) {
                    dot + 1);
     bool is_found =
         strstr(well_known, package) != nullptr && strstr(well_known, definition) != nullptr;
-    for (size_t i = 0; !is_found && i < sizeof common_types / sizeof common_types[0]; i++) {
+    for (size_t i = 0; !is_found && i < countof(common_types); i++) {
         const char *text = (const char *)common_types[i].text.data;
         is_found = strstr(text, package) != nullptr && strstr(text, definition) != nullptr;
     }

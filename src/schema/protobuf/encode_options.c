@@ -4,6 +4,7 @@
 #include "schema/protobuf/options_private.h"
 
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 struct encoder {
@@ -61,7 +62,7 @@ static bool parse_integer(const char *text, bool is_negative, enum eski_proto_ki
 static bool parse_word(struct encoder *encoder, const struct eski_proto_type *type,
                        uint64_t *bits) {
     static const char *const truths[] = {"false", "true", "False", "True", "f", "t"};
-    for (size_t i = 0; type->kind == ESKI_PROTO_BOOL && i < sizeof truths / sizeof truths[0]; i++) {
+    for (size_t i = 0; type->kind == ESKI_PROTO_BOOL && i < countof(truths); i++) {
         if (eski_token_is(&encoder->parser, truths[i])) {
             *bits = i % 2;
             return true;

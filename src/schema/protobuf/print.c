@@ -7,6 +7,7 @@
 #include "model/names.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define TEXT(slice) (int)(slice).size, (slice).size > 0 ? (const char *)(slice).data : ""
@@ -65,7 +66,7 @@ static bool leads_to(const struct printer *printer, struct esk_slice scope, size
                                         "reserved", "extend",  "extensions", "export",   "local"};
     enum eski_proto_kind kind;
     bool is_hidden = eski_proto_scalar(first, &kind);
-    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+    for (size_t i = 0; i < countof(words); i++) {
         is_hidden |= esk_slice_equal(first, esk_slice_text(words[i]));
     }
     for (size_t size = scope.size; !is_hidden && size > outer_size; size--) {

@@ -2,6 +2,7 @@
 /* Tests the parsing, canonical form and compatibility rules of protobuf schemas. */
 #include "support/schema/compatibility_cases.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 
 #define PROTO3 "syntax = \"proto3\";\n"
@@ -77,12 +78,12 @@ static const struct pair pairs[] = {
 
 static void rules(void **state) {
     (void)state;
-    check_pairs(ESK_SCHEMA_PROTOBUF, pairs, sizeof pairs / sizeof pairs[0]);
+    check_pairs(ESK_SCHEMA_PROTOBUF, pairs, countof(pairs));
 }
 
 static void a_schema_is_compatible_with_itself(void **state) {
     (void)state;
-    check_reflexive(ESK_SCHEMA_PROTOBUF, pairs, sizeof pairs / sizeof pairs[0]);
+    check_reflexive(ESK_SCHEMA_PROTOBUF, pairs, countof(pairs));
 }
 
 static void invalid_schemas_are_refused(void **state) {
@@ -129,7 +130,7 @@ static void invalid_schemas_are_refused(void **state) {
          "schema: the number is reserved for extensions, at field 'a'"},
         {"abcd", "schema: neither a .proto file nor a FileDescriptorProto in base64"},
     };
-    for (size_t i = 0; i < sizeof table / sizeof table[0]; i++) {
+    for (size_t i = 0; i < countof(table); i++) {
         check_refused(ESK_SCHEMA_PROTOBUF, table[i][0], table[i][1]);
     }
 }
@@ -161,7 +162,7 @@ static void a_descriptor_is_the_same_as_its_text(void **state) {
         {descriptor, PM("int32 x = 9;"),
          "field 'x' takes a number or name that was reserved in message 'M'"},
     };
-    check_pairs(ESK_SCHEMA_PROTOBUF, both, sizeof both / sizeof both[0]);
+    check_pairs(ESK_SCHEMA_PROTOBUF, both, countof(both));
 }
 
 /* The output of protoc --descriptor_set_out for the text below. */
@@ -270,14 +271,14 @@ static const struct pair names[] = {
 
 static void editions_and_their_features_count(void **state) {
     (void)state;
-    check_pairs(ESK_SCHEMA_PROTOBUF, editions, sizeof editions / sizeof editions[0]);
-    check_reflexive(ESK_SCHEMA_PROTOBUF, editions, sizeof editions / sizeof editions[0]);
+    check_pairs(ESK_SCHEMA_PROTOBUF, editions, countof(editions));
+    check_reflexive(ESK_SCHEMA_PROTOBUF, editions, countof(editions));
 }
 
 static void names_are_found_as_protoc_finds_them(void **state) {
     (void)state;
-    check_pairs(ESK_SCHEMA_PROTOBUF, names, sizeof names / sizeof names[0]);
-    check_reflexive(ESK_SCHEMA_PROTOBUF, names, sizeof names / sizeof names[0]);
+    check_pairs(ESK_SCHEMA_PROTOBUF, names, countof(names));
+    check_reflexive(ESK_SCHEMA_PROTOBUF, names, countof(names));
 }
 
 static void what_would_take_long_is_refused(void **state) {

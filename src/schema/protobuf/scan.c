@@ -4,6 +4,7 @@
 #include "schema/protobuf/codec_private.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define OCCURRENCES_MAX (1u << 20) /* For one message; they take 40 MiB. */
@@ -120,7 +121,7 @@ bool eski_proto_scan_init(struct eski_proto_scan *scan, struct eski_conversion *
     size_t in_oneofs = 0;
     scan->items = scan->first;
     scan->count = 0;
-    scan->capacity = sizeof scan->first / sizeof scan->first[0];
+    scan->capacity = countof(scan->first);
     while (esk_reader_left(&reader) > 0) {
         struct eski_proto_occurrence item;
         uint64_t number = read_field(conversion, &reader, 0, &item);

@@ -7,6 +7,7 @@
 #include "schema/protobuf/build_private.h"
 #include "wire/json/base64.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define ARENA_BYTES_MIN ((size_t)1 << 20)
@@ -141,7 +142,7 @@ static enum esk_err add_text(struct eski_proto_set *set, struct esk_slice name,
 static enum esk_err find_import(struct eski_proto_set *set, struct eski_proto_import *import) {
     import->file = esk_map_get(&set->by_name, import->path);
     enum esk_err err = ESK_OK;
-    for (size_t i = 0; import->file == nullptr && i < sizeof builtin / sizeof builtin[0]; i++) {
+    for (size_t i = 0; import->file == nullptr && i < countof(builtin); i++) {
         if (esk_slice_equal(import->path, esk_slice_text(builtin[i].name))) {
             err = add_text(set, import->path, esk_slice_text(builtin[i].text), &import->file);
             if (err == ESK_OK) {

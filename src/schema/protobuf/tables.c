@@ -4,6 +4,7 @@
 #include "model/names.h"
 #include "schema/protobuf/codec_private.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 static enum eski_proto_form form_of(struct esk_slice name) {
@@ -20,7 +21,7 @@ static enum eski_proto_form form_of(struct esk_slice name) {
         {"Empty", ESKI_FORM_PLAIN},
         {"SourceContext", ESKI_FORM_PLAIN},
     };
-    for (size_t i = 0; i < sizeof forms / sizeof forms[0]; i++) {
+    for (size_t i = 0; i < countof(forms); i++) {
         if (esk_slice_equal(name, esk_slice_text(forms[i].name))) {
             return forms[i].form;
         }

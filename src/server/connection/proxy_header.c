@@ -6,12 +6,14 @@
 #include "server/connection/account.h"
 #include "server/connection/connection_private.h"
 
+#include <stdcountof.h>
+
 #define LOG_INTERVAL_MS 1000
 
 bool esk_is_proxy_header(struct esk_slice head) {
     static const char signatures[][10] = {"PROXY TCP", "PROXY UNK", "\r\n\r\n\0\r\nQU"};
     const size_t size = sizeof *signatures - 1;
-    for (size_t i = 0; i < sizeof signatures / sizeof *signatures; i++) {
+    for (size_t i = 0; i < countof(signatures); i++) {
         if (head.size >= size && memcmp(head.data, signatures[i], size) == 0) {
             return true;
         }

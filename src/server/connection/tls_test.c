@@ -2,6 +2,8 @@
 /* Tests TLS from the client's side: authentication, data transfer and closing. */
 #include "support/connection/tls_client.h"
 
+#include <stdcountof.h>
+
 #define PLAIN_ANSWER "this port speaks TLS\n"
 
 static struct test_certificate authority, server, renewed, client_certificate, stranger;
@@ -98,7 +100,7 @@ static const char *const kinds[] = {
 static void bytes_go_both_ways_at_once(void **state) {
     (void)state;
     start_tls(nullptr, 0);
-    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+    for (size_t i = 0; i < countof(kinds); i++) {
         struct client client;
         client_init(&client, kinds[i], nullptr);
         int small = 65536;

@@ -2,6 +2,7 @@
 /* Tests the Origin and Host checks that apply to browsers while authentication is off. */
 #include "support/http/server_world.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 /* A JSON body as a text/plain HTML form can send it. */
@@ -48,7 +49,7 @@ static void expect_all(const struct example *examples, size_t count) {
         }
     }
 }
-#define EXPECT_ALL(examples) expect_all(examples, sizeof(examples) / sizeof *(examples))
+#define EXPECT_ALL(examples) expect_all(examples, countof(examples))
 
 #define PRODUCE "/topics/orders/produce"
 #define OWN "Host: localhost:%s\r\n"

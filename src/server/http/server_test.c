@@ -2,6 +2,8 @@
 /* Tests the HTTP server's responses. */
 #include "support/http/server_world.h"
 
+#include <stdcountof.h>
+
 static void records_come_back_as_sent(void **state) {
     (void)state;
     start(0);
@@ -134,7 +136,7 @@ static const struct {
 static void wrong_requests_are_refused(void **state) {
     (void)state;
     start(0);
-    for (size_t i = 0; i < sizeof wrong_requests / sizeof *wrong_requests; i++) {
+    for (size_t i = 0; i < countof(wrong_requests); i++) {
         expect(wrong_requests[i].method, wrong_requests[i].path, wrong_requests[i].body,
                wrong_requests[i].status, wrong_requests[i].answer);
     }
@@ -188,7 +190,7 @@ static void internal_errors_show_an_id_only(void **state) {
     (void)state;
     start(0);
     static const enum esk_err internal[] = {ESK_ERR_INTERNAL, ESK_ERR_IO, ESK_ERR_CORRUPT};
-    for (size_t i = 0; i < sizeof internal / sizeof *internal; i++) {
+    for (size_t i = 0; i < countof(internal); i++) {
         fake.failure = internal[i];
         char *got = ask("POST", "/topics/orders/produce", "{\"records\":[{\"value\":\"v\"}]}");
         assert_non_null(strstr(got, "HTTP/1.1 500 "));

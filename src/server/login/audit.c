@@ -7,6 +7,7 @@
 #include "server/connection/connection.h"
 #include "server/connection/listener.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define NAME_BYTES_MAX 256 /* A longer name in a failed login is truncated. */
@@ -23,7 +24,7 @@ static const struct {
 
 static const char *const value_names[] = {"peer",      "name",     "key",   "source",
                                           "mechanism", "listener", "reason"};
-#define VALUE_COUNT (sizeof value_names / sizeof *value_names)
+#define VALUE_COUNT countof(value_names)
 
 /* Logs a line that stands for 1 + `more` logins. Values that are missing at the end are empty. */
 static void write_line(const struct esk_log *log, size_t outcome, struct esk_slice values,
@@ -77,7 +78,7 @@ static void count_line(struct eski_login_audit *audit, size_t outcome, struct es
     struct esk_map *lines = &audit->periods[outcome].repeats;
     const struct esk_slice forms[] = {
         values, esk_slice(values.data, strlen((const char *)values.data) + 1), esk_slice("", 1)};
-    for (size_t i = 0; i < sizeof forms / sizeof *forms; i++) {
+    for (size_t i = 0; i < countof(forms); i++) {
         uint64_t *repeats = esk_map_get(lines, forms[i]);
         if (repeats != nullptr) {
             ++*repeats;

@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <gnutls/x509.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -23,7 +24,7 @@ static enum esk_err check_files(const struct esk_stream_tls_settings *settings,
                                 struct esk_error *error) {
     const char *paths[] = {settings->authorities_path, settings->certificate_path,
                            settings->key_path, settings->keystore_path};
-    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
+    for (size_t i = 0; i < countof(paths); i++) {
         if (paths[i] != nullptr && access(paths[i], R_OK) != 0) {
             return esk_fail_errno(error, ESK_ERR_INVALID, errno, "read %s", paths[i]);
         }

@@ -8,6 +8,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -20,7 +21,7 @@
 
 static const uint32_t sizes[] = {0, 1,     4096, 4097, 3,    16384, 9 << 20,
                                  5, 70000, 4000, 4000, 4000, 4000,  4000};
-#define FRAMES (sizeof sizes / sizeof sizes[0])
+#define FRAMES countof(sizes)
 
 static struct trial {
     struct esk_platform *platform;
@@ -143,7 +144,7 @@ static void a_bad_key_file_is_named_by_its_line(void **state) {
         {"g00102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f", "line 1: a key is"},
         {OLD "\n" NEW "\n" OLD, "line 3: there may be two"},
     };
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         struct esk_cluster_keys keys;
         struct esk_error error = {0};
         assert_int_equal(esk_cluster_keys_parse(esk_slice_text(cases[i][0]), &keys, &error),

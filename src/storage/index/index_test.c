@@ -7,6 +7,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 
 #include <cmocka.h>
 
@@ -201,7 +202,7 @@ static void assert_passes(struct world *world, size_t damaged) {
 static void building_passes_any_flipped_bit_of_offset_length_and_magic(void **state) {
     struct world *world = *state;
     const size_t batches[] = {0, 3, world->count / 2, world->count - 1};
-    for (size_t i = 0; i < sizeof(batches) / sizeof(*batches); i++) {
+    for (size_t i = 0; i < countof(batches); i++) {
         for (unsigned bit = 0; bit < 8 * (ESK_BATCH_LENGTH_BYTES + 1); bit++) {
             uint64_t at = world->positions[batches[i]] +
                           (bit / 8 < ESK_BATCH_LENGTH_BYTES ? bit / 8 : ESK_BATCH_AT_MAGIC);

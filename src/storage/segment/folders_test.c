@@ -6,6 +6,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 
 #include <cmocka.h>
 
@@ -57,7 +58,7 @@ static void segments_are_listed_in_order_of_offset(void **state) {
         "/00000000000000000100.00000000.segment", /* Revision 0 is never written in a name. */
         "/00000000000000000100.0000000A.segment",
     };
-    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++) {
+    for (size_t i = 0; i < countof(others); i++) {
         char *path = esk_text_format(FOLDER "%s", others[i]);
         make_file(fixture, path);
         free(path);
@@ -67,7 +68,7 @@ static void segments_are_listed_in_order_of_offset(void **state) {
     const struct esk_segment_file expected[] = {
         {9, 0, false, true},    {50, 0, true, true},     {100, 0, false, false},
         {100, 2, false, false}, {100, 10, false, false}, {UINT64_MAX, 0, false, false}};
-    assert_int_equal(count, sizeof(expected) / sizeof(expected[0]));
+    assert_int_equal(count, countof(expected));
     for (size_t i = 0; i < count; i++) {
         assert_int_equal(files[i].base_offset, expected[i].base_offset);
         assert_int_equal(files[i].revision, expected[i].revision);
@@ -80,7 +81,7 @@ static void segments_are_listed_in_order_of_offset(void **state) {
     assert_true(fake_disk_has(&fixture->disk, unfinished));
     assert_int_equal(esk_segment_sweep_and_list(&fixture->storage, GROUP, &files, &count, nullptr),
                      ESK_OK);
-    assert_int_equal(count, sizeof(expected) / sizeof(expected[0]));
+    assert_int_equal(count, countof(expected));
     free(files);
     assert_false(fake_disk_has(&fixture->disk, unfinished));
     assert_true(fake_disk_has(&fixture->disk, FOLDER "/9.segment"));

@@ -9,6 +9,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -82,7 +83,7 @@ static const struct {
     {"index-v4.bin", parse_index},
     {"snapshot-v1.bin", parse_snapshot},
 };
-#define FORMATS (sizeof(formats) / sizeof(formats[0]))
+#define FORMATS countof(formats)
 
 static void encoding_gives_the_golden_bytes(void **state) {
     (void)state;
@@ -254,7 +255,7 @@ static void an_index_with_impossible_fields_is_corrupt(void **state) {
         {60 + 8, 0x100000}, /* timestamp above the newest */
         {60 + 24, 0},       /* timestamp going back */
     };
-    for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++) {
+    for (size_t i = 0; i < countof(changes); i++) {
         struct golden golden;
         load(&golden, "index-v1.bin");
         esk_store_u32(golden.bytes + changes[i].at, changes[i].value);
@@ -273,7 +274,7 @@ static void a_revision_of_the_other_version_is_corrupt(void **state) {
         size_t at;
         uint32_t revision;
     } changes[] = {{0, 44, 1}, {1, 44, 0}, {3, 60, 0}};
-    for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++) {
+    for (size_t i = 0; i < countof(changes); i++) {
         struct golden golden;
         struct esk_error error = {0};
         load(&golden, formats[changes[i].format].name);

@@ -5,6 +5,7 @@
 
 #include <ctype.h>
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 /* A listing fails after this many consecutive response pages without a usable name. A versioned
@@ -136,7 +137,7 @@ static const char *remedy_for(const char *code, const struct esk_store_call *cal
         return "; give the broker's credentials this right under the prefix, or check whether the "
                "bucket's policy demands --tier-encryption";
     }
-    for (size_t i = 0; i < sizeof(remedies) / sizeof(*remedies); i++) {
+    for (size_t i = 0; i < countof(remedies); i++) {
         if (strcmp(code, remedies[i][0]) == 0) {
             return remedies[i][1];
         }

@@ -8,6 +8,7 @@
 
 #include <gnutls/crypto.h>
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -123,7 +124,7 @@ static bool write_headers(const struct eski_request *request, struct esk_buffer 
         {"x-ms-encryption-scope", eski_request_encryption_key(request)},
         {"x-ms-version", API_VERSION},
     };
-    const size_t count = sizeof(headers) / sizeof(headers[0]);
+    const size_t count = countof(headers);
     for (size_t i = 0; i < count; i++) {
         eski_header_append(lines, headers[i]);
     }

@@ -4,6 +4,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -42,7 +43,7 @@ static void each_region_has_the_domain_of_its_partition(void **state) {
         {"us-iso-east-1", "c2s.ic.gov"},        {"us-isob-east-1", "sc2s.sgov.gov"},
         {"eu-isoe-west-1", "cloud.adc-e.uk"},   {"us-isof-south-1", "csp.hci.ic.gov"},
     };
-    for (size_t i = 0; i < sizeof(domains) / sizeof(domains[0]); i++) {
+    for (size_t i = 0; i < countof(domains); i++) {
         char *url = esk_text_format("https://b.s3.%s.%s/n", domains[i][0], domains[i][1]);
         check_url("s3://b", nullptr, domains[i][0], url);
         free(url);
@@ -104,7 +105,7 @@ static void an_access_token_needs_an_expiry_and_no_line_break(void **state) {
         {"{\"access_token\":\"t\\r\\nHost: a\",\"expires_in\":60}", 0},
         {"{\"expires_in\":60}", 0},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         struct eski_keys keys;
         enum esk_err err =
             eski_access_token_parse(esk_slice_text(cases[i].text), 1000, &keys, nullptr);
@@ -132,7 +133,7 @@ static void odd_addresses_are_refused(void **state) {
         {"s3://b", nullptr, "x/"},
         {"s3://b", nullptr, "a:b"},
     };
-    for (size_t i = 0; i < sizeof(odd) / sizeof(odd[0]); i++) {
+    for (size_t i = 0; i < countof(odd); i++) {
         check_url(odd[i][0], odd[i][1], odd[i][2], nullptr);
     }
 }
@@ -181,7 +182,7 @@ static void a_listing_goes_on_until_the_store_says_that_it_has_ended(void **stat
         {BEGIN "<Key>c/x</Key><IsTruncated>false</IsTruncated>" TOKEN END, 0, ESK_OK, false},
         {BEGIN "<Key>c/x</Key>" TRUNCATED END, 0, ESK_ERR_UNAVAILABLE, false},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         struct esk_store_call call = {.method = ESK_STORE_LIST,
                                       .name = "c/",
                                       .names_max = cases[i].names_max,
@@ -240,10 +241,10 @@ static void a_container_token_is_not_sent_unencrypted_to_another_machine(void **
                                           "http://127.0.0.256/",
                                           "file://localhost/a",
                                           "127.0.0.1"};
-    for (size_t i = 0; i < sizeof(allowed) / sizeof(allowed[0]); i++) {
+    for (size_t i = 0; i < countof(allowed); i++) {
         assert_true(eski_container_url_is_allowed(allowed[i]));
     }
-    for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++) {
+    for (size_t i = 0; i < countof(refused); i++) {
         assert_false(eski_container_url_is_allowed(refused[i]));
     }
 }

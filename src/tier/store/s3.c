@@ -3,6 +3,7 @@
  * I/O. */
 #include "tier/store/credentials_private.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -17,7 +18,7 @@ const char *eski_aws_domain(const char *region) {
         {"us-iso-", "c2s.ic.gov"},      {"us-isob-", "sc2s.sgov.gov"},
         {"eu-isoe-", "cloud.adc-e.uk"}, {"us-isof-", "csp.hci.ic.gov"},
     };
-    for (size_t i = 0; i < sizeof(partitions) / sizeof(partitions[0]); i++) {
+    for (size_t i = 0; i < countof(partitions); i++) {
         if (eski_begins_with(region, partitions[i][0])) {
             return partitions[i][1];
         }
@@ -88,7 +89,7 @@ static bool write_headers(const struct eski_request *request, struct esk_buffer 
         .timestamp = timestamp,
         .payload_hash = UNSIGNED_PAYLOAD,
         .headers = headers,
-        .header_count = sizeof(headers) / sizeof(headers[0]),
+        .header_count = countof(headers),
     };
     char *authorization = eski_s3_authorization(&signed_request, request->keys);
     if (authorization == nullptr) {

@@ -5,6 +5,7 @@
 #include "tier/store/store_private.h"
 
 #include <gnutls/crypto.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -74,8 +75,7 @@ char *eski_s3_authorization(const struct eski_s3_request *request, const struct 
     const struct esk_slice parts[] = {esk_slice(request->timestamp, DATE_DIGITS),
                                       esk_slice_text(request->region), esk_slice_text("s3"),
                                       esk_slice_text("aws4_request"), esk_buffer_slice(&text)};
-    if (is_hashed &&
-        compute_signature(keys->secret, parts, sizeof(parts) / sizeof(parts[0]), digest)) {
+    if (is_hashed && compute_signature(keys->secret, parts, countof(parts), digest)) {
         esk_buffer_format(&value,
                           ALGORITHM " Credential=%s/%s, SignedHeaders=%.*s, Signature=", keys->id,
                           scope, (int)names.size, (const char *)names.data);

@@ -3,6 +3,7 @@
 #include "tier/store/store_private.h"
 
 #include <sched.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -63,7 +64,7 @@ const char *esk_store_bucket_option(const struct esk_store_options *options) {
 const struct eski_service *eski_service_of(const char *location) {
     static const struct eski_service *const services[] = {&eski_s3_service, &eski_azure_service,
                                                           &eski_google_service};
-    for (size_t i = 0; i < sizeof(services) / sizeof(services[0]); i++) {
+    for (size_t i = 0; i < countof(services); i++) {
         if (eski_begins_with(location, services[i]->scheme)) {
             return services[i];
         }

@@ -5,6 +5,8 @@
 #include "wire/es01/headers.h"
 #include "wire/es01/query.h"
 
+#include <stdcountof.h>
+
 static void check_query(const char *name, uint8_t opcode) {
     const struct esk_es01_query query = {
         .opcode = opcode,
@@ -110,7 +112,7 @@ static void headers_follow_each_record_both_ways(void **state) {
 static void malformed_headers_are_seen(void **state) {
     (void)state;
     static const char *const cases[] = {"\1\1", "\2", "\2n", "\2n\3", "\2n\4v", "\x80"};
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         assert_false(esk_es01_headers_valid(esk_slice_text(cases[i])));
     }
 }

@@ -6,6 +6,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #include <cmocka.h>
@@ -72,7 +73,7 @@ static enum esk_err inflate_in_pieces(struct world *world, size_t input_bytes, s
 static void every_size_comes_back_in_any_pieces(void **state) {
     struct world *world = *state;
     static const size_t sizes[] = {0, 1, 17, 128, 129, 1000, 65535, 65536, 300000};
-    for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
+    for (size_t i = 0; i < countof(sizes); i++) {
         fill(&world->plain, sizes[i]);
         world->packed.size = 0;
         esk_es01_deflate(world->deflater, esk_buffer_slice(&world->plain), &world->packed);

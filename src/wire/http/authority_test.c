@@ -4,6 +4,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 
 #include <cmocka.h>
 
@@ -29,7 +30,7 @@ static void hosts_are_taken_apart(void **state) {
         {"a:99999999999999999999", "", 0, false},
         {"a:1:2", "", 0, false},
     };
-    for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
+    for (size_t i = 0; i < countof(examples); i++) {
         struct esk_http_authority at;
         assert_int_equal(esk_http_authority_read(esk_slice_text(examples[i].text), &at),
                          examples[i].is_read);
@@ -56,7 +57,7 @@ static void origins_compare_in_any_spelling(void **state) {
         {"https://ui.example", "https://ui.example:8443", false},
         {"https://ui.example", "https://ui.example.evil", false},
     };
-    for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
+    for (size_t i = 0; i < countof(examples); i++) {
         struct esk_http_origin a;
         struct esk_http_origin b;
         assert_true(esk_http_origin_read(esk_slice_text(examples[i].a), &a));
@@ -65,7 +66,7 @@ static void origins_compare_in_any_spelling(void **state) {
     }
     static const char *const none[] = {"null",         "",        "*",         "http://",
                                        "https://:443", "file://", "ui.example"};
-    for (size_t i = 0; i < sizeof none / sizeof *none; i++) {
+    for (size_t i = 0; i < countof(none); i++) {
         struct esk_http_origin origin;
         assert_false(esk_http_origin_read(esk_slice_text(none[i]), &origin));
     }
@@ -80,10 +81,10 @@ static void addresses_and_localhost_need_no_dns(void **state) {
                                         "notlocalhost", "127.0.0.1.nip.io",
                                         "1.a",          "a.0xg",
                                         "broker"};
-    for (size_t i = 0; i < sizeof fixed / sizeof *fixed; i++) {
+    for (size_t i = 0; i < countof(fixed); i++) {
         assert_true(esk_http_name_is_fixed(esk_slice_text(fixed[i])));
     }
-    for (size_t i = 0; i < sizeof asked / sizeof *asked; i++) {
+    for (size_t i = 0; i < countof(asked); i++) {
         assert_false(esk_http_name_is_fixed(esk_slice_text(asked[i])));
     }
 }

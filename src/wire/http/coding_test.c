@@ -5,6 +5,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <zlib.h>
@@ -31,7 +32,7 @@ static void codings_are_known_or_named(void **state) {
         {"Content-Encoding: gzip\r\nContent-Encoding: gzip\r\n", ESK_HTTP_PLAIN,
          "cannot be combined"},
     };
-    for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
+    for (size_t i = 0; i < countof(examples); i++) {
         char text[200];
         (void)snprintf(text, sizeof text, "POST / HTTP/1.1\r\nHost: a\r\n%s\r\n",
                        examples[i].headers);
@@ -88,7 +89,7 @@ static void expect(enum esk_http_coding coding, struct esk_slice input, size_t l
 static void bodies_inflate_within_their_limit(void **state) {
     (void)state;
     static const size_t sizes[] = {0, 1, 16384, 16385, 100000, 3000000};
-    for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
+    for (size_t i = 0; i < countof(sizes); i++) {
         uint8_t *bytes = esk_alloc(sizes[i]);
         memset(bytes, 'v', sizes[i]);
         struct esk_slice plain = esk_slice(bytes, sizes[i]);

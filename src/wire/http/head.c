@@ -10,6 +10,7 @@
 #include "wire/http/names_private.h"
 
 #include <llhttp.h>
+#include <stdcountof.h>
 #include <strings.h>
 
 /* Returns whether a line, passed without its CRLF, is free of CR and NUL. */
@@ -278,7 +279,7 @@ static enum esk_err check_headers(struct esk_http_head *head, struct esk_error *
 /* Removes "http://host" from the target and returns the rest. An empty rest means "/". */
 static struct esk_slice take_host(struct esk_slice target, struct esk_http_head *head) {
     static const char *const schemes[] = {"http://", "https://"};
-    for (size_t i = 0; i < sizeof schemes / sizeof *schemes; i++) {
+    for (size_t i = 0; i < countof(schemes); i++) {
         size_t size = strlen(schemes[i]);
         if (target.size <= size || strncasecmp((const char *)target.data, schemes[i], size) != 0) {
             continue;

@@ -7,6 +7,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -120,7 +121,7 @@ static void heads_are_taken_or_refused(void **state) {
     (void)state;
     struct esk_http_head head;
     unsigned wrong = 0;
-    for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
+    for (size_t i = 0; i < countof(examples); i++) {
         const struct example *example = &examples[i];
         size_t size = example->size ? example->size : strlen(example->text);
         enum esk_err err = parse(example->text, size, &head);
@@ -136,7 +137,7 @@ static void heads_are_taken_or_refused(void **state) {
 static void split_input_gives_the_same_result(void **state) {
     (void)state;
     static struct esk_http_head head;
-    for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
+    for (size_t i = 0; i < countof(examples); i++) {
         const struct example *example = &examples[i];
         size_t size = example->size ? example->size : strlen(example->text);
         size_t scanned = 0;
@@ -186,7 +187,7 @@ static void targets_have_four_forms(void **state) {
         {"GET ftp://other/a", nullptr, "", ""},
         {"CONNECT other:9000", nullptr, "", ""},
     };
-    for (size_t i = 0; i < sizeof targets / sizeof *targets; i++) {
+    for (size_t i = 0; i < countof(targets); i++) {
         char text[200];
         struct esk_http_head head;
         size_t scanned = 0;
@@ -215,7 +216,7 @@ static void a_header_is_found_in_a_broken_head(void **state) {
         {"\r\nOrigin: a\r\n", "a", false},
         {"", nullptr, false},
     };
-    for (size_t i = 0; i < sizeof heads / sizeof *heads; i++) {
+    for (size_t i = 0; i < countof(heads); i++) {
         bool is_whole;
         struct esk_slice found =
             esk_http_header_scan(esk_slice_text(heads[i].text), "origin", &is_whole);
@@ -303,7 +304,7 @@ static void chunked_bodies_are_taken_or_refused(void **state) {
     struct esk_buffer body;
     esk_buffer_init(&body);
     unsigned wrong = 0;
-    for (size_t i = 0; i < sizeof chunked / sizeof *chunked; i++) {
+    for (size_t i = 0; i < countof(chunked); i++) {
         for (size_t step = 1; step <= 64; step += 63) {
             size_t end;
             body.size = 0;

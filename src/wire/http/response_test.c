@@ -4,6 +4,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <time.h>
 
 #include <cmocka.h>
@@ -125,7 +126,7 @@ static void chunk_sizes_are_hexadecimal(void **state) {
                     {16, "10\r\n"},
                     {262144, "40000\r\n"},
                     {UINT32_MAX, "ffffffff\r\n"}};
-    for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
+    for (size_t i = 0; i < countof(examples); i++) {
         uint8_t head[ESK_HTTP_CHUNK_HEAD_BYTES_MAX];
         size_t size = esk_http_chunk_head(examples[i].size, head);
         assert_true(esk_slice_equal(esk_slice(head, size), esk_slice_text(examples[i].text)));
@@ -142,7 +143,7 @@ static void targets_are_decoded(void **state) {
     assert_true(esk_http_query_decode(esk_slice_text("a+b"), &arena, &out));
     assert_true(esk_slice_equal(out, esk_slice_text("a b")));
     const char *broken[] = {"%", "%4", "a%", "%4g", "%g4", "%%41", "%+1"};
-    for (size_t i = 0; i < sizeof broken / sizeof *broken; i++) {
+    for (size_t i = 0; i < countof(broken); i++) {
         assert_false(esk_http_percent_decode(esk_slice_text(broken[i]), &arena, &out));
     }
 

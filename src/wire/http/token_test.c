@@ -5,6 +5,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -45,7 +46,7 @@ static void either_header_carries_the_key(void **state) {
         {"Authorization: Bearer esk_A\r\nAuthorization: Bearer esk_AA\r\n", nullptr},
         {"X-Es-Keys: esk_A\r\nXAuthorization: Bearer esk_B\r\n", ""},
     };
-    for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
+    for (size_t i = 0; i < countof(examples); i++) {
         struct esk_slice token;
         enum esk_err err = find(examples[i].headers, &token);
         if (!examples[i].token) {
@@ -80,8 +81,8 @@ static void random_headers_agree_with_a_model(void **state) {
         const char *expected = "";
         bool clash = false;
         for (unsigned count = (unsigned)rand() % 4; count > 0; count--) {
-            const char *name = names[(size_t)rand() % (sizeof names / sizeof *names)];
-            const char *value = values[(size_t)rand() % (sizeof values / sizeof *values)];
+            const char *name = names[(size_t)rand() % (countof(names))];
+            const char *value = values[(size_t)rand() % (countof(values))];
             size_t used = strlen(headers);
             (void)snprintf(headers + used, sizeof headers - used, "%s: %s\r\n", name, value);
             const char *key = model(name, value);

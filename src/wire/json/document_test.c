@@ -8,6 +8,7 @@
 #include <math.h>
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -136,7 +137,7 @@ static void out_of_range_numbers_keep_their_text(void **state) {
         {"-1E+309", -HUGE_VAL},
         {"1.8e308", HUGE_VAL},
     };
-    for (size_t i = 0; i < sizeof(examples) / sizeof(examples[0]); i++) {
+    for (size_t i = 0; i < countof(examples); i++) {
         const char *shapes[] = {"%s", "[1,0.0,-2,%s,3]", "{\"1\":18446744073709551615,\"x\":%s}"};
         for (size_t shape = 0; shape < 3; shape++) {
             char text[200];
@@ -191,7 +192,7 @@ static void nesting_is_bounded_exactly(void **state) {
         const char *inner;
         const char *close;
     } shapes[] = {{"[", "", "]"}, {"[", "1", "]"}, {"{\"a\":", "1", "}"}, {"[", "{}", "]"}};
-    for (size_t i = 0; i < sizeof(shapes) / sizeof(shapes[0]); i++) {
+    for (size_t i = 0; i < countof(shapes); i++) {
         bool nested = shapes[i].inner[0] == '{';
         for (int depth = 60; depth <= 70; depth++) {
             struct esk_buffer text;

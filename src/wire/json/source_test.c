@@ -8,6 +8,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #include <cmocka.h>
@@ -36,7 +37,7 @@ static void values_keep_their_text_at_every_position(void **state) {
     };
     struct esk_json_document *document = esk_json_document_create();
     for (int shift = 0; shift < 140; shift++) {
-        for (size_t i = 0; i < sizeof values / sizeof *values; i++) {
+        for (size_t i = 0; i < countof(values); i++) {
             struct esk_buffer text = {0};
             struct esk_json_value root;
             const char *const source = values[i].source;

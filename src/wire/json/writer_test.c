@@ -7,6 +7,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -223,7 +224,7 @@ static void base64_has_the_vectors_of_the_rfc(void **state) {
                                 {"foob", "Zm9vYg=="},
                                 {"fooba", "Zm9vYmE="},
                                 {"foobar", "Zm9vYmFy"}};
-    for (size_t i = 0; i < sizeof(vectors) / sizeof(vectors[0]); i++) {
+    for (size_t i = 0; i < countof(vectors); i++) {
         uint8_t text[8];
         uint8_t bytes[6];
         size_t size;
@@ -308,7 +309,7 @@ static void base64_refuses_all_but_its_alphabet(void **state) {
     }
     const char *refused[] = {"A",     "AA",   "AAA",  "====",     "A===",  "AA=A",
                              "AAAA=", "AB==", "AAB=", "AA==AAAA", "AAA\n", "AA__"};
-    for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++) {
+    for (size_t i = 0; i < countof(refused); i++) {
         if (esk_base64_decode(esk_slice_text(refused[i]), bytes, &size)) {
             fail_msg("%s", refused[i]);
         }

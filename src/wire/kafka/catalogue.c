@@ -4,6 +4,7 @@
 #include "wire/kafka/messages.h"
 #include "wire/kafka/schema.h"
 
+#include <stdcountof.h>
 #include <string.h>
 #include <strings.h>
 
@@ -12,8 +13,8 @@
 #include "wire/kafka/releases.inc"
 #include "wire/kafka/tables.inc"
 
-#define MESSAGE_COUNT (sizeof(messages) / sizeof(messages[0]))
-#define ERROR_COUNT (sizeof(errors) / sizeof(errors[0]))
+#define MESSAGE_COUNT countof(messages)
+#define ERROR_COUNT countof(errors)
 
 const struct esk_kafka_field *const esk_kafka_batch_fields = record_batch_fields;
 const struct esk_kafka_field *const esk_kafka_record_fields = record_fields;
@@ -42,7 +43,7 @@ const struct esk_kafka_message *esk_kafka_message_find(enum esk_kafka_message_ty
     const int16_t *now = type == ESK_KAFKA_REQUEST ? request_by_key : response_by_key;
     const int16_t *old =
         type == ESK_KAFKA_REQUEST ? request_removed_by_key : response_removed_by_key;
-    if (api_key < 0 || (size_t)api_key >= sizeof(request_by_key) / sizeof(request_by_key[0]))
+    if (api_key < 0 || (size_t)api_key >= countof(request_by_key))
         return nullptr;
     if (now[api_key] >= 0 && esk_kafka_has_version(&messages[now[api_key]], version))
         return &messages[now[api_key]];
@@ -87,7 +88,7 @@ bool esk_kafka_prefix(const struct esk_kafka_message *message, int16_t version, 
 }
 
 const struct esk_kafka_release *esk_kafka_releases(size_t *count) {
-    *count = sizeof(releases) / sizeof(releases[0]);
+    *count = countof(releases);
     return releases;
 }
 

@@ -3,6 +3,8 @@
 #include "base/assert.h"
 #include "wire/kafka/scan_private.h"
 
+#include <stdcountof.h>
+
 /* The int16 version that precedes a key or a transaction marker. */
 #define CONTROL_VERSION_BYTES 2
 #define CONTROL_ABORT 0
@@ -18,7 +20,7 @@ static const struct {
                 {"snapshot footer", "SnapshotFooterRecord"},
                 {"KRaft version", "KRaftVersionRecord"},
                 {"KRaft voters", "VotersRecord"}};
-#define CONTROL_COUNT (sizeof(controls) / sizeof(controls[0]))
+#define CONTROL_COUNT countof(controls)
 
 const char *esk_kafka_control_name(int64_t type) {
     return type >= 0 && type < (int64_t)CONTROL_COUNT ? controls[type].type : nullptr;

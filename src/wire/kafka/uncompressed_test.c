@@ -3,6 +3,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stddef.h>
 #include <string.h>
 
@@ -18,7 +19,7 @@ static void every_codec_gives_the_bytes_back(void **state) {
     esk_buffer_init(&stored);
     esk_buffer_init(&back);
     for (unsigned codec = ESK_CODEC_NONE; codec <= ESK_CODEC_ZSTD; codec++) {
-        for (unsigned i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+        for (unsigned i = 0; i < countof(sizes); i++) {
             plain.size = stored.size = back.size = 0;
             for (size_t n = 0; n < sizes[i]; n++)
                 esk_buffer_u8(&plain, (uint8_t)(n * 31 + n / 7));

@@ -4,6 +4,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -36,7 +37,7 @@ struct esk_slice golden_entry(const char *family, const char *kind) {
     char name[80];
     snprintf(name, sizeof(name), "%s.%s", family, kind);
     size_t size = golden_entry_in("tests/golden/schema-entries-v1.txt", kind, bytes);
-    for (size_t i = 0; size == 0 && i < sizeof(paths) / sizeof(*paths); i++) {
+    for (size_t i = 0; size == 0 && i < countof(paths); i++) {
         size = golden_entry_in(paths[i], name, bytes);
     }
     if (size == 0) {

@@ -7,6 +7,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 #include <cmocka.h>
@@ -75,7 +76,7 @@ static void a_later_term_beats_a_longer_log(void **state) {
         {.last_term = 3, .last_index = 5, .is_lost = true},
         {.last_term = 2, .last_index = 9},
         {.last_term = 4, .last_index = 9, .awaits_snapshot = true}};
-    const size_t count = sizeof(best_first) / sizeof(*best_first);
+    const size_t count = countof(best_first);
     (void)state;
     for (size_t i = 0; i < count; i++) {
         for (size_t j = 0; j < count; j++) {

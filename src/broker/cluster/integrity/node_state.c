@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "base/min_max.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define MAGIC 0x45534b4eu /* "ESKN" */
@@ -184,7 +185,7 @@ enum esk_err eski_node_state_remove(struct esk_platform *platform, const char *f
                                     struct esk_error *error) {
     static const char *const names[] = {ESKI_NODE_COPY_NAME, ESKI_NODE_STATE_NAME};
     enum esk_err err = ESK_OK;
-    for (size_t i = 0; i < sizeof(names) / sizeof(*names) && err == ESK_OK; i++) {
+    for (size_t i = 0; i < countof(names) && err == ESK_OK; i++) {
         char *path = esk_text_format("%s/%s", folder, names[i]);
         err = esk_path_remove(platform, path, error);
         err = err == ESK_ERR_NOT_FOUND ? ESK_OK : err;

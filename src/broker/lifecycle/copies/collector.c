@@ -10,6 +10,7 @@
 #include "broker/lifecycle/copies/collector_private.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define MIB (UINT64_C(1) << 20)
@@ -278,7 +279,7 @@ enum esk_err eski_collector_run(struct eski_declaring *declaring, struct esk_err
     enum esk_err err = ESK_OK;
     esk_u64_map_init(&collector.choices);
     esk_arena_init(&collector.arena, 0);
-    for (size_t i = 0; i < sizeof(steps) / sizeof(*steps) && err == ESK_OK; i++) {
+    for (size_t i = 0; i < countof(steps) && err == ESK_OK; i++) {
         err = steps[i](&collector);
     }
     for (size_t i = 0; i < collector.source_count; i++) {

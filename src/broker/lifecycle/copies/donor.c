@@ -11,6 +11,7 @@
 #include "catalogue/catalogue.h"
 #include "journal/journal.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define GROUP_ID_DIGITS 16
@@ -366,10 +367,10 @@ enum esk_err eski_donor_empty(const struct eski_declaring *declaring, struct esk
     enum esk_err err = ESK_OK;
     ESK_LOG(declaring->port.options->log, ESK_LOG_INFO, "copy-rejoins",
             "the restored cluster runs, so this node deletes its old replicas and joins it");
-    for (size_t i = 0; i < sizeof(files) / sizeof(*files) && err == ESK_OK; i++) {
+    for (size_t i = 0; i < countof(files) && err == ESK_OK; i++) {
         err = remove_file(&removal, files[i]);
     }
-    for (size_t i = 0; i < sizeof(folders) / sizeof(*folders) && err == ESK_OK; i++) {
+    for (size_t i = 0; i < countof(folders) && err == ESK_OK; i++) {
         char *path = esk_text_format("%s/%s", declaring->folder, folders[i]);
         err = remove_contents(&removal, folders[i]);
         if (err == ESK_OK) {

@@ -6,6 +6,8 @@
 #include "base/time_units.h"
 #include "observe/exposition.h"
 
+#include <stdcountof.h>
+
 void eski_mirror_report_clear(struct eski_mirror_report *report) {
     esk_mirror_warnings_fini(&report->warnings);
     esk_buffer_fini(&report->ends);
@@ -87,7 +89,7 @@ void esk_mirror_control_metrics(struct esk_broker_shard *shard, struct esk_buffe
         return;
     }
     const struct esk_link *workers = &shard->broker->mirror_control->workers;
-    for (size_t i = 0; i < sizeof gauges / sizeof *gauges; i++) {
+    for (size_t i = 0; i < countof(gauges); i++) {
         esk_metrics_family(out, gauges[i]);
         for (struct esk_link *link = workers->next; link != workers; link = link->next) {
             const struct eski_mirror_worker *worker =

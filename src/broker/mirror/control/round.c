@@ -6,6 +6,7 @@
 #include "broker/mirror/metadata/steps.h"
 
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 #define CALL_TIMEOUT_MS 5000
@@ -164,8 +165,7 @@ static void finish_step(struct eski_round *round) {
 static void run_next_step(struct esk_timer *timer) {
     struct eski_round *round = ESK_CONTAINER(timer, struct eski_round, timer);
     finish_step(round);
-    if (round->next_step == sizeof steps / sizeof *steps || round->is_cancelled ||
-        eski_round_is_refused(round) ||
+    if (round->next_step == countof(steps) || round->is_cancelled || eski_round_is_refused(round) ||
         (round->is_dry_run && round->next_step > 0 && round->metadata == nullptr)) {
         eski_operation_end(round->step.shard);
         round->done(round);

@@ -8,6 +8,8 @@
 #include "broker/topics/mirrored.h"
 #include "model/option_defaults.h"
 
+#include <stdcountof.h>
+
 /* Kafka's sources of a config's value. */
 #define DYNAMIC_TOPIC_CONFIG 1
 #define DEFAULT_CONFIG 5
@@ -95,7 +97,7 @@ static void omit_validation(struct eski_round *round, struct esk_slice name,
         ESK_SETTING_SCHEMA_VALIDATION, ESK_SETTING_KEY_SCHEMA_VALIDATION,
         ESK_SETTING_SUBJECT_NAME_STRATEGY, ESK_SETTING_KEY_SUBJECT_NAME_STRATEGY};
     const struct esk_topic *copy = esk_catalogue_find(&round->step.shard->catalogue, name);
-    for (size_t i = 0; i < sizeof ids / sizeof *ids; i++) {
+    for (size_t i = 0; i < countof(ids); i++) {
         const uint64_t bit = ESK_SETTING_BIT(ids[i]);
         const int64_t local =
             copy != nullptr ? esk_topic_config_get(&copy->config, ids[i]).number : 0;

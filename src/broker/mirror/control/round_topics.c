@@ -5,6 +5,7 @@
 
 #include "broker/topics/mirrored.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define PAGE_TOPICS 64
@@ -45,7 +46,7 @@ static bool is_internal(const eski_source_topic *topic) {
                                         "__share_group_state", "__cluster_metadata",
                                         "__remote_log_metadata"};
     bool is_named = false;
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+    for (size_t i = 0; i < countof(names); i++) {
         is_named |= esk_slice_equal(topic->name, esk_slice_text(names[i]));
     }
     return is_named || topic->is_internal;

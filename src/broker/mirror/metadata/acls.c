@@ -11,6 +11,7 @@
 #include "broker/topics/mirrored.h"
 #include "observe/limits.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define PROBED_TOPICS_MAX 16
@@ -121,7 +122,7 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
     }
     size_t count = eski_acls_list_replacements(&copy->acls, mirror, &copy->list);
     bool removes = false;
-    for (size_t i = 0; count == 0 && i < sizeof order / sizeof order[0]; i++) {
+    for (size_t i = 0; count == 0 && i < countof(order); i++) {
         removes = order[i].removes;
         count = list_differences(copy, mirror, removes, order[i].permission);
     }

@@ -6,6 +6,8 @@
 #include "broker/report/problems.h"
 #include "model/names.h"
 
+#include <stdcountof.h>
+
 #define ACL_KINDS                                                                                  \
     " FORBIDDEN TOPIC_AUTHORIZATION_FAILED GROUP_AUTHORIZATION_FAILED"                             \
     " TRANSACTIONAL_ID_AUTHORIZATION_FAILED CLUSTER_AUTHORIZATION_FAILED "
@@ -143,7 +145,7 @@ void esk_clients_advise_on_error(struct esk_buffer *out, const struct esk_client
         strcmp(error->kind, "GROUP_AUTHORIZATION_FAILED") == 0 ? error->group : error->topic;
     bool is_a_word =
         detail[0] != '-' && esk_topic_name_check(esk_slice_text(detail), nullptr) == ESK_OK;
-    for (size_t i = 0; i < sizeof remedies / sizeof *remedies; i++) {
+    for (size_t i = 0; i < countof(remedies); i++) {
         const char *name = names[remedies[i].argument];
         if (eski_kind_is_among(remedies[i].kinds, error->kind) &&
             strcasestr(error->text, remedies[i].words) != nullptr &&

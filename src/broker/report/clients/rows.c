@@ -3,6 +3,7 @@
 #include "broker/report/clients/rows.h"
 #include "broker/report/clients/series_private.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 uint64_t esk_clients_rate(const struct esk_clients_row *row, struct esk_clients_amount amount) {
@@ -96,7 +97,7 @@ static void visit_texts(struct esk_clients_row *row, void (*visit)(void *, const
                         void *context) {
     const char **texts[] = {&row->user,      &row->address,  &row->protocol,       &row->stem,
                             &row->client_id, &row->software, &row->throttle_reason};
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+    for (size_t i = 0; i < countof(texts); i++) {
         visit(context, texts[i]);
     }
     for (size_t i = 0; i < row->topic_count; i++) {
@@ -106,7 +107,7 @@ static void visit_texts(struct esk_clients_row *row, void (*visit)(void *, const
         struct esk_clients_error_row *error = &row->errors[i];
         const char **more[] = {&error->kind,      &error->topic,     &error->group,
                                &error->operation, &error->client_id, &error->text};
-        for (size_t t = 0; t < sizeof more / sizeof *more; t++) {
+        for (size_t t = 0; t < countof(more); t++) {
             visit(context, more[t]);
         }
     }

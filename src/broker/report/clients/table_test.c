@@ -7,6 +7,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdio.h>
 
@@ -295,7 +296,7 @@ static void texts_lose_record_contents_and_control_characters(void **state) {
         {"not found: topic 'a' does not exist", "not found: topic 'a' does not exist"},
         {"a\nb\xff\xc3\xa9", "a?b?\xc3\xa9"},
     };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         refuse("orders", cases[i][0], false);
         assert_string_equal(listed("api").rows->errors->text, cases[i][1]);
     }

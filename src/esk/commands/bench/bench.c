@@ -8,6 +8,7 @@
 #include "wire/json/members.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -32,7 +33,7 @@ static const struct quantile {
     {"p50", "p50", 0.5},       {"p90", "p90", 0.9}, {"p99", "p99", 0.99},
     {"p99.9", "p99_9", 0.999}, {"max", "max", 1},
 };
-#define QUANTILE_COUNT (sizeof(quantiles) / sizeof(*quantiles))
+#define QUANTILE_COUNT countof(quantiles)
 
 static double seconds_of(const struct esk_load_result *result) {
     return result->elapsed_ns ? (double)result->elapsed_ns / 1e9 : 1e-9;

@@ -12,6 +12,7 @@
 
 #include <ctype.h>
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -186,7 +187,7 @@ static int fetch_schemas(struct eski_consume_state *consumer) {
 int eski_csv_output_check(const struct esk_arguments *arguments) {
     static const char *const others[] = {"json", "format", "key-separator", "encoding"};
     bool is_csv = esk_arguments_given(arguments, "csv");
-    for (size_t i = 0; is_csv && i < sizeof others / sizeof *others; i++) {
+    for (size_t i = 0; is_csv && i < countof(others); i++) {
         if (esk_arguments_given(arguments, others[i])) {
             return esk_print_error(ESK_EXIT_USAGE, "--csv cannot be used with --%s", others[i]);
         }

@@ -9,6 +9,7 @@
 #include "model/limits.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define ANSWER_RECORDS_MAX 1000
@@ -61,7 +62,7 @@ static int write_conditions(const struct esk_arguments *arguments, struct esk_bu
         esk_buffer_fini(query);
         return code;
     }
-    for (size_t i = 0; i < sizeof options / sizeof options[0]; i++) {
+    for (size_t i = 0; i < countof(options); i++) {
         const struct esk_tool_value *given = esk_arguments_value(arguments, options[i]);
         for (uint32_t t = 0; t < given->count; t++) {
             esk_buffer_format(query, "&%s=", options[i]);

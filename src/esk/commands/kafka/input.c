@@ -3,6 +3,7 @@
 #include "esk/commands/kafka/kafka_private.h"
 
 #include <errno.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -121,7 +122,7 @@ const char *eski_kafka_compression(struct esk_slice bytes) {
         const char *name;
     } formats[] = {{"\x1f\x8b", "gzip"}, {"\x28\xb5\x2f\xfd", "zstd"}, {"\xfd\x37zXZ", "xz"},
                    {"BZh", "bzip2"},     {"PK\x03\x04", "zip"},        {"\x04\x22\x4d\x18", "lz4"}};
-    for (size_t i = 0; i < sizeof(formats) / sizeof(formats[0]); i++) {
+    for (size_t i = 0; i < countof(formats); i++) {
         size_t size = strlen(formats[i].magic);
         if (bytes.size > size && memcmp(bytes.data, formats[i].magic, size) == 0)
             return formats[i].name;

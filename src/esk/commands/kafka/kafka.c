@@ -6,6 +6,7 @@
 #include "esk/commands/kafka/kafka_private.h"
 
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -95,7 +96,7 @@ static const struct command {
      "  export DIR [--removed]\n"
      "      the whole reference as a static site\n"},
 };
-#define COMMAND_COUNT (sizeof(commands) / sizeof(*commands))
+#define COMMAND_COUNT countof(commands)
 
 static bool is_help(const char *text) {
     return strcmp(text, "--help") == 0 || strcmp(text, "-h") == 0;

@@ -9,6 +9,7 @@
 #include "wire/json/base64.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 /* The broker's interval between keep-alive comments. A read of the stream waits for this time plus
@@ -135,7 +136,7 @@ static enum esk_err request_trace(struct esk_session *session, struct esk_error 
     struct esk_buffer path = {0};
     esk_buffer_format(&path, "/kafka/trace?rate=%" PRIu64,
                       esk_arguments_number(session->arguments, "rate"));
-    for (size_t i = 0; i < sizeof filters / sizeof *filters; i++) {
+    for (size_t i = 0; i < countof(filters); i++) {
         if (esk_arguments_given(session->arguments, filters[i])) {
             esk_buffer_format(&path, "&%s=", filters[i]);
             esk_http_append_encoded(&path, esk_arguments_text(session->arguments, filters[i]));

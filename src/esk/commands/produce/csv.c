@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <strings.h>
 #include <sys/stat.h>
@@ -60,12 +61,12 @@ int eski_csv_check_options(const struct esk_arguments *arguments, bool encodes) 
     static const char *const others[] = {"records", "key-separator", "raw", "keep-partitions"};
     bool is_csv = esk_arguments_given(arguments, "csv");
     const char *delimiter = esk_arguments_text(arguments, "delimiter");
-    for (size_t i = 0; i < sizeof own / sizeof *own; i++) {
+    for (size_t i = 0; i < countof(own); i++) {
         if (!is_csv && esk_arguments_given(arguments, own[i])) {
             return esk_print_error(ESK_EXIT_USAGE, "--%s needs --csv", own[i]);
         }
     }
-    for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
+    for (size_t i = 0; i < countof(others); i++) {
         if (is_csv && esk_arguments_given(arguments, others[i])) {
             return esk_print_error(ESK_EXIT_USAGE, "--csv cannot be used with --%s", others[i]);
         }

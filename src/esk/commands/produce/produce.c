@@ -13,6 +13,7 @@
 #include "model/names.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 
 #define LISTED_MAX 20 /* At most this many rejected lines are reported individually. */
 
@@ -84,7 +85,7 @@ static bool is_consumed(const struct esk_json_value *root) {
     static const char *const fields[] = {"partition", "offset", "timestamp_ms", "key", "value"};
     struct esk_json_value value;
     bool has_all = true;
-    for (size_t i = 0; has_all && i < sizeof(fields) / sizeof(*fields); i++) {
+    for (size_t i = 0; has_all && i < countof(fields); i++) {
         has_all = esk_json_find(root, fields[i], &value);
     }
     return has_all;
@@ -194,7 +195,7 @@ static bool is_failure_header(struct esk_slice name) {
         "__connect.errors.",
         "__streams.errors.",
     };
-    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
+    for (size_t i = 0; i < countof(prefixes); i++) {
         const size_t size = strlen(prefixes[i]);
         if (name.size >= size && memcmp(name.data, prefixes[i], size) == 0) {
             return true;

@@ -4,6 +4,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 
 #include <cmocka.h>
 
@@ -25,7 +26,7 @@ static void hosts_files_are_read_as_they_are(void **state) {
         {"", "a", false},
         {"\n\n\r\n127.0.0.1", "", false},
     };
-    for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
+    for (size_t i = 0; i < countof(examples); i++) {
         assert_int_equal(eski_hosts_is_loopback(esk_slice_text(examples[i].file),
                                                 esk_slice_text(examples[i].name)),
                          examples[i].is_loopback);

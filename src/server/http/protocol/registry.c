@@ -3,11 +3,13 @@
  * also have the registry's error fields. */
 #include "server/http/protocol/server_private.h"
 
+#include <stdcountof.h>
+
 static bool is_own(struct esk_slice segment) {
     static const char *const own[] = {"subjects", "compatibility", "config",
                                       "mode",     "associations",  "contexts",
                                       "schemas",  "dek-registry",  "v1"};
-    for (size_t i = 0; i < sizeof own / sizeof own[0]; i++) {
+    for (size_t i = 0; i < countof(own); i++) {
         if (esk_slice_equal(segment, esk_slice_text(own[i]))) {
             return true;
         }

@@ -2,6 +2,7 @@
 /* The paths of versions 2 and 3 of Confluent's REST Proxy, and Esker's routes for the same jobs. */
 #include "server/http/protocol/rest_proxy_private.h"
 
+#include <stdcountof.h>
 #include <strings.h>
 
 #define PRODUCE "POST /topics/TOPIC/produce"
@@ -42,7 +43,7 @@ const char *eski_rest_proxy_replacement(struct esk_slice path) {
     if (matches("/kafka/v3/~", path)) { /* The same API, inside Confluent's broker. */
         path = esk_slice(path.data + strlen("/kafka"), path.size - strlen("/kafka"));
     }
-    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
+    for (size_t i = 0; i < countof(paths); i++) {
         if (matches(paths[i].pattern, path)) {
             return paths[i].replacement;
         }
@@ -68,7 +69,7 @@ const char *eski_rest_proxy_encoding(struct esk_slice content_type) {
                    {"protobuf.", "schema"},
                    {"jsonschema.", "schema"}};
     bool is_proxy = remove_prefix(&content_type, "application/vnd.kafka.");
-    for (size_t i = 0; is_proxy && i < sizeof formats / sizeof *formats; i++) {
+    for (size_t i = 0; is_proxy && i < countof(formats); i++) {
         if (remove_prefix(&content_type, formats[i].format)) {
             return formats[i].encoding;
         }

@@ -12,6 +12,7 @@
 #include "server/kafka/protocol/server.h"
 #include "server/login/login.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 /* How long the response to a failed authentication is delayed, as in Kafka, because clients retry
@@ -28,7 +29,7 @@ static const struct mechanism {
     {"SCRAM-SHA-512", eski_sasl_scram, ESK_SCRAM_SHA_512},
     {.name = "OAUTHBEARER", .step = eski_sasl_bearer},
 };
-#define MECHANISM_COUNT (sizeof mechanisms / sizeof *mechanisms)
+#define MECHANISM_COUNT countof(mechanisms)
 
 /* The state stored in session->sasl from the handshake until the last token. */
 struct exchange {

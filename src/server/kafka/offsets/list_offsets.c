@@ -5,6 +5,8 @@
 
 #include "broker/progress/fetch_positions.h"
 
+#include <stdcountof.h>
+
 typedef struct esk_kafka_list_offsets_response_list_offsets_topic_response topic_answer;
 typedef struct esk_kafka_list_offsets_response_list_offsets_partition_response partition_answer;
 typedef struct esk_kafka_list_offsets_request_list_offsets_topic asked_topic;
@@ -22,7 +24,7 @@ static const struct special_time {
     {9, ESK_OFFSET_REMOTE_LAST},  /* latest tiered, KIP-1005 */
     {11, ESK_OFFSET_REMOTE_END},  /* earliest pending upload, KIP-1023 */
 };
-#define SPECIAL_TIMES ((int64_t)(sizeof(special_times) / sizeof(special_times[0])))
+#define SPECIAL_TIMES ((int64_t)(countof(special_times)))
 #define EPOCHS_SINCE_VERSION 4
 #define READ_COMMITTED 1
 

@@ -7,6 +7,7 @@
 #include "server/connection/description.h"
 
 #include <ctype.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 /* Feature levels (KIP-584), which clients use to choose protocols. The levels are fixed. */
@@ -18,7 +19,7 @@ static const struct {
     {"share.version", 1},
     {"transaction.version", 2},
 };
-#define FEATURE_COUNT ((int32_t)(sizeof(features) / sizeof(features[0])))
+#define FEATURE_COUNT ((int32_t)(countof(features)))
 
 static void list_features(struct esk_kafka_call *call,
                           struct esk_kafka_api_versions_response *response) {

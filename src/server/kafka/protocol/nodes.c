@@ -9,6 +9,7 @@
 #include "catalogue/nodes/node_listeners.h"
 #include "server/connection/listener.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 /* Returns the address of the node's Kafka listener that has the name of the client's listener, or
@@ -130,7 +131,7 @@ void esk_kafka_note_arrival(struct esk_kafka_call *call, int16_t api_key) {
     /* A client sends these to its bootstrap address: Metadata, FindCoordinator, SaslHandshake,
      * ApiVersions, SaslAuthenticate, DescribeCluster and the two APIs for telemetry. */
     static const int16_t bootstrap_keys[] = {3, 10, 17, 18, 36, 60, 71, 72};
-    for (size_t i = 0; i < sizeof(bootstrap_keys) / sizeof(*bootstrap_keys); i++) {
+    for (size_t i = 0; i < countof(bootstrap_keys); i++) {
         if (api_key == bootstrap_keys[i]) {
             return;
         }

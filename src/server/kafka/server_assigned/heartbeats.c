@@ -5,6 +5,8 @@
 #include "base/min_max.h"
 #include "broker/groups/settings.h"
 
+#include <stdcountof.h>
+
 /* The longest heartbeat interval given to a member that does not hold its whole target assignment
  * yet, so that it soon gets the partitions that other members revoke. */
 #define SHORT_INTERVAL_MS 100
@@ -74,7 +76,7 @@ struct eski_outcome eski_heartbeat_check(const struct eski_heartbeat *heartbeat,
              ATTRIBUTES_BYTES_MAX,
          "the member's topics or tags take more than 1 MiB"},
     };
-    for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
+    for (size_t i = 0; i < countof(rules); i++) {
         if (rules[i].is_broken) {
             return eski_outcome_refused(heartbeat->call, ESK_KAFKA_ERR_INVALID_REQUEST, "%s",
                                         rules[i].text);

@@ -13,6 +13,7 @@
 #include "server/kafka/protocol/steps.h"
 #include "server/kafka/protocol/topic_lookup.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 /* The most resources in a request that describes group configs. The limit is needed because every
@@ -132,7 +133,7 @@ static const struct {
 } own_configs[] = {{ESK_PARTITIONER_CONFIG, ESK_SETTING_PARTITIONER},
                    {ESK_SEAL_EXPIRED_CONFIG, ESK_SETTING_SEAL_EXPIRED},
                    {ESK_SETTINGS_CONFIG, ESK_SETTING_COUNT}};
-#define OWN_CONFIG_COUNT (sizeof(own_configs) / sizeof(*own_configs))
+#define OWN_CONFIG_COUNT countof(own_configs)
 
 static bool find_own_config(struct esk_kafka_call *call, const asked_resource *resource,
                             size_t index, struct eski_config *config) {

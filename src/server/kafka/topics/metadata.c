@@ -7,6 +7,8 @@
 #include "model/names.h"
 #include "server/kafka/protocol/steps.h"
 
+#include <stdcountof.h>
+
 #define FIRST_VERSION_BY_UUID 12
 /* Once a request has created this many partitions, its remaining missing topics get
  * UNKNOWN_TOPIC_OR_PARTITION and are created when the client retries. */
@@ -126,7 +128,7 @@ static struct eski_subject asked_subject(const struct esk_kafka_call *call, int3
 static bool is_kafkas_own(struct esk_slice name) {
     static const char *const names[] = {"__consumer_offsets", "__transaction_state",
                                         "__share_group_state", "__cluster_metadata"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++) {
+    for (size_t i = 0; i < countof(names); i++) {
         if (esk_slice_equal(name, esk_slice_text(names[i]))) {
             return true;
         }

@@ -9,6 +9,7 @@
 #include "server/kafka/protocol/reads.h"
 #include "server/kafka/transactions/coordinator_call.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 typedef struct esk_kafka_describe_transactions_response_transaction_state described_id;
@@ -18,7 +19,7 @@ static const char *const state_names[] = {
     "Empty",          "Ongoing",       "PrepareCommit", "PrepareAbort",
     "CompleteCommit", "CompleteAbort", "Dead",          "PrepareEpochFence",
 };
-#define STATE_NAMES (sizeof(state_names) / sizeof(state_names[0]))
+#define STATE_NAMES countof(state_names)
 
 /* --- DescribeTransactions --- */
 

@@ -4,6 +4,8 @@
 
 #include "identity/oidc.h"
 
+#include <stdcountof.h>
+
 #define NOT_CACHED "\r\nCache-Control: no-cache\r\nVary: Accept"
 /* A worker has the policy of its own script. Only the provider's discovery document names the
  * token endpoint, so this worker may connect anywhere, and the page keeps its strict policy. */
@@ -23,8 +25,7 @@ static const struct console_file {
 /* Responds with an embedded file. It is marked no-cache, so that a browser never mixes modules of
  * two releases. */
 static void respond_file(struct esk_request *request, struct esk_slice name) {
-    for (const struct console_file *file = files; file < files + sizeof files / sizeof *files;
-         file++) {
+    for (const struct console_file *file = files; file < files + countof(files); file++) {
         if (esk_slice_equal(name, esk_slice_text(file->name))) {
             (void)esk_respond_begin(request);
             esk_buffer_append_text(&request->text, file->text);

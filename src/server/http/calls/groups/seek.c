@@ -7,6 +7,8 @@
 #include "model/limits.h"
 #include "model/names.h"
 
+#include <stdcountof.h>
+
 struct seek_call {
     struct esk_request *request;
     struct esk_group_seek seek;
@@ -120,7 +122,7 @@ static enum esk_err read_partitions(struct seek_call *call, const struct esk_jso
 static const struct target *find_target(const struct esk_json_value *body) {
     struct esk_json_value value;
     bool is_text = esk_json_find(body, "to", &value) && value.type == ESK_JSON_STRING;
-    for (size_t i = 0; is_text && i < sizeof(targets) / sizeof(*targets); i++) {
+    for (size_t i = 0; is_text && i < countof(targets); i++) {
         if (esk_slice_equal(value.string, esk_slice_text(targets[i].word))) {
             return &targets[i];
         }

@@ -7,6 +7,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -144,7 +145,7 @@ static void limits_and_gaps_move_the_next_offset(void **state) {
     };
     struct esk_buffer out;
     esk_buffer_init(&out);
-    for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
+    for (size_t i = 0; i < countof(examples); i++) {
         consume.offset = examples[i].offset;
         consume.start_offset = examples[i].start_offset;
         consume.records_max = examples[i].records_max;
@@ -180,7 +181,7 @@ static void an_empty_record_counts_against_no_limit_but_follows_none(void **stat
                     {1, 10, "201"}, {100, 1, "101"}, {100, 10, "201"}, {101, 1, "201"}};
     struct esk_buffer out;
     esk_buffer_init(&out);
-    for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
+    for (size_t i = 0; i < countof(examples); i++) {
         consume.offset = examples[i].offset;
         consume.bytes_max = examples[i].bytes_max;
         assert_int_equal(encode(&consume, false, 100000, &out, nullptr), ESK_OK);

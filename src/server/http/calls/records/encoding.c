@@ -8,6 +8,7 @@
 #include "wire/json/validate.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 
 static const char *const id_names[] = {"schema_id", "key_schema_id"};
 static const char *const message_names[] = {"schema_message", "key_schema_message"};
@@ -20,7 +21,7 @@ static enum esk_err read_unions(const struct esk_json_value *body, enum esk_sche
     if (!esk_json_find(body, "unions", &value) || value.type == ESK_JSON_NULL) {
         return ESK_OK;
     }
-    for (unsigned i = 0; value.type == ESK_JSON_STRING && i < sizeof names / sizeof *names; i++) {
+    for (unsigned i = 0; value.type == ESK_JSON_STRING && i < countof(names); i++) {
         if (esk_slice_equal(value.string, esk_slice_text(names[i]))) {
             *unions = (enum esk_schema_unions)i;
             return ESK_OK;

@@ -21,6 +21,7 @@
 #include "wire/json/source.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 struct produce_call {
@@ -411,7 +412,7 @@ static enum esk_err refuse_schema_fields(const struct esk_json_value *body,
         "unions",    "key_schema_id", "schema_message", "key_schema_message"};
     struct esk_json_value value;
     /* Most requests have only their records. */
-    for (size_t i = 0; i < sizeof names / sizeof *names && esk_json_count(body) > 1; i++) {
+    for (size_t i = 0; i < countof(names) && esk_json_count(body) > 1; i++) {
         if (esk_body_find(body, names[i], &value)) {
             return esk_fail(error, ESK_ERR_INVALID, "%s needs \"encoding\":\"schema\"", names[i]);
         }

@@ -12,6 +12,8 @@
 #include "broker/browse/follower.h"
 #include "model/limits.h"
 
+#include <stdcountof.h>
+
 /* After this long without an event, the stream sends an SSE comment, which prevents proxy
  * timeouts. */
 #define COMMENT_NS UINT64_C(15000000000)
@@ -47,7 +49,7 @@ static bool is_plain_partition(struct esk_request *request) {
                                             "where",         "header", "integer_key"};
     struct esk_slice value;
     bool is_plain = find_parameter(request, "partition", &value);
-    for (size_t i = 0; is_plain && i < sizeof of_search / sizeof *of_search; i++) {
+    for (size_t i = 0; is_plain && i < countof(of_search); i++) {
         is_plain = !find_parameter(request, of_search[i], &value);
     }
     return is_plain;

@@ -3,13 +3,15 @@
  * subject accepts new versions. A subject without its own setting inherits the registry's. */
 #include "server/http/calls/schemas/schemas_private.h"
 
+#include <stdcountof.h>
+
 static const char *const modes[] = {
     [ESK_SCHEMA_MODE_READWRITE] = "READWRITE",
     [ESK_SCHEMA_MODE_READONLY] = "READONLY",
     [ESK_SCHEMA_MODE_READONLY_OVERRIDE] = "READONLY_OVERRIDE",
     [ESK_SCHEMA_MODE_IMPORT] = "IMPORT",
 };
-#define MODE_COUNT (sizeof modes / sizeof modes[0])
+#define MODE_COUNT countof(modes)
 
 /* Returns the index of `name` in `names`, ignoring letter case, or 0 if it is not there. */
 static uint8_t number_of(const char *const *names, size_t count, struct esk_slice name) {
