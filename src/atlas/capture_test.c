@@ -92,8 +92,7 @@ static struct seen walk(const struct esk_buffer *file) {
 static const char expected[] = "ApiVersions request v4; ApiVersions response v4; "
                                "Fetch request v16; Fetch response v16; ";
 
-static void segments_are_put_in_order_and_responses_find_their_requests(void **state) {
-    (void)state;
+static void segments_are_put_in_order_and_responses_find_their_requests(void **) {
     struct esk_buffer client;
     struct esk_buffer server;
     struct esk_buffer file;
@@ -127,8 +126,7 @@ static void segments_are_put_in_order_and_responses_find_their_requests(void **s
     esk_buffer_fini(&file);
 }
 
-static void missing_bytes_are_reported(void **state) {
-    (void)state;
+static void missing_bytes_are_reported(void **) {
     struct esk_buffer client;
     struct esk_buffer server;
     struct esk_buffer file;
@@ -221,8 +219,7 @@ static void expect_talk(struct talk *talk, const char *text) {
 
 #define PAIR "ApiVersions request v0; ApiVersions response v0; "
 
-static void a_reused_port_is_another_connection(void **state) {
-    (void)state;
+static void a_reused_port_is_another_connection(void **) {
     struct talk talk;
     begin_talk(&talk);
     syn(&talk, 900000, 700000);
@@ -244,8 +241,7 @@ static void a_reused_port_is_another_connection(void **state) {
     expect_talk(&talk, PAIR PAIR);
 }
 
-static void a_capture_may_begin_anywhere(void **state) {
-    (void)state;
+static void a_capture_may_begin_anywhere(void **) {
     struct talk talk;
     begin_talk(&talk); /* The capture begins inside a request. */
     put_packet(&talk.file, true, talk.client, ACK, esk_slice("xxxxxxxxxxxxxxxxxxxx", 20));
@@ -271,8 +267,7 @@ static void a_capture_may_begin_anywhere(void **state) {
     expect_talk(&talk, "a response with correlation id 7 to no captured request; " PAIR);
 }
 
-static void responses_are_not_mistaken_for_requests(void **state) {
-    (void)state;
+static void responses_are_not_mistaken_for_requests(void **) {
     struct talk talk;
     begin_talk(&talk);
     for (uint32_t id = 0; id < 3; id++)
@@ -282,8 +277,7 @@ static void responses_are_not_mistaken_for_requests(void **state) {
                        "a response with correlation id 2 to no captured request; ");
 }
 
-static void decoding_resumes_after_a_lost_packet(void **state) {
-    (void)state;
+static void decoding_resumes_after_a_lost_packet(void **) {
     struct talk talk;
     begin_talk(&talk);
     syn(&talk, 1000, 2000);
@@ -332,19 +326,16 @@ static void decoding_resumes_after_a_lost_packet(void **state) {
         "ApiVersions response v0, correlation id 1: only 13 of its 20 bytes were captured; " PAIR);
 }
 
-static void count_message(void *context, const struct esk_atlas_input *input) {
-    (void)input;
+static void count_message(void *context, const struct esk_atlas_input *) {
     ++*(unsigned *)context;
 }
 
-static void count_note(void *context, const char *text, bool problem) {
-    (void)text;
+static void count_note(void *context, const char *, bool problem) {
     *(unsigned *)context += problem ? 1000000 : 0;
 }
 
 /* Checks that an unmatched response at the start does not make pairing quadratic. */
-static void an_unmatched_response_keeps_pairing_linear(void **state) {
-    (void)state;
+static void an_unmatched_response_keeps_pairing_linear(void **) {
     struct talk talk;
     unsigned count = 0;
     begin_talk(&talk);
@@ -371,8 +362,7 @@ static void say_bytes(struct talk *talk, bool client, const char *bytes, size_t 
 
 #define SAY(talk, client, text) say_bytes(talk, client, text, sizeof(text) - 1)
 
-static void versions_that_a_server_lacks_are_answered_in_the_oldest(void **state) {
-    (void)state;
+static void versions_that_a_server_lacks_are_answered_in_the_oldest(void **) {
     struct talk talk;
     begin_talk(&talk);
     syn(&talk, 1000, 2000);
@@ -393,8 +383,7 @@ static void note_all(void *context, const char *text, bool problem) {
 #define HANDSHAKE "\0\0\0\x11\0\x11\0\0\0\0\0\1\0\0\0\5PLAIN"
 #define TOKEN "\0\0\0\x06\0me\0pw"
 
-static void tokens_after_sasl_handshake_v0_are_recognised(void **state) {
-    (void)state;
+static void tokens_after_sasl_handshake_v0_are_recognised(void **) {
     struct talk talk;
     struct seen seen = {.problems = 0};
     struct esk_capture_visitor visitor = {
@@ -425,8 +414,7 @@ static void tokens_after_sasl_handshake_v0_are_recognised(void **state) {
                                    "ApiVersions request v0; ");
 }
 
-static void encrypted_connections_say_so(void **state) {
-    (void)state;
+static void encrypted_connections_say_so(void **) {
     struct talk talk;
     begin_talk(&talk);
     syn(&talk, 1000, 2000);
@@ -436,8 +424,7 @@ static void encrypted_connections_say_so(void **state) {
 
 /* --- Tests of the file formats --- */
 
-static void link_types_that_are_not_read_are_named(void **state) {
-    (void)state;
+static void link_types_that_are_not_read_are_named(void **) {
     struct talk talk;
     begin_talk(&talk);
     talk.file.data[23] = 9;
@@ -459,8 +446,7 @@ static void put_block(struct esk_buffer *file, uint32_t type, const void *head, 
     esk_buffer_u32(file, size);
 }
 
-static void blocks_of_pcapng_are_read_or_named(void **state) {
-    (void)state;
+static void blocks_of_pcapng_are_read_or_named(void **) {
     struct talk talk;
     struct esk_buffer file;
     begin_talk(&talk);
@@ -495,8 +481,7 @@ static void blocks_of_pcapng_are_read_or_named(void **state) {
     esk_buffer_fini(&talk.bytes);
 }
 
-static void requests_in_a_row_are_told_apart(void **state) {
-    (void)state;
+static void requests_in_a_row_are_told_apart(void **) {
     struct esk_buffer client;
     struct esk_buffer server;
     struct seen seen = {.problems = 0};

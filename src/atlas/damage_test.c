@@ -35,8 +35,7 @@ static void expect(const char *prefix, const char *hex, const char *part) {
 
 #define ALLOCATE "request AllocateProducerIds 0"
 
-static void tolerated_oddities_are_warnings(void **state) {
-    (void)state;
+static void tolerated_oddities_are_warnings(void **) {
     /* Bytes after the body. */
     expect(ALLOCATE, "0000001a0043000000000000000000000000000000000000000000000007ff",
            "\"ok\":false");
@@ -77,8 +76,7 @@ static void tolerated_oddities_are_warnings(void **state) {
            "AllowAutoTopicCreation: a bool that is neither 0 nor 1, read as true (offset 18)");
 }
 
-static void damage_names_the_field_and_the_byte(void **state) {
-    (void)state;
+static void damage_names_the_field_and_the_byte(void **) {
     expect(ALLOCATE, "0000001500430000000000000000000000000000000000000000",
            "AllocateProducerIds request v0: frame size: expected 22, found 21\",\"offset\":0");
     expect(ALLOCATE, "0000001600430000000000000000000000000000000000000000",
@@ -108,8 +106,7 @@ static void damage_names_the_field_and_the_byte(void **state) {
            "expected two hex digits for each byte\",\"offset\":27");
 }
 
-static void embedded_data_has_its_version_in_front(void **state) {
-    (void)state;
+static void embedded_data_has_its_version_in_front(void **) {
     expect("data EndTxnMarker 0", "000000000007",
            "{\"ok\":true,\"body\":{\"coordinatorEpoch\":7}}");
     expect("data ControlRecordType 0", "00000001", "{\"ok\":true,\"body\":{\"type\":1}}");
@@ -156,8 +153,7 @@ static void expect_batch(const uint8_t *batch, size_t size, const char *part) {
     free(hex);
 }
 
-static void batches_are_checked_to_the_byte(void **state) {
-    (void)state;
+static void batches_are_checked_to_the_byte(void **) {
     uint8_t batch[256];
     size_t size = make_batch(batch, 0, 1, one_record, sizeof(one_record));
     expect_batch(batch, size,
@@ -178,8 +174,7 @@ static void batches_are_checked_to_the_byte(void **state) {
     expect_batch(batch, size - 1, "BatchLength: its length says 58 bytes, 57 are left");
 }
 
-static void a_batch_that_contradicts_itself_is_shown_with_warnings(void **state) {
-    (void)state;
+static void a_batch_that_contradicts_itself_is_shown_with_warnings(void **) {
     uint8_t batch[256];
     uint8_t two[2 * sizeof(one_record)];
     memcpy(two, one_record, sizeof(one_record));
@@ -214,8 +209,7 @@ static void a_batch_that_contradicts_itself_is_shown_with_warnings(void **state)
     expect_batch(batch, size, "; the CRC of the batch is wrong, too\"");
 }
 
-static void control_records_say_what_they_are(void **state) {
-    (void)state;
+static void control_records_say_what_they_are(void **) {
     uint8_t batch[256];
     static const uint8_t commit[] = {0x20, 0, 0, 0, 8, 0, 0, 0, 1, 12, 0, 0, 0, 0, 0, 7, 0};
     uint8_t other[sizeof(commit)];
@@ -249,8 +243,7 @@ static size_t gzip(const uint8_t *plain, size_t size, uint8_t *out, size_t room)
     return room;
 }
 
-static void compressed_batches_are_opened_and_bombs_refused(void **state) {
-    (void)state;
+static void compressed_batches_are_opened_and_bombs_refused(void **) {
     size_t plain_size = 100U << 20;
     uint8_t *plain = calloc(1, plain_size);
     uint8_t *packed = malloc(1 << 20);
@@ -267,8 +260,7 @@ static void compressed_batches_are_opened_and_bombs_refused(void **state) {
     free(batch);
 }
 
-static void pieces_of_snapshots_need_not_be_batches(void **state) {
-    (void)state;
+static void pieces_of_snapshots_need_not_be_batches(void **) {
     expect("response FetchSnapshot 0",
            "00000039"
            "0000000000"
@@ -314,8 +306,7 @@ static void expect_messages(const uint8_t *bytes, size_t size, const char *part)
     free(hex);
 }
 
-static void older_messages_are_read(void **state) {
-    (void)state;
+static void older_messages_are_read(void **) {
     uint8_t inner[1024];
     uint8_t packed[1024];
     uint8_t set[1024];
@@ -355,8 +346,7 @@ static void older_messages_are_read(void **state) {
     expect_messages(set, size, "{\"offset\":4,\"key\":null,\"value\":\"YQ==\"},{\"offset\":9,");
 }
 
-static void lz4_of_the_oldest_clients_is_read(void **state) {
-    (void)state;
+static void lz4_of_the_oldest_clients_is_read(void **) {
     uint8_t set[1024];
     uint8_t inner[64];
     /* An LZ4 frame with one stored block. The correct descriptor checksum is 0x82. Clients that
@@ -378,8 +368,7 @@ static void lz4_of_the_oldest_clients_is_read(void **state) {
     expect_messages(set, size, "\"ok\":false");
 }
 
-static void a_fetch_response_may_end_in_a_partial_batch(void **state) {
-    (void)state;
+static void a_fetch_response_may_end_in_a_partial_batch(void **) {
     uint8_t batch[256];
     char hex[1024];
     size_t size = make_batch(batch, 0, 1, one_record, sizeof(one_record));

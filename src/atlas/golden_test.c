@@ -47,8 +47,7 @@ static void expect_tree(enum esk_kafka_message_type type, const char *path) {
     esk_buffer_fini(&bytes);
 }
 
-static void trees_of_allocate_producer_ids_are_as_published(void **state) {
-    (void)state;
+static void trees_of_allocate_producer_ids_are_as_published(void **) {
     expect_tree(ESK_KAFKA_REQUEST, "tests/golden/kafka/allocate_producer_ids_request.txt");
     expect_tree(ESK_KAFKA_RESPONSE, "tests/golden/kafka/allocate_producer_ids_response.txt");
 }
@@ -136,8 +135,7 @@ static void check_vector(const char *line, struct esk_json_document *document,
     esk_atlas_sink_fini(&hex);
 }
 
-static void every_vector_tiles_and_comes_back_from_json(void **state) {
-    (void)state;
+static void every_vector_tiles_and_comes_back_from_json(void **) {
     FILE *file = fopen(VECTORS, "r");
     assert_non_null(file);
     char *line = nullptr;
@@ -178,8 +176,7 @@ static enum esk_err add_api(void *context, const struct esk_kafka_message *reque
     return ESK_OK;
 }
 
-static void the_list_has_every_api_and_version(void **state) {
-    (void)state;
+static void the_list_has_every_api_and_version(void **) {
     struct totals now = {.last_key = -1};
     struct totals all = {.last_key = -1};
     esk_atlas_each_api(false, add_api, &now, nullptr);

@@ -51,8 +51,7 @@ static void expect_frame(const char *text) {
     free(saved);
 }
 
-static void digits_with_any_separator(void **state) {
-    (void)state;
+static void digits_with_any_separator(void **) {
     expect_frame("00000021 0003 000c 00000000 0002 6162 00 00000000 00000000000000000000000000 "
                  "01 0000\n");
     expect_frame("00:00:00:21:00:03:00:0c:00:00:00:00:00:02:61:62:00:00:00:00:00:00:00:00:00:00:00:"
@@ -64,8 +63,7 @@ static void digits_with_any_separator(void **state) {
                  "0x000000000000000000000000000000000000, 0x01, 0x00, 0x00");
 }
 
-static void arrays_and_strings_of_source_code(void **state) {
-    (void)state;
+static void arrays_and_strings_of_source_code(void **) {
     expect_frame("/* Frame (37 bytes) */\nstatic const unsigned char pkt1[37] = {\n"
                  "0x00, 0x00, 0x00, 0x21, 0x00, 0x03, 0x00, 0x0c, /* ...!.... */\n"
                  "0x00, 0x00, 0x00, 0x00, 0x00, 0x02, 0x61, 0x62, /* ......ab */\n"
@@ -80,8 +78,7 @@ static void arrays_and_strings_of_source_code(void **state) {
                  "\"b\\0\\0\\0\\0\\0\\0\\0\\0\\0\\0\\0\\0\\0\\0\\0\\0\\0\\0\\x01\\0\\0\"\n");
 }
 
-static void dumps_of_tools(void **state) {
-    (void)state;
+static void dumps_of_tools(void **) {
     /* xxd, also with 8 bytes per row, where the text column may look like hex */
     expect_frame("00000000: 0000 0021 0003 000c 0000 0000 0002 6162  ...!..........ab\n"
                  "00000010: 0000 0000 0000 0000 0000 0000 0000 0000  ................\n"
@@ -116,8 +113,7 @@ static void dumps_of_tools(void **state) {
                  "0020   00 00 01 00 00                                    .....\n");
 }
 
-static void our_own_byte_layout(void **state) {
-    (void)state;
+static void our_own_byte_layout(void **) {
     expect_frame("MetadataRequest v12, request header v2, 37 bytes on the wire\n\n"
                  "byte layout (37 bytes, 16 bytes per row)\n\n"
                  "       0  1  2  3  4  5  6  7  8  9  A  B  C  D  E  F\n"
@@ -127,8 +123,7 @@ static void our_own_byte_layout(void **state) {
 }
 
 /* Checks table cells copied from an API's page of the wire atlas, which are separated by tabs. */
-static void bytes_of_the_pages(void **state) {
-    (void)state;
+static void bytes_of_the_pages(void **) {
     expect_frame("byte layout (37 bytes, 16 bytes per "
                  "row)\n\t0\t1\t2\t3\t4\t5\t6\t7\t8\t9\tA\tB\tC\tD\tE\tF\n"
                  "0000\t00\t00\t00\t21\t00\t03\t00\t0c\t00\t00\t00\t00\t00\t02\t61\t62\n"
@@ -136,8 +131,7 @@ static void bytes_of_the_pages(void **state) {
                  "0020\t00\t00\t01\t00\t00\n");
 }
 
-static void groups_of_digits_are_no_offsets(void **state) {
-    (void)state;
+static void groups_of_digits_are_no_offsets(void **) {
     static const uint8_t bytes[] = {0, 0, 0, 0, 0, 1};
     expect("0000 00 00 00 01", 16, bytes, sizeof(bytes));
     expect("0000\t0000\t0001", 14, bytes, sizeof(bytes));
@@ -147,8 +141,7 @@ static void groups_of_digits_are_no_offsets(void **state) {
 }
 
 /* Checks tcpdump's output, which includes the IP and TCP headers. */
-static void packets_become_a_capture(void **state) {
-    (void)state;
+static void packets_become_a_capture(void **) {
     static const char text[] =
         "12:00:00.000001 IP 10.0.0.1.50000 > 10.0.0.2.9092: Flags [P.], seq 1:3, length 2\n"
         "\t0x0000:  4500 002a 0000 0000 4006 0000 0a00 0001  E..*....@.......\n"
@@ -183,8 +176,7 @@ static void on_note(void *context, const char *text, bool problem) {
 }
 
 /* Checks Wireshark's "Follow TCP Stream" output, which includes both directions. */
-static void followed_connections_become_a_capture(void **state) {
-    (void)state;
+static void followed_connections_become_a_capture(void **) {
     static const char *const texts[] = {
         "Node 0: 10.0.0.1:50000\n"
         "00000000  00 00 00 0a 00 12 00 00  00 00 00 05 00 00        ........ ......\n"
@@ -226,8 +218,7 @@ static void expect_problem(const char *text, size_t limit, const char *expected,
     esk_buffer_fini(&output);
 }
 
-static void invalid_hex_is_reported(void **state) {
-    (void)state;
+static void invalid_hex_is_reported(void **) {
     expect_problem("00 01\n0g", SIZE_MAX, "line 2: 'g' is not a hex digit", 2);
     expect_problem("001", SIZE_MAX, "line 1: an odd number of hex digits", 1);
     expect_problem("0x001", SIZE_MAX, "line 1: expected two hex digits for each byte after 0x", 0);

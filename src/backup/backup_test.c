@@ -111,8 +111,7 @@ static void back_up_among_changes(struct esk_backups *backups, unsigned seed) {
     }
 }
 
-static void a_backup_has_the_files_as_of_its_first_read(void **state) {
-    (void)state;
+static void a_backup_has_the_files_as_of_its_first_read(void **) {
     char folder[] = "/tmp/backup-XXXXXX";
     struct esk_error error;
     struct esk_platform *real = esk_runtime_platform_create();

@@ -8,8 +8,7 @@
 
 #include <cmocka.h>
 
-static void integers_are_big_endian_and_round_trip(void **state) {
-    (void)state;
+static void integers_are_big_endian_and_round_trip(void **) {
     uint8_t memory[15];
     struct esk_writer w = esk_writer(memory, sizeof(memory));
     esk_write_u8(&w, 0x01);
@@ -30,8 +29,7 @@ static void integers_are_big_endian_and_round_trip(void **state) {
     assert_false(r.failed);
 }
 
-static void varints_round_trip_at_every_length(void **state) {
-    (void)state;
+static void varints_round_trip_at_every_length(void **) {
     for (unsigned bits = 0; bits < 64; bits++) {
         for (uint64_t delta = 0; delta < 3; delta++) {
             uint64_t value = ((uint64_t)1 << bits) + delta - 1;
@@ -59,8 +57,7 @@ static void varints_round_trip_at_every_length(void **state) {
     }
 }
 
-static void overlong_varints_fail(void **state) {
-    (void)state;
+static void overlong_varints_fail(void **) {
     uint8_t endless[11];
     memset(endless, 0xff, sizeof(endless));
     struct esk_reader r = esk_reader(esk_slice(endless, sizeof(endless)));
@@ -73,8 +70,7 @@ static void overlong_varints_fail(void **state) {
     assert_true(esk_read_uvarint32(&r) == 0 && r.failed);
 }
 
-static void an_overrun_fails_and_stays_failed(void **state) {
-    (void)state;
+static void an_overrun_fails_and_stays_failed(void **) {
     uint8_t memory[4] = {1, 2, 3, 4};
     struct esk_reader r = esk_reader(esk_slice(memory, sizeof(memory)));
     assert_int_equal(esk_read_u64(&r), 0);
@@ -97,8 +93,7 @@ static void an_overrun_fails_and_stays_failed(void **state) {
     assert_false(r.failed);
 }
 
-static void slices_compare_by_bytes_then_length(void **state) {
-    (void)state;
+static void slices_compare_by_bytes_then_length(void **) {
     struct esk_slice ab = esk_slice_text("ab");
     struct esk_slice abc = esk_slice_text("abc");
     struct esk_slice high = esk_slice_text("\xff");
@@ -111,8 +106,7 @@ static void slices_compare_by_bytes_then_length(void **state) {
     assert_true(esk_slice_compare(none, ab) < 0 && esk_slice_compare(ab, ab) == 0);
 }
 
-static void checked_arithmetic_reports_overflow(void **state) {
-    (void)state;
+static void checked_arithmetic_reports_overflow(void **) {
     uint32_t sum;
     size_t product;
     assert_true(ESK_ADD_OVERFLOWS(UINT32_MAX, 1u, &sum));

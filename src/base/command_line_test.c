@@ -8,8 +8,7 @@
 
 #include <cmocka.h>
 
-static void numbers_have_the_units_of_their_kind(void **state) {
-    (void)state;
+static void numbers_have_the_units_of_their_kind(void **) {
     static const struct {
         const char *text;
         enum esk_quantity quantity;
@@ -52,8 +51,7 @@ static void numbers_have_the_units_of_their_kind(void **state) {
     }
 }
 
-static void words_differ_by_the_letters_to_change(void **state) {
-    (void)state;
+static void words_differ_by_the_letters_to_change(void **) {
     static const struct {
         const char *word;
         const char *known;

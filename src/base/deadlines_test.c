@@ -15,8 +15,7 @@ struct timer {
     uint64_t pushed;
 };
 
-static void fires_by_time_then_by_order_of_pushing(void **state) {
-    (void)state;
+static void fires_by_time_then_by_order_of_pushing(void **) {
     struct esk_deadlines heap;
     esk_deadlines_init(&heap);
     struct timer timers[COUNT] = {0};
@@ -46,8 +45,7 @@ static void fires_by_time_then_by_order_of_pushing(void **state) {
     esk_deadlines_fini(&heap);
 }
 
-static void pops_only_what_is_due(void **state) {
-    (void)state;
+static void pops_only_what_is_due(void **) {
     struct esk_deadlines heap;
     esk_deadlines_init(&heap);
     struct esk_deadline a = {0};

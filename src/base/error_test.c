@@ -17,8 +17,7 @@
 
 #include <cmocka.h>
 
-static void context_is_wrapped_outermost_first(void **state) {
-    (void)state;
+static void context_is_wrapped_outermost_first(void **) {
     struct esk_error error;
     assert_int_equal(esk_fail(&error, ESK_ERR_CORRUPT, "%d of %d bytes", 12, 64), ESK_ERR_CORRUPT);
     esk_wrap(&error, "read header");
@@ -31,8 +30,7 @@ static void context_is_wrapped_outermost_first(void **state) {
     esk_wrap(nullptr, "unseen");
 }
 
-static void long_texts_are_cut(void **state) {
-    (void)state;
+static void long_texts_are_cut(void **) {
     char text[ESK_ERROR_TEXT_BYTES * 2];
     memset(text, 'x', sizeof(text) - 1);
     text[sizeof(text) - 1] = '\0';
@@ -48,8 +46,7 @@ static void long_texts_are_cut(void **state) {
     }
 }
 
-static void errno_values_have_their_codes(void **state) {
-    (void)state;
+static void errno_values_have_their_codes(void **) {
     assert_int_equal(esk_err_from_errno(ENOSPC), ESK_ERR_NO_SPACE);
     assert_int_equal(esk_err_from_errno(EDQUOT), ESK_ERR_NO_SPACE);
     assert_int_equal(esk_err_from_errno(EFBIG), ESK_ERR_NO_SPACE);
@@ -58,16 +55,14 @@ static void errno_values_have_their_codes(void **state) {
     assert_int_equal(esk_err_from_errno(123456), ESK_ERR_IO);
 }
 
-static void a_limit_of_the_system_is_no_device_error(void **state) {
-    (void)state;
+static void a_limit_of_the_system_is_no_device_error(void **) {
     const int limits[] = {EMFILE, ENFILE, EAGAIN, ENOMEM, ENOBUFS, ENOLCK, EUSERS};
     for (size_t i = 0; i < countof(limits); i++) {
         assert_int_equal(esk_err_from_errno(limits[i]), ESK_ERR_LIMIT);
     }
 }
 
-static void a_failed_assertion_ends_the_process(void **state) {
-    (void)state;
+static void a_failed_assertion_ends_the_process(void **) {
     pid_t child = fork();
     if (child == 0) {
         close(STDERR_FILENO);
@@ -81,8 +76,7 @@ static void a_failed_assertion_ends_the_process(void **state) {
     assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT);
 }
 
-static void list_keeps_order_through_removals(void **state) {
-    (void)state;
+static void list_keeps_order_through_removals(void **) {
     struct item {
         int number;
         struct esk_link link;

@@ -21,16 +21,14 @@ static uint32_t bitwise_crc32c(const uint8_t *bytes, size_t size) {
     return ~state;
 }
 
-static void crc32c_has_the_published_values(void **state) {
-    (void)state;
+static void crc32c_has_the_published_values(void **) {
     assert_int_equal(esk_crc32c(0, "123456789", 9), 0xe3069283);
     assert_int_equal(esk_crc32c(0, nullptr, 0), 0);
     uint8_t zeros[32] = {0}; /* RFC 3720, B.4 */
     assert_int_equal(esk_crc32c(0, zeros, sizeof(zeros)), 0x8a9136aa);
 }
 
-static void crc32c_is_the_same_at_every_size_and_split(void **state) {
-    (void)state;
+static void crc32c_is_the_same_at_every_size_and_split(void **) {
     uint8_t bytes[1400];
     for (size_t i = 0; i < sizeof(bytes); i++) {
         bytes[i] = (uint8_t)(i * 131 + (i >> 3));
@@ -46,8 +44,7 @@ static void crc32c_is_the_same_at_every_size_and_split(void **state) {
 }
 
 /* The vectors come from the tests of Kafka's Java client. */
-static void murmur2_agrees_with_java(void **state) {
-    (void)state;
+static void murmur2_agrees_with_java(void **) {
     const struct {
         const char *key;
         int32_t hash;
@@ -65,8 +62,7 @@ static void murmur2_agrees_with_java(void **state) {
     }
 }
 
-static void fnv1a_and_xxh3_have_the_published_values(void **state) {
-    (void)state;
+static void fnv1a_and_xxh3_have_the_published_values(void **) {
     assert_int_equal(esk_fnv1a32("", 0), 0x811c9dc5);
     assert_int_equal(esk_fnv1a32("a", 1), 0xe40c292c);
     assert_int_equal(esk_fnv1a32("foobar", 6), 0xbf9cf968);

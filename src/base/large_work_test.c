@@ -44,8 +44,7 @@ static void *work_outside_a_worker(void *context) {
     return context;
 }
 
-static void large_jobs_take_turns_and_all_finish(void **state) {
-    (void)state;
+static void large_jobs_take_turns_and_all_finish(void **) {
     pthread_t threads[WORKERS];
     esk_large_work_configure(&(struct esk_large_work_options){TURNS, SMALL_BYTES, SIZE_MAX});
     for (int i = 0; i < WORKERS; i++) {
@@ -58,8 +57,7 @@ static void large_jobs_take_turns_and_all_finish(void **state) {
     assert_int_equal(done_count, WORKERS * JOBS);
 }
 
-static void small_jobs_and_event_loops_go_on_while_all_turns_are_taken(void **state) {
-    (void)state;
+static void small_jobs_and_event_loops_go_on_while_all_turns_are_taken(void **) {
     void *(*const works[])(void *) = {work_small, work_outside_a_worker};
     esk_large_work_configure(&(struct esk_large_work_options){1, SMALL_BYTES, SIZE_MAX});
     esk_large_work_enlist();

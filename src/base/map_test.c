@@ -17,8 +17,7 @@ static struct esk_slice key_of(size_t i, char text[16]) {
     return esk_slice(text, (size_t)length);
 }
 
-static void string_map_agrees_with_an_array(void **state) {
-    (void)state;
+static void string_map_agrees_with_an_array(void **) {
     struct esk_map map;
     esk_map_init(&map);
     int values[2];
@@ -59,8 +58,7 @@ static void string_map_agrees_with_an_array(void **state) {
     esk_map_fini(&map);
 }
 
-static void string_map_keeps_its_own_keys_and_takes_empty_ones(void **state) {
-    (void)state;
+static void string_map_keeps_its_own_keys_and_takes_empty_ones(void **) {
     struct esk_map map;
     esk_map_init(&map);
     int value;
@@ -75,8 +73,7 @@ static void string_map_keeps_its_own_keys_and_takes_empty_ones(void **state) {
     esk_map_fini(&map);
 }
 
-static void u64_map_agrees_with_an_array(void **state) {
-    (void)state;
+static void u64_map_agrees_with_an_array(void **) {
     struct esk_u64_map map;
     esk_u64_map_init(&map);
     int values[2];
@@ -111,15 +108,13 @@ static void u64_map_agrees_with_an_array(void **state) {
     esk_u64_map_fini(&map);
 }
 
-static void count_visit(void *context, void *count) {
-    (void)context;
+static void count_visit(void *, void *count) {
     ++*(int *)count;
 }
 
 /* Other keys are added and removed in bursts, so that the map grows and shrinks between the
  * steps. */
-static void a_scan_in_steps_visits_lasting_entries_exactly_once(void **state) {
-    (void)state;
+static void a_scan_in_steps_visits_lasting_entries_exactly_once(void **) {
     struct esk_map map = {0};
     int visits[KEYS / 10] = {0}, other_visits = 0;
     size_t next_key = KEYS, shrinks = 0;

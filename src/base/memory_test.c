@@ -8,8 +8,7 @@
 
 #include <cmocka.h>
 
-static void arena_pieces_are_aligned_and_apart(void **state) {
-    (void)state;
+static void arena_pieces_are_aligned_and_apart(void **) {
     struct esk_arena arena;
     esk_arena_init(&arena, 0);
     uint8_t *pieces[600];
@@ -32,8 +31,7 @@ static void arena_pieces_are_aligned_and_apart(void **state) {
     assert_int_equal(arena.bytes, 0);
 }
 
-static void reused_memory_is_zeroed(void **state) {
-    (void)state;
+static void reused_memory_is_zeroed(void **) {
     static const uint8_t zeros[2000];
     struct esk_arena arena = {0};
     for (size_t round = 0; round < 4; round++) {
@@ -50,8 +48,7 @@ static void reused_memory_is_zeroed(void **state) {
     esk_arena_fini(&arena);
 }
 
-static void arena_poisons_what_it_has_not_handed_out(void **state) {
-    (void)state;
+static void arena_poisons_what_it_has_not_handed_out(void **) {
 #if ESK_HAS_ADDRESS_SANITIZER
     struct esk_arena arena = {0};
     for (size_t size = 1; size <= 64; size++) {
@@ -68,8 +65,7 @@ static void arena_poisons_what_it_has_not_handed_out(void **state) {
 #endif
 }
 
-static void arena_refuses_what_passes_its_limit(void **state) {
-    (void)state;
+static void arena_refuses_what_passes_its_limit(void **) {
     struct esk_arena arena;
     esk_arena_init(&arena, 10000);
     assert_non_null(esk_arena_alloc(&arena, 3000));
@@ -82,8 +78,7 @@ static void arena_refuses_what_passes_its_limit(void **state) {
     esk_arena_fini(&arena);
 }
 
-static void arena_copies_are_its_own(void **state) {
-    (void)state;
+static void arena_copies_are_its_own(void **) {
     struct esk_arena arena;
     esk_arena_init(&arena, 0);
     char source[] = "orders";
@@ -97,8 +92,7 @@ static void arena_copies_are_its_own(void **state) {
     esk_arena_fini(&arena);
 }
 
-static void buffer_grows_and_formats(void **state) {
-    (void)state;
+static void buffer_grows_and_formats(void **) {
     struct esk_buffer buffer;
     esk_buffer_init(&buffer);
     esk_buffer_append(&buffer, nullptr, 0);
@@ -126,8 +120,7 @@ static void buffer_grows_and_formats(void **state) {
     assert_null(buffer.data);
 }
 
-static void block_lives_until_its_last_release(void **state) {
-    (void)state;
+static void block_lives_until_its_last_release(void **) {
     struct esk_block *block = esk_block_create(4);
     memcpy(block->data, "abcd", 4);
     block->size = 4;
@@ -140,8 +133,7 @@ static void block_lives_until_its_last_release(void **state) {
     esk_block_release(nullptr);
 }
 
-static void texts_are_owned_copies(void **state) {
-    (void)state;
+static void texts_are_owned_copies(void **) {
     char *copy = esk_text_copy("orders");
     char *formatted = esk_text_format("%s/%d", copy, 3);
     assert_string_equal(formatted, "orders/3");

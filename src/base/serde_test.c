@@ -29,8 +29,7 @@ static void serde_sample(struct esk_serde *serde, struct sample *sample) {
 
 static const uint8_t packed[] = {3, 1, 1, 0, 4, 2, 'a', 4, 'b', 'c', 2};
 
-static void encodes_to_fixed_bytes(void **state) {
-    (void)state;
+static void encodes_to_fixed_bytes(void **) {
     const char *words[] = {"a", "bc"};
     struct sample sample = {-2, UINT64_MAX, {0}, esk_slice_text(""), words, 2, ESK_ERR_INVALID};
     struct esk_buffer out = {0};
@@ -39,8 +38,7 @@ static void encodes_to_fixed_bytes(void **state) {
     esk_buffer_fini(&out);
 }
 
-static void truncated_input_fails_to_decode(void **state) {
-    (void)state;
+static void truncated_input_fails_to_decode(void **) {
     struct esk_arena arena = {0};
     struct sample sample = {0};
     for (size_t size = 0; size <= sizeof(packed); size++) {
@@ -56,8 +54,7 @@ static void truncated_input_fails_to_decode(void **state) {
     esk_arena_fini(&arena);
 }
 
-static void bounds_counts_and_codes(void **state) {
-    (void)state;
+static void bounds_counts_and_codes(void **) {
     struct esk_serde serde = {.in = esk_reader(esk_slice_text("\xfe\x7f\xfe\x7f.."))};
     enum esk_err err = ESK_OK;
     esk_serde_err(&serde, &err);

@@ -37,8 +37,7 @@ static bool child_is_right(unsigned closed) {
     return open("/dev/null", O_RDONLY) == next;
 }
 
-static void closed_descriptors_are_filled_and_still_fail(void **state) {
-    (void)state;
+static void closed_descriptors_are_filled_and_still_fail(void **) {
     for (unsigned closed = 0; closed < 8; closed++) {
         pid_t child = fork();
         if (child == 0) {

@@ -7,8 +7,7 @@
 
 #include <cmocka.h>
 
-static void lines_are_numbered_with_every_line_ending(void **state) {
-    (void)state;
+static void lines_are_numbered_with_every_line_ending(void **) {
     char text[] = ESK_TEXT_BOM "# comment\r\n\r\n\t name = a=b \rplain\n;empty =";
     struct esk_text_lines lines = {.rest = text, .comments = "#"};
     char *line = esk_text_lines_next(&lines);
@@ -22,8 +21,7 @@ static void lines_are_numbered_with_every_line_ending(void **state) {
     assert_null(esk_text_lines_next(&lines));
 }
 
-static void a_format_chooses_its_blanks(void **state) {
-    (void)state;
+static void a_format_chooses_its_blanks(void **) {
     char text[] = " \u00a0x\u200b\t";
     assert_string_equal(esk_text_trim(text, ESK_BLANKS_ASCII), "\u00a0x\u200b");
     assert_string_equal(esk_text_trim(text, ESK_BLANKS_NO_BREAK), "x\u200b");

@@ -67,8 +67,7 @@ static enum esk_err delete(struct scene *scene, const char *name) {
 static unsigned operations_done;
 static enum esk_err operation_err;
 
-static void produced(struct esk_produce *produce, enum esk_err err) {
-    (void)produce;
+static void produced(struct esk_produce *, enum esk_err err) {
     operations_done++;
     operation_err = err;
 }
@@ -90,8 +89,7 @@ static enum esk_err produce(struct scene *scene, const char *topic, uint64_t num
     return operation_err;
 }
 
-static void consumed(struct esk_consume *consume, enum esk_err err) {
-    (void)consume;
+static void consumed(struct esk_consume *, enum esk_err err) {
     operations_done++;
     operation_err = err;
 }
@@ -118,14 +116,12 @@ static uint64_t consume(struct scene *scene, const char *topic, uint32_t partiti
     return bytes;
 }
 
-static void committed(struct esk_offset_commit *commit, enum esk_err err) {
-    (void)commit;
+static void committed(struct esk_offset_commit *, enum esk_err err) {
     operations_done++;
     operation_err = err;
 }
 
-static void fetched(struct esk_offset_fetch *fetch, enum esk_err err) {
-    (void)fetch;
+static void fetched(struct esk_offset_fetch *, enum esk_err err) {
     operations_done++;
     operation_err = err;
 }

@@ -13,8 +13,7 @@ static int setup(void **state) {
     return 0;
 }
 
-static void submitted(struct esk_submit *submit, enum esk_err err) {
-    (void)submit;
+static void submitted(struct esk_submit *, enum esk_err err) {
     outcome = err;
 }
 

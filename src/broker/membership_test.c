@@ -10,8 +10,7 @@
 #include "broker/groups/membership_private.h"
 
 static uint64_t random_state = 1;
-static void random_bytes(struct esk_platform *platform, void *bytes, size_t size) {
-    (void)platform;
+static void random_bytes(struct esk_platform *, void *bytes, size_t size) {
     for (size_t i = 0; i < size; i++) {
         random_state = random_state * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
         ((uint8_t *)bytes)[i] = (uint8_t)(random_state >> 56);
@@ -45,8 +44,7 @@ static void pass(struct scene *scene, unsigned tenths) {
 static unsigned answers;
 static enum esk_err answer;
 
-static void topic_changed(struct esk_topic_operation *operation, enum esk_err err) {
-    (void)operation;
+static void topic_changed(struct esk_topic_operation *, enum esk_err err) {
     answers++;
     answer = err;
 }
@@ -174,8 +172,7 @@ static void fini(struct member *members, size_t count) {
     }
 }
 
-static void committed(struct esk_offset_commit *commit, enum esk_err err) {
-    (void)commit;
+static void committed(struct esk_offset_commit *, enum esk_err err) {
     answers++;
     answer = err;
 }
@@ -329,8 +326,7 @@ static void a_deleted_topic_leaves_assignments_and_does_not_come_back(void **sta
     fini(members, 2);
 }
 
-static void key_created(struct esk_key_creation *creation, enum esk_err err) {
-    (void)creation;
+static void key_created(struct esk_key_creation *, enum esk_err err) {
     assert_int_equal(err, ESK_OK);
 }
 
@@ -403,20 +399,17 @@ static void a_group_belongs_to_the_first_key_that_uses_it(void **state) {
     fini(&admin, 1);
 }
 
-static void listed(struct esk_group_listing *listing, enum esk_err err) {
-    (void)listing;
+static void listed(struct esk_group_listing *, enum esk_err err) {
     answers++;
     answer = err;
 }
 
-static void reset(struct esk_offset_reset *reset, enum esk_err err) {
-    (void)reset;
+static void reset(struct esk_offset_reset *, enum esk_err err) {
     answers++;
     answer = err;
 }
 
-static void fetched(struct esk_offset_fetch *fetch, enum esk_err err) {
-    (void)fetch;
+static void fetched(struct esk_offset_fetch *, enum esk_err err) {
     answers++;
     answer = err;
 }

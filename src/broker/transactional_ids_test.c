@@ -19,8 +19,7 @@ static int setup(void **state) {
 
 static enum esk_err outcome;
 
-static void note_outcome(struct esk_rpc *rpc, enum esk_err err) {
-    (void)rpc;
+static void note_outcome(struct esk_rpc *, enum esk_err err) {
     outcome = err;
 }
 

@@ -123,8 +123,7 @@ static void run_mirrors(void) {
     run_golden("mirror_deleted");
 }
 
-static void every_kind_survives_a_snapshot(void **state) {
-    (void)state;
+static void every_kind_survives_a_snapshot(void **) {
     static struct esk_catalogue catalogue, replica;
     esk_catalogue_init(&catalogue, TOPIC);
     esk_catalogue_init(&replica, TOPIC);

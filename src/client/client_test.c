@@ -27,8 +27,7 @@ static struct esk_client *open_client(const struct esk_client_options *options) 
     return client;
 }
 
-static void produce_consume_and_ping_are_answered(void **state) {
-    (void)state;
+static void produce_consume_and_ping_are_answered(void **) {
     struct fake_broker broker;
     fake_broker_start(&broker, fake_serve_well, nullptr);
     struct esk_client_options options = fake_options(&broker);
@@ -73,13 +72,11 @@ static bool take_in_pieces(struct fake_broker *broker, int fd, const struct esk_
     return goes_on;
 }
 
-static void serve_in_pieces(struct fake_broker *broker, int fd, unsigned number) {
-    (void)number;
+static void serve_in_pieces(struct fake_broker *broker, int fd, unsigned) {
     fake_serve_each(broker, fd, take_in_pieces);
 }
 
-static void answers_may_come_in_pieces(void **state) {
-    (void)state;
+static void answers_may_come_in_pieces(void **) {
     struct fake_broker broker;
     fake_broker_start(&broker, serve_in_pieces, nullptr);
     struct esk_client_options options = fake_options(&broker);
@@ -107,8 +104,7 @@ static void serve_refusal(struct fake_broker *broker, int fd, unsigned number) {
     }
 }
 
-static void a_rejected_key_fails_immediately(void **state) {
-    (void)state;
+static void a_rejected_key_fails_immediately(void **) {
     struct fake_broker broker;
     fake_broker_start(&broker, serve_refusal, nullptr);
     struct esk_client_options options = fake_options(&broker);
@@ -121,8 +117,7 @@ static void a_rejected_key_fails_immediately(void **state) {
     fake_broker_stop(&broker);
 }
 
-static void refused_and_silent_connections_are_distinguished(void **state) {
-    (void)state;
+static void refused_and_silent_connections_are_distinguished(void **) {
     struct fake_broker broker;
     fake_broker_start(&broker, nullptr, nullptr); /* Connections complete but are never served. */
     struct esk_client_options options = fake_options(&broker);
@@ -137,19 +132,16 @@ static void refused_and_silent_connections_are_distinguished(void **state) {
 }
 
 /* Responds only to pings. */
-static bool take_pings(struct fake_broker *broker, int fd, const struct esk_es01_frame *head,
+static bool take_pings(struct fake_broker *, int fd, const struct esk_es01_frame *head,
                        const struct esk_buffer *frame) {
-    (void)broker;
     return head->opcode != ESK_ES01_PING || fake_answer_well(fd, head, frame);
 }
 
-static void serve_pings(struct fake_broker *broker, int fd, unsigned number) {
-    (void)number;
+static void serve_pings(struct fake_broker *broker, int fd, unsigned) {
     fake_serve_each(broker, fd, take_pings);
 }
 
-static void a_time_out_ends_the_call_and_not_the_client(void **state) {
-    (void)state;
+static void a_time_out_ends_the_call_and_not_the_client(void **) {
     struct fake_broker broker;
     fake_broker_start(&broker, serve_pings, nullptr);
     struct esk_client_options options = fake_options(&broker);
@@ -183,8 +175,7 @@ static void serve_after_one_loss(struct fake_broker *broker, int fd, unsigned nu
     esk_buffer_fini(&frame);
 }
 
-static void a_lost_consume_is_retried(void **state) {
-    (void)state;
+static void a_lost_consume_is_retried(void **) {
     struct fake_broker broker;
     fake_broker_start(&broker, serve_after_one_loss, nullptr);
     struct esk_client_options options = fake_options(&broker);
@@ -197,8 +188,7 @@ static void a_lost_consume_is_retried(void **state) {
     fake_broker_stop(&broker);
 }
 
-static void a_lost_produce_is_not_sent_again(void **state) {
-    (void)state;
+static void a_lost_produce_is_not_sent_again(void **) {
     struct fake_broker broker;
     fake_broker_start(&broker, serve_after_one_loss, nullptr);
     struct esk_client_options options = fake_options(&broker);
@@ -225,8 +215,7 @@ static void serve_loss_then_refusal(struct fake_broker *broker, int fd, unsigned
     (number == 0 ? serve_after_one_loss : serve_refusal)(broker, fd, number);
 }
 
-static void a_key_refused_after_a_loss_leaves_the_produce_in_doubt(void **state) {
-    (void)state;
+static void a_key_refused_after_a_loss_leaves_the_produce_in_doubt(void **) {
     struct fake_broker broker;
     fake_broker_start(&broker, serve_loss_then_refusal, nullptr);
     struct esk_client_options options = fake_options(&broker);
@@ -244,18 +233,15 @@ static void a_key_refused_after_a_loss_leaves_the_produce_in_doubt(void **state)
 }
 
 static bool take_error(struct fake_broker *broker, int fd, const struct esk_es01_frame *head,
-                       const struct esk_buffer *frame) {
-    (void)frame;
+                       const struct esk_buffer *) {
     return fake_error(fd, head->request_id, broker->context);
 }
 
-static void serve_error(struct fake_broker *broker, int fd, unsigned number) {
-    (void)number;
+static void serve_error(struct fake_broker *broker, int fd, unsigned) {
     fake_serve_each(broker, fd, take_error);
 }
 
-static void errors_are_told_apart_by_their_phrase(void **state) {
-    (void)state;
+static void errors_are_told_apart_by_their_phrase(void **) {
     static const struct {
         const char *text;
         enum esk_client_code code;
@@ -286,8 +272,7 @@ static void errors_are_told_apart_by_their_phrase(void **state) {
     }
 }
 
-static void wrong_options_and_requests_are_refused_here(void **state) {
-    (void)state;
+static void wrong_options_and_requests_are_refused_here(void **) {
     struct fake_broker broker;
     fake_broker_start(&broker, fake_serve_well, nullptr);
     struct esk_client_options options = fake_options(&broker);
@@ -334,8 +319,7 @@ static void wrong_options_and_requests_are_refused_here(void **state) {
     fake_broker_stop(&broker);
 }
 
-static void the_next_server_is_taken_when_one_is_silent_or_gone(void **state) {
-    (void)state;
+static void the_next_server_is_taken_when_one_is_silent_or_gone(void **) {
     struct fake_broker silent;
     struct fake_broker good;
     char list[80];
@@ -360,8 +344,7 @@ static void note_code(void *context, const struct esk_pipeline_answer *answer) {
     *(enum esk_client_code *)context = answer->code;
 }
 
-static void a_wait_lengthens_only_its_own_time_out(void **state) {
-    (void)state;
+static void a_wait_lengthens_only_its_own_time_out(void **) {
     struct fake_broker broker;
     struct esk_pipeline *pipeline;
     fake_broker_start(&broker, serve_pings, nullptr);
@@ -381,8 +364,7 @@ static void a_wait_lengthens_only_its_own_time_out(void **state) {
     fake_broker_stop(&broker);
 }
 
-static void keys_go_where_the_broker_puts_them(void **state) {
-    (void)state;
+static void keys_go_where_the_broker_puts_them(void **) {
     /* The two keys from the first example in the API documentation, with two partitions. */
     assert_int_equal(esk_client_partition("user-1", 6, 2, false), 0);
     assert_int_equal(esk_client_partition("user-2", 6, 2, false), 1);

@@ -170,8 +170,7 @@ static bool take_frame(struct fake_broker *broker, int fd, const struct esk_es01
     return goes_on;
 }
 
-static void serve(struct fake_broker *broker, int fd, unsigned number) {
-    (void)number;
+static void serve(struct fake_broker *broker, int fd, unsigned) {
     fake_serve_each(broker, fd, take_frame);
 }
 
@@ -297,27 +296,22 @@ static void run(uint64_t seed) {
     free(frames);
 }
 
-static void records_are_written_once_and_in_order_whatever_happens(void **state) {
-    (void)state;
+static void records_are_written_once_and_in_order_whatever_happens(void **) {
     for (uint64_t seed = 1; seed <= 20; seed++) {
         run(seed);
     }
 }
 
-static bool refuse_frame(struct fake_broker *broker, int fd, const struct esk_es01_frame *head,
-                         const struct esk_buffer *frame) {
-    (void)broker;
-    (void)frame;
+static bool refuse_frame(struct fake_broker *, int fd, const struct esk_es01_frame *head,
+                         const struct esk_buffer *) {
     return fake_error(fd, head->request_id, "unavailable: no leader took the request");
 }
 
-static void serve_cut_off(struct fake_broker *broker, int fd, unsigned number) {
-    (void)number;
+static void serve_cut_off(struct fake_broker *broker, int fd, unsigned) {
     fake_serve_each(broker, fd, refuse_frame);
 }
 
-static void a_broker_that_is_cut_off_is_left_for_the_next(void **state) {
-    (void)state;
+static void a_broker_that_is_cut_off_is_left_for_the_next(void **) {
     struct fake_broker cut_off, sound;
     struct esk_client *client;
     const struct esk_client_record record = {.sequence = ESK_CLIENT_SEQUENCE_NONE};
@@ -346,13 +340,11 @@ static bool refuse_retry(struct fake_broker *broker, int fd, const struct esk_es
                                          : "sequence too low: this record was not stored");
 }
 
-static void serve_refused_retry(struct fake_broker *broker, int fd, unsigned number) {
-    (void)number;
+static void serve_refused_retry(struct fake_broker *broker, int fd, unsigned) {
     fake_serve_each(broker, fd, refuse_retry);
 }
 
-static void a_retry_that_was_not_stored_is_no_success(void **state) {
-    (void)state;
+static void a_retry_that_was_not_stored_is_no_success(void **) {
     struct fake_broker broker;
     struct esk_client *client;
     unsigned attempts = 0;

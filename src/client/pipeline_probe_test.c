@@ -71,21 +71,18 @@ static void ignore_input(int fd) {
     }
 }
 
-static void serve_nothing(struct fake_broker *broker, int fd, unsigned number) {
-    (void)broker;
+static void serve_nothing(struct fake_broker *, int fd, unsigned number) {
     if (number == 0 && fake_welcome(fd, 0)) {
         ignore_input(fd);
     }
 }
 
-static bool take_pings(struct fake_broker *broker, int fd, const struct esk_es01_frame *head,
+static bool take_pings(struct fake_broker *, int fd, const struct esk_es01_frame *head,
                        const struct esk_buffer *frame) {
-    (void)broker;
     return head->opcode != ESK_ES01_PING || fake_answer_well(fd, head, frame);
 }
 
-static void serve_pings(struct fake_broker *broker, int fd, unsigned number) {
-    (void)number;
+static void serve_pings(struct fake_broker *broker, int fd, unsigned) {
     fake_serve_each(broker, fd, take_pings);
 }
 

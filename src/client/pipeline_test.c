@@ -68,8 +68,7 @@ static enum esk_client_code produce_one(struct esk_pipeline *pipeline, int64_t s
     return esk_pipeline_produce(pipeline, "t", &record, 1, see, seen, nullptr);
 }
 
-static void answers_come_in_order_and_the_bound_holds(void **state) {
-    (void)state;
+static void answers_come_in_order_and_the_bound_holds(void **) {
     struct fake_broker broker;
     struct seen seen = {0};
     fake_broker_start(&broker, fake_serve_well, nullptr);
@@ -92,8 +91,7 @@ static void answers_come_in_order_and_the_bound_holds(void **state) {
     fake_broker_stop(&broker);
 }
 
-static void callbacks_may_submit(void **state) {
-    (void)state;
+static void callbacks_may_submit(void **) {
     struct fake_broker broker;
     fake_broker_start(&broker, fake_serve_well, nullptr);
     struct esk_client_options options = fake_options(&broker);
@@ -108,8 +106,7 @@ static void callbacks_may_submit(void **state) {
     fake_broker_stop(&broker);
 }
 
-static void the_descriptor_signals_when_to_process(void **state) {
-    (void)state;
+static void the_descriptor_signals_when_to_process(void **) {
     struct fake_broker broker;
     struct seen seen = {0};
     fake_broker_start(&broker, fake_serve_well, nullptr);
@@ -127,8 +124,7 @@ static void the_descriptor_signals_when_to_process(void **state) {
     fake_broker_stop(&broker);
 }
 
-static void closing_fails_the_requests_in_flight(void **state) {
-    (void)state;
+static void closing_fails_the_requests_in_flight(void **) {
     struct fake_broker broker;
     struct seen seen = {0};
     fake_broker_start(&broker, fake_serve_well, nullptr);
@@ -166,8 +162,7 @@ static void serve_one_of_three(struct fake_broker *broker, int fd, unsigned numb
     }
 }
 
-static void a_lost_connection_fails_only_possibly_written_produces(void **state) {
-    (void)state;
+static void a_lost_connection_fails_only_possibly_written_produces(void **) {
     struct fake_broker broker;
     struct seen pings = {0};
     struct seen produces = {0};
@@ -196,8 +191,7 @@ static void serve_later(struct fake_broker *broker, int fd, unsigned number) {
     }
 }
 
-static void a_connection_that_ends_while_it_is_idle_is_no_loss(void **state) {
-    (void)state;
+static void a_connection_that_ends_while_it_is_idle_is_no_loss(void **) {
     struct fake_broker broker;
     struct seen seen = {0};
     fake_broker_start(&broker, serve_later, nullptr);
@@ -213,8 +207,7 @@ static void a_connection_that_ends_while_it_is_idle_is_no_loss(void **state) {
     fake_broker_stop(&broker);
 }
 
-static void sequences_of_the_program_are_sent_again(void **state) {
-    (void)state;
+static void sequences_of_the_program_are_sent_again(void **) {
     struct fake_broker broker;
     struct seen seen = {0};
     fake_broker_start(&broker, serve_one_of_three, nullptr);
@@ -251,13 +244,11 @@ static bool take_odd(struct fake_broker *broker, int fd, const struct esk_es01_f
                        esk_slice(odd->payload, odd->size));
 }
 
-static void serve_odd(struct fake_broker *broker, int fd, unsigned number) {
-    (void)number;
+static void serve_odd(struct fake_broker *broker, int fd, unsigned) {
     fake_serve_each(broker, fd, take_odd);
 }
 
-static void invalid_responses_close_the_connection(void **state) {
-    (void)state;
+static void invalid_responses_close_the_connection(void **) {
     static const uint8_t two[30] = {0, 0, 0, 2};
     static const uint8_t many[20] = {[16] = 0xff, 0xff, 0xff, 0xff};
     static const uint8_t cut[50] = {[19] = 1, [40] = 1};
@@ -306,8 +297,7 @@ static void serve_long(struct fake_broker *broker, int fd, unsigned number) {
     }
 }
 
-static void an_answer_over_the_limit_is_not_waited_for(void **state) {
-    (void)state;
+static void an_answer_over_the_limit_is_not_waited_for(void **) {
     struct fake_broker broker;
     struct seen seen = {0};
     fake_broker_start(&broker, serve_long, nullptr);
@@ -369,8 +359,7 @@ static void serve_gzip(struct fake_broker *broker, int fd, unsigned number) {
     esk_buffer_fini(&compressed);
 }
 
-static void gzip_goes_both_ways(void **state) {
-    (void)state;
+static void gzip_goes_both_ways(void **) {
     struct fake_broker broker;
     struct seen seen = {0};
     fake_broker_start(&broker, serve_gzip, nullptr);

@@ -43,8 +43,7 @@ static struct esk_raft_group *lead_alone(void) {
     return group;
 }
 
-static void a_sole_member_commits_what_it_has_stored(void **unused) {
-    (void)unused;
+static void a_sole_member_commits_what_it_has_stored(void **) {
     struct esk_raft_group *group = lead_alone();
     assert_int_equal(esk_raft_group_term(group), 5);
     assert_int_equal(esk_raft_group_submit(group), 12);
@@ -56,8 +55,7 @@ static void a_sole_member_commits_what_it_has_stored(void **unused) {
     esk_raft_group_destroy(group);
 }
 
-static void a_sole_member_adds_a_learner_and_keeps_term_and_entries(void **unused) {
-    (void)unused;
+static void a_sole_member_adds_a_learner_and_keeps_term_and_entries(void **) {
     struct esk_raft_group *group = lead_alone();
     struct esk_configuration next;
     esk_raft_group_submit(group);
@@ -75,8 +73,7 @@ static void a_sole_member_adds_a_learner_and_keeps_term_and_entries(void **unuse
     esk_raft_group_destroy(group);
 }
 
-static void a_follower_answers_when_term_and_entries_are_stored(void **unused) {
-    (void)unused;
+static void a_follower_answers_when_term_and_entries_are_stored(void **) {
     struct esk_raft_group *group = create_in(&three);
     const struct esk_entry entries[] = {{.term = 5}, {.term = 5}};
     struct esk_raft_message message = {
@@ -96,8 +93,7 @@ static void a_follower_answers_when_term_and_entries_are_stored(void **unused) {
     esk_raft_group_destroy(group);
 }
 
-static void a_replica_that_lacks_what_it_confirmed_is_lost(void **unused) {
-    (void)unused;
+static void a_replica_that_lacks_what_it_confirmed_is_lost(void **) {
     struct esk_raft_group *group = create_in(&three);
     struct esk_raft_message message = {2, 1, 4, .commit_index = 11, .kind = ESK_RAFT_HEARTBEAT};
     esk_raft_group_receive(group, &message, nullptr);
@@ -107,8 +103,7 @@ static void a_replica_that_lacks_what_it_confirmed_is_lost(void **unused) {
     esk_raft_group_destroy(group);
 }
 
-static void a_panic_of_the_library_loses_the_replica_only(void **unused) {
-    (void)unused;
+static void a_panic_of_the_library_loses_the_replica_only(void **) {
     const struct esk_raft_group_state state = {
         .replica = 1, .term = 4, .commit_index = 9, .configuration = three};
     struct esk_raft_group *group =
@@ -118,8 +113,7 @@ static void a_panic_of_the_library_loses_the_replica_only(void **unused) {
     esk_raft_group_destroy(group);
 }
 
-static void all_configurations_but_the_newest_are_committed_at_a_start(void **unused) {
-    (void)unused;
+static void all_configurations_but_the_newest_are_committed_at_a_start(void **) {
     const struct esk_raft_group_state state = {.replica = 1, .term = 4, .configuration = three};
     const struct esk_entry entries[] = {{.term = 4},
                                         {.term = 4, .kind = ESK_ENTRY_CONFIGURATION},
@@ -131,8 +125,7 @@ static void all_configurations_but_the_newest_are_committed_at_a_start(void **un
 }
 
 /* The golden file has the old voters 1, 2 and 3, the new voters 1 and 4, and the learner 5. */
-static void a_joint_configuration_has_the_golden_bytes(void **unused) {
-    (void)unused;
+static void a_joint_configuration_has_the_golden_bytes(void **) {
     uint8_t golden[256], bytes[256];
     FILE *file = fopen("tests/golden/configuration-joint-v1.bin", "rb");
     assert_non_null(file);
@@ -156,8 +149,7 @@ static void a_joint_configuration_has_the_golden_bytes(void **unused) {
     assert_true(reader.failed);
 }
 
-static void messages_have_the_golden_bytes(void **unused) {
-    (void)unused;
+static void messages_have_the_golden_bytes(void **) {
     uint8_t golden[256], bytes[256];
     FILE *file = fopen("tests/golden/consensus-v1.bin", "rb");
     assert_non_null(file);

@@ -66,8 +66,7 @@ static const char *prefix_of(enum esk_log_level level) {
     return is_journal ? prefixes[level] : "";
 }
 
-static int64_t wall_ms(void *context) {
-    (void)context;
+static int64_t wall_ms(void *) {
     struct timespec now;
     clock_gettime(CLOCK_REALTIME, &now);
     return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
@@ -97,8 +96,7 @@ static bool write_with_prefix(enum esk_log_level level, const char *line, size_t
     return write_whole(prefix_of(level), strlen(prefix_of(level))) && write_whole(line, size);
 }
 
-static void write_notice(void *context, enum esk_log_level level, const char *line, size_t size) {
-    (void)context;
+static void write_notice(void *, enum esk_log_level level, const char *line, size_t size) {
     if (write_with_prefix(level, line, size)) {
         unreported_drops = 0;
     }
@@ -139,8 +137,7 @@ static void write_buffer(const struct buffer *buffer) {
     }
 }
 
-static void *write_lines(void *context) {
-    (void)context;
+static void *write_lines(void *) {
     esk_crash_watch_thread();
     pthread_mutex_lock(&output.mutex);
     for (;;) {
@@ -161,8 +158,7 @@ static void *write_lines(void *context) {
     return nullptr;
 }
 
-static void write_line(void *context, enum esk_log_level level, const char *line, size_t size) {
-    (void)context;
+static void write_line(void *, enum esk_log_level level, const char *line, size_t size) {
     pthread_mutex_lock(&output.mutex);
     struct buffer *buffer = output.filling;
     const size_t prefix_bytes = strlen(prefix_of(level)), end = buffer->size + prefix_bytes + size;
@@ -209,8 +205,7 @@ static void write_abort_message(const char *line, size_t size) {
     esk_log_output_flush();
 }
 
-static void write_unqueued(void *context, enum esk_log_level level, const char *line, size_t size) {
-    (void)context;
+static void write_unqueued(void *, enum esk_log_level level, const char *line, size_t size) {
     write_with_prefix(level, line, size);
 }
 

@@ -100,8 +100,7 @@ static int write_and_end(void) {
     return 7;
 }
 
-static void what_was_logged_before_an_end_arrives(void **state) {
-    (void)state;
+static void what_was_logged_before_an_end_arrives(void **) {
     const int flags[] = {0, O_NONBLOCK}; /* Another user of the pipe may set O_NONBLOCK. */
     for (int i = 0; i < 2; i++) {
         struct child child = start(write_and_end, flags[i]);
@@ -120,8 +119,7 @@ static int write_and_fail(void) {
     return 0;
 }
 
-static void a_failed_assertion_is_the_last_line(void **state) {
-    (void)state;
+static void a_failed_assertion_is_the_last_line(void **) {
     struct child child = start(write_and_fail, 0);
     char *text = read_log(&child);
     char *rest = text;
@@ -138,8 +136,7 @@ static int write_without_reader(void) {
     return esk_counter_get(&esk_log_dropped_lines) > 0 ? 8 : 1;
 }
 
-static void a_stalled_reader_delays_only_the_exit(void **state) {
-    (void)state;
+static void a_stalled_reader_delays_only_the_exit(void **) {
     struct child child = start(write_without_reader, 0);
     assert_int_equal(WEXITSTATUS(end_of(&child)), 8);
     close(child.log);
@@ -155,8 +152,7 @@ static int write_until_read(void) {
     return told && dropped == esk_counter_get(&esk_log_dropped_lines) ? 9 : 1;
 }
 
-static void dropped_lines_are_reported_in_their_place(void **state) {
-    (void)state;
+static void dropped_lines_are_reported_in_their_place(void **) {
     struct child child = start(write_until_read, 0);
     char byte;
     assert_int_equal(read(child.said, &byte, 1), 1);
@@ -185,8 +181,7 @@ static int warn_after_a_burst(void) {
     return 1;
 }
 
-static void a_burst_of_other_lines_leaves_room_for_warnings(void **state) {
-    (void)state;
+static void a_burst_of_other_lines_leaves_room_for_warnings(void **) {
     struct child child = start(warn_after_a_burst, 0);
     char line[512];
     assert_int_equal(read(child.said, line, 1), 1);
@@ -211,8 +206,7 @@ static int write_to_a_full_disk(void) {
     return (int)esk_counter_get(&esk_log_dropped_lines);
 }
 
-static void lines_that_were_refused_count_as_dropped(void **state) {
-    (void)state;
+static void lines_that_were_refused_count_as_dropped(void **) {
     struct child child = start(write_to_a_full_disk, 0);
     char *text = read_log(&child);
     const char *notice = strstr(text, " warn log-dropped: ");

@@ -35,8 +35,7 @@ static void put(const char *path, const char *text) {
     free(whole_path);
 }
 
-static int set_up(void **state) {
-    (void)state;
+static int set_up(void **) {
     strcpy(root, "/tmp/esker-machine-test-XXXXXX");
     if (!mkdtemp(root)) {
         return -1;
@@ -45,8 +44,7 @@ static int set_up(void **state) {
     return 0;
 }
 
-static int tear_down(void **state) {
-    (void)state;
+static int tear_down(void **) {
     char *command = esk_text_format("rm -r '%s'", root);
     int failed = system(command);
     free(command);
@@ -59,8 +57,7 @@ static struct esk_hardware read_machine(void) {
     return machine;
 }
 
-static void without_limits_the_whole_machine_is_available(void **state) {
-    (void)state;
+static void without_limits_the_whole_machine_is_available(void **) {
     assert_true(whole.cores >= 1);
     assert_true(whole.memory_bytes > 64 << 20);
     put("/proc/self/cgroup", "0::/a\n");
@@ -70,8 +67,7 @@ static void without_limits_the_whole_machine_is_available(void **state) {
     assert_int_equal(read_machine().memory_bytes, whole.memory_bytes);
 }
 
-static void version_2_counts_the_tightest_level(void **state) {
-    (void)state;
+static void version_2_counts_the_tightest_level(void **) {
     put("/proc/self/cgroup", "0::/a/b\n");
     put("/sys/fs/cgroup/memory.max", "50000000\n");
     put("/sys/fs/cgroup/a/memory.max", "30000000\n");
@@ -87,8 +83,7 @@ static void version_2_counts_the_tightest_level(void **state) {
 
 /* systemd's MemoryHigh= sets memory.high, above which a process is throttled until it barely
  * runs. */
-static void memory_high_is_a_limit_too(void **state) {
-    (void)state;
+static void memory_high_is_a_limit_too(void **) {
     put("/proc/self/cgroup", "0::/f/g/h\n");
     put("/sys/fs/cgroup/f/g/h/memory.max", "44000000\n");
     put("/sys/fs/cgroup/f/g/h/memory.high", "max\n");
@@ -102,15 +97,13 @@ static void memory_high_is_a_limit_too(void **state) {
     assert_int_equal(read_machine().memory_bytes, 41000000);
 }
 
-static void a_path_that_is_not_mounted_means_the_mount_itself(void **state) {
-    (void)state;
+static void a_path_that_is_not_mounted_means_the_mount_itself(void **) {
     put("/proc/self/cgroup", "0::/elsewhere/c\n");
     put("/sys/fs/cgroup/memory.max", "60000000\n");
     assert_int_equal(read_machine().memory_bytes, 60000000);
 }
 
-static void version_1_is_read_per_controller(void **state) {
-    (void)state;
+static void version_1_is_read_per_controller(void **) {
     put("/proc/self/cgroup",
         "9:name=systemd:/\n5:cpu,cpuacct:/d\n4:memory:/docker/x\n1:cpuset:/e\n");
     put("/sys/fs/cgroup/memory/docker/x/memory.limit_in_bytes", "20000000\n");
@@ -123,8 +116,7 @@ static void version_1_is_read_per_controller(void **state) {
     assert_int_equal(read_machine().cores, 1);
 }
 
-static void open_files_are_raised_to_the_hard_limit(void **state) {
-    (void)state;
+static void open_files_are_raised_to_the_hard_limit(void **) {
     struct rlimit files;
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &files), 0);
     files.rlim_cur = 100;
@@ -142,8 +134,7 @@ static bool is_mapped_alone(size_t size) {
     return is_mapped;
 }
 
-static void only_a_large_budget_keeps_large_buffers_in_the_heap(void **state) {
-    (void)state;
+static void only_a_large_budget_keeps_large_buffers_in_the_heap(void **) {
     if (!is_mapped_alone(64 << 20)) {
         skip(); /* A sanitizer has replaced glibc's malloc. */
     }
@@ -155,8 +146,7 @@ static void only_a_large_budget_keeps_large_buffers_in_the_heap(void **state) {
     assert_false(is_mapped_alone(15 << 20));
 }
 
-static void default_shards_fit_the_cores_and_the_budget(void **state) {
-    (void)state;
+static void default_shards_fit_the_cores_and_the_budget(void **) {
     const struct esk_hardware large = {.cores = 64}, small = {.cores = 1};
     assert_int_equal(esk_machine_shard_count(&large, UINT64_C(4) << 30, 2), 64);
     assert_int_equal(esk_machine_shard_count(&large, 64 << 20, 2), 4);
@@ -171,8 +161,7 @@ static void *allocate_and_wait(void *barrier) {
     return nullptr;
 }
 
-static void threads_share_two_arenas_in_a_small_container(void **state) {
-    (void)state;
+static void threads_share_two_arenas_in_a_small_container(void **) {
     if (!is_mapped_alone(64 << 20)) {
         skip(); /* A sanitizer has replaced glibc's malloc. */
     }
@@ -198,8 +187,7 @@ static void threads_share_two_arenas_in_a_small_container(void **state) {
     free(report);
 }
 
-static void a_cloud_volume_is_known_by_its_model(void **state) {
-    (void)state;
+static void a_cloud_volume_is_known_by_its_model(void **) {
     struct stat status;
     assert_int_equal(stat(root, &status), 0);
     char *data = esk_text_format("%s/not/created", root);

@@ -47,8 +47,7 @@ static void assert_refused(enum esk_err err, const char *text) {
     }
 }
 
-static void defaults_are_those_of_the_product(void **state) {
-    (void)state;
+static void defaults_are_those_of_the_product(void **) {
     assert_int_equal(parse(no_environment, (const char *const[]){nullptr}), ESK_OK);
     assert_string_equal(TEXT(DATA_DIR), "./esker-data");
     assert_string_equal(TEXT(BIND), "127.0.0.1:9000");
@@ -66,8 +65,7 @@ static void defaults_are_those_of_the_product(void **state) {
     assert_int_equal(NUMBER(HELP), 0);
 }
 
-static void both_forms_and_all_units_are_read(void **state) {
-    (void)state;
+static void both_forms_and_all_units_are_read(void **) {
     assert_int_equal(PARSE("--memory", "3GB", "--memory=64MiB", "--flush-interval=2m", "--help",
                            "--log-format", "json"),
                      ESK_OK);
@@ -95,8 +93,7 @@ static void both_forms_and_all_units_are_read(void **state) {
     }
 }
 
-static void addresses_need_a_host_and_a_port(void **state) {
-    (void)state;
+static void addresses_need_a_host_and_a_port(void **) {
     const char *good[] = {"0.0.0.0:0", ":9000", "[::1]:9000", "[::]:65535", "localhost:9000"};
     const char *bad[] = {"",
                          "9000",
@@ -121,14 +118,12 @@ static void addresses_need_a_host_and_a_port(void **state) {
     }
 }
 
-static void h_is_help(void **state) {
-    (void)state;
+static void h_is_help(void **) {
     assert_int_equal(PARSE("-h"), ESK_OK);
     assert_int_equal(NUMBER(HELP), 1);
 }
 
-static void a_wrong_value_says_which_why_and_what_is_allowed(void **state) {
-    (void)state;
+static void a_wrong_value_says_which_why_and_what_is_allowed(void **) {
     assert_refused(PARSE("--flush-interval", "5"),
                    "--flush-interval '5': not a duration (a whole number with ms, s, m, h or d); "
                    "expected 1ms to 1h");
@@ -148,8 +143,7 @@ static void a_wrong_value_says_which_why_and_what_is_allowed(void **state) {
     assert_refused(PARSE("--help=yes"), "takes no value");
 }
 
-static void unknown_options_name_the_nearest(void **state) {
-    (void)state;
+static void unknown_options_name_the_nearest(void **) {
     assert_refused(PARSE("--flush-intervall=1s"), "--flush-intervall: unknown option, perhaps "
                                                   "flush-interval is meant");
     assert_refused(PARSE("--mem", "1"), "perhaps memory is meant");
@@ -160,8 +154,7 @@ static void unknown_options_name_the_nearest(void **state) {
     assert_refused(PARSE("--bind=none"), "not an address");
 }
 
-static void the_command_line_goes_before_environment_file_and_default(void **state) {
-    (void)state;
+static void the_command_line_goes_before_environment_file_and_default(void **) {
     char config[96];
     snprintf(config, sizeof(config), "ESKER_CONFIG=%s", file_path);
     char *environment[] = {(char *)"ESKER_SHARDS=3",       (char *)"ESKER_BIND=",   config,
@@ -180,8 +173,7 @@ static void the_command_line_goes_before_environment_file_and_default(void **sta
     assert_refused(parse(environment, arguments), "ESKER_SHARDS 'many': not a whole number");
 }
 
-static void a_wrong_file_is_refused_with_its_line(void **state) {
-    (void)state;
+static void a_wrong_file_is_refused_with_its_line(void **) {
     const struct {
         const char *text;
         const char *refused;
@@ -219,8 +211,7 @@ static void write_bytes(const char *bytes, size_t size) {
 }
 
 /* Covers the variations that editors, other operating systems and other file formats introduce. */
-static void a_file_means_the_same_however_it_was_saved(void **state) {
-    (void)state;
+static void a_file_means_the_same_however_it_was_saved(void **) {
     const char *const files[] = {
         "data-dir = /a b\nshards = 3\n",
         "\357\273\277data-dir = /a b\nshards = 3",
@@ -246,8 +237,7 @@ static void a_file_means_the_same_however_it_was_saved(void **state) {
     assert_string_equal(TEXT(DATA_DIR), " /a # b ");
 }
 
-static void ambiguous_lines_are_rejected_with_their_number(void **state) {
-    (void)state;
+static void ambiguous_lines_are_rejected_with_their_number(void **) {
     const struct {
         const char *text;
         const char *refused;
@@ -275,8 +265,7 @@ static void ambiguous_lines_are_rejected_with_their_number(void **state) {
 
 /* A container's environment file keeps its quotes and CRLF line endings, and an argument may
  * too. */
-static void leftover_quotes_are_removed(void **state) {
-    (void)state;
+static void leftover_quotes_are_removed(void **) {
     char *environment[] = {(char *)"ESKER_DATA_DIR=\"/a b\"\r", (char *)"ESKER_SHARDS=\"3\"",
                            nullptr};
     const char *arguments[] = {"--bind=\"127.0.0.1:0\"", nullptr};
@@ -287,8 +276,7 @@ static void leftover_quotes_are_removed(void **state) {
 }
 
 /* A data directory with such a name may already exist, and its data must still be found. */
-static void a_path_that_exists_is_taken_as_it_is_written(void **state) {
-    (void)state;
+static void a_path_that_exists_is_taken_as_it_is_written(void **) {
     char name[96];
     snprintf(name, sizeof(name), "\"%s\"", strrchr(file_path, '/') + 1);
     char before[4096];
@@ -303,8 +291,7 @@ static void a_path_that_exists_is_taken_as_it_is_written(void **state) {
     assert_int_equal(chdir(before), 0);
 }
 
-static void help_shows_each_option_within_its_width(void **state) {
-    (void)state;
+static void help_shows_each_option_within_its_width(void **) {
     struct esk_buffer help;
     esk_buffer_init(&help);
     esk_options_help(&help);
@@ -324,15 +311,13 @@ static void help_shows_each_option_within_its_width(void **state) {
     esk_buffer_fini(&help);
 }
 
-static int set_up(void **state) {
-    (void)state;
+static int set_up(void **) {
     strcpy(file_path, "/tmp/esker-options-test-XXXXXX");
     int fd = mkstemp(file_path);
     return fd < 0 || close(fd);
 }
 
-static int tear_down(void **state) {
-    (void)state;
+static int tear_down(void **) {
     esk_options_fini(&options);
     return unlink(file_path);
 }

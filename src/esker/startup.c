@@ -214,8 +214,7 @@ static void stop_loops(struct startup *startup) {
     free(startup->loops);
 }
 
-static void on_broker_failed(void *context, const struct esk_error *error) {
-    (void)context;
+static void on_broker_failed(void *, const struct esk_error *error) {
     esk_stop_fail(error);
 }
 

@@ -116,8 +116,7 @@ static bool record_and_match_signal(int number, struct timespec *first_at, int *
     return number == *first && passed_ms < ECHO_MS;
 }
 
-static void *wait_for_signals(void *context) {
-    (void)context;
+static void *wait_for_signals(void *) {
     sigset_t set = waited_signals();
     bool failed = false;
     int first = 0;
@@ -176,8 +175,7 @@ void esk_stop_serve(const struct esk_log *log) {
     pthread_mutex_unlock(&stop.mutex);
 }
 
-static void *wait_for_eof(void *context) {
-    (void)context;
+static void *wait_for_eof(void *) {
     ssize_t size;
     do {
         char ignored[256];

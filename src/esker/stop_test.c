@@ -43,8 +43,7 @@ static int one_signal(void) {
     return before || failed || !esk_stop_requested() ? 10 : 11;
 }
 
-static void a_signal_requests_a_stop(void **state) {
-    (void)state;
+static void a_signal_requests_a_stop(void **) {
     assert_int_equal(exit_code_of(one_signal), 11);
 }
 
@@ -57,8 +56,7 @@ static int two_signals(void) {
     return 0;
 }
 
-static void a_second_signal_ends_at_once(void **state) {
-    (void)state;
+static void a_second_signal_ends_at_once(void **) {
     assert_int_equal(exit_code_of(two_signals), ESK_EXIT_FAILURE);
 }
 
@@ -68,8 +66,7 @@ static int failure(void) {
     return esk_stop_wait() && esk_stop_requested() ? 12 : 13;
 }
 
-static void a_failure_requests_a_stop_and_is_reported(void **state) {
-    (void)state;
+static void a_failure_requests_a_stop_and_is_reported(void **) {
     assert_int_equal(exit_code_of(failure), 12);
 }
 
@@ -88,8 +85,7 @@ static int hangups(void) {
     return esk_stop_wait() ? 14 : 15 + count;
 }
 
-static void a_hangup_runs_what_was_set_and_goes_on(void **state) {
-    (void)state;
+static void a_hangup_runs_what_was_set_and_goes_on(void **) {
     assert_int_equal(exit_code_of(hangups), 17);
 }
 
@@ -101,8 +97,7 @@ static int wait_for_ever(void) {
     return 0;
 }
 
-static void before_there_is_anything_to_stop_a_signal_ends_cleanly(void **state) {
-    (void)state;
+static void before_there_is_anything_to_stop_a_signal_ends_cleanly(void **) {
     assert_int_equal(exit_code(wait_for_ever, false), ESK_EXIT_CLEAN);
 }
 
@@ -115,8 +110,7 @@ static int strange_signal(void) {
 }
 
 /* Log rotation tools send SIGUSR1 to processes that have a log file open. */
-static void sigusr1_is_no_failure(void **state) {
-    (void)state;
+static void sigusr1_is_no_failure(void **) {
     assert_int_equal(exit_code_of(strange_signal), 19);
 }
 
@@ -128,8 +122,7 @@ static int long_start(void) {
     return 0;
 }
 
-static void a_start_is_broken_off(void **state) {
-    (void)state;
+static void a_start_is_broken_off(void **) {
     assert_int_equal(exit_code(long_start, false), ESK_EXIT_CLEAN);
 }
 

@@ -191,8 +191,7 @@ static void check_stays(const struct esk_membership *membership) {
 
 /* --- Test cases --- */
 
-static void random_joins_and_leaves_stay_even_and_move_only_what_they_must(void **state) {
-    (void)state;
+static void random_joins_and_leaves_stay_even_and_move_only_what_they_must(void **) {
     for (uint64_t seed = 1; seed <= 60; seed++) {
         random_state = seed;
         struct world world;
@@ -257,8 +256,7 @@ static uint64_t kept_count(const struct esk_membership *before,
     return kept;
 }
 
-static void with_the_same_topics_counts_differ_by_one_and_moves_are_the_fewest(void **state) {
-    (void)state;
+static void with_the_same_topics_counts_differ_by_one_and_moves_are_the_fewest(void **) {
     for (uint64_t seed = 1; seed <= 40; seed++) {
         random_state = seed * 1000;
         struct world world;
@@ -291,8 +289,7 @@ static void with_the_same_topics_counts_differ_by_one_and_moves_are_the_fewest(v
     }
 }
 
-static void two_hundred_members_and_ten_thousand_partitions_are_assigned(void **state) {
-    (void)state;
+static void two_hundred_members_and_ten_thousand_partitions_are_assigned(void **) {
     static const uint32_t shapes[][3] = {
         {1, 10000, 1}, {100, 100, 1}, {100, 100, 4}, {1000, 10, 12}};
     for (size_t shape = 0; shape < countof(shapes); shape++) {
@@ -314,8 +311,7 @@ static void two_hundred_members_and_ten_thousand_partitions_are_assigned(void **
     }
 }
 
-static void members_are_bound_to_their_key(void **state) {
-    (void)state;
+static void members_are_bound_to_their_key(void **) {
     random_state = 7;
     struct world world;
     world_init(&world, 1, 1);
@@ -340,8 +336,7 @@ static void members_are_bound_to_their_key(void **state) {
     world_fini(&world);
 }
 
-static void an_unknown_member_gets_a_new_id_and_the_same_join_again_changes_nothing(void **state) {
-    (void)state;
+static void an_unknown_member_gets_a_new_id_and_the_same_join_again_changes_nothing(void **) {
     random_state = 8;
     struct world world;
     world_init(&world, 2, 5);
@@ -355,8 +350,7 @@ static void an_unknown_member_gets_a_new_id_and_the_same_join_again_changes_noth
     world_fini(&world);
 }
 
-static void a_group_does_not_grow_beyond_its_limits(void **state) {
-    (void)state;
+static void a_group_does_not_grow_beyond_its_limits(void **) {
     random_state = 9;
     struct world world;
     world_init(&world, 1, 3);

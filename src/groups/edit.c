@@ -267,8 +267,7 @@ static bool same_assignment(const struct esk_membership *a, const struct esk_mem
     return same;
 }
 
-static void assign_evenly(void *context, struct esk_membership *made) {
-    (void)context;
+static void assign_evenly(void *, struct esk_membership *made) {
     esk_membership_assign(made);
 }
 

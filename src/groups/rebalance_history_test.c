@@ -13,16 +13,14 @@ static struct esk_rebalance_history history;
 static int64_t now_ms;
 static uint32_t member_count;
 
-static int set_up(void **state) {
-    (void)state;
+static int set_up(void **) {
     esk_rebalance_budget_init(&budget, 1 << 20);
     esk_rebalance_history_init(&history, &budget);
     member_count = 0;
     return 0;
 }
 
-static int tear_down(void **state) {
-    (void)state;
+static int tear_down(void **) {
     esk_rebalance_history_fini(&history);
     return budget.bytes != 0;
 }
@@ -61,8 +59,7 @@ static void start(unsigned count) {
     }
 }
 
-static void rolling_restarts_are_not_troubling(void **state) {
-    (void)state;
+static void rolling_restarts_are_not_troubling(void **) {
     start(20);
     for (unsigned i = 0; i < 400; i++) {
         /* The first two rounds kill the members, and a cooperative assignor follows each up. */
@@ -74,8 +71,7 @@ static void rolling_restarts_are_not_troubling(void **state) {
     assert_int_equal(history.count, ESK_REBALANCE_EVENTS_MAX);
 }
 
-static void restarts_are_troubling_only_if_another_member_stays(void **state) {
-    (void)state;
+static void restarts_are_troubling_only_if_another_member_stays(void **) {
     start(1);
     for (unsigned i = 0; i < 10; i++) {
         restart(i, i + 1, ESK_REBALANCE_LEFT);
@@ -89,8 +85,7 @@ static void restarts_are_troubling_only_if_another_member_stays(void **state) {
     assert_int_equal(repeats(), 5);
 }
 
-static void three_timeouts_in_a_series_are_troubling(void **state) {
-    (void)state;
+static void three_timeouts_in_a_series_are_troubling(void **) {
     start(1);
     restart(0, 1, ESK_REBALANCE_SESSION_EXPIRED);
     now_ms += ESK_REBALANCE_GAP_MS_MAX;
@@ -101,8 +96,7 @@ static void three_timeouts_in_a_series_are_troubling(void **state) {
     assert_int_equal(repeats(), 3);
 }
 
-static void a_process_that_keeps_coming_back_is_troubling(void **state) {
-    (void)state;
+static void a_process_that_keeps_coming_back_is_troubling(void **) {
     start(1);
     for (unsigned i = 0; i < 3; i++) {
         add(ESK_REBALANCE_LEFT, i, 1);
@@ -112,8 +106,7 @@ static void a_process_that_keeps_coming_back_is_troubling(void **state) {
     assert_int_equal(repeats(), 3);
 }
 
-static void eight_requests_in_a_row_are_troubling(void **state) {
-    (void)state;
+static void eight_requests_in_a_row_are_troubling(void **) {
     start(1);
     for (unsigned i = 0; i < 20; i++) {
         now_ms += i < 13 ? 600000 : 0;
@@ -123,8 +116,7 @@ static void eight_requests_in_a_row_are_troubling(void **state) {
     assert_int_equal(repeats(), 8);
 }
 
-static void the_oldest_events_of_any_group_give_way(void **state) {
-    (void)state;
+static void the_oldest_events_of_any_group_give_way(void **) {
     static char text[5000];
     struct esk_rebalance_history other;
     memset(text, 'x', sizeof(text));

@@ -28,8 +28,7 @@ static void assert_maps(const char *text, const char *subject, const char *expec
     assert_maps_with_uri(text, subject, nullptr, expected);
 }
 
-static void only_a_rule_for_uris_sees_the_uri(void **state) {
-    (void)state;
+static void only_a_rule_for_uris_sees_the_uri(void **) {
     const char *rules = "RULE:^.*CN=(.*)$/$1/,RULE:^URI:spiffe:\\/\\/shop\\/(.*)$/$1/,DEFAULT";
     assert_maps_with_uri(rules, "", "URI:spiffe://shop/app", "app");
     assert_maps_with_uri(rules, "O=SPIRE", "URI:spiffe://shop/app", "app");
@@ -37,15 +36,13 @@ static void only_a_rule_for_uris_sees_the_uri(void **state) {
     assert_maps_with_uri(rules, "", "URI:spiffe://other/CN=admin", nullptr);
 }
 
-static void an_empty_subject_gets_only_a_fixed_name(void **state) {
-    (void)state;
+static void an_empty_subject_gets_only_a_fixed_name(void **) {
     assert_maps("RULE:^$/mesh/,DEFAULT", "", "mesh");
     assert_maps("RULE:^(.*)$/$1/,DEFAULT", "", nullptr);
     assert_maps_with_uri("RULE:^(.*)$/$1/,RULE:^URI:(.*)$/$1/", "", "URI:app", "app");
 }
 
-static void the_first_rule_that_matches_the_whole_subject_decides(void **state) {
-    (void)state;
+static void the_first_rule_that_matches_the_whole_subject_decides(void **) {
     const char *rules = " RULE:^CN=(.*?),OU=Services.*$/$1/ ,\n"
                         "RULE:^CN=(.*?),OU=(.*?),O=.*$/$1@$2/L,,DEFAULT, RULE:.*/never/";
     assert_maps(rules, "CN=Billing,OU=Services,O=Shop", "Billing");
@@ -56,14 +53,12 @@ static void the_first_rule_that_matches_the_whole_subject_decides(void **state) 
     assert_maps("RULE:CN=(\\w{1,3}),O=(.*)/$2/", "CN=ann,O=Shop", "Shop");
 }
 
-static void the_case_of_the_whole_name_changes(void **state) {
-    (void)state;
+static void the_case_of_the_whole_name_changes(void **) {
     assert_maps("RULE:CN=(.*)/App-$1/U", "CN=Müller", "APP-MÜLLER");
     assert_maps("RULE:CN=(.*)/App-$1/L", "CN=ÄB", "app-äb");
 }
 
-static void a_replacement_has_the_syntax_of_java(void **state) {
-    (void)state;
+static void a_replacement_has_the_syntax_of_java(void **) {
     assert_maps("RULE:CN=(.*)\\/(.*)/$2\\/$1/", "CN=a/b", "b/a");
     assert_maps("RULE:CN=(.*)/$12/", "CN=a", "a2");
     assert_maps("RULE:CN=(.*)/$1@$4/", "CN=a", "a@$4");
@@ -73,8 +68,7 @@ static void a_replacement_has_the_syntax_of_java(void **state) {
     assert_maps("RULE:^CN=(.*)$/$1/", "CN=$0\\,b", "$0\\,b");
 }
 
-static void a_subject_that_is_not_utf8_does_not_reach_a_later_rule(void **state) {
-    (void)state;
+static void a_subject_that_is_not_utf8_does_not_reach_a_later_rule(void **) {
     assert_maps("RULE:CN=(.*)/$1/,DEFAULT", "CN=\xff", nullptr);
 }
 
@@ -85,8 +79,7 @@ static void assert_refused(const char *text, const char *reason) {
     assert_non_null(strstr(error.text, reason));
 }
 
-static void an_invalid_rule_is_named(void **state) {
-    (void)state;
+static void an_invalid_rule_is_named(void **) {
     assert_refused(" , ", "there is no rule");
     assert_refused("DEFAULT,default", "rule 2: expected DEFAULT or RULE:");
     assert_refused("RULE:CN=(.*)/$1", "rule 1: expected DEFAULT or RULE:");

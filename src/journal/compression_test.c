@@ -7,8 +7,7 @@
 static struct fixture f;
 static uint8_t payload[PAYLOAD_BYTES];
 
-static int setup(void **unused) {
-    (void)unused;
+static int setup(void **) {
     memset(payload, 'p', sizeof(payload));
     fixture_init(&f);
     f.options.compression = ESK_JOURNAL_COMPRESSION_ON;
@@ -18,8 +17,7 @@ static int setup(void **unused) {
     return 0;
 }
 
-static int teardown(void **unused) {
-    (void)unused;
+static int teardown(void **) {
     fixture_fini(&f);
     return 0;
 }
@@ -33,8 +31,7 @@ static uint64_t write_entry(uint64_t index) {
     return esk_counter_get(&f.metrics.saved_bytes) - before;
 }
 
-static void random_bytes_stay_as_they_are(void **unused) {
-    (void)unused;
+static void random_bytes_stay_as_they_are(void **) {
     for (size_t i = 0; i < sizeof(payload); i++) {
         payload[i] = (uint8_t)esk_hash64(&i, sizeof(i));
     }
@@ -44,8 +41,7 @@ static void random_bytes_stay_as_they_are(void **unused) {
     assert_int_equal(esk_journal_recovery_last_index(f.recovery, 7), 1);
 }
 
-static void a_full_journal_has_at_most_twice_its_limit_to_replay(void **unused) {
-    (void)unused;
+static void a_full_journal_has_at_most_twice_its_limit_to_replay(void **) {
     enum esk_err err;
     uint64_t count = 0;
     while (esk_journal_has_room(f.journal, &err)) {
@@ -60,8 +56,7 @@ static void a_full_journal_has_at_most_twice_its_limit_to_replay(void **unused) 
     assert_true(f.journal->held_bytes >= held_bytes);
 }
 
-static void the_golden_frame_has_the_records_of_the_plain_one(void **unused) {
-    (void)unused;
+static void the_golden_frame_has_the_records_of_the_plain_one(void **) {
     static uint8_t plain[4 * ESKI_BLOCK_BYTES], compressed[ESKI_BLOCK_BYTES];
     const char *const paths[] = {"tests/golden/journal-v2.bin",
                                  "tests/golden/compressed-frame-v1.bin"};

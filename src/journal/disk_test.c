@@ -8,14 +8,12 @@
 
 static struct fixture f;
 
-static int setup(void **unused) {
-    (void)unused;
+static int setup(void **) {
     fixture_init(&f);
     return 0;
 }
 
-static int teardown(void **unused) {
-    (void)unused;
+static int teardown(void **) {
     fixture_fini(&f);
     return 0;
 }
@@ -45,8 +43,7 @@ static void assert_range(uint64_t first, uint64_t last) {
     esk_buffer_fini(&expected);
 }
 
-static void the_first_file_is_prepared_after_the_first_response(void **unused) {
-    (void)unused;
+static void the_first_file_is_prepared_after_the_first_response(void **) {
     start();
     assert_null(f.journal->rotation.next);
     assert_int_equal(f.journal->rotation.current->prepared_bytes, 0);
@@ -66,8 +63,7 @@ static void fill(uint64_t *index, uint64_t bytes, uint64_t ns) {
     }
 }
 
-static void the_next_file_is_made_in_time_for_the_pace(void **unused) {
-    (void)unused;
+static void the_next_file_is_made_in_time_for_the_pace(void **) {
     const uint64_t bytes = 16 * FILE_BYTES;
     uint64_t index = 2;
     f.options.file_bytes = bytes;
@@ -87,8 +83,7 @@ static void set_heavy(bool is_heavy) {
     esk_disk_load_of(f.options.scheduler)->heavy_until_ns = is_heavy ? UINT64_MAX : 0;
 }
 
-static void a_heavy_load_gets_allocated_files_without_zeros(void **unused) {
-    (void)unused;
+static void a_heavy_load_gets_allocated_files_without_zeros(void **) {
     uint64_t index = 2;
     f.options.file_bytes = 16 * FILE_BYTES;
     f.options.held_bytes_max = 4 * f.options.file_bytes;
@@ -139,18 +134,15 @@ static unsigned count_unfilled_frames(size_t frame_bytes) {
     return count;
 }
 
-static void one_record_at_a_time_gets_filled_files_at_any_pace(void **unused) {
-    (void)unused;
+static void one_record_at_a_time_gets_filled_files_at_any_pace(void **) {
     assert_int_equal(count_unfilled_frames(ESKI_BLOCK_BYTES), 0);
 }
 
-static void large_frames_at_that_pace_get_no_zeros(void **unused) {
-    (void)unused;
+static void large_frames_at_that_pace_get_no_zeros(void **) {
     assert_true(count_unfilled_frames(8 * ESKI_BLOCK_BYTES) > 32);
 }
 
-static void a_light_load_leaves_the_unfilled_files_of_a_burst(void **unused) {
-    (void)unused;
+static void a_light_load_leaves_the_unfilled_files_of_a_burst(void **) {
     uint64_t index = write_burst();
     const struct eski_file *unfilled = f.journal->rotation.current;
     for (int i = 0; i < 8; i++, index++) {
@@ -165,8 +157,7 @@ static void a_light_load_leaves_the_unfilled_files_of_a_burst(void **unused) {
     assert_range(1, index - 1);
 }
 
-static void an_idle_journal_leaves_them_too(void **unused) {
-    (void)unused;
+static void an_idle_journal_leaves_them_too(void **) {
     (void)write_burst();
     for (int i = 0; i < 8; i++) {
         fake_advance(&f.fake, 500000000);
@@ -174,8 +165,7 @@ static void an_idle_journal_leaves_them_too(void **unused) {
     assert_int_equal(f.journal->rotation.current->filled_bytes, f.options.file_bytes);
 }
 
-static void a_disk_too_slow_to_fill_a_file_causes_no_further_rolls(void **unused) {
-    (void)unused;
+static void a_disk_too_slow_to_fill_a_file_causes_no_further_rolls(void **) {
     uint64_t index = write_burst();
     const uint64_t number = f.journal->rotation.next->number;
     /* A step of these small files has no whole slice, so the load still counts as light. */
@@ -187,8 +177,7 @@ static void a_disk_too_slow_to_fill_a_file_causes_no_further_rolls(void **unused
     assert_int_equal(f.journal->rotation.current->number, number);
 }
 
-static void a_file_that_was_left_early_is_no_damage_if_it_stays_the_last(void **unused) {
-    (void)unused;
+static void a_file_that_was_left_early_is_no_damage_if_it_stays_the_last(void **) {
     uint64_t index = write_burst();
     f.journal->evidence.is_enabled = true;
     for (int i = 0; i < 2; i++) { /* The evidence then names the file's full size. */
@@ -210,8 +199,7 @@ static void a_file_that_was_left_early_is_no_damage_if_it_stays_the_last(void **
     assert_range(1, index - 1);
 }
 
-static void a_light_load_gets_small_files_that_are_filled_slowly(void **unused) {
-    (void)unused;
+static void a_light_load_gets_small_files_that_are_filled_slowly(void **) {
     uint64_t index = 2;
     f.options.file_bytes = 64 << 20;
     f.options.held_bytes_max = 256 << 20;
@@ -223,8 +211,7 @@ static void a_light_load_gets_small_files_that_are_filled_slowly(void **unused) 
     assert_true(f.journal->rotation.fill_pause_ns > 10000000);
 }
 
-static void files_are_recycled_once_checkpoints_pass(void **unused) {
-    (void)unused;
+static void files_are_recycled_once_checkpoints_pass(void **) {
     start();
     append_state(&f, 7, 1, 0);
     append_state(&f, 9, 5, 0); /* Never stored again, so this state must be relocated. */
@@ -243,8 +230,7 @@ static void files_are_recycled_once_checkpoints_pass(void **unused) {
     assert_int_equal(esk_journal_recovery_find(f.recovery, 9)->term, 5);
 }
 
-static void without_room_for_a_spares_name_the_file_goes(void **unused) {
-    (void)unused;
+static void without_room_for_a_spares_name_the_file_goes(void **) {
     start();
     f.fake.disk.spare_result = ESK_ERR_NO_SPACE;
     append_state(&f, 7, 1, 0);
@@ -262,8 +248,7 @@ static void without_room_for_a_spares_name_the_file_goes(void **unused) {
     assert_range(396, 400);
 }
 
-static void an_entry_above_its_checkpoint_holds_its_file(void **unused) {
-    (void)unused;
+static void an_entry_above_its_checkpoint_holds_its_file(void **) {
     f.options.held_bytes_max = UINT64_MAX;
     start();
     append(&f, 3, 1, "held");
@@ -284,8 +269,7 @@ static void an_entry_above_its_checkpoint_holds_its_file(void **unused) {
     assert_true(count_files(&f, ".journal") <= 3);
 }
 
-static void room_ends_at_the_bound_and_comes_back_with_a_checkpoint(void **unused) {
-    (void)unused;
+static void room_ends_at_the_bound_and_comes_back_with_a_checkpoint(void **) {
     enum esk_err err;
     start();
     uint64_t i = 0;
@@ -305,8 +289,7 @@ static void room_ends_at_the_bound_and_comes_back_with_a_checkpoint(void **unuse
     assert_true(esk_journal_fullness(f.journal) == 0);
 }
 
-static void a_full_disk_stalls_appends_until_there_is_room(void **unused) {
-    (void)unused;
+static void a_full_disk_stalls_appends_until_there_is_room(void **) {
     enum esk_err err;
     start();
     f.fake.disk.refuses_growth = true;
@@ -329,8 +312,7 @@ static void a_full_disk_stalls_appends_until_there_is_room(void **unused) {
     assert_entries(&f, "7/1:waits 7/2:waits too ");
 }
 
-static void truncation_frees_space_on_a_copy_on_write_disk(void **unused) {
-    (void)unused;
+static void truncation_frees_space_on_a_copy_on_write_disk(void **) {
     enum esk_err err;
     start();
     append_many(1, 2); /* These go to a file that was prepared at full size. */
@@ -361,8 +343,7 @@ static bool is_anywhere(const char *text) {
     return false;
 }
 
-static void a_forgotten_groups_data_is_erased(void **unused) {
-    (void)unused;
+static void a_forgotten_groups_data_is_erased(void **) {
     f.options.erase_interval_ms = 6000;
     start();
     append_state(&f, 7, 1, 0);
@@ -407,8 +388,7 @@ static size_t count_all_files(void) {
     return count_files(&f, ".journal") + count_files(&f, ".spare");
 }
 
-static void an_erasure_removes_only_the_file_that_has_the_groups_data(void **unused) {
-    (void)unused;
+static void an_erasure_removes_only_the_file_that_has_the_groups_data(void **) {
     f.options.erase_interval_ms = 6000;
     start();
     append_state(&f, 7, 1, 0);
@@ -454,8 +434,7 @@ static void data_is_erased_wherever_the_reuse_of_its_file_has_left_it(void **unu
     }
 }
 
-static void no_file_is_prepared_after_a_failed_release(void **unused) {
-    (void)unused;
+static void no_file_is_prepared_after_a_failed_release(void **) {
     uint64_t last = 0;
     start();
     append_state(&f, 7, 1, 0);
@@ -480,8 +459,7 @@ static void no_file_is_prepared_after_a_failed_release(void **unused) {
     assert_range(last, last);
 }
 
-static void without_descriptors_it_goes_on_in_the_file_it_has(void **unused) {
-    (void)unused;
+static void without_descriptors_it_goes_on_in_the_file_it_has(void **) {
     enum esk_err err;
     start();
     append_many(1, 1);
@@ -508,8 +486,7 @@ static void without_descriptors_it_goes_on_in_the_file_it_has(void **unused) {
     assert_range(206, 209);
 }
 
-static void a_stop_on_a_full_disk_ends(void **unused) {
-    (void)unused;
+static void a_stop_on_a_full_disk_ends(void **) {
     start();
     f.fake.disk.refuses_growth = true;
     append(&f, 7, 1, "a");
@@ -522,8 +499,7 @@ static void a_stop_on_a_full_disk_ends(void **unused) {
     assert_int_equal(f.failed, ESK_OK);
 }
 
-static void a_full_disk_leaves_room_for_checkpoints_which_free_files(void **unused) {
-    (void)unused;
+static void a_full_disk_leaves_room_for_checkpoints_which_free_files(void **) {
     enum esk_err err;
     start();
     append_many(1, 20);
@@ -546,8 +522,7 @@ static void a_full_disk_leaves_room_for_checkpoints_which_free_files(void **unus
     assert_range(i, i + 10);
 }
 
-static void a_start_needs_no_room_when_a_prepared_file_is_left(void **unused) {
-    (void)unused;
+static void a_start_needs_no_room_when_a_prepared_file_is_left(void **) {
     start();
     append_many(1, 12);
     fixture_crash(&f);
@@ -559,8 +534,7 @@ static void a_start_needs_no_room_when_a_prepared_file_is_left(void **unused) {
     assert_range(1, 14);
 }
 
-static void a_file_is_not_begun_without_room_to_finish_it(void **unused) {
-    (void)unused;
+static void a_file_is_not_begun_without_room_to_finish_it(void **) {
     start();
     f.fake.disk.no_free_bytes = true;
     append_many(1, 3);
@@ -573,8 +547,7 @@ static void a_file_is_not_begun_without_room_to_finish_it(void **unused) {
     assert_non_null(f.journal->rotation.next);
 }
 
-static void a_failed_write_ends_the_journal(void **unused) {
-    (void)unused;
+static void a_failed_write_ends_the_journal(void **) {
     start();
     f.fake.disk.write_result = ESK_ERR_IO;
     struct entry *entry = append(&f, 7, 1, "lost");
@@ -590,8 +563,7 @@ static void a_failed_write_ends_the_journal(void **unused) {
     assert_int_equal(f.told_durable, 0);
 }
 
-static void without_direct_access_each_write_is_synced(void **unused) {
-    (void)unused;
+static void without_direct_access_each_write_is_synced(void **) {
     f.fake.disk.direct_refused = true;
     start();
     assert_int_equal(f.journal->mode, ESKI_MODE_SYNC);
@@ -601,8 +573,7 @@ static void without_direct_access_each_write_is_synced(void **unused) {
     assert_range(1, 40);
 }
 
-static void a_failed_sync_ends_the_journal_even_for_want_of_room(void **unused) {
-    (void)unused;
+static void a_failed_sync_ends_the_journal_even_for_want_of_room(void **) {
     f.fake.disk.direct_refused = true;
     start();
     f.fake.disk.sync_result = ESK_ERR_NO_SPACE;
@@ -613,8 +584,7 @@ static void a_failed_sync_ends_the_journal_even_for_want_of_room(void **unused) 
     f.fake.disk.sync_result = ESK_OK;
 }
 
-static void relaxed_entries_are_persisted_when_written_and_durable_when_synced(void **unused) {
-    (void)unused;
+static void relaxed_entries_are_persisted_when_written_and_durable_when_synced(void **) {
     f.options.flush_every_records = 3;
     start();
     struct entry *first = append(&f, 7, 1, "a");
@@ -634,8 +604,7 @@ static void relaxed_entries_are_persisted_when_written_and_durable_when_synced(v
     assert_entries(&f, "7/1:a 7/2:b 7/3:c ");
 }
 
-static void a_killed_process_loses_no_relaxed_entry_that_was_written(void **unused) {
-    (void)unused;
+static void a_killed_process_loses_no_relaxed_entry_that_was_written(void **) {
     f.options.flush_every_records = 0;
     start();
     struct entry *entry = append(&f, 7, 1, "written");
@@ -650,8 +619,7 @@ static void a_killed_process_loses_no_relaxed_entry_that_was_written(void **unus
     assert_entries(&f, "7/1:written ");
 }
 
-static void relaxed_entries_are_durable_after_the_interval(void **unused) {
-    (void)unused;
+static void relaxed_entries_are_durable_after_the_interval(void **) {
     f.options.flush_every_records = 0;
     start();
     struct entry *entry = append(&f, 7, 1, "a");
@@ -661,8 +629,7 @@ static void relaxed_entries_are_durable_after_the_interval(void **unused) {
     assert_int_equal(entry->callbacks, PERSISTED | DURABLE);
 }
 
-static void a_strict_entry_is_synced_at_once_in_relaxed_mode(void **unused) {
-    (void)unused;
+static void a_strict_entry_is_synced_at_once_in_relaxed_mode(void **) {
     f.options.flush_every_records = 0;
     start();
     struct entry *relaxed = append(&f, 7, 1, "a");
@@ -676,8 +643,7 @@ static void a_strict_entry_is_synced_at_once_in_relaxed_mode(void **unused) {
     assert_int_equal(relaxed->callbacks, PERSISTED | DURABLE);
 }
 
-static void a_strict_entry_after_durable_ones_needs_no_sync_in_relaxed_mode(void **unused) {
-    (void)unused;
+static void a_strict_entry_after_durable_ones_needs_no_sync_in_relaxed_mode(void **) {
     f.options.flush_every_records = 0;
     start();
     append(&f, 7, 1, "a");
@@ -695,8 +661,7 @@ static void a_strict_entry_after_durable_ones_needs_no_sync_in_relaxed_mode(void
     assert_entries(&f, "7/1:a ");
 }
 
-static void relaxed_mode_rolls_only_with_one_file_unsynced(void **unused) {
-    (void)unused;
+static void relaxed_mode_rolls_only_with_one_file_unsynced(void **) {
     f.options.flush_every_records = 0;
     f.options.held_bytes_max = UINT64_MAX;
     start();
@@ -710,8 +675,7 @@ static void relaxed_mode_rolls_only_with_one_file_unsynced(void **unused) {
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
-static void a_slow_disk_gets_filled_files_unless_its_bandwidth_is_short(void **state) {
-    (void)state;
+static void a_slow_disk_gets_filled_files_unless_its_bandwidth_is_short(void **) {
     uint64_t index = write_burst();
     struct esk_disk_load *load = esk_disk_load_of(f.options.scheduler);
     for (int is_short = 1; is_short >= 0; is_short--) {

@@ -11,8 +11,7 @@
 
 static const struct eski_evidence golden = {1000, 3, 17, 64u << 20, 18};
 
-static void evidence_has_its_golden_bytes(void **state) {
-    (void)state;
+static void evidence_has_its_golden_bytes(void **) {
     uint8_t stored[ESKI_EVIDENCE_BYTES + 1], written[ESKI_EVIDENCE_BYTES];
     struct eski_evidence read;
     FILE *file = fopen("tests/golden/evidence-v1.bin", "rb");
@@ -25,8 +24,7 @@ static void evidence_has_its_golden_bytes(void **state) {
     assert_memory_equal(&read, &golden, sizeof(read));
 }
 
-static void damaged_or_short_evidence_is_refused(void **state) {
-    (void)state;
+static void damaged_or_short_evidence_is_refused(void **) {
     uint8_t bytes[ESKI_EVIDENCE_BYTES];
     struct eski_evidence read;
     for (size_t at = 0; at < sizeof(bytes); at++) {

@@ -42,8 +42,7 @@ static void load_file(const char *path, uint8_t *bytes) {
     fclose(file);
 }
 
-static int load(void **unused) {
-    (void)unused;
+static int load(void **) {
     load_file("tests/golden/journal-v1.bin", golden_1);
     load_file("tests/golden/journal-v2.bin", golden);
     return 0;
@@ -55,8 +54,7 @@ static void seal(uint8_t *frame, const uint8_t *end, struct eski_frame_header he
     eski_frame_seal(frame, header.size);
 }
 
-static void encoding_gives_the_golden_bytes(void **unused) {
-    (void)unused;
+static void encoding_gives_the_golden_bytes(void **) {
     static uint8_t bytes[GOLDEN_BYTES];
     eski_file_header_encode(&file_header, bytes);
     uint8_t *at = bytes + FIRST + ESKI_FRAME_HEADER_BYTES;
@@ -85,8 +83,7 @@ static void encoding_gives_the_golden_bytes(void **unused) {
     assert_memory_equal(bytes, golden, sizeof(bytes));
 }
 
-static void a_state_of_version_1_may_have_a_clock(void **unused) {
-    (void)unused;
+static void a_state_of_version_1_may_have_a_clock(void **) {
     uint8_t bytes[16 + 92 + 32] = {0};
     struct eski_record record;
     memcpy(bytes, golden_1 + FIRST + ESKI_FRAME_HEADER_BYTES + 16, 16 + 92);
@@ -126,8 +123,7 @@ static void assert_recovered(const uint8_t *content, const struct esk_raft_group
     fixture_fini(&f);
 }
 
-static void the_golden_files_are_recovered(void **unused) {
-    (void)unused;
+static void the_golden_files_are_recovered(void **) {
     struct esk_raft_group_state state = partition;
     state.commit_index = 101; /* Stored with the last entry. */
     assert_recovered(golden, &state);
@@ -140,8 +136,7 @@ static void the_golden_files_are_recovered(void **unused) {
     assert_recovered(golden_1, &state);
 }
 
-static void every_flipped_bit_of_a_file_header_is_noticed(void **unused) {
-    (void)unused;
+static void every_flipped_bit_of_a_file_header_is_noticed(void **) {
     for (size_t bit = 0; bit < 8 * ESKI_BLOCK_BYTES; bit++) {
         struct eski_file_header header;
         golden[bit / 8] ^= (uint8_t)(1 << bit % 8);
@@ -150,8 +145,7 @@ static void every_flipped_bit_of_a_file_header_is_noticed(void **unused) {
     }
 }
 
-static void every_flipped_bit_of_a_frame_is_noticed(void **unused) {
-    (void)unused;
+static void every_flipped_bit_of_a_frame_is_noticed(void **) {
     for (size_t bit = 0; bit < 8 * 2 * ESKI_BLOCK_BYTES; bit += bit < 8 * 512 ? 1 : 11) {
         struct eski_frame_header header;
         golden[SECOND + bit / 8] ^= (uint8_t)(1 << bit % 8);
@@ -162,8 +156,7 @@ static void every_flipped_bit_of_a_frame_is_noticed(void **unused) {
     }
 }
 
-static void names_are_sixteen_digits(void **unused) {
-    (void)unused;
+static void names_are_sixteen_digits(void **) {
     char *path = eski_path("f", 0x1f, "journal");
     assert_string_equal(path, "f/000000000000001f.journal");
     assert_int_equal(eski_number_of_name(path + 2, "journal"), 0x1f);

@@ -51,8 +51,7 @@ void esk_journal_append(struct esk_journal *journal, struct esk_journal_append *
     eski_build_schedule(journal);
 }
 
-static void own_persisted(struct esk_journal_append *append) {
-    (void)append;
+static void own_persisted(struct esk_journal_append *) {
 }
 
 static void own_durable(struct esk_journal_append *append) {

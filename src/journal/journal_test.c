@@ -6,21 +6,18 @@
 
 static struct fixture f;
 
-static int setup(void **unused) {
-    (void)unused;
+static int setup(void **) {
     fixture_open(&f, nullptr, 0);
     fake_run_all(&f.fake);
     return 0;
 }
 
-static int teardown(void **unused) {
-    (void)unused;
+static int teardown(void **) {
     fixture_fini(&f);
     return 0;
 }
 
-static void an_append_is_reported_once_durable_and_replayed(void **unused) {
-    (void)unused;
+static void an_append_is_reported_once_durable_and_replayed(void **) {
     struct entry *entry = append(&f, 7, 1, "hello");
     fake_run_loop(&f.fake);
     assert_int_equal(entry->callbacks, 0);
@@ -32,8 +29,7 @@ static void an_append_is_reported_once_durable_and_replayed(void **unused) {
     assert_entries(&f, "7/1:hello ");
 }
 
-static void appends_of_one_iteration_share_a_write(void **unused) {
-    (void)unused;
+static void appends_of_one_iteration_share_a_write(void **) {
     uint64_t before = f.fake.disk.writes;
     for (uint64_t i = 1; i <= 10; i++) {
         append(&f, i, 1, "x");
@@ -47,8 +43,7 @@ static void appends_of_one_iteration_share_a_write(void **unused) {
     assert_int_equal(esk_counter_get(&f.metrics.flushes), 1);
 }
 
-static void deferred_appends_wait_until_they_are_worth_a_write(void **unused) {
-    (void)unused;
+static void deferred_appends_wait_until_they_are_worth_a_write(void **) {
     static const uint8_t payload[ESKI_SECOND_WRITE_BYTES / 4];
     for (uint64_t i = 1; i <= 4; i++) {
         assert_int_equal(f.told_durable, 0);
@@ -59,8 +54,7 @@ static void deferred_appends_wait_until_they_are_worth_a_write(void **unused) {
     assert_int_equal(f.told_durable, 4);
 }
 
-static void appends_gather_while_all_slots_are_busy(void **unused) {
-    (void)unused;
+static void appends_gather_while_all_slots_are_busy(void **) {
     for (uint64_t i = 1; i <= 5; i++) {
         append(&f, 7, i, "x");
         fake_run_loop(&f.fake);
@@ -79,8 +73,7 @@ static void appends_gather_while_all_slots_are_busy(void **unused) {
     assert_int_equal(f.fake.disk.writes, before + 3); /* The last three appends shared one write. */
 }
 
-static void a_later_write_acknowledges_nothing_while_an_earlier_one_is_out(void **unused) {
-    (void)unused;
+static void a_later_write_acknowledges_nothing_while_an_earlier_one_is_out(void **) {
     struct entry *first = append(&f, 7, 1, "first");
     fake_run_loop(&f.fake);
     struct entry *second = append(&f, 7, 2, "second");
@@ -95,8 +88,7 @@ static void a_later_write_acknowledges_nothing_while_an_earlier_one_is_out(void 
     assert_true(first->order < second->order);
 }
 
-static void a_write_without_its_earlier_one_is_cut(void **unused) {
-    (void)unused;
+static void a_write_without_its_earlier_one_is_cut(void **) {
     append(&f, 7, 1, "kept");
     fake_run_all(&f.fake);
     append(&f, 7, 2, "lost");
@@ -115,8 +107,7 @@ static void a_write_without_its_earlier_one_is_cut(void **unused) {
     assert_entries(&f, "7/1:kept 7/2:anew ");
 }
 
-static void an_entry_larger_than_a_file_is_written_and_its_buffer_given_back(void **unused) {
-    (void)unused;
+static void an_entry_larger_than_a_file_is_written_and_its_buffer_given_back(void **) {
     size_t size = 5u << 20;
     uint8_t *payload = esk_alloc(size);
     memset(payload, 'p', size);
@@ -133,8 +124,7 @@ static void an_entry_larger_than_a_file_is_written_and_its_buffer_given_back(voi
     free(payload);
 }
 
-static void an_idle_journal_vouches_for_its_last_frame_and_frees_its_buffers(void **unused) {
-    (void)unused;
+static void an_idle_journal_vouches_for_its_last_frame_and_frees_its_buffers(void **) {
     fake_advance(&f.fake, 1000000000); /* At this pace, the next file is filled, and is not left. */
     append(&f, 7, 1, "x");
     fake_run_all(&f.fake);
@@ -151,8 +141,7 @@ static void an_idle_journal_vouches_for_its_last_frame_and_frees_its_buffers(voi
     assert_null(esk_deadlines_min(&f.fake.timers));
 }
 
-static void a_clean_stop_writes_what_is_queued_and_vouches_for_it(void **unused) {
-    (void)unused;
+static void a_clean_stop_writes_what_is_queued_and_vouches_for_it(void **) {
     append(&f, 7, 1, "last words");
     fixture_close(&f);
     assert_int_equal(f.told_durable, 1);
@@ -163,8 +152,7 @@ static void a_clean_stop_writes_what_is_queued_and_vouches_for_it(void **unused)
     assert_int_equal(try_recover(&f), ESK_ERR_CORRUPT);
 }
 
-static void states_are_kept_and_the_newest_counts(void **unused) {
-    (void)unused;
+static void states_are_kept_and_the_newest_counts(void **) {
     append_state(&f, 7, 3, 0);
     append_state(&f, 8, 1, 0);
     append_state(&f, 7, 4, 0);
@@ -179,8 +167,7 @@ static void states_are_kept_and_the_newest_counts(void **unused) {
     assert_null(esk_journal_recovery_find(f.recovery, 9));
 }
 
-static void a_checkpoint_hides_what_it_covers(void **unused) {
-    (void)unused;
+static void a_checkpoint_hides_what_it_covers(void **) {
     append(&f, 7, 1, "a");
     append(&f, 7, 2, "b");
     append(&f, 7, 3, "c");
@@ -191,8 +178,7 @@ static void a_checkpoint_hides_what_it_covers(void **unused) {
     assert_entries(&f, "7/3:c ");
 }
 
-static void an_entry_replaces_later_ones_of_its_group(void **unused) {
-    (void)unused;
+static void an_entry_replaces_later_ones_of_its_group(void **) {
     append(&f, 7, 1, "a");
     append(&f, 7, 2, "b");
     append(&f, 8, 1, "other");
@@ -207,8 +193,7 @@ static void an_entry_replaces_later_ones_of_its_group(void **unused) {
     assert_entries(&f, "7/1:a 8/1:other 7/2:B 7/3:D ");
 }
 
-static void a_forgotten_group_is_gone_and_holds_nothing(void **unused) {
-    (void)unused;
+static void a_forgotten_group_is_gone_and_holds_nothing(void **) {
     append_state(&f, 7, 1, 0);
     append(&f, 7, 1, "a");
     append(&f, 8, 1, "b");
@@ -228,8 +213,7 @@ static void a_forgotten_group_is_gone_and_holds_nothing(void **unused) {
     assert_entries(&f, "8/1:b ");
 }
 
-static void open_forgets_groups_without_a_state(void **unused) {
-    (void)unused;
+static void open_forgets_groups_without_a_state(void **) {
     append_state(&f, 7, 1, 0);
     append_state(&f, 8, 1, 0);
     append(&f, 7, 1, "a");
@@ -245,8 +229,7 @@ static void open_forgets_groups_without_a_state(void **unused) {
     assert_entries(&f, "8/1:b ");
 }
 
-static void callbacks_of_a_large_commit_are_spread_over_iterations(void **unused) {
-    (void)unused;
+static void callbacks_of_a_large_commit_are_spread_over_iterations(void **) {
     for (uint64_t i = 1; i <= 300; i++) {
         append(&f, 7, i, "");
     }

@@ -104,8 +104,7 @@ static enum esk_err check_entry(void *context, uint64_t group_id, const struct e
 }
 
 static enum esk_err count_entry(void *context, uint64_t group_id, const struct esk_entry *entry,
-                                struct esk_error *error) {
-    (void)error;
+                                struct esk_error *) {
     assert_int_equal(entry->index, models[group_id].last_index - *(uint64_t *)context + 1);
     --*(uint64_t *)context;
     return ESK_OK;
@@ -190,8 +189,7 @@ static void run_seed(uint64_t number) {
     fixture_fini(&f);
 }
 
-static void random_runs_lose_and_invent_nothing(void **unused) {
-    (void)unused;
+static void random_runs_lose_and_invent_nothing(void **) {
     for (uint64_t number = 1; number <= SEEDS; number++) {
         run_seed(number);
     }

@@ -5,15 +5,13 @@
 
 static struct fixture f;
 
-static int setup(void **unused) {
-    (void)unused;
+static int setup(void **) {
     fixture_open(&f, nullptr, 0);
     fake_run_all(&f.fake);
     return 0;
 }
 
-static int teardown(void **unused) {
-    (void)unused;
+static int teardown(void **) {
     fixture_fini(&f);
     return 0;
 }
@@ -33,8 +31,7 @@ static void assert_refused(enum esk_err err, const char *file, size_t position) 
     }
 }
 
-static void a_tail_torn_at_any_sector_is_cut(void **unused) {
-    (void)unused;
+static void a_tail_torn_at_any_sector_is_cut(void **) {
     append_durable(1);
     uint8_t payload[9000];
     memset(payload, 'x', sizeof(payload));
@@ -61,8 +58,7 @@ static void a_tail_torn_at_any_sector_is_cut(void **unused) {
     assert_entries(&f, "7/1:1 7/2:2 ");
 }
 
-static void a_flipped_bit_below_a_later_frame_is_damage_anywhere(void **unused) {
-    (void)unused;
+static void a_flipped_bit_below_a_later_frame_is_damage_anywhere(void **) {
     append_durable(1);
     append_durable(2);
     append_durable(3);
@@ -81,8 +77,7 @@ static void a_flipped_bit_below_a_later_frame_is_damage_anywhere(void **unused) 
     assert_entries(&f, "7/1:1 7/2:2 7/3:3 7/4:4 ");
 }
 
-static void a_flipped_bit_in_the_last_frame_is_a_torn_tail(void **unused) {
-    (void)unused;
+static void a_flipped_bit_in_the_last_frame_is_a_torn_tail(void **) {
     append_durable(1);
     append_durable(2);
     append_durable(3);
@@ -97,8 +92,7 @@ static void a_flipped_bit_in_the_last_frame_is_a_torn_tail(void **unused) {
     }
 }
 
-static void an_old_write_after_the_cut_does_not_join_the_new_generation(void **unused) {
-    (void)unused;
+static void an_old_write_after_the_cut_does_not_join_the_new_generation(void **) {
     append_durable(1);
     append_durable(2);
     append_durable(3);
@@ -120,8 +114,7 @@ static void an_old_write_after_the_cut_does_not_join_the_new_generation(void **u
     assert_entries(&f, "7/1:1 7/2:2 7/3:new ");
 }
 
-static void damage_below_the_recorded_cut_is_refused(void **unused) {
-    (void)unused;
+static void damage_below_the_recorded_cut_is_refused(void **) {
     append_durable(1);
     append_durable(2);
     fixture_crash(&f);
@@ -135,8 +128,7 @@ static void damage_below_the_recorded_cut_is_refused(void **unused) {
     assert_refused(ESK_ERR_CORRUPT, file->path, at);
 }
 
-static void a_frame_at_another_place_is_not_taken(void **unused) {
-    (void)unused;
+static void a_frame_at_another_place_is_not_taken(void **) {
     append_durable(1);
     append_durable(2);
     append_durable(3);
@@ -148,8 +140,7 @@ static void a_frame_at_another_place_is_not_taken(void **unused) {
     assert_refused(ESK_ERR_CORRUPT, file->path, 2 * ESKI_BLOCK_BYTES);
 }
 
-static void a_missing_file_is_named(void **unused) {
-    (void)unused;
+static void a_missing_file_is_named(void **) {
     for (uint64_t i = 1; i <= 40; i++) {
         append_durable(i);
     }
@@ -169,8 +160,7 @@ static void a_missing_file_is_named(void **unused) {
     fixture_recover(&f);
 }
 
-static void newer_formats_are_refused(void **unused) {
-    (void)unused;
+static void newer_formats_are_refused(void **) {
     append_durable(1);
     fixture_crash(&f);
     struct fake_node *file = newest_file(&f);
@@ -191,8 +181,7 @@ static void newer_formats_are_refused(void **unused) {
     assert_refused(ESK_ERR_VERSION, file->path, (size_t)(frame - file->device.data));
 }
 
-static void a_numbered_file_without_a_header_is_damage(void **unused) {
-    (void)unused;
+static void a_numbered_file_without_a_header_is_damage(void **) {
     for (uint64_t i = 1; i <= 12; i++) {
         append_durable(i); /* Fills over half a file, so the next file is prepared. */
     }
@@ -202,8 +191,7 @@ static void a_numbered_file_without_a_header_is_damage(void **unused) {
     assert_refused(ESK_ERR_CORRUPT, file->path, 0);
 }
 
-static void recovery_without_direct_access_reads_no_cache(void **unused) {
-    (void)unused;
+static void recovery_without_direct_access_reads_no_cache(void **) {
     append_durable(1);
     append_durable(2);
     fixture_kill(&f);
@@ -218,8 +206,7 @@ static void recovery_without_direct_access_reads_no_cache(void **unused) {
     f.fake.disk.sync_lies = false;
 }
 
-static void recovery_syncs_what_it_accepts(void **unused) {
-    (void)unused;
+static void recovery_syncs_what_it_accepts(void **) {
     append_durable(1);
     fixture_crash(&f);
     uint64_t before = f.fake.disk.syncs;
@@ -230,8 +217,7 @@ static void recovery_syncs_what_it_accepts(void **unused) {
     f.fake.disk.sync_result = ESK_OK;
 }
 
-static void recovery_changes_nothing_until_open(void **unused) {
-    (void)unused;
+static void recovery_changes_nothing_until_open(void **) {
     append_durable(1);
     fixture_crash(&f);
     uint64_t writes = f.fake.disk.writes;

@@ -5,8 +5,7 @@
 
 static struct fixture f;
 
-static int setup(void **unused) {
-    (void)unused;
+static int setup(void **) {
     fixture_open(&f, nullptr, 0);
     append_state(&f, 7, 1, 0);
     append(&f, 7, 1, "a");
@@ -16,8 +15,7 @@ static int setup(void **unused) {
     return 0;
 }
 
-static int teardown(void **unused) {
-    (void)unused;
+static int teardown(void **) {
     fixture_fini(&f);
     return 0;
 }
@@ -46,8 +44,7 @@ static void pass_files(void) {
     }
 }
 
-static void a_partial_state_leaves_the_other_part_unchanged(void **unused) {
-    (void)unused;
+static void a_partial_state_leaves_the_other_part_unchanged(void **) {
     append_part(ESK_STATE_CONSENSUS, 5, 0);
     append_part(ESK_STATE_CHECKPOINT, 1, 3);
     assert_int_equal(crash_and_find()->term, 5);
@@ -59,24 +56,21 @@ static void a_partial_state_leaves_the_other_part_unchanged(void **unused) {
     assert_int_equal(state->checkpoint.applied_index, 3);
 }
 
-static void an_entry_brings_a_commit_index_below_its_own(void **unused) {
-    (void)unused;
+static void an_entry_brings_a_commit_index_below_its_own(void **) {
     append(&f, 7, 4, "d")->append.commit_index = 9;
     append_part(ESK_STATE_CONSENSUS, 2, 0);
     pass_files();
     assert_int_equal(crash_and_find()->commit_index, 3);
 }
 
-static void an_install_voids_entries_above_its_index_too(void **unused) {
-    (void)unused;
+static void an_install_voids_entries_above_its_index_too(void **) {
     append(&f, 8, 1, "holds the file");
     append_part(ESK_STATE_INSTALL_SNAPSHOT, 2, 1);
     assert_int_equal(crash_and_find()->term, 2);
     assert_entries(&f, "8/1:holds the file ");
 }
 
-static void a_forgotten_group_comes_back_empty(void **unused) {
-    (void)unused;
+static void a_forgotten_group_comes_back_empty(void **) {
     esk_journal_forget(f.journal, 7);
     append_part(ESK_STATE_CHECKPOINT, 1, 2);
     fake_run_all(&f.fake);
@@ -87,8 +81,7 @@ static void a_forgotten_group_comes_back_empty(void **unused) {
     assert_entries(&f, "7/1:A ");
 }
 
-static void relocated_entries_release_old_files(void **unused) {
-    (void)unused;
+static void relocated_entries_release_old_files(void **) {
     const struct esk_entry entries[] = {{2, 1, ESK_ENTRY_BATCH, esk_slice_text("b")},
                                         {3, 1, ESK_ENTRY_BATCH, esk_slice_text("c")}};
     enum esk_err err;
@@ -107,8 +100,7 @@ static void relocated_entries_release_old_files(void **unused) {
     assert_entries(&f, "7/2:b 7/3:c ");
 }
 
-static void relocation_rolls_a_file_that_outgrew_the_bound(void **unused) {
-    (void)unused;
+static void relocation_rolls_a_file_that_outgrew_the_bound(void **) {
     static const uint8_t large[1u << 20];
     const struct esk_entry entry = {1, 1, ESK_ENTRY_BATCH, esk_slice_text("open")};
     enum esk_err err;
@@ -124,8 +116,7 @@ static void relocation_rolls_a_file_that_outgrew_the_bound(void **unused) {
 }
 
 /* Seven groups have uncommitted entries that fill more than a file. */
-static void entries_that_fill_several_files_are_not_copied_without_end(void **unused) {
-    (void)unused;
+static void entries_that_fill_several_files_are_not_copied_without_end(void **) {
     static const uint8_t payload[FILE_BYTES / 8];
     const struct esk_entry entry = {1, 1, ESK_ENTRY_BATCH, esk_slice(payload, sizeof(payload))};
     unsigned copies = 0;
@@ -146,8 +137,7 @@ static void entries_that_fill_several_files_are_not_copied_without_end(void **un
     assert_null(numbered_file(&f, 1));
 }
 
-static void entries_of_another_journal_are_there_after_the_open(void **unused) {
-    (void)unused;
+static void entries_of_another_journal_are_there_after_the_open(void **) {
     static const uint8_t large[300000] = "large";
     const struct esk_raft_group_state state = {.group_id = 9, .checkpoint.applied_index = 4};
     crash_and_find();
@@ -162,8 +152,7 @@ static void entries_of_another_journal_are_there_after_the_open(void **unused) {
     assert_entries(&f, "9/5:l 9/6:large 9/7:l ");
 }
 
-static void a_write_that_hangs_is_seen(void **unused) {
-    (void)unused;
+static void a_write_that_hangs_is_seen(void **) {
     fake_advance(&f.fake, 100000000);
     assert_int_equal(esk_journal_unfinished_since_ns(f.journal), 0);
     append(&f, 7, 4, "d");

@@ -44,8 +44,7 @@ static struct esk_batch_stream audit_in_chunks(const struct esk_buffer *segment,
     return verifier;
 }
 
-static void sound_batches_pass_however_they_are_cut(void **state) {
-    (void)state;
+static void sound_batches_pass_however_they_are_cut(void **) {
     struct esk_buffer segment = make_segment();
     for (size_t size = 1; size <= segment.size; size++) {
         const struct esk_batch_stream verifier = audit_in_chunks(&segment, size);
@@ -55,8 +54,7 @@ static void sound_batches_pass_however_they_are_cut(void **state) {
     esk_buffer_fini(&segment);
 }
 
-static void each_flipped_bit_is_found_but_those_of_the_leader_epoch(void **state) {
-    (void)state;
+static void each_flipped_bit_is_found_but_those_of_the_leader_epoch(void **) {
     struct esk_buffer segment = make_segment();
     for (size_t bit = 0; bit < 8 * segment.size; bit++) {
         size_t at = bit / 8 % (segment.size / BATCHES);
@@ -68,8 +66,7 @@ static void each_flipped_bit_is_found_but_those_of_the_leader_epoch(void **state
     esk_buffer_fini(&segment);
 }
 
-static void a_gap_passes_only_where_it_is_allowed(void **state) {
-    (void)state;
+static void a_gap_passes_only_where_it_is_allowed(void **) {
     struct esk_buffer segment = make_segment();
     const uint8_t *second = segment.data + segment.size / BATCHES;
     struct esk_batch_cursor cursor = cursor_over(&segment, false);
@@ -84,8 +81,7 @@ static void a_gap_passes_only_where_it_is_allowed(void **state) {
     esk_buffer_fini(&segment);
 }
 
-static void a_wrong_base_offset_is_counted_only_below_the_wanted_offset(void **state) {
-    (void)state;
+static void a_wrong_base_offset_is_counted_only_below_the_wanted_offset(void **) {
     struct esk_buffer segment = make_segment();
     struct esk_batch_cursor cursor = cursor_over(&segment, false);
     esk_batch_patch(segment.data, 99, 1);

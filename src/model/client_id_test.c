@@ -8,8 +8,7 @@
 
 #include <cmocka.h>
 
-static void a_stem_has_no_trailing_number_or_uuid(void **state) {
-    (void)state;
+static void a_stem_has_no_trailing_number_or_uuid(void **) {
     const char *cases[][2] = {
         {"producer-17", "producer"},
         {"worker17", "worker"},

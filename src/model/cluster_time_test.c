@@ -15,8 +15,7 @@ static void expect_bounds(const int64_t *wall_ms, uint32_t count, uint32_t membe
     assert_int_equal(bounds.latest_ms, latest_ms);
 }
 
-static void a_minority_confirms_nothing(void **state) {
-    (void)state;
+static void a_minority_confirms_nothing(void **) {
     struct esk_time_bounds bounds;
     const int64_t wall_ms[] = {100, 100};
     assert_false(esk_time_bounds_find(wall_ms, 1, 2, &bounds));
@@ -25,8 +24,7 @@ static void a_minority_confirms_nothing(void **state) {
     expect_bounds(wall_ms, 1, 1, 100, 100);
 }
 
-static void the_bounds_enclose_a_right_clock(void **state) {
-    (void)state;
+static void the_bounds_enclose_a_right_clock(void **) {
     expect_bounds((const int64_t[]){900, 100}, 2, 3, 100, 900);
     expect_bounds((const int64_t[]){900, 100, 101}, 3, 3, 101, 101);
     expect_bounds((const int64_t[]){101, 1, 100}, 3, 3, 100, 100);
@@ -34,8 +32,7 @@ static void the_bounds_enclose_a_right_clock(void **state) {
     expect_bounds((const int64_t[]){900, 900, 100, 101, 102}, 5, 5, 102, 102);
 }
 
-static void only_the_wrong_one_of_three_clocks_has_a_large_skew(void **state) {
-    (void)state;
+static void only_the_wrong_one_of_three_clocks_has_a_large_skew(void **) {
     const int64_t wall_ms[] = {900, 100, 101};
     assert_int_equal(esk_clock_skew_ms(900, wall_ms, 3), 799);
     assert_int_equal(esk_clock_skew_ms(100, wall_ms, 3), -1);

@@ -49,8 +49,7 @@ static void lz4_frame(LZ4F_frameInfo_t info, struct esk_buffer *packed) {
     packed->size += size;
 }
 
-static void what_the_broker_compresses_is_portable(void **state) {
-    (void)state;
+static void what_the_broker_compresses_is_portable(void **) {
     struct esk_buffer packed = {0};
     for (enum esk_codec codec = ESK_CODEC_NONE; codec <= ESK_CODEC_ZSTD; codec++) {
         for (size_t size = 1; size < SAMPLE_BYTES; size *= 13) {
@@ -60,8 +59,7 @@ static void what_the_broker_compresses_is_portable(void **state) {
     }
 }
 
-static void a_second_frame_is_not_portable(void **state) {
-    (void)state;
+static void a_second_frame_is_not_portable(void **) {
     const enum esk_codec codecs[] = {ESK_CODEC_GZIP, ESK_CODEC_LZ4, ESK_CODEC_ZSTD};
     const size_t sizes[][2] = {{100, 100}, {0, 100}, {100, 0}};
     struct esk_buffer packed = {0};
@@ -77,8 +75,7 @@ static void a_second_frame_is_not_portable(void **state) {
     }
 }
 
-static void lz4_needs_independent_blocks_that_are_not_empty(void **state) {
-    (void)state;
+static void lz4_needs_independent_blocks_that_are_not_empty(void **) {
     struct esk_buffer packed = {0};
     lz4_frame((LZ4F_frameInfo_t){.blockMode = LZ4F_blockLinked}, &packed);
     assert_false(is_portable(ESK_CODEC_LZ4, &packed));
@@ -97,8 +94,7 @@ static void lz4_needs_independent_blocks_that_are_not_empty(void **state) {
     assert_false(is_portable(ESK_CODEC_LZ4, &packed));
 }
 
-static void snappy_is_a_bare_block_or_framing_of_version_1(void **state) {
-    (void)state;
+static void snappy_is_a_bare_block_or_framing_of_version_1(void **) {
     struct esk_buffer packed = {0};
     deflate_snappy(sample(100), &packed);
     assert_true(is_portable(ESK_CODEC_SNAPPY, &packed));
@@ -110,8 +106,7 @@ static void snappy_is_a_bare_block_or_framing_of_version_1(void **state) {
     assert_false(is_portable(ESK_CODEC_SNAPPY, &packed));
 }
 
-static void zstd_keeps_to_a_window_of_at_most_128_mib(void **state) {
-    (void)state;
+static void zstd_keeps_to_a_window_of_at_most_128_mib(void **) {
     const struct {
         size_t size;
         uint8_t window_log;
@@ -129,8 +124,7 @@ static void zstd_keeps_to_a_window_of_at_most_128_mib(void **state) {
     }
 }
 
-static void a_zstd_block_has_at_most_128_kib(void **state) {
-    (void)state;
+static void a_zstd_block_has_at_most_128_kib(void **) {
     for (uint32_t excess = 0; excess <= 1; excess++) {
         uint32_t header = ((128 << 10) + excess) << 3 | 3; /* The last block repeats one byte. */
         struct esk_buffer packed = {0};

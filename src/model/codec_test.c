@@ -40,8 +40,7 @@ static void expect_inflates(enum esk_codec codec, struct esk_slice packed, struc
     esk_buffer_fini(&output);
 }
 
-static void each_codec_round_trips_up_to_its_exact_limit(void **state) {
-    (void)state;
+static void each_codec_round_trips_up_to_its_exact_limit(void **) {
     static uint8_t sample[SAMPLE_BYTES];
     fill_sample(sample);
     const size_t sizes[] = {1, 100, 4096, 4097, SAMPLE_BYTES};
@@ -57,8 +56,7 @@ static void each_codec_round_trips_up_to_its_exact_limit(void **state) {
     }
 }
 
-static void other_framings_of_clients_are_read(void **state) {
-    (void)state;
+static void other_framings_of_clients_are_read(void **) {
     static uint8_t sample[SAMPLE_BYTES];
     fill_sample(sample);
     struct esk_slice plain = esk_slice(sample, SAMPLE_BYTES);
@@ -86,8 +84,7 @@ static void other_framings_of_clients_are_read(void **state) {
     esk_buffer_fini(&packed);
 }
 
-static void a_cut_or_flipped_input_is_an_error_or_bounded(void **state) {
-    (void)state;
+static void a_cut_or_flipped_input_is_an_error_or_bounded(void **) {
     static uint8_t sample[SAMPLE_BYTES];
     fill_sample(sample);
     struct esk_slice plain = esk_slice(sample + SAMPLE_BYTES / 2 - 100, 200);
@@ -124,8 +121,7 @@ static void a_cut_or_flipped_input_is_an_error_or_bounded(void **state) {
     }
 }
 
-static void a_bomb_is_refused_within_the_limit(void **state) {
-    (void)state;
+static void a_bomb_is_refused_within_the_limit(void **) {
     const size_t bomb_bytes = 20 * 1024 * 1024;
     const size_t limit_bytes = 100000;
     uint8_t *zeros = esk_alloc_zeroed(1, bomb_bytes);
@@ -147,8 +143,7 @@ static void a_bomb_is_refused_within_the_limit(void **state) {
     free(zeros);
 }
 
-static void declared_sizes_are_checked_before_allocation(void **state) {
-    (void)state;
+static void declared_sizes_are_checked_before_allocation(void **) {
     struct esk_buffer output;
     esk_buffer_init(&output);
     const uint8_t snappy_4g[] = {0xff, 0xff, 0xff, 0xff, 0x0f, 0x00, 'x'};

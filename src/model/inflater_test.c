@@ -77,8 +77,7 @@ static struct esk_slice pack_gzip(struct esk_slice plain, int level, int strateg
     return esk_buffer_slice(packed);
 }
 
-static void gzip_members_are_decoded_block_by_block(void **state) {
-    (void)state;
+static void gzip_members_are_decoded_block_by_block(void **) {
     const int flushes[] = {Z_NO_FLUSH, Z_BLOCK, Z_SYNC_FLUSH, Z_PARTIAL_FLUSH};
     struct esk_buffer text = {0}, packed = {0};
     for (unsigned variant = 0; variant < 48; variant++) {
@@ -96,8 +95,7 @@ static void gzip_members_are_decoded_block_by_block(void **state) {
     esk_buffer_fini(&packed);
 }
 
-static void a_damaged_gzip_member_is_never_accepted_against_zlib(void **state) {
-    (void)state;
+static void a_damaged_gzip_member_is_never_accepted_against_zlib(void **) {
     struct esk_buffer text = {0}, packed = {0};
     pack_gzip(make_text(20000, 20000, &text), 6, 0, 19000, Z_BLOCK, &packed);
     assert_true(check_gzip_against_library(esk_buffer_slice(&packed), LIMIT_BYTES));
@@ -116,8 +114,7 @@ static void a_damaged_gzip_member_is_never_accepted_against_zlib(void **state) {
 }
 
 /* ISA-L alone would accept both members, but consumers can read only the first. */
-static void a_later_gzip_block_with_an_incomplete_code_is_refused(void **state) {
-    (void)state;
+static void a_later_gzip_block_with_an_incomplete_code_is_refused(void **) {
     /* Final blocks with the byte 0, which has a code of 1 bit. The code for the end of the block
      * has 1 bit in the first and 2 bits in the second. */
     static const uint8_t blocks[2][13] = {
@@ -143,8 +140,7 @@ static void a_later_gzip_block_with_an_incomplete_code_is_refused(void **state) 
     }
 }
 
-static void lz4_frames_of_independent_blocks_are_decoded_in_place(void **state) {
-    (void)state;
+static void lz4_frames_of_independent_blocks_are_decoded_in_place(void **) {
     const size_t periods[] = {300000, 10}; /* The second text outgrows the first room. */
     for (unsigned variant = 0; variant < 32; variant++) {
         struct esk_buffer text = {0}, packed = {0};
@@ -162,8 +158,7 @@ static void lz4_frames_of_independent_blocks_are_decoded_in_place(void **state) 
     }
 }
 
-static void a_damaged_lz4_frame_is_never_accepted_against_the_library(void **state) {
-    (void)state;
+static void a_damaged_lz4_frame_is_never_accepted_against_the_library(void **) {
     struct esk_buffer text = {0}, packed = {0};
     const LZ4F_frameInfo_t frames[] = {
         {.contentSize = 300},
@@ -187,8 +182,7 @@ static void a_damaged_lz4_frame_is_never_accepted_against_the_library(void **sta
     esk_buffer_fini(&packed);
 }
 
-static void a_zstd_window_is_widened_just_to_cover_the_content(void **state) {
-    (void)state;
+static void a_zstd_window_is_widened_just_to_cover_the_content(void **) {
     struct esk_buffer text = {0}, packed = {0};
     pack_zstd(make_text(700000, 450000, &text), 19, 9, &packed);
     packed.data[AT_ZSTD_WINDOW] = (17 - 10) << 3; /* The matches now reach beyond the window. */
@@ -200,8 +194,7 @@ static void a_zstd_window_is_widened_just_to_cover_the_content(void **state) {
     esk_buffer_fini(&packed);
 }
 
-static void a_damaged_zstd_frame_is_portable_only_if_it_streams(void **state) {
-    (void)state;
+static void a_damaged_zstd_frame_is_portable_only_if_it_streams(void **) {
     struct esk_buffer text = {0}, packed = {0};
     pack_zstd(make_text(2049, 2049, &text), 11, 9, &packed);
     for (size_t bit = 0; bit < packed.size * 8; bit++) {
@@ -216,8 +209,7 @@ static void a_damaged_zstd_frame_is_portable_only_if_it_streams(void **state) {
     esk_buffer_fini(&packed);
 }
 
-static void a_zstd_frame_of_unknown_size_does_not_allocate_the_limit(void **state) {
-    (void)state;
+static void a_zstd_frame_of_unknown_size_does_not_allocate_the_limit(void **) {
     struct esk_buffer text = {0}, packed = {0}, output = {0};
     deflate_zstd(make_text(500000, 100, &text), false, &packed);
     assert_int_equal(
@@ -244,8 +236,7 @@ static void *use_buffer(void *context) {
     return nullptr;
 }
 
-static void a_thread_keeps_a_buffer_up_to_the_limit(void **state) {
-    (void)state;
+static void a_thread_keeps_a_buffer_up_to_the_limit(void **) {
     for (size_t excess = 0; excess <= 1; excess++) {
         size_t size = ESK_INFLATER_KEPT_BYTES_MAX + excess;
         pthread_t thread;

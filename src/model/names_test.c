@@ -16,8 +16,7 @@ static enum esk_err id(const void *bytes, size_t size) {
     return esk_id_check(esk_slice(bytes, size), "group", nullptr);
 }
 
-static void topic_names_have_their_alphabet_and_length(void **state) {
-    (void)state;
+static void topic_names_have_their_alphabet_and_length(void **) {
     char name[251];
     memset(name, 'n', sizeof(name));
     name[249] = '\0';
@@ -38,8 +37,7 @@ static void topic_names_have_their_alphabet_and_length(void **state) {
     assert_string_equal(error.text, "topic name must have 1 to 249 characters, not 0");
 }
 
-static void ids_are_text_without_control_characters(void **state) {
-    (void)state;
+static void ids_are_text_without_control_characters(void **) {
     char long_id[201];
     memset(long_id, 'x', sizeof(long_id));
     assert_int_equal(id(long_id, 200), ESK_OK);
@@ -79,8 +77,7 @@ static size_t encode(uint32_t point, uint8_t *at) {
     return 4;
 }
 
-static void utf8_accepts_exactly_the_scalar_values(void **state) {
-    (void)state;
+static void utf8_accepts_exactly_the_scalar_values(void **) {
     for (uint32_t point = 0; point < 0x140000; point++) {
         uint8_t bytes[4];
         size_t size = encode(point, bytes);
@@ -97,8 +94,7 @@ static void utf8_accepts_exactly_the_scalar_values(void **state) {
     }
 }
 
-static void utf8_finds_the_first_bad_byte_at_every_place(void **state) {
-    (void)state;
+static void utf8_finds_the_first_bad_byte_at_every_place(void **) {
     uint8_t bytes[100];
     for (size_t at = 0; at < sizeof(bytes); at++) {
         memset(bytes, 'a', sizeof(bytes));
@@ -109,8 +105,7 @@ static void utf8_finds_the_first_bad_byte_at_every_place(void **state) {
     assert_true(esk_utf8_valid(esk_slice(nullptr, 0)));
 }
 
-static void misspellings_are_close_and_series_are_not(void **state) {
-    (void)state;
+static void misspellings_are_close_and_series_are_not(void **) {
     static const struct {
         const char *one, *other;
         bool are_close;

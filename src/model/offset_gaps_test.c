@@ -9,8 +9,7 @@
 
 #define STEP (10 + ESK_RESTORE_GAP) /* Ten records and a gap. */
 
-static void more_gaps_than_the_list_holds_are_left_out(void **state) {
-    (void)state;
+static void more_gaps_than_the_list_holds_are_left_out(void **) {
     struct esk_offset_gaps gaps = {0};
     for (uint64_t i = 0; i < 7; i++) {
         esk_offset_gaps_add(
@@ -24,13 +23,11 @@ static void more_gaps_than_the_list_holds_are_left_out(void **state) {
     assert_int_equal(esk_offset_before(&gaps, 7 * STEP + 1, 100), 0);
 }
 
-static void billions_of_records_are_no_gap(void **state) {
-    (void)state;
+static void billions_of_records_are_no_gap(void **) {
     assert_int_equal(esk_offset_distance(&(struct esk_offset_gaps){0}, 0, STEP), STEP);
 }
 
-static void an_estimate_that_begins_inside_a_gap_is_small(void **state) {
-    (void)state;
+static void an_estimate_that_begins_inside_a_gap_is_small(void **) {
     assert_int_equal(esk_offset_distance_estimate(4, STEP), 6);
     assert_int_equal(esk_offset_distance_estimate(500, STEP), 0);
 }

@@ -64,16 +64,14 @@ static struct esk_block *build_two(void) {
     return block;
 }
 
-static void the_builder_makes_the_golden_bytes(void **state) {
-    (void)state;
+static void the_builder_makes_the_golden_bytes(void **) {
     struct esk_block *block = build_two();
     assert_int_equal(block->size, sizeof(golden_two) - 1);
     assert_memory_equal(block->data, golden_two, block->size);
     esk_block_release(block);
 }
 
-static void the_empty_batch_is_sound_but_no_producer_may_send_it(void **state) {
-    (void)state;
+static void the_empty_batch_is_sound_but_no_producer_may_send_it(void **) {
     struct esk_batch_header header;
     assert_int_equal(
         esk_batch_check(esk_slice(golden_empty, 61), &sparse, &header, nullptr, nullptr), ESK_OK);
@@ -83,8 +81,7 @@ static void the_empty_batch_is_sound_but_no_producer_may_send_it(void **state) {
     assert_int_equal(check(golden_empty, 61, &dense), ESK_ERR_CORRUPT);
 }
 
-static void a_patch_leaves_the_crc_right(void **state) {
-    (void)state;
+static void a_patch_leaves_the_crc_right(void **) {
     struct esk_block *block = build_two();
     esk_batch_patch(block->data, 1234567890123, 77);
     struct esk_batch_header header;
@@ -136,8 +133,7 @@ static void pack(enum esk_codec codec, struct esk_buffer *batch) {
     fix_crc(batch->data, batch->size);
 }
 
-static void records_come_back_through_every_codec(void **state) {
-    (void)state;
+static void records_come_back_through_every_codec(void **) {
     struct esk_buffer batch;
     struct esk_buffer scratch;
     esk_buffer_init(&batch);
@@ -172,8 +168,7 @@ static void records_come_back_through_every_codec(void **state) {
     esk_buffer_fini(&scratch);
 }
 
-static void every_cut_and_every_flipped_bit_is_noticed(void **state) {
-    (void)state;
+static void every_cut_and_every_flipped_bit_is_noticed(void **) {
     uint8_t bytes[sizeof(golden_two) - 1];
     memcpy(bytes, golden_two, sizeof(bytes));
     for (size_t size = 0; size < sizeof(bytes); size++) {
@@ -198,8 +193,7 @@ static bool is_structure(size_t at) {
            memchr(places, (int)at, sizeof(places)) != nullptr;
 }
 
-static void malformed_batches_with_a_valid_crc_are_refused(void **state) {
-    (void)state;
+static void malformed_batches_with_a_valid_crc_are_refused(void **) {
     /* Flip each bit that the CRC covers, and correct the CRC. The batch stays valid only if the
      * flip leaves its structure intact: content, timestamps, unused attributes, or null changed to
      * empty. */
@@ -221,8 +215,7 @@ static void malformed_batches_with_a_valid_crc_are_refused(void **state) {
     }
 }
 
-static void counts_are_compared_with_bytes(void **state) {
-    (void)state;
+static void counts_are_compared_with_bytes(void **) {
     uint8_t bytes[sizeof(golden_two) - 1];
     memcpy(bytes, golden_two, sizeof(bytes));
     esk_store_u32(bytes + ESK_BATCH_AT_RECORD_COUNT, INT32_MAX);
@@ -255,8 +248,7 @@ static void counts_are_compared_with_bytes(void **state) {
     assert_int_equal(check(bytes, sizeof(bytes), &sparse), ESK_OK);
 }
 
-static void limits_are_exact(void **state) {
-    (void)state;
+static void limits_are_exact(void **) {
     const uint8_t *bytes = (const uint8_t *)golden_two;
     const size_t size = sizeof(golden_two) - 1;
     struct esk_batch_limits limits = {(uint32_t)size, 1 << 20, 14, true, false};
@@ -268,8 +260,7 @@ static void limits_are_exact(void **state) {
     assert_int_equal(check(bytes, size, &limits), ESK_ERR_TOO_LARGE);
 }
 
-static void malformed_records_stop_the_iterator(void **state) {
-    (void)state;
+static void malformed_records_stop_the_iterator(void **) {
     const struct {
         const char *bytes;
         size_t size;
@@ -311,8 +302,7 @@ static void malformed_records_stop_the_iterator(void **state) {
     assert_true(record.headers.failed);
 }
 
-static void the_builder_grows_from_nothing_to_any_size(void **state) {
-    (void)state;
+static void the_builder_grows_from_nothing_to_any_size(void **) {
     struct esk_batch_builder builder;
     esk_batch_builder_begin(&builder, 5, 0);
     builder.producer_id = 1004;
@@ -352,8 +342,7 @@ static void the_builder_grows_from_nothing_to_any_size(void **state) {
     esk_batch_builder_abandon(&builder);
 }
 
-static void timestamps_of_hostile_batches_do_not_overflow(void **state) {
-    (void)state;
+static void timestamps_of_hostile_batches_do_not_overflow(void **) {
     struct esk_batch_header header = {.base_timestamp_ms = INT64_MAX, .max_timestamp_ms = 9};
     struct esk_record record = {.timestamp_delta = INT64_MAX};
     assert_int_equal(esk_record_timestamp_ms(&header, &record), -2);
@@ -367,8 +356,7 @@ static void timestamps_of_hostile_batches_do_not_overflow(void **state) {
     assert_int_equal(check(bytes, sizeof(bytes), &dense), ESK_ERR_CORRUPT);
 }
 
-static void a_frame_in_a_file_is_bounded_before_it_is_read(void **state) {
-    (void)state;
+static void a_frame_in_a_file_is_bounded_before_it_is_read(void **) {
     struct esk_batch_header header;
     uint8_t bytes[sizeof(golden_two) - 1];
     const size_t size = sizeof(bytes);

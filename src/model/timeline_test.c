@@ -33,8 +33,7 @@ static struct esk_unread unread(const struct esk_timeline *timeline, uint64_t of
     return found;
 }
 
-static void the_error_of_an_age_is_a_part_of_that_age(void **state) {
-    (void)state;
+static void the_error_of_an_age_is_a_part_of_that_age(void **) {
     static int64_t times_ms[BATCHES];
     static uint64_t offsets[BATCHES];
     struct esk_timeline timeline = {0};
@@ -58,8 +57,7 @@ static void the_error_of_an_age_is_a_part_of_that_age(void **state) {
     esk_timeline_fini(&timeline);
 }
 
-static void markers_and_aborted_records_are_not_unread(void **state) {
-    (void)state;
+static void markers_and_aborted_records_are_not_unread(void **) {
     struct esk_timeline timeline = {0};
     add(&timeline, 3, START_MS, 7);
     add(&timeline, 2, START_MS, 8);
@@ -75,8 +73,7 @@ static void markers_and_aborted_records_are_not_unread(void **state) {
     esk_timeline_fini(&timeline);
 }
 
-static void merged_spans_never_count_fewer_records_than_are_unread(void **state) {
-    (void)state;
+static void merged_spans_never_count_fewer_records_than_are_unread(void **) {
     struct esk_timeline timeline = {0};
     uint64_t offsets[400];
     for (size_t i = 0; i < 400; i++) {
@@ -94,8 +91,7 @@ static void merged_spans_never_count_fewer_records_than_are_unread(void **state)
     esk_timeline_fini(&timeline);
 }
 
-static void the_rate_covers_the_last_window(void **state) {
-    (void)state;
+static void the_rate_covers_the_last_window(void **) {
     struct esk_timeline timeline = {0};
     for (int64_t ms = 0; ms <= 600000; ms += 100) {
         add(&timeline, ms < 500000 ? 1000 : 5, START_MS + ms, -1);
@@ -106,8 +102,7 @@ static void the_rate_covers_the_last_window(void **state) {
     esk_timeline_fini(&timeline);
 }
 
-static void the_nearer_retention_limit_counts(void **state) {
-    (void)state;
+static void the_nearer_retention_limit_counts(void **) {
     struct esk_timeline timeline = {0};
     const struct esk_offset_gaps gaps = {0};
     add(&timeline, 10, START_MS, -1);
@@ -121,8 +116,7 @@ static void the_nearer_retention_limit_counts(void **state) {
     esk_timeline_fini(&timeline);
 }
 
-static void the_file_matches_its_golden_copy_and_any_damage_empties_it(void **state) {
-    (void)state;
+static void the_file_matches_its_golden_copy_and_any_damage_empties_it(void **) {
     struct esk_timeline timeline = {0};
     struct esk_buffer bytes = {0};
     uint8_t golden[256];

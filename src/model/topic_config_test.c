@@ -25,8 +25,7 @@ static struct esk_topic_config check_change(const char *before,
     return config;
 }
 
-static void every_default_is_stored_and_read_back(void **state) {
-    (void)state;
+static void every_default_is_stored_and_read_back(void **) {
     struct esk_setting_values values;
     struct esk_buffer first, second;
     esk_buffer_init(&first);
@@ -42,8 +41,7 @@ static void every_default_is_stored_and_read_back(void **state) {
     esk_buffer_fini(&second);
 }
 
-static void the_partitioner_is_fixed(void **state) {
-    (void)state;
+static void the_partitioner_is_fixed(void **) {
     struct esk_topic_config_change change = {0};
     esk_setting_give(&change.values, ESK_SETTING_PARTITIONER, ESK_PARTITIONER_MURMUR2);
     check_change("", &change, "partitioner is fixed when the topic is created");
@@ -52,8 +50,7 @@ static void the_partitioner_is_fixed(void **state) {
                      ESK_PARTITIONER_MURMUR2);
 }
 
-static void a_change_sets_resets_and_leaves_the_rest(void **state) {
-    (void)state;
+static void a_change_sets_resets_and_leaves_the_rest(void **) {
     struct esk_topic_config_change change = {.reset = ESK_SETTING_BIT(ESK_SETTING_RETENTION_MS)};
     esk_setting_give(&change.values, ESK_SETTING_SEGMENT_BYTES, INT32_MAX);
     struct esk_topic_config config = check_change("retention_ms=5\nsegment_ms=7\n", &change,
@@ -66,8 +63,7 @@ static void a_change_sets_resets_and_leaves_the_rest(void **state) {
     check_change("", &change, "segment_bytes must be 4096 to 2147483647");
 }
 
-static void a_policy_is_added_to_and_subtracted_from(void **state) {
-    (void)state;
+static void a_policy_is_added_to_and_subtracted_from(void **) {
     struct esk_topic_config_change change = {.added = ESK_SETTING_BIT(ESK_SETTING_CLEANUP_POLICY)};
     esk_setting_give(&change.values, ESK_SETTING_CLEANUP_POLICY, ESK_CLEANUP_COMPACT);
     check_change("", &change, "cleanup_policy=delete,compact\n");
@@ -76,8 +72,7 @@ static void a_policy_is_added_to_and_subtracted_from(void **state) {
     check_change("cleanup_policy=delete,compact\n", &change, "cleanup_policy=delete\n");
 }
 
-static void damaged_and_unknown_settings_give_different_errors(void **state) {
-    (void)state;
+static void damaged_and_unknown_settings_give_different_errors(void **) {
     const char *const damaged[] = {"segment_ms=1",
                                    "segment_ms\n",
                                    "segment_ms=\n",

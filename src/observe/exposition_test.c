@@ -12,8 +12,7 @@ static const char *text_of(struct esk_buffer *buffer) {
     return (const char *)buffer->data;
 }
 
-static void a_histogram_counts_at_its_bounds(void **state) {
-    (void)state;
+static void a_histogram_counts_at_its_bounds(void **) {
     struct esk_histogram histogram = {0};
     const uint64_t values[] = {0, 1, 2, 3, 4, 5, UINT64_C(1) << 35, (UINT64_C(1) << 35) + 1};
     for (size_t i = 0; i < 8; i++) {
@@ -28,8 +27,7 @@ static void a_histogram_counts_at_its_bounds(void **state) {
     assert_int_equal(esk_histogram_count(&histogram), 8);
 }
 
-static void a_quantile_is_the_bound_above_it(void **state) {
-    (void)state;
+static void a_quantile_is_the_bound_above_it(void **) {
     struct esk_histogram histogram = {0};
     assert_int_equal(esk_histogram_quantile(&histogram, 0.5), 0);
     for (uint64_t value = 1; value <= 1000; value++) {
@@ -42,8 +40,7 @@ static void a_quantile_is_the_bound_above_it(void **state) {
     assert_true(esk_histogram_quantile(&histogram, 1.0) == UINT64_MAX);
 }
 
-static void registries_are_summed_unless_labelled_by_shard(void **state) {
-    (void)state;
+static void registries_are_summed_unless_labelled_by_shard(void **) {
     struct esk_counter flushes[2] = {{3}, {4}};
     struct esk_counter requests[2] = {{10}, {20}};
     struct esk_counter iterations[2] = {{1500000}, {2000000000}};
@@ -80,8 +77,7 @@ static void registries_are_summed_unless_labelled_by_shard(void **state) {
     esk_metrics_destroy(shards[1]);
 }
 
-static void histograms_are_cumulative_in_seconds(void **state) {
-    (void)state;
+static void histograms_are_cumulative_in_seconds(void **) {
     struct esk_histogram histograms[2] = {0};
     esk_histogram_record(&histograms[0], 1000);       /* This is below the first exported bound. */
     esk_histogram_record(&histograms[0], 20000);      /* This falls in the bucket of 2^15 ns. */
@@ -120,8 +116,7 @@ static void histograms_are_cumulative_in_seconds(void **state) {
     esk_metrics_destroy(shards[1]);
 }
 
-static void label_values_are_escaped(void **state) {
-    (void)state;
+static void label_values_are_escaped(void **) {
     struct esk_buffer labels;
     struct esk_buffer out;
     esk_buffer_init(&labels);

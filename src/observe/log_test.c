@@ -14,14 +14,11 @@ static char written[2 * ESK_LOG_LINE_BYTES];
 static size_t writes;
 static int64_t passed_ms;
 
-static int64_t clock_ms(void *context) {
-    (void)context;
+static int64_t clock_ms(void *) {
     return 1764485040123 + passed_ms;
 }
 
-static void keep(void *context, enum esk_log_level level, const char *line, size_t size) {
-    (void)level;
-    (void)context;
+static void keep(void *, enum esk_log_level, const char *line, size_t size) {
     writes++;
     memcpy(written, line, size);
     written[size] = '\0';
@@ -33,8 +30,7 @@ static struct esk_log make(bool json) {
         .level = ESK_LOG_INFO, .json = json, .wall_ms = clock_ms, .write = keep};
 }
 
-static void lines_have_event_text_and_fields(void **state) {
-    (void)state;
+static void lines_have_event_text_and_fields(void **) {
     struct esk_log log = make(false);
     ESK_LOG(&log, ESK_LOG_INFO, "listening", "HTTP door open", esk_field_text("door", "http"),
             esk_field_i64("port", -1), esk_field_u64("most", UINT64_MAX));
@@ -50,8 +46,7 @@ static void lines_have_event_text_and_fields(void **state) {
                         "\"port\":-1,\"most\":18446744073709551615}\n");
 }
 
-static void lines_above_the_level_are_dropped(void **state) {
-    (void)state;
+static void lines_above_the_level_are_dropped(void **) {
     struct esk_log log = make(false);
     esk_log_line(&log, ESK_LOG_DEBUG, "event", "text", nullptr, 0);
     assert_int_equal(writes, 0);
@@ -60,8 +55,7 @@ static void lines_above_the_level_are_dropped(void **state) {
     esk_log_line(nullptr, ESK_LOG_ERROR, "event", "text", nullptr, 0);
 }
 
-static void any_bytes_stay_one_line_and_valid(void **state) {
-    (void)state;
+static void any_bytes_stay_one_line_and_valid(void **) {
     struct esk_field field =
         esk_field_text("v", "a\nb\"\\\x01\xc3\xa9\xff\xed\xa0\x80\xf0\x9f\x98\x80\xc3");
     struct esk_log log = make(true);
@@ -76,8 +70,7 @@ static void any_bytes_stay_one_line_and_valid(void **state) {
 }
 
 /* A line must stay well-formed for all value lengths near the limits. */
-static void long_values_are_cut_inside_their_quotes(void **state) {
-    (void)state;
+static void long_values_are_cut_inside_their_quotes(void **) {
     static char value[3000];
     for (size_t size = 900; size < 1100; size += 7) {
         memset(value, '"', size);
@@ -116,8 +109,7 @@ static size_t count_written(const char *event, uint64_t lines, uint64_t partitio
     return writes;
 }
 
-static void repeated_warnings_are_counted_instead_of_written(void **state) {
-    (void)state;
+static void repeated_warnings_are_counted_instead_of_written(void **) {
     esk_log_repeats_limit();
     assert_int_equal(count_written("repeated", 1000, 1), 1 + ESK_LOG_REPEATS_BURST);
     assert_int_equal(count_written("lost", 1000, 1000), 1000);

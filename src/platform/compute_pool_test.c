@@ -14,8 +14,7 @@
 static struct esk_mail jobs[ESK_WORK_CLASS_COUNT][FLOOD], *posted[ESK_WORK_CLASS_COUNT * FLOOD];
 static unsigned thread_count, posted_count, ended_count;
 
-static void post(struct esk_executor *to, struct esk_mail *mail) {
-    (void)to;
+static void post(struct esk_executor *, struct esk_mail *mail) {
     posted[posted_count++] = mail;
 }
 
@@ -35,8 +34,7 @@ static void destroy_worker(struct esk_platform *platform, struct esk_executor *w
     }
 }
 
-static void run_job(struct esk_mail *mail) {
-    (void)mail;
+static void run_job(struct esk_mail *) {
     ended_count++;
 }
 
@@ -51,8 +49,7 @@ static unsigned flood(struct esk_compute_pool *pool, enum esk_work_class work_cl
     return posted_count - before;
 }
 
-static void records_get_a_thread_for_each_shard_beside_floods_of_other_work(void **state) {
-    (void)state;
+static void records_get_a_thread_for_each_shard_beside_floods_of_other_work(void **) {
     static const struct esk_platform_ops ops = {.worker_create = create_worker,
                                                 .worker_destroy = destroy_worker};
     struct esk_platform platform = {.ops = &ops};

@@ -9,8 +9,7 @@
 
 #include <cmocka.h>
 
-static void shares_fit_into_the_limit(void **state) {
-    (void)state;
+static void shares_fit_into_the_limit(void **) {
     const uint64_t limits[] = {64, 256, 512, 1024, 4096, 65536, 1u << 20, UINT64_MAX};
     for (size_t i = 0; i < countof(limits); i++) {
         for (uint32_t shards = 1; shards <= 256; shards *= 4) {
@@ -43,31 +42,26 @@ static enum esk_err refuse(struct esk_platform *platform, struct esk_error *erro
     return esk_fail(error, ESK_ERR_LIMIT, "no descriptor");
 }
 
-static enum esk_err scarce_open(struct esk_platform *platform, const char *path, unsigned flags,
+static enum esk_err scarce_open(struct esk_platform *platform, const char *, unsigned,
                                 struct esk_file **file, struct esk_error *error) {
-    (void)path;
-    (void)flags;
     *file = nullptr;
     return refuse(platform, error);
 }
 
-static enum esk_err scarce_sync(struct esk_platform *platform, const char *path,
+static enum esk_err scarce_sync(struct esk_platform *platform, const char *,
                                 struct esk_error *error) {
-    (void)path;
     return refuse(platform, error);
 }
 
-static enum esk_err scarce_list(struct esk_platform *platform, const char *path,
+static enum esk_err scarce_list(struct esk_platform *platform, const char *,
                                 enum esk_err (*visit)(void *context, const char *name,
                                                       bool is_folder),
                                 void *context, struct esk_error *error) {
-    (void)path;
     enum esk_err err = refuse(platform, error);
     return err == ESK_OK ? visit(context, "name", false) : err;
 }
 
-static void scarce_pause(struct esk_platform *platform, uint64_t ns) {
-    (void)ns;
+static void scarce_pause(struct esk_platform *platform, uint64_t) {
     ((struct scarce *)platform)->pauses++;
 }
 
@@ -77,16 +71,14 @@ static bool relieve(void *context) {
     return scarce->closable > 0;
 }
 
-static enum esk_err count_name(void *context, const char *name, bool is_folder) {
-    (void)is_folder;
+static enum esk_err count_name(void *context, const char *name, bool) {
     unsigned *count = context;
     assert_string_equal(name, "name");
     (*count)++;
     return ESK_ERR_LIMIT; /* This failure comes from the visitor, not from the open. */
 }
 
-static void an_open_without_a_descriptor_is_tried_again(void **state) {
-    (void)state;
+static void an_open_without_a_descriptor_is_tried_again(void **) {
     static const struct esk_platform_ops ops = {.file_open = scarce_open,
                                                 .folder_sync = scarce_sync,
                                                 .folder_list = scarce_list,

@@ -24,8 +24,7 @@ static struct esk_disk_compression compression;
 static uint64_t clock_ns;
 static unsigned frame_count; /* The frames that were compressed. */
 
-static int setup(void **state) {
-    (void)state;
+static int setup(void **) {
     compression = (struct esk_disk_compression){0};
     clock_ns = frame_count = 0;
     return 0;
@@ -59,8 +58,7 @@ static int run_for(int seconds, struct load load) {
     return changes;
 }
 
-static void compression_lasts_as_long_as_its_load(void **state) {
-    (void)state;
+static void compression_lasts_as_long_as_its_load(void **) {
     struct load lower = scattered, light = scattered;
     lower.rate = 35;
     light.rate = 20;
@@ -97,8 +95,7 @@ static bool is_on_after(double rate) {
     return compression.is_on;
 }
 
-static void two_periods_at_a_high_rate_begin_it_before_any_wait(void **state) {
-    (void)state;
+static void two_periods_at_a_high_rate_begin_it_before_any_wait(void **) {
     assert_false(is_on_after(60));
     assert_true(is_on_after(60));
     for (int i = 0; i < 600; i++) {
@@ -106,8 +103,7 @@ static void two_periods_at_a_high_rate_begin_it_before_any_wait(void **state) {
     }
 }
 
-static void zeros_are_affordable_only_beside_a_moderate_load(void **state) {
-    (void)state;
+static void zeros_are_affordable_only_beside_a_moderate_load(void **) {
     assert_false(is_on_after(60));
     assert_int_equal(compression.affordable_percent, 0);
     assert_true(is_on_after(60));
@@ -118,36 +114,31 @@ static void zeros_are_affordable_only_beside_a_moderate_load(void **state) {
     assert_int_equal(compression.affordable_percent, 0);
 }
 
-static void single_bursts_do_not_begin_it(void **state) {
-    (void)state;
+static void single_bursts_do_not_begin_it(void **) {
     for (int i = 0; i < 600; i++) {
         assert_false(is_on_after(i % 5 == 0 ? 90 : 5));
     }
 }
 
-static void long_waits_begin_it_at_a_lower_rate(void **state) {
-    (void)state;
+static void long_waits_begin_it_at_a_lower_rate(void **) {
     assert_int_equal(run_for(60, (struct load){41, 0.015, 0.02, 0.2, false, true, false}), 0);
     assert_int_equal(run_for(60, (struct load){41, 0.15, 0.02, 0.2, false, false, false}), 1);
 }
 
-static void records_that_do_not_shrink_cost_one_sample_in_a_period(void **state) {
-    (void)state;
+static void records_that_do_not_shrink_cost_one_sample_in_a_period(void **) {
     struct load random = scattered;
     random.stored_share = 1;
     assert_int_equal(run_for(60, random), 0);
     assert_in_range(frame_count, 1, 600);
 }
 
-static void a_load_at_the_disks_rate_keeps_its_direct_writes(void **state) {
-    (void)state;
+static void a_load_at_the_disks_rate_keeps_its_direct_writes(void **) {
     struct load full = scattered;
     full.rate = 120;
     assert_int_equal(run_for(60, full), 0);
 }
 
-static void compression_that_does_not_help_is_tried_once_a_minute(void **state) {
-    (void)state;
+static void compression_that_does_not_help_is_tried_once_a_minute(void **) {
     struct load closed_loop = scattered;
     closed_loop.compressed_wait_s = closed_loop.wait_s;
     assert_int_equal(run_for(60, closed_loop), 2);
@@ -155,15 +146,13 @@ static void compression_that_does_not_help_is_tried_once_a_minute(void **state) 
     assert_int_equal(run_for(60, closed_loop), 2);
 }
 
-static void waits_that_direct_writes_would_lengthen_do_not_end_it(void **state) {
-    (void)state;
+static void waits_that_direct_writes_would_lengthen_do_not_end_it(void **) {
     struct load busy = scattered;
     busy.compressed_wait_s = 0.08;
     assert_int_equal(run_for(600, busy), 1);
 }
 
-static void producers_that_speed_up_do_not_make_it_oscillate(void **state) {
-    (void)state;
+static void producers_that_speed_up_do_not_make_it_oscillate(void **) {
     struct load faster = scattered;
     faster.rate = 105;
     int changes = 0;
@@ -173,16 +162,14 @@ static void producers_that_speed_up_do_not_make_it_oscillate(void **state) {
     assert_int_equal(changes, 2);
 }
 
-static void a_burst_of_random_records_ends_it_only_meanwhile(void **state) {
-    (void)state;
+static void a_burst_of_random_records_ends_it_only_meanwhile(void **) {
     struct load random = scattered;
     random.stored_share = 1;
     random.compressed_wait_s = random.wait_s;
     assert_int_equal(run_for(5, scattered) + run_for(3, random) + run_for(1, scattered), 3);
 }
 
-static void the_sample_of_an_earlier_load_does_not_count(void **state) {
-    (void)state;
+static void the_sample_of_an_earlier_load_does_not_count(void **) {
     const struct esk_disk_demand unsampled = {.duration_ns = PERIOD_NS,
                                               .backlog_bytes = 10000000,
                                               .accepted_rate = 80,

@@ -30,14 +30,12 @@ static bool favours_latency_after(uint64_t kib, uint64_t ms) {
     return esk_disk_load_favours_latency(&load, ms * ESK_NS_PER_MS);
 }
 
-static void one_fast_flush_shows_a_fast_disk(void **state) {
-    (void)state;
+static void one_fast_flush_shows_a_fast_disk(void **) {
     begin(200);
     assert_false(favours_latency_after(0, 1));
 }
 
-static void a_fast_disk_is_lightly_loaded_up_to_one_unit(void **state) {
-    (void)state;
+static void a_fast_disk_is_lightly_loaded_up_to_one_unit(void **) {
     begin(200);
     (void)favours_latency_after(200, 1);
     assert_true(esk_disk_load_is_fast_and_light(&load, 2 * ESK_NS_PER_MS));
@@ -60,8 +58,7 @@ static int flush_for(int seconds, uint64_t flush_us, uint64_t queued_kib) {
     return changes;
 }
 
-static void seconds_of_another_speed_change_nothing(void **state) {
-    (void)state;
+static void seconds_of_another_speed_change_nothing(void **) {
     static const uint64_t speeds_us[] = {100, 2000};
     for (int usual = 0; usual < 2; usual++) {
         begin(speeds_us[usual]);
@@ -73,8 +70,7 @@ static void seconds_of_another_speed_change_nothing(void **state) {
     assert_int_equal(esk_disk_load_break_even_bytes(&load), 640 * KIB);
 }
 
-static void a_lasting_change_shows_within_half_a_minute(void **state) {
-    (void)state;
+static void a_lasting_change_shows_within_half_a_minute(void **) {
     begin(100);
     for (int i = 0; i < 3; i++) {
         assert_int_equal(flush_for(30, 2000, 4), 1);
@@ -85,32 +81,28 @@ static void a_lasting_change_shows_within_half_a_minute(void **state) {
     }
 }
 
-static void a_disk_near_the_limit_keeps_its_verdict(void **state) {
-    (void)state;
+static void a_disk_near_the_limit_keeps_its_verdict(void **) {
     begin(450);
     for (int i = 0; i < 10; i++) {
         assert_int_equal(flush_for(60, 600, 4) + flush_for(60, 450, 4), 0);
     }
 }
 
-static void a_saturated_fast_disk_stays_fast(void **state) {
-    (void)state;
+static void a_saturated_fast_disk_stays_fast(void **) {
     begin(200);
     assert_int_equal(flush_for(60, 200, 4), 0);
     assert_int_equal(flush_for(3600, 5000, 2048), 0);
     assert_int_equal(flush_for(60, 200, 4), 0);
 }
 
-static void the_break_even_size_follows_the_latency_up_to_a_limit(void **state) {
-    (void)state;
+static void the_break_even_size_follows_the_latency_up_to_a_limit(void **) {
     begin(1000);
     assert_int_equal(esk_disk_load_break_even_bytes(&load), 320 * KIB);
     begin(10000);
     assert_int_equal(esk_disk_load_break_even_bytes(&load), 768 * KIB);
 }
 
-static void a_backlog_between_the_limits_changes_nothing(void **state) {
-    (void)state;
+static void a_backlog_between_the_limits_changes_nothing(void **) {
     begin(2000);
     assert_true(favours_latency_after(1000, 0));
     assert_false(favours_latency_after(2000, 1));
@@ -122,8 +114,7 @@ static void a_backlog_between_the_limits_changes_nothing(void **state) {
     assert_true(favours_latency_after(1000, 6200));
 }
 
-static void the_backlogs_of_the_shards_add_up(void **state) {
-    (void)state;
+static void the_backlogs_of_the_shards_add_up(void **) {
     begin(2000);
     for (uint64_t kib = 0; kib < 1000; kib++) {
         esk_disk_load_note_backlog(&load, kib * KIB, (kib + 1) * KIB, 0);
@@ -144,8 +135,7 @@ static void note_slow_second(uint64_t mb, uint64_t ms) {
     }
 }
 
-static void a_disk_at_its_limit_takes_no_backlog_above_the_break_even_size(void **state) {
-    (void)state;
+static void a_disk_at_its_limit_takes_no_backlog_above_the_break_even_size(void **) {
     begin(2000);
     note_slow_second(5, 1000);
     assert_true(favours_latency_after(1000, 1000));
@@ -154,8 +144,7 @@ static void a_disk_at_its_limit_takes_no_backlog_above_the_break_even_size(void 
     assert_false(favours_latency_after(1000, 2000));
 }
 
-static void a_low_limit_lowers_the_break_even_size_for_a_minute(void **state) {
-    (void)state;
+static void a_low_limit_lowers_the_break_even_size_for_a_minute(void **) {
     begin(2000);
     note_slow_second(50, 1000);
     note_slow_second(1, 60000);
@@ -164,8 +153,7 @@ static void a_low_limit_lowers_the_break_even_size_for_a_minute(void **state) {
     assert_int_equal(esk_disk_load_break_even_bytes(&load), 640 * KIB);
 }
 
-static void only_a_load_above_half_of_the_bandwidth_needs_single_writes(void **state) {
-    (void)state;
+static void only_a_load_above_half_of_the_bandwidth_needs_single_writes(void **) {
     const struct esk_disk_period period = {.duration_ns = 100 * ESK_NS_PER_MS};
     for (uint64_t mb = 40; mb <= 80; mb += 40) {
         begin(2000);

@@ -20,8 +20,7 @@ static atomic_uint_fast64_t now_ns;
 static atomic_uint served_count;
 static struct esk_disk_scheduler *scheduler;
 
-static uint64_t read_clock(struct esk_platform *platform) {
-    (void)platform;
+static uint64_t read_clock(struct esk_platform *) {
     return now_ns;
 }
 
@@ -63,8 +62,7 @@ static void start_waiting(struct job *job, enum esk_disk_work work) {
     }
 }
 
-static void work_that_frees_room_overtakes_reads_and_produces(void **state) {
-    (void)state;
+static void work_that_frees_room_overtakes_reads_and_produces(void **) {
     struct esk_disk_permit permits[2];
     struct job jobs[3];
     begin(permits);
@@ -79,8 +77,7 @@ static void work_that_frees_room_overtakes_reads_and_produces(void **state) {
     esk_disk_scheduler_destroy(scheduler);
 }
 
-static void a_whole_transfer_is_split_only_if_it_exceeds_the_window(void **state) {
-    (void)state;
+static void a_whole_transfer_is_split_only_if_it_exceeds_the_window(void **) {
     struct esk_disk_permit permits[2];
     begin(permits);
     esk_disk_release(scheduler, permits[0]);
@@ -93,8 +90,7 @@ static void a_whole_transfer_is_split_only_if_it_exceeds_the_window(void **state
     esk_disk_scheduler_destroy(scheduler);
 }
 
-static void a_stream_of_small_transfers_does_not_starve_a_large_one(void **state) {
-    (void)state;
+static void a_stream_of_small_transfers_does_not_starve_a_large_one(void **) {
     struct esk_disk_permit permits[2];
     struct job job;
     begin(permits);
@@ -114,8 +110,7 @@ static void a_stream_of_small_transfers_does_not_starve_a_large_one(void **state
     esk_disk_scheduler_destroy(scheduler);
 }
 
-static void transfers_that_hang_hold_up_no_others(void **state) {
-    (void)state;
+static void transfers_that_hang_hold_up_no_others(void **) {
     struct esk_disk_permit permits[2];
     struct job job;
     begin(permits);
@@ -126,8 +121,7 @@ static void transfers_that_hang_hold_up_no_others(void **state) {
     esk_disk_scheduler_destroy(scheduler);
 }
 
-static void the_window_is_unbounded_while_no_journal_flushes(void **state) {
-    (void)state;
+static void the_window_is_unbounded_while_no_journal_flushes(void **) {
     struct esk_disk_permit permits[2];
     begin(permits);
     now_ns += 11 * ESK_NS_PER_S;

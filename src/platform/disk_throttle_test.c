@@ -25,8 +25,7 @@ static struct esk_disk_load load;
 static uint64_t clock_ns;
 static unsigned frame_count; /* The frames that were compressed. */
 
-static int setup(void **state) {
-    (void)state;
+static int setup(void **) {
     load = (struct esk_disk_load){.unit_bytes = UNIT_BYTES};
     clock_ns = frame_count = 0;
     for (int i = 0; i < ESK_DISK_LOAD_FLUSHES_MIN; i++) {
@@ -55,8 +54,7 @@ static void run(int periods, struct behaviour disk) {
     }
 }
 
-static void a_throttled_disk_is_treated_like_a_volume(void **state) {
-    (void)state;
+static void a_throttled_disk_is_treated_like_a_volume(void **) {
     run(6, calm);
     assert_int_equal(frame_count, 0);
     assert_int_equal(esk_disk_load_break_even_bytes(&load), UNIT_BYTES / 4);
@@ -66,8 +64,7 @@ static void a_throttled_disk_is_treated_like_a_volume(void **state) {
     assert_false(esk_disk_load_is_fast_and_light(&load, clock_ns));
 }
 
-static void compression_outlasts_the_queues_that_it_removes(void **state) {
-    (void)state;
+static void compression_outlasts_the_queues_that_it_removes(void **) {
     run(10, at_limit);
     for (int minute = 0; minute < 60; minute++) {
         run(600, calm);
@@ -89,8 +86,7 @@ static void other_causes_of_slow_flushes_compress_nothing(void **state) {
     }
 }
 
-static void short_queues_compress_nothing(void **state) {
-    (void)state;
+static void short_queues_compress_nothing(void **) {
     for (int i = 0; i < 100; i++) {
         run(5, calm);
         run(2, at_limit);
@@ -98,8 +94,7 @@ static void short_queues_compress_nothing(void **state) {
     assert_int_equal(frame_count, 0);
 }
 
-static void a_higher_rate_rules_out_a_limit_for_a_while(void **state) {
-    (void)state;
+static void a_higher_rate_rules_out_a_limit_for_a_while(void **) {
     run(50, (struct behaviour){200, 1, 1});
     assert_false(load.throttle.wants_timers);
     run(100, at_limit);

@@ -14,8 +14,7 @@ static void pass_ms(uint32_t ms) {
     waited_ms += esk_disk_timer_advance(timer, ms).oldest_ms;
 }
 
-static void close_slowly(struct esk_file *file) {
-    (void)file;
+static void close_slowly(struct esk_file *) {
     pass_ms(7);
 }
 
@@ -58,8 +57,7 @@ static void expect_waited_ms(uint32_t ms) {
     esk_disk_timer_destroy(timer);
 }
 
-static void a_close_is_timed(void **state) {
-    (void)state;
+static void a_close_is_timed(void **) {
     struct esk_file *file = nullptr;
     create_timer();
     assert_int_equal(esk_file_open(timer, "file", ESK_FILE_READ, &file, nullptr), ESK_OK);
@@ -67,8 +65,7 @@ static void a_close_is_timed(void **state) {
     expect_waited_ms(7);
 }
 
-static void a_listing_is_timed_without_its_visitor(void **state) {
-    (void)state;
+static void a_listing_is_timed_without_its_visitor(void **) {
     create_timer();
     assert_int_equal(esk_folder_list(timer, "folder", visit_slowly, nullptr, nullptr),
                      ESK_ERR_CORRUPT);

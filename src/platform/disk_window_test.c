@@ -38,8 +38,7 @@ static uint64_t run(struct esk_disk_window *window, struct disk disk, unsigned p
 
 static const struct disk cloud = {.bytes_per_ms = 125000, .latency_ns = 2 * MS};
 
-static void the_window_keeps_each_disk_busy_with_a_short_queue(void **state) {
-    (void)state;
+static void the_window_keeps_each_disk_busy_with_a_short_queue(void **) {
     const struct disk disks[] = {cloud,
                                  {.bytes_per_ms = 5000000, .latency_ns = MS / 10},
                                  {.bytes_per_ms = 150000, .latency_ns = 20 * MS}};
@@ -53,8 +52,7 @@ static void the_window_keeps_each_disk_busy_with_a_short_queue(void **state) {
     }
 }
 
-static void an_idle_disk_does_not_widen_the_window(void **state) {
-    (void)state;
+static void an_idle_disk_does_not_widen_the_window(void **) {
     struct esk_disk_window window = esk_disk_window_idle(ESK_DISK_UNIT_BYTES);
     for (int i = 0; i < 100; i++) {
         esk_disk_window_adapt(&window, &(struct esk_disk_period){.duration_ns = 100 * MS,
@@ -65,8 +63,7 @@ static void an_idle_disk_does_not_widen_the_window(void **state) {
     assert_int_equal(window.bytes, 1u << 20);
 }
 
-static void a_stall_before_bulk_work_does_not_lengthen_the_queue(void **state) {
-    (void)state;
+static void a_stall_before_bulk_work_does_not_lengthen_the_queue(void **) {
     struct esk_disk_window window = esk_disk_window_idle(ESK_DISK_UNIT_BYTES);
     for (int i = 0; i < 33; i++) {
         const struct esk_disk_period period = {.duration_ns = 100 * MS,
@@ -81,8 +78,7 @@ static void a_stall_before_bulk_work_does_not_lengthen_the_queue(void **state) {
     }
 }
 
-static void busy_processors_do_not_close_the_window(void **state) {
-    (void)state;
+static void busy_processors_do_not_close_the_window(void **) {
     struct esk_disk_window window = esk_disk_window_idle(ESK_DISK_UNIT_BYTES);
     struct disk fast = {.bytes_per_ms = 1000000, .latency_ns = MS};
     (void)run(&window, fast, 20);
@@ -92,8 +88,7 @@ static void busy_processors_do_not_close_the_window(void **state) {
     }
 }
 
-static void bulk_producers_get_a_wide_window_until_a_service_writes(void **state) {
-    (void)state;
+static void bulk_producers_get_a_wide_window_until_a_service_writes(void **) {
     struct esk_disk_window window = esk_disk_window_idle(ESK_DISK_UNIT_BYTES);
     struct disk bulk = cloud;
     bulk.has_only_bulk_producers = true;

@@ -12,8 +12,7 @@ static struct esk_mail jobs[8], *posted[8];
 static size_t posted_count;
 static char order[9];
 
-static void post(struct esk_executor *to, struct esk_mail *mail) {
-    (void)to;
+static void post(struct esk_executor *, struct esk_mail *mail) {
     posted[posted_count++] = mail;
 }
 
@@ -21,8 +20,7 @@ static void run_job(struct esk_mail *mail) {
     order[strlen(order)] = (char)('0' + (mail - jobs));
 }
 
-static void a_client_with_many_requests_gets_one_turn_in_each_round(void **state) {
-    (void)state;
+static void a_client_with_many_requests_gets_one_turn_in_each_round(void **) {
     static const struct esk_executor_ops ops = {.post = post};
     static const uint64_t clients[] = {0, 0, 0, 0, 0, 1, 2, 2};
     struct esk_executor worker = {&ops};

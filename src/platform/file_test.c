@@ -22,9 +22,7 @@ struct memory_file {
 };
 
 static enum esk_err memory_read(struct esk_file *file, void *buffer, size_t size, uint64_t position,
-                                unsigned flags, size_t *got, struct esk_error *error) {
-    (void)flags;
-    (void)error;
+                                unsigned, size_t *got, struct esk_error *) {
     struct memory_file *memory = (struct memory_file *)file;
     size_t left = position < memory->size ? memory->size - (size_t)position : 0;
     *got = ESK_MIN(size, left);
@@ -51,8 +49,7 @@ static enum esk_err memory_write(struct esk_file *file, const struct esk_slice *
 
 static const struct esk_file_ops memory_ops = {.read = memory_read, .write = memory_write};
 
-static void writes_go_on_after_short_ones(void **state) {
-    (void)state;
+static void writes_go_on_after_short_ones(void **) {
     const struct esk_slice slices[] = {esk_slice_text("ab"), esk_slice_text(""),
                                        esk_slice_text("cdefg"), esk_slice_text("h")};
     for (size_t step = 1; step <= 9; step++) {
@@ -63,8 +60,7 @@ static void writes_go_on_after_short_ones(void **state) {
     }
 }
 
-static void a_write_reports_the_error_after_a_short_one(void **state) {
-    (void)state;
+static void a_write_reports_the_error_after_a_short_one(void **) {
     const struct esk_slice slices[] = {esk_slice_text("abcdef")};
     struct memory_file memory = {.file = {.ops = &memory_ops}, .step = 2, .fail_behind = 4};
     struct esk_error error = {0};
@@ -73,8 +69,7 @@ static void a_write_reports_the_error_after_a_short_one(void **state) {
     assert_string_equal(error.text, "full");
 }
 
-static void an_exact_read_of_a_short_file_is_corrupt(void **state) {
-    (void)state;
+static void an_exact_read_of_a_short_file_is_corrupt(void **) {
     struct memory_file memory = {.file = {.ops = &memory_ops}, .bytes = "12345", .size = 5};
     uint8_t got[8];
     struct esk_error error = {0};
@@ -84,8 +79,7 @@ static void an_exact_read_of_a_short_file_is_corrupt(void **state) {
     assert_non_null(strstr(error.text, "3 of 4 bytes at position 2"));
 }
 
-static void the_folder_of_a_path(void **state) {
-    (void)state;
+static void the_folder_of_a_path(void **) {
     static const char *const pairs[][2] = {{"name", "."}, {"name/", "."}, {"/name", "/"},
                                            {"/", "/"},    {"a/b", "a"},   {"/a/b/", "/a"},
                                            {"a//b", "a"}, {"../b", ".."}, {"//a", "/"}};
@@ -101,8 +95,7 @@ static int64_t five_ms(struct esk_platform *platform) {
     return 5;
 }
 
-static void a_wrapper_forwards_what_it_leaves_out(void **state) {
-    (void)state;
+static void a_wrapper_forwards_what_it_leaves_out(void **) {
     static const struct esk_platform_ops clock_ops = {.wall_ms = five_ms}, no_ops;
     struct esk_platform clock = {.ops = &clock_ops}, middle = {&no_ops, &clock};
     assert_int_equal(esk_wall_ms(&(struct esk_platform){&no_ops, &middle}), 5);

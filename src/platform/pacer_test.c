@@ -16,14 +16,11 @@ static size_t given, run, posted;
 static struct esk_mail *mailbox;
 static bool is_local;
 
-static uint64_t now_ns(struct esk_loop *loop) {
-    (void)loop;
+static uint64_t now_ns(struct esk_loop *) {
     return clock_ns;
 }
 
-static void timer_start(struct esk_loop *loop, struct esk_timer *timer, uint64_t due_ns) {
-    (void)loop;
-    (void)timer;
+static void timer_start(struct esk_loop *, struct esk_timer *, uint64_t due_ns) {
     timer_ns = due_ns;
 }
 
@@ -31,15 +28,13 @@ static void timer_stop(struct esk_loop *loop, struct esk_timer *timer) {
     timer_start(loop, timer, 0);
 }
 
-static void post(struct esk_executor *to, struct esk_mail *mail) {
-    (void)to;
+static void post(struct esk_executor *, struct esk_mail *mail) {
     assert_null(mailbox);
     mailbox = mail;
     posted++;
 }
 
-static bool is_current(const struct esk_executor *executor) {
-    (void)executor;
+static bool is_current(const struct esk_executor *) {
     return is_local;
 }
 
@@ -77,8 +72,7 @@ static size_t give(uint64_t time_us, uint64_t bytes, bool may_wait) {
     return deliver();
 }
 
-static void work_runs_once_in_each_interval(void **state) {
-    (void)state;
+static void work_runs_once_in_each_interval(void **) {
     begin(2);
     add(1, true);
     assert_int_equal(give(10500, 1, true), 0);
@@ -92,8 +86,7 @@ static void work_runs_once_in_each_interval(void **state) {
     assert_int_equal(timer_ns, 0);
 }
 
-static void work_that_joins_waiting_work_does_not_wake_the_loop(void **state) {
-    (void)state;
+static void work_that_joins_waiting_work_does_not_wake_the_loop(void **) {
     begin(2);
     give(10000, 1, true);
     give(10001, 1, true);
@@ -107,8 +100,7 @@ static void work_that_joins_waiting_work_does_not_wake_the_loop(void **state) {
     assert_int_equal(deliver(), 0);
 }
 
-static void urgent_work_bypasses_an_idle_pacer(void **state) {
-    (void)state;
+static void urgent_work_bypasses_an_idle_pacer(void **) {
     begin(2);
     add(1, false);
     assert_ptr_equal(mailbox, &mails[0]);
@@ -118,8 +110,7 @@ static void urgent_work_bypasses_an_idle_pacer(void **state) {
     assert_int_equal(run, 2);
 }
 
-static void urgent_or_large_work_releases_what_waits(void **state) {
-    (void)state;
+static void urgent_or_large_work_releases_what_waits(void **) {
     begin(2);
     give(10000, 1, true);
     assert_int_equal(give(10001, 1, true), 1);
@@ -128,8 +119,7 @@ static void urgent_or_large_work_releases_what_waits(void **state) {
     assert_int_equal(give(10004, 1, true), 0);
 }
 
-static void nothing_waits_without_an_interval(void **state) {
-    (void)state;
+static void nothing_waits_without_an_interval(void **) {
     begin(0);
     give(10000, 1, true);
     assert_int_equal(give(10001, 1, true), 0);
@@ -150,8 +140,7 @@ static uint64_t interval_ms_after(uint64_t write_us) {
     return interval_ns / 1000000;
 }
 
-static void the_interval_follows_the_duration_of_writes(void **state) {
-    (void)state;
+static void the_interval_follows_the_duration_of_writes(void **) {
     begin(5);
     pace.interval_ms_min = 1;
     assert_int_equal(interval_ms_after(200), 1);
@@ -173,8 +162,7 @@ static size_t fire_timer(void) {
     return deliver();
 }
 
-static void work_waits_briefly_for_the_next_of_its_sender(void **state) {
-    (void)state;
+static void work_waits_briefly_for_the_next_of_its_sender(void **) {
     begin(5);
     assert_int_equal(give_first_of_several(10000), 1);
     assert_int_equal(give_first_of_several(10100), 2);
@@ -184,8 +172,7 @@ static void work_waits_briefly_for_the_next_of_its_sender(void **state) {
     assert_int_equal(clock_ns, 11300000);
 }
 
-static void such_waits_end_with_the_longest_interval(void **state) {
-    (void)state;
+static void such_waits_end_with_the_longest_interval(void **) {
     begin(5);
     give_first_of_several(10000);
     for (uint64_t ms = 10; ms < 15; ms++) {

@@ -17,8 +17,7 @@ static struct esk_read_memory *memory;
 static struct esk_reservation readers[4];
 static unsigned notified[4];
 
-static void post(struct esk_executor *to, struct esk_mail *mail) {
-    (void)to;
+static void post(struct esk_executor *, struct esk_mail *mail) {
     mail->run(mail);
 }
 
@@ -37,8 +36,7 @@ static bool is_granted(unsigned reader, uint64_t bytes, enum esk_urgency urgency
     return esk_reserve(&readers[reader], READS, bytes, urgency);
 }
 
-static int set_up(void **state) {
-    (void)state;
+static int set_up(void **) {
     memory = esk_read_memory_create((uint64_t[]){8 * MIB, MIB, MIB, MIB, 8 * MIB, MIB});
     for (unsigned i = 0; i < 4; i++) {
         readers[i] = (struct esk_reservation){.memory = memory};
@@ -47,8 +45,7 @@ static int set_up(void **state) {
     return 0;
 }
 
-static int tear_down(void **state) {
-    (void)state;
+static int tear_down(void **) {
     for (unsigned i = 0; i < 4; i++) {
         esk_reservation_release(&readers[i]);
     }
@@ -58,8 +55,7 @@ static int tear_down(void **state) {
     return 0;
 }
 
-static void optional_bytes_leave_room_for_essential_ones(void **state) {
-    (void)state;
+static void optional_bytes_leave_room_for_essential_ones(void **) {
     assert_true(is_granted(0, 4 * MIB, ESK_OPTIONAL));
     assert_false(is_granted(0, MIB, ESK_OPTIONAL));
     assert_true(readers[0].is_shrunk);
@@ -73,8 +69,7 @@ static void optional_bytes_leave_room_for_essential_ones(void **state) {
     assert_int_equal(esk_read_memory_used(memory, READS), 8 * MIB);
 }
 
-static void waiters_hold_nothing_and_are_served_in_order(void **state) {
-    (void)state;
+static void waiters_hold_nothing_and_are_served_in_order(void **) {
     assert_true(is_granted(0, 4 * MIB, ESK_ESSENTIAL) && is_granted(1, 3 * MIB, ESK_ESSENTIAL));
     assert_true(esk_reserve(&readers[2], RESPONSES, MIB, ESK_OPTIONAL));
     wait_for(2, READS, 4 * MIB);
@@ -89,8 +84,7 @@ static void waiters_hold_nothing_and_are_served_in_order(void **state) {
     assert_false(esk_reservation_is_held(&readers[3]));
 }
 
-static void small_requests_pass_a_large_waiter_but_not_for_ever(void **state) {
-    (void)state;
+static void small_requests_pass_a_large_waiter_but_not_for_ever(void **) {
     assert_true(is_granted(0, 4 * MIB, ESK_ESSENTIAL) && is_granted(1, 3 * MIB, ESK_ESSENTIAL));
     wait_for(2, READS, 4 * MIB);
     for (unsigned i = 0; i < 6; i++) {
@@ -102,8 +96,7 @@ static void small_requests_pass_a_large_waiter_but_not_for_ever(void **state) {
     assert_true(notified[2] == 1 && notified[3] == 0);
 }
 
-static void a_small_waiter_is_served_before_a_large_one(void **state) {
-    (void)state;
+static void a_small_waiter_is_served_before_a_large_one(void **) {
     assert_true(is_granted(0, 4 * MIB, ESK_ESSENTIAL) && is_granted(1, 4 * MIB, ESK_ESSENTIAL));
     wait_for(2, READS, 4 * MIB);
     wait_for(3, READS, MIB);
@@ -111,8 +104,7 @@ static void a_small_waiter_is_served_before_a_large_one(void **state) {
     assert_true(notified[2] == 0 && notified[3] == 1);
 }
 
-static void a_shared_block_is_charged_once_until_its_last_reader_leaves(void **state) {
-    (void)state;
+static void a_shared_block_is_charged_once_until_its_last_reader_leaves(void **) {
     struct esk_block *block = esk_block_create(6 * MIB);
     block->size = block->capacity;
     for (unsigned i = 0; i < 2; i++) {
@@ -132,8 +124,7 @@ static void a_shared_block_is_charged_once_until_its_last_reader_leaves(void **s
     assert_int_equal(notified[3], 1);
 }
 
-static void batches_above_the_pool_take_turns_beside_it(void **state) {
-    (void)state;
+static void batches_above_the_pool_take_turns_beside_it(void **) {
     assert_true(is_granted(0, 60 * MIB, ESK_ESSENTIAL));
     wait_for(1, READS, 5 * MIB);
     assert_true(is_granted(2, 4 * MIB, ESK_OPTIONAL));
@@ -141,8 +132,7 @@ static void batches_above_the_pool_take_turns_beside_it(void **state) {
     assert_int_equal(notified[1], 1);
 }
 
-static void a_wait_for_a_response_covers_its_repeated_read(void **state) {
-    (void)state;
+static void a_wait_for_a_response_covers_its_repeated_read(void **) {
     assert_true(esk_reserve(&readers[0], RESPONSES, 4 * MIB, ESK_ESSENTIAL));
     assert_true(esk_reserve(&readers[1], RESPONSES, 4 * MIB, ESK_ESSENTIAL));
     assert_true(is_granted(2, 3 * MIB, ESK_ESSENTIAL));

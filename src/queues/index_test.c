@@ -177,8 +177,7 @@ static struct operation random_operation(const struct replica *replica,
     return operation;
 }
 
-static void an_indexed_window_behaves_like_a_decoded_one(void **state) {
-    (void)state;
+static void an_indexed_window_behaves_like_a_decoded_one(void **) {
     for (unsigned first_seed = 1; first_seed <= 4; first_seed++) {
         struct replica plain = {0}, indexed = {.uses_index = true};
         struct esk_queue_limits rules = first_rules();

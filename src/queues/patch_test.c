@@ -45,8 +45,7 @@ static size_t store(struct esk_queue_window *window, uint32_t epoch, uint64_t *s
     return size;
 }
 
-static void a_patch_is_small_and_restores_the_window(void **state) {
-    (void)state;
+static void a_patch_is_small_and_restores_the_window(void **) {
     struct esk_queue_window window = {0};
     struct esk_buffer stored = {0};
     uint64_t start = 0, holder = UINT64_C(1) << 62;
@@ -73,8 +72,7 @@ static void a_patch_is_small_and_restores_the_window(void **state) {
     esk_queue_window_fini(&window);
 }
 
-static void a_patch_that_reaches_beyond_its_input_is_refused(void **state) {
-    (void)state;
+static void a_patch_that_reaches_beyond_its_input_is_refused(void **) {
     static const uint8_t patches[][3] = {{5, 0, 0}, {2, 3, 0}, {0, 0, 1}, {0, 0, 0x80}};
     struct esk_buffer next = {0};
     for (size_t i = 0; i < countof(patches); i++) {

@@ -132,8 +132,7 @@ static void assert_due_jobs_come(struct fixture *fixture) {
     }
 }
 
-static void every_job_comes_once_when_it_is_due(void **state) {
-    (void)state;
+static void every_job_comes_once_when_it_is_due(void **) {
     for (unsigned seed = 0; seed < 60; seed++) {
         struct fixture fixture = {seed,
                                   .rules = {.now_ms = 100, .pending_max = 20, .deliveries_max = 5}};
@@ -164,8 +163,7 @@ static void every_job_comes_once_when_it_is_due(void **state) {
     }
 }
 
-static void a_trim_counts_each_delayed_job_once(void **state) {
-    (void)state;
+static void a_trim_counts_each_delayed_job_once(void **) {
     struct fixture fixture = {.rules = {.pending_max = 9, .deliveries_max = 5}};
     esk_queue_window_park(&fixture.window, 0, (struct esk_queue_range){0, 70, .time_ms = 5});
     esk_queue_window_park(&fixture.window, 0, (struct esk_queue_range){80, 200, .time_ms = 5});

@@ -99,8 +99,7 @@ static void pass_time(struct fixture *fixture, uint32_t time_ms, bool changes_ep
     assert_true(pending <= fixture->rules.pending_max);
 }
 
-static void every_record_has_one_holder_at_a_time_and_comes_to_an_end(void **state) {
-    (void)state;
+static void every_record_has_one_holder_at_a_time_and_comes_to_an_end(void **) {
     for (unsigned seed = 0; seed < 100; seed++) {
         struct fixture fixture = {seed, .rules = {.pending_max = 30, .deliveries_max = 4}};
         for (unsigned step = 0; step < 200; step++) {
@@ -128,8 +127,7 @@ static void every_record_has_one_holder_at_a_time_and_comes_to_an_end(void **sta
     }
 }
 
-static void a_gap_is_skipped_only_if_it_covers_the_next_offset(void **state) {
-    (void)state;
+static void a_gap_is_skipped_only_if_it_covers_the_next_offset(void **) {
     struct esk_queue_window window = {.next_offset = 10};
     const struct esk_queue_acquisition acquisition = {.holder = 2};
     esk_queue_window_acknowledge(&window, &acquisition,
@@ -140,8 +138,7 @@ static void a_gap_is_skipped_only_if_it_covers_the_next_offset(void **state) {
     assert_int_equal(window.next_offset, 99);
 }
 
-static void reads_that_fail_after_their_locks_ran_out_cost_no_delivery(void **state) {
-    (void)state;
+static void reads_that_fail_after_their_locks_ran_out_cost_no_delivery(void **) {
     struct esk_queue_limits rules = {
         .pending_max = 1, .deliveries_max = 3, .last_lock_ms_min = 100};
     struct esk_queue_window window = {0};
@@ -222,8 +219,7 @@ static void without_a_limit_pauses_begin_after_five_deliveries_and_the_count_sto
     esk_queue_window_fini(&window);
 }
 
-static void a_lapsed_run_stores_its_former_holder(void **state) {
-    (void)state;
+static void a_lapsed_run_stores_its_former_holder(void **) {
     static const char stored[] = "\0\0\0\7\1\0\1\2\x80\x80\x80\x80\x80\x80\x80\x80\x40";
     struct esk_queue_limits rules = {
         .epoch = 7, .pending_max = 1, .deliveries_max = 5, .counts_late_acks = true};
@@ -270,8 +266,7 @@ static void only_its_dead_letter_finishes_an_archiving_record(void **state) {
     esk_queue_window_fini(&window);
 }
 
-static void only_an_archiving_run_stores_its_reason(void **state) {
-    (void)state;
+static void only_an_archiving_run_stores_its_reason(void **) {
     /* The epoch, a rejected record with its reason, and a released record without one. */
     static const char stored[] = "\0\0\0\7"
                                  "\1\0\x81\0\xff\xff\xff\xff\xff\xff\xff\xff\xff\1\3bad"
@@ -303,8 +298,7 @@ static void only_an_archiving_run_stores_its_reason(void **state) {
     esk_buffer_fini(&bytes);
 }
 
-static void jobs_that_are_not_due_wait_without_a_delivery(void **state) {
-    (void)state;
+static void jobs_that_are_not_due_wait_without_a_delivery(void **) {
     struct esk_queue_limits rules = {.now_ms = 100, .pending_max = 50, .deliveries_max = 5};
     struct esk_queue_window window = {0};
     struct esk_buffer ranges = {0};

@@ -23,8 +23,7 @@ int getrusage(__rusage_who_t who, struct rusage *usage) {
     return 0;
 }
 
-long syscall(long number, ...) {
-    (void)number;
+long syscall(long, ...) {
     uint64_t until_ns = eski_monotonic_ns() + SUBMISSION_NS;
     sleep_count += submissions_sleep;
     while (eski_monotonic_ns() < until_ns) {
@@ -40,20 +39,17 @@ static bool starts_pause(void) {
     return aio.paused_until_ns > before_ns;
 }
 
-static void a_submission_that_sleeps_starts_a_pause(void **state) {
-    (void)state;
+static void a_submission_that_sleeps_starts_a_pause(void **) {
     submissions_sleep = true;
     assert_true(starts_pause());
 }
 
-static void a_submission_that_is_only_slow_starts_no_pause(void **state) {
-    (void)state;
+static void a_submission_that_is_only_slow_starts_no_pause(void **) {
     submissions_sleep = false;
     assert_false(starts_pause());
 }
 
-static void writes_are_refused_until_the_pause_ends(void **state) {
-    (void)state;
+static void writes_are_refused_until_the_pause_ends(void **) {
     struct eski_aio aio = {.context = 1, .paused_until_ns = UINT64_MAX};
     assert_false(eski_aio_write(&aio, -1, &(struct esk_write){0}));
     aio.paused_until_ns = eski_monotonic_ns();

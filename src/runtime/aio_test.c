@@ -22,8 +22,7 @@
 static struct esk_platform *platform;
 static char path[32];
 
-static int set_up(void **state) {
-    (void)state;
+static int set_up(void **) {
     platform = esk_runtime_platform_create();
     /* Use the current folder, because the temporary folder may not be on a disk. */
     strcpy(path, "esker-aio-test-XXXXXX");
@@ -31,8 +30,7 @@ static int set_up(void **state) {
     return fd < 0 || ftruncate(fd, (off_t)BLOCKS * BLOCK) != 0 || close(fd) != 0;
 }
 
-static int tear_down(void **state) {
-    (void)state;
+static int tear_down(void **) {
     esk_runtime_platform_destroy(platform);
     return unlink(path);
 }
@@ -83,8 +81,7 @@ static unsigned write_blocks(struct esk_file *file, const uint8_t *bytes) {
     return count;
 }
 
-static void begun_writes_end_in_the_loop_and_are_in_the_file(void **state) {
-    (void)state;
+static void begun_writes_end_in_the_loop_and_are_in_the_file(void **) {
     uint8_t *bytes = aligned_alloc(BLOCK, 2 * BLOCKS * BLOCK);
     uint8_t *back = bytes + (size_t)BLOCKS * BLOCK;
     struct esk_file *file;
@@ -105,8 +102,7 @@ static void begun_writes_end_in_the_loop_and_are_in_the_file(void **state) {
     free(bytes);
 }
 
-static void kernel_results_map_to_error_codes(void **state) {
-    (void)state;
+static void kernel_results_map_to_error_codes(void **) {
     struct esk_write write = {.bytes = esk_slice(nullptr, BLOCK), .position = 3 * BLOCK};
     assert_int_equal(
         esk_file_open(platform, path, ESK_FILE_READ | ESK_FILE_WRITE, &write.file, nullptr),

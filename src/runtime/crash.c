@@ -46,8 +46,7 @@ static void restore_defaults(void) {
     }
 }
 
-static void on_alarm(int number) {
-    (void)number;
+static void on_alarm(int) {
     restore_defaults();
     pthread_sigmask(SIG_UNBLOCK, &fatal_set, nullptr);
     raise(first_signal);
@@ -92,8 +91,7 @@ static void format_frames(char *text, size_t capacity) {
     }
 }
 
-static void on_fatal_signal(int number, siginfo_t *cause, void *context) {
-    (void)context;
+static void on_fatal_signal(int number, siginfo_t *cause, void *) {
     if (unwinding_thread == gettid()) {
         siglongjmp(unwinding_failed, 1);
     }

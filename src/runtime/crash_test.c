@@ -53,8 +53,7 @@ static void *overflow_stack(void *context) {
     return again(&context) == context ? nullptr : context;
 }
 
-static void *call_abort(void *context) {
-    (void)context;
+static void *call_abort(void *) {
     abort();
 }
 

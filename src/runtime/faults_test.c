@@ -18,8 +18,7 @@ static struct esk_platform *real;
 static char path[64];
 static char mark[72];
 
-static int set_up(void **state) {
-    (void)state;
+static int set_up(void **) {
     real = esk_runtime_platform_create();
     strcpy(path, "/tmp/esker-faults-test-XXXXXX");
     int fd = mkstemp(path);
@@ -27,8 +26,7 @@ static int set_up(void **state) {
     return fd < 0 || close(fd);
 }
 
-static int tear_down(void **state) {
-    (void)state;
+static int tear_down(void **) {
     esk_runtime_platform_destroy(real);
     return unlink(path);
 }
@@ -49,8 +47,7 @@ static struct esk_file *open_file(struct esk_platform *platform) {
     return file;
 }
 
-static void the_nth_sync_fails_and_no_other(void **state) {
-    (void)state;
+static void the_nth_sync_fails_and_no_other(void **) {
     struct esk_platform *faulty = with_rules("sync:3:EIO;sync:5-6:ENOSPC:*;sync:1-:EIO:*other");
     struct esk_file *file = open_file(faulty);
     const enum esk_err expected[] = {ESK_OK,           ESK_OK,           ESK_ERR_IO, ESK_OK,
@@ -66,8 +63,7 @@ static void the_nth_sync_fails_and_no_other(void **state) {
     esk_faults_destroy(faulty);
 }
 
-static void a_short_write_is_made_whole_and_a_lost_one_is_not(void **state) {
-    (void)state;
+static void a_short_write_is_made_whole_and_a_lost_one_is_not(void **) {
     struct esk_platform *faulty = with_rules("write:%2:lost;write:1:short");
     struct esk_file *file = open_file(faulty);
     struct esk_slice slice = esk_slice_text("abcdefgh");
@@ -85,8 +81,7 @@ static void a_short_write_is_made_whole_and_a_lost_one_is_not(void **state) {
     esk_faults_destroy(faulty);
 }
 
-static void a_fault_lasts_as_long_as_its_file(void **state) {
-    (void)state;
+static void a_fault_lasts_as_long_as_its_file(void **) {
     char rules[256];
     snprintf(rules, sizeof(rules), "write:@%s:ENOSPC;open:@%s:EACCES", mark, mark);
     struct esk_platform *faulty = with_rules(rules);
@@ -104,8 +99,7 @@ static void a_fault_lasts_as_long_as_its_file(void **state) {
     esk_faults_destroy(faulty);
 }
 
-static void wrong_rules_are_refused(void **state) {
-    (void)state;
+static void wrong_rules_are_refused(void **) {
     const char *wrong[] = {"sink:1:EIO",   "sync",         "sync:0:EIO",
                            "sync:1",       "sync:1:EWHAT", "sync:1:short",
                            "sync:1-x:EIO", "write:%:EIO",  "write:@:EIO"};

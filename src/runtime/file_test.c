@@ -32,21 +32,17 @@ static const char *path(const char *name) {
     return memory;
 }
 
-static int set_up(void **state) {
-    (void)state;
+static int set_up(void **) {
     platform = esk_runtime_platform_create();
     strcpy(folder, "/tmp/esker-file-test-XXXXXX");
     return mkdtemp(folder) ? 0 : -1;
 }
 
-static enum esk_err remove_entry(void *context, const char *name, bool is_folder) {
-    (void)context;
-    (void)is_folder;
+static enum esk_err remove_entry(void *, const char *name, bool) {
     return esk_path_remove(platform, path(name), nullptr);
 }
 
-static int tear_down(void **state) {
-    (void)state;
+static int tear_down(void **) {
     int failed = esk_folder_list(platform, folder, remove_entry, nullptr, nullptr) ||
                  esk_path_remove(platform, folder, nullptr);
     esk_runtime_platform_destroy(platform);
@@ -67,8 +63,7 @@ static void write_text(struct esk_file *file, const char *text, uint64_t positio
     assert_int_equal(esk_file_write(file, &slice, 1, position, nullptr), ESK_OK);
 }
 
-static void what_was_written_reads_back(void **state) {
-    (void)state;
+static void what_was_written_reads_back(void **) {
     struct esk_file *file = open_file("a", ESK_FILE_READ | ESK_FILE_WRITE | ESK_FILE_CREATE);
     struct esk_slice slices[300];
     for (size_t i = 0; i < 300; i++) {
@@ -97,8 +92,7 @@ static void what_was_written_reads_back(void **state) {
     esk_file_close(file);
 }
 
-static void direct_durable_writes_and_reads_to_the_end(void **state) {
-    (void)state;
+static void direct_durable_writes_and_reads_to_the_end(void **) {
     struct esk_file *file = nullptr;
     enum esk_err err = esk_file_open(platform, path("d"),
                                      ESK_FILE_READ | ESK_FILE_WRITE | ESK_FILE_CREATE |
@@ -125,8 +119,7 @@ static void direct_durable_writes_and_reads_to_the_end(void **state) {
     esk_file_close(file);
 }
 
-static void a_nowait_read_gives_cached_bytes_or_says_again(void **state) {
-    (void)state;
+static void a_nowait_read_gives_cached_bytes_or_says_again(void **) {
     struct esk_file *file = open_file("n", ESK_FILE_READ | ESK_FILE_WRITE | ESK_FILE_CREATE);
     write_text(file, "cached", 0);
     char got[16];
@@ -146,8 +139,7 @@ static void a_nowait_read_gives_cached_bytes_or_says_again(void **state) {
     esk_file_close(file);
 }
 
-static void a_file_over_its_size_limit_is_no_space(void **state) {
-    (void)state;
+static void a_file_over_its_size_limit_is_no_space(void **) {
     signal(SIGXFSZ, SIG_IGN);
     struct rlimit before;
     getrlimit(RLIMIT_FSIZE, &before);
@@ -173,8 +165,7 @@ static void a_file_over_its_size_limit_is_no_space(void **state) {
     esk_file_close(file);
 }
 
-static void errors_name_the_path_and_the_kind(void **state) {
-    (void)state;
+static void errors_name_the_path_and_the_kind(void **) {
     struct esk_file *file = nullptr;
     struct esk_error error = {0};
     assert_int_equal(esk_file_open(platform, path("none"), ESK_FILE_READ, &file, &error),
@@ -188,8 +179,7 @@ static void errors_name_the_path_and_the_kind(void **state) {
     assert_int_equal(esk_folder_make(platform, path("none/deeper"), &error), ESK_ERR_NOT_FOUND);
 }
 
-static void a_second_lock_is_a_conflict_until_the_first_closes(void **state) {
-    (void)state;
+static void a_second_lock_is_a_conflict_until_the_first_closes(void **) {
     struct esk_file *first = open_file("lock", ESK_FILE_WRITE | ESK_FILE_CREATE);
     struct esk_file *second = open_file("lock", ESK_FILE_WRITE);
     struct esk_error error = {0};
@@ -201,8 +191,7 @@ static void a_second_lock_is_a_conflict_until_the_first_closes(void **state) {
     esk_file_close(second);
 }
 
-static void a_store_replaces_the_whole_file(void **state) {
-    (void)state;
+static void a_store_replaces_the_whole_file(void **) {
     uint8_t *bytes = nullptr;
     size_t size = 0;
     assert_int_equal(esk_file_store(platform, path("s"), esk_slice_text("long text"), nullptr), 0);
@@ -218,15 +207,13 @@ static void a_store_replaces_the_whole_file(void **state) {
 }
 
 static char listed[64];
-static enum esk_err note_entry(void *context, const char *name, bool is_folder) {
-    (void)context;
+static enum esk_err note_entry(void *, const char *name, bool is_folder) {
     strcat(listed, name);
     strcat(listed, is_folder ? "/ " : " ");
     return strcmp(name, "c") == 0 ? ESK_ERR_CORRUPT : ESK_OK;
 }
 
-static void folders_are_closed_to_others(void **state) {
-    (void)state;
+static void folders_are_closed_to_others(void **) {
     struct stat status;
     mode_t before = umask(0);
     assert_int_equal(esk_folder_make(platform, path("closed"), nullptr), ESK_OK);
@@ -235,8 +222,7 @@ static void folders_are_closed_to_others(void **state) {
     assert_int_equal(status.st_mode & 0777, 0750);
 }
 
-static void folders_list_sorted_and_stop_at_an_error(void **state) {
-    (void)state;
+static void folders_list_sorted_and_stop_at_an_error(void **) {
     listed[0] = '\0';
     assert_int_equal(esk_folder_make(platform, path("list"), nullptr), ESK_OK);
     assert_int_equal(esk_folder_make(platform, path("list"), nullptr), ESK_OK);
@@ -286,8 +272,7 @@ ssize_t pwritev(int fd, const struct iovec *slices, int count, off_t position) {
     return syscall(SYS_pwritev, fd, slices, count, position, 0);
 }
 
-static void a_write_that_lacks_memory_is_made_again(void **state) {
-    (void)state;
+static void a_write_that_lacks_memory_is_made_again(void **) {
     struct esk_file *file = open_file("poor", ESK_FILE_READ | ESK_FILE_WRITE | ESK_FILE_CREATE);
     poor_writes = 3;
     write_text(file, "written in the end", 0);
@@ -298,8 +283,7 @@ static void a_write_that_lacks_memory_is_made_again(void **state) {
     esk_file_close(file);
 }
 
-static void a_failed_write_back_is_reported(void **state) {
-    (void)state;
+static void a_failed_write_back_is_reported(void **) {
     struct esk_file *file = open_file("back", ESK_FILE_WRITE | ESK_FILE_CREATE);
     write_text(file, "some bytes", 0);
     assert_int_equal(esk_file_write_back(file, 4096, 4096, 4096, nullptr), ESK_OK);
@@ -319,8 +303,7 @@ static void a_failed_write_back_is_reported(void **state) {
     esk_file_close(file);
 }
 
-static void lack_of_descriptors_is_a_limit_error(void **state) {
-    (void)state;
+static void lack_of_descriptors_is_a_limit_error(void **) {
     struct rlimit before;
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
     struct rlimit none = {0, before.rlim_max};

@@ -18,9 +18,8 @@ static enum esk_err fail(const char *what, const char *path, int number, struct 
     return esk_fail_errno(error, esk_err_from_errno(number), number, "%s %s", what, path);
 }
 
-enum esk_err eski_runtime_folder_make(struct esk_platform *platform, const char *path,
+enum esk_err eski_runtime_folder_make(struct esk_platform *, const char *path,
                                       struct esk_error *error) {
-    (void)platform;
     if (esk_path_mkdir(path, 0750) == 0) {
         return ESK_OK;
     }
@@ -130,11 +129,10 @@ static enum esk_err read_entries(const char *path, struct entries *entries,
     return number ? fail("list", path, number, error) : ESK_OK;
 }
 
-enum esk_err eski_runtime_folder_list(struct esk_platform *platform, const char *path,
+enum esk_err eski_runtime_folder_list(struct esk_platform *, const char *path,
                                       enum esk_err (*visit)(void *context, const char *name,
                                                             bool is_folder),
                                       void *context, struct esk_error *error) {
-    (void)platform;
     struct entries entries = {0};
     enum esk_err err = read_entries(path, &entries, error);
     if (err == ESK_OK && entries.count > 0) {
@@ -150,9 +148,8 @@ enum esk_err eski_runtime_folder_list(struct esk_platform *platform, const char 
     return err;
 }
 
-enum esk_err eski_runtime_path_rename(struct esk_platform *platform, const char *from,
-                                      const char *to, struct esk_error *error) {
-    (void)platform;
+enum esk_err eski_runtime_path_rename(struct esk_platform *, const char *from, const char *to,
+                                      struct esk_error *error) {
     const struct esk_path_at old = esk_path_at(from), new = esk_path_at(to);
     if (renameat(old.folder, old.name, new.folder, new.name) == 0) {
         esk_progress_count(0, 0);
@@ -162,9 +159,8 @@ enum esk_err eski_runtime_path_rename(struct esk_platform *platform, const char 
     return esk_fail_errno(error, esk_err_from_errno(number), number, "rename %s to %s", from, to);
 }
 
-enum esk_err eski_runtime_path_remove(struct esk_platform *platform, const char *path,
+enum esk_err eski_runtime_path_remove(struct esk_platform *, const char *path,
                                       struct esk_error *error) {
-    (void)platform;
     if (esk_path_unlink(path) != 0) {
         return fail("remove", path, errno, error);
     }
@@ -172,10 +168,8 @@ enum esk_err eski_runtime_path_remove(struct esk_platform *platform, const char 
     return ESK_OK;
 }
 
-enum esk_err eski_runtime_path_space(struct esk_platform *platform, const char *path,
-                                     uint64_t *free_bytes, uint64_t *total_bytes,
-                                     struct esk_error *error) {
-    (void)platform;
+enum esk_err eski_runtime_path_space(struct esk_platform *, const char *path, uint64_t *free_bytes,
+                                     uint64_t *total_bytes, struct esk_error *error) {
     struct statvfs status;
     int failed;
     do {

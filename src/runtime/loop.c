@@ -258,13 +258,10 @@ void esk_loop_post_after_polls(struct esk_loop *loop, struct esk_mail *mail) {
 }
 
 /* A wake-up only has to end the wait, because every iteration checks the mailbox. */
-static void on_wake(struct esk_poll *poll, uint32_t events) {
-    (void)poll;
-    (void)events;
+static void on_wake(struct esk_poll *, uint32_t) {
 }
 
-static void on_completed(struct esk_poll *poll, uint32_t events) {
-    (void)events;
+static void on_completed(struct esk_poll *poll, uint32_t) {
     eski_aio_reap(&ESK_CONTAINER(poll, struct runtime_loop, completed)->aio);
 }
 

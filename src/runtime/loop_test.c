@@ -52,8 +52,7 @@ static struct step make_step(struct esk_loop *loop, char letter, struct step *th
     return (struct step){{nullptr, run_step}, loop, letter, then};
 }
 
-static void mails_to_self_run_after_mails_that_have_arrived(void **state) {
-    (void)state;
+static void mails_to_self_run_after_mails_that_have_arrived(void **) {
     traced = 0;
     struct esk_loop *loop = esk_loop_create("test");
     struct step end = make_step(loop, '!', nullptr);
@@ -109,8 +108,7 @@ static void on_io(struct esk_poll *poll, uint32_t events) {
     stop_readable(io->loop, poll);
 }
 
-static void mails_run_after_the_io_callbacks_of_the_iteration(void **state) {
-    (void)state;
+static void mails_run_after_the_io_callbacks_of_the_iteration(void **) {
     traced = 0;
     struct esk_loop *loop = esk_loop_create("test");
     struct step steps[] = {make_step(loop, 's', &steps[1]), make_step(loop, '!', nullptr)};
@@ -129,8 +127,7 @@ struct rival {
     struct rival *other;
 };
 
-static void stop_both_rivals(struct esk_poll *poll, uint32_t events) {
-    (void)events;
+static void stop_both_rivals(struct esk_poll *poll, uint32_t) {
     struct rival *rival = ESK_CONTAINER(poll, struct rival, poll);
     note('r');
     stop_readable(rival->loop, &rival->poll);
@@ -138,8 +135,7 @@ static void stop_both_rivals(struct esk_poll *poll, uint32_t events) {
     esk_loop_stop(rival->loop);
 }
 
-static void a_stopped_poll_gets_no_event_that_was_already_collected(void **state) {
-    (void)state;
+static void a_stopped_poll_gets_no_event_that_was_already_collected(void **) {
     traced = 0;
     struct esk_loop *loop = esk_loop_create("test");
     struct rival rivals[] = {{{.ready = stop_both_rivals}, loop, &rivals[1]},
@@ -177,8 +173,7 @@ static void end_endless(struct esk_timer *timer) {
     esk_loop_stop(endless->loop);
 }
 
-static void a_mail_that_posts_itself_for_ever_starves_nothing(void **state) {
-    (void)state;
+static void a_mail_that_posts_itself_for_ever_starves_nothing(void **) {
     struct esk_loop *loop = esk_loop_create("test");
     struct endless endless = {
         .mail = {nullptr, run_endless}, .timer.run = end_endless, .loop = loop};
@@ -190,14 +185,11 @@ static void a_mail_that_posts_itself_for_ever_starves_nothing(void **state) {
 }
 
 static unsigned iterations;
-static void count_iteration(struct esk_poll *poll, uint32_t events) {
-    (void)poll;
-    (void)events;
+static void count_iteration(struct esk_poll *, uint32_t) {
     iterations++;
 }
 
-static void an_iteration_runs_a_bounded_number_of_mails(void **state) {
-    (void)state;
+static void an_iteration_runs_a_bounded_number_of_mails(void **) {
     enum { COUNT = 5000 };
     traced = 0;
     iterations = 0;
@@ -240,8 +232,7 @@ static void ring(struct esk_timer *timer) {
     }
 }
 
-static void timers_run_in_order_and_never_early(void **state) {
-    (void)state;
+static void timers_run_in_order_and_never_early(void **) {
     traced = 0;
     struct esk_loop *loop = esk_loop_create("test");
     struct alarm stopped = {{.run = ring}, loop, 'x', nullptr};
@@ -287,8 +278,7 @@ static void burn(struct esk_mail *mail) {
     esk_timer_start(end->loop, &end->timer, eski_monotonic_ns());
 }
 
-static void an_iteration_is_measured_without_its_sleep(void **state) {
-    (void)state;
+static void an_iteration_is_measured_without_its_sleep(void **) {
     struct esk_loop *loop = esk_loop_create("test");
     struct alarm end = {{.run = ring}, loop, '!', nullptr};
     traced = 0;
@@ -371,8 +361,7 @@ static void start_sending(struct esk_mail *mail) {
     }
 }
 
-static void mails_of_a_sender_keep_their_order_under_load(void **state) {
-    (void)state;
+static void mails_of_a_sender_keep_their_order_under_load(void **) {
     struct esk_platform *platform = esk_runtime_platform_create();
     struct esk_loop *home = esk_loop_create("home");
     struct esk_loop *loops[2] = {esk_loop_create("one"), esk_loop_create("two")};
@@ -430,8 +419,7 @@ static void hop(struct esk_mail *mail) {
     esk_post(&ball->sides[ball->hops % 2]->executor, mail);
 }
 
-static void no_wake_up_is_lost(void **state) {
-    (void)state;
+static void no_wake_up_is_lost(void **) {
     struct esk_loop *sides[2] = {esk_loop_create("left"), esk_loop_create("right")};
     struct ball ball = {
         .mail = {nullptr, hop}, .sides = {sides[0], sides[1]}, .home = esk_loop_create("home")};
@@ -452,9 +440,7 @@ static void no_wake_up_is_lost(void **state) {
 
 #define ASSERTION_EXIT 42
 
-static void exit_on_assertion(const char *line, size_t size) {
-    (void)line;
-    (void)size;
+static void exit_on_assertion(const char *, size_t) {
     _exit(ASSERTION_EXIT);
 }
 
@@ -497,8 +483,7 @@ static int exit_code_after_posting(const char *order, bool from_inside) {
     return WEXITSTATUS(status);
 }
 
-static void a_mail_that_is_posted_twice_fails_an_assertion(void **state) {
-    (void)state;
+static void a_mail_that_is_posted_twice_fails_an_assertion(void **) {
     for (int from_inside = 0; from_inside < 2; from_inside++) {
         assert_int_equal(exit_code_after_posting("012", from_inside), 0);
         assert_int_equal(exit_code_after_posting("0120", from_inside), ASSERTION_EXIT);

@@ -71,8 +71,7 @@ uint64_t eski_monotonic_ns(void) {
     return (uint64_t)now.tv_sec * ESK_NS_PER_S + (uint64_t)now.tv_nsec;
 }
 
-static uint64_t monotonic_ns(struct esk_platform *platform) {
-    (void)platform;
+static uint64_t monotonic_ns(struct esk_platform *) {
     return eski_monotonic_ns();
 }
 
@@ -102,8 +101,7 @@ static uint64_t read_boot_id(void) {
     return esk_crc32c(0, text, size);
 }
 
-static void random_bytes(struct esk_platform *platform, void *bytes, size_t size) {
-    (void)platform;
+static void random_bytes(struct esk_platform *, void *bytes, size_t size) {
     uint8_t *at = bytes;
     while (size > 0) {
         ssize_t got = getrandom(at, size, 0);
@@ -121,8 +119,7 @@ void eski_pause(uint64_t ns) {
     }
 }
 
-static void pause_ns(struct esk_platform *platform, uint64_t ns) {
-    (void)platform;
+static void pause_ns(struct esk_platform *, uint64_t ns) {
     eski_pause(ns);
 }
 
@@ -143,8 +140,7 @@ static struct esk_executor *worker_create(struct esk_platform *platform, const c
     return worker;
 }
 
-static void worker_destroy(struct esk_platform *platform, struct esk_executor *worker) {
-    (void)platform;
+static void worker_destroy(struct esk_platform *, struct esk_executor *worker) {
     eski_worker_destroy(worker);
 }
 

@@ -46,8 +46,7 @@ static void post_jobs(unsigned threads, struct job *jobs, atomic_uint *counter) 
     esk_runtime_platform_destroy(platform);
 }
 
-static void one_thread_runs_mails_in_order_and_all_before_it_ends(void **state) {
-    (void)state;
+static void one_thread_runs_mails_in_order_and_all_before_it_ends(void **) {
     struct job *jobs = esk_alloc_zeroed(COUNT, sizeof(*jobs));
     atomic_uint counter = 0;
     post_jobs(1, jobs, &counter);
@@ -59,8 +58,7 @@ static void one_thread_runs_mails_in_order_and_all_before_it_ends(void **state) 
     free(jobs);
 }
 
-static void several_threads_run_each_mail_once(void **state) {
-    (void)state;
+static void several_threads_run_each_mail_once(void **) {
     struct job *jobs = esk_alloc_zeroed(COUNT, sizeof(*jobs));
     atomic_uint counter = 0;
     post_jobs(3, jobs, &counter);
@@ -83,22 +81,18 @@ static void set_stacks(size_t bytes) {
 
 static char logged[ESK_LOG_LINE_BYTES];
 
-static int64_t no_time(void *context) {
-    (void)context;
+static int64_t no_time(void *) {
     return 0;
 }
 
-static void keep_line(void *context, enum esk_log_level level, const char *line, size_t size) {
-    (void)level;
-    (void)context;
+static void keep_line(void *, enum esk_log_level, const char *line, size_t size) {
     memcpy(logged, line, size);
     logged[size] = '\0';
 }
 
 /* Two workers share the fallback. Each keeps its order, and is the current executor for its
  * mails. */
-static void without_a_thread_of_its_own_a_worker_is_served_by_another(void **state) {
-    (void)state;
+static void without_a_thread_of_its_own_a_worker_is_served_by_another(void **) {
     const struct esk_log log = {.level = ESK_LOG_INFO, .wall_ms = no_time, .write = keep_line};
     struct esk_platform *platform = esk_runtime_platform_create();
     struct esk_error error;
@@ -129,8 +123,7 @@ static void without_a_thread_of_its_own_a_worker_is_served_by_another(void **sta
     esk_runtime_platform_destroy(platform);
 }
 
-static void clocks_run_and_random_bytes_differ(void **state) {
-    (void)state;
+static void clocks_run_and_random_bytes_differ(void **) {
     struct esk_platform *platform = esk_runtime_platform_create();
     uint64_t before = esk_monotonic_ns(platform);
     esk_pause(platform, 1000);

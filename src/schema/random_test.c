@@ -104,8 +104,7 @@ static bool object_readable(const struct object *newer, const struct object *old
     return true;
 }
 
-static void json_schema_agrees_with_a_model(void **state) {
-    (void)state;
+static void json_schema_agrees_with_a_model(void **) {
     unsigned seen[2] = {0};
     state_of_random = 1;
     for (unsigned round = 0; round < ROUNDS; round++) {
@@ -227,13 +226,11 @@ static void run_fields(enum esk_schema_type type, unsigned types,
     assert_true(seen[0] > ROUNDS / 20 && seen[1] > ROUNDS / 20);
 }
 
-static void avro_agrees_with_a_model(void **state) {
-    (void)state;
+static void avro_agrees_with_a_model(void **) {
     run_fields(ESK_SCHEMA_AVRO, 6, write_avro, avro_readable);
 }
 
-static void protobuf_agrees_with_a_model(void **state) {
-    (void)state;
+static void protobuf_agrees_with_a_model(void **) {
     run_fields(ESK_SCHEMA_PROTOBUF, 8, write_proto, proto_readable);
 }
 

@@ -8,8 +8,7 @@
 #define FIELD(name, type) "{\"name\":\"" name "\",\"type\":" type "}"
 #define ORDER RECORD("Order", FIELD("price", "\"common.Money\""))
 
-static void avro_types_are_found_by_full_name(void **state) {
-    (void)state;
+static void avro_types_are_found_by_full_name(void **) {
     static const struct referring_pair pairs[] = {
         {"common.Money", RECORD("common.Money", FIELD("units", "\"int\"")), ORDER,
          RECORD("common.Money", FIELD("units", "\"long\"")), ORDER, nullptr},
@@ -34,8 +33,7 @@ static void avro_types_are_found_by_full_name(void **state) {
 #define TEXT "{\"type\":\"string\"}"
 #define REFERS(uri) "{\"properties\":{\"price\":{\"$ref\":\"" uri "\"}}}"
 
-static void json_schemas_are_found_by_uri_or_name(void **state) {
-    (void)state;
+static void json_schemas_are_found_by_uri_or_name(void **) {
     static const struct referring_pair pairs[] = {
         {"common/money.json", MONEY("\"a\":" TEXT), REFERS("common/money.json"),
          MONEY("\"a\":" TEXT ",\"b\":" TEXT), REFERS("common/money.json"), nullptr},
@@ -63,8 +61,7 @@ static void json_schemas_are_found_by_uri_or_name(void **state) {
                        "schema, reference 'money.json': schema must be an object, not integer");
 }
 
-static void references_are_part_of_a_schema(void **state) {
-    (void)state;
+static void references_are_part_of_a_schema(void **) {
     const struct esk_schema_reference references[] = {
         {esk_slice_text("common.Money"), esk_slice_text(RECORD("common.Money", ""))},
         {esk_slice_text("common.Money"),
@@ -93,8 +90,7 @@ static void references_are_part_of_a_schema(void **state) {
     "syntax = \"proto3\"; import \"common/money.proto\"; message Order { common.Money price = 1; " \
     "}"
 
-static void protobuf_imports_are_found_by_path(void **state) {
-    (void)state;
+static void protobuf_imports_are_found_by_path(void **) {
     static const struct referring_pair pairs[] = {
         {"common/money.proto", MONEY_PROTO "int32 units = 1; }", ORDER_PROTO,
          MONEY_PROTO "int64 units = 1; string currency = 2; }", ORDER_PROTO, nullptr},
@@ -119,8 +115,7 @@ static void protobuf_imports_are_found_by_path(void **state) {
     check_same(ESK_SCHEMA_PROTOBUF, ORDER_PROTO, ORDER_PROTO, true);
 }
 
-static void texts_of_older_releases_are_still_compared(void **state) {
-    (void)state;
+static void texts_of_older_releases_are_still_compared(void **) {
     static const struct {
         enum esk_schema_type type;
         const char *older, *newer;
@@ -140,8 +135,7 @@ static void texts_of_older_releases_are_still_compared(void **state) {
     }
 }
 
-static void utf16_is_refused_by_name(void **state) {
-    (void)state;
+static void utf16_is_refused_by_name(void **) {
     for (enum esk_schema_type type = ESK_SCHEMA_JSON; type <= ESK_SCHEMA_PROTOBUF; type++) {
         check_refused(type, "\xff\xfe\x2d\x4e", "schema: the text is UTF-16 and must be UTF-8");
     }

@@ -23,8 +23,7 @@ static struct esk_slice draw_text(uint32_t *random, size_t size, uint32_t letter
     return esk_slice(text, size);
 }
 
-static void a_text_is_found_exactly_where_memmem_finds_it(void **state) {
-    (void)state;
+static void a_text_is_found_exactly_where_memmem_finds_it(void **) {
     uint32_t random = 1, found = 0;
     for (int i = 0; i < 20000; i++) {
         uint32_t letters = 2 + draw(&random, 6);
@@ -43,8 +42,7 @@ static bool needs_unescaping(const char *text, const char *bytes) {
     return esk_search_text_needs_unescaping(esk_slice_text(text), esk_slice_text(bytes));
 }
 
-static void only_escapes_that_the_text_may_contain_are_replaced(void **state) {
-    (void)state;
+static void only_escapes_that_the_text_may_contain_are_replaced(void **) {
     assert_false(needs_unescaping("Müller", "Meier"));
     assert_true(needs_unescaping("Müller", "M\\u00fcller"));
     assert_false(needs_unescaping("Meier", "M\\u00fcller, Z\\u00fc"));

@@ -55,8 +55,7 @@ static enum esk_acl_permission scan(const struct esk_acl_table *table,
     return result;
 }
 
-static void the_index_agrees_with_a_scan(void **state) {
-    (void)state;
+static void the_index_agrees_with_a_scan(void **) {
     const struct esk_acl_client alice = {.name = esk_slice_text("alice"), .address = address};
     struct esk_acl_table *table = esk_acl_table_create();
     struct esk_acl recent[40];
@@ -79,8 +78,7 @@ static void the_index_agrees_with_a_scan(void **state) {
     esk_acl_table_destroy(table);
 }
 
-static void an_unknown_address_matches_every_deny_and_no_particular_allow(void **state) {
-    (void)state;
+static void an_unknown_address_matches_every_deny_and_no_particular_allow(void **) {
     static const uint8_t unknown[ESK_CLIENT_ADDRESS_BYTES];
     const struct esk_acl_client client = {.name = esk_slice_text("alice"), .address = unknown};
     struct esk_acl acl = {ESK_RESOURCE_TOPIC,    ESK_PATTERN_LITERAL, ESK_ACL_READ,
@@ -110,8 +108,7 @@ static bool contains(const char *host, const uint8_t *client) {
     return esk_acl_network_contains(&network, client);
 }
 
-static void a_host_is_an_address_in_any_spelling_or_a_network(void **state) {
-    (void)state;
+static void a_host_is_an_address_in_any_spelling_or_a_network(void **) {
     static const uint8_t loopback[ESK_CLIENT_ADDRESS_BYTES] = {[15] = 1};
     assert_true(contains("::1", loopback) && contains("0:0:0:0:0:0:0:1", loopback));
     assert_true(contains("::ffff:10.1.2.3", address) && contains("0.0.0.0/0", address));
@@ -121,8 +118,7 @@ static void a_host_is_an_address_in_any_spelling_or_a_network(void **state) {
     assert_false(contains("10.1.2.3/-1", address) || contains("localhost", loopback));
 }
 
-static void values_are_parsed_in_kafkas_spellings(void **state) {
-    (void)state;
+static void values_are_parsed_in_kafkas_spellings(void **) {
     static const char *const spellings[] = {"DescribeConfigs", "DESCRIBE_CONFIGS",
                                             "describe-configs"};
     for (size_t i = 0; i < COUNT_OF(spellings); i++) {
@@ -140,8 +136,7 @@ static enum esk_acl_permission decide(struct esk_acl_table *table,
                                nullptr);
 }
 
-static void a_cached_decision_answers_only_the_same_question(void **state) {
-    (void)state;
+static void a_cached_decision_answers_only_the_same_question(void **) {
     static const uint8_t elsewhere[ESK_CLIENT_ADDRESS_BYTES] = {[10] = 0xff, 0xff, 10, 1, 2, 4};
     const struct esk_acl allow = {.resource = ESK_RESOURCE_TOPIC,
                                   .pattern = ESK_PATTERN_PREFIXED,

@@ -55,8 +55,7 @@ static void a_burst_is_forgotten_after_the_window(void **state) {
     esk_budget_table_destroy(table);
 }
 
-static void senders_that_serve_their_waits_keep_to_the_rate(void **state) {
-    (void)state;
+static void senders_that_serve_their_waits_keep_to_the_rate(void **) {
     for (uint64_t bytes = 500; bytes <= 50000; bytes *= 10) {
         struct esk_budget_table *table = esk_budget_table_create();
         uint64_t now_ms = 0;

@@ -85,19 +85,16 @@ static void check_rate(uint64_t rate, uint64_t draw_max) {
     assert_true(drawn >= due - due / 100);
 }
 
-static void a_megabyte_a_second_is_exact(void **state) {
-    (void)state;
+static void a_megabyte_a_second_is_exact(void **) {
     check_rate(1000000, 4000);
 }
 
-static void a_gigabyte_a_second_is_exact(void **state) {
-    (void)state;
+static void a_gigabyte_a_second_is_exact(void **) {
     check_rate(UINT64_C(1000000000), 1000000);
 }
 
 /* With one-byte takes at four bytes per nanosecond, rounding must not use up the budget. */
-static void small_draws_at_a_high_rate_are_exact(void **state) {
-    (void)state;
+static void small_draws_at_a_high_rate_are_exact(void **) {
     struct esk_budget budget = {0};
     uint64_t rate = 4 * ESK_NS_PER_S;
     uint64_t wait_ns;
@@ -110,8 +107,7 @@ static void small_draws_at_a_high_rate_are_exact(void **state) {
     assert_false(esk_budget_take(&budget, rate, 1001, 0, &wait_ns));
 }
 
-static void a_refused_take_succeeds_after_the_wait(void **state) {
-    (void)state;
+static void a_refused_take_succeeds_after_the_wait(void **) {
     struct esk_budget budget = {0};
     uint64_t now_ns = 77;
     uint64_t wait_ns = 0;
@@ -128,8 +124,7 @@ static void a_refused_take_succeeds_after_the_wait(void **state) {
     assert_true(esk_budget_take(&budget, 1000, 1000, now_ns, &wait_ns));
 }
 
-static void refunded_bytes_can_be_taken_again(void **state) {
-    (void)state;
+static void refunded_bytes_can_be_taken_again(void **) {
     struct esk_budget budget = {0};
     uint64_t now_ns = 5 * ESK_NS_PER_S;
     uint64_t wait_ns = 0;
@@ -144,8 +139,7 @@ static void refunded_bytes_can_be_taken_again(void **state) {
     assert_false(esk_budget_take(&budget, 1000, 1, now_ns, &wait_ns));
 }
 
-static void debt_is_paid_before_the_next_read(void **state) {
-    (void)state;
+static void debt_is_paid_before_the_next_read(void **) {
     struct esk_budget budget = {0};
     uint64_t wait_ns = 0;
     assert_true(esk_budget_has(&budget, 0, &wait_ns));

@@ -11,8 +11,7 @@
 
 static struct test_certificate authority, server, other;
 
-static int set_up(void **state) {
-    (void)state;
+static int set_up(void **) {
     test_folder_make();
     authority = test_certificate_make(
         &(struct test_certificate_options){.name = "authority", .is_authority = true});
@@ -39,8 +38,7 @@ static int set_up(void **state) {
     return 0;
 }
 
-static int tear_down(void **state) {
-    (void)state;
+static int tear_down(void **) {
     test_certificate_free(&authority);
     test_certificate_free(&server);
     test_certificate_free(&other);
@@ -80,8 +78,7 @@ static enum esk_err load(const char *certificate, const char *key, const char *a
     return esk_certificates_load(&files, loaded, error);
 }
 
-static void errors_describe_the_invalid_file(void **state) {
-    (void)state;
+static void errors_describe_the_invalid_file(void **) {
     for (size_t i = 0; i < countof(wrong); i++) {
         struct esk_certificates *loaded = nullptr;
         struct esk_error error = {0};
@@ -96,8 +93,7 @@ static void errors_describe_the_invalid_file(void **state) {
     }
 }
 
-static void an_unreadable_file_is_reported(void **state) {
-    (void)state;
+static void an_unreadable_file_is_reported(void **) {
     test_put_key("secret.key", &server);
     assert_int_equal(chmod(test_path("secret.key"), 0), 0);
     struct esk_certificates *loaded = nullptr;
@@ -110,8 +106,7 @@ static void an_unreadable_file_is_reported(void **state) {
     assert_non_null(strstr(error.text, "Permission denied"));
 }
 
-static void validity_dates_are_reported_but_not_enforced(void **state) {
-    (void)state;
+static void validity_dates_are_reported_but_not_enforced(void **) {
     struct test_certificate old = test_certificate_make(&(struct test_certificate_options){
         .name = "old", .issuer = &authority, .from_days = -30, .until_days = -10});
     test_put_certificate("old.pem", &old);
@@ -151,8 +146,7 @@ static unsigned chain_length(struct esk_certificates *loaded) {
 }
 
 /* Tools write the chain in any order. */
-static void a_chain_is_put_in_order(void **state) {
-    (void)state;
+static void a_chain_is_put_in_order(void **) {
     struct test_certificate between = test_certificate_make(&(struct test_certificate_options){
         .name = "between", .issuer = &authority, .is_authority = true});
     struct test_certificate leaf = test_certificate_make(

@@ -15,8 +15,7 @@ static bool covers(const char *prefix, const char *topic) {
     return esk_prefix_covers(esk_slice_text(prefix), esk_slice_text(topic));
 }
 
-static void a_prefix_covers_the_topic_and_those_below_it(void **state) {
-    (void)state;
+static void a_prefix_covers_the_topic_and_those_below_it(void **) {
     assert_true(covers("orders", "orders"));
     assert_true(covers("orders", "orders.eu"));
     assert_true(covers("orders", "orders-archive"));
@@ -59,8 +58,7 @@ static void random_name(char name[8], const char *letters, size_t size_max) {
     name[size] = '\0';
 }
 
-static void prefix_matching_agrees_with_a_naive_model(void **state) {
-    (void)state;
+static void prefix_matching_agrees_with_a_naive_model(void **) {
     unsigned covered = 0;
     srand(7);
     for (unsigned i = 0; i < 300000; i++) {
@@ -82,8 +80,7 @@ static void prefix_matching_agrees_with_a_naive_model(void **state) {
     assert_in_range(covered, 10000, 290000); /* Both results must occur often. */
 }
 
-static void read_is_part_of_write_and_both_of_admin(void **state) {
-    (void)state;
+static void read_is_part_of_write_and_both_of_admin(void **) {
     const struct esk_slice topic = esk_slice_text("orders.eu");
     for (enum esk_action has = ESK_ACTION_READ; has <= ESK_ACTION_ADMIN; has++) {
         const struct esk_grant grants[] = {
@@ -97,8 +94,7 @@ static void read_is_part_of_write_and_both_of_admin(void **state) {
     assert_false(esk_grants_allow(nullptr, 0, ESK_ACTION_READ, topic));
 }
 
-static void invalid_grants_are_refused_with_the_field_name(void **state) {
-    (void)state;
+static void invalid_grants_are_refused_with_the_field_name(void **) {
     char long_prefix[ESK_GRANT_PREFIX_BYTES_MAX + 2];
     memset(long_prefix, 'a', sizeof long_prefix - 1);
     long_prefix[sizeof long_prefix - 1] = '\0';
@@ -130,8 +126,7 @@ static void invalid_grants_are_refused_with_the_field_name(void **state) {
     assert_int_equal(esk_grant_check(&nul, nullptr), ESK_ERR_INVALID);
 }
 
-static void actions_have_names(void **state) {
-    (void)state;
+static void actions_have_names(void **) {
     enum esk_action action;
     for (enum esk_action i = ESK_ACTION_READ; i <= ESK_ACTION_ADMIN; i++) {
         assert_true(esk_action_parse(esk_slice_text(esk_action_name(i)), &action));

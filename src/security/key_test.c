@@ -11,8 +11,7 @@
 
 #include <cmocka.h>
 
-static void a_secret_is_its_bits_in_base64url(void **state) {
-    (void)state;
+static void a_secret_is_its_bits_in_base64url(void **) {
     uint8_t bits[ESK_SECRET_RANDOM_BYTES] = {0};
     char secret[ESK_SECRET_BYTES];
     esk_secret_format(bits, secret);
@@ -28,8 +27,7 @@ static void a_secret_is_its_bits_in_base64url(void **state) {
     assert_string_equal(secret, "esk___________________________________________8");
 }
 
-static void a_hash_is_sha_256(void **state) {
-    (void)state;
+static void a_hash_is_sha_256(void **) {
     static const uint8_t expected[ESK_SECRET_HASH_BYTES] = {
         0xba, 0x78, 0x16, 0xbf, 0x8f, 0x01, 0xcf, 0xea, 0x41, 0x41, 0x40,
         0xde, 0x5d, 0xae, 0x22, 0x23, 0xb0, 0x03, 0x61, 0xa3, 0x96, 0x17,
@@ -39,8 +37,7 @@ static void a_hash_is_sha_256(void **state) {
     assert_memory_equal(hash, expected, sizeof hash);
 }
 
-static void secrets_are_compared_to_the_last_bit(void **state) {
-    (void)state;
+static void secrets_are_compared_to_the_last_bit(void **) {
     uint8_t a[47];
     uint8_t b[47];
     for (size_t size = 0; size <= sizeof a; size++) {
@@ -54,8 +51,7 @@ static void secrets_are_compared_to_the_last_bit(void **state) {
     }
 }
 
-static void an_id_is_read_as_it_is_written(void **state) {
-    (void)state;
+static void an_id_is_read_as_it_is_written(void **) {
     const uint64_t ids[] = {1, UINT64_MAX, UINT64_C(0x9f00000000000abc)};
     char text[ESK_KEY_ID_BYTES];
     uint64_t id;
@@ -78,8 +74,7 @@ static void an_id_is_read_as_it_is_written(void **state) {
     assert_false(esk_key_id_parse(esk_slice("k_\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0", 18), &id));
 }
 
-static void a_key_s_copies_share_its_usage(void **state) {
-    (void)state;
+static void a_key_s_copies_share_its_usage(void **) {
     struct esk_usage_registry *registry = esk_usage_registry_create();
     const struct esk_grant grants[] = {{ESK_ACTION_READ, esk_slice_text("orders")},
                                        {ESK_ACTION_ADMIN, esk_slice_text("*")}};
@@ -115,8 +110,7 @@ static void count_call(struct esk_key_watch *watch) {
     esk_key_watch_end(watch);
 }
 
-static void a_watch_is_notified_once_of_a_revocation(void **state) {
-    (void)state;
+static void a_watch_is_notified_once_of_a_revocation(void **) {
     struct esk_usage_registry *registry = esk_usage_registry_create();
     const struct esk_grant grant = {ESK_ACTION_READ, esk_slice_text("orders")};
     const struct esk_key_description description = {

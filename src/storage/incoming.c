@@ -14,10 +14,7 @@ struct esk_storage esk_incoming_storage(const struct esk_storage *storage) {
     return incoming;
 }
 
-static enum esk_err pass_over(void *context, const char *name, bool is_folder) {
-    (void)context;
-    (void)name;
-    (void)is_folder;
+static enum esk_err pass_over(void *, const char *, bool) {
     return ESK_OK;
 }
 

@@ -23,8 +23,7 @@ static size_t naive_find(const uint64_t *ends, size_t first, size_t count, uint6
     return i;
 }
 
-static void batches_are_found_while_the_ring_wraps_grows_and_shrinks(void **state) {
-    (void)state;
+static void batches_are_found_while_the_ring_wraps_grows_and_shrinks(void **) {
     static uint64_t ends[BATCHES];
     struct esk_tail tail;
     esk_tail_init(&tail);
@@ -68,8 +67,7 @@ static void batches_are_found_while_the_ring_wraps_grows_and_shrinks(void **stat
     esk_tail_fini(&tail);
 }
 
-static void an_empty_tail_holds_no_memory(void **state) {
-    (void)state;
+static void an_empty_tail_holds_no_memory(void **) {
     struct esk_tail tail;
     esk_tail_init(&tail);
     assert_null(tail.batches);
@@ -87,8 +85,7 @@ static void an_empty_tail_holds_no_memory(void **state) {
     esk_tail_fini(&tail);
 }
 
-static void a_reader_keeps_a_dropped_block(void **state) {
-    (void)state;
+static void a_reader_keeps_a_dropped_block(void **) {
     struct esk_tail tail;
     esk_tail_init(&tail);
     struct esk_tail_batch added = batch(0, 1, 4);

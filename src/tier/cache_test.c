@@ -21,8 +21,7 @@ static enum esk_err find(struct esk_tier_cache *cache, const struct esk_manifest
     return esk_tier_cache_find(cache, &lookup, nullptr);
 }
 
-static void a_full_queue_refuses_and_counts_only_further_downloads(void **state) {
-    (void)state;
+static void a_full_queue_refuses_and_counts_only_further_downloads(void **) {
     static struct fake_platform fake;
     static struct esk_tier tier;
     static struct esk_manifest_item items[QUEUED_MAX + 1];

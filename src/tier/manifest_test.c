@@ -25,8 +25,7 @@ static struct esk_slice golden(const char *name) {
     return esk_slice(bytes, size);
 }
 
-static void an_object_and_its_page_have_their_golden_bytes(void **state) {
-    (void)state;
+static void an_object_and_its_page_have_their_golden_bytes(void **) {
     const uint64_t ones = 0x1111111111111111;
     const uint8_t aborted[ESK_OBJECT_ABORTED_BYTES] = {[7] = 7, [15] = 5, [23] = 8, [31] = 9};
     struct esk_manifest_item item = {.name = {esk_uuid(ones, ones), 0xc1a1, 11, 5, false},
@@ -59,8 +58,7 @@ static void an_object_and_its_page_have_their_golden_bytes(void **state) {
     esk_buffer_fini(&page);
 }
 
-static void a_manifest_has_its_golden_bytes(void **state) {
-    (void)state;
+static void a_manifest_has_its_golden_bytes(void **) {
     struct esk_uploaded_manifest copy;
     struct esk_slice payload;
     struct esk_buffer again = {0};
@@ -83,8 +81,7 @@ static void a_manifest_has_its_golden_bytes(void **state) {
     esk_buffer_fini(&again);
 }
 
-static void each_entry_has_its_golden_bytes(void **state) {
-    (void)state;
+static void each_entry_has_its_golden_bytes(void **) {
     struct esk_reader reader = esk_reader(golden("entries"));
     for (unsigned verb = ESK_MANIFEST_BEGIN; verb <= ESK_MANIFEST_LISTED; verb++) {
         struct esk_slice bytes = esk_read_bytes(&reader, esk_read_u32(&reader));
@@ -108,8 +105,7 @@ static void done(struct esk_manifest *manifest, uint64_t id, uint64_t from, uint
     esk_manifest_apply(manifest, &(struct esk_manifest_entry){ESK_MANIFEST_DONE, .item = item});
 }
 
-static void each_offset_is_added_once_and_other_uploads_are_orphaned(void **state) {
-    (void)state;
+static void each_offset_is_added_once_and_other_uploads_are_orphaned(void **) {
     struct esk_manifest *manifest = esk_alloc_zeroed(1, sizeof(*manifest));
     begin(manifest, 1);
     begin(manifest, 2);
@@ -129,8 +125,7 @@ static void each_offset_is_added_once_and_other_uploads_are_orphaned(void **stat
     esk_manifest_destroy(manifest);
 }
 
-static void only_uploaded_records_count_as_listed(void **state) {
-    (void)state;
+static void only_uploaded_records_count_as_listed(void **) {
     struct esk_manifest *manifest = esk_alloc_zeroed(1, sizeof(*manifest));
     const struct esk_manifest_entry listed = {ESK_MANIFEST_LISTED, .offset = 20};
     begin(manifest, 1);

@@ -49,8 +49,7 @@ static void assert_same_state(const struct esk_transaction *a, const struct esk_
 
 /* A broker with --memory 512MiB has 115 MiB for new ids, which is 120 bytes for each of a million.
  */
-static void an_idle_id_of_flink_counts_under_seventy_bytes(void **state) {
-    (void)state;
+static void an_idle_id_of_flink_counts_under_seventy_bytes(void **) {
     const uint32_t count = 20000;
     struct esk_transaction_table ids = {0};
     for (uint32_t i = 0; i < count; i++) {
@@ -68,8 +67,7 @@ static void count_payload(void *bytes, struct esk_slice payload) {
     *(size_t *)bytes += sizeof(uint32_t) + payload.size;
 }
 
-static void ids_that_pack_well_still_count_half_of_their_snapshot(void **state) {
-    (void)state;
+static void ids_that_pack_well_still_count_half_of_their_snapshot(void **) {
     struct esk_transaction_table ids = {0};
     size_t snapshot_bytes = 0;
     for (uint32_t i = 0; i < 200; i++) {
@@ -88,8 +86,7 @@ static void name_id(uint32_t number, char id[ESK_TRANSACTIONAL_ID_BYTES_MAX + 1]
     snprintf(id, ESK_TRANSACTIONAL_ID_BYTES_MAX + 1, "%0*u", width, number);
 }
 
-static void count_id(void *count, struct esk_slice id, const struct esk_transaction *state) {
-    (void)id;
+static void count_id(void *count, struct esk_slice, const struct esk_transaction *state) {
     assert_false(esk_transaction_is_open(state->phase));
     ++*(size_t *)count;
 }
@@ -116,8 +113,7 @@ static void check_model(const struct esk_transaction_table *ids,
     esk_buffer_fini(&cursor);
 }
 
-static void random_changes_agree_with_a_model_and_survive_a_snapshot(void **state) {
-    (void)state;
+static void random_changes_agree_with_a_model_and_survive_a_snapshot(void **) {
     static struct esk_transaction model[MODEL_IDS];
     struct esk_transaction_table ids = {0}, copy = {0};
     char id[ESK_TRANSACTIONAL_ID_BYTES_MAX + 1];

@@ -15,8 +15,7 @@ static const struct esk_transaction worn = {.serial = 9,
                                             .producer = {5, INT16_MAX - 1},
                                             .previous = {-1, -1}};
 
-static void the_last_epoch_ends_under_the_old_id_and_goes_on_under_a_fresh_one(void **state) {
-    (void)state;
+static void the_last_epoch_ends_under_the_old_id_and_goes_on_under_a_fresh_one(void **) {
     struct esk_transaction_command command = {
         .action = ESK_TRANSACTION_COMMIT, .producer = worn.producer, .raises_epoch = true};
     assert_int_equal(esk_transaction_decide(&worn, &command, -1, 0).step, ESK_TRANSITION_NEEDS_ID);
@@ -31,8 +30,7 @@ static void the_last_epoch_ends_under_the_old_id_and_goes_on_under_a_fresh_one(v
     assert_int_equal(esk_transaction_decide(&next, &command, -1, 0).err, ESK_ERR_PRODUCER_EPOCH);
 }
 
-static void a_new_producer_in_the_last_epoch_fences_the_old_producer(void **state) {
-    (void)state;
+static void a_new_producer_in_the_last_epoch_fences_the_old_producer(void **) {
     struct esk_transaction_command command = {.action = ESK_TRANSACTION_INIT, .producer = {-1, -1}};
     struct esk_transaction_transition transition = esk_transaction_decide(&worn, &command, 6, 0);
     assert_int_equal(transition.step, ESK_TRANSITION_STORE_FIRST);

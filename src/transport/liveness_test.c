@@ -48,33 +48,24 @@ static bool is_current(const struct esk_executor *executor) {
     return executor != nullptr;
 }
 
-static uint64_t frozen_time(struct esk_loop *loop) {
-    (void)loop;
+static uint64_t frozen_time(struct esk_loop *) {
     return world.now_ns;
 }
 
-static void ignore_timer(struct esk_loop *loop, struct esk_timer *timer) {
-    (void)loop;
-    (void)timer;
+static void ignore_timer(struct esk_loop *, struct esk_timer *) {
 }
 
-static void ignore_start(struct esk_loop *loop, struct esk_timer *timer, uint64_t due_ns) {
-    (void)due_ns;
+static void ignore_start(struct esk_loop *loop, struct esk_timer *timer, uint64_t) {
     ignore_timer(loop, timer);
 }
 
-static void open_or_close(struct esk_network *network, struct esk_port *port) {
-    (void)network;
+static void open_or_close(struct esk_network *, struct esk_port *port) {
     if (!world.transport->is_open) {
         port->closed(port);
     }
 }
 
-static struct esk_peer_channel *dial(struct esk_network *network, struct esk_port *port,
-                                     const char *address) {
-    (void)network;
-    (void)port;
-    (void)address;
+static struct esk_peer_channel *dial(struct esk_network *, struct esk_port *, const char *) {
     assert_true(world.channel_count < CHANNELS_MAX);
     return &world.channels[world.channel_count++].channel;
 }
@@ -101,38 +92,30 @@ static void hang_up(struct esk_peer_channel *channel) {
     ((struct fake_channel *)channel)->is_closed = true;
 }
 
-static void count_message(void *shard, const struct esk_delivery *delivery) {
-    (void)shard;
+static void count_message(void *, const struct esk_delivery *delivery) {
     world.received += delivery->node == 2;
 }
 
-static void ignore_node(void *shard, uint32_t node) {
-    (void)shard;
-    (void)node;
+static void ignore_node(void *, uint32_t) {
 }
 
-static void count_disconnection(void *shard, uint32_t node) {
-    (void)shard;
+static void count_disconnection(void *, uint32_t node) {
     world.disconnections += node == 2;
 }
 
-static void count_expulsion(void *shard) {
-    (void)shard;
+static void count_expulsion(void *) {
     world.expulsions++;
 }
 
-static bool may_have_previous_release(void *shard) {
-    (void)shard;
+static bool may_have_previous_release(void *) {
     return !world.is_past_previous_release;
 }
 
-static bool has_majority(void *shard) {
-    (void)shard;
+static bool has_majority(void *) {
     return world.has_majority;
 }
 
-static struct esk_heartbeat_stats no_stats(void *shard) {
-    (void)shard;
+static struct esk_heartbeat_stats no_stats(void *) {
     return (struct esk_heartbeat_stats){0};
 }
 
@@ -177,8 +160,7 @@ static void ignore_caller(void *shard, struct esk_uuid cluster, const char *call
     (void)shard, (void)cluster, (void)caller;
 }
 
-static void ignore_grant(void *shard, uint32_t node, uint64_t bytes, uint64_t room_bytes) {
-    (void)room_bytes;
+static void ignore_grant(void *shard, uint32_t node, uint64_t bytes, uint64_t) {
     (void)shard, (void)node, (void)bytes;
 }
 
@@ -221,8 +203,7 @@ static int teardown(void **state) {
     return 0;
 }
 
-static void silence_takes_one_and_a_half_seconds(void **state) {
-    (void)state;
+static void silence_takes_one_and_a_half_seconds(void **) {
     assert_int_equal(after_ms(1500), ESK_NODE_ALIVE);
     assert_int_equal(after_ms(100), ESK_NODE_DEAD);
     assert_false(can_send());
@@ -231,8 +212,7 @@ static void silence_takes_one_and_a_half_seconds(void **state) {
     assert_true(can_send());
 }
 
-static void a_closed_channel_and_a_refusal_take_no_time(void **state) {
-    (void)state;
+static void a_closed_channel_and_a_refusal_take_no_time(void **) {
     assert_int_equal(after_end(ESK_CHANNEL_BROKEN), ESK_NODE_ALIVE);
     assert_false(world.heartbeats->is_closed);
     assert_int_equal(after_end(ESK_CHANNEL_REFUSED), ESK_NODE_DEAD);
@@ -251,8 +231,7 @@ static void a_refusal_is_no_exit_while_the_nodes_heartbeats_arrive(void **state)
     assert_true(esk_transport_status(world.transport, 2).has_exited);
 }
 
-static void an_old_write_stalls_a_node(void **state) {
-    (void)state;
+static void an_old_write_stalls_a_node(void **) {
     assert_int_equal(after_ack(5, 1000), ESK_NODE_ALIVE);
     assert_int_equal(after_ack(5, 1001), ESK_NODE_STALLED);
     assert_int_equal(after_ack(5, 0), ESK_NODE_ALIVE);
@@ -267,8 +246,7 @@ static void a_new_start_gets_a_new_channel(void **state) {
     assert_true(can_send());
 }
 
-static void a_full_queue_refuses(void **state) {
-    (void)state;
+static void a_full_queue_refuses(void **) {
     world.data->queued = QUEUE_BYTES + 1;
     assert_false(can_send());
 }
@@ -308,8 +286,7 @@ static struct fake_channel *call_with(uint64_t number) {
     return inbound;
 }
 
-static void of_two_channels_the_one_that_was_opened_later_counts(void **state) {
-    (void)state;
+static void of_two_channels_the_one_that_was_opened_later_counts(void **) {
     const struct fake_channel *first = call_with(1), *third = call_with(3);
     call_with(2);
     assert_true(first->is_closed);
@@ -317,8 +294,7 @@ static void of_two_channels_the_one_that_was_opened_later_counts(void **state) {
     assert_int_equal(world.received, 2);
 }
 
-static void a_node_without_a_level_is_refused_unless_it_may_run_the_previous_release(void **state) {
-    (void)state;
+static void a_node_without_a_level_is_refused_unless_it_may_run_the_previous_release(void **) {
     const struct fake_channel *admitted = call_with(1);
     assert_int_equal(world.received, 1);
     world.is_past_previous_release = true;
@@ -398,8 +374,7 @@ static void a_new_address_is_admitted_once_the_old_run_is_dead(void **state) {
     assert_int_equal(heartbeat_from(5, "two:1")->last.type, ESKI_FRAME_REFUSAL);
 }
 
-static void a_late_ack_raises_the_silence_limit_for_a_while(void **state) {
-    (void)state;
+static void a_late_ack_raises_the_silence_limit_for_a_while(void **) {
     after_ms(1000);
     after_ack(5, 0);
     assert_int_equal(after_ms(3900), ESK_NODE_ALIVE);
@@ -411,8 +386,7 @@ static void a_late_ack_raises_the_silence_limit_for_a_while(void **state) {
     assert_int_equal(after_ms(1500), ESK_NODE_DEAD);
 }
 
-static void a_late_local_timer_raises_the_silence_limit_up_to_a_bound(void **state) {
-    (void)state;
+static void a_late_local_timer_raises_the_silence_limit_up_to_a_bound(void **) {
     world.now_ns = 60000 * ESK_NS_PER_MS;
     assert_int_equal(after_ms(ESK_SILENCE_MS_MAX - ESK_HEARTBEAT_MS), ESK_NODE_ALIVE);
     assert_int_equal(after_ms(2 * ESK_HEARTBEAT_MS), ESK_NODE_DEAD);
@@ -423,8 +397,7 @@ static bool is_absent_after_ms(unsigned ms) {
     return esk_transport_status(world.transport, 2).is_absent;
 }
 
-static void only_time_with_a_majority_makes_a_dead_node_absent(void **state) {
-    (void)state;
+static void only_time_with_a_majority_makes_a_dead_node_absent(void **) {
     assert_false(is_absent_after_ms(2 * ESK_ABSENCE_MS));
     world.has_majority = true;
     assert_false(is_absent_after_ms(ESK_ABSENCE_MS));
@@ -454,8 +427,7 @@ static unsigned probation_ms_after_a_stall(void) {
     return ms;
 }
 
-static void probation_grows_with_faults_and_shrinks_without(void **state) {
-    (void)state;
+static void probation_grows_with_faults_and_shrinks_without(void **) {
     for (unsigned fault = 0; fault < 8; fault++) {
         assert_int_equal(probation_ms_after_a_stall(), fault < 5 ? 1000u << fault : 32000);
     }
@@ -472,8 +444,7 @@ static void send_unanswered_message(size_t mtu) {
     }
 }
 
-static void a_link_that_drops_large_packets_is_dead_until_they_pass(void **state) {
-    (void)state;
+static void a_link_that_drops_large_packets_is_dead_until_they_pass(void **) {
     send_unanswered_message(9000);
     for (unsigned beat = 0; beat < 100; beat++) {
         assert_true(after_beat(9000).drops_large_packets);
@@ -482,8 +453,7 @@ static void a_link_that_drops_large_packets_is_dead_until_they_pass(void **state
     assert_int_equal(after_beat(SIZE_MAX).liveness, ESK_NODE_ALIVE);
 }
 
-static void a_busy_data_channel_is_measured_and_kept(void **state) {
-    (void)state;
+static void a_busy_data_channel_is_measured_and_kept(void **) {
     send_unanswered_message(SIZE_MAX);
     bring(world.data, (struct eski_node_frame){.type = ESKI_FRAME_PONG});
     assert_int_equal(esk_cluster_data_delay_ms(world.cluster, 2), 3400);
@@ -499,8 +469,7 @@ static uint32_t delay_ms_after_losses(unsigned beats, unsigned nth) {
     return esk_cluster_data_delay_ms(world.cluster, 2);
 }
 
-static void only_heavy_and_lasting_packet_loss_makes_a_link_slow(void **state) {
-    (void)state;
+static void only_heavy_and_lasting_packet_loss_makes_a_link_slow(void **) {
     assert_in_range(delay_ms_after_losses(1000, 100), 1, 500);
     world.heartbeats->retransmissions += 50; /* One outage. */
     assert_in_range(delay_ms_after_losses(1, 0), 1, 500);
@@ -511,8 +480,7 @@ static void only_heavy_and_lasting_packet_loss_makes_a_link_slow(void **state) {
     assert_true(delay_ms_after_losses(30, 0) < 1000);
 }
 
-static void the_mtu_is_not_blamed_on_a_link_that_loses_small_packets(void **state) {
-    (void)state;
+static void the_mtu_is_not_blamed_on_a_link_that_loses_small_packets(void **) {
     delay_ms_after_losses(100, 5);
     send_unanswered_message(9000);
     assert_false(after_beat(9000).drops_large_packets);

@@ -11,8 +11,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static struct esk_batch_check batches;
 
 static enum esk_err visit(struct esk_archive_reader *reader, const struct esk_archive_frame *frame,
-                          struct esk_error *error) {
-    (void)error;
+                          struct esk_error *) {
     esk_batch_check_frame(&batches, frame);
     if (frame->kind == ESK_ARCHIVE_DATA) {
         ESK_ASSERT(reader->file_count > 0);

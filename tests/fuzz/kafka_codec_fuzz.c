@@ -19,12 +19,8 @@ struct oddities {
     size_t tags; /* Known tags. A tag that carries its default value is not encoded again. */
 };
 
-static void on_warning(void *context, const struct esk_kafka_scan_node *parent,
-                       const struct esk_kafka_field *field, size_t position, const char *text) {
-    (void)parent;
-    (void)field;
-    (void)position;
-    (void)text;
+static void on_warning(void *context, const struct esk_kafka_scan_node *,
+                       const struct esk_kafka_field *, size_t, const char *) {
     ((struct oddities *)context)->warnings++;
 }
 

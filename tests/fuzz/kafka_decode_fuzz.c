@@ -29,9 +29,7 @@ static void on_message(void *context, const struct esk_atlas_input *input) {
     esk_atlas_sink_fini(&sink);
 }
 
-static void on_note(void *context, const char *text, bool problem) {
-    (void)context;
-    (void)problem;
+static void on_note(void *, const char *text, bool) {
     ESK_ASSERT(text[0] != '\0');
 }
 

@@ -12,15 +12,13 @@
 
 static struct esk_buffer allocations; /* Separate allocations let a sanitizer detect overruns. */
 
-void *esk_kafka_alloc(struct esk_kafka_call *call, size_t count, size_t size) {
-    (void)call;
+void *esk_kafka_alloc(struct esk_kafka_call *, size_t count, size_t size) {
     void *room = esk_alloc_zeroed(count, size);
     esk_buffer_append(&allocations, &room, sizeof room);
     return room;
 }
 
-struct esk_slice esk_kafka_format(struct esk_kafka_call *call, const char *format, ...) {
-    (void)call;
+struct esk_slice esk_kafka_format(struct esk_kafka_call *, const char *format, ...) {
     return esk_slice_text(format);
 }
 
@@ -33,13 +31,11 @@ enum esk_err esk_broker_key_find(const struct esk_broker_shard *shard, struct es
     return user.size > 0 ? ESK_OK : esk_fail(error, ESK_ERR_NOT_FOUND, "unknown");
 }
 
-struct esk_caller esk_broker_caller_of(const struct esk_broker_shard *shard, struct esk_key *key) {
-    (void)shard;
+struct esk_caller esk_broker_caller_of(const struct esk_broker_shard *, struct esk_key *key) {
     return (struct esk_caller){.key = key};
 }
 
-static void zero_bytes(struct esk_platform *platform, void *bytes, size_t size) {
-    (void)platform;
+static void zero_bytes(struct esk_platform *, void *bytes, size_t size) {
     memset(bytes, 0, size);
 }
 

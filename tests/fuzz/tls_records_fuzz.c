@@ -84,8 +84,7 @@ static bool server_queue(struct link *link, size_t size) {
     return false;
 }
 
-static bool server_write(struct link *link, size_t size) {
-    (void)size;
+static bool server_write(struct link *link, size_t) {
     ssize_t count =
         eski_tls_write(&link->connection, link->queue + link->first, link->end - link->first);
     ESK_ASSERT(count >= 0 || errno == EAGAIN || link->is_damaged);
@@ -116,8 +115,7 @@ static bool update_keys(struct link *link, size_t number) {
     return false;
 }
 
-static bool client_close(struct link *link, size_t number) {
-    (void)number;
+static bool client_close(struct link *link, size_t) {
     if (!link->is_closed) {
         (void)gnutls_bye(link->client, GNUTLS_SHUT_WR);
     }

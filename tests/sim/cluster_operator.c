@@ -188,8 +188,7 @@ void cluster_trim_to(struct cluster *cluster, struct history_log *log, int64_t o
     }
 }
 
-static void take_unfinished_move(struct esk_move *move, enum esk_err err) {
-    (void)err;
+static void take_unfinished_move(struct esk_move *move, enum esk_err) {
     cluster_actor_done(&ESK_CONTAINER(move, struct admin, move)->actor, ESK_ERR_AGAIN);
 }
 

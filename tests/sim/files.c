@@ -306,15 +306,13 @@ static enum esk_err file_allocate(struct esk_file *base, uint64_t position, uint
     return ESK_OK;
 }
 
-static enum esk_err file_size(struct esk_file *base, uint64_t *size, struct esk_error *error) {
-    (void)error;
+static enum esk_err file_size(struct esk_file *base, uint64_t *size, struct esk_error *) {
     simi_point(of(base)->world);
     *size = of(base)->inode->size;
     return ESK_OK;
 }
 
-static enum esk_err file_drop_cache(struct esk_file *base, struct esk_error *error) {
-    (void)error;
+static enum esk_err file_drop_cache(struct esk_file *base, struct esk_error *) {
     simi_begin(of(base)->world, "drop cache", of(base)->path, 0, 0);
     sim_inode_drop(of(base)->inode);
     return ESK_OK;
@@ -330,8 +328,7 @@ static enum esk_err file_lock(struct esk_file *base, struct esk_error *error) {
     return ESK_OK;
 }
 
-static int file_descriptor(const struct esk_file *base) {
-    (void)base;
+static int file_descriptor(const struct esk_file *) {
     return -1; /* Simulated files have no descriptors. */
 }
 

@@ -21,8 +21,7 @@ void sim_heap_prepare(void) {
 
 /* These functions replace those of the C library and the platform at link time. */
 
-int malloc_trim(size_t pad) {
-    (void)pad;
+int malloc_trim(size_t) {
     return 0;
 }
 
@@ -34,7 +33,5 @@ void esk_huge_page_destroy(uint8_t *page) {
     free(page);
 }
 
-void esk_huge_page_collapse(void *memory, size_t size) {
-    (void)memory;
-    (void)size;
+void esk_huge_page_collapse(void *, size_t) {
 }

@@ -42,8 +42,7 @@ static uint8_t byte_at(struct sim_inode *file, uint64_t position) {
     return byte;
 }
 
-static void process_death_keeps_unsynced_bytes_in_the_cache(void **state) {
-    (void)state;
+static void process_death_keeps_unsynced_bytes_in_the_cache(void **) {
     struct sim_disk disk;
     sim_disk_init(&disk, 1, 100);
     struct sim_inode *file = file_create(&disk, "a");
@@ -54,8 +53,7 @@ static void process_death_keeps_unsynced_bytes_in_the_cache(void **state) {
     assert_int_equal(byte_at(file, 4999), 7);
 }
 
-static void power_loss_keeps_what_was_synced_and_tears_the_rest_at_sectors(void **state) {
-    (void)state;
+static void power_loss_keeps_what_was_synced_and_tears_the_rest_at_sectors(void **) {
     unsigned old = 0, new = 0, torn = 0;
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
         struct sim_disk disk;
@@ -84,8 +82,7 @@ static void power_loss_keeps_what_was_synced_and_tears_the_rest_at_sectors(void 
     assert_true(old > 10 && new > 10 && torn > 10);
 }
 
-static void a_size_that_was_not_synced_may_be_lost(void **state) {
-    (void)state;
+static void a_size_that_was_not_synced_may_be_lost(void **) {
     unsigned lost = 0, kept = 0;
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
         struct sim_disk disk;
@@ -103,8 +100,7 @@ static void a_size_that_was_not_synced_may_be_lost(void **state) {
     assert_true(lost > 10 && kept > 10);
 }
 
-static void a_synced_truncation_holds_and_its_old_bytes_do_not_come_back(void **state) {
-    (void)state;
+static void a_synced_truncation_holds_and_its_old_bytes_do_not_come_back(void **) {
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
         struct sim_disk disk;
         sim_disk_init(&disk, seed, 100);
@@ -123,8 +119,7 @@ static void a_synced_truncation_holds_and_its_old_bytes_do_not_come_back(void **
     }
 }
 
-static void a_failed_write_back_leaves_the_page_clean_and_the_device_old(void **state) {
-    (void)state;
+static void a_failed_write_back_leaves_the_page_clean_and_the_device_old(void **) {
     struct sim_disk disk;
     sim_disk_init(&disk, 1, 100);
     struct sim_inode *file = file_create(&disk, "a");
@@ -143,8 +138,7 @@ static void a_failed_write_back_leaves_the_page_clean_and_the_device_old(void **
     assert_int_equal(byte_at(file, 0), 1);
 }
 
-static void entries_without_a_sync_of_the_folder_are_lost_or_kept(void **state) {
-    (void)state;
+static void entries_without_a_sync_of_the_folder_are_lost_or_kept(void **) {
     unsigned kept = 0, lost = 0, back = 0;
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
         struct sim_disk disk;
@@ -164,8 +158,7 @@ static void entries_without_a_sync_of_the_folder_are_lost_or_kept(void **state) 
     assert_true(kept > 10 && lost > 10 && back > 10);
 }
 
-static void a_rename_happens_wholly_or_not_at_all(void **state) {
-    (void)state;
+static void a_rename_happens_wholly_or_not_at_all(void **) {
     unsigned renamed = 0;
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
         struct sim_disk disk;
@@ -183,8 +176,7 @@ static void a_rename_happens_wholly_or_not_at_all(void **state) {
     assert_true(renamed > 10 && renamed < SEEDS - 10);
 }
 
-static void a_rename_from_folder_to_folder_is_one_change(void **state) {
-    (void)state;
+static void a_rename_from_folder_to_folder_is_one_change(void **) {
     unsigned kept = 0;
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
         struct sim_disk disk;
@@ -206,8 +198,7 @@ static void a_rename_from_folder_to_folder_is_one_change(void **state) {
     assert_true(kept > SEEDS / 2 + 10 && kept < SEEDS - 10);
 }
 
-static void a_direct_write_is_on_the_media_when_it_is_done_and_torn_before(void **state) {
-    (void)state;
+static void a_direct_write_is_on_the_media_when_it_is_done_and_torn_before(void **) {
     uint8_t bytes[2 * SIM_PAGE];
     memset(bytes, 5, sizeof(bytes));
     unsigned torn = 0;
@@ -235,8 +226,7 @@ static void a_direct_write_is_on_the_media_when_it_is_done_and_torn_before(void 
     assert_true(torn > 10);
 }
 
-static void a_direct_write_without_dsync_is_lost_with_the_power(void **state) {
-    (void)state;
+static void a_direct_write_without_dsync_is_lost_with_the_power(void **) {
     uint8_t bytes[SIM_PAGE] = {5};
     unsigned lost = 0;
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
@@ -257,8 +247,7 @@ static void a_direct_write_without_dsync_is_lost_with_the_power(void **state) {
     assert_true(lost > 10 && lost < SEEDS - 10);
 }
 
-static void a_durable_write_beyond_a_truncation_syncs_the_size(void **state) {
-    (void)state;
+static void a_durable_write_beyond_a_truncation_syncs_the_size(void **) {
     uint8_t bytes[SIM_PAGE] = {5};
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
         struct sim_disk disk;

@@ -403,8 +403,7 @@ static void resume(struct journal_sim *journal_sim, struct journal_model_op *ope
     }
 }
 
-static bool nothing_to_close(void *context) {
-    (void)context;
+static bool nothing_to_close(void *) {
     return false;
 }
 

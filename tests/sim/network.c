@@ -145,13 +145,11 @@ static void send_frame(struct esk_peer_channel *channel, const struct esk_frame 
     }
 }
 
-static uint32_t no_retransmissions(const struct esk_peer_channel *channel) {
-    (void)channel;
+static uint32_t no_retransmissions(const struct esk_peer_channel *) {
     return 0;
 }
 
-static size_t no_partial_frame(const struct esk_peer_channel *channel) {
-    (void)channel;
+static size_t no_partial_frame(const struct esk_peer_channel *) {
     return 0;
 }
 

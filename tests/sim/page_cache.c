@@ -17,8 +17,7 @@ void esk_page_cache_set_readahead(const struct esk_file *file, bool is_on) {
     (void)file, (void)is_on;
 }
 
-bool esk_page_cache_can_load_huge(const struct esk_file *file) {
-    (void)file;
+bool esk_page_cache_can_load_huge(const struct esk_file *) {
     return false;
 }
 

@@ -38,8 +38,7 @@ static int64_t log_wall_ms(void *context) {
     return world->wall_ms + (int64_t)(world->now_ns / ESK_NS_PER_MS);
 }
 
-static void log_write(void *context, enum esk_log_level level, const char *line, size_t size) {
-    (void)level;
+static void log_write(void *context, enum esk_log_level, const char *line, size_t size) {
     char *copy = esk_alloc(size + 1);
     memcpy(copy, line, size);
     copy[size && line[size - 1] == '\n' ? size - 1 : size] = '\0';

@@ -53,8 +53,7 @@ static void start_run(struct esk_mail *mail) {
     }
 }
 
-static void mails_of_one_sender_keep_their_order_and_others_interleave(void **state) {
-    (void)state;
+static void mails_of_one_sender_keep_their_order_and_others_interleave(void **) {
     unsigned interleaved = 0;
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
         struct bench *bench = esk_alloc_zeroed(1, sizeof(*bench));
@@ -89,8 +88,7 @@ static void alarm_run(struct esk_timer *timer) {
     alarm->rang_ns = esk_loop_now_ns(alarm->loop);
 }
 
-static void time_moves_to_the_next_timer_and_a_stopped_one_stays_silent(void **state) {
-    (void)state;
+static void time_moves_to_the_next_timer_and_a_stopped_one_stays_silent(void **) {
     struct sim_world world;
     sim_world_init(&world, 3, 1 << 20);
     struct esk_loop *loop = sim_loop_create(&world, "loop");
@@ -158,8 +156,7 @@ static uint64_t crashed_run(uint64_t seed, bool power_loss, unsigned *done) {
     return hash;
 }
 
-static void synced_bytes_survive_a_crash_at_any_call(void **state) {
-    (void)state;
+static void synced_bytes_survive_a_crash_at_any_call(void **) {
     unsigned least = 50, most = 0, done;
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
         crashed_run(seed, seed % 2, &done);
@@ -169,8 +166,7 @@ static void synced_bytes_survive_a_crash_at_any_call(void **state) {
     assert_true(least == 0 && most > 10);
 }
 
-static void a_seed_is_one_run_and_seeds_differ(void **state) {
-    (void)state;
+static void a_seed_is_one_run_and_seeds_differ(void **) {
     unsigned done;
     for (uint64_t seed = 0; seed < 10; seed++) {
         assert_true(crashed_run(seed, true, &done) == crashed_run(seed, true, &done));
@@ -178,8 +174,7 @@ static void a_seed_is_one_run_and_seeds_differ(void **state) {
     }
 }
 
-static void a_failed_write_back_is_reported_once_per_descriptor(void **state) {
-    (void)state;
+static void a_failed_write_back_is_reported_once_per_descriptor(void **) {
     struct sim_world world;
     sim_world_init(&world, 5, 1 << 20);
     struct esk_platform *platform = &world.platform;
@@ -208,8 +203,7 @@ static void a_failed_write_back_is_reported_once_per_descriptor(void **state) {
     esk_file_close(late);
 }
 
-static void a_full_disk_refuses_new_blocks_and_takes_old_ones(void **state) {
-    (void)state;
+static void a_full_disk_refuses_new_blocks_and_takes_old_ones(void **) {
     struct sim_world world;
     sim_world_init(&world, 6, 4 * SIM_PAGE);
     struct esk_platform *platform = &world.platform;
@@ -236,8 +230,7 @@ static void a_full_disk_refuses_new_blocks_and_takes_old_ones(void **state) {
     esk_file_close(file);
 }
 
-static void a_worker_runs_its_whole_queue_before_it_ends(void **state) {
-    (void)state;
+static void a_worker_runs_its_whole_queue_before_it_ends(void **) {
     struct bench *bench = esk_alloc_zeroed(1, sizeof(*bench));
     sim_world_init(&bench->world, 9, 1 << 20);
     struct esk_executor *worker = esk_worker_create(&bench->world.platform, "worker", 1);

@@ -48,8 +48,7 @@ static enum esk_err decide_uses(struct esk_change *change, const struct esk_cata
     return ESK_OK;
 }
 
-static void on_recorded(struct esk_change *change, enum esk_err err) {
-    (void)err;
+static void on_recorded(struct esk_change *change, enum esk_err) {
     esk_buffer_fini(&ESK_CONTAINER(change, struct eski_key_monitor, change)->uses);
     change->done = nullptr;
 }

@@ -17,13 +17,11 @@ static struct esk_broker_shard shard;
 static struct esk_memory_reservation reservations[RESERVATIONS];
 static char order[RESERVATIONS + 1]; /* The order in which the waiting reservations were granted. */
 
-static void post(struct esk_executor *to, struct esk_mail *mail) {
-    (void)to;
+static void post(struct esk_executor *, struct esk_mail *mail) {
     assert_null(posted); /* The only mail is never posted twice. */
     posted = mail;
 }
-static bool is_current(const struct esk_executor *executor) {
-    (void)executor;
+static bool is_current(const struct esk_executor *) {
     return true;
 }
 static const struct esk_executor_ops executor_ops = {post, is_current};
@@ -37,8 +35,7 @@ static void run_mails(void) {
     }
 }
 
-static int begin(void **state) {
-    (void)state;
+static int begin(void **) {
     memset(&broker, 0, sizeof broker);
     memset(&shard, 0, sizeof shard);
     memset(reservations, 0, sizeof reservations);
@@ -70,8 +67,7 @@ static uint64_t used(void) {
     return esk_request_memory_used(&shard, ESK_BUDGET_GENERAL);
 }
 
-static void bodies_are_granted_in_arrival_order(void **state) {
-    (void)state;
+static void bodies_are_granted_in_arrival_order(void **) {
     assert_true(reservation(0, ESK_MEMORY_BODY, 300));
     assert_false(reservation(1, ESK_MEMORY_BODY, 300));
     assert_false(reservation(2, ESK_MEMORY_BODY, 100)); /* Would fit, but must queue. */
@@ -87,8 +83,7 @@ static void bodies_are_granted_in_arrival_order(void **state) {
     assert_int_equal(used(), 0);
 }
 
-static void an_oversized_request_leaves_room_for_small_ones(void **state) {
-    (void)state;
+static void an_oversized_request_leaves_room_for_small_ones(void **) {
     uint64_t large = 0, small = 0, second = 0;
     assert_true(esk_broker_memory_charge(&shard, &large, 5 * SHARE));
     assert_true(esk_broker_memory_charge(&shard, &small, SHARE / 8));
@@ -99,8 +94,7 @@ static void an_oversized_request_leaves_room_for_small_ones(void **state) {
     assert_int_equal(used(), 0);
 }
 
-static void an_oversized_reservation_is_granted_alone(void **state) {
-    (void)state;
+static void an_oversized_reservation_is_granted_alone(void **) {
     assert_true(reservation(0, ESK_MEMORY_BODY, 5000));
     assert_int_equal(used(), SHARE / 2); /* Room is left for small requests. */
     assert_true(esk_broker_memory_acquire(&shard, 400));
@@ -116,8 +110,7 @@ static void an_oversized_reservation_is_granted_alone(void **state) {
 
 /* One parser is granted even when bodies use their whole limit and small requests use more, because
  * only parsing releases bodies. */
-static void some_parser_always_works(void **state) {
-    (void)state;
+static void some_parser_always_works(void **) {
     assert_true(reservation(0, ESK_MEMORY_BODY, 500));
     assert_true(esk_broker_memory_acquire(&shard, 500));
     assert_true(reservation(1, ESK_MEMORY_PARSER, 7000));
@@ -133,8 +126,7 @@ static void some_parser_always_works(void **state) {
     assert_int_equal(used(), 0);
 }
 
-static void a_cancelled_reservation_is_not_granted(void **state) {
-    (void)state;
+static void a_cancelled_reservation_is_not_granted(void **) {
     assert_true(reservation(0, ESK_MEMORY_BODY, 500));
     assert_false(reservation(1, ESK_MEMORY_BODY, 500));
     assert_false(reservation(2, ESK_MEMORY_BODY, 500));
@@ -150,8 +142,7 @@ static void a_cancelled_reservation_is_not_granted(void **state) {
 
 /* Memory that small requests release also wakes the queue. No mail is posted while the queue is
  * empty. */
-static void small_releases_wake_the_queue(void **state) {
-    (void)state;
+static void small_releases_wake_the_queue(void **) {
     assert_true(esk_broker_memory_acquire(&shard, 450));
     /* The first reservation is always granted. */
     assert_true(reservation(0, ESK_MEMORY_BODY, 100));

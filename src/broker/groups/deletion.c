@@ -34,8 +34,7 @@ static void on_owner_released(struct esk_change *change, enum esk_err err) {
 }
 
 static enum esk_err decide_release(struct esk_change *change, const struct esk_catalogue *catalogue,
-                                   struct esk_catalogue_change *entry, struct esk_error *error) {
-    (void)error;
+                                   struct esk_catalogue_change *entry, struct esk_error *) {
     struct esk_slice name =
         eski_consumer_group_name(ESK_CONTAINER(change, struct deletion, change)->group);
     if (!esk_change_claim(change, ESK_CLAIM_GROUP, name)) {

@@ -45,8 +45,7 @@ static bool has_journals(const struct esk_broker *broker, const struct eski_node
     return err == ESK_OK;
 }
 
-static enum esk_err note_folder(void *has_folder, const char *name, bool is_folder) {
-    (void)name;
+static enum esk_err note_folder(void *has_folder, const char *, bool is_folder) {
     *(bool *)has_folder |= is_folder;
     return ESK_OK;
 }

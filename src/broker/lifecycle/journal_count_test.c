@@ -23,8 +23,7 @@ static struct esk_broker_options options_of(uint32_t shard_count, uint64_t memor
     return options;
 }
 
-static void the_scarcest_resource_decides(void **state) {
-    (void)state;
+static void the_scarcest_resource_decides(void **) {
     static const struct {
         uint32_t shards, memory_gib, free_gib, writes, journals;
         const char *reason;
@@ -46,8 +45,7 @@ static void the_scarcest_resource_decides(void **state) {
     }
 }
 
-static void more_journals_lower_no_limit_on_sizes(void **state) {
-    (void)state;
+static void more_journals_lower_no_limit_on_sizes(void **) {
     for (uint64_t memory = GIB / 32; memory <= 16 * GIB; memory += GIB / 32) {
         const struct esk_broker_options options = options_of(64, memory);
         uint32_t count = eski_journal_count_fit(&options, UINT64_MAX, UINT64_MAX).count;

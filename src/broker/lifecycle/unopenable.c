@@ -43,8 +43,7 @@ static enum esk_err leave_empty_file(struct esk_platform *platform, const char *
     return err == ESK_OK ? esk_folder_sync(platform, folder, error) : err;
 }
 
-static enum esk_err collect_name(void *names, const char *name, bool is_folder) {
-    (void)is_folder;
+static enum esk_err collect_name(void *names, const char *name, bool) {
     esk_buffer_append(names, name, strlen(name) + 1);
     return ESK_OK;
 }

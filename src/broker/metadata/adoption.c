@@ -156,8 +156,7 @@ bool esk_adoption_wants_evidence(const struct esk_broker_shard *shard, uint64_t 
                minute_of(shard);
 }
 
-static void on_reported(struct esk_rpc *rpc, enum esk_err err) {
-    (void)err;
+static void on_reported(struct esk_rpc *rpc, enum esk_err) {
     free(ESK_CONTAINER(rpc, struct report, rpc));
 }
 

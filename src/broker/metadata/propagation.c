@@ -25,8 +25,7 @@ struct propagation {
     struct query queries[];
 };
 
-static void serve_query(struct esk_rpc *rpc, struct esk_partition *partition) {
-    (void)partition;
+static void serve_query(struct esk_rpc *rpc, struct esk_partition *) {
     esk_rpc_respond(rpc, ESK_OK);
 }
 

@@ -8,8 +8,7 @@
 
 #include <cmocka.h>
 
-static void an_unknown_outcome_is_never_reported_as_a_refusal(void **state) {
-    (void)state;
+static void an_unknown_outcome_is_never_reported_as_a_refusal(void **) {
     const enum esk_err unknown[] = {ESK_ERR_AGAIN, ESK_ERR_OUTCOME_UNKNOWN};
     const enum esk_err known[] = {ESK_OK, ESK_ERR_NO_SPACE, ESK_ERR_NOT_LEADER, ESK_ERR_NO_QUORUM,
                                   ESK_ERR_SEQUENCE_GAP};

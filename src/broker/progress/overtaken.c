@@ -237,8 +237,7 @@ static void scan_groups(struct esk_mail *mail) {
     }
 }
 
-static void serve_removals(struct esk_rpc *rpc, struct esk_partition *partition) {
-    (void)partition;
+static void serve_removals(struct esk_rpc *rpc, struct esk_partition *) {
     scan_groups(&ESK_CONTAINER(rpc, struct removals_rpc, rpc)->next_step);
 }
 

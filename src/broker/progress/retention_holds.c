@@ -148,8 +148,7 @@ static void scan_groups(struct esk_mail *mail) {
     }
 }
 
-static void serve_holds(struct esk_rpc *rpc, struct esk_partition *partition) {
-    (void)partition;
+static void serve_holds(struct esk_rpc *rpc, struct esk_partition *) {
     call_of(rpc)->cursor = 0;
     call_of(rpc)->job_count = 0;
     scan_groups(&call_of(rpc)->next_step);

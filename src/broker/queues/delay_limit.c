@@ -19,8 +19,7 @@ static void serde_refusal(struct esk_serde *serde, struct esk_rpc *rpc) {
     ESK_SERDE(serde, ESK_CONTAINER(rpc, struct refusal, rpc)->topic);
 }
 
-static void serve_refusal(struct esk_rpc *rpc, struct esk_partition *partition) {
-    (void)partition;
+static void serve_refusal(struct esk_rpc *rpc, struct esk_partition *) {
     esk_delays_refuse(rpc->server->broker, ESK_CONTAINER(rpc, struct refusal, rpc)->topic);
     esk_rpc_respond(rpc, ESK_OK);
 }

@@ -10,24 +10,21 @@
 
 #define GIB (UINT64_C(1) << 30)
 
-static void steady_growth_warns_four_hours_ahead(void **state) {
-    (void)state;
+static void steady_growth_warns_four_hours_ahead(void **) {
     struct esk_disk_trend trend = {0};
     for (uint64_t minute = 0; minute < 600; minute++) {
         assert_int_equal(esk_disk_trend_add(&trend, minute, (600 - minute) * GIB), minute > 360);
     }
 }
 
-static void steps_of_retention_are_no_growth(void **state) {
-    (void)state;
+static void steps_of_retention_are_no_growth(void **) {
     struct esk_disk_trend trend = {0};
     for (uint64_t minute = 0; minute < 600; minute++) {
         assert_false(esk_disk_trend_add(&trend, minute, (20 - minute % 5) * GIB));
     }
 }
 
-static void freed_space_ends_the_warning_at_once(void **state) {
-    (void)state;
+static void freed_space_ends_the_warning_at_once(void **) {
     struct esk_disk_trend trend = {0};
     for (uint64_t minute = 0; minute < 40; minute++) {
         assert_int_equal(esk_disk_trend_add(&trend, minute, (100 - minute) * GIB), minute >= 9);
@@ -35,8 +32,7 @@ static void freed_space_ends_the_warning_at_once(void **state) {
     assert_false(esk_disk_trend_add(&trend, 39, 100 * GIB));
 }
 
-static void a_long_pause_begins_a_new_history(void **state) {
-    (void)state;
+static void a_long_pause_begins_a_new_history(void **) {
     struct esk_disk_trend trend = {0};
     for (uint64_t minute = 0; minute < 40; minute++) {
         (void)esk_disk_trend_add(&trend, minute, (100 - minute) * GIB);

@@ -19,8 +19,7 @@ static uint64_t loop_cpu_ns(struct esk_loop *loop) {
     return cpu_ns[loop - loops];
 }
 
-static void the_owners_are_the_bottleneck_only_if_more_journals_would_help(void **state) {
-    (void)state;
+static void the_owners_are_the_bottleneck_only_if_more_journals_would_help(void **) {
     static const struct {
         uint32_t journals, percents[SHARDS];
         bool is_bottleneck;
@@ -46,8 +45,7 @@ static void the_owners_are_the_bottleneck_only_if_more_journals_would_help(void 
     }
 }
 
-static void more_journals_end_the_bottleneck_of_the_same_work(void **state) {
-    (void)state;
+static void more_journals_end_the_bottleneck_of_the_same_work(void **) {
     struct esk_loop *all[SHARDS] = {&loops[0], &loops[1], &loops[2], &loops[3]};
     const struct esk_probe probe = {.loop_cpu_ns = loop_cpu_ns};
     const struct esk_broker_options options = {

@@ -120,9 +120,7 @@ static enum esk_err ask(struct eski_source_handshake *handshake, enum esk_source
     return err;
 }
 
-static enum esk_err on_cluster_id(struct eski_source_handshake *handshake,
-                                  struct esk_error *error) {
-    (void)error;
+static enum esk_err on_cluster_id(struct eski_source_handshake *handshake, struct esk_error *) {
     const struct esk_kafka_metadata_response *response = handshake->call.response;
     esk_source_copy_text(response->cluster_id, handshake->connection->cluster_id,
                          ESK_SOURCE_CLUSTER_ID_BYTES);

@@ -81,8 +81,7 @@ static void script_login(const char *challenge, const char *signature) {
     script_fetch(0, 0);
 }
 
-static void on_done(struct esk_source_call *done) {
-    (void)done;
+static void on_done(struct esk_source_call *) {
     ends++;
 }
 
@@ -106,8 +105,7 @@ static void fetch(void) {
     ask(&call, ESK_SOURCE_FETCH, ESK_SOURCE_ANY);
 }
 
-static void begin(void **state, const char *credentials) {
-    (void)state;
+static void begin(void **, const char *credentials) {
     ends = 0;
     call = (struct esk_source_call){0};
     fake_source_init(&source, esk_slice_text(credentials));
@@ -282,8 +280,7 @@ static void names_the_fault_of_a_credentials_file(void **state) {
     }
 }
 
-static void reads_a_credentials_file_as_people_save_it(void **state) {
-    (void)state;
+static void reads_a_credentials_file_as_people_save_it(void **) {
     struct esk_source_credentials read = {0};
     const char *text = "\xef\xbb\xbfsecurity.protocol = sasl_ssl\r\n\r\n # note\r\nlinger.ms=5\r"
                        "sasl.mechanisms=plain\nsasl.username=\ta \nssl.ca.location=ca.pem\n"

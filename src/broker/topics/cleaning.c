@@ -133,8 +133,7 @@ static void node_cleaned(struct esk_cleaning *cleaning) {
     esk_rpc_respond(&ESK_CONTAINER(cleaning, struct cleaning_rpc, cleaning)->rpc, ESK_OK);
 }
 
-static void serve_pass(struct esk_rpc *rpc, struct esk_partition *none) {
-    (void)none;
+static void serve_pass(struct esk_rpc *rpc, struct esk_partition *) {
     pass_of(rpc)->cleaning.done = node_cleaned;
     start_round(rpc->server, &pass_of(rpc)->cleaning, pass_of(rpc)->compacts ? compact : retain);
 }

@@ -106,8 +106,7 @@ static enum esk_err decide_gone(struct esk_change *change, const struct esk_cata
     return ESK_OK;
 }
 
-static void gone_written(struct esk_change *change, enum esk_err err) {
-    (void)err;
+static void gone_written(struct esk_change *change, enum esk_err) {
     retry_later(ESK_CONTAINER(change, struct cleanup, change), RETRY_MS);
 }
 
@@ -139,10 +138,7 @@ static bool prepare_drop(struct esk_rpc_round *round, size_t index, struct esk_r
     return true;
 }
 
-static void collect_drop(struct esk_rpc_round *round, size_t index, struct esk_rpc *rpc,
-                         enum esk_err err) {
-    (void)index;
-    (void)rpc;
+static void collect_drop(struct esk_rpc_round *round, size_t, struct esk_rpc *, enum esk_err err) {
     ESK_CONTAINER(round, struct cleanup, drops)->has_commits |= err != ESK_OK;
 }
 

@@ -63,8 +63,7 @@ static void node_scrubbed(struct eski_visits *visits) {
     esk_rpc_respond(&rpc->rpc, is_complete ? ESK_OK : ESK_ERR_UNAVAILABLE);
 }
 
-static void serve_scrub(struct esk_rpc *rpc, struct esk_partition *none) {
-    (void)none;
+static void serve_scrub(struct esk_rpc *rpc, struct esk_partition *) {
     struct node_scrub *node = esk_alloc_zeroed(
         1, sizeof(*node) + rpc->server->broker->journal_count * sizeof(struct shard_scrub));
     node->rpc = ESK_CONTAINER(rpc, struct scrub_rpc, rpc);
@@ -74,9 +73,7 @@ static void serve_scrub(struct esk_rpc *rpc, struct esk_partition *none) {
     eski_visits_start(&node->visits);
 }
 
-static void serde_nothing(struct esk_serde *serde, struct esk_rpc *rpc) {
-    (void)serde;
-    (void)rpc;
+static void serde_nothing(struct esk_serde *, struct esk_rpc *) {
 }
 
 static void serde_totals(struct esk_serde *serde, struct esk_rpc *rpc) {

@@ -329,10 +329,8 @@ static enum esk_err decide_growth(struct topic_job *job, const struct esk_topic 
     return check_partition_count(count, error);
 }
 
-static enum esk_err decide_deletion(struct topic_job *job, const struct esk_topic *topic,
-                                    struct esk_catalogue_change *entry, struct esk_error *error) {
-    (void)job;
-    (void)error;
+static enum esk_err decide_deletion(struct topic_job *, const struct esk_topic *topic,
+                                    struct esk_catalogue_change *entry, struct esk_error *) {
     *entry = (struct esk_catalogue_change){.kind = ESK_CATALOGUE_TOPIC_DELETED,
                                            .topic_deleted = {topic->topic_id}};
     return ESK_OK;

@@ -116,9 +116,8 @@ static bool address_marker(struct esk_rpc_round *round, size_t index, struct esk
     return true;
 }
 
-static void record_marker(struct esk_rpc_round *round, size_t index, struct esk_rpc *rpc,
+static void record_marker(struct esk_rpc_round *round, size_t, struct esk_rpc *rpc,
                           enum esk_err err) {
-    (void)index;
     if (err != ESK_OK &&
         !(err == ESK_ERR_NOT_FOUND && is_deleted_for_sure(round->home, rpc->group_id))) {
         ((struct marking *)round)->err = err;

@@ -33,8 +33,7 @@ static enum esk_err apply(struct esk_catalogue *catalogue, struct esk_acl acl, b
     return err;
 }
 
-static void entries_can_be_repeated_and_an_invalid_acl_is_corrupt(void **state) {
-    (void)state;
+static void entries_can_be_repeated_and_an_invalid_acl_is_corrupt(void **) {
     struct esk_catalogue catalogue;
     esk_catalogue_init(&catalogue, FIRST_TOPIC_GROUP);
     for (size_t i = 0; i < 4; i++) {
@@ -49,8 +48,7 @@ static void apply_payload(void *catalogue, struct esk_slice payload) {
     assert_int_equal(esk_catalogue_apply(catalogue, payload, nullptr, nullptr), ESK_OK);
 }
 
-static void a_snapshot_replaces_the_acls_of_the_same_table_in_one_step(void **state) {
-    (void)state;
+static void a_snapshot_replaces_the_acls_of_the_same_table_in_one_step(void **) {
     struct esk_catalogue source, copy;
     const struct esk_acl old = deny("old"), new = deny("new");
     esk_catalogue_init(&source, FIRST_TOPIC_GROUP);

@@ -7,8 +7,7 @@
 
 #include <cmocka.h>
 
-static void the_origin_of_a_move_has_its_golden_bytes(void **state) {
-    (void)state;
+static void the_origin_of_a_move_has_its_golden_bytes(void **) {
     static const uint8_t golden[] = {17, 1, 0x8a, 2, 2, 1, 3, 3, 0, 5, 1, 1, 3};
     const struct esk_placement old = {
         .group_id = 17, .is_pinned = true, .count = 1, .replicas = {{.node = 3, .votes = true}}};

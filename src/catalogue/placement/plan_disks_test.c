@@ -28,15 +28,13 @@ static struct {
     bool has_postponed;
 } world;
 
-static int teardown(void **state) {
-    (void)state;
+static int teardown(void **) {
     esk_catalogue_fini(&world.catalogue);
     esk_buffer_fini(&world.placements);
     return 0;
 }
 
-static int setup(void **state) {
-    (void)state;
+static int setup(void **) {
     memset(&world, 0, sizeof(world));
     world.journal_count = 2;
     esk_catalogue_init(&world.catalogue, FIRST);
@@ -101,8 +99,7 @@ static uint64_t used_bytes(uint32_t node) {
     return bytes;
 }
 
-static uint64_t size_of(struct esk_plan *plan, uint64_t group_id) {
-    (void)plan;
+static uint64_t size_of(struct esk_plan *, uint64_t group_id) {
     return world.sizes[group_id];
 }
 
@@ -221,8 +218,7 @@ static void pin(uint64_t group_id) {
 
 /* --- Disk use --- */
 
-static void a_node_gives_up_the_fewest_bytes(void **state) {
-    (void)state;
+static void a_node_gives_up_the_fewest_bytes(void **) {
     fill_three("aaa");
     world.totals[2] = world.totals[3] = 2 * DISK;
     add_nodes("a");
@@ -270,8 +266,7 @@ static void a_partition_returns_to_a_node_only_if_that_is_needed(void **state) {
     }
 }
 
-static void a_full_node_gets_the_room_first(void **state) {
-    (void)state;
+static void a_full_node_gets_the_room_first(void **) {
     fill_three("aaa");
     add_nodes("a");
     world.other_bytes[2] = 14 * PERCENT;
@@ -281,8 +276,7 @@ static void a_full_node_gets_the_room_first(void **state) {
     assert_true(used_bytes(2) <= 80 * PERCENT);
 }
 
-static void a_node_that_cannot_be_relieved_names_the_blocker(void **state) {
-    (void)state;
+static void a_node_that_cannot_be_relieved_names_the_blocker(void **) {
     fill_three("abc");
     assert_int_equal(blocker_of(1), ESK_BLOCKER_NO_TARGET);
     world.totals[2] = world.totals[3] = 2 * DISK;
@@ -301,8 +295,7 @@ static void a_node_that_cannot_be_relieved_names_the_blocker(void **state) {
     assert_int_equal(blocker_of(4), ESK_BLOCKER_OTHER_FILES);
 }
 
-static void new_partitions_and_better_racks_avoid_a_node_above_the_threshold(void **state) {
-    (void)state;
+static void new_partitions_and_better_racks_avoid_a_node_above_the_threshold(void **) {
     add_nodes("aaaa");
     world.other_bytes[2] = 81 * PERCENT;
     add_topic(12, -1);
@@ -317,8 +310,7 @@ static void new_partitions_and_better_racks_avoid_a_node_above_the_threshold(voi
     assert_true(holds(5, FIRST));
 }
 
-static void a_drain_may_take_a_node_above_the_threshold(void **state) {
-    (void)state;
+static void a_drain_may_take_a_node_above_the_threshold(void **) {
     fill_three("aaa");
     add_nodes("a");
     world.totals[4] = DISK + 5 * PERCENT;
@@ -399,8 +391,7 @@ static void expect_spread_over_journals(uint32_t node, uint32_t partitions, uint
     }
 }
 
-static void a_topic_uses_all_journals_with_any_number_of_nodes(void **state) {
-    (void)state;
+static void a_topic_uses_all_journals_with_any_number_of_nodes(void **) {
     for (uint32_t round = 0; round < 14 * 3 * 4; round++) {
         uint32_t nodes = 2 + round % 14, partitions = round / 42 % 2 == 0 ? 120 : 4 * nodes;
         begin_anew();
@@ -426,8 +417,7 @@ static uint32_t followers_of(uint32_t leader) {
     return (uint32_t)__builtin_popcount(followers);
 }
 
-static void a_leader_has_many_different_followers(void **state) {
-    (void)state;
+static void a_leader_has_many_different_followers(void **) {
     for (uint32_t topics = 1; topics <= 120; topics *= 120) {
         begin_anew();
         add_nodes("aaaaaaaaaaaaaaa");

@@ -86,8 +86,7 @@ static void add_nodes(const char *racks) {
     }
 }
 
-static uint64_t same_size(struct esk_plan *plan, uint64_t group_id) {
-    (void)plan;
+static uint64_t same_size(struct esk_plan *, uint64_t group_id) {
     return group_id >= FIRST ? GROUP_BYTES : 0;
 }
 
@@ -209,8 +208,7 @@ static void replicas_follow_the_number_of_nodes(void **state) {
     }
 }
 
-static void a_new_node_gets_its_share_and_nothing_else_moves(void **state) {
-    (void)state;
+static void a_new_node_gets_its_share_and_nothing_else_moves(void **) {
     add_nodes("aaa");
     const struct esk_topic_groups topics[] = {add_topic(12, -1), add_topic(120, -1)};
     assert_int_equal(follow_plans(), 0);
@@ -223,8 +221,7 @@ static void a_new_node_gets_its_share_and_nothing_else_moves(void **state) {
     }
 }
 
-static void new_topics_need_no_rebalance(void **state) {
-    (void)state;
+static void new_topics_need_no_rebalance(void **) {
     add_nodes("aaaaa");
     follow_plans();
     for (uint32_t i = 0; i < 30; i++) {
@@ -254,8 +251,7 @@ static void new_topics_do_not_move_offset_partitions(void **state) {
     }
 }
 
-static void racks_come_before_balance(void **state) {
-    (void)state;
+static void racks_come_before_balance(void **) {
     add_nodes("aaa");
     add_topic(30, -1);
     add_nodes("bc");
@@ -266,8 +262,7 @@ static void racks_come_before_balance(void **state) {
     }
 }
 
-static void a_draining_node_keeps_only_what_nobody_can_take(void **state) {
-    (void)state;
+static void a_draining_node_keeps_only_what_nobody_can_take(void **) {
     add_nodes("aaa");
     add_topic(6, -1);
     add_topic(6, 1);
@@ -300,8 +295,7 @@ static void a_drain_ends_a_pin_and_racks_count_again(void **state) {
     assert_false(esk_catalogue_placement(*state, FIRST).is_pinned);
 }
 
-static void a_dead_node_keeps_its_replicas_and_a_tight_one_gets_none(void **state) {
-    (void)state;
+static void a_dead_node_keeps_its_replicas_and_a_tight_one_gets_none(void **) {
     add_nodes("aaa");
     add_topic(12, -1);
     follow_plans();
@@ -316,8 +310,7 @@ static void a_dead_node_keeps_its_replicas_and_a_tight_one_gets_none(void **stat
     assert_int_equal(share_of(FIRST + 12, 12, 2).replicas, 0);
 }
 
-static void no_live_replica_moves_beside_a_dead_one(void **state) {
-    (void)state;
+static void no_live_replica_moves_beside_a_dead_one(void **) {
     add_nodes("aaa");
     add_topic(12, -1);
     follow_plans();
@@ -338,8 +331,7 @@ static void place_on(const uint32_t nodes[3], bool is_pinned, bool is_complete) 
     revise((struct esk_catalogue_change){0});
 }
 
-static void an_overdue_node_loses_its_replicas_unless_they_are_pinned(void **state) {
-    (void)state;
+static void an_overdue_node_loses_its_replicas_unless_they_are_pinned(void **) {
     add_nodes("aaaa");
     add_topic(12, -1);
     place_on((const uint32_t[]){1, 2, 3}, true, true);
@@ -353,8 +345,7 @@ static void an_overdue_node_loses_its_replicas_unless_they_are_pinned(void **sta
     assert_int_equal(share_of(ESK_CATALOGUE_GROUP, FIRST, 3).votes, 0);
 }
 
-static void a_rebuild_keeps_the_number_of_racks(void **state) {
-    (void)state;
+static void a_rebuild_keeps_the_number_of_racks(void **) {
     add_nodes("abca");
     add_topic(12, -1);
     follow_plans();
@@ -366,8 +357,7 @@ static void a_rebuild_keeps_the_number_of_racks(void **state) {
     assert_int_equal(share_of(FIRST, 12, 5).votes, 12);
 }
 
-static void a_rebuild_leaves_the_reserve_free(void **state) {
-    (void)state;
+static void a_rebuild_leaves_the_reserve_free(void **) {
     add_nodes("aaa");
     add_topic(12, -1);
     follow_plans();

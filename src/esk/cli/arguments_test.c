@@ -34,8 +34,7 @@ static void assert_refused(enum esk_err err, const char *text) {
     }
 }
 
-static void a_command_has_its_words_options_and_arguments(void **state) {
-    (void)state;
+static void a_command_has_its_words_options_and_arguments(void **) {
     assert_int_equal(PARSE("--server", "http://a:1", "topic", "create", "-p", "3", "orders",
                            "--config=a=b", "--config", "c=d", "--json"),
                      ESK_OK);
@@ -51,8 +50,7 @@ static void a_command_has_its_words_options_and_arguments(void **state) {
     assert_int_equal(esk_arguments_number(&arguments, "json"), 1);
 }
 
-static void options_may_surround_the_words(void **state) {
-    (void)state;
+static void options_may_surround_the_words(void **) {
     assert_int_equal(PARSE("--timeout", "5s", "consume", "-f", "orders"), ESK_OK);
     assert_string_equal(arguments.command->name, "consume");
     assert_int_equal(esk_arguments_number(&arguments, "timeout"), 5000);
@@ -61,8 +59,7 @@ static void options_may_surround_the_words(void **state) {
     assert_null(esk_arguments_text(&arguments, "group"));
 }
 
-static void a_short_option_may_have_an_attached_value(void **state) {
-    (void)state;
+static void a_short_option_may_have_an_attached_value(void **) {
     assert_int_equal(PARSE("topic", "create", "-p3", "orders", "--timeout", "5"), ESK_OK);
     assert_int_equal(esk_arguments_number(&arguments, "partitions"), 3);
     assert_int_equal(esk_arguments_number(&arguments, "timeout"), 5000);
@@ -70,8 +67,7 @@ static void a_short_option_may_have_an_attached_value(void **state) {
     assert_int_equal(esk_arguments_number(&arguments, "seconds"), 2000);
 }
 
-static void letters_may_share_a_dash(void **state) {
-    (void)state;
+static void letters_may_share_a_dash(void **) {
     assert_int_equal(PARSE("consume", "-bfn2", "orders", "-zfp", "7"), ESK_OK);
     assert_int_equal(esk_arguments_number(&arguments, "binary"), 1);
     assert_int_equal(esk_arguments_number(&arguments, "gzip"), 1);
@@ -84,8 +80,7 @@ static void letters_may_share_a_dash(void **state) {
     assert_refused(PARSE("consume", "orders", "-fn"), "--max: its value is missing");
 }
 
-static void two_dashes_end_the_options(void **state) {
-    (void)state;
+static void two_dashes_end_the_options(void **) {
     assert_int_equal(PARSE("produce", "orders", "--", "--key-separator"), ESK_OK);
     assert_int_equal(arguments.count, 2);
     assert_string_equal(arguments.arguments[1], "--key-separator");
@@ -95,8 +90,7 @@ static void two_dashes_end_the_options(void **state) {
     assert_string_equal(arguments.arguments[1], "-");
 }
 
-static void wrong_lines_say_what_is_allowed(void **state) {
-    (void)state;
+static void wrong_lines_say_what_is_allowed(void **) {
     assert_refused(PARSE("topic", "create", "a", "--partitions", "0"),
                    "--partitions '0': too small; expected 1 to 10000");
     assert_refused(PARSE("topic", "create", "a", "--partitons", "3"),
@@ -119,8 +113,7 @@ static void wrong_lines_say_what_is_allowed(void **state) {
     assert_refused(PARSE("bench", "produce", "--size", "99999999999999999999"), "not a size");
 }
 
-static void an_incomplete_command_name_matches_no_command(void **state) {
-    (void)state;
+static void an_incomplete_command_name_matches_no_command(void **) {
     assert_int_equal(PARSE("topic"), ESK_OK);
     assert_null(arguments.command);
     assert_string_equal(arguments.arguments[0], "topic");
@@ -131,15 +124,13 @@ static void an_incomplete_command_name_matches_no_command(void **state) {
     assert_int_equal(arguments.count, 3);
 }
 
-static void a_command_may_read_its_own_options(void **state) {
-    (void)state;
+static void a_command_may_read_its_own_options(void **) {
     assert_int_equal(PARSE("kafka", "show", "--version", "2"), ESK_OK);
     assert_int_equal(arguments.passed_on, 1);
     assert_int_equal(esk_arguments_number(&arguments, "version"), 0);
 }
 
-static void help_names_every_command_and_option(void **state) {
-    (void)state;
+static void help_names_every_command_and_option(void **) {
     struct esk_buffer text;
     esk_buffer_init(&text);
     esk_help_all(&text);
@@ -173,8 +164,7 @@ static const char *settings(const char *const *texts, uint32_t count) {
     return ok ? made : nullptr;
 }
 
-static void settings_become_json(void **state) {
-    (void)state;
+static void settings_become_json(void **) {
     const char *good[] = {
         "retention_ms=7d",     "retention_bytes=unlimited", "cleanup_policy=compact",
         "segment_bytes=16MiB", "tombstone_retention_ms=90", "partitioner=murmur2",
@@ -191,8 +181,7 @@ static void settings_become_json(void **state) {
     }
 }
 
-static int teardown(void **state) {
-    (void)state;
+static int teardown(void **) {
     esk_arguments_fini(&arguments);
     return 0;
 }

@@ -42,8 +42,7 @@ static enum esk_err read_settings(const char *const *words) {
 }
 #define READ(...) read_settings((const char *const[]){"topic", "list", __VA_ARGS__, nullptr})
 
-static int set_up(void **state) {
-    (void)state;
+static int set_up(void **) {
     strcpy(path, "/tmp/settings_test.XXXXXX");
     int fd = mkstemp(path);
     assert_true(fd >= 0);
@@ -57,8 +56,7 @@ static int set_up(void **state) {
     return 0;
 }
 
-static int tear_down(void **state) {
-    (void)state;
+static int tear_down(void **) {
     esk_settings_fini(&settings);
     esk_arguments_fini(&arguments);
     memset(&arguments, 0, sizeof(arguments));
@@ -66,8 +64,7 @@ static int tear_down(void **state) {
     return 0;
 }
 
-static void without_a_profile_there_are_defaults(void **state) {
-    (void)state;
+static void without_a_profile_there_are_defaults(void **) {
     assert_int_equal(READ("--json"), ESK_OK);
     assert_string_equal(settings.server, "http://127.0.0.1:9000");
     assert_null(settings.identity.key);
@@ -76,8 +73,7 @@ static void without_a_profile_there_are_defaults(void **state) {
     assert_int_equal(settings.timeout_ms, 30000);
 }
 
-static void the_source_with_highest_precedence_wins(void **state) {
-    (void)state;
+static void the_source_with_highest_precedence_wins(void **) {
     write_profiles("# mine\n[default]\nserver = http://a:1\n key=one \n\n"
                    "[far]\r\nserver=https://b:2\r\nca = /ca file\ntimeout = 5s\n"
                    "insecure = true\nbinary-server = b:3\n");
@@ -107,8 +103,7 @@ static void refuse(const char *text) {
     }
 }
 
-static void errors_name_their_source(void **state) {
-    (void)state;
+static void errors_name_their_source(void **) {
     write_profiles("[default]\nserver http://a:1\n");
     assert_int_equal(READ("--json"), ESK_ERR_INVALID);
     refuse(", line 2: expected [SECTION] or NAME = VALUE");
@@ -134,8 +129,7 @@ static void errors_name_their_source(void **state) {
 }
 
 /* Each source names a server and a key; the source with the higher precedence supplies both. */
-static void a_key_goes_to_the_server_it_was_set_for(void **state) {
-    (void)state;
+static void a_key_goes_to_the_server_it_was_set_for(void **) {
     write_profiles("[default]\nserver = http://d:1\nkey = of-d\nca = d.pem\ninsecure = true\n"
                    "binary-server = d:2\n"
                    "[p]\nserver = https://p:1\nkey = of-p\nca = p.pem\ncert = p\ncert-key = q\n"
@@ -179,8 +173,7 @@ static void a_key_goes_to_the_server_it_was_set_for(void **state) {
     assert_string_equal(settings.identity.ca, "d.pem");
 }
 
-static void the_binary_server_is_of_the_same_broker(void **state) {
-    (void)state;
+static void the_binary_server_is_of_the_same_broker(void **) {
     write_profiles("[default]\nserver = http://d:1\nkey = of-d\nbinary-server = d:2\n"
                    "[p]\nserver = http://p:1\nkey = of-p\n");
     assert_int_equal(READ("--json"), ESK_OK);
@@ -205,8 +198,7 @@ static void the_binary_server_is_of_the_same_broker(void **state) {
     assert_string_equal(settings.identity.key, "of-d");
 }
 
-static void unambiguous_profile_variants_are_accepted(void **state) {
-    (void)state;
+static void unambiguous_profile_variants_are_accepted(void **) {
     static const char *const files[] = {
         "\xef\xbb\xbf[default]\nserver = http://a:1\nkey = k\ninsecure = true\n",
         "[default]\r\nserver = http://a:1\r\nkey = k\r\ninsecure = true\r\n",
@@ -229,8 +221,7 @@ static void unambiguous_profile_variants_are_accepted(void **state) {
     assert_null(settings.identity.key);
 }
 
-static void malformed_profiles_are_rejected(void **state) {
-    (void)state;
+static void malformed_profiles_are_rejected(void **) {
     static const struct {
         const char *text;
         const char *problem;

@@ -12,8 +12,7 @@
 
 #define BYTES(text) esk_slice(text, sizeof(text) - 1)
 
-static void utf_16_and_32_are_known_with_and_without_their_mark(void **state) {
-    (void)state;
+static void utf_16_and_32_are_known_with_and_without_their_mark(void **) {
     assert_string_equal(esk_text_foreign_encoding(BYTES("\xff\xfe"
                                                         "a\0\r\0\n\0b\0")),
                         "UTF-16");
@@ -31,8 +30,7 @@ static void utf_16_and_32_are_known_with_and_without_their_mark(void **state) {
     assert_string_equal(esk_text_foreign_encoding(BYTES("\xff\xfe\0\0a\0\0\0")), "UTF-32");
 }
 
-static void binary_data_is_not_mistaken_for_utf_16(void **state) {
-    (void)state;
+static void binary_data_is_not_mistaken_for_utf_16(void **) {
     assert_null(esk_text_foreign_encoding(BYTES("\xff\xfe\x00 raw\nplain\n")));
     assert_null(esk_text_foreign_encoding(BYTES("\xff\xfe")));
     assert_null(esk_text_foreign_encoding(BYTES("a\0b\n")));
@@ -52,8 +50,7 @@ static void assert_visible(const char *text, enum esk_sanitize how, const char *
     esk_buffer_fini(&out);
 }
 
-static void terminal_control_characters_are_escaped(void **state) {
-    (void)state;
+static void terminal_control_characters_are_escaped(void **) {
     const char *text = "\x1b[2J\r\x7f\xc2\x9b\xe2\x80\xae\t\xc3\xa9\xf0\x9f\x98\x80\n\x9b\xc3";
     assert_visible(text, ESK_SANITIZE_LINES,
                    "\\u001b[2J\\u000d\\u007f\\u009b\\u202e\t\xc3\xa9\xf0\x9f\x98\x80\n\\x9b\\xc3");

@@ -56,8 +56,7 @@ static const struct {
      "HTTP", 200, "hello0123456789", true},
 };
 
-static void answers_are_read_in_pieces_of_any_size(void **state) {
-    (void)state;
+static void answers_are_read_in_pieces_of_any_size(void **) {
     for (size_t i = 0; i < countof(good); i++) {
         char text[512];
         snprintf(text, sizeof(text), "%s%s", good[i].text, good[i].next);
@@ -74,8 +73,7 @@ static void answers_are_read_in_pieces_of_any_size(void **state) {
     }
 }
 
-static void malformed_responses_are_rejected(void **state) {
-    (void)state;
+static void malformed_responses_are_rejected(void **) {
     static const struct {
         const char *text;
         const char *reason;
@@ -117,8 +115,7 @@ static void malformed_responses_are_rejected(void **state) {
     }
 }
 
-static void a_head_without_end_is_refused(void **state) {
-    (void)state;
+static void a_head_without_end_is_refused(void **) {
     char *text = esk_alloc(ESK_HTTP_ANSWER_HEAD_BYTES_MAX + 100);
     memset(text, 'a', ESK_HTTP_ANSWER_HEAD_BYTES_MAX + 99);
     text[ESK_HTTP_ANSWER_HEAD_BYTES_MAX + 99] = '\0';
@@ -127,8 +124,7 @@ static void a_head_without_end_is_refused(void **state) {
     free(text);
 }
 
-static void a_chunk_line_without_end_is_refused(void **state) {
-    (void)state;
+static void a_chunk_line_without_end_is_refused(void **) {
     static char text[ESK_HTTP_ANSWER_HEAD_BYTES_MAX + 100];
     const char *head = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1;";
     memset(text, 'a', sizeof(text) - 1);
@@ -138,8 +134,7 @@ static void a_chunk_line_without_end_is_refused(void **state) {
     assert_non_null(strstr(error.text, "too large"));
 }
 
-static void retry_after_is_read_in_seconds_only(void **state) {
-    (void)state;
+static void retry_after_is_read_in_seconds_only(void **) {
     size_t taken;
     assert_int_equal(
         feed("HTTP/1.1 429 No\r\nretry-after: 17 \r\nContent-Length: 0\r\n\r\n", 3, &taken),
@@ -150,8 +145,7 @@ static void retry_after_is_read_in_seconds_only(void **state) {
     assert_int_equal(answer.retry_after_s, 0);
 }
 
-static void a_body_without_length_ends_with_the_connection(void **state) {
-    (void)state;
+static void a_body_without_length_ends_with_the_connection(void **) {
     size_t taken;
     assert_int_equal(feed("HTTP/1.1 200 OK\r\n\r\nabc", 4, &taken), ESK_ERR_AGAIN);
     assert_int_equal(esk_http_answer_end(&answer, nullptr), ESK_OK);
@@ -161,8 +155,7 @@ static void a_body_without_length_ends_with_the_connection(void **state) {
     assert_int_equal(esk_http_answer_end(&answer, nullptr), ESK_ERR_UNAVAILABLE);
 }
 
-static void the_end_of_a_body_is_kept_where_the_body_is_not(void **state) {
-    (void)state;
+static void the_end_of_a_body_is_kept_where_the_body_is_not(void **) {
     struct esk_http_answer kept = answer;
     esk_http_answer_init(&answer, false);
     char text[1200];
@@ -184,8 +177,7 @@ static void the_end_of_a_body_is_kept_where_the_body_is_not(void **state) {
     answer = kept;
 }
 
-static void urls_name_a_server(void **state) {
-    (void)state;
+static void urls_name_a_server(void **) {
     struct esk_http_server server;
     assert_int_equal(esk_http_server_parse(&server, "http://127.0.0.1:9000", nullptr), ESK_OK);
     assert_string_equal(server.host, "127.0.0.1");
@@ -206,8 +198,7 @@ static void urls_name_a_server(void **state) {
     }
 }
 
-static void names_in_paths_are_encoded(void **state) {
-    (void)state;
+static void names_in_paths_are_encoded(void **) {
     struct esk_buffer text;
     esk_buffer_init(&text);
     esk_http_append_encoded(&text, "a/b ?\xc3\xa9.-_~9");
@@ -216,14 +207,12 @@ static void names_in_paths_are_encoded(void **state) {
     esk_buffer_fini(&text);
 }
 
-static int setup(void **state) {
-    (void)state;
+static int setup(void **) {
     esk_http_answer_init(&answer, true);
     return 0;
 }
 
-static int teardown(void **state) {
-    (void)state;
+static int teardown(void **) {
     esk_http_answer_fini(&answer);
     return 0;
 }

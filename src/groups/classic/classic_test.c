@@ -503,8 +503,7 @@ static void run_seed(unsigned seed) {
     esk_buffer_fini(&metadata_on_disk);
 }
 
-static void a_group_answers_as_its_model(void **state) {
-    (void)state;
+static void a_group_answers_as_its_model(void **) {
     host.bytes_max = SIZE_MAX;
     for (unsigned seed = 1; seed <= SEEDS; seed++) {
         run_seed(seed);
@@ -533,8 +532,7 @@ static int ask_for_id(int fresh_id, size_t metadata_bytes) {
     return call.got.err;
 }
 
-static void unused_member_ids_are_bounded_and_expire(void **state) {
-    (void)state;
+static void unused_member_ids_are_bounded_and_expire(void **) {
     on_disk = (struct model){0};
     host.bytes_max = 100000;
     start();

@@ -36,8 +36,7 @@ static size_t count_records(const struct esk_commit_log *log, size_t bytes_max) 
     return count;
 }
 
-static void only_the_newest_commit_of_a_key_is_kept(void **state) {
-    (void)state;
+static void only_the_newest_commit_of_a_key_is_kept(void **) {
     struct esk_commit_log log;
     esk_commit_log_init(&log, 1000, 2, 0);
     for (uint32_t i = 0; i < 5000; i++) {
@@ -50,8 +49,7 @@ static void only_the_newest_commit_of_a_key_is_kept(void **state) {
     esk_commit_log_fini(&log);
 }
 
-static void old_tombstones_are_removed_and_commits_stay(void **state) {
-    (void)state;
+static void old_tombstones_are_removed_and_commits_stay(void **) {
     struct esk_commit_log log;
     esk_commit_log_init(&log, 0, 1, 0);
     for (uint32_t i = 0; i < 3 * ESK_TOMBSTONES_KEPT; i++) {

@@ -39,8 +39,7 @@ static void check_table(const struct esk_commits *commits, const uint64_t table[
     assert_int_equal(commits->metadata_bytes, metadata_bytes);
 }
 
-static void random_changes_leave_what_a_table_has(void **state) {
-    (void)state;
+static void random_changes_leave_what_a_table_has(void **) {
     struct esk_commits commits = {0};
     uint64_t table[SLOTS];
     unsigned seed = 1;
@@ -90,8 +89,7 @@ static const struct esk_consumer_group_state *load(struct esk_offsets *offsets, 
     return esk_offsets_group(offsets, esk_slice_text("grüße"));
 }
 
-static void commits_have_their_golden_bytes(void **state) {
-    (void)state;
+static void commits_have_their_golden_bytes(void **) {
     struct esk_offsets offsets;
     const struct esk_commits *commits =
         &load(&offsets, "tests/golden/offsets-committed-v1.bin")->commits;
@@ -105,8 +103,7 @@ static void commits_have_their_golden_bytes(void **state) {
     esk_offsets_fini(&offsets);
 }
 
-static void a_negative_commit_has_its_golden_bytes(void **state) {
-    (void)state;
+static void a_negative_commit_has_its_golden_bytes(void **) {
     struct esk_offsets offsets;
     const struct esk_commits *commits =
         &load(&offsets, "tests/golden/offsets-negative-v1.bin")->commits;
@@ -118,8 +115,7 @@ static void a_negative_commit_has_its_golden_bytes(void **state) {
     esk_offsets_fini(&offsets);
 }
 
-static void a_malformed_list_of_negative_commits_is_refused(void **state) {
-    (void)state;
+static void a_malformed_list_of_negative_commits_is_refused(void **) {
     const struct esk_committed commits[] = {{.topic = 1}, {.topic = 2}};
     /* The cases are: truncated, index out of range, value not negative, and out of order. */
     const char *const lists[] = {"\1", "\2\3", "\1\2", "\1\3\1\3"};
@@ -135,8 +131,7 @@ static void a_malformed_list_of_negative_commits_is_refused(void **state) {
     }
 }
 
-static void classic_metadata_has_its_golden_bytes(void **state) {
-    (void)state;
+static void classic_metadata_has_its_golden_bytes(void **) {
     struct esk_offsets offsets;
     const struct esk_consumer_group_state *stored =
         load(&offsets, "tests/golden/classic-stored-v1.bin");

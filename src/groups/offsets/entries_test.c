@@ -39,14 +39,12 @@ static void check_topic_created(const char *path, int64_t segment_ms) {
     assert_int_equal(created->segment_ms, segment_ms);
 }
 
-static void topic_created_has_its_golden_bytes(void **state) {
-    (void)state;
+static void topic_created_has_its_golden_bytes(void **) {
     check_topic_created(GOLDEN_1, 3600000);
     check_topic_created(GOLDEN_2, 7200000);
 }
 
-static void topic_configured_has_its_golden_bytes(void **state) {
-    (void)state;
+static void topic_configured_has_its_golden_bytes(void **) {
     const struct {
         const char *path;
         int64_t segment_ms;
@@ -62,8 +60,7 @@ static void topic_configured_has_its_golden_bytes(void **state) {
     }
 }
 
-static void offset_committed_has_its_golden_bytes(void **state) {
-    (void)state;
+static void offset_committed_has_its_golden_bytes(void **) {
     uint8_t bytes[GOLDEN_ENTRY_BYTES_MAX];
     size_t size = golden_entry_in(GOLDEN_1, "offsets.offset_committed", bytes);
     struct esk_offsets_change change;
@@ -76,8 +73,7 @@ static void offset_committed_has_its_golden_bytes(void **state) {
     assert_true(esk_slice_equal(change.offset_committed.group, esk_slice_text("grüße")));
 }
 
-static void a_window_has_its_golden_bytes(void **state) {
-    (void)state;
+static void a_window_has_its_golden_bytes(void **) {
     uint8_t bytes[GOLDEN_ENTRY_BYTES_MAX];
     size_t size = golden_entry_in(GOLDEN_1, "offsets.queue_stored", bytes);
     struct esk_offsets_change change;
@@ -101,8 +97,7 @@ static void apply_to(struct esk_offsets *offsets, struct esk_slice payload) {
 }
 
 /* The golden patch acknowledges the first run of the golden window. */
-static void a_patch_changes_only_the_window_that_it_was_made_for(void **state) {
-    (void)state;
+static void a_patch_changes_only_the_window_that_it_was_made_for(void **) {
     uint8_t window_bytes[GOLDEN_ENTRY_BYTES_MAX], patch_bytes[GOLDEN_ENTRY_BYTES_MAX];
     struct esk_slice window =
         esk_slice(window_bytes, golden_entry_in(GOLDEN_1, "offsets.queue_stored", window_bytes));
@@ -127,8 +122,7 @@ static void a_patch_changes_only_the_window_that_it_was_made_for(void **state) {
 }
 
 /* The golden schedule has a due job at offset 5 and a parked one at 7, below the window's 40. */
-static void the_commit_stays_at_the_first_delayed_job_until_a_seek(void **state) {
-    (void)state;
+static void the_commit_stays_at_the_first_delayed_job_until_a_seek(void **) {
     struct esk_offsets offsets;
     esk_offsets_init(&offsets);
     apply_to(&offsets, golden_entry("offsets", "queue_stored"));
@@ -197,8 +191,7 @@ static void check(const char *family, const char *kind) {
     esk_buffer_fini(&again);
 }
 
-static void every_kind_round_trips_and_malformed_payloads_are_rejected(void **state) {
-    (void)state;
+static void every_kind_round_trips_and_malformed_payloads_are_rejected(void **) {
     for (size_t kind = 0; kind <= UINT8_MAX; kind++) {
         if (esk_catalogue_kinds[kind].name != nullptr) {
             check("catalogue", esk_catalogue_kinds[kind].name);

@@ -237,8 +237,7 @@ static void check_there_and_back(const struct esk_membership *membership) {
 
 /* Tries every truncation and a change of every byte. Each input must be rejected or must decode to
  * a membership that round-trips (the input may encode integers with more bytes than necessary). */
-static void a_malformed_membership_is_refused(void **state) {
-    (void)state;
+static void a_malformed_membership_is_refused(void **) {
     struct esk_membership membership = example();
     struct esk_buffer bytes;
     esk_buffer_init(&bytes);
@@ -310,8 +309,7 @@ static void the_first_start_of_expiry_counts_and_survives_a_snapshot(void **stat
 
 /* Stored data depends on the mapping of groups to partitions, so the mapping must never change. It
  * is FNV-1a of the name, computed as Sarama does. */
-static void a_group_lives_where_fnv1a_of_its_name_says(void **state) {
-    (void)state;
+static void a_group_lives_where_fnv1a_of_its_name_says(void **) {
     static const struct {
         const char *group;
         uint32_t partition;

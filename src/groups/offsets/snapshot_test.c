@@ -71,8 +71,7 @@ static void run_transactions(void) {
     run_golden("transaction_forgotten");
 }
 
-static void every_kind_survives_a_snapshot(void **state) {
-    (void)state;
+static void every_kind_survives_a_snapshot(void **) {
     static struct esk_offsets offsets, replica;
     esk_offsets_init(&offsets);
     esk_offsets_init(&replica);
@@ -95,8 +94,7 @@ static void drop_topic_of_queue(const char *name, bool is_awaited) {
         .named_topic_dropped = {20, esk_slice_text(name), is_awaited}});
 }
 
-static void a_queue_awaits_the_newest_names_once_and_none_of_an_old_entry(void **state) {
-    (void)state;
+static void a_queue_awaits_the_newest_names_once_and_none_of_an_old_entry(void **) {
     static struct esk_offsets offsets, replica;
     char name[250] = "";
     esk_offsets_init(&offsets);

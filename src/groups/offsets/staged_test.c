@@ -21,8 +21,7 @@ static void stage(struct esk_staged *staged, uint64_t serial) {
 }
 
 /* No later marker would remove such offsets, so they would stay unstable for ever. */
-static void offsets_that_follow_their_marker_are_ignored(void **state) {
-    (void)state;
+static void offsets_that_follow_their_marker_are_ignored(void **) {
     struct esk_staged staged;
     esk_staged_init(&staged);
     esk_staged_end(&staged, &(struct esk_offsets_offsets_marked){PRODUCER_ID, 3, false, 1000},

@@ -42,8 +42,7 @@ static size_t count_in_snapshot(struct esk_offsets *offsets) {
     return count;
 }
 
-static void snapshots_hold_the_newest_tombstones(void **state) {
-    (void)state;
+static void snapshots_hold_the_newest_tombstones(void **) {
     struct esk_offsets offsets;
     esk_offsets_init(&offsets);
     commit_and_delete(&offsets, "small", 0);

@@ -459,16 +459,14 @@ static void run_seed(uint64_t seed, bool is_streams) {
     esk_offsets_fini(&model.offsets);
 }
 
-static void consumers_of_all_protocols_never_share_a_partition_and_converge(void **state) {
-    (void)state;
+static void consumers_of_all_protocols_never_share_a_partition_and_converge(void **) {
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         run_seed(seed, false);
     }
     assert_true(short_entries > SEEDS);
 }
 
-static void streams_members_with_standbys_never_share_a_task_and_converge(void **state) {
-    (void)state;
+static void streams_members_with_standbys_never_share_a_task_and_converge(void **) {
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         run_seed(seed, true);
     }

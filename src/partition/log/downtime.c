@@ -143,8 +143,7 @@ void esk_log_shard_set_cluster_time(struct esk_log_shard *shard, struct esk_time
 
 /* --- Storing clock marks in the journal --- */
 
-static void mark_persisted(struct esk_journal_append *append) {
-    (void)append;
+static void mark_persisted(struct esk_journal_append *) {
 }
 
 static void mark_durable(struct esk_journal_append *append) {

@@ -48,8 +48,7 @@ static void reload(struct eski_producers *producers) {
     esk_buffer_fini(&bytes);
 }
 
-static void a_window_has_exactly_the_keys_that_have_not_left(void **state) {
-    (void)state;
+static void a_window_has_exactly_the_keys_that_have_not_left(void **) {
     static struct {
         uint32_t name, owner, time_s;
     } list[60000];
@@ -98,8 +97,7 @@ static void a_window_has_exactly_the_keys_that_have_not_left(void **state) {
 }
 
 /* Ten minutes at 1,000 keys a second, and the allowance for clocks, in an eighth of 512 MiB. */
-static void the_default_window_fits_the_memory_of_the_chart(void **state) {
-    (void)state;
+static void the_default_window_fits_the_memory_of_the_chart(void **) {
     struct fixture fixture;
     begin(&fixture, 64u << 20);
     for (uint32_t name = 0; name < 621000; name++) {

@@ -90,16 +90,14 @@ static void check_loss(uint64_t first, uint64_t end_offset) {
     end(&fixture);
 }
 
-static void exactly_the_lost_records_are_forgotten(void **state) {
-    (void)state;
+static void exactly_the_lost_records_are_forgotten(void **) {
     for (uint64_t offset = 0; offset < 25; offset++) {
         check_loss(offset, UINT64_MAX);
         check_loss(0, offset);
     }
 }
 
-static void keys_that_release_0_10_kept_at_reused_offsets_are_dropped(void **state) {
-    (void)state;
+static void keys_that_release_0_10_kept_at_reused_offsets_are_dropped(void **) {
     struct fixture fixture;
     begin(&fixture);
     add_key(&fixture.producers, RECORDS, 11);

@@ -12,8 +12,7 @@
 
 #define LENGTH_BYTES 4
 
-static void a_part_with_a_listed_offset_has_its_golden_bytes(void **state) {
-    (void)state;
+static void a_part_with_a_listed_offset_has_its_golden_bytes(void **) {
     uint8_t bytes[1024];
     FILE *file = fopen("tests/golden/cold/snapshot-part-v2.bin", "rb");
     assert_non_null(file);

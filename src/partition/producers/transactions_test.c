@@ -31,8 +31,7 @@ static void expect_golden(const char *path, const uint8_t *bytes, size_t size) {
     assert_memory_equal(bytes, golden, size);
 }
 
-static void a_marker_has_the_golden_bytes(void **state) {
-    (void)state;
+static void a_marker_has_the_golden_bytes(void **) {
     const struct eski_producer_state_trailer trailer = {
         .used_ms = 1000, .serial = 3, .commits = true};
     struct esk_block *block =
@@ -42,8 +41,7 @@ static void a_marker_has_the_golden_bytes(void **state) {
     esk_block_release(block);
 }
 
-static void a_snapshot_has_the_golden_bytes_and_is_read_back(void **state) {
-    (void)state;
+static void a_snapshot_has_the_golden_bytes_and_is_read_back(void **) {
     struct eski_transactions transactions;
     eski_transactions_init(&transactions);
     apply_step(&transactions, 10, 7, WRITE, 1000);
@@ -64,8 +62,7 @@ static void a_snapshot_has_the_golden_bytes_and_is_read_back(void **state) {
     eski_transactions_fini(&transactions);
 }
 
-static void a_marker_shuts_batches_out_before_it_is_applied(void **state) {
-    (void)state;
+static void a_marker_shuts_batches_out_before_it_is_applied(void **) {
     struct eski_transactions transactions;
     eski_transactions_init(&transactions);
     assert_int_equal(eski_transactions_close(&transactions, 7, 3, &(uint64_t){0}), ESKI_MARKER_NEW);
@@ -74,8 +71,7 @@ static void a_marker_shuts_batches_out_before_it_is_applied(void **state) {
     eski_transactions_fini(&transactions);
 }
 
-static void ended_transactions_expire_and_open_ones_stay(void **state) {
-    (void)state;
+static void ended_transactions_expire_and_open_ones_stay(void **) {
     struct eski_transactions transactions;
     eski_transactions_init(&transactions);
     apply_step(&transactions, 1, 7, WRITE, 1);
@@ -86,8 +82,7 @@ static void ended_transactions_expire_and_open_ones_stay(void **state) {
     eski_transactions_fini(&transactions);
 }
 
-static void aborted_ranges_count_as_memory_until_trimmed(void **state) {
-    (void)state;
+static void aborted_ranges_count_as_memory_until_trimmed(void **) {
     struct esk_counter bytes = {0};
     struct eski_producer_index index;
     struct eski_producers producers;
@@ -110,8 +105,7 @@ static void aborted_ranges_count_as_memory_until_trimmed(void **state) {
     eski_producer_index_fini(&index);
 }
 
-static void a_marker_that_another_leader_may_have_overwritten_is_written_again(void **state) {
-    (void)state;
+static void a_marker_that_another_leader_may_have_overwritten_is_written_again(void **) {
     struct eski_transactions transactions;
     uint64_t offset = 11;
     eski_transactions_init(&transactions);

@@ -260,8 +260,7 @@ static void check_journal(struct eski_pass *pass) {
 
 /* --- The file check as a pass over the shard --- */
 
-static bool is_requested(const struct esk_link *asked) {
-    (void)asked;
+static bool is_requested(const struct esk_link *) {
     return true;
 }
 

@@ -65,8 +65,7 @@ static void run(struct model *model) {
     }
 }
 
-static void a_paced_copy_fills_the_link_and_about_doubles_its_delay(void **state) {
-    (void)state;
+static void a_paced_copy_fills_the_link_and_about_doubles_its_delay(void **) {
     for (uint64_t round_trip_ms = 2; round_trip_ms <= 30; round_trip_ms++) {
         struct model model = {125, round_trip_ms, .piece_bytes = {CHUNK_BYTES}};
         run(&model);
@@ -75,8 +74,7 @@ static void a_paced_copy_fills_the_link_and_about_doubles_its_delay(void **state
     }
 }
 
-static void pieces_of_any_size_fill_the_link(void **state) {
-    (void)state;
+static void pieces_of_any_size_fill_the_link(void **) {
     for (uint64_t bytes = 4096; bytes <= 16u << 20; bytes *= 4) {
         struct model model = {10, 30, .piece_bytes = {bytes}};
         run(&model);
@@ -84,8 +82,7 @@ static void pieces_of_any_size_fill_the_link(void **state) {
     }
 }
 
-static void an_unpaced_copy_opens_the_window_until_clients_return(void **state) {
-    (void)state;
+static void an_unpaced_copy_opens_the_window_until_clients_return(void **) {
     struct model model = {1000, 2, .piece_bytes = {CHUNK_BYTES}, .is_unpaced = true};
     run(&model);
     assert_in_range(model.rate_percent, 99, 100);
@@ -95,8 +92,7 @@ static void an_unpaced_copy_opens_the_window_until_clients_return(void **state) 
     assert_in_range(model.windows[0].bytes, 1u << 20, 8u << 20);
 }
 
-static void a_longer_route_does_not_starve_the_copy(void **state) {
-    (void)state;
+static void a_longer_route_does_not_starve_the_copy(void **) {
     struct model model = {125, 2, .piece_bytes = {CHUNK_BYTES}};
     run(&model);
     model.round_trip_ms = 30;
@@ -104,8 +100,7 @@ static void a_longer_route_does_not_starve_the_copy(void **state) {
     assert_in_range(model.rate_percent, 80, 100);
 }
 
-static void windows_that_share_a_link_keep_its_queue_short(void **state) {
-    (void)state;
+static void windows_that_share_a_link_keep_its_queue_short(void **) {
     struct model model = {10, 30, .piece_bytes = {CHUNK_BYTES, 100000, CHUNK_BYTES, 100000}};
     run(&model);
     assert_in_range(model.rate_percent, 90, 100);

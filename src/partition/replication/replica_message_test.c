@@ -28,8 +28,7 @@ static struct esk_slice read_golden(unsigned kind, struct eski_replica_message *
     return found;
 }
 
-static void each_kind_has_its_golden_bytes_and_no_shorter_form(void **state) {
-    (void)state;
+static void each_kind_has_its_golden_bytes_and_no_shorter_form(void **) {
     for (unsigned kind = ESKI_REPLICA_RAFT; kind <= ESKI_REPLICA_CLEANED; kind++) {
         struct eski_replica_message message;
         struct esk_buffer written = {0};
@@ -68,8 +67,7 @@ static void a_snapshot_continues_at_the_pulled_position(void **state) {
     free(snapshot.segments);
 }
 
-static void repair_messages_have_their_golden_bytes(void **state) {
-    (void)state;
+static void repair_messages_have_their_golden_bytes(void **) {
     const struct esk_raft_message address = {.from = 1, .to = esk_replica_id(2, 1), .term = 7};
     const struct eski_replica_message messages[] = {
         {ESKI_REPLICA_READ_REQUEST, address, .session = 99, .offset = 1234, .cleaned_offset = 2000},
@@ -115,8 +113,7 @@ static void expect_golden(const struct eski_replica_message *message, const char
     esk_buffer_fini(&written);
 }
 
-static void a_window_has_its_golden_bytes(void **state) {
-    (void)state;
+static void a_window_has_its_golden_bytes(void **) {
     const struct eski_replica_message window = {.kind = ESKI_REPLICA_SNAPSHOT_WINDOW,
                                                 .raft = {.from = 1, .to = 2, .term = 7},
                                                 .session = 99,
@@ -126,8 +123,7 @@ static void a_window_has_its_golden_bytes(void **state) {
     expect_golden(&window, "tests/golden/snapshot-window-v1.bin");
 }
 
-static void a_pull_from_an_offset_has_its_golden_bytes(void **state) {
-    (void)state;
+static void a_pull_from_an_offset_has_its_golden_bytes(void **) {
     const struct eski_replica_message pull = {.kind = ESKI_REPLICA_SNAPSHOT_PULL_FROM,
                                               .raft = {.from = 1, .to = 2, .term = 7},
                                               .session = 99,
@@ -139,8 +135,7 @@ static void a_pull_from_an_offset_has_its_golden_bytes(void **state) {
     expect_golden(&pull, "tests/golden/snapshot-pull-from-v1.bin");
 }
 
-static void a_request_to_overdraw_has_its_golden_bytes(void **state) {
-    (void)state;
+static void a_request_to_overdraw_has_its_golden_bytes(void **) {
     const struct eski_replica_message request = {
         .kind = ESKI_REPLICA_OVERDRAW, .raft = {.from = 1, .to = 2, .term = 7}, .last_index = 50};
     expect_golden(&request, "tests/golden/overdraw-v1.bin");

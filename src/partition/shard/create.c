@@ -26,8 +26,7 @@ struct bootstrap {
     struct esk_partition *partition;
 };
 
-static void bootstrap_persisted(struct esk_journal_append *append) {
-    (void)append;
+static void bootstrap_persisted(struct esk_journal_append *) {
 }
 
 static void bootstrap_durable(struct esk_journal_append *append) {

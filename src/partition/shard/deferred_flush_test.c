@@ -12,8 +12,7 @@ static struct world *world;
 static struct esk_partition *cached; /* Partition 0. The others have no write caching. */
 static uint64_t written;             /* The number of records in `cached`. */
 
-static int setup(void **unused) {
-    (void)unused;
+static int setup(void **) {
     world = world_create(false);
     assert_int_equal(world_start(world), ESK_OK);
     cached = world->partitions[0];
@@ -24,8 +23,7 @@ static int setup(void **unused) {
     return 0;
 }
 
-static int teardown(void **unused) {
-    (void)unused;
+static int teardown(void **) {
     world_destroy(world);
     return 0;
 }
@@ -41,18 +39,15 @@ static uint64_t write_record(void) {
     return unflushed();
 }
 
-static void ignore_watch(struct esk_watch *watch) {
-    (void)watch;
+static void ignore_watch(struct esk_watch *) {
 }
 
-static void ignore_barrier(struct esk_read_barrier *barrier, enum esk_err err) {
-    (void)barrier;
+static void ignore_barrier(struct esk_read_barrier *, enum esk_err err) {
     assert_int_equal(err, ESK_OK);
 }
 
 /* A real loop may be late by another millisecond. */
-static void unread_writes_share_one_flush_within_a_millisecond(void **unused) {
-    (void)unused;
+static void unread_writes_share_one_flush_within_a_millisecond(void **) {
     const struct esk_counter *flushes = &world->shard->metrics.journal.flushes;
     for (int round = 0; round < 2; round++) {
         const uint64_t before = esk_counter_get(flushes);
@@ -67,8 +62,7 @@ static void unread_writes_share_one_flush_within_a_millisecond(void **unused) {
     expect_numbers(world, 0, 0, written);
 }
 
-static void a_durable_write_starts_the_flush_whatever_follows_it(void **unused) {
-    (void)unused;
+static void a_durable_write_starts_the_flush_whatever_follows_it(void **) {
     struct write durable;
     assert_int_equal(write_record(), 1);
     write_begin(world, 1, &durable, 0, 10);
@@ -76,14 +70,12 @@ static void a_durable_write_starts_the_flush_whatever_follows_it(void **unused) 
     assert_int_equal(durable.done, 1);
 }
 
-static void a_write_that_is_not_acknowledged_early_is_not_deferred(void **unused) {
-    (void)unused;
+static void a_write_that_is_not_acknowledged_early_is_not_deferred(void **) {
     cached->settings.flush_ms = 1;
     assert_int_equal(write_record(), 0);
 }
 
-static void a_reader_starts_the_flush_and_the_next_ones(void **unused) {
-    (void)unused;
+static void a_reader_starts_the_flush_and_the_next_ones(void **) {
     struct reading reading;
     assert_int_equal(write_record(), 1);
     read_begin(world, 0, &reading, 0, 1000, 0);
@@ -94,8 +86,7 @@ static void a_reader_starts_the_flush_and_the_next_ones(void **unused) {
     assert_int_equal(write_record(), 1);
 }
 
-static void a_new_watch_a_barrier_and_a_stop_start_the_flush(void **unused) {
-    (void)unused;
+static void a_new_watch_a_barrier_and_a_stop_start_the_flush(void **) {
     struct esk_watch watch = {.changed = ignore_watch};
     struct esk_read_barrier barrier = {.done = ignore_barrier};
     assert_int_equal(write_record(), 1);
@@ -110,8 +101,7 @@ static void a_new_watch_a_barrier_and_a_stop_start_the_flush(void **unused) {
     assert_int_equal(unflushed(), 0);
 }
 
-static void a_watch_or_a_read_counts_however_long_it_has_waited(void **unused) {
-    (void)unused;
+static void a_watch_or_a_read_counts_however_long_it_has_waited(void **) {
     struct esk_watch watch = {.changed = ignore_watch};
     struct reading reading;
     assert_true(esk_partition_watch(cached, &watch));

@@ -53,8 +53,7 @@ static void a_waiter_excludes_newcomers_until_it_is_cancelled(void **state) {
     assert_int_equal(retries, 0);
 }
 
-static void count_retry(struct eski_file_waiter *woken) {
-    (void)woken;
+static void count_retry(struct eski_file_waiter *) {
     retries++;
 }
 
@@ -95,8 +94,7 @@ static void a_stop_waits_for_a_removal_that_waits_for_the_files(void **state) {
     world->shard = nullptr;
 }
 
-static void work(struct eski_job *job) {
-    (void)job;
+static void work(struct eski_job *) {
     works++;
 }
 

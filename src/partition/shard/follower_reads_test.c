@@ -13,8 +13,7 @@ static void write_without_waiting(uint64_t number) {
     assert_int_equal(outcome_of(&write), ESK_OK);
 }
 
-static void only_a_follower_with_consumers_learns_of_a_commit_at_once(void **state) {
-    (void)state;
+static void only_a_follower_with_consumers_learns_of_a_commit_at_once(void **) {
     assert_true(esk_partition_admit_follower_read(records_at(2)));
     pass_ms(1000);
     write_without_waiting(0);
@@ -28,8 +27,7 @@ static void only_a_follower_with_consumers_learns_of_a_commit_at_once(void **sta
     assert_int_equal(esk_partition_end_offset(records_at(2)), 1);
 }
 
-static void a_follower_subscribes_again_at_a_new_leader(void **state) {
-    (void)state;
+static void a_follower_subscribes_again_at_a_new_leader(void **) {
     assert_true(esk_partition_admit_follower_read(records_at(2)));
     assert_true(esk_partition_transfer_leadership(records_at(1), 3));
     pass_ms(1000);
@@ -42,8 +40,7 @@ static void a_follower_subscribes_again_at_a_new_leader(void **state) {
     assert_int_equal(esk_partition_end_offset(records_at(2)), 1);
 }
 
-static void a_follower_hides_an_uncommitted_record_and_gives_up_when_it_is_stuck(void **state) {
-    (void)state;
+static void a_follower_hides_an_uncommitted_record_and_gives_up_when_it_is_stuck(void **) {
     struct write write;
     net.is_mute[2] = net.is_mute[3] = true;
     write_begin(on_node(1), RECORDS, &write, 0, 10);
@@ -61,16 +58,14 @@ static void a_follower_hides_an_uncommitted_record_and_gives_up_when_it_is_stuck
     assert_true(esk_partition_delegate_read(records_at(1), 2));
 }
 
-static void a_follower_that_is_cut_off_gets_no_consumers(void **state) {
-    (void)state;
+static void a_follower_that_is_cut_off_gets_no_consumers(void **) {
     set_dead(2, true);
     pass_ms(0);
     assert_false(esk_partition_admit_follower_read(records_at(2)));
     assert_false(esk_partition_delegate_read(records_at(1), 2));
 }
 
-static void a_lost_replica_gets_no_consumers(void **state) {
-    (void)state;
+static void a_lost_replica_gets_no_consumers(void **) {
     pass_ms(1000);
     esk_partition_mark_lost(records_at(2));
     assert_false(esk_partition_admit_follower_read(records_at(2)));

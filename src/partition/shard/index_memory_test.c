@@ -46,18 +46,15 @@ static void check_before_and_after_a_restart(struct world *world) {
     world_destroy(world);
 }
 
-static void the_indexes_of_sealed_segments_are_dropped(void **state) {
-    (void)state;
+static void the_indexes_of_sealed_segments_are_dropped(void **) {
     check_before_and_after_a_restart(fill(128u << 10));
 }
 
-static void the_index_of_an_active_segment_is_thinned_out(void **state) {
-    (void)state;
+static void the_index_of_an_active_segment_is_thinned_out(void **) {
     check_before_and_after_a_restart(fill(64u << 20));
 }
 
-static void a_thinned_index_is_stored_and_loaded(void **state) {
-    (void)state;
+static void a_thinned_index_is_stored_and_loaded(void **) {
     check_before_and_after_a_restart(fill(2u << 20));
 }
 
@@ -151,13 +148,11 @@ static void check_replay(bool is_compacted) {
     world_destroy(world);
 }
 
-static void a_replay_loads_an_index_once_for_each_excerpt(void **state) {
-    (void)state;
+static void a_replay_loads_an_index_once_for_each_excerpt(void **) {
     check_replay(false);
 }
 
-static void an_excerpt_of_a_compacted_segment_keeps_its_checksums(void **state) {
-    (void)state;
+static void an_excerpt_of_a_compacted_segment_keeps_its_checksums(void **) {
     check_replay(true);
 }
 

@@ -74,8 +74,7 @@ struct fetch {
     struct esk_mirrored_batch batches[8];
 };
 
-static void on_written(struct esk_mirrored_write *write, enum esk_err err) {
-    (void)err;
+static void on_written(struct esk_mirrored_write *write, enum esk_err) {
     write->done = nullptr;
 }
 

@@ -101,8 +101,7 @@ static void a_full_disk_during_a_replay_leaves_the_snapshot_that_the_journal_nee
     }
 }
 
-static void pass_done(struct esk_retention_pass *pass) {
-    (void)pass;
+static void pass_done(struct esk_retention_pass *) {
 }
 
 static void a_window_ends_after_a_day_unused_and_stays_ended(void **state) {
@@ -271,8 +270,7 @@ static void expect_golden(const char *path, const uint8_t *bytes, size_t size) {
     assert_memory_equal(bytes, golden, size);
 }
 
-static void trailers_and_snapshots_have_the_golden_bytes(void **state) {
-    (void)state;
+static void trailers_and_snapshots_have_the_golden_bytes(void **) {
     struct bench bench;
     struct esk_block *block = batch_of(0, 0);
     expect_golden("tests/golden/numbered-trailer-v1.bin", block->data + block->size,
@@ -288,8 +286,7 @@ static void trailers_and_snapshots_have_the_golden_bytes(void **state) {
     bench_fini(&bench);
 }
 
-static void a_snapshot_misses_no_window_that_is_used_meanwhile(void **state) {
-    (void)state;
+static void a_snapshot_misses_no_window_that_is_used_meanwhile(void **) {
     for (int64_t used = 0; used < 3; used++) {
         struct bench bench, loaded;
         bench_init(&bench);

@@ -79,8 +79,7 @@ static void finish(struct write *write, uint64_t end) {
     expect_everywhere(0, end);
 }
 
-static void a_batch_is_acknowledged_once_every_voter_has_it(void **state) {
-    (void)state;
+static void a_batch_is_acknowledged_once_every_voter_has_it(void **) {
     struct write write;
     struct wait wait;
     const uint64_t commit_index = esk_raft_group_commit_index(records_at(1)->group);
@@ -97,8 +96,7 @@ static void a_batch_is_acknowledged_once_every_voter_has_it(void **state) {
     assert_int_equal(wait.err, ESK_OK);
 }
 
-static void a_silent_voter_makes_the_response_wait_for_the_commit(void **state) {
-    (void)state;
+static void a_silent_voter_makes_the_response_wait_for_the_commit(void **) {
     struct write write;
     net.is_mute[3] = true;
     write_without_disks(&write, 1);
@@ -107,8 +105,7 @@ static void a_silent_voter_makes_the_response_wait_for_the_commit(void **state) 
     assert_false(write.submit.is_early);
 }
 
-static void a_topic_without_the_setting_sends_no_receipts(void **state) {
-    (void)state;
+static void a_topic_without_the_setting_sends_no_receipts(void **) {
     struct write write;
     const unsigned before = net.messages;
     write_begin(on_node(1), RECORDS + 1, &write, 0, 10);
@@ -118,8 +115,7 @@ static void a_topic_without_the_setting_sends_no_receipts(void **state) {
     assert_int_equal(outcome_of(&write), ESK_OK);
 }
 
-static void a_receipt_of_another_term_or_process_does_not_count(void **state) {
-    (void)state;
+static void a_receipt_of_another_term_or_process_does_not_count(void **) {
     struct write write;
     net.is_mute[3] = true;
     write_without_disks(&write, 1);
@@ -131,8 +127,7 @@ static void a_receipt_of_another_term_or_process_does_not_count(void **state) {
     finish(&write, 2);
 }
 
-static void a_receipt_lapses_when_its_node_restarts_dies_or_is_disconnected(void **state) {
-    (void)state;
+static void a_receipt_lapses_when_its_node_restarts_dies_or_is_disconnected(void **) {
     for (uint64_t number = 1; number <= 3; number++) {
         struct write write;
         net.is_mute[3] = true;
@@ -153,8 +148,7 @@ static void a_receipt_lapses_when_its_node_restarts_dies_or_is_disconnected(void
     }
 }
 
-static void a_rejected_append_gets_no_receipt(void **state) {
-    (void)state;
+static void a_rejected_append_gets_no_receipt(void **) {
     struct write write;
     write_without_disks(&write, 1);
     const uint64_t term = term_of(2) + 1;
@@ -180,8 +174,7 @@ static void a_rejected_append_gets_no_receipt(void **state) {
     pass_ms(5000);
 }
 
-static void a_replica_with_a_full_disk_takes_no_part(void **state) {
-    (void)state;
+static void a_replica_with_a_full_disk_takes_no_part(void **) {
     for (uint32_t node = 2; node <= NODES; node++) {
         struct write write;
         on_node(node)->shard->segment_writer.stuck = true;
@@ -212,8 +205,7 @@ static void responses_wait_for_the_commit_while_a_replica_is_added(void **state)
     stop_nodes(state);
 }
 
-static void early_responses_stop_after_100_ms_without_a_flush(void **state) {
-    (void)state;
+static void early_responses_stop_after_100_ms_without_a_flush(void **) {
     struct write writes[4];
     write_without_disks(&writes[0], 1);
     on_node(1)->fake.now_ns += 99 * ESK_NS_PER_MS;
@@ -228,8 +220,7 @@ static void early_responses_stop_after_100_ms_without_a_flush(void **state) {
     finish(&writes[3], 5);
 }
 
-static void a_former_leader_reports_no_end_before_its_early_batches(void **state) {
-    (void)state;
+static void a_former_leader_reports_no_end_before_its_early_batches(void **) {
     struct write write;
     struct wait waits[3];
     write_without_disks(&write, 1);
@@ -249,8 +240,7 @@ static void a_former_leader_reports_no_end_before_its_early_batches(void **state
     assert_int_equal(waits[2].err, ESK_OK);
 }
 
-static void a_wait_fails_when_the_commit_is_overdue(void **state) {
-    (void)state;
+static void a_wait_fails_when_the_commit_is_overdue(void **) {
     struct write write;
     struct wait wait;
     write_without_disks(&write, 1);

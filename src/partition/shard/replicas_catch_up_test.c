@@ -49,16 +49,14 @@ static uint64_t cleaned_offset_after_pass(void) {
     return records_at(1)->cleaned.offset;
 }
 
-static void chunks_travel_together(void **state) {
-    (void)state;
+static void chunks_travel_together(void **) {
     begin_copy(30);
     uint64_t taken_ms = finish_copy_ms();
     assert_in_range(taken_ms, 1, net.chunks * 30 / 4);
     expect_copied_once(0);
 }
 
-static void a_follower_counts_its_running_copies(void **state) {
-    (void)state;
+static void a_follower_counts_its_running_copies(void **) {
     const struct esk_counter *copies = &on_node(3)->shard->metrics.unthrottled_copies;
     begin_copy(30);
     assert_int_equal(esk_counter_get(copies), 1);
@@ -66,16 +64,14 @@ static void a_follower_counts_its_running_copies(void **state) {
     assert_int_equal(esk_counter_get(copies), 0);
 }
 
-static void late_chunks_are_not_sent_twice(void **state) {
-    (void)state;
+static void late_chunks_are_not_sent_twice(void **) {
     begin_copy(30);
     net.chunk_delay_ms = 900;
     finish_copy_ms();
     expect_copied_once(0);
 }
 
-static void a_lost_chunk_costs_one_window(void **state) {
-    (void)state;
+static void a_lost_chunk_costs_one_window(void **) {
     net.lost_chunk = 30;
     begin_copy(30);
     assert_in_range(finish_copy_ms(), 1, 1000);
@@ -83,8 +79,7 @@ static void a_lost_chunk_costs_one_window(void **state) {
     expect_everywhere(0, COUNT);
 }
 
-static void a_lost_window_is_sent_again(void **state) {
-    (void)state;
+static void a_lost_window_is_sent_again(void **) {
     begin_copy(30);
     pass_ms(200);
     net.is_mute[1] = true;
@@ -95,8 +90,7 @@ static void a_lost_window_is_sent_again(void **state) {
     expect_everywhere(0, COUNT);
 }
 
-static void a_leader_says_when_its_majority_waits(void **state) {
-    (void)state;
+static void a_leader_says_when_its_majority_waits(void **) {
     begin_copy(30);
     assert_int_equal(net.leader_load, ESKI_LEADER_IDLE);
     set_dead(2, true);
@@ -104,8 +98,7 @@ static void a_leader_says_when_its_majority_waits(void **state) {
     assert_int_equal(net.leader_load, ESKI_LEADER_BLOCKED);
 }
 
-static void a_leader_keeps_expired_segments_until_they_are_copied(void **state) {
-    (void)state;
+static void a_leader_keeps_expired_segments_until_they_are_copied(void **) {
     begin_copy(200);
     trim_to(64);
     pass_ms(100);
@@ -117,8 +110,7 @@ static void a_leader_keeps_expired_segments_until_they_are_copied(void **state) 
     expect_copied_once(64);
 }
 
-static void beyond_the_bound_the_copy_continues_from_the_log_start(void **state) {
-    (void)state;
+static void beyond_the_bound_the_copy_continues_from_the_log_start(void **) {
     begin_copy(200);
     trim_to(COUNT / 2);
     pass_ms(100);
@@ -128,8 +120,7 @@ static void beyond_the_bound_the_copy_continues_from_the_log_start(void **state)
     expect_everywhere(COUNT / 2, COUNT);
 }
 
-static void compaction_waits_for_a_stuck_follower_until_the_log_has_doubled(void **state) {
-    (void)state;
+static void compaction_waits_for_a_stuck_follower_until_the_log_has_doubled(void **) {
     begin_copy(30);
     net.is_mute[3] = true;
     assert_int_equal(cleaned_offset_after_pass(), 0);

@@ -82,15 +82,13 @@ static void expect_compacted_to(uint64_t offsets) {
     }
 }
 
-static void the_follower_removes_a_record_whose_tombstone_it_missed(void **state) {
-    (void)state;
+static void the_follower_removes_a_record_whose_tombstone_it_missed(void **) {
     compact_without_node_3(36);
     catch_up(3);
     expect_compacted_to(survivors() - (UINT64_C(1) << LATE_TOMBSTONE));
 }
 
-static void a_tombstone_stays_for_its_time_after_the_last_replica_lost_the_value(void **state) {
-    (void)state;
+static void a_tombstone_stays_for_its_time_after_the_last_replica_lost_the_value(void **) {
     for (uint32_t node = 1; node <= NODES; node++) {
         on_node(node)->tombstone_retention_ms = records_at(node)->settings.tombstone_retention_ms =
             30000;
@@ -131,8 +129,7 @@ static void a_crash_at_any_step_of_the_installation_loses_nothing(void **state) 
     }
 }
 
-static void replicas_with_different_segments_repair_each_other(void **state) {
-    (void)state;
+static void replicas_with_different_segments_repair_each_other(void **) {
     compact_without_node_3(36);
     catch_up(3);
     set_dead(2, true);
@@ -149,8 +146,7 @@ static void replicas_with_different_segments_repair_each_other(void **state) {
 }
 
 /* With five replicas, node 3 may lead a follower that has more of the segment that it sealed. */
-static void a_segment_that_was_sealed_early_does_not_extend_a_longer_one(void **state) {
-    (void)state;
+static void a_segment_that_was_sealed_early_does_not_extend_a_longer_one(void **) {
     struct eski_partition_snapshot snapshot = {0};
     compact_without_node_3(36);
     catch_up(3);
@@ -173,8 +169,7 @@ static void expect_replaced(void) {
     assert_int_equal(offsets_at(3), survivors());
 }
 
-static void a_follower_that_started_below_level_2_has_its_files_replaced(void **state) {
-    (void)state;
+static void a_follower_that_started_below_level_2_has_its_files_replaced(void **) {
     static atomic_uint level;
     compact_without_node_3(36);
     level = ESK_LEVEL_AWAITED_TOMBSTONES - 1;
@@ -184,8 +179,7 @@ static void a_follower_that_started_below_level_2_has_its_files_replaced(void **
     expect_replaced();
 }
 
-static void a_follower_without_room_for_what_it_lacks_discards_its_files(void **state) {
-    (void)state;
+static void a_follower_without_room_for_what_it_lacks_discards_its_files(void **) {
     struct fake_disk *disk = &on_node(3)->fake.disk;
     compact_without_node_3(44);
     disk->capacity =

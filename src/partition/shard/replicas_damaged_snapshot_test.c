@@ -27,8 +27,7 @@ static void damage_all_but_unapplied_entry(void) {
     assert_int_equal(scrub(3).files_damaged, 1);
 }
 
-static void a_damaged_snapshot_does_not_destroy_an_unapplied_entry(void **state) {
-    (void)state;
+static void a_damaged_snapshot_does_not_destroy_an_unapplied_entry(void **) {
     damage_all_but_unapplied_entry();
     net.chunks = 0;
     set_dead(2, false);
@@ -36,8 +35,7 @@ static void a_damaged_snapshot_does_not_destroy_an_unapplied_entry(void **state)
     assert_true(net.chunks > 0);
 }
 
-static void a_damaged_snapshot_waits_for_room_to_copy_the_followers_records(void **state) {
-    (void)state;
+static void a_damaged_snapshot_waits_for_room_to_copy_the_followers_records(void **) {
     damage_all_but_unapplied_entry();
     struct fake_disk *disk = &on_node(2)->fake.disk;
     uint64_t capacity = disk->capacity;
@@ -83,18 +81,15 @@ static void expect_erased_batch_repaired(uint64_t later_count) {
     expect_everywhere(0, COUNT + 2);
 }
 
-static void an_unapplied_entry_at_the_end_of_its_term_repairs_an_erased_batch(void **state) {
-    (void)state;
+static void an_unapplied_entry_at_the_end_of_its_term_repairs_an_erased_batch(void **) {
     expect_erased_batch_repaired(0);
 }
 
-static void an_unapplied_entry_within_its_term_repairs_an_erased_batch(void **state) {
-    (void)state;
+static void an_unapplied_entry_within_its_term_repairs_an_erased_batch(void **) {
     expect_erased_batch_repaired(1);
 }
 
-static void an_uncommitted_batch_of_the_same_offset_and_size_repairs_nothing(void **state) {
-    (void)state;
+static void an_uncommitted_batch_of_the_same_offset_and_size_repairs_nothing(void **) {
     struct write uncommitted;
     write_numbers(0, COUNT - 1);
     pass_ms(3000);
@@ -146,8 +141,7 @@ static enum esk_err find_in_lost(void *context, const char *name, bool is_folder
 }
 
 /* Node 3 compacts the segment when the others ask it for the record, so its copy is revision 1. */
-static void a_damaged_full_snapshot_leaves_the_replaced_segment_in_lost(void **state) {
-    (void)state;
+static void a_damaged_full_snapshot_leaves_the_replaced_segment_in_lost(void **) {
     const struct fake_node *copy = nullptr;
     damage_all_but_follower(17);
     size_t size = (size_t)(stored_batch(3, REPLACED) - stored_batch(3, 16));
@@ -167,8 +161,7 @@ static void a_damaged_full_snapshot_leaves_the_replaced_segment_in_lost(void **s
     expect_repaired(UINT64_C(1) << 17);
 }
 
-static void a_segment_that_a_damaged_full_snapshot_replaced_repairs_all_replicas(void **state) {
-    (void)state;
+static void a_segment_that_a_damaged_full_snapshot_replaced_repairs_all_replicas(void **) {
     damage_all_but_follower(9);
     assert_int_equal(eski_segment_at(records_at(1), 9)->revision, 0);
     for (unsigned i = 0; i < 8; i++) { /* Failed repairs are retried after ever longer pauses. */

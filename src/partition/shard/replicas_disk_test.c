@@ -23,8 +23,7 @@ static uint64_t fill_disk(uint32_t node) {
     return count;
 }
 
-static void a_full_follower_makes_room_by_the_leaders_log_start(void **state) {
-    (void)state;
+static void a_full_follower_makes_room_by_the_leaders_log_start(void **) {
     uint64_t count = fill_disk(3);
     write_numbers(count, count + 5);
     assert_true(records_at(3)->next_offset < count + 5);
@@ -33,8 +32,7 @@ static void a_full_follower_makes_room_by_the_leaders_log_start(void **state) {
     expect_everywhere(190, count + 5);
 }
 
-static void a_leader_with_a_full_disk_transfers_leadership(void **state) {
-    (void)state;
+static void a_leader_with_a_full_disk_transfers_leadership(void **) {
     uint64_t count = fill_disk(1);
     assert_in_range(leader_of(RECORDS), 2, 3);
     write_numbers(count, count + 5);
@@ -43,8 +41,7 @@ static void a_leader_with_a_full_disk_transfers_leadership(void **state) {
     expect_everywhere(0, count + 5);
 }
 
-static void a_leader_with_a_stalled_journal_transfers_leadership(void **state) {
-    (void)state;
+static void a_leader_with_a_stalled_journal_transfers_leadership(void **) {
     struct write write;
     write_numbers(0, 3);
     pass_ms(3000);
@@ -59,8 +56,7 @@ static void a_leader_with_a_stalled_journal_transfers_leadership(void **state) {
     expect_everywhere(0, 8);
 }
 
-static void a_slow_leader_resigns_only_to_a_sound_voter_that_has_caught_up(void **state) {
-    (void)state;
+static void a_slow_leader_resigns_only_to_a_sound_voter_that_has_caught_up(void **) {
     net.is_on_probation[2] = net.is_mute[3] = true;
     notify_health();
     write_numbers(0, 200);
@@ -74,8 +70,7 @@ static void a_slow_leader_resigns_only_to_a_sound_voter_that_has_caught_up(void 
     expect_everywhere(0, 201);
 }
 
-static void a_slow_leader_that_gets_no_acknowledgements_steps_down(void **state) {
-    (void)state;
+static void a_slow_leader_that_gets_no_acknowledgements_steps_down(void **) {
     struct write write;
     net.is_mute[2] = net.is_mute[3] = true;
     write_begin(on_node(1), RECORDS, &write, 0, 400);
@@ -87,8 +82,7 @@ static void a_slow_leader_that_gets_no_acknowledgements_steps_down(void **state)
     assert_in_range(leader_of(RECORDS), 2, 3);
 }
 
-static void a_follower_that_needs_no_snapshot_has_remaining_bytes(void **state) {
-    (void)state;
+static void a_follower_that_needs_no_snapshot_has_remaining_bytes(void **) {
     struct esk_replica_progress progress[ESK_REPLICAS_MAX];
     net.is_mute[3] = true;
     write_numbers(0, 5);
@@ -99,8 +93,7 @@ static void a_follower_that_needs_no_snapshot_has_remaining_bytes(void **state) 
     }
 }
 
-static void slow_nodes_on_probation_still_elect_a_leader(void **state) {
-    (void)state;
+static void slow_nodes_on_probation_still_elect_a_leader(void **) {
     for (uint32_t node = 2; node <= NODES; node++) {
         net.is_on_probation[node] = true;
         esk_log_shard_set_slow(on_node(node)->shard, true);
@@ -110,8 +103,7 @@ static void slow_nodes_on_probation_still_elect_a_leader(void **state) {
     assert_in_range(leader_of(RECORDS), 2, 3);
 }
 
-static void a_leader_is_stuck_while_a_live_majority_commits_nothing(void **state) {
-    (void)state;
+static void a_leader_is_stuck_while_a_live_majority_commits_nothing(void **) {
     const struct esk_counter *stuck = &on_node(1)->shard->metrics.stuck_leaders;
     struct write write;
     net.is_mute[2] = net.is_mute[3] = true;
@@ -128,8 +120,7 @@ static void a_leader_is_stuck_while_a_live_majority_commits_nothing(void **state
     assert_int_equal(esk_counter_get(stuck), 0);
 }
 
-static void no_group_waits_behind_the_missing_majority_of_another(void **state) {
-    (void)state;
+static void no_group_waits_behind_the_missing_majority_of_another(void **) {
     static struct write stuck[300];
     net.mute_group = FIRST_GROUP + 2;
     for (uint64_t i = 0; i < 300; i++) {
@@ -180,8 +171,7 @@ static void change_layout(struct world *world) {
     free(states);
 }
 
-static void a_change_of_layout_keeps_what_a_follower_confirmed(void **state) {
-    (void)state;
+static void a_change_of_layout_keeps_what_a_follower_confirmed(void **) {
     set_dead(3, true);
     write_numbers(0, 3);
     assert_int_equal(records_at(2)->next_offset, 2);
@@ -225,8 +215,7 @@ static uint64_t first_offset_at(uint32_t node) {
 }
 
 /* Only release 0.2 removed a tombstone while a replica was dead. */
-static void a_follower_that_missed_a_tombstone_loses_the_record_too(void **state) {
-    (void)state;
+static void a_follower_that_missed_a_tombstone_loses_the_record_too(void **) {
     records_at(1)->replica->all_cleaned_offset = records_at(2)->replica->all_cleaned_offset =
         UINT64_MAX;
     write_keyed('a', 400);

@@ -65,31 +65,27 @@ static void pass_slowly(unsigned ms, unsigned messages_per_step) {
     }
 }
 
-static void a_shard_runs_a_bounded_number_of_campaigns(void **state) {
-    (void)state;
+static void a_shard_runs_a_bounded_number_of_campaigns(void **) {
     create_groups();
     assert_int_equal(count_messages_from(1), 256 * (NODES - 1));
     pass_ms(0);
     assert_int_equal(count_led_by(1, 1), GROUPS);
 }
 
-static void slow_elections_all_end_in_the_first_term(void **state) {
-    (void)state;
+static void slow_elections_all_end_in_the_first_term(void **) {
     create_groups();
     pass_slowly(20000, 20);
     assert_int_equal(count_led_by(1, 1), GROUPS);
 }
 
-static void a_first_voter_that_stays_silent_is_not_awaited_for_ever(void **state) {
-    (void)state;
+static void a_first_voter_that_stays_silent_is_not_awaited_for_ever(void **) {
     net.is_mute[1] = true;
     create_groups();
     pass_ms(15000);
     assert_int_equal(count_led_by(2, 0) + count_led_by(3, 0), GROUPS);
 }
 
-static void many_groups_replace_a_dead_leader_without_a_wait(void **state) {
-    (void)state;
+static void many_groups_replace_a_dead_leader_without_a_wait(void **) {
     create_groups();
     pass_ms(1000);
     set_dead(1, true);
@@ -97,8 +93,7 @@ static void many_groups_replace_a_dead_leader_without_a_wait(void **state) {
     assert_int_equal(count_led_by(2, 2), GROUPS);
 }
 
-static void an_idle_coordinator_without_a_majority_resigns(void **state) {
-    (void)state;
+static void an_idle_coordinator_without_a_majority_resigns(void **) {
     set_dead(1, true);
     pass_ms(2500);
     assert_false(esk_partition_leads(on_node(1)->partitions[0]));

@@ -44,8 +44,7 @@ static uint64_t block_the_log(struct write *blocked) {
     }
 }
 
-static void a_trim_frees_a_majority_that_cannot_store_the_last_batch(void **state) {
-    (void)state;
+static void a_trim_frees_a_majority_that_cannot_store_the_last_batch(void **) {
     static struct write blocked;
     uint64_t count = block_the_log(&blocked);
     pass_with_heartbeats(4000);
@@ -57,8 +56,7 @@ static void a_trim_frees_a_majority_that_cannot_store_the_last_batch(void **stat
     expect_everywhere(WRITTEN - 10, count + 5);
 }
 
-static void a_leader_refuses_what_a_majority_cannot_store(void **state) {
-    (void)state;
+static void a_leader_refuses_what_a_majority_cannot_store(void **) {
     struct write write;
     net.is_full[2] = true;
     notify_health();
@@ -81,8 +79,7 @@ static void retained(struct esk_retention_pass *pass) {
     pass->done = nullptr;
 }
 
-static void retention_frees_a_full_follower_beside_a_dead_one(void **state) {
-    (void)state;
+static void retention_frees_a_full_follower_beside_a_dead_one(void **) {
     static struct write blocked;
     static struct esk_retention_pass pass;
     set_dead(3, true);
@@ -97,8 +94,7 @@ static void retention_frees_a_full_follower_beside_a_dead_one(void **state) {
     write_numbers(count + 1, count + 5);
 }
 
-static void a_trim_frees_a_full_follower_beside_a_dead_one(void **state) {
-    (void)state;
+static void a_trim_frees_a_full_follower_beside_a_dead_one(void **) {
     static struct write blocked, refused;
     set_dead(3, true);
     uint64_t count = block_the_log(&blocked);
@@ -116,8 +112,7 @@ static void a_trim_frees_a_full_follower_beside_a_dead_one(void **state) {
 
 /* Node 2 lacks more than the leader has in memory, and the leader's files do not fit on its disk.
  */
-static void a_trim_frees_a_full_follower_that_is_far_behind(void **state) {
-    (void)state;
+static void a_trim_frees_a_full_follower_that_is_far_behind(void **) {
     static struct write blocked, trim;
     const uint64_t count = 5 * WRITTEN;
     write_numbers(0, WRITTEN);
@@ -180,8 +175,7 @@ static void trim_at_blocked_leader(uint32_t node, uint64_t offset) {
     trim_to(offset);
 }
 
-static void a_new_leader_sends_only_the_untrimmed_part_of_its_active_segment(void **state) {
-    (void)state;
+static void a_new_leader_sends_only_the_untrimmed_part_of_its_active_segment(void **) {
     const uint64_t count = 4 * WRITTEN;
     fill_the_active_segment();
     write_large(3 * WRITTEN, count);
@@ -195,8 +189,7 @@ static void a_new_leader_sends_only_the_untrimmed_part_of_its_active_segment(voi
     expect_everywhere(count - 10, count + 5);
 }
 
-static void a_new_leader_frees_what_it_knows_to_be_committed_first(void **state) {
-    (void)state;
+static void a_new_leader_frees_what_it_knows_to_be_committed_first(void **) {
     const uint64_t count = 4 * WRITTEN;
     fill_the_active_segment();
     write_large(3 * WRITTEN, count);
@@ -209,8 +202,7 @@ static void a_new_leader_frees_what_it_knows_to_be_committed_first(void **state)
     assert_int_equal(records_at(3)->log_start, count);
 }
 
-static void a_log_start_that_was_raised_alone_is_committed(void **state) {
-    (void)state;
+static void a_log_start_that_was_raised_alone_is_committed(void **) {
     static struct write trim;
     const uint64_t count = 4 * WRITTEN;
     fill_the_active_segment();
@@ -228,8 +220,7 @@ static void a_log_start_that_was_raised_alone_is_committed(void **state) {
 }
 
 /* Only node 2 has the raised log start, and only node 3 has the log to win the election. */
-static void a_new_leader_serves_nothing_below_the_log_start_of_its_voter(void **state) {
-    (void)state;
+static void a_new_leader_serves_nothing_below_the_log_start_of_its_voter(void **) {
     write_numbers(0, WRITTEN);
     pass_ms(3000);
     set_dead(2, true);
@@ -253,8 +244,7 @@ static void a_new_leader_serves_nothing_below_the_log_start_of_its_voter(void **
 }
 
 /* The batch exceeds the claim for blocked entries, and no trim of this log would make room. */
-static void a_batch_that_both_followers_refuse_is_given_up(void **state) {
-    (void)state;
+static void a_batch_that_both_followers_refuse_is_given_up(void **) {
     static struct write blocked;
     write_numbers(0, 10);
     pass_ms(3000);
@@ -280,8 +270,7 @@ static void block_with_a_large_batch(void) {
     write_begin(on_node(1), RECORDS, &blocked, 3 * WRITTEN, 70000);
 }
 
-static void a_follower_in_sync_drops_its_active_segment_for_a_blocked_batch(void **state) {
-    (void)state;
+static void a_follower_in_sync_drops_its_active_segment_for_a_blocked_batch(void **) {
     block_with_a_large_batch();
     trim_at_blocked_leader(1, 3 * WRITTEN);
     const struct eski_segment *whole = eski_active_segment(records_at(1));
@@ -293,8 +282,7 @@ static void a_follower_in_sync_drops_its_active_segment_for_a_blocked_batch(void
     expect_everywhere(3 * WRITTEN, 3 * WRITTEN + 1);
 }
 
-static void a_follower_refuses_a_blocked_batch_that_it_could_not_flush(void **state) {
-    (void)state;
+static void a_follower_refuses_a_blocked_batch_that_it_could_not_flush(void **) {
     static struct write blocked;
     set_dead(3, true);
     fill_the_active_segment();
@@ -311,8 +299,7 @@ static void a_follower_refuses_a_blocked_batch_that_it_could_not_flush(void **st
     expect_numbers(on_node(2), RECORDS, 3 * WRITTEN, 3 * WRITTEN + 1);
 }
 
-static void a_tiered_log_start_moves_only_with_a_commit(void **state) {
-    (void)state;
+static void a_tiered_log_start_moves_only_with_a_commit(void **) {
     static struct write manifest, trim;
     manifest = trim = (struct write){.submit.done = write_done};
     esk_partition_forget_remote(records_at(1), &manifest.submit); /* Leaves an empty manifest. */
@@ -342,8 +329,7 @@ static void commit_a_manifest_entry(void) {
 }
 
 /* The leader's files would not fit on node 2, but the few entries that it lacks do. */
-static void a_full_follower_that_has_all_releases_catches_up_from_entries(void **state) {
-    (void)state;
+static void a_full_follower_that_has_all_releases_catches_up_from_entries(void **) {
     uint64_t count = WRITTEN;
     commit_a_manifest_entry();
     write_numbers(0, count);
@@ -365,8 +351,7 @@ static void a_full_follower_that_has_all_releases_catches_up_from_entries(void *
     trim_to(WRITTEN - 10);
 }
 
-static void a_restarted_leader_learns_from_its_full_voter_what_is_committed(void **state) {
-    (void)state;
+static void a_restarted_leader_learns_from_its_full_voter_what_is_committed(void **) {
     static struct write last, blocked;
     set_dead(3, true);
     fill_the_active_segment();
@@ -385,8 +370,7 @@ static void a_restarted_leader_learns_from_its_full_voter_what_is_committed(void
     trim_at_blocked_leader(1, 3 * WRITTEN + 1);
 }
 
-static void retention_frees_an_active_segment_only_if_it_would_seal_it(void **state) {
-    (void)state;
+static void retention_frees_an_active_segment_only_if_it_would_seal_it(void **) {
     static struct esk_retention_pass pass;
     block_with_a_large_batch();
     pass_with_heartbeats(15000);
@@ -403,8 +387,7 @@ static void retention_frees_an_active_segment_only_if_it_would_seal_it(void **st
 }
 
 /* Node 3 counts as alive and not full, but acknowledges nothing. */
-static void a_trim_frees_a_full_follower_beside_a_stalled_one(void **state) {
-    (void)state;
+static void a_trim_frees_a_full_follower_beside_a_stalled_one(void **) {
     static struct write blocked, refused;
     net.is_mute[3] = true;
     uint64_t count = block_the_log(&blocked);
@@ -425,8 +408,7 @@ static void a_trim_frees_a_full_follower_beside_a_stalled_one(void **state) {
 }
 
 /* Node 3 is so full that it can store nothing at all. */
-static void one_of_two_full_followers_suffices_for_the_last_batch(void **state) {
-    (void)state;
+static void one_of_two_full_followers_suffices_for_the_last_batch(void **) {
     static struct write blocked, refused;
     net.is_mute[3] = true;
     uint64_t count = block_the_log(&blocked);
@@ -442,8 +424,7 @@ static void one_of_two_full_followers_suffices_for_the_last_batch(void **state) 
 }
 
 /* Node 1 is alone in the new set, but the batch needs the old set too. */
-static void a_joint_configuration_ends_although_the_old_majority_is_full(void **state) {
-    (void)state;
+static void a_joint_configuration_ends_although_the_old_majority_is_full(void **) {
     static struct write blocked;
     struct esk_configuration alone = all_nodes();
     alone.count = 1;

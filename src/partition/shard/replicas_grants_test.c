@@ -34,8 +34,7 @@ static void use_up_the_grants(void) {
     assert_int_equal(records_at(1)->submit.offset, 2);
 }
 
-static void the_grant_of_one_follower_wakes_the_waiting_batches(void **state) {
-    (void)state;
+static void the_grant_of_one_follower_wakes_the_waiting_batches(void **) {
     use_up_the_grants();
     grant(2, VALUE_BYTES);
     assert_int_equal(records_at(1)->submit.offset, 3);
@@ -45,8 +44,7 @@ static void the_grant_of_one_follower_wakes_the_waiting_batches(void **state) {
     expect_everywhere(0, 4);
 }
 
-static void uncommitted_batches_count_against_the_next_grant(void **state) {
-    (void)state;
+static void uncommitted_batches_count_against_the_next_grant(void **) {
     use_up_the_grants();
     net.is_mute[2] = net.is_mute[3] = true;
     grant(2, VALUE_BYTES);
@@ -58,8 +56,7 @@ static void uncommitted_batches_count_against_the_next_grant(void **state) {
     assert_int_equal(outcome_of(&writes[2]), ESK_OK);
 }
 
-static void the_grant_of_a_dead_node_does_not_count(void **state) {
-    (void)state;
+static void the_grant_of_a_dead_node_does_not_count(void **) {
     use_up_the_grants();
     set_dead(3, true);
     grant(3, 0);
@@ -68,8 +65,7 @@ static void the_grant_of_a_dead_node_does_not_count(void **state) {
     assert_int_equal(outcome_of(&writes[2]), ESK_OK);
 }
 
-static void markers_and_trims_need_no_grant(void **state) {
-    (void)state;
+static void markers_and_trims_need_no_grant(void **) {
     static struct write marker;
     use_up_the_grants();
     marker = (struct write){.submit.done = write_done};
@@ -82,16 +78,14 @@ static void markers_and_trims_need_no_grant(void **state) {
     assert_int_equal(outcome_of(&writes[2]), ESK_OK);
 }
 
-static void batches_that_wait_for_a_grant_are_refused_when_the_followers_are_full(void **state) {
-    (void)state;
+static void batches_that_wait_for_a_grant_are_refused_when_the_followers_are_full(void **) {
     use_up_the_grants();
     net.is_full[2] = net.is_full[3] = true;
     notify_health();
     assert_int_equal(outcome_of(&writes[2]), ESK_ERR_NO_SPACE);
 }
 
-static void a_batch_beyond_the_grants_needs_a_majority_with_room_for_all_of_it(void **state) {
-    (void)state;
+static void a_batch_beyond_the_grants_needs_a_majority_with_room_for_all_of_it(void **) {
     write_numbers(0, 1);
     grant_with_room(2, VALUE_BYTES, 19000);
     grant_with_room(3, VALUE_BYTES, 1);
@@ -118,8 +112,7 @@ static void keep_on_two_nodes(unsigned partition, uint32_t other) {
     assert_true(esk_partition_has_membership(on_node(1)->partitions[partition]));
 }
 
-static void a_group_without_a_majority_leaves_the_limit_to_the_others(void **state) {
-    (void)state;
+static void a_group_without_a_majority_leaves_the_limit_to_the_others(void **) {
     struct esk_ballast *ballast = on_node(1)->storage.ballast;
     keep_on_two_nodes(RECORDS, 3);
     keep_on_two_nodes(2, 2);
@@ -140,8 +133,7 @@ static void a_group_without_a_majority_leaves_the_limit_to_the_others(void **sta
     assert_int_equal(on_node(1)->shard->replicas.proposed_bytes, 0);
 }
 
-static void a_group_with_a_backlog_takes_turns_with_one_that_waits_for_the_limit(void **state) {
-    (void)state;
+static void a_group_with_a_backlog_takes_turns_with_one_that_waits_for_the_limit(void **) {
     static struct write backlog[20];
     write_numbers(0, 1);
     shrink_the_limit();

@@ -65,8 +65,7 @@ static bool reports_catch_up(uint32_t node) {
     return esk_loop_now_ns(shard->loop) < esk_counter_get(&shard->metrics.catching_up_until_ns);
 }
 
-static void missed_entries_travel_once_and_keep_the_queue_short(void **state) {
-    (void)state;
+static void missed_entries_travel_once_and_keep_the_queue_short(void **) {
     return_after_writes(ENTRIES_FIT_BYTES);
     assert_in_range(catch_up_ms(RECORDS), COPY_MS, COPY_MS * 4 / 3);
     assert_in_range(net.link.queue_ms_max, 0, 90);
@@ -78,8 +77,7 @@ static void missed_entries_travel_once_and_keep_the_queue_short(void **state) {
     assert_false(reports_catch_up(3));
 }
 
-static void snapshots_keep_the_queue_short(void **state) {
-    (void)state;
+static void snapshots_keep_the_queue_short(void **) {
     return_after_writes(2u << 20);
     assert_in_range(catch_up_ms(RECORDS), COPY_MS, COPY_MS * 3 / 2);
     assert_in_range(net.link.queue_ms_max, 0, 90);
@@ -87,8 +85,7 @@ static void snapshots_keep_the_queue_short(void **state) {
     expect_equal_replicas();
 }
 
-static void lost_pieces_and_responses_cost_little(void **state) {
-    (void)state;
+static void lost_pieces_and_responses_cost_little(void **) {
     return_after_writes(ENTRIES_FIT_BYTES);
     for (uint32_t node = 1; node <= 3; node += 2) {
         pass_ms(400);
@@ -101,8 +98,7 @@ static void lost_pieces_and_responses_cost_little(void **state) {
     expect_equal_replicas();
 }
 
-static void a_silent_partition_does_not_block_the_others(void **state) {
-    (void)state;
+static void a_silent_partition_does_not_block_the_others(void **) {
     return_after_writes(ENTRIES_FIT_BYTES);
     pass_ms(30);
     net.mute_group = FIRST_GROUP + RECORDS;
@@ -112,8 +108,7 @@ static void a_silent_partition_does_not_block_the_others(void **state) {
     expect_equal_replicas();
 }
 
-static void a_write_that_needs_the_follower_does_not_wait_for_other_partitions(void **state) {
-    (void)state;
+static void a_write_that_needs_the_follower_does_not_wait_for_other_partitions(void **) {
     return_after_writes(ENTRIES_FIT_BYTES);
     pass_ms(100);
     set_dead(2, true);
@@ -122,8 +117,7 @@ static void a_write_that_needs_the_follower_does_not_wait_for_other_partitions(v
     expect_equal_replicas();
 }
 
-static void a_lag_does_not_grow_while_the_window_is_taken(void **state) {
-    (void)state;
+static void a_lag_does_not_grow_while_the_window_is_taken(void **) {
     struct eski_flow other;
     return_after_writes(ENTRIES_FIT_BYTES);
     eski_flow_open(&other, on_node(1)->shard, 3, ESKI_FLOW_OUTBOUND, nullptr);
@@ -136,8 +130,7 @@ static void a_lag_does_not_grow_while_the_window_is_taken(void **state) {
     eski_flow_close(&other);                             /* The nodes stop with pieces in flight. */
 }
 
-static void a_catch_up_survives_a_new_leader_and_a_crash(void **state) {
-    (void)state;
+static void a_catch_up_survives_a_new_leader_and_a_crash(void **) {
     return_after_writes(ENTRIES_FIT_BYTES);
     pass_ms(200);
     assert_true(esk_partition_transfer_leadership(records_at(1), 2));
@@ -148,8 +141,7 @@ static void a_catch_up_survives_a_new_leader_and_a_crash(void **state) {
 }
 
 /* More appends would fit in a round trip than Raft keeps in flight, so node 3 always lags. */
-static void a_distant_follower_ends_its_catch_up_under_steady_writes(void **state) {
-    (void)state;
+static void a_distant_follower_ends_its_catch_up_under_steady_writes(void **) {
     return_after_writes(ENTRIES_FIT_BYTES);
     net.link.bytes_per_ms = 10 * BYTES_PER_MS;
     net.link.delay_ms = 200;
@@ -167,8 +159,7 @@ static void begin_one_piece(struct eski_flow *flow) {
 }
 
 /* The shards of nodes 1 and 2 stand in for two shards of one node. */
-static void shards_take_turns_in_one_window(void **state) {
-    (void)state;
+static void shards_take_turns_in_one_window(void **) {
     struct eski_flow flows[2], elsewhere;
     on_node(2)->shard->options.links = on_node(1)->options.links;
     for (uint32_t i = 0; i < 2; i++) {

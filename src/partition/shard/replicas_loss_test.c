@@ -34,29 +34,25 @@ static void expect_only_node_1_contradicted(void) {
     write_numbers(100, 101);
 }
 
-static void the_log_start_of_a_contradicted_replica_deletes_nothing(void **state) {
-    (void)state;
+static void the_log_start_of_a_contradicted_replica_deletes_nothing(void **) {
     lose_records_unnoticed(8);
     write_numbers(3, 20);
     expect_only_node_1_contradicted();
     assert_int_equal(records_at(3)->log_start, 0);
 }
 
-static void a_replica_notices_other_entries_in_place_of_its_committed_ones(void **state) {
-    (void)state;
+static void a_replica_notices_other_entries_in_place_of_its_committed_ones(void **) {
     lose_records_unnoticed(0);
     write_numbers(20, 40);
     expect_only_node_1_contradicted();
 }
 
-static void a_replica_is_told_that_it_has_committed_beyond_the_leaders_log(void **state) {
-    (void)state;
+static void a_replica_is_told_that_it_has_committed_beyond_the_leaders_log(void **) {
     lose_records_unnoticed(0);
     expect_only_node_1_contradicted();
 }
 
-static void an_accepted_loss_keeps_all_stored_records_and_reuses_no_epoch(void **state) {
-    (void)state;
+static void an_accepted_loss_keeps_all_stored_records_and_reuses_no_epoch(void **) {
     write_numbers(0, 3);
     pass_ms(500);
     net.is_mute[3] = true;

@@ -26,8 +26,7 @@ static uint64_t offset_of_sequence(int32_t sequence) {
     return write.submit.base_offset;
 }
 
-static void a_batch_that_was_overwritten_is_no_duplicate(void **state) {
-    (void)state;
+static void a_batch_that_was_overwritten_is_no_duplicate(void **) {
     static struct write overwritten;
     assert_int_equal(offset_of_sequence(0), 0);
     send_begin(&overwritten, 1);

@@ -56,8 +56,7 @@ static void do_harm(uint32_t node, uint64_t offset, enum harm harm) {
     eski_segment_forget_file(on_node(node)->shard, eski_segment_at(records_at(node), offset));
 }
 
-static void a_reader_gets_every_record_and_the_segment_is_repaired(void **state) {
-    (void)state;
+static void a_reader_gets_every_record_and_the_segment_is_repaired(void **) {
     const uint64_t offsets[] = {18, 41}; /* One in a sealed segment, one in the active segment. */
     uint64_t repairs = 0;
     fill();
@@ -75,8 +74,7 @@ static void a_reader_gets_every_record_and_the_segment_is_repaired(void **state)
     expect_everywhere(0, 60);
 }
 
-static void two_replicas_with_damage_in_different_places_repair_each_other(void **state) {
-    (void)state;
+static void two_replicas_with_damage_in_different_places_repair_each_other(void **) {
     fill();
     set_dead(3, true);
     flip(1, 13, 7);
@@ -90,8 +88,7 @@ static void two_replicas_with_damage_in_different_places_repair_each_other(void 
     expect_same_batches(2, 3, 8);
 }
 
-static void a_record_without_a_sound_copy_is_kept_until_one_returns(void **state) {
-    (void)state;
+static void a_record_without_a_sound_copy_is_kept_until_one_returns(void **) {
     uint64_t offsets;
     fill();
     set_dead(3, true);
@@ -110,8 +107,7 @@ static void a_record_without_a_sound_copy_is_kept_until_one_returns(void **state
     expect_same_batches(2, 3, 8);
 }
 
-static void a_follower_whose_log_is_complete_gets_no_snapshot(void **state) {
-    (void)state;
+static void a_follower_whose_log_is_complete_gets_no_snapshot(void **) {
     leave_last_record_unapplied_on_follower();
     set_dead(3, false);
     pass_ms(5000);
@@ -122,8 +118,7 @@ static void a_follower_whose_log_is_complete_gets_no_snapshot(void **state) {
     assert_int_equal(net.chunks, 0);
 }
 
-static void the_last_intact_copy_may_be_an_entry_that_a_follower_has_not_applied(void **state) {
-    (void)state;
+static void the_last_intact_copy_may_be_an_entry_that_a_follower_has_not_applied(void **) {
     leave_last_record_unapplied_on_follower();
     flip(1, COUNT - 1, PAYLOAD);
     set_dead(3, false);
@@ -139,8 +134,7 @@ static void the_last_intact_copy_may_be_an_entry_that_a_follower_has_not_applied
     }
 }
 
-static void a_silent_replica_delays_a_reader_by_a_second(void **state) {
-    (void)state;
+static void a_silent_replica_delays_a_reader_by_a_second(void **) {
     struct reading reading;
     fill();
     flip(1, 9, PAYLOAD);
@@ -152,8 +146,7 @@ static void a_silent_replica_delays_a_reader_by_a_second(void **state) {
     esk_read_release(&reading.read);
 }
 
-static void a_failed_disk_read_that_no_replica_replaces_stays_an_io_error(void **state) {
-    (void)state;
+static void a_failed_disk_read_that_no_replica_replaces_stays_an_io_error(void **) {
     struct reading reading;
     fill();
     net.is_mute[2] = net.is_mute[3] = true;
@@ -165,8 +158,7 @@ static void a_failed_disk_read_that_no_replica_replaces_stays_an_io_error(void *
     esk_read_release(&reading.read);
 }
 
-static void damage_below_the_log_start_does_not_block_the_segment(void **state) {
-    (void)state;
+static void damage_below_the_log_start_does_not_block_the_segment(void **) {
     fill();
     trim_to(12);
     pass_ms(3000);
@@ -179,8 +171,7 @@ static void damage_below_the_log_start_does_not_block_the_segment(void **state) 
 
 /* --- Finding damage with the scrubber --- */
 
-static void the_scrubber_repairs_a_follower_at_its_rate(void **state) {
-    (void)state;
+static void the_scrubber_repairs_a_follower_at_its_rate(void **) {
     fill();
     on_node(3)->options.scrub_bytes_per_second = 64u << 10; /* Scrubs one small file per second. */
     on_node(3)->options.scrub_interval_ms = 1000;
@@ -196,8 +187,7 @@ static void the_scrubber_repairs_a_follower_at_its_rate(void **state) {
     assert_int_equal(repaired_files(3), 2);
 }
 
-static void the_scrubber_repairs_indexes_and_snapshots(void **state) {
-    (void)state;
+static void the_scrubber_repairs_indexes_and_snapshots(void **) {
     struct write write;
     char snapshot[100];
     write_entry(on_node(1), &write, 7);
@@ -242,8 +232,7 @@ static uint64_t own_offsets_at(uint32_t node) {
     return offsets_at(node);
 }
 
-static void a_batch_that_a_flipped_bit_moves_into_a_gap_is_noticed(void **state) {
-    (void)state;
+static void a_batch_that_a_flipped_bit_moves_into_a_gap_is_noticed(void **) {
     fill_keyed();
     remove_tombstones_everywhere();
     flip(1, REPLACED + 1, 7);
@@ -253,8 +242,7 @@ static void a_batch_that_a_flipped_bit_moves_into_a_gap_is_noticed(void **state)
     assert_int_equal(own_offsets_at(1), SURVIVORS);
 }
 
-static void compaction_does_not_copy_a_moved_batch_and_has_it_repaired(void **state) {
-    (void)state;
+static void compaction_does_not_copy_a_moved_batch_and_has_it_repaired(void **) {
     fill_keyed();
     remove_tombstones_everywhere();
     flip(1, REPLACED + 1, 7);
@@ -278,8 +266,7 @@ static bool run_due_timer(uint32_t node) {
     return true;
 }
 
-static void a_repair_begins_when_the_compaction_that_it_waited_for_ends(void **state) {
-    (void)state;
+static void a_repair_begins_when_the_compaction_that_it_waited_for_ends(void **) {
     fill_keyed();
     flip(1, COUNT - 1, PAYLOAD); /* Compaction does not read this segment. */
     struct esk_partition *partition = records_at(1);
@@ -299,8 +286,7 @@ static void a_repair_begins_when_the_compaction_that_it_waited_for_ends(void **s
     assert_int_equal(repaired_files(1), 1);
 }
 
-static void a_source_that_has_compacted_less_brings_no_deleted_key_back(void **state) {
-    (void)state;
+static void a_source_that_has_compacted_less_brings_no_deleted_key_back(void **) {
     fill_keyed();
     compact_before_upgrade(1);
     flip(1, DELETED - 1, PAYLOAD);
@@ -310,8 +296,7 @@ static void a_source_that_has_compacted_less_brings_no_deleted_key_back(void **s
     assert_int_equal(own_offsets_at(1), SURVIVORS);
 }
 
-static void a_source_that_has_compacted_more_leaves_no_deleted_key_behind(void **state) {
-    (void)state;
+static void a_source_that_has_compacted_more_leaves_no_deleted_key_behind(void **) {
     fill_keyed();
     compact_before_upgrade(2);
     compact_before_upgrade(3);
@@ -321,8 +306,7 @@ static void a_source_that_has_compacted_more_leaves_no_deleted_key_behind(void *
     assert_int_equal(own_offsets_at(1), SURVIVORS);
 }
 
-static void a_reader_gets_no_deleted_key_from_a_source_that_has_compacted_less(void **state) {
-    (void)state;
+static void a_reader_gets_no_deleted_key_from_a_source_that_has_compacted_less(void **) {
     fill_keyed();
     compact(1);
     flip(1, DELETED - 1, PAYLOAD);
@@ -330,8 +314,7 @@ static void a_reader_gets_no_deleted_key_from_a_source_that_has_compacted_less(v
     assert_true((offsets >> DELETED & 1) <= (offsets >> TOMBSTONE & 1));
 }
 
-static void a_reader_misses_no_tombstone_at_a_source_that_has_compacted_more(void **state) {
-    (void)state;
+static void a_reader_misses_no_tombstone_at_a_source_that_has_compacted_more(void **) {
     fill_keyed();
     compact(2);
     compact(3);
@@ -344,8 +327,7 @@ static bool has_tombstone(uint32_t node) {
     return (offsets_at(node) >> TOMBSTONE & 1) != 0;
 }
 
-static void a_tombstone_stays_until_a_dead_replica_has_returned_and_compacted(void **state) {
-    (void)state;
+static void a_tombstone_stays_until_a_dead_replica_has_returned_and_compacted(void **) {
     fill_keyed();
     set_dead(3, true);
     for (uint32_t turn = 0; turn < 4; turn++) {
@@ -363,8 +345,7 @@ static void a_tombstone_stays_until_a_dead_replica_has_returned_and_compacted(vo
     }
 }
 
-static void a_restarted_leader_learns_again_how_far_all_have_compacted(void **state) {
-    (void)state;
+static void a_restarted_leader_learns_again_how_far_all_have_compacted(void **) {
     fill_keyed();
     compact_all();
     compact(2);
@@ -387,8 +368,7 @@ static void compact_if_due(uint32_t node) {
     assert_null(pass.done);
 }
 
-static void an_expired_tombstone_makes_replicas_with_little_new_data_compact(void **state) {
-    (void)state;
+static void an_expired_tombstone_makes_replicas_with_little_new_data_compact(void **) {
     fill_keyed();
     remove_tombstones_everywhere();
     write_keyed(0, 0);
@@ -405,8 +385,7 @@ static void an_expired_tombstone_makes_replicas_with_little_new_data_compact(voi
     assert_int_equal(offsets_at(2) >> COUNT & 1, 0);
 }
 
-static void two_compacted_replicas_repair_each_other(void **state) {
-    (void)state;
+static void two_compacted_replicas_repair_each_other(void **) {
     fill_keyed();
     remove_tombstones_everywhere();
     set_dead(3, true);
@@ -419,8 +398,7 @@ static void two_compacted_replicas_repair_each_other(void **state) {
     assert_int_equal(own_offsets_at(2), SURVIVORS);
 }
 
-static void a_compacted_segment_stays_while_one_record_has_no_sound_copy(void **state) {
-    (void)state;
+static void a_compacted_segment_stays_while_one_record_has_no_sound_copy(void **) {
     fill_keyed();
     remove_tombstones_everywhere();
     set_dead(3, true);
@@ -463,8 +441,7 @@ static void crash_and_scrub(void) {
     assert_int_equal(own_offsets_at(1), SURVIVORS);
 }
 
-static void a_crash_during_a_repair_loses_nothing(void **state) {
-    (void)state;
+static void a_crash_during_a_repair_loses_nothing(void **) {
     interrupt_repairs(crash_and_scrub);
 }
 
@@ -482,8 +459,7 @@ static void remove_partition(void) {
     assert_int_equal(damaged_files(1), 0);
 }
 
-static void a_partition_can_be_removed_during_a_repair(void **state) {
-    (void)state;
+static void a_partition_can_be_removed_during_a_repair(void **) {
     interrupt_repairs(remove_partition);
 }
 
@@ -521,8 +497,7 @@ static void run_until_discarded(void) {
     }
 }
 
-static void a_follower_catches_up_without_room_for_a_second_copy(void **state) {
-    (void)state;
+static void a_follower_catches_up_without_room_for_a_second_copy(void **) {
     leave_follower_behind();
     limit_disk_of_follower();
     run_until_discarded();
@@ -533,8 +508,7 @@ static void a_follower_catches_up_without_room_for_a_second_copy(void **state) {
     assert_int_equal(offsets_at(3), offsets_at(1));
 }
 
-static void a_follower_that_discarded_its_segments_continues_only_by_a_snapshot(void **state) {
-    (void)state;
+static void a_follower_that_discarded_its_segments_continues_only_by_a_snapshot(void **) {
     uint64_t offsets;
     leave_follower_behind();
     limit_disk_of_follower();
@@ -548,8 +522,7 @@ static void a_follower_that_discarded_its_segments_continues_only_by_a_snapshot(
     assert_int_equal(offsets_at(3), offsets_at(2));
 }
 
-static void a_follower_without_room_keeps_the_last_intact_copy_of_a_record(void **state) {
-    (void)state;
+static void a_follower_without_room_keeps_the_last_intact_copy_of_a_record(void **) {
     leave_follower_behind();
     flip(1, 17, PAYLOAD);
     limit_disk_of_follower();

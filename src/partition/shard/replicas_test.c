@@ -3,8 +3,7 @@
  * installation and membership changes. */
 #include "support/partition/replicas_fixture.h"
 
-static void all_replicas_get_a_record_and_then_rest(void **state) {
-    (void)state;
+static void all_replicas_get_a_record_and_then_rest(void **) {
     write_numbers(0, 30);
     expect_everywhere(0, 30);
     assert_int_equal(esk_counter_get(&on_node(3)->shard->metrics.direct_bytes) > 10000,
@@ -19,8 +18,7 @@ static void all_replicas_get_a_record_and_then_rest(void **state) {
     }
 }
 
-static void a_dead_leader_is_replaced_without_a_wait(void **state) {
-    (void)state;
+static void a_dead_leader_is_replaced_without_a_wait(void **) {
     write_numbers(0, 5);
     set_dead(1, true);
     pass_ms(0);
@@ -32,8 +30,7 @@ static void a_dead_leader_is_replaced_without_a_wait(void **state) {
     assert_int_equal(net.chunks, 0);
 }
 
-static void a_follower_that_returns_counts_without_a_wait(void **state) {
-    (void)state;
+static void a_follower_that_returns_counts_without_a_wait(void **) {
     set_dead(3, true);
     write_numbers(0, 5);
     pass_ms(3000);
@@ -47,8 +44,7 @@ static void a_follower_that_returns_counts_without_a_wait(void **state) {
     assert_int_equal(records_at(3)->durable_index, records_at(1)->durable_index);
 }
 
-static void a_start_applies_nothing_that_is_not_committed(void **state) {
-    (void)state;
+static void a_start_applies_nothing_that_is_not_committed(void **) {
     struct write write;
     write_numbers(0, 5);
     net.is_mute[1] = true;
@@ -67,8 +63,7 @@ static void a_start_applies_nothing_that_is_not_committed(void **state) {
     expect_everywhere(0, 8);
 }
 
-static void without_a_majority_writes_end_and_reads_go_on(void **state) {
-    (void)state;
+static void without_a_majority_writes_end_and_reads_go_on(void **) {
     struct write sent, waiting, later;
     write_numbers(0, 3);
     write_begin(on_node(1), RECORDS, &sent, 3, 10);
@@ -90,8 +85,7 @@ static void without_a_majority_writes_end_and_reads_go_on(void **state) {
     expect_everywhere(0, 6);
 }
 
-static void a_leadership_transfer_leaves_no_outcome_unknown(void **state) {
-    (void)state;
+static void a_leadership_transfer_leaves_no_outcome_unknown(void **) {
     struct write before, after;
     write_begin(on_node(1), RECORDS, &before, 0, 10);
     assert_true(esk_partition_transfer_leadership(records_at(1), 3));
@@ -102,8 +96,7 @@ static void a_leadership_transfer_leaves_no_outcome_unknown(void **state) {
     expect_everywhere(0, 1);
 }
 
-static void a_failed_leadership_transfer_admits_the_waiting_submits(void **state) {
-    (void)state;
+static void a_failed_leadership_transfer_admits_the_waiting_submits(void **) {
     struct write write;
     net.is_mute[1] = true;
     assert_true(esk_partition_transfer_leadership(records_at(1), 3));
@@ -113,8 +106,7 @@ static void a_failed_leadership_transfer_admits_the_waiting_submits(void **state
     assert_int_equal(outcome_of(&write), ESK_OK);
 }
 
-static void a_shard_that_leaves_leads_nothing(void **state) {
-    (void)state;
+static void a_shard_that_leaves_leads_nothing(void **) {
     esk_log_shard_transfer_leaderships(on_node(1)->shard, on_started, on_node(1));
     pass_ms(100);
     assert_int_equal(on_node(1)->started, 2);
@@ -142,8 +134,7 @@ static void lead_at(uint32_t node) {
     assert_int_equal(leader_of(RECORDS), node);
 }
 
-static void a_sequence_that_was_cut_is_new_again(void **state) {
-    (void)state;
+static void a_sequence_that_was_cut_is_new_again(void **) {
     static struct produce cut;
     assert_false(is_duplicate(1, 0, 0));
     begin(on_node(1), RECORDS, &cut, 7, &(int64_t){1}, 1);
@@ -157,8 +148,7 @@ static void a_sequence_that_was_cut_is_new_again(void **state) {
     assert_false(is_duplicate(1, 1, 2));
 }
 
-static void a_follower_obeys_a_window_that_begins_anew(void **state) {
-    (void)state;
+static void a_follower_obeys_a_window_that_begins_anew(void **) {
     assert_false(is_duplicate(1, 0, 0));
     assert_true(esk_log_shard_forget_producer(on_node(1)->shard, 7, &(size_t){1}));
     assert_false(is_duplicate(1, 50, 1));
@@ -166,8 +156,7 @@ static void a_follower_obeys_a_window_that_begins_anew(void **state) {
     assert_true(is_duplicate(2, 50, 1));
 }
 
-static void a_start_applies_as_far_as_the_windows_of_its_checkpoint(void **state) {
-    (void)state;
+static void a_start_applies_as_far_as_the_windows_of_its_checkpoint(void **) {
     assert_false(is_duplicate(1, 0, 0));
     struct eski_tail_flush *flush = eski_tail_flush_create(records_at(1), 1u << 20, true);
     assert_false(is_duplicate(1, 1, 1));
@@ -180,8 +169,7 @@ static void a_start_applies_as_far_as_the_windows_of_its_checkpoint(void **state
     assert_int_equal(records_at(1)->next_offset, 2);
 }
 
-static void a_follower_flushes_whatever_its_option_says(void **state) {
-    (void)state;
+static void a_follower_flushes_whatever_its_option_says(void **) {
     on_node(2)->options.journal.flush_every_records = 0;
     crash(2);
     write_numbers(0, 1); /* This batch may share a direct write with the restart's records. */
@@ -190,8 +178,7 @@ static void a_follower_flushes_whatever_its_option_says(void **state) {
     assert_int_equal(records_at(2)->durable_index, records_at(1)->applied_index);
 }
 
-static void a_group_has_one_clock(void **state) {
-    (void)state;
+static void a_group_has_one_clock(void **) {
     int64_t time_ms = esk_partition_time_ms(records_at(1));
     for (uint32_t node = 2; node <= NODES; node++) {
         set_dead(node, true);
@@ -200,8 +187,7 @@ static void a_group_has_one_clock(void **state) {
     }
 }
 
-static void a_deposed_leader_calls_no_offset_out_of_range(void **state) {
-    (void)state;
+static void a_deposed_leader_calls_no_offset_out_of_range(void **) {
     struct write stale = {.submit.done = write_done};
     struct write beyond = stale;
     set_dead(1, true);
@@ -217,8 +203,7 @@ static void created(struct esk_partition_creation *creation) {
     creation->specs = nullptr;
 }
 
-static void a_new_group_does_not_wait_for_a_dead_first_leader(void **state) {
-    (void)state;
+static void a_new_group_does_not_wait_for_a_dead_first_leader(void **) {
     struct esk_partition *made[NODES + 1];
     for (uint32_t node = 2; node <= NODES; node++) {
         const struct esk_partition_spec spec = {
@@ -240,8 +225,7 @@ static void confirmed(struct esk_read_barrier *read_barrier, enum esk_err err) {
     assert_int_equal(read_barrier->err, err);
 }
 
-static void a_deposed_leader_confirms_no_read(void **state) {
-    (void)state;
+static void a_deposed_leader_confirms_no_read(void **) {
     struct esk_read_barrier read = {.done = confirmed};
     esk_partition_read_barrier(records_at(1), &read);
     pass_ms(0);
@@ -255,8 +239,7 @@ static void a_deposed_leader_confirms_no_read(void **state) {
     assert_int_equal(read.err, ESK_ERR_NO_QUORUM);
 }
 
-static void a_replica_that_lost_its_disk_is_given_up(void **state) {
-    (void)state;
+static void a_replica_that_lost_its_disk_is_given_up(void **) {
     write_numbers(0, 3);
     world_destroy(on_node(3));
     start_node(3, all_nodes());
@@ -266,8 +249,7 @@ static void a_replica_that_lost_its_disk_is_given_up(void **state) {
     write_numbers(3, 4);
 }
 
-static void a_survivor_goes_on_alone_with_all_that_it_stored(void **state) {
-    (void)state;
+static void a_survivor_goes_on_alone_with_all_that_it_stored(void **) {
     write_numbers(0, 3);
     set_dead(1, true);
     set_dead(2, true);
@@ -281,8 +263,7 @@ static void a_survivor_goes_on_alone_with_all_that_it_stored(void **state) {
 
 /* --- Catching up followers by snapshot installation --- */
 
-static void a_follower_far_behind_gets_only_later_batches(void **state) {
-    (void)state;
+static void a_follower_far_behind_gets_only_later_batches(void **) {
     write_numbers(0, 100);
     pass_ms(500);
     uint64_t bytes = records_at(1)->bytes_in;
@@ -298,8 +279,7 @@ static void a_follower_far_behind_gets_only_later_batches(void **state) {
     expect_everywhere(0, 220);
 }
 
-static void what_is_written_during_an_install_follows_as_entries(void **state) {
-    (void)state;
+static void what_is_written_during_an_install_follows_as_entries(void **) {
     set_dead(3, true);
     write_numbers(0, 100);
     uint64_t bytes = records_at(1)->bytes_in;
@@ -316,8 +296,7 @@ static void what_is_written_during_an_install_follows_as_entries(void **state) {
     assert_in_range(net.chunk_bytes, bytes, bytes + 1000);
 }
 
-static void an_install_brings_the_windows_of_producers(void **state) {
-    (void)state;
+static void an_install_brings_the_windows_of_producers(void **) {
     set_dead(3, true);
     assert_false(is_duplicate(1, 0, 0));
     write_numbers(1, 100);
@@ -357,8 +336,7 @@ static bool crash_within_install(uint64_t log_start, unsigned events) {
     return was_within;
 }
 
-static void an_install_bears_a_crash_at_each_step(void **state) {
-    (void)state;
+static void an_install_bears_a_crash_at_each_step(void **) {
     /* With log start 0 the snapshot extends the follower's files; with 40 it replaces them. */
     for (uint64_t log_start = 0; log_start <= 40; log_start += 40) {
         unsigned events = 0;
@@ -369,8 +347,7 @@ static void an_install_bears_a_crash_at_each_step(void **state) {
     }
 }
 
-static void followers_drop_segments_behind_the_log_start(void **state) {
-    (void)state;
+static void followers_drop_segments_behind_the_log_start(void **) {
     write_numbers(0, 40);
     pass_ms(3000);
     trim_to(33);
@@ -427,8 +404,7 @@ static bool lose_node_while_three_become_one(uint32_t victim, unsigned events) {
     return was_changing;
 }
 
-static void three_voters_become_one_whenever_another_dies(void **state) {
-    (void)state;
+static void three_voters_become_one_whenever_another_dies(void **) {
     for (unsigned events = 0; lose_node_while_three_become_one(2 + events % 2, events);
          events += 3) {
         assert_true(events < 1000);
@@ -454,8 +430,7 @@ static bool transfer_to_leaving_voter(unsigned events, unsigned *cancelled) {
     return has_begun;
 }
 
-static void a_transfer_ends_when_the_transferee_loses_its_vote(void **state) {
-    (void)state;
+static void a_transfer_ends_when_the_transferee_loses_its_vote(void **) {
     unsigned cancelled = 0;
     for (unsigned events = 0; transfer_to_leaving_voter(events, &cancelled); events += 3) {
         assert_true(events < 1000);
@@ -463,8 +438,7 @@ static void a_transfer_ends_when_the_transferee_loses_its_vote(void **state) {
     assert_true(cancelled > 0);
 }
 
-static void no_vote_is_given_up_in_favour_of_a_silent_one(void **state) {
-    (void)state;
+static void no_vote_is_given_up_in_favour_of_a_silent_one(void **) {
     const uint32_t leader = leader_of(RECORDS);
     const struct esk_configuration alone = esk_configuration_of_one(leader);
     write_numbers(0, 5);
@@ -476,8 +450,7 @@ static void no_vote_is_given_up_in_favour_of_a_silent_one(void **state) {
     write_numbers(5, 10);
 }
 
-static void two_voters_are_not_formed_with_a_silent_one(void **state) {
-    (void)state;
+static void two_voters_are_not_formed_with_a_silent_one(void **) {
     const uint32_t leader = leader_of(RECORDS), silent = leader == 3 ? 2 : 3;
     struct esk_configuration pair = esk_configuration_of_one(leader);
     esk_configuration_put(&pair, silent, true);
@@ -489,8 +462,7 @@ static void two_voters_are_not_formed_with_a_silent_one(void **state) {
     write_numbers(5, 10);
 }
 
-static void a_machine_that_others_act_on_never_goes_back(void **state) {
-    (void)state;
+static void a_machine_that_others_act_on_never_goes_back(void **) {
     struct write write;
     write_entry(on_node(1), &write, 42);
     while (on_node(2)->numbers.count == 0) {

@@ -151,8 +151,7 @@ static void a_first_start_before_1970_is_one_like_others(void **state) {
 
 /* --- Retention of data from older releases --- */
 
-static void notified(struct esk_journal_append *append) {
-    (void)append;
+static void notified(struct esk_journal_append *) {
 }
 
 /* Imitates an older release, whose states have no clock and whose segments carry the records' own
@@ -195,8 +194,7 @@ static void a_time_in_the_future_of_an_older_version_pins_nothing(void **state) 
 
 static uint64_t boot_id;
 
-static uint64_t read_boot_id(struct esk_platform *platform) {
-    (void)platform;
+static uint64_t read_boot_id(struct esk_platform *) {
     return boot_id;
 }
 

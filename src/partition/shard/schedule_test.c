@@ -44,12 +44,10 @@ static void write_keys(struct world *world, const char *keys) {
     }
 }
 
-static void compaction_done(struct esk_compaction_pass *pass) {
-    (void)pass;
+static void compaction_done(struct esk_compaction_pass *) {
 }
 
-static void retention_done(struct esk_retention_pass *pass) {
-    (void)pass;
+static void retention_done(struct esk_retention_pass *) {
 }
 
 /* Advances the clock, then returns how many records and segments the background passes remove. The

@@ -357,8 +357,7 @@ static void random_sequences_are_as_the_model_has_them(void **state) {
     }
 }
 
-static void checkpoint_notified(struct esk_journal_append *append) {
-    (void)append;
+static void checkpoint_notified(struct esk_journal_append *) {
 }
 
 /* A checkpoint's sequence windows may reflect later entries than the checkpoint itself, because

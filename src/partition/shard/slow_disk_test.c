@@ -11,8 +11,7 @@
 static struct write flood[FLOOD];
 
 /* Partitions 0 to 2 belong to one topic, and partition 3 to another. */
-static const char *topic_of(void *context, uint64_t group_id, uint32_t *partition) {
-    (void)context;
+static const char *topic_of(void *, uint64_t group_id, uint32_t *partition) {
     *partition = 0;
     return group_id < FIRST_GROUP + 3 ? "bulk" : "service";
 }
@@ -54,8 +53,7 @@ static void end_flood(struct world *world) {
     world_destroy(world);
 }
 
-static void another_topic_overtakes_a_flood_on_the_way_to_the_journal(void **state) {
-    (void)state;
+static void another_topic_overtakes_a_flood_on_the_way_to_the_journal(void **) {
     struct world *world = start(0, 1u << 20);
     struct write light;
     begin_flood(world);
@@ -69,8 +67,7 @@ static void another_topic_overtakes_a_flood_on_the_way_to_the_journal(void **sta
     end_flood(world);
 }
 
-static void another_connection_overtakes_a_flood_of_its_partition(void **state) {
-    (void)state;
+static void another_connection_overtakes_a_flood_of_its_partition(void **) {
     struct world *world = start(RANGE_BYTES, 1u << 20);
     struct write light;
     begin_flood(world);
@@ -79,8 +76,7 @@ static void another_connection_overtakes_a_flood_of_its_partition(void **state) 
     assert_in_range(light.submit.base_offset, 1, FLOOD / 2);
 }
 
-static void a_flood_leaves_memory_to_other_producers(void **state) {
-    (void)state;
+static void a_flood_leaves_memory_to_other_producers(void **) {
     struct world *world = start(0, 120000);
     struct write light;
     begin_flood(world);
@@ -89,8 +85,7 @@ static void a_flood_leaves_memory_to_other_producers(void **state) {
     end_flood(world);
 }
 
-static void batches_wait_for_a_disk_without_progress_and_need_no_timer_to_go_on(void **state) {
-    (void)state;
+static void batches_wait_for_a_disk_without_progress_and_need_no_timer_to_go_on(void **) {
     struct world *world = start(0, 120000);
     begin_flood(world);
     const size_t waiting_count = world->shard->admission.waiting_count;
@@ -106,8 +101,7 @@ static void removed(struct esk_partition_removal *removal) {
     removal->count = 0;
 }
 
-static void a_removal_fails_the_throttled_batches(void **state) {
-    (void)state;
+static void a_removal_fails_the_throttled_batches(void **) {
     struct world *world = start(0, 1u << 20);
     const uint64_t group_id = FIRST_GROUP;
     struct esk_partition_removal removal = {.group_ids = &group_id, .count = 1, .done = removed};
@@ -119,8 +113,7 @@ static void a_removal_fails_the_throttled_batches(void **state) {
     world_destroy(world);
 }
 
-static void small_batches_that_wait_for_the_journal_are_written_once(void **state) {
-    (void)state;
+static void small_batches_that_wait_for_the_journal_are_written_once(void **) {
     static struct write small[300];
     struct world *world = start(RANGE_BYTES, 1u << 20);
     for (unsigned i = 0; i < 300; i++) {
@@ -134,8 +127,7 @@ static void small_batches_that_wait_for_the_journal_are_written_once(void **stat
     world_destroy(world);
 }
 
-static void a_small_backlog_goes_to_the_journal_while_direct_writes_are_idle(void **state) {
-    (void)state;
+static void a_small_backlog_goes_to_the_journal_while_direct_writes_are_idle(void **) {
     struct world *world = start(RANGE_BYTES, 1u << 20);
     const uint64_t window_bytes = esk_disk_journal_window_bytes(world->storage.scheduler);
     for (unsigned i = 0; i < FLOOD; i++) {

@@ -104,9 +104,7 @@ bool eski_archiver_must_check_store(const struct eski_archiver *archiver) {
     return archiver->term >= ESKI_EPOCH_GAP && !archiver->is_stored_manifest_safe;
 }
 
-void eski_archiver_task_check_store(struct eski_archiver *archiver,
-                                    struct esk_partition *partition) {
-    (void)partition;
+void eski_archiver_task_check_store(struct eski_archiver *archiver, struct esk_partition *) {
     if (eski_archiver_must_check_store(archiver)) {
         struct check *check = esk_alloc(sizeof(*check));
         *check = (struct check){

@@ -109,18 +109,15 @@ static const struct pair pairs[] = {
      "[" NAMED("b.R", FIELD("y", "\"int\"")) "," NAMED("a.R", FIELD("x", "\"int\"")) "]", nullptr},
 };
 
-static void resolution(void **state) {
-    (void)state;
+static void resolution(void **) {
     check_pairs(ESK_SCHEMA_AVRO, pairs, countof(pairs));
 }
 
-static void a_schema_is_compatible_with_itself(void **state) {
-    (void)state;
+static void a_schema_is_compatible_with_itself(void **) {
     check_reflexive(ESK_SCHEMA_AVRO, pairs, countof(pairs));
 }
 
-static void invalid_schemas_are_refused(void **state) {
-    (void)state;
+static void invalid_schemas_are_refused(void **) {
     static const char *const table[][2] = {
         {"\"strin\"", "schema: unknown type 'strin'"},
         {"7", "schema: a type must be a name, an object or an array, not integer"},
@@ -153,8 +150,7 @@ static void invalid_schemas_are_refused(void **state) {
     }
 }
 
-static void defaults_of_every_type_are_taken(void **state) {
-    (void)state;
+static void defaults_of_every_type_are_taken(void **) {
     static const char *const fields[][2] = {
         {"[\"null\",\"int\"]", "null"},
         {"[\"null\",\"int\"]", "3"},
@@ -173,8 +169,7 @@ static void defaults_of_every_type_are_taken(void **state) {
     }
 }
 
-static void spellings_of_one_schema_are_the_same(void **state) {
-    (void)state;
+static void spellings_of_one_schema_are_the_same(void **) {
     static const struct {
         const char *one, *other;
         bool same;
@@ -211,8 +206,7 @@ static void spellings_of_one_schema_are_the_same(void **state) {
     }
 }
 
-static void long_chains_of_types_are_followed(void **state) {
-    (void)state;
+static void long_chains_of_types_are_followed(void **) {
     struct esk_buffer text;
     struct esk_error error = {0};
     esk_buffer_init(&text);

@@ -177,9 +177,8 @@ static bool decode_payload(const void *state, struct eski_conversion *conversion
            eski_check_depth(conversion, esk_slice(out->data + start, out->size - start));
 }
 
-static struct esk_slice record_name(const void *state, const struct esk_schema_frame *frame,
+static struct esk_slice record_name(const void *state, const struct esk_schema_frame *,
                                     uint64_t *steps) {
-    (void)frame;
     ++*steps;
     return ((const struct eski_avro_schema *)state)->root->full_name;
 }

@@ -63,8 +63,7 @@ static bool accepts(const char *older, const char *newer) {
     return is_accepted;
 }
 
-static void a_schema_may_widen_but_not_narrow(void **state) {
-    (void)state;
+static void a_schema_may_widen_but_not_narrow(void **) {
     for (size_t i = 0; i < countof(widenings); i++) {
         const char *narrow = widenings[i][0], *wide = widenings[i][1];
         if (!accepts(narrow, narrow) || !accepts(narrow, wide) || accepts(wide, narrow)) {
@@ -73,8 +72,7 @@ static void a_schema_may_widen_but_not_narrow(void **state) {
     }
 }
 
-static void a_format_and_a_required_property_with_a_default_may_be_added(void **state) {
-    (void)state;
+static void a_format_and_a_required_property_with_a_default_may_be_added(void **) {
     assert_true(accepts("'type':'string'", "'type':'string','format':'date'"));
     assert_true(accepts(OBJECT "'properties':{'a':{}}",
                         OBJECT "'properties':{'a':{'default':1}},'required':['a']"));

@@ -53,18 +53,15 @@ static const struct pair pairs[] = {
     {"true", OBJECT("\"a\":" TEXT, "\"a\""), "new schema adds required field 'a'"},
 };
 
-static void rules(void **state) {
-    (void)state;
+static void rules(void **) {
     check_pairs(ESK_SCHEMA_JSON, pairs, countof(pairs));
 }
 
-static void a_schema_is_compatible_with_itself(void **state) {
-    (void)state;
+static void a_schema_is_compatible_with_itself(void **) {
     check_reflexive(ESK_SCHEMA_JSON, pairs, countof(pairs));
 }
 
-static void invalid_schemas_are_refused(void **state) {
-    (void)state;
+static void invalid_schemas_are_refused(void **) {
     check_refused(ESK_SCHEMA_JSON, "{\"type\"}", "schema: invalid JSON at byte 7: expected ':'");
     check_refused(ESK_SCHEMA_JSON, "[]", "schema must be an object, not array");
     check_refused(ESK_SCHEMA_JSON, "{\"required\":true}",
@@ -82,8 +79,7 @@ static void invalid_schemas_are_refused(void **state) {
                   "or an array of them");
 }
 
-static void equal_as_json(void **state) {
-    (void)state;
+static void equal_as_json(void **) {
     check_same(ESK_SCHEMA_JSON, "{\"type\":\"object\",\"required\":[\"a\"]}",
                " { \"required\" : [ \"a\" ], \"type\":\"\\u006fbject\" } ", true);
     check_same(ESK_SCHEMA_JSON, "{\"minimum\":1.0}", "{\"minimum\":1}", true);
@@ -95,8 +91,7 @@ static void equal_as_json(void **state) {
 
 /* Checks that pairs are cached. References that branch at every level would otherwise need 2^30
  * comparisons. */
-static void shared_references_are_compared_once(void **state) {
-    (void)state;
+static void shared_references_are_compared_once(void **) {
     struct esk_buffer text;
     esk_buffer_init(&text);
     esk_buffer_append_text(&text, "{\"$defs\":{");
@@ -125,8 +120,7 @@ static void chain_of_references(struct esk_buffer *text, const char *end) {
     esk_buffer_format(text, "\"d3000\":{\"properties\":{%s}}},\"$ref\":\"#/$defs/d0\"}", end);
 }
 
-static void long_chains_of_references_are_followed(void **state) {
-    (void)state;
+static void long_chains_of_references_are_followed(void **) {
     struct esk_buffer texts[2];
     struct esk_error error = {0};
     esk_buffer_init(&texts[0]);

@@ -235,8 +235,7 @@ static const struct pair declared[] = {
     {"{\"const\":1}", "{\"const\":1,\"enum\":[2]}", "the schema no longer takes the value 1"},
 };
 
-static void declared_properties_are_not_new(void **state) {
-    (void)state;
+static void declared_properties_are_not_new(void **) {
     check_pairs(ESK_SCHEMA_JSON, declared, countof(declared));
     check_reflexive(ESK_SCHEMA_JSON, declared, countof(declared));
 }
@@ -261,8 +260,7 @@ static void write_tree(struct esk_buffer *out, bool has_conditions, const char *
     esk_buffer_u8(out, 0);
 }
 
-static void a_large_recursive_union_takes_an_optional_property(void **state) {
-    (void)state;
+static void a_large_recursive_union_takes_an_optional_property(void **) {
     struct esk_buffer older = {0}, newer = {0};
     for (unsigned has_conditions = 0; has_conditions < 2; has_conditions++) {
         write_tree(&older, has_conditions, "");
@@ -274,8 +272,7 @@ static void a_large_recursive_union_takes_an_optional_property(void **state) {
     esk_buffer_fini(&newer);
 }
 
-static void rules_with_values_of_the_wrong_type_are_refused(void **state) {
-    (void)state;
+static void rules_with_values_of_the_wrong_type_are_refused(void **) {
     static const char *const cases[][2] = {
         {A("{\"minimum\":\"n/a\"}"), "schema: 'minimum' must be a number"},
         {"{\"exclusiveMaximum\":null}", "schema: 'exclusiveMaximum' must be a number"},
@@ -295,27 +292,23 @@ static void rules_with_values_of_the_wrong_type_are_refused(void **state) {
                "{\"properties\":{\"minimum\":{\"minItems\":2}}}", true);
 }
 
-static void rules_of_values(void **state) {
-    (void)state;
+static void rules_of_values(void **) {
     check_pairs(ESK_SCHEMA_JSON, values, countof(values));
     check_reflexive(ESK_SCHEMA_JSON, values, countof(values));
 }
 
-static void rules_of_members_and_branches(void **state) {
-    (void)state;
+static void rules_of_members_and_branches(void **) {
     check_pairs(ESK_SCHEMA_JSON, members, countof(members));
     check_reflexive(ESK_SCHEMA_JSON, members, countof(members));
 }
 
-static void references_lead_where_the_drafts_say(void **state) {
-    (void)state;
+static void references_lead_where_the_drafts_say(void **) {
     check_pairs(ESK_SCHEMA_JSON, references, countof(references));
     check_reflexive(ESK_SCHEMA_JSON, references, countof(references));
 }
 
 /* Checks that looking up definitions does not take quadratic time. */
-static void thousands_of_definitions_take_no_time(void **state) {
-    (void)state;
+static void thousands_of_definitions_take_no_time(void **) {
     struct esk_buffer texts[2];
     struct esk_error error = {0};
     for (unsigned i = 0; i < 2; i++) {

@@ -346,8 +346,7 @@ static struct node *begin_round(unsigned round) {
     return draw_node(1 + draw(3));
 }
 
-static void an_accepted_change_keeps_declared_values_valid(void **state) {
-    (void)state;
+static void an_accepted_change_keeps_declared_values_valid(void **) {
     struct esk_buffer texts[2] = {0};
     unsigned accepted_count = 0, checked_count = 0;
     for (unsigned round = 0; round < ROUNDS; round++) {
@@ -391,8 +390,7 @@ static bool only_adds_rules(void) {
     return one_of_count <= 2;
 }
 
-static void adding_an_optional_property_is_accepted(void **state) {
-    (void)state;
+static void adding_an_optional_property_is_accepted(void **) {
     struct esk_buffer texts[2] = {0};
     struct esk_error error;
     for (unsigned round = 0; round < ROUNDS; round++) {

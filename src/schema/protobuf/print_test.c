@@ -21,8 +21,7 @@ static void check_round_trip(const char *text) {
     esk_buffer_fini(&printed);
 }
 
-static void proto3_comes_back(void **state) {
-    (void)state;
+static void proto3_comes_back(void **) {
     check_round_trip("syntax = \"proto3\";\n"
                      "package shop.v1;\n"
                      "import \"google/protobuf/timestamp.proto\";\n"
@@ -59,8 +58,7 @@ static void proto3_comes_back(void **state) {
                      "}\n");
 }
 
-static void proto2_comes_back(void **state) {
-    (void)state;
+static void proto2_comes_back(void **) {
     check_round_trip("syntax = \"proto2\";\n"
                      "\n"
                      "extend M {\n"
@@ -76,8 +74,7 @@ static void proto2_comes_back(void **state) {
                      "}\n");
 }
 
-static void editions_come_back(void **state) {
-    (void)state;
+static void editions_come_back(void **) {
     check_round_trip("edition = \"2023\";\n"
                      "\n"
                      "message M {\n"

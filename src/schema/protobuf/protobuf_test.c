@@ -76,18 +76,15 @@ static const struct pair pairs[] = {
      "type of 'M.G.a' changes from int32 to string"},
 };
 
-static void rules(void **state) {
-    (void)state;
+static void rules(void **) {
     check_pairs(ESK_SCHEMA_PROTOBUF, pairs, countof(pairs));
 }
 
-static void a_schema_is_compatible_with_itself(void **state) {
-    (void)state;
+static void a_schema_is_compatible_with_itself(void **) {
     check_reflexive(ESK_SCHEMA_PROTOBUF, pairs, countof(pairs));
 }
 
-static void invalid_schemas_are_refused(void **state) {
-    (void)state;
+static void invalid_schemas_are_refused(void **) {
     static const char *const table[][2] = {
         {"message ", "schema, line 1: it ends where a message's name should be"},
         {"message M {\n int32 a 1; }", "schema, line 2: '1' where = should be"},
@@ -135,8 +132,7 @@ static void invalid_schemas_are_refused(void **state) {
     }
 }
 
-static void spaces_and_comments_do_not_count(void **state) {
-    (void)state;
+static void spaces_and_comments_do_not_count(void **) {
     check_same(ESK_SCHEMA_PROTOBUF, M("int32 a = 1;"),
                "// a comment\nsyntax=\"proto3\";message M{int32 a=1;}", true);
     check_same(ESK_SCHEMA_PROTOBUF, M("int32 a = 1;"), M("int32 a = 2;"), false);
@@ -150,8 +146,7 @@ static const char descriptor[] =
     "EoBUgAUgFviAEBGjQKBk1FbnRyeRIQCgNrZXkYASABKAlSA2tleRIUCgV2YWx1ZRgCIAEoBVIFdmFsdWU6AjgBQgQK"
     "Al9vSgQICRAKYgZwcm90bzM=";
 
-static void a_descriptor_is_the_same_as_its_text(void **state) {
-    (void)state;
+static void a_descriptor_is_the_same_as_its_text(void **) {
 #define PM(body) PROTO3 "package p; message M {" body "}"
     const struct pair both[] = {
         {descriptor, PM("string a = 1; map<string, int32> m = 2; optional int32 o = 3;"), nullptr},
@@ -182,8 +177,7 @@ static const char described[] =
            "repeated E e = 7 [packed = false]; } message N { M.E e = 1 [deprecated = true]; }"
            "service S { rpc F(M) returns (stream N); }";
 
-static void spellings_of_one_file_are_the_same(void **state) {
-    (void)state;
+static void spellings_of_one_file_are_the_same(void **) {
     struct esk_buffer lines;
     check_same(ESK_SCHEMA_PROTOBUF, described, descriptor_set, true);
     esk_buffer_init(&lines);
@@ -269,20 +263,17 @@ static const struct pair names[] = {
     {M("oneof o { int32 a = 1; int32 b = 2; }"), M(""), nullptr},
 };
 
-static void editions_and_their_features_count(void **state) {
-    (void)state;
+static void editions_and_their_features_count(void **) {
     check_pairs(ESK_SCHEMA_PROTOBUF, editions, countof(editions));
     check_reflexive(ESK_SCHEMA_PROTOBUF, editions, countof(editions));
 }
 
-static void names_are_found_as_protoc_finds_them(void **state) {
-    (void)state;
+static void names_are_found_as_protoc_finds_them(void **) {
     check_pairs(ESK_SCHEMA_PROTOBUF, names, countof(names));
     check_reflexive(ESK_SCHEMA_PROTOBUF, names, countof(names));
 }
 
-static void what_would_take_long_is_refused(void **state) {
-    (void)state;
+static void what_would_take_long_is_refused(void **) {
     struct esk_buffer text;
     esk_buffer_init(&text);
     esk_buffer_append_text(&text, "message M { reserved 1");

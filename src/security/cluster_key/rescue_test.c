@@ -7,8 +7,7 @@
 
 #include <cmocka.h>
 
-static void a_proof_works_once_and_for_a_minute(void **state) {
-    (void)state;
+static void a_proof_works_once_and_for_a_minute(void **) {
     const struct esk_cluster_keys keys = {.count = 1};
     struct esk_rescue rescue = {&keys, 1};
     char challenge[ESK_RESCUE_CHALLENGE_BYTES], proof[ESK_RESCUE_PROOF_BYTES];

@@ -7,8 +7,7 @@
 
 #include <cmocka.h>
 
-static void each_address_has_a_bound_of_its_own(void **state) {
-    (void)state;
+static void each_address_has_a_bound_of_its_own(void **) {
     struct esk_addresses *addresses =
         esk_addresses_create(2, ESK_LIMIT_KAFKA_CONNECTIONS_PER_ADDRESS);
     struct esk_peer one = {{1}};

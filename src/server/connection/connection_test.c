@@ -13,8 +13,7 @@
 #include <sys/wait.h>
 #include <time.h>
 
-static void an_address_is_the_same_on_either_kind_of_listener(void **state) {
-    (void)state;
+static void an_address_is_the_same_on_either_kind_of_listener(void **) {
     static const uint8_t loopback[ESK_PEER_BYTES] = {
         [10] = 0xff, [11] = 0xff, [12] = 127, [15] = 1};
     const char *const wheres[] = {"127.0.0.1:0", "[::]:0"};
@@ -74,8 +73,7 @@ static size_t flooded(size_t bound, bool waits, int *result) {
     return size;
 }
 
-static void a_client_that_leaves_too_much_unread_is_dropped(void **state) {
-    (void)state;
+static void a_client_that_leaves_too_much_unread_is_dropped(void **) {
     int result;
     assert_true(flooded(1 << 20, true, &result) < FLOOD_BYTES);
     assert_int_equal(flooded(FLOOD_BYTES, false, &result), FLOOD_BYTES);
@@ -131,8 +129,7 @@ static void collect_serve(struct esk_connection *connection) {
 static const struct esk_protocol_ops collect_ops = {echo_opened, collect_serve, echo_expired,
                                                     echo_closed};
 
-static void large_messages_are_read_directly_into_the_given_buffer(void **state) {
-    (void)state;
+static void large_messages_are_read_directly_into_the_given_buffer(void **) {
     static const uint32_t sizes[] = {1, 70000, 100000, 3, 300000, 5000, 65536, 200000, 90000};
     struct esk_buffer sent;
     struct esk_buffer expected;
@@ -221,8 +218,7 @@ static struct esk_buffer lent_answer(void) {
     return all;
 }
 
-static void borrowed_bytes_are_sent_in_order_and_serve_runs_until_all_are_sent(void **state) {
-    (void)state;
+static void borrowed_bytes_are_sent_in_order_and_serve_runs_until_all_are_sent(void **) {
     for (size_t i = 0; i < LENT_BYTES; i++) {
         lent[i] = (uint8_t)(i * 2654435761u >> 16);
     }
@@ -271,8 +267,7 @@ static int dial_and_echo(void) {
 
 /* A child process holds a copy of every socket until it calls exec, and a socket stays in an epoll
  * set until its last copy is closed. Its events would then point to a freed connection. */
-static void a_closed_connection_leaves_the_epoll_set_while_a_child_holds_its_socket(void **state) {
-    (void)state;
+static void a_closed_connection_leaves_the_epoll_set_while_a_child_holds_its_socket(void **) {
     struct esk_protocol_server protocol = {.ops = &echo_ops};
     start(&protocol, "127.0.0.1:0", nullptr);
     int fd = dial_and_echo();
@@ -320,8 +315,7 @@ static void busy_serve(struct esk_connection *connection) {
     echo_serve(connection);
 }
 
-static void input_that_waits_unread_is_served_before_the_deadline_expires(void **state) {
-    (void)state;
+static void input_that_waits_unread_is_served_before_the_deadline_expires(void **) {
     static const struct esk_protocol_ops ops = {echo_opened, busy_serve, echo_expired, echo_closed};
     struct esk_protocol_server protocol = {.ops = &ops};
     start(&protocol, "127.0.0.1:0", nullptr);
@@ -337,8 +331,7 @@ static void input_that_waits_unread_is_served_before_the_deadline_expires(void *
 
 static atomic_uint pause_count;
 
-static bool grant_pause(struct esk_connection *connection) {
-    (void)connection;
+static bool grant_pause(struct esk_connection *) {
     pause_count++;
     return true;
 }
@@ -364,8 +357,7 @@ static unsigned count_pauses(uint64_t used_bytes) {
     return pause_count;
 }
 
-static void a_client_may_pause_for_a_limited_time_unless_memory_is_short(void **state) {
-    (void)state;
+static void a_client_may_pause_for_a_limited_time_unless_memory_is_short(void **) {
     assert_true(count_pauses(400000) >= 9);
     assert_int_equal(count_pauses(550000), 0);
 }

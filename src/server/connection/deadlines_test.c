@@ -26,33 +26,25 @@ static struct esk_connection connections[COUNT];
 static uint64_t expired_ms[COUNT];
 
 /* Stubs for the functions that the wheel calls. */
-bool esk_loop_should_yield(struct esk_loop *loop) {
-    (void)loop;
+bool esk_loop_should_yield(struct esk_loop *) {
     return spent_every && ++questions % spent_every == 0;
 }
 void eski_connection_expire(struct esk_connection *connection) {
     connection->due_tick = 0;
     expired_ms[connection - connections] = clock_ns / ESK_NS_PER_MS;
 }
-void eski_listener_resume_all(struct esk_server *of) {
-    (void)of;
+void eski_listener_resume_all(struct esk_server *) {
 }
-void eski_pools_trim(struct eski_shard *of) {
-    (void)of;
+void eski_pools_trim(struct eski_shard *) {
 }
 
-static uint64_t now_ns(struct esk_loop *loop) {
-    (void)loop;
+static uint64_t now_ns(struct esk_loop *) {
     return clock_ns;
 }
-static void timer_start(struct esk_loop *loop, struct esk_timer *timer, uint64_t due_ns) {
-    (void)loop;
-    (void)timer;
+static void timer_start(struct esk_loop *, struct esk_timer *, uint64_t due_ns) {
     timer_due_ns = due_ns;
 }
-static void timer_stop(struct esk_loop *loop, struct esk_timer *timer) {
-    (void)loop;
-    (void)timer;
+static void timer_stop(struct esk_loop *, struct esk_timer *) {
     timer_due_ns = 0;
 }
 static const struct esk_loop_ops loop_ops = {now_ns, timer_start, timer_stop};
@@ -91,8 +83,7 @@ static void set(size_t i, uint32_t delay_ms) {
 }
 
 /* Deadlines range from 250 ms to ten minutes, which is many revolutions of the wheel. */
-static void deadlines_come_in_time(void **state) {
-    (void)state;
+static void deadlines_come_in_time(void **) {
     for (spent_every = 0; spent_every <= 7; spent_every += 7) {
         begin();
         uint64_t start_ms = clock_ns / ESK_NS_PER_MS;
@@ -107,8 +98,7 @@ static void deadlines_come_in_time(void **state) {
     }
 }
 
-static void deadlines_move_and_stop(void **state) {
-    (void)state;
+static void deadlines_move_and_stop(void **) {
     spent_every = 0;
     begin();
     uint64_t start_ms = clock_ns / ESK_NS_PER_MS;
@@ -130,8 +120,7 @@ static void deadlines_move_and_stop(void **state) {
     assert_in_range(expired_ms[3], start_ms + 3000, start_ms + 3000 + 2 * ESKI_TICK_MS);
 }
 
-static void the_timer_stops_without_connections(void **state) {
-    (void)state;
+static void the_timer_stops_without_connections(void **) {
     begin();
     shard.number = 1;
     for (size_t i = 0; i < COUNT; i++) {

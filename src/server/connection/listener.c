@@ -24,8 +24,7 @@
 
 static void accept_clients(struct eski_listener *listener);
 
-static void on_readable(struct esk_poll *poll, uint32_t events) {
-    (void)events;
+static void on_readable(struct esk_poll *poll, uint32_t) {
     accept_clients(ESK_CONTAINER(poll, struct eski_listener, poll));
 }
 

@@ -21,8 +21,7 @@ static struct esk_connection_row read_at(struct eski_meter *meter, uint64_t ms) 
     return row;
 }
 
-static void a_steady_rate_is_reported_at_any_time(void **state) {
-    (void)state;
+static void a_steady_rate_is_reported_at_any_time(void **) {
     struct eski_meter meter;
     eski_meter_init(&meter, at(0));
     for (uint64_t ms = 0; ms < 30000; ms += 100) {
@@ -38,8 +37,7 @@ static void a_steady_rate_is_reported_at_any_time(void **state) {
     assert_int_equal(row.idle_ms, 100);
 }
 
-static void a_burst_counts_for_at_most_two_periods(void **state) {
-    (void)state;
+static void a_burst_counts_for_at_most_two_periods(void **) {
     struct eski_meter meter;
     eski_meter_init(&meter, at(0));
     eski_meter_add(&meter, ESK_TRAFFIC_REQUESTS, 8, at(1));

@@ -38,8 +38,7 @@ static size_t await_count(struct esk_resolver *resolver, const char *address, ui
     return found.count;
 }
 
-static void a_slow_name_has_one_lookup_and_delays_no_other(void **state) {
-    (void)state;
+static void a_slow_name_has_one_lookup_and_delays_no_other(void **) {
     struct esk_resolver *resolver = esk_resolver_create(look_up);
     struct esk_host_addresses found;
     uint64_t lookup_ids[20] = {0};
@@ -56,8 +55,7 @@ static void a_slow_name_has_one_lookup_and_delays_no_other(void **state) {
     esk_resolver_release(resolver);
 }
 
-static void earlier_addresses_serve_while_lookups_are_slow_or_fail(void **state) {
-    (void)state;
+static void earlier_addresses_serve_while_lookups_are_slow_or_fail(void **) {
     struct esk_resolver *resolver = esk_resolver_create(look_up);
     struct esk_host_addresses found;
     uint64_t lookup_id = 0;
@@ -72,8 +70,7 @@ static void earlier_addresses_serve_while_lookups_are_slow_or_fail(void **state)
     esk_resolver_release(resolver);
 }
 
-static void a_release_does_not_wait_for_a_lookup(void **state) {
-    (void)state;
+static void a_release_does_not_wait_for_a_lookup(void **) {
     struct esk_resolver *resolver = esk_resolver_create(look_up);
     struct esk_host_addresses found;
     uint64_t lookup_id = 0;

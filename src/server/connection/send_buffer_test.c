@@ -65,8 +65,7 @@ static int limit_after_reading(size_t bytes, int *fd) {
     return limit;
 }
 
-static void only_a_few_clients_that_read_get_a_large_limit(void **state) {
-    (void)state;
+static void only_a_few_clients_that_read_get_a_large_limit(void **) {
     static const struct esk_protocol_ops ops = {flood_opened, flood_serve, echo_expired,
                                                 echo_closed};
     struct esk_protocol_server protocol = {.ops = &ops, .blocked = on_blocked};

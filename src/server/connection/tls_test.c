@@ -14,8 +14,7 @@ static void make_pair(struct test_certificate *made, const char *name,
         &(struct test_certificate_options){.name = name, .issuer = issuer, .is_client = is_client});
 }
 
-static int set_up(void **state) {
-    (void)state;
+static int set_up(void **) {
     test_folder_make();
     authority = test_certificate_make(
         &(struct test_certificate_options){.name = "authority", .is_authority = true});
@@ -31,8 +30,7 @@ static int set_up(void **state) {
     return 0;
 }
 
-static int tear_down(void **state) {
-    (void)state;
+static int tear_down(void **) {
     test_certificate_free(&authority);
     test_certificate_free(&server);
     test_certificate_free(&renewed);
@@ -62,8 +60,7 @@ static struct esk_protocol_server protocol;
 static atomic_uint done_count;
 static atomic_uint failed_count;
 
-static void count_handshake(struct esk_connection *connection, bool succeeded) {
-    (void)connection;
+static void count_handshake(struct esk_connection *, bool succeeded) {
     atomic_fetch_add(succeeded ? &done_count : &failed_count, 1);
 }
 
@@ -97,8 +94,7 @@ static const char *const kinds[] = {
     "NORMAL:-VERS-ALL:+VERS-TLS1.3:-CIPHER-ALL:+CHACHA20-POLY1305",
 };
 
-static void bytes_go_both_ways_at_once(void **state) {
-    (void)state;
+static void bytes_go_both_ways_at_once(void **) {
     start_tls(nullptr, 0);
     for (size_t i = 0; i < countof(kinds); i++) {
         struct client client;
@@ -115,8 +111,7 @@ static void bytes_go_both_ways_at_once(void **state) {
     stop();
 }
 
-static void a_handshake_may_come_byte_by_byte(void **state) {
-    (void)state;
+static void a_handshake_may_come_byte_by_byte(void **) {
     start_tls(nullptr, 0);
     struct client client;
     client_init(&client, nullptr, nullptr);
@@ -127,8 +122,7 @@ static void a_handshake_may_come_byte_by_byte(void **state) {
     stop();
 }
 
-static void handshake_messages_may_come_in_several_records(void **state) {
-    (void)state;
+static void handshake_messages_may_come_in_several_records(void **) {
     start_tls("authority.pem", 0);
     /* With TLS 1.2 the client's certificate is also sent in unencrypted records. */
     static const char *const versions[] = {nullptr, "NORMAL:-VERS-ALL:+VERS-TLS1.2"};
@@ -145,8 +139,7 @@ static void handshake_messages_may_come_in_several_records(void **state) {
 }
 
 /* GnuTLS clients update their keys automatically after 2^24 records. */
-static void a_request_after_a_key_update_needs_no_further_event(void **state) {
-    (void)state;
+static void a_request_after_a_key_update_needs_no_further_event(void **) {
     start_tls(nullptr, 0);
     struct client client;
     client_open(&client);
@@ -167,8 +160,7 @@ static void a_request_after_a_key_update_needs_no_further_event(void **state) {
     stop();
 }
 
-static void a_key_update_with_queued_output_loses_nothing(void **state) {
-    (void)state;
+static void a_key_update_with_queued_output_loses_nothing(void **) {
     start_tls(nullptr, 0);
     struct client client;
     client_init(&client, nullptr, nullptr);
@@ -185,8 +177,7 @@ static void a_key_update_with_queued_output_loses_nothing(void **state) {
 
 /* Bytes that arrive with the last handshake message must be processed, and so must bytes beyond
  * what the protocol server took in one loop iteration. */
-static void buffered_input_needs_no_further_event(void **state) {
-    (void)state;
+static void buffered_input_needs_no_further_event(void **) {
     start_tls(nullptr, 0);
     for (int i = 0; i < 20; i++) {
         struct client client;
@@ -209,8 +200,7 @@ static void buffered_input_needs_no_further_event(void **state) {
     stop();
 }
 
-static void the_protocol_is_agreed_on(void **state) {
-    (void)state;
+static void the_protocol_is_agreed_on(void **) {
     start_tls(nullptr, 0);
     struct client client;
     client_init(&client, nullptr, nullptr);
@@ -228,8 +218,7 @@ static void the_protocol_is_agreed_on(void **state) {
 
 /* --- Tests of closing a TLS connection --- */
 
-static void close_notify_works_in_both_directions(void **state) {
-    (void)state;
+static void close_notify_works_in_both_directions(void **) {
     start_tls(nullptr, 0);
     struct client client;
     client_open(&client);
@@ -247,8 +236,7 @@ static void close_notify_works_in_both_directions(void **state) {
     stop();
 }
 
-static void sessions_are_resumed(void **state) {
-    (void)state;
+static void sessions_are_resumed(void **) {
     start_tls(nullptr, 0);
     struct client client;
     client_open(&client);
@@ -268,8 +256,7 @@ static void sessions_are_resumed(void **state) {
 
 /* --- clients with no TLS or broken TLS --- */
 
-static void a_plain_text_client_gets_an_error_and_is_closed(void **state) {
-    (void)state;
+static void a_plain_text_client_gets_an_error_and_is_closed(void **) {
     start_tls(nullptr, 0);
     int fd = dial();
     send_all(fd, "GET / HTTP/1.1\r\nHost: a\r\n\r\n", 26);
@@ -284,8 +271,7 @@ static void a_plain_text_client_gets_an_error_and_is_closed(void **state) {
     assert_int_equal(count_failed(), 1);
 }
 
-static void nonsense_is_answered_with_an_alert(void **state) {
-    (void)state;
+static void nonsense_is_answered_with_an_alert(void **) {
     start_tls(nullptr, 0);
     int fd = dial();
     static const uint8_t nonsense[4096] = {0x16, 3, 1, 8, 0, 99};
@@ -306,8 +292,7 @@ static void nonsense_is_answered_with_an_alert(void **state) {
     assert_int_equal(count_failed(), 2);
 }
 
-static void a_client_that_does_not_finish_is_dropped(void **state) {
-    (void)state;
+static void a_client_that_does_not_finish_is_dropped(void **) {
     start_tls(nullptr, 300);
     int silent = dial();
     int slow = dial();
@@ -331,8 +316,7 @@ static void a_client_that_does_not_finish_is_dropped(void **state) {
     stop();
 }
 
-static void a_stop_does_not_wait_for_handshakes(void **state) {
-    (void)state;
+static void a_stop_does_not_wait_for_handshakes(void **) {
     start_tls(nullptr, 0);
     int fds[8];
     for (int i = 0; i < 8; i++) {
@@ -364,8 +348,7 @@ static bool shows(struct client *client, const struct test_certificate *certific
     return same;
 }
 
-static void a_new_certificate_is_for_new_connections(void **state) {
-    (void)state;
+static void a_new_certificate_is_for_new_connections(void **) {
     start_tls(nullptr, 0);
     struct client before;
     client_open(&before);
@@ -397,8 +380,7 @@ static bool is_let_in(const char *priorities, const struct test_certificate *own
     return entered;
 }
 
-static void clients_need_a_certificate_where_it_is_asked_for(void **state) {
-    (void)state;
+static void clients_need_a_certificate_where_it_is_asked_for(void **) {
     start_tls("authority.pem", 0);
     for (size_t i = 0; i < 2; i++) {
         assert_true(is_let_in(kinds[i], &client_certificate));

@@ -77,8 +77,7 @@ static void check_records(struct esk_slice payload) {
     assert_int_equal(esk_reader_left(&r), 0);
 }
 
-static void records_come_out_the_same_in_any_pieces(void **state) {
-    (void)state;
+static void records_come_out_the_same_in_any_pieces(void **) {
     struct eski_es01_request *request = esk_alloc_zeroed(1, sizeof *request);
     struct esk_read_part parts[BATCHES];
     struct esk_buffer out;
@@ -99,8 +98,7 @@ static void records_come_out_the_same_in_any_pieces(void **state) {
     free(request);
 }
 
-static void a_damaged_batch_is_found_by_measuring(void **state) {
-    (void)state;
+static void a_damaged_batch_is_found_by_measuring(void **) {
     struct eski_es01_request *request = esk_alloc_zeroed(1, sizeof *request);
     struct esk_read_part parts[BATCHES];
     struct esk_error error;
@@ -149,8 +147,7 @@ static void check_results(struct esk_slice payload) {
     }
 }
 
-static void results_come_out_the_same_in_any_pieces(void **state) {
-    (void)state;
+static void results_come_out_the_same_in_any_pieces(void **) {
     struct eski_es01_request *request = esk_alloc_zeroed(1, sizeof *request);
     struct esk_buffer out;
     request->produce.record_count = RESULTS;

@@ -56,8 +56,7 @@ static void expect_all(const struct example *examples, size_t count) {
 #define SITE "Sec-Fetch-Site: "
 #define LINK "Sec-Fetch-Mode: navigate\r\nSec-Fetch-Dest: document\r\n"
 
-static void foreign_origins_are_refused(void **state) {
-    (void)state;
+static void foreign_origins_are_refused(void **) {
     start(0);
     static const struct example examples[] = {
         {"POST", PRODUCE, OWN SITE "cross-site\r\nOrigin: https://evil.example\r\n", 403},
@@ -83,8 +82,7 @@ static void foreign_origins_are_refused(void **state) {
     stop();
 }
 
-static void harmless_requests_pass_the_guard(void **state) {
-    (void)state;
+static void harmless_requests_pass_the_guard(void **) {
     start(0);
     static const struct example examples[] = {
         {"POST", PRODUCE, OWN, 200}, /* As curl and scripts send it. */
@@ -121,8 +119,7 @@ static void list_origins(struct esk_http_options *options) {
     options->cors_origin_count = 2;
 }
 
-static void listed_origins_are_allowed(void **state) {
-    (void)state;
+static void listed_origins_are_allowed(void **) {
     adjust = list_origins;
     start(0);
     static const struct example examples[] = {
@@ -154,8 +151,7 @@ static void write_hosts(const char *text) {
     assert_int_equal(fclose(file), 0);
 }
 
-static void a_rebound_name_is_refused(void **state) {
-    (void)state;
+static void a_rebound_name_is_refused(void **) {
     int fd = mkstemp(hosts_path);
     assert_true(fd >= 0);
     close(fd);

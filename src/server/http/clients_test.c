@@ -4,8 +4,7 @@
 
 #include "base/min_max.h"
 
-static void requests_may_be_pipelined_and_cut_anywhere(void **state) {
-    (void)state;
+static void requests_may_be_pipelined_and_cut_anywhere(void **) {
     start(0);
     struct esk_buffer text;
     esk_buffer_init(&text);
@@ -39,8 +38,7 @@ static void requests_may_be_pipelined_and_cut_anywhere(void **state) {
 }
 
 /* Sends twenty responses of a megabyte each to a client with a small receive window. */
-static void long_answers_may_be_pipelined(void **state) {
-    (void)state;
+static void long_answers_may_be_pipelined(void **) {
     start(0);
     int fd = dial();
     int small = 16384;
@@ -60,8 +58,7 @@ static void long_answers_may_be_pipelined(void **state) {
     stop();
 }
 
-static void bodies_over_the_limit_are_refused(void **state) {
-    (void)state;
+static void bodies_over_the_limit_are_refused(void **) {
     start(0);
     int fd = dial();
     send_text(fd, "POST /topics HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\n"
@@ -93,8 +90,7 @@ static void bodies_over_the_limit_are_refused(void **state) {
     stop();
 }
 
-static void slow_clients_are_dropped(void **state) {
-    (void)state;
+static void slow_clients_are_dropped(void **) {
     start(300);
     int idle = dial();
     int head = dial();
@@ -119,8 +115,7 @@ static void slow_clients_are_dropped(void **state) {
     stop();
 }
 
-static void a_hang_up_ends_a_long_poll(void **state) {
-    (void)state;
+static void a_hang_up_ends_a_long_poll(void **) {
     start(0);
     static const char poll[] =
         "GET /topics/orders/consume?partition=0&offset=0&wait_ms=30000 HTTP/1.1\r\nHost: a\r\n\r\n";
@@ -152,8 +147,7 @@ static void a_hang_up_ends_a_long_poll(void **state) {
     free(got);
 }
 
-static void a_record_outlives_its_client(void **state) {
-    (void)state;
+static void a_record_outlives_its_client(void **) {
     start(0);
     for (uint32_t i = 0; i < 10; i++) {
         int fd = dial();

@@ -63,8 +63,7 @@ static void expect_answer(int fd, const char *part) {
     free(got);
 }
 
-static void a_body_and_its_parser_wait_for_memory(void **state) {
-    (void)state;
+static void a_body_and_its_parser_wait_for_memory(void **) {
     start(0);
     for (int kind = 0; kind < ESK_MEMORY_KINDS; kind++) {
         hold_back(kind, true);
@@ -79,8 +78,7 @@ static void a_body_and_its_parser_wait_for_memory(void **state) {
     stop();
 }
 
-static void a_reservation_wait_times_out(void **state) {
-    (void)state;
+static void a_reservation_wait_times_out(void **) {
     start(2000); /* The same timeout applies to building and sending the body. */
     for (int kind = 0; kind < ESK_MEMORY_KINDS; kind++) {
         hold_back(kind, true);
@@ -108,8 +106,7 @@ static void pass_ms(uint64_t ms) {
 }
 
 /* The body is chunked, so that part of it arrives before it needs a reservation. */
-static void queue_time_does_not_count_against_the_body_timeout(void **state) {
-    (void)state;
+static void queue_time_does_not_count_against_the_body_timeout(void **) {
     enum { FIRST = 12000, SECOND = 5000, LINE_MS = 6000 };
     start(LINE_MS);
     hold_back(ESK_MEMORY_BODY, true);
@@ -154,8 +151,7 @@ static bool is_answered_within(int fd, int pieces, uint64_t apart_ms) {
     return false;
 }
 
-static void a_slow_body_times_out_when_others_wait_for_memory(void **state) {
-    (void)state;
+static void a_slow_body_times_out_when_others_wait_for_memory(void **) {
     enum { BODY_MS = 6000, APART_MS = BODY_MS / 12 }; /* 8 KiB/s */
     start(BODY_MS);
     int slow = dial();
@@ -175,8 +171,7 @@ static void a_slow_body_times_out_when_others_wait_for_memory(void **state) {
     stop();
 }
 
-static void a_disconnect_cancels_the_reservation(void **state) {
-    (void)state;
+static void a_disconnect_cancels_the_reservation(void **) {
     start(0);
     for (int kind = 0; kind < ESK_MEMORY_KINDS; kind++) {
         hold_back(kind, true);
@@ -192,8 +187,7 @@ static void a_disconnect_cancels_the_reservation(void **state) {
     stop();
 }
 
-static void a_stop_answers_waiting_requests(void **state) {
-    (void)state;
+static void a_stop_answers_waiting_requests(void **) {
     start(0);
     hold_back(ESK_MEMORY_BODY, true);
     int fd = dial();
@@ -206,8 +200,7 @@ static void a_stop_answers_waiting_requests(void **state) {
     free(got);
 }
 
-static void input_that_cannot_be_kept_is_answered(void **state) {
-    (void)state;
+static void input_that_cannot_be_kept_is_answered(void **) {
     start(0);
     int fd = dial();
     __atomic_store_n(&fake.refuses_memory, true, __ATOMIC_SEQ_CST);

@@ -4,8 +4,7 @@
 
 #include <stdcountof.h>
 
-static void records_come_back_as_sent(void **state) {
-    (void)state;
+static void records_come_back_as_sent(void **) {
     start(0);
     expect("POST", "/topics/orders/produce",
            "{\"records\":[{\"key\":\"user-1\",\"value\":\"checkout\"},"
@@ -37,8 +36,7 @@ static void records_come_back_as_sent(void **state) {
     stop();
 }
 
-static void what_is_not_text_needs_base64(void **state) {
-    (void)state;
+static void what_is_not_text_needs_base64(void **) {
     start(0);
     expect("POST", "/topics/orders/produce",
            "{\"encoding\":\"base64\",\"records\":[{\"value\":\"aGk=\",\"partition\":0},"
@@ -133,8 +131,7 @@ static const struct {
     {"POST", "/groups/g/commit", "{\"topic\":\"nope\",\"partition\":0,\"offset\":0}", 404, nullptr},
 };
 
-static void wrong_requests_are_refused(void **state) {
-    (void)state;
+static void wrong_requests_are_refused(void **) {
     start(0);
     for (size_t i = 0; i < countof(wrong_requests); i++) {
         expect(wrong_requests[i].method, wrong_requests[i].path, wrong_requests[i].body,
@@ -144,8 +141,7 @@ static void wrong_requests_are_refused(void **state) {
     stop();
 }
 
-static void right_requests_are_answered(void **state) {
-    (void)state;
+static void right_requests_are_answered(void **) {
     start(0);
     static const char config[] =
         "{\"retention_ms\":604800000,\"retention_bytes\":null,\"cleanup_policy\":\"delete\","
@@ -186,8 +182,7 @@ static void right_requests_are_answered(void **state) {
     stop();
 }
 
-static void internal_errors_show_an_id_only(void **state) {
-    (void)state;
+static void internal_errors_show_an_id_only(void **) {
     start(0);
     static const enum esk_err internal[] = {ESK_ERR_INTERNAL, ESK_ERR_IO, ESK_ERR_CORRUPT};
     for (size_t i = 0; i < countof(internal); i++) {
@@ -210,8 +205,7 @@ static void internal_errors_show_an_id_only(void **state) {
     stop();
 }
 
-static void large_bodies_and_answers_pass(void **state) {
-    (void)state;
+static void large_bodies_and_answers_pass(void **) {
     start(0);
     struct esk_buffer body;
     struct esk_buffer value;

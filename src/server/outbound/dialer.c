@@ -47,8 +47,7 @@ struct stream {
     size_t output_sent;
 };
 
-static void on_socket(struct esk_poll *poll, uint32_t events) {
-    (void)events;
+static void on_socket(struct esk_poll *poll, uint32_t) {
     const struct stream *stream = ESK_CONTAINER(poll, struct stream, poll);
     stream->base.ready(stream->base.context);
 }

@@ -57,24 +57,21 @@ static void received(struct esk_port *port, struct esk_peer_channel *channel,
     }
 }
 
-static void ended(struct esk_port *port, struct esk_peer_channel *channel, enum esk_channel_end why,
+static void ended(struct esk_port *port, struct esk_peer_channel *, enum esk_channel_end why,
                   const char *detail) {
-    (void)channel;
     assert_non_null(detail);
     if (port == &trial.ports[0]) {
         conclude((int)why);
     }
 }
 
-static void closed(struct esk_port *port) {
-    (void)port;
+static void closed(struct esk_port *) {
     if (++trial.closed == 3) {
         esk_loop_stop(trial.loop);
     }
 }
 
-static void dial(struct esk_mail *mail) {
-    (void)mail;
+static void dial(struct esk_mail *) {
     const struct esk_network_ops *ops = trial.networks[0]->ops;
     for (uint32_t i = 0; i < 3; i++) {
         trial.ports[i] = (struct esk_port){i != 1, received, ended, closed, 0};
@@ -122,22 +119,19 @@ static int outcome_of(const char *dialler_keys, const char *other_keys, const ch
     return trial.outcome;
 }
 
-static void frames_come_whole_and_in_order_under_either_key(void **state) {
-    (void)state;
+static void frames_come_whole_and_in_order_under_either_key(void **) {
     assert_int_equal(outcome_of(OLD, OLD "\n" NEW, nullptr), ECHOED);
     assert_int_equal(
         outcome_of(NEW "\n", "\xef\xbb\xbf# two\r\n " OLD "\t\r\n\r" NEW "\r", nullptr), ECHOED);
 }
 
-static void a_channel_that_does_not_open_says_why(void **state) {
-    (void)state;
+static void a_channel_that_does_not_open_says_why(void **) {
     assert_int_equal(outcome_of(NEW, OLD, nullptr), ESK_CHANNEL_DENIED);
     assert_int_equal(outcome_of(OLD, OLD, "127.0.0.1:0"), ESK_CHANNEL_REFUSED);
     assert_int_equal(outcome_of(OLD, OLD, "no port"), ESK_CHANNEL_BROKEN);
 }
 
-static void a_bad_key_file_is_named_by_its_line(void **state) {
-    (void)state;
+static void a_bad_key_file_is_named_by_its_line(void **) {
     static const char *const cases[][2] = {
         {"\n# none\n", "no key"},
         {OLD "\r\n\r\n" OLD "0", "line 3: a key is"},

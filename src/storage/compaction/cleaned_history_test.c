@@ -12,8 +12,7 @@ static void add_at(struct esk_cleaned_history *history, int64_t now_ms, int64_t 
                             retention_ms);
 }
 
-static void constant_compaction_delays_the_expiry_by_at_most_a_tenth(void **state) {
-    (void)state;
+static void constant_compaction_delays_the_expiry_by_at_most_a_tenth(void **) {
     struct esk_cleaned_history history = {0};
     for (int64_t now_ms = 1; now_ms < 10000; now_ms++) {
         add_at(&history, now_ms, 1000);
@@ -22,8 +21,7 @@ static void constant_compaction_delays_the_expiry_by_at_most_a_tenth(void **stat
     }
 }
 
-static void a_raised_retention_expires_nothing_early(void **state) {
-    (void)state;
+static void a_raised_retention_expires_nothing_early(void **) {
     struct esk_cleaned_history history = {0};
     for (int64_t now_ms = 1; now_ms < 5000; now_ms++) {
         add_at(&history, now_ms, now_ms < 1000 ? 100 : 10000);

@@ -365,8 +365,7 @@ static void log_destroy(struct log *log) {
     free(log);
 }
 
-static void kept_records_match_a_naive_model(void **state) {
-    (void)state;
+static void kept_records_match_a_naive_model(void **) {
     for (uint32_t seed = 0; seed < 60; seed++) {
         struct log *log = log_create(seed);
         /* The smallest map holds 12 keys, which forces several rounds. */
@@ -391,8 +390,7 @@ static void kept_records_match_a_naive_model(void **state) {
     }
 }
 
-static void a_second_pass_at_the_same_time_changes_nothing(void **state) {
-    (void)state;
+static void a_second_pass_at_the_same_time_changes_nothing(void **) {
     struct log *log = log_create(3);
     for (unsigned i = 0; i < 6; i++) {
         add_segment(log);
@@ -448,8 +446,7 @@ static void expect_old_or_new(struct log *log, size_t old_count, bool *is_new) {
     log->count = old_count;
 }
 
-static void any_failure_leaves_the_old_or_the_new_segments(void **state) {
-    (void)state;
+static void any_failure_leaves_the_old_or_the_new_segments(void **) {
     bool ended = false;
     for (uint64_t n = 1; !ended; n++) {
         for (unsigned which = 0; which < 2; which++) {
@@ -502,8 +499,7 @@ static void any_failure_leaves_the_old_or_the_new_segments(void **state) {
     }
 }
 
-static void a_damaged_batch_is_not_copied(void **state) {
-    (void)state;
+static void a_damaged_batch_is_not_copied(void **) {
     struct log *log = log_create(4);
     struct esk_key_map map;
     struct esk_compaction_progress progress = {0};
@@ -522,8 +518,7 @@ static void a_damaged_batch_is_not_copied(void **state) {
     log_destroy(log);
 }
 
-static void compaction_stops_on_request(void **state) {
-    (void)state;
+static void compaction_stops_on_request(void **) {
     struct log *log = log_create(4);
     struct esk_key_map map;
     struct esk_compaction_progress progress = {.stop = true};
@@ -539,8 +534,7 @@ static void compaction_stops_on_request(void **state) {
     log_destroy(log);
 }
 
-static void the_cleaned_offset_is_reloaded_and_is_zero_if_damaged(void **state) {
-    (void)state;
+static void the_cleaned_offset_is_reloaded_and_is_zero_if_damaged(void **) {
     struct fixture *fixture = fixture_create(0);
     uint64_t offset = 9;
     assert_int_equal(esk_cleaned_load(&fixture->storage, GROUP, &offset, nullptr, nullptr), ESK_OK);
@@ -561,8 +555,7 @@ static void the_cleaned_offset_is_reloaded_and_is_zero_if_damaged(void **state) 
     fixture_destroy(fixture);
 }
 
-static void the_cleaned_history_is_stored_as_in_the_golden_file(void **state) {
-    (void)state;
+static void the_cleaned_history_is_stored_as_in_the_golden_file(void **) {
     struct fixture *fixture = fixture_create(0);
     struct esk_cleaned_history loaded, stored = {2, {{100, 1700000000000}, {12000, 1700000090000}}};
     uint8_t golden[100];

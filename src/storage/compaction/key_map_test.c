@@ -24,8 +24,7 @@ static struct esk_slice key_of(uint64_t number, uint8_t *space) {
     return esk_slice(space, size);
 }
 
-static void the_map_has_the_newest_offset_of_each_key(void **state) {
-    (void)state;
+static void the_map_has_the_newest_offset_of_each_key(void **) {
     struct esk_key_map map;
     uint8_t space[20];
     uint64_t *newest = esk_alloc_zeroed(KEYS, sizeof(*newest));
@@ -54,8 +53,7 @@ static void the_map_has_the_newest_offset_of_each_key(void **state) {
     free(newest);
 }
 
-static void a_full_map_refuses_new_keys_and_keeps_the_old(void **state) {
-    (void)state;
+static void a_full_map_refuses_new_keys_and_keeps_the_old(void **) {
     struct esk_key_map map;
     uint64_t limit = 0;
     esk_key_map_init(&map, 1000 * ESK_KEY_MAP_ENTRY_BYTES, UINT64_MAX, 1);
@@ -78,8 +76,7 @@ static void a_full_map_refuses_new_keys_and_keeps_the_old(void **state) {
     esk_key_map_fini(&map);
 }
 
-static void it_takes_no_more_memory_than_its_keys_need(void **state) {
-    (void)state;
+static void it_takes_no_more_memory_than_its_keys_need(void **) {
     struct esk_key_map map;
     esk_key_map_init(&map, UINT64_C(1) << 40, 300, 1);
     assert_true(map.capacity < 500);
@@ -92,8 +89,7 @@ static void it_takes_no_more_memory_than_its_keys_need(void **state) {
     esk_key_map_fini(&map);
 }
 
-static void offsets_too_far_apart_fill_the_map(void **state) {
-    (void)state;
+static void offsets_too_far_apart_fill_the_map(void **) {
     const uint64_t first = UINT64_C(1) << 40, last = first + UINT32_MAX - 1;
     const struct esk_slice one = esk_slice("a", 1), other = esk_slice("b", 1);
     struct esk_key_map map;

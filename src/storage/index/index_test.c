@@ -103,8 +103,7 @@ static void every_offset_is_found_at_or_before_its_batch(void **state) {
     assert_int_equal(esk_index_find(&empty, 5).position, 0);
 }
 
-static void an_entry_has_the_newest_timestamp_so_far(void **state) {
-    (void)state;
+static void an_entry_has_the_newest_timestamp_so_far(void **) {
     struct esk_index index;
     esk_index_init(&index);
     esk_index_add(&index, 0, 0, 40);
@@ -117,8 +116,7 @@ static void an_entry_has_the_newest_timestamp_so_far(void **state) {
     esk_index_fini(&index);
 }
 
-static void batches_beyond_32_bits_are_found_from_the_last_entry(void **state) {
-    (void)state;
+static void batches_beyond_32_bits_are_found_from_the_last_entry(void **) {
     struct esk_index index;
     esk_index_init(&index);
     esk_index_add(&index, 0, 0, 1);

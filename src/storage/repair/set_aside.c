@@ -98,10 +98,7 @@ static enum esk_err remove_copy(void *context, const char *name, bool is_folder)
     return ESK_OK;
 }
 
-static enum esk_err stop_at_any(void *context, const char *name, bool is_folder) {
-    (void)context;
-    (void)name;
-    (void)is_folder;
+static enum esk_err stop_at_any(void *, const char *, bool) {
     return ESK_ERR_CONFLICT;
 }
 

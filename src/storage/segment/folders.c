@@ -28,8 +28,7 @@ static bool is_temporary(const char *name) {
     return length >= suffix && strcmp(name + length - suffix, ESK_FILE_TEMP_SUFFIX) == 0;
 }
 
-static enum esk_err sweep_any(void *context, const char *name, bool is_folder) {
-    (void)is_folder;
+static enum esk_err sweep_any(void *context, const char *name, bool) {
     return remove_named(context, name);
 }
 

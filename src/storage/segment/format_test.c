@@ -130,8 +130,7 @@ static void expect_summary(const struct esk_segment_summary *found,
     assert_int_equal(found->largest_ms, expected->largest_ms);
 }
 
-static void revisions_have_a_version_of_their_own(void **state) {
-    (void)state;
+static void revisions_have_a_version_of_their_own(void **) {
     struct golden golden;
     uint8_t bytes[ESK_SEGMENT_HEADER_BYTES];
     struct eski_segment_header header;
@@ -187,8 +186,7 @@ static void golden_files_are_read(void **state) {
     assert_true(esk_slice_equal(payload, esk_slice_text("the state of a group")));
 }
 
-static void every_flipped_bit_is_noticed(void **state) {
-    (void)state;
+static void every_flipped_bit_is_noticed(void **) {
     for (size_t f = 0; f < FORMATS; f++) {
         struct golden golden;
         load(&golden, formats[f].name);
@@ -204,8 +202,7 @@ static void every_flipped_bit_is_noticed(void **state) {
     }
 }
 
-static void every_shorter_and_longer_file_is_noticed(void **state) {
-    (void)state;
+static void every_shorter_and_longer_file_is_noticed(void **) {
     for (size_t f = 2; f < FORMATS; f++) { /* Skips the segment formats, whose files are longer. */
         struct golden golden;
         load(&golden, formats[f].name);
@@ -221,8 +218,7 @@ static void every_shorter_and_longer_file_is_noticed(void **state) {
     }
 }
 
-static void an_unknown_version_is_named_with_the_known_one(void **state) {
-    (void)state;
+static void an_unknown_version_is_named_with_the_known_one(void **) {
     for (size_t f = 0; f < FORMATS; f++) {
         struct golden golden;
         struct esk_error error = {0};
@@ -238,8 +234,7 @@ static void an_unknown_version_is_named_with_the_known_one(void **state) {
 }
 
 /* Inconsistent fields are rejected even if the checksum is correct. */
-static void an_index_with_impossible_fields_is_corrupt(void **state) {
-    (void)state;
+static void an_index_with_impossible_fields_is_corrupt(void **) {
     const struct {
         size_t at;
         uint32_t value;
@@ -267,8 +262,7 @@ static void an_index_with_impossible_fields_is_corrupt(void **state) {
     }
 }
 
-static void a_revision_of_the_other_version_is_corrupt(void **state) {
-    (void)state;
+static void a_revision_of_the_other_version_is_corrupt(void **) {
     const struct {
         size_t format;
         size_t at;
@@ -286,8 +280,7 @@ static void a_revision_of_the_other_version_is_corrupt(void **state) {
     }
 }
 
-static void the_active_index_matches_its_golden_file(void **state) {
-    (void)state;
+static void the_active_index_matches_its_golden_file(void **) {
     struct golden golden;
     struct esk_index index;
     struct esk_buffer first = {0}, second = {0};
@@ -319,8 +312,7 @@ static uint64_t covered_bytes(const struct golden *golden, size_t size, uint64_t
     return bytes;
 }
 
-static void an_active_index_ends_before_its_first_damaged_block(void **state) {
-    (void)state;
+static void an_active_index_ends_before_its_first_damaged_block(void **) {
     const size_t second_block = 96;
     struct golden golden;
     load(&golden, "active-index-v1.bin");
@@ -335,8 +327,7 @@ static void an_active_index_ends_before_its_first_damaged_block(void **state) {
     }
 }
 
-static void summaries_match_their_golden_file_and_any_damage_empties_them(void **state) {
-    (void)state;
+static void summaries_match_their_golden_file_and_any_damage_empties_them(void **) {
     struct esk_segment_summary items[] = {
         {100, 250, 65536, 1700000000123, 1700000000999, 3, 1800000000000},
         {250, 300, 4000, 1700000000456, ESK_HORIZON_NONE, 0, INT64_MIN}};

@@ -20,16 +20,14 @@ static struct esk_segment segment;
 static const struct eski_segment_reading consumer = {
     .segment = &segment, .bytes_end = 100 * CHUNK, .flags = ESK_READ_ONCE};
 
-static int begin(void **state) {
-    (void)state;
+static int begin(void **) {
     eski_readahead_plan_init(&plan, CHUNK, BUFFERS * CHUNK);
     segment = (struct esk_segment){.group_id = 7};
     esk_list_init(&segment.chunks);
     return 0;
 }
 
-static int end(void **state) {
-    (void)state;
+static int end(void **) {
     eski_readahead_plan_drop_all(&plan);
     eski_readahead_plan_fini(&plan);
     return plan.chunk_count > 0 || plan.buffer_count > 0;
@@ -72,15 +70,13 @@ static uint64_t use_up_buffers(void) {
     return 2 * CHUNK * BUFFERS;
 }
 
-static void small_reads_start_a_readahead_only_if_they_are_sequential(void **state) {
-    (void)state;
+static void small_reads_start_a_readahead_only_if_they_are_sequential(void **) {
     assert_null(miss(0, SMALL));
     assert_null(miss(CHUNK, SMALL));
     assert_int_equal(loaded(miss(CHUNK + SMALL, SMALL), ESK_OK)->start, CHUNK + 2 * SMALL);
 }
 
-static void a_long_read_reuses_three_buffers(void **state) {
-    (void)state;
+static void a_long_read_reuses_three_buffers(void **) {
     struct eski_chunk *chunk = start_at(CHUNK);
     while (chunk->end < consumer.bytes_end) {
         chunk = loaded(eski_readahead_plan_follow(&plan, &consumer, chunk, chunk->start), ESK_OK);
@@ -91,8 +87,7 @@ static void a_long_read_reuses_three_buffers(void **state) {
     assert_int_equal(plan.buffer_count, 3);
 }
 
-static void large_reads_stay_direct_without_a_readahead(void **state) {
-    (void)state;
+static void large_reads_stay_direct_without_a_readahead(void **) {
     for (uint64_t at = use_up_buffers() + 1; at < 50 * CHUNK; at += LARGE + SMALL) {
         assert_null(miss(at, LARGE));
         assert_true(was_direct);
@@ -101,22 +96,19 @@ static void large_reads_stay_direct_without_a_readahead(void **state) {
     assert_int_equal(plan.buffer_count, BUFFERS);
 }
 
-static void only_the_first_reader_of_a_position_reads_it_directly(void **state) {
-    (void)state;
+static void only_the_first_reader_of_a_position_reads_it_directly(void **) {
     assert_null(miss(0, LARGE));
     assert_true(was_direct);
     (void)loaded(miss(0, LARGE), ESK_OK);
     assert_false(was_direct);
 }
 
-static void a_read_that_exceeds_a_buffer_is_not_direct(void **state) {
-    (void)state;
+static void a_read_that_exceeds_a_buffer_is_not_direct(void **) {
     (void)loaded(miss(1, CHUNK), ESK_OK);
     assert_false(was_direct);
 }
 
-static void small_reads_use_the_page_cache_until_the_other_readers_stop(void **state) {
-    (void)state;
+static void small_reads_use_the_page_cache_until_the_other_readers_stop(void **) {
     uint64_t at = use_up_buffers();
     assert_null(miss(at, SMALL));
     assert_null(loaded(miss(at + SMALL, SMALL), ESK_OK)->buffer);
@@ -127,8 +119,7 @@ static void small_reads_use_the_page_cache_until_the_other_readers_stop(void **s
     assert_non_null(start_at(CHUNK)->buffer);
 }
 
-static void a_second_consumer_uses_the_page_cache_and_the_buffers_expire(void **state) {
-    (void)state;
+static void a_second_consumer_uses_the_page_cache_and_the_buffers_expire(void **) {
     eski_readahead_plan_note_copy(&plan, &segment, 0, 98 * CHUNK);
     struct eski_chunk *chunk = start_at(99 * CHUNK);
     assert_null(start_at(CHUNK)->buffer);
@@ -139,16 +130,14 @@ static void a_second_consumer_uses_the_page_cache_and_the_buffers_expire(void **
     assert_null(eski_readahead_plan_find(&segment, 99 * CHUNK));
 }
 
-static void a_second_pass_over_more_than_the_memory_stays_direct(void **state) {
-    (void)state;
+static void a_second_pass_over_more_than_the_memory_stays_direct(void **) {
     eski_readahead_plan_note_copy(&plan, &segment, 0, 10 * CHUNK);
     plan.direct_bytes += 100 * CHUNK * BUFFERS;
     assert_non_null(start_at(CHUNK)->buffer);
     assert_true(was_direct);
 }
 
-static void two_consumers_at_the_same_position_use_the_page_cache(void **state) {
-    (void)state;
+static void two_consumers_at_the_same_position_use_the_page_cache(void **) {
     const uint64_t at = use_up_buffers();
     assert_null(miss(at, LARGE));
     assert_null(miss(at, LARGE));
@@ -156,14 +145,12 @@ static void two_consumers_at_the_same_position_use_the_page_cache(void **state) 
     assert_null(loaded(miss(at + LARGE, LARGE), ESK_OK)->buffer);
 }
 
-static void a_look_at_the_end_leaves_a_later_replay_direct(void **state) {
-    (void)state;
+static void a_look_at_the_end_leaves_a_later_replay_direct(void **) {
     (void)start_at(99 * CHUNK);
     assert_non_null(start_at(CHUNK)->buffer);
 }
 
-static void a_failed_load_ends_the_readahead(void **state) {
-    (void)state;
+static void a_failed_load_ends_the_readahead(void **) {
     assert_null(miss(0, LARGE));
     struct eski_chunk *chunk = loaded(miss(LARGE, LARGE), ESK_ERR_IO);
     assert_null(chunk->buffer);
@@ -174,8 +161,7 @@ static struct eski_chunk *expect_at(uint64_t position) {
     return eski_readahead_plan_expect(&plan, &segment, position, position + LARGE);
 }
 
-static void expected_reads_share_one_buffer(void **state) {
-    (void)state;
+static void expected_reads_share_one_buffer(void **) {
     assert_null(expect_at(LARGE)); /* The page cache may have the segment. */
     assert_null(miss(0, LARGE));
     for (uint64_t at = LARGE; at < 10 * LARGE; at += LARGE) {
@@ -190,8 +176,7 @@ static void expected_reads_share_one_buffer(void **state) {
     assert_int_equal(plan.buffer_count, 1);
 }
 
-static void no_read_is_expected_beside_producers(void **state) {
-    (void)state;
+static void no_read_is_expected_beside_producers(void **) {
     assert_null(miss(0, LARGE));
     plan.has_producers = true;
     assert_null(expect_at(LARGE));
@@ -199,8 +184,7 @@ static void no_read_is_expected_beside_producers(void **state) {
     (void)loaded(expect_at(LARGE), ESK_OK);
 }
 
-static void an_expected_read_ends_the_readahead(void **state) {
-    (void)state;
+static void an_expected_read_ends_the_readahead(void **) {
     struct eski_chunk *chunk = start_at(CHUNK);
     assert_null(expect_at(CHUNK));
     assert_null(eski_readahead_plan_follow(&plan, &consumer, chunk, CHUNK));

@@ -459,18 +459,15 @@ static void fail_each(enum fake_call kind, enum esk_err injected) {
     }
 }
 
-static void any_failure_is_reported_and_allows_a_restart(void **state) {
-    (void)state;
+static void any_failure_is_reported_and_allows_a_restart(void **) {
     fail_each(FAKE_ANY, ESK_ERR_IO);
 }
 
-static void a_failing_sync_is_never_taken_for_a_full_disk(void **state) {
-    (void)state;
+static void a_failing_sync_is_never_taken_for_a_full_disk(void **) {
     fail_each(FAKE_SYNC, ESK_ERR_NO_SPACE);
 }
 
-static void a_write_that_finds_no_room_is_tried_again(void **state) {
-    (void)state;
+static void a_write_that_finds_no_room_is_tried_again(void **) {
     fail_each(FAKE_WRITE, ESK_ERR_NO_SPACE);
 }
 

@@ -26,8 +26,7 @@ static void check_url(const char *location, const char *endpoint, const char *re
     }
 }
 
-static void buckets_are_hosts_unless_they_have_dots_or_an_endpoint(void **state) {
-    (void)state;
+static void buckets_are_hosts_unless_they_have_dots_or_an_endpoint(void **) {
     check_url("s3://b", nullptr, nullptr, "https://b.s3.us-east-1.amazonaws.com/n");
     check_url("s3://b/p/q/", nullptr, "cn-north-1",
               "https://b.s3.cn-north-1.amazonaws.com.cn/p/q/n");
@@ -35,8 +34,7 @@ static void buckets_are_hosts_unless_they_have_dots_or_an_endpoint(void **state)
     check_url("s3://b/", "http://[::1]:9/", "auto", "http://[::1]:9/b/n");
 }
 
-static void each_region_has_the_domain_of_its_partition(void **state) {
-    (void)state;
+static void each_region_has_the_domain_of_its_partition(void **) {
     static const char *const domains[][2] = {
         {"il-central-1", "amazonaws.com"},      {"us-gov-west-1", "amazonaws.com"},
         {"cn-northwest-1", "amazonaws.com.cn"}, {"eusc-de-east-1", "amazonaws.eu"},
@@ -50,8 +48,7 @@ static void each_region_has_the_domain_of_its_partition(void **state) {
     }
 }
 
-static void the_addressing_overrides_where_the_bucket_is_named(void **state) {
-    (void)state;
+static void the_addressing_overrides_where_the_bucket_is_named(void **) {
     struct esk_store_options options = {.location = "s3://b",
                                         .addressing = ESK_STORE_ADDRESSING_PATH};
     struct eski_address address;
@@ -68,8 +65,7 @@ static void check_and_free(char *url, const char *expected) {
     free(url);
 }
 
-static void azure_and_google_have_their_documented_addresses(void **state) {
-    (void)state;
+static void azure_and_google_have_their_documented_addresses(void **) {
     check_url("az://a1/c/p", nullptr, nullptr, "https://a1.blob.core.windows.net/c/p/n");
     check_url("az://a1/c", "http://127.0.0.1:9/a1/", nullptr, "http://127.0.0.1:9/a1/c/n");
     check_url("gs://b.c/p/", nullptr, nullptr, "https://storage.googleapis.com/b.c/p/n");
@@ -83,8 +79,7 @@ static void azure_and_google_have_their_documented_addresses(void **state) {
 }
 
 /* Opening a store contacts nothing. */
-static void an_access_token_is_not_sent_unencrypted_to_another_machine(void **state) {
-    (void)state;
+static void an_access_token_is_not_sent_unencrypted_to_another_machine(void **) {
     const struct esk_store_options options = {
         .location = "gs://b", .endpoint = "http://store.invalid", .has_instance_role = true};
     struct esk_store *store;
@@ -93,8 +88,7 @@ static void an_access_token_is_not_sent_unencrypted_to_another_machine(void **st
     assert_non_null(strstr(error.text, "must use https"));
 }
 
-static void an_access_token_needs_an_expiry_and_no_line_break(void **state) {
-    (void)state;
+static void an_access_token_needs_an_expiry_and_no_line_break(void **) {
     static const struct {
         const char *text;
         int64_t expiry_ms;
@@ -113,8 +107,7 @@ static void an_access_token_needs_an_expiry_and_no_line_break(void **state) {
     }
 }
 
-static void odd_addresses_are_refused(void **state) {
-    (void)state;
+static void odd_addresses_are_refused(void **) {
     static const char *const odd[][3] = {
         {"s3://"},
         {"s3://key:secret@b"},
@@ -148,8 +141,7 @@ static bool count_name(struct esk_store_call *call, struct esk_slice name) {
 #define TOKEN "<NextContinuationToken>a&#43;&amp;=</NextContinuationToken>"
 #define TRUNCATED "<IsTruncated>true</IsTruncated>"
 
-static void a_listing_names_only_what_was_asked_for(void **state) {
-    (void)state;
+static void a_listing_names_only_what_was_asked_for(void **) {
     const struct eski_address address = {&eski_s3_service, "b", "p/", "", ""};
     struct esk_store_call call = {.method = ESK_STORE_LIST, .name = "c/", .receive = count_name};
     struct eski_listing listing = {0};
@@ -166,8 +158,7 @@ static void a_listing_names_only_what_was_asked_for(void **state) {
     esk_buffer_fini(&listing.token);
 }
 
-static void a_listing_goes_on_until_the_store_says_that_it_has_ended(void **state) {
-    (void)state;
+static void a_listing_goes_on_until_the_store_says_that_it_has_ended(void **) {
     static const struct {
         const char *page;
         uint32_t names_max;
@@ -202,8 +193,7 @@ static void a_listing_goes_on_until_the_store_says_that_it_has_ended(void **stat
 }
 
 /* The example of a listing in Amazon's description of Signature Version 4. */
-static void a_signature_is_the_one_that_amazon_documents(void **state) {
-    (void)state;
+static void a_signature_is_the_one_that_amazon_documents(void **) {
     static const char empty[] = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
     static const struct eski_keys keys = {.id = "ID",
                                           .secret = "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY"};
@@ -229,8 +219,7 @@ static void a_signature_is_the_one_that_amazon_documents(void **state) {
     free(value);
 }
 
-static void a_container_token_is_not_sent_unencrypted_to_another_machine(void **state) {
-    (void)state;
+static void a_container_token_is_not_sent_unencrypted_to_another_machine(void **) {
     static const char *const allowed[] = {"http://127.0.0.1:80/a", "http://localhost",
                                           "http://[::1]:1/", "https://a.invalid/"};
     static const char *const refused[] = {"http://a.invalid/",
@@ -249,8 +238,7 @@ static void a_container_token_is_not_sent_unencrypted_to_another_machine(void **
     }
 }
 
-static void the_expiry_of_keys_is_read_in_any_time_zone(void **state) {
-    (void)state;
+static void the_expiry_of_keys_is_read_in_any_time_zone(void **) {
     static const char *const times[] = {"2030-01-31T12:00:00Z", "2030-01-31T13:30:00.123+01:30",
                                         "2030-01-31T12:00:00UTC", "tomorrow"};
     for (size_t i = 0; i < 4; i++) {

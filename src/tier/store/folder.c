@@ -192,8 +192,7 @@ static enum esk_err list_prefix(struct visit *visit) {
 
 /* --- Checking that the folder is mounted, and running a call --- */
 
-static enum esk_err record_claim(void *has_claim, const char *name, bool is_folder) {
-    (void)name;
+static enum esk_err record_claim(void *has_claim, const char *, bool is_folder) {
     *(bool *)has_claim |= !is_folder;
     return ESK_OK;
 }

@@ -48,8 +48,7 @@ static void check_query(const char *name, uint8_t opcode) {
     esk_buffer_fini(&out);
 }
 
-static void queries_have_their_bytes_and_no_other_length(void **state) {
-    (void)state;
+static void queries_have_their_bytes_and_no_other_length(void **) {
     check_query("describe", ESK_ES01_DESCRIBE);
     check_query("describe.answer", ESK_ES01_DESCRIBE | 0x80);
     check_query("watch", ESK_ES01_WATCH);
@@ -89,8 +88,7 @@ static void check_headers(struct esk_slice bytes) {
     assert_null(headers[2].value.data);
 }
 
-static void headers_follow_each_record_both_ways(void **state) {
-    (void)state;
+static void headers_follow_each_record_both_ways(void **) {
     struct esk_es01_produce produce;
     struct esk_es01_record record;
     struct esk_reader r;
@@ -109,16 +107,14 @@ static void headers_follow_each_record_both_ways(void **state) {
     check_headers(esk_es01_headers_read(&r));
 }
 
-static void malformed_headers_are_seen(void **state) {
-    (void)state;
+static void malformed_headers_are_seen(void **) {
     static const char *const cases[] = {"\1\1", "\2", "\2n", "\2n\3", "\2n\4v", "\x80"};
     for (size_t i = 0; i < countof(cases); i++) {
         assert_false(esk_es01_headers_valid(esk_slice_text(cases[i])));
     }
 }
 
-static void a_fetch_is_a_consume_with_a_wait_time(void **state) {
-    (void)state;
+static void a_fetch_is_a_consume_with_a_wait_time(void **) {
     struct esk_es01_consume consume;
     uint32_t wait_ms;
     assert_int_equal(esk_es01_fetch_parse(golden("fetch"), &consume, &wait_ms, nullptr), ESK_OK);

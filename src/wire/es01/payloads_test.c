@@ -9,8 +9,7 @@
 
 #include <stdlib.h>
 
-static void produce_has_its_golden_bytes(void **state) {
-    (void)state;
+static void produce_has_its_golden_bytes(void **) {
     struct esk_es01_produce produce;
     struct esk_es01_record records[2];
     struct esk_reader r;
@@ -42,8 +41,7 @@ static void produce_has_its_golden_bytes(void **state) {
     assert_golden(esk_slice(out, (size_t)(at - out)), "produce");
 }
 
-static void a_produce_may_lack_a_producer_id_and_have_an_empty_key(void **state) {
-    (void)state;
+static void a_produce_may_lack_a_producer_id_and_have_an_empty_key(void **) {
     struct esk_es01_produce produce;
     struct esk_es01_record record;
     struct esk_reader r;
@@ -73,8 +71,7 @@ static bool reads(struct esk_slice payload) {
     return !r.failed && esk_reader_left(&r) == 0;
 }
 
-static void every_truncated_produce_is_rejected(void **state) {
-    (void)state;
+static void every_truncated_produce_is_rejected(void **) {
     struct esk_slice payload = golden("produce");
     uint8_t *copy = nullptr;
     for (size_t i = 0; i < payload.size; i++) {
@@ -87,8 +84,7 @@ static void every_truncated_produce_is_rejected(void **state) {
     assert_true(reads(payload));
 }
 
-static void a_topic_shows_as_soon_as_it_is_there(void **state) {
-    (void)state;
+static void a_topic_shows_as_soon_as_it_is_there(void **) {
     struct esk_slice payload = golden("produce");
     struct esk_slice topic;
     for (size_t i = 0; i < 8; i++) {
@@ -98,8 +94,7 @@ static void a_topic_shows_as_soon_as_it_is_there(void **state) {
     assert_text(topic, "orders");
 }
 
-static void results_have_their_golden_bytes(void **state) {
-    (void)state;
+static void results_have_their_golden_bytes(void **) {
     struct esk_slice payload = golden("produced");
     struct esk_reader r;
     uint32_t count;
@@ -124,8 +119,7 @@ static void results_have_their_golden_bytes(void **state) {
     }
 }
 
-static void consume_has_its_golden_bytes(void **state) {
-    (void)state;
+static void consume_has_its_golden_bytes(void **) {
     struct esk_slice payload = golden("consume");
     struct esk_es01_consume consume;
     struct esk_error error;
@@ -149,8 +143,7 @@ static void consume_has_its_golden_bytes(void **state) {
         ESK_ERR_INVALID);
 }
 
-static void fetched_records_have_their_golden_bytes(void **state) {
-    (void)state;
+static void fetched_records_have_their_golden_bytes(void **) {
     struct esk_slice payload = golden("consumed");
     struct esk_es01_fetched fetched;
     struct esk_es01_fetched_record record;
@@ -175,8 +168,7 @@ static void fetched_records_have_their_golden_bytes(void **state) {
     assert_golden(esk_slice(out, (size_t)(at - out)), "consumed");
 }
 
-static void a_count_that_cannot_be_true_is_refused(void **state) {
-    (void)state;
+static void a_count_that_cannot_be_true_is_refused(void **) {
     struct esk_es01_produce produce;
     struct esk_es01_fetched fetched;
     struct esk_reader r;

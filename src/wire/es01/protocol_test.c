@@ -4,8 +4,7 @@
 
 #include "support/es01/golden_bytes.h"
 
-static void a_hello_has_its_golden_bytes(void **state) {
-    (void)state;
+static void a_hello_has_its_golden_bytes(void **) {
     uint8_t out[ESK_ES01_HELLO_BYTES_MAX];
     struct esk_es01_hello hello;
     size_t size;
@@ -19,8 +18,7 @@ static void a_hello_has_its_golden_bytes(void **state) {
     assert_golden(esk_slice(out, size), "hello.bare");
 }
 
-static void a_welcome_has_its_golden_bytes(void **state) {
-    (void)state;
+static void a_welcome_has_its_golden_bytes(void **) {
     uint8_t out[64];
     struct esk_es01_welcome welcome;
     size_t size;
@@ -38,8 +36,7 @@ static void a_welcome_has_its_golden_bytes(void **state) {
     assert_golden(esk_slice(out, size), "welcome.refused");
 }
 
-static void a_truncated_handshake_needs_more_bytes(void **state) {
-    (void)state;
+static void a_truncated_handshake_needs_more_bytes(void **) {
     struct esk_slice hello_bytes = golden("hello");
     struct esk_es01_hello hello;
     struct esk_es01_welcome welcome;
@@ -58,8 +55,7 @@ static void a_truncated_handshake_needs_more_bytes(void **state) {
     }
 }
 
-static void bad_handshakes_fail_at_the_first_wrong_byte(void **state) {
-    (void)state;
+static void bad_handshakes_fail_at_the_first_wrong_byte(void **) {
     struct esk_es01_hello hello;
     struct esk_es01_welcome welcome;
     struct esk_error error;
@@ -76,8 +72,7 @@ static void bad_handshakes_fail_at_the_first_wrong_byte(void **state) {
                      ESK_ERR_TOO_LARGE);
 }
 
-static void a_frame_s_head_has_its_golden_bytes(void **state) {
-    (void)state;
+static void a_frame_s_head_has_its_golden_bytes(void **) {
     struct esk_es01_frame frame;
     uint8_t out[ESK_ES01_FRAME_HEAD_BYTES];
     assert_int_equal(esk_es01_frame_parse(golden("frame"), 14, &frame, nullptr), ESK_OK);
@@ -88,8 +83,7 @@ static void a_frame_s_head_has_its_golden_bytes(void **state) {
     assert_golden(esk_slice(out, sizeof out), "frame");
 }
 
-static void a_frame_length_is_validated_early(void **state) {
-    (void)state;
+static void a_frame_length_is_validated_early(void **) {
     struct esk_slice head = golden("frame");
     struct esk_es01_frame frame;
     struct esk_error error;
@@ -106,8 +100,7 @@ static void a_frame_length_is_validated_early(void **state) {
     assert_int_equal(frame.request_id, 0);
 }
 
-static void errors_begin_with_their_phrase_once(void **state) {
-    (void)state;
+static void errors_begin_with_their_phrase_once(void **) {
     uint8_t out[ESK_ES01_ERROR_BYTES_MAX];
     size_t size = esk_es01_error_write(ESK_ERR_NOT_FOUND, "topic 't' does not exist", out);
     assert_golden(esk_slice(out, size), "error");
@@ -121,8 +114,7 @@ static void errors_begin_with_their_phrase_once(void **state) {
     assert_text(esk_slice(out, size), "disk full");
 }
 
-static void every_code_is_found_again_by_its_phrase(void **state) {
-    (void)state;
+static void every_code_is_found_again_by_its_phrase(void **) {
     uint8_t out[ESK_ES01_ERROR_BYTES_MAX];
     for (int code = 1; code < ESK_ERR_COUNT; code++) {
         size_t size = esk_es01_error_write((enum esk_err)code, "something", out);

@@ -8,8 +8,7 @@
 
 #include <cmocka.h>
 
-static void hosts_are_taken_apart(void **state) {
-    (void)state;
+static void hosts_are_taken_apart(void **) {
     static const struct {
         const char *text, *name;
         uint32_t port;
@@ -41,8 +40,7 @@ static void hosts_are_taken_apart(void **state) {
     }
 }
 
-static void origins_compare_in_any_spelling(void **state) {
-    (void)state;
+static void origins_compare_in_any_spelling(void **) {
     static const struct {
         const char *a, *b;
         bool are_equal;
@@ -72,8 +70,7 @@ static void origins_compare_in_any_spelling(void **state) {
     }
 }
 
-static void addresses_and_localhost_need_no_dns(void **state) {
-    (void)state;
+static void addresses_and_localhost_need_no_dns(void **) {
     static const char *const fixed[] = {"localhost", "LocalHost", "app.localhost", "127.0.0.1",
                                         "127.1",     "0x7f.1",    "2130706433",    "0x7F000001",
                                         "[::1]",     ""};

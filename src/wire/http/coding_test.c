@@ -12,8 +12,7 @@
 
 #include <cmocka.h>
 
-static void codings_are_known_or_named(void **state) {
-    (void)state;
+static void codings_are_known_or_named(void **) {
     static const struct {
         const char *headers;
         enum esk_http_coding coding;
@@ -86,8 +85,7 @@ static void expect(enum esk_http_coding coding, struct esk_slice input, size_t l
     free(exact);
 }
 
-static void bodies_inflate_within_their_limit(void **state) {
-    (void)state;
+static void bodies_inflate_within_their_limit(void **) {
     static const size_t sizes[] = {0, 1, 16384, 16385, 100000, 3000000};
     for (size_t i = 0; i < countof(sizes); i++) {
         uint8_t *bytes = esk_alloc(sizes[i]);
@@ -114,8 +112,7 @@ static void bodies_inflate_within_their_limit(void **state) {
     expect(ESK_HTTP_DEFLATE, esk_slice_text("{}"), 10, ESK_ERR_INVALID, esk_slice(nullptr, 0));
 }
 
-static void gzip_may_have_several_members(void **state) {
-    (void)state;
+static void gzip_may_have_several_members(void **) {
     struct esk_buffer text = packed(esk_slice_text("{\"a\""), 31);
     struct esk_buffer more = packed(esk_slice_text(":1}"), 31);
     esk_buffer_append(&text, more.data, more.size);

@@ -117,8 +117,7 @@ static enum esk_err parse(const char *text, size_t size, struct esk_http_head *h
     return err;
 }
 
-static void heads_are_taken_or_refused(void **state) {
-    (void)state;
+static void heads_are_taken_or_refused(void **) {
     struct esk_http_head head;
     unsigned wrong = 0;
     for (size_t i = 0; i < countof(examples); i++) {
@@ -134,8 +133,7 @@ static void heads_are_taken_or_refused(void **state) {
 }
 
 /* Checks that the result does not depend on how the input is split. */
-static void split_input_gives_the_same_result(void **state) {
-    (void)state;
+static void split_input_gives_the_same_result(void **) {
     static struct esk_http_head head;
     for (size_t i = 0; i < countof(examples); i++) {
         const struct example *example = &examples[i];
@@ -149,8 +147,7 @@ static void split_input_gives_the_same_result(void **state) {
     }
 }
 
-static void a_head_is_read(void **state) {
-    (void)state;
+static void a_head_is_read(void **) {
     struct esk_http_head head;
     struct esk_slice input = esk_slice_text("POST http://h/a%20b?x=1&y HTTP/1.1\r\nHost: h\r\n"
                                             "CONTENT-LENGTH: 12\r\nX-Es-Key:  k \t\r\nEmpty:\r\n"
@@ -170,8 +167,7 @@ static void a_head_is_read(void **state) {
 }
 
 /* Checks the forms of a request target in RFC 9112, 3.2. */
-static void targets_have_four_forms(void **state) {
-    (void)state;
+static void targets_have_four_forms(void **) {
     static const struct {
         const char *line, *path, *query, *host; /* `path` is nullptr if the target is rejected. */
     } targets[] = {
@@ -202,8 +198,7 @@ static void targets_have_four_forms(void **state) {
     }
 }
 
-static void a_header_is_found_in_a_broken_head(void **state) {
-    (void)state;
+static void a_header_is_found_in_a_broken_head(void **) {
     static const struct {
         const char *text, *value; /* `value` is nullptr if the header is not found. */
         bool is_whole;
@@ -226,8 +221,7 @@ static void a_header_is_found_in_a_broken_head(void **state) {
     }
 }
 
-static void limits_hold(void **state) {
-    (void)state;
+static void limits_hold(void **) {
     static struct esk_http_head head;
     struct esk_buffer text;
     esk_buffer_init(&text);
@@ -272,8 +266,7 @@ static enum esk_err feed(struct esk_slice input, size_t step, size_t max, struct
     return err;
 }
 
-static void chunked_bodies_are_taken_or_refused(void **state) {
-    (void)state;
+static void chunked_bodies_are_taken_or_refused(void **) {
     static const struct example chunked[] = {
         {"whole", "5\r\nhello\r\n0\r\n\r\n", 0, ESK_OK},
         {"capitals and zeros", "000A\r\nhellohello\r\n0\r\n\r\n", 0, ESK_OK},
@@ -325,8 +318,7 @@ static void chunked_bodies_are_taken_or_refused(void **state) {
     esk_buffer_fini(&body);
 }
 
-static void framing_is_bounded_by_the_body(void **state) {
-    (void)state;
+static void framing_is_bounded_by_the_body(void **) {
     struct esk_buffer body;
     struct esk_buffer text;
     esk_buffer_init(&body);

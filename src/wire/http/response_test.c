@@ -9,8 +9,7 @@
 
 #include <cmocka.h>
 
-static void heads_are_written(void **state) {
-    (void)state;
+static void heads_are_written(void **) {
     uint8_t head[ESK_HTTP_RESPONSE_HEAD_BYTES_MAX];
     struct esk_http_response ok = {.status = 200,
                                    .content_type = "application/json",
@@ -39,8 +38,7 @@ static void heads_are_written(void **state) {
                        "Connection: close\r\n\r\n")));
 }
 
-static void cors_headers_are_written(void **state) {
-    (void)state;
+static void cors_headers_are_written(void **) {
     uint8_t head[ESK_HTTP_RESPONSE_HEAD_BYTES_MAX];
     struct esk_http_response refused = {.status = 401,
                                         .content_type = "text/plain",
@@ -69,8 +67,7 @@ static void cors_headers_are_written(void **state) {
 }
 
 /* Checks that a head with every field at its limit fits the buffer. */
-static void the_longest_head_fits(void **state) {
-    (void)state;
+static void the_longest_head_fits(void **) {
     char allow[129];
     char origin[ESK_HTTP_ORIGIN_BYTES_MAX + 1];
     memset(allow, 'A', sizeof allow - 1);
@@ -94,8 +91,7 @@ static void the_longest_head_fits(void **state) {
     assert_true(esk_http_response_head(&longest, head) <= ESK_HTTP_RESPONSE_HEAD_BYTES_MAX);
 }
 
-static void dates_are_those_of_the_calendar(void **state) {
-    (void)state;
+static void dates_are_those_of_the_calendar(void **) {
     for (int64_t seconds = 0; seconds < INT64_C(253402300800); seconds += 86399 * 29) {
         char text[ESK_HTTP_DATE_BYTES];
         char expected[ESK_HTTP_DATE_BYTES];
@@ -116,8 +112,7 @@ static void dates_are_those_of_the_calendar(void **state) {
     assert_string_equal(text, "Thu, 01 Jan 1970 00:00:00 GMT");
 }
 
-static void chunk_sizes_are_hexadecimal(void **state) {
-    (void)state;
+static void chunk_sizes_are_hexadecimal(void **) {
     static const struct {
         uint32_t size;
         const char *text;
@@ -133,8 +128,7 @@ static void chunk_sizes_are_hexadecimal(void **state) {
     }
 }
 
-static void targets_are_decoded(void **state) {
-    (void)state;
+static void targets_are_decoded(void **) {
     struct esk_arena arena;
     esk_arena_init(&arena, 0);
     struct esk_slice out;

@@ -23,8 +23,7 @@ static enum esk_err find(const char *headers, struct esk_slice *token) {
     return esk_http_token_find(&head, token, nullptr);
 }
 
-static void either_header_carries_the_key(void **state) {
-    (void)state;
+static void either_header_carries_the_key(void **) {
     static const struct {
         const char *headers;
         const char *token; /* nullptr if the request is rejected. */
@@ -73,8 +72,7 @@ static const char *model(const char *name, const char *value) {
     return value + 7 + strspn(value + 7, " ");
 }
 
-static void random_headers_agree_with_a_model(void **state) {
-    (void)state;
+static void random_headers_agree_with_a_model(void **) {
     srand(11);
     for (unsigned i = 0; i < 20000; i++) {
         char headers[512] = "";

@@ -27,8 +27,7 @@ static void expect(const char *text, enum esk_json_order order, const char *expe
     esk_json_document_destroy(document);
 }
 
-static void a_copy_keeps_values_and_order(void **state) {
-    (void)state;
+static void a_copy_keeps_values_and_order(void **) {
     const char *text = "{\"z\":[1,-1,18446744073709551615,0.5,1e+300,true,false,null,\"\"],\"a\":{}"
                        ",\"\\n\\\"\":[],"
                        "\"ab\":{\"y\":{\"é\":\"\\u001f\"},\"x\":1}}";
@@ -42,8 +41,7 @@ static void a_copy_keeps_values_and_order(void **state) {
            "[18446744073709552000,-1e400,{\"a\":1E999}]");
 }
 
-static void a_copy_by_key_is_sorted_at_every_depth(void **state) {
-    (void)state;
+static void a_copy_by_key_is_sorted_at_every_depth(void **) {
     expect("{\"b\":[{\"d\":1,\"c\":2}],\"ab\":2,\"a\":{\"f\":null,\"e\":true},\"\":0}",
            ESK_JSON_BY_KEY,
            "{\"\":0,\"a\":{\"e\":true,\"f\":null},\"ab\":2,\"b\":[{\"c\":2,\"d\":1}]}");

@@ -16,14 +16,12 @@
 
 static struct esk_json_document *document;
 
-static int create(void **state) {
-    (void)state;
+static int create(void **) {
     document = esk_json_document_create();
     return 0;
 }
 
-static int destroy(void **state) {
-    (void)state;
+static int destroy(void **) {
     esk_json_document_destroy(document);
     return 0;
 }
@@ -59,8 +57,7 @@ static struct esk_json_value parsed(const char *text) {
     return root;
 }
 
-static void errors_name_the_byte(void **state) {
-    (void)state;
+static void errors_name_the_byte(void **) {
     REFUSED("", "0: unexpected end");
     REFUSED("  ", "2: unexpected end");
     REFUSED("{\"records\":[1,2,}", "16: expected a value");
@@ -80,8 +77,7 @@ static void errors_name_the_byte(void **state) {
     REFUSED("'a'", "0: expected a value");
 }
 
-static void wrong_encodings_are_named(void **state) {
-    (void)state;
+static void wrong_encodings_are_named(void **) {
     assert_int_equal(parsed("\xef\xbb\xbf{}").type, ESK_JSON_OBJECT); /* a byte order mark */
     REFUSED("\xef\xbb\xbf", "3: unexpected end");
     REFUSED("\xef\xbb\xbf{\"a\":1,\"a\":2}", "10: duplicate key 'a'");
@@ -94,8 +90,7 @@ static void wrong_encodings_are_named(void **state) {
     REFUSED("{\"a\":\"\x80 5\"}", "6: not UTF-8, perhaps Latin-1 or Windows-1252");
 }
 
-static void numbers_follow_the_grammar_and_fit(void **state) {
-    (void)state;
+static void numbers_follow_the_grammar_and_fit(void **) {
     REFUSED("01", "1: a number may not begin with 0");
     REFUSED("-", "1: unexpected end");
     REFUSED("[1.]", "3: expected a digit");
@@ -123,8 +118,7 @@ static void numbers_follow_the_grammar_and_fit(void **state) {
     assert_true(parsed("1e3").real > 999.9);
 }
 
-static void out_of_range_numbers_keep_their_text(void **state) {
-    (void)state;
+static void out_of_range_numbers_keep_their_text(void **) {
     static const struct {
         const char *text;
         double real;
@@ -161,8 +155,7 @@ static void out_of_range_numbers_keep_their_text(void **state) {
     REFUSED("{\"a\":18446744073709551616,\"a\":1}", "26: duplicate key 'a'");
 }
 
-static void strings_are_strict_unicode(void **state) {
-    (void)state;
+static void strings_are_strict_unicode(void **) {
     REFUSED("\"\\ud800\"", "1: lone surrogate");
     REFUSED("\"a\\udc00\"", "2: lone surrogate");
     REFUSED("\"\\ud800\\ud800\"", "1: lone surrogate");
@@ -185,8 +178,7 @@ static void strings_are_strict_unicode(void **state) {
     assert_int_equal(value.string.size, 0);
 }
 
-static void nesting_is_bounded_exactly(void **state) {
-    (void)state;
+static void nesting_is_bounded_exactly(void **) {
     const struct {
         const char *open;
         const char *inner;
@@ -216,8 +208,7 @@ static void nesting_is_bounded_exactly(void **state) {
     }
 }
 
-static void duplicate_keys_are_found_in_small_and_large_objects(void **state) {
-    (void)state;
+static void duplicate_keys_are_found_in_small_and_large_objects(void **) {
     REFUSED("{\"a\":1,\"b\":2,\"a\":3}", "13: duplicate key 'a'");
     REFUSED("[\"a\",{\"x\":{\"k\\u0065y\":1, \"key\":2}}]", "25: duplicate key 'key'");
     parsed("{\"a\":{\"a\":1},\"b\":{\"a\":1}}");
@@ -248,8 +239,7 @@ static void duplicate_keys_are_found_in_small_and_large_objects(void **state) {
     }
 }
 
-static void objects_have_no_elements_and_arrays_no_fields(void **state) {
-    (void)state;
+static void objects_have_no_elements_and_arrays_no_fields(void **) {
     struct esk_json_value value = parsed("{\"a\":[1,2,3]}");
     struct esk_slice key;
     struct esk_json_iterator object = esk_json_each(&value);
@@ -259,8 +249,7 @@ static void objects_have_no_elements_and_arrays_no_fields(void **state) {
     assert_false(esk_json_next_field(&array, &key, &value));
 }
 
-static void containers_are_visited_in_order(void **state) {
-    (void)state;
+static void containers_are_visited_in_order(void **) {
     struct esk_json_value root =
         parsed(" {\"records\" : [ {\"key\":\"k1\",\"value\":null}, true, [], -7 ], \"x\":{} } ");
     struct esk_json_value records;
@@ -296,8 +285,7 @@ static void containers_are_visited_in_order(void **state) {
     assert_int_equal(esk_json_count(&value), 0);
 }
 
-static void a_document_is_used_again_and_trimmed(void **state) {
-    (void)state;
+static void a_document_is_used_again_and_trimmed(void **) {
     struct esk_buffer text;
     esk_buffer_init(&text);
     esk_buffer_append_text(&text, "[0");
@@ -318,8 +306,7 @@ static void a_document_is_used_again_and_trimmed(void **state) {
     esk_buffer_fini(&text);
 }
 
-static void parser_and_validator_agree_on_every_small_change(void **state) {
-    (void)state;
+static void parser_and_validator_agree_on_every_small_change(void **) {
     static const char seed[] =
         "{\"k\":[1,-0.5e+3,true,null,\"\\u00e4\\n\xc3\xa4\"],\"m\":{\"n\":7}}";
     static const char bytes[] = "\"\\{}[]:,0-.eEtn \n\x01\x80\xff";

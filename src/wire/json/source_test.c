@@ -22,8 +22,7 @@ static void expect_compact(struct esk_slice source, const char *expected) {
     free(out);
 }
 
-static void values_keep_their_text_at_every_position(void **state) {
-    (void)state;
+static void values_keep_their_text_at_every_position(void **) {
     static const struct {
         const char *source, *compact;
         int depth;
@@ -61,8 +60,7 @@ static void values_keep_their_text_at_every_position(void **state) {
 }
 
 /* Only arm64 uses the product, so this test also runs it on x86-64. */
-static void both_ways_collect_the_same_bits_of_a_vector(void **state) {
-    (void)state;
+static void both_ways_collect_the_same_bits_of_a_vector(void **) {
     for (uint32_t bits = 0; bits < 1u << ESK_VECTOR_BYTES; bits++) {
         uint8_t bytes[ESK_VECTOR_BYTES];
         for (unsigned i = 0; i < ESK_VECTOR_BYTES; i++) {

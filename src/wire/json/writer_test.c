@@ -18,8 +18,7 @@ static void expect_text(const struct esk_buffer *buffer, const char *expected) {
     assert_memory_equal(buffer->data, expected, buffer->size);
 }
 
-static void members_are_null_only_where_promised(void **state) {
-    (void)state;
+static void members_are_null_only_where_promised(void **) {
     const bool known = true, unknown = false;
     struct esk_buffer buffer = {0};
     struct esk_json_writer w = esk_json_writer(&buffer);
@@ -41,8 +40,7 @@ static void members_are_null_only_where_promised(void **state) {
     esk_buffer_fini(&buffer);
 }
 
-static void commas_are_inserted(void **state) {
-    (void)state;
+static void commas_are_inserted(void **) {
     struct esk_buffer buffer;
     esk_buffer_init(&buffer);
     struct esk_json_writer w = esk_json_writer(&buffer);
@@ -80,8 +78,7 @@ static void commas_are_inserted(void **state) {
     esk_buffer_fini(&buffer);
 }
 
-static void every_byte_has_its_escape_at_every_place(void **state) {
-    (void)state;
+static void every_byte_has_its_escape_at_every_place(void **) {
     for (int c = 0; c < 256; c++) {
         for (size_t at = 0; at < 40; at++) {
             uint8_t text[40];
@@ -116,8 +113,7 @@ static void every_byte_has_its_escape_at_every_place(void **state) {
 }
 
 /* With little room the writer escapes byte by byte, which is the reference for its blocks. */
-static void blocks_are_escaped_like_single_bytes_in_exact_memory(void **state) {
-    (void)state;
+static void blocks_are_escaped_like_single_bytes_in_exact_memory(void **) {
     uint32_t random = 1;
     for (size_t round = 0; round < 3000; round++) {
         const size_t size = 1 + round % 300, room = 400 + round % 700;
@@ -141,8 +137,7 @@ static void blocks_are_escaped_like_single_bytes_in_exact_memory(void **state) {
     }
 }
 
-static void a_string_of_escapes_alone_grows_six_times(void **state) {
-    (void)state;
+static void a_string_of_escapes_alone_grows_six_times(void **) {
     const size_t size = 100000;
     uint8_t *ones = esk_alloc(size);
     memset(ones, 1, size);
@@ -156,8 +151,7 @@ static void a_string_of_escapes_alone_grows_six_times(void **state) {
     free(ones);
 }
 
-static void invalid_utf8_is_replaced(void **state) {
-    (void)state;
+static void invalid_utf8_is_replaced(void **) {
     struct esk_buffer buffer;
     esk_buffer_init(&buffer);
     struct esk_json_writer w = esk_json_writer(&buffer);
@@ -166,8 +160,7 @@ static void invalid_utf8_is_replaced(void **state) {
     esk_buffer_fini(&buffer);
 }
 
-static void keys_and_chunks_are_valid_wherever_they_are_split(void **state) {
-    (void)state;
+static void keys_and_chunks_are_valid_wherever_they_are_split(void **) {
     struct esk_buffer text = {0}, expected = {0}, out = {0};
     for (int i = 0; i < 200; i++) {
         /* Long valid runs, and then a surrogate and a truncated character. */
@@ -195,8 +188,7 @@ static void keys_and_chunks_are_valid_wherever_they_are_split(void **state) {
     esk_buffer_fini(&out);
 }
 
-static void numbers_are_printed_at_every_length(void **state) {
-    (void)state;
+static void numbers_are_printed_at_every_length(void **) {
     uint64_t number = 1;
     for (int i = 0; i < 20; i++, number *= 10) {
         for (int64_t delta = -1; delta <= 1; delta++) {
@@ -215,8 +207,7 @@ static void numbers_are_printed_at_every_length(void **state) {
     }
 }
 
-static void base64_has_the_vectors_of_the_rfc(void **state) {
-    (void)state;
+static void base64_has_the_vectors_of_the_rfc(void **) {
     const char *vectors[][2] = {{"", ""},
                                 {"f", "Zg=="},
                                 {"fo", "Zm8="},
@@ -237,8 +228,7 @@ static void base64_has_the_vectors_of_the_rfc(void **state) {
     }
 }
 
-static void base64_may_be_in_lines(void **state) {
-    (void)state;
+static void base64_may_be_in_lines(void **) {
     uint8_t bytes[200];
     uint8_t flat[300];
     for (size_t i = 0; i < sizeof(bytes); i++) {
@@ -267,8 +257,7 @@ static void base64_may_be_in_lines(void **state) {
     }
 }
 
-static void base64_round_trips_at_every_size_in_exact_memory(void **state) {
-    (void)state;
+static void base64_round_trips_at_every_size_in_exact_memory(void **) {
     for (size_t size = 0; size < 200; size++) {
         uint8_t *bytes = esk_alloc(size);
         uint8_t *text = esk_alloc(esk_base64_encoded_size(size));
@@ -291,8 +280,7 @@ static void base64_round_trips_at_every_size_in_exact_memory(void **state) {
     }
 }
 
-static void base64_refuses_all_but_its_alphabet(void **state) {
-    (void)state;
+static void base64_refuses_all_but_its_alphabet(void **) {
     uint8_t bytes[48];
     size_t size;
     for (int c = 0; c < 256; c++) {

@@ -268,8 +268,7 @@ static void check_vector(struct vector *vector, struct esk_arena *arena,
     esk_kafka_scan_fini(&scan);
 }
 
-static void every_version_agrees_with_kafka(void **state) {
-    (void)state;
+static void every_version_agrees_with_kafka(void **) {
     FILE *file = fopen(VECTORS, "r");
     assert_non_null(file);
     char *line = nullptr;
@@ -307,8 +306,7 @@ static void every_version_agrees_with_kafka(void **state) {
 
 /* Checks that the decoder and the scanner both reject any truncated message, and that the error
  * gives the position. */
-static void cut_messages_are_refused_at_their_end(void **state) {
-    (void)state;
+static void cut_messages_are_refused_at_their_end(void **) {
     FILE *file = fopen(VECTORS, "r");
     assert_non_null(file);
     char *line = nullptr;

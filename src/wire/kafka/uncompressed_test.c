@@ -9,8 +9,7 @@
 
 #include <cmocka.h>
 
-static void every_codec_gives_the_bytes_back(void **state) {
-    (void)state;
+static void every_codec_gives_the_bytes_back(void **) {
     static const size_t sizes[] = {0, 1, 60, 32768, 32769, 65535, 65536, 65537, 300000};
     struct esk_buffer plain;
     struct esk_buffer stored;

@@ -21,9 +21,8 @@ static void free_tls(struct esk_stream_tls *tls) {
     free(tls);
 }
 
-static struct esk_stream *open_stream(struct esk_dialer *dialer, struct esk_loop *loop,
+static struct esk_stream *open_stream(struct esk_dialer *dialer, struct esk_loop *,
                                       const char *address, struct esk_stream_tls **tls) {
-    (void)loop;
     free(*tls);
     *tls = nullptr;
     struct fake_source *source = ESK_CONTAINER(dialer, struct fake_source, dialer);

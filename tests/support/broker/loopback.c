@@ -52,13 +52,11 @@ static struct {
     uint16_t ports[LOOPBACK_PROTOCOLS];
 } world;
 
-static void on_failed(void *context, const struct esk_error *error) {
-    (void)context;
+static void on_failed(void *, const struct esk_error *error) {
     esk_abort("%s", error->text);
 }
 
-static int64_t log_time_ms(void *context) {
-    (void)context;
+static int64_t log_time_ms(void *) {
     return 0;
 }
 

@@ -8,8 +8,7 @@ void pause_and_run(struct esk_platform *platform, uint64_t ns) {
     fake_advance((struct fake_platform *)platform, ns);
 }
 
-static void broker_failed(void *context, const struct esk_error *error) {
-    (void)error;
+static void broker_failed(void *context, const struct esk_error *) {
     ((struct scene *)context)->world->failed++;
 }
 

@@ -186,14 +186,12 @@ void fake_serve_each(struct fake_broker *broker, int fd, fake_take *take) {
     esk_buffer_fini(&frame);
 }
 
-static bool take_well(struct fake_broker *broker, int fd, const struct esk_es01_frame *head,
+static bool take_well(struct fake_broker *, int fd, const struct esk_es01_frame *head,
                       const struct esk_buffer *frame) {
-    (void)broker;
     return fake_answer_well(fd, head, frame);
 }
 
-void fake_serve_well(struct fake_broker *broker, int fd, unsigned number) {
-    (void)number;
+void fake_serve_well(struct fake_broker *broker, int fd, unsigned) {
     fake_serve_each(broker, fd, take_well);
 }
 

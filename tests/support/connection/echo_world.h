@@ -62,8 +62,7 @@ static inline void echo_expired(struct esk_connection *connection) {
     esk_connection_abort(connection);
 }
 
-static inline void echo_closed(struct esk_connection *connection) {
-    (void)connection;
+static inline void echo_closed(struct esk_connection *) {
     pthread_mutex_lock(&world.mutex);
     world.closed++;
     pthread_cond_broadcast(&world.changed);

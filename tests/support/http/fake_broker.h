@@ -67,27 +67,22 @@ static bool is_orders(struct esk_slice name) {
     return esk_slice_equal(name, esk_slice_text("orders"));
 }
 
-struct esk_broker_shard *esk_broker_shard(struct esk_broker *broker, uint32_t shard) {
-    (void)broker;
+struct esk_broker_shard *esk_broker_shard(struct esk_broker *, uint32_t shard) {
     return &fake.shards[shard];
 }
 struct esk_loop *esk_broker_shard_loop(const struct esk_broker_shard *shard) {
     return shard->loop;
 }
-struct esk_compute_pool *esk_broker_compute_pool(const struct esk_broker_shard *shard) {
-    (void)shard;
+struct esk_compute_pool *esk_broker_compute_pool(const struct esk_broker_shard *) {
     return fake.compute;
 }
-const struct esk_broker_options *esk_broker_shard_options(const struct esk_broker_shard *shard) {
-    (void)shard;
+const struct esk_broker_options *esk_broker_shard_options(const struct esk_broker_shard *) {
     return &fake.options;
 }
-bool esk_broker_is_standalone(const struct esk_broker_shard *shard) {
-    (void)shard;
+bool esk_broker_is_standalone(const struct esk_broker_shard *) {
     return true;
 }
-bool esk_broker_is_isolated(const struct esk_broker_shard *shard) {
-    (void)shard;
+bool esk_broker_is_isolated(const struct esk_broker_shard *) {
     return false;
 }
 bool esk_broker_topic_is_unconfirmed(const struct esk_broker_shard *shard, struct esk_slice topic,
@@ -95,25 +90,21 @@ bool esk_broker_topic_is_unconfirmed(const struct esk_broker_shard *shard, struc
     (void)shard, (void)topic, (void)partition;
     return false;
 }
-bool esk_broker_has_room(const struct esk_broker *broker) {
-    (void)broker;
+bool esk_broker_has_room(const struct esk_broker *) {
     return true;
 }
 
-bool esk_broker_ready(const struct esk_broker *broker) {
-    (void)broker;
+bool esk_broker_ready(const struct esk_broker *) {
     return true;
 }
-bool esk_broker_memory_acquire(struct esk_broker_shard *shard, uint64_t bytes) {
-    (void)shard;
+bool esk_broker_memory_acquire(struct esk_broker_shard *, uint64_t bytes) {
     if (__atomic_load_n(&fake.refuses_memory, __ATOMIC_SEQ_CST)) {
         return false;
     }
     __atomic_add_fetch(&fake.taken, bytes, __ATOMIC_RELAXED);
     return true;
 }
-void esk_broker_memory_release(struct esk_broker_shard *shard, uint64_t bytes) {
-    (void)shard;
+void esk_broker_memory_release(struct esk_broker_shard *, uint64_t bytes) {
     __atomic_sub_fetch(&fake.taken, bytes, __ATOMIC_RELAXED);
 }
 bool esk_broker_memory_charge(struct esk_broker_shard *shard, uint64_t *charged_bytes,
@@ -137,9 +128,7 @@ bool esk_broker_memory_reserve(struct esk_broker_shard *shard,
     return reservation->is_granted && esk_broker_memory_acquire(shard, reservation->bytes);
 }
 bool esk_broker_memory_acquire_more(struct esk_broker_shard *shard,
-                                    const struct esk_memory_reservation *reservation,
-                                    uint64_t bytes) {
-    (void)reservation;
+                                    const struct esk_memory_reservation *, uint64_t bytes) {
     return esk_broker_memory_acquire(shard, bytes);
 }
 void esk_broker_memory_unreserve(struct esk_broker_shard *shard,

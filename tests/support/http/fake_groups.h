@@ -80,8 +80,7 @@ static inline void group_totals_done(void *context, enum esk_err err) {
 void esk_broker_group_totals(struct esk_broker_shard *shard, struct esk_group_totals *totals) {
     answer_later(shard, totals, ESK_OK, group_totals_done);
 }
-void esk_group_listing_fini(struct esk_group_listing *listing) {
-    (void)listing;
+void esk_group_listing_fini(struct esk_group_listing *) {
 }
 
 /* Share groups have no settings and no records. */
@@ -97,16 +96,14 @@ static inline void group_request_done(void *context, enum esk_err err) {
 void esk_broker_commit_batch(struct esk_broker_shard *shard, struct esk_commit_batch *batch) {
     answer_later(shard, &batch->request, ESK_OK, group_request_done);
 }
-void esk_broker_review_groups(struct esk_broker_shard *shard, struct esk_group_review *review) {
-    (void)shard;
+void esk_broker_review_groups(struct esk_broker_shard *, struct esk_group_review *review) {
     review->done(review);
 }
 void esk_broker_queue_take(struct esk_broker_shard *shard, struct esk_queue_take *take) {
     answer_later(shard, &take->request, ESK_OK, group_request_done);
 }
-void esk_broker_group_describe(struct esk_broker_shard *shard,
+void esk_broker_group_describe(struct esk_broker_shard *,
                                struct esk_group_description *description) {
-    (void)shard;
     description->request.done(&description->request, ESK_OK);
 }
 void esk_broker_group_configure(struct esk_broker_shard *shard,
@@ -117,34 +114,28 @@ uint64_t esk_broker_group_owner(const struct esk_broker_shard *shard, struct esk
     (void)shard, (void)group;
     return 0;
 }
-bool esk_request_memory_acquire(struct esk_broker_shard *shard, enum esk_memory_budget budget,
+bool esk_request_memory_acquire(struct esk_broker_shard *shard, enum esk_memory_budget,
                                 uint64_t bytes) {
-    (void)budget;
     return esk_broker_memory_acquire(shard, bytes);
 }
-void esk_request_memory_release(struct esk_broker_shard *shard, enum esk_memory_budget budget,
+void esk_request_memory_release(struct esk_broker_shard *shard, enum esk_memory_budget,
                                 uint64_t bytes) {
-    (void)budget;
     esk_broker_memory_release(shard, bytes);
 }
 void esk_queue_take_apply_settings(const struct esk_broker_shard *shard,
                                    struct esk_queue_take *take) {
     (void)shard, (void)take;
 }
-void esk_broker_redrive_backlog(struct esk_broker_shard *shard,
-                                struct esk_redrive_backlog *backlog) {
-    (void)shard;
+void esk_broker_redrive_backlog(struct esk_broker_shard *, struct esk_redrive_backlog *backlog) {
     backlog->done(backlog);
 }
-int64_t esk_delays_now_ms(const struct esk_broker_shard *shard) {
-    (void)shard;
+int64_t esk_delays_now_ms(const struct esk_broker_shard *) {
     return 0;
 }
 void esk_queue_take_release(struct esk_broker_shard *shard, const struct esk_queue_take *take) {
     (void)shard, (void)take;
 }
-void esk_queue_take_expedite(struct esk_queue_take *take) {
-    (void)take;
+void esk_queue_take_expedite(struct esk_queue_take *) {
 }
 static inline void queue_call_done(void *context, enum esk_err err) {
     struct esk_rpc *rpc = context;

@@ -9,33 +9,25 @@
 #include "server/login/session.h"
 #include "support/http/fake_broker.h"
 
-bool esk_broker_auth_required(const struct esk_broker_shard *shard) {
-    (void)shard;
+bool esk_broker_auth_required(const struct esk_broker_shard *) {
     return false;
 }
 enum esk_err esk_login_start(const struct esk_login *login) {
     *login->caller = (struct esk_caller){.admin = true};
     return ESK_OK;
 }
-bool esk_logins_is_token(const struct esk_logins *logins, struct esk_slice secret) {
-    (void)logins;
-    (void)secret;
+bool esk_logins_is_token(const struct esk_logins *, struct esk_slice) {
     return false;
 }
-struct esk_session_token esk_logins_open_session(const struct esk_logins *logins,
-                                                 const struct esk_connection *connection,
-                                                 const struct esk_caller *caller) {
-    (void)logins;
-    (void)connection;
-    (void)caller;
+struct esk_session_token esk_logins_open_session(const struct esk_logins *,
+                                                 const struct esk_connection *,
+                                                 const struct esk_caller *) {
     return (struct esk_session_token){0};
 }
-bool esk_login_has_certificate(const struct esk_connection *connection) {
-    (void)connection;
+bool esk_login_has_certificate(const struct esk_connection *) {
     return false;
 }
-bool esk_login_needs_no_secret(const struct esk_connection *connection) {
-    (void)connection;
+bool esk_login_needs_no_secret(const struct esk_connection *) {
     return false;
 }
 
@@ -98,31 +90,25 @@ void esk_broker_client_quota_change(struct esk_broker_shard *shard,
     answer_later(shard, &operation->change, ESK_OK, quota_changed);
 }
 
-void esk_broker_key_list(struct esk_broker_shard *shard, struct esk_key_list *list) {
-    (void)shard;
+void esk_broker_key_list(struct esk_broker_shard *, struct esk_key_list *list) {
     *list = (struct esk_key_list){0};
 }
-void esk_key_list_fini(struct esk_key_list *list) {
-    (void)list;
+void esk_key_list_fini(struct esk_key_list *) {
 }
 
-void esk_broker_acl_search(struct esk_broker_shard *shard, struct esk_acl_search *search) {
-    (void)shard;
+void esk_broker_acl_search(struct esk_broker_shard *, struct esk_acl_search *search) {
     search->served_count = search->filters.count;
     search->done(search);
 }
-static inline void acls_changed(void *context, enum esk_err err) {
-    (void)err;
+static inline void acls_changed(void *context, enum esk_err) {
     ((struct esk_acl_change *)context)->done(context);
 }
 void esk_broker_acl_change(struct esk_broker_shard *shard, struct esk_acl_change *change) {
     answer_later(shard, change, ESK_OK, acls_changed);
 }
-enum esk_err esk_broker_caller_for_check(const struct esk_broker_shard *shard,
-                                         struct esk_slice user, struct esk_slice groups,
-                                         struct esk_caller *caller, struct esk_error *error) {
-    (void)shard;
-    (void)groups;
+enum esk_err esk_broker_caller_for_check(const struct esk_broker_shard *, struct esk_slice user,
+                                         struct esk_slice, struct esk_caller *caller,
+                                         struct esk_error *error) {
     *caller = (struct esk_caller){.admin = true};
     return esk_principal_name_check(user, error);
 }

@@ -5,13 +5,11 @@
 #include "broker/cluster/health/readiness.h"
 #include "broker/cluster/health/stop_check.h"
 
-bool esk_broker_has_caught_up(const struct esk_broker *broker, struct esk_group_sample *awaited) {
-    (void)broker;
+bool esk_broker_has_caught_up(const struct esk_broker *, struct esk_group_sample *awaited) {
     awaited->count = 0;
     return true;
 }
-void esk_broker_override_readiness(struct esk_broker *broker) {
-    (void)broker;
+void esk_broker_override_readiness(struct esk_broker *) {
 }
 bool esk_broker_check_stop(struct esk_broker_shard *shard, struct esk_stop_check *check) {
     (void)shard, (void)check;

@@ -9,8 +9,7 @@ const struct esk_mirrors *esk_broker_mirrors(const struct esk_broker_shard *shar
     (void)shard;
     return &none;
 }
-void esk_broker_mirror(struct esk_broker_shard *shard, struct esk_mirror_operation *operation) {
-    (void)shard;
+void esk_broker_mirror(struct esk_broker_shard *, struct esk_mirror_operation *operation) {
     operation->done(operation,
                     operation->verb == ESK_MIRROR_LIST
                         ? ESK_OK

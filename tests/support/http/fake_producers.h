@@ -46,12 +46,9 @@ static inline void transacted(void *context, enum esk_err err) {
 void esk_broker_transact(struct esk_broker_shard *shard, struct esk_transaction_request *request) {
     answer_later(shard, &request->rpc, ESK_ERR_NOT_FOUND, transacted);
 }
-struct esk_transaction_topics esk_broker_transaction_topics(const struct esk_broker_shard *shard,
-                                                            const struct esk_transaction *state,
-                                                            struct esk_arena *arena) {
-    (void)shard;
-    (void)state;
-    (void)arena;
+struct esk_transaction_topics esk_broker_transaction_topics(const struct esk_broker_shard *,
+                                                            const struct esk_transaction *,
+                                                            struct esk_arena *) {
     return (struct esk_transaction_topics){0};
 }
 
@@ -66,10 +63,9 @@ static inline void offsets_queried(void *context, enum esk_err err) {
 void esk_broker_query_offsets(struct esk_broker_shard *shard, struct esk_offset_queries *queries) {
     answer_later(shard, queries, ESK_ERR_NOT_FOUND, offsets_queried);
 }
-enum esk_err esk_offset_query_explain(const struct esk_broker_shard *shard,
+enum esk_err esk_offset_query_explain(const struct esk_broker_shard *,
                                       const struct esk_offset_query *query,
                                       struct esk_error *error) {
-    (void)shard;
     return esk_fail(error, query->err, "unknown topic");
 }
 
@@ -81,8 +77,7 @@ void esk_broker_trim(struct esk_broker_shard *shard, struct esk_trim *trim) {
     trim->queries.done = trim_queried;
     esk_broker_query_offsets(shard, &trim->queries);
 }
-bool esk_trim_is_unfinished(const struct esk_offset_query *item) {
-    (void)item;
+bool esk_trim_is_unfinished(const struct esk_offset_query *) {
     return false;
 }
 enum esk_err esk_trim_explain(const struct esk_broker_shard *shard,

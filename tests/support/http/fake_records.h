@@ -142,8 +142,7 @@ void esk_offset_fetch_fini(struct esk_offset_fetch *fetch) {
     fetch->count = 0;
 }
 
-static inline void scrape_done(void *context, enum esk_err err) {
-    (void)err;
+static inline void scrape_done(void *context, enum esk_err) {
     struct esk_metrics_scrape *scrape = context;
     scrape->done(scrape);
 }

@@ -22,18 +22,15 @@ bool esk_broker_schema_find(const struct esk_broker_shard *shard, uint32_t id,
                                      .text = esk_slice(text, sizeof text)};
     return id == 1;
 }
-bool esk_broker_schema_version(const struct esk_broker_shard *shard, struct esk_slice subject,
+bool esk_broker_schema_version(const struct esk_broker_shard *shard, struct esk_slice,
                                uint32_t version, struct esk_schema_view *view) {
-    (void)subject;
     return version < 2 && esk_broker_schema_find(shard, 1, view);
 }
-uint32_t esk_broker_schema_id_after(const struct esk_broker_shard *shard, uint32_t id) {
-    (void)shard;
+uint32_t esk_broker_schema_id_after(const struct esk_broker_shard *, uint32_t id) {
     return id == 0;
 }
-uint32_t esk_broker_schema_version_count(const struct esk_broker_shard *shard,
+uint32_t esk_broker_schema_version_count(const struct esk_broker_shard *,
                                          struct esk_slice subject) {
-    (void)shard;
     return esk_slice_equal(subject, esk_slice_text("orders-value"));
 }
 bool esk_broker_schema_may_read_version(const struct esk_broker_shard *shard,
@@ -52,8 +49,7 @@ bool esk_broker_schema_may_read_id(const struct esk_broker_shard *shard,
     return esk_broker_schema_may_read(shard, caller, view->subject);
 }
 bool esk_broker_schema_choose(const struct esk_broker_shard *shard, const struct esk_caller *caller,
-                              struct esk_slice wanted, struct esk_schema_view *view) {
-    (void)wanted;
+                              struct esk_slice, struct esk_schema_view *view) {
     return esk_broker_schema_may_read_id(shard, caller, view);
 }
 bool esk_broker_schema_find_guid(const struct esk_broker_shard *shard,
@@ -62,19 +58,15 @@ bool esk_broker_schema_find_guid(const struct esk_broker_shard *shard,
     (void)shard, (void)caller, (void)guid, (void)view;
     return false;
 }
-uint32_t esk_broker_schema_id_max(const struct esk_broker_shard *shard) {
-    (void)shard;
+uint32_t esk_broker_schema_id_max(const struct esk_broker_shard *) {
     return 1;
 }
-struct esk_slice esk_broker_schema_unalias(const struct esk_broker_shard *shard,
-                                           struct esk_slice name) {
-    (void)shard;
+struct esk_slice esk_broker_schema_unalias(const struct esk_broker_shard *, struct esk_slice name) {
     return name;
 }
-void esk_broker_subject_each(struct esk_broker_shard *shard,
+void esk_broker_subject_each(struct esk_broker_shard *,
                              void (*visit)(void *context, struct esk_slice subject),
                              void (*done)(void *context), void *context) {
-    (void)shard;
     visit(context, esk_slice_text("orders-value"));
     done(context);
 }

@@ -41,8 +41,7 @@ void esk_broker_list_connections(struct esk_broker_shard *shard,
     answer_later(shard, listing, ESK_OK, connections_listed);
 }
 
-uint64_t esk_broker_client_table_bytes(const struct esk_broker_shard *shard) {
-    (void)shard;
+uint64_t esk_broker_client_table_bytes(const struct esk_broker_shard *) {
     return 1 << 20;
 }
 static inline void clients_listed(void *context, enum esk_err err) {
@@ -85,26 +84,20 @@ void esk_broker_run_retention(struct esk_broker_shard *shard, struct esk_cleanin
 void esk_broker_run_compaction(struct esk_broker_shard *shard, struct esk_cleaning *cleaning) {
     answer_later(shard, cleaning, ESK_OK, cleaning_done);
 }
-void esk_broker_run_erasure(struct esk_broker_shard *shard, struct esk_erasure *erasure) {
-    (void)shard;
+void esk_broker_run_erasure(struct esk_broker_shard *, struct esk_erasure *erasure) {
     erasure->done(erasure);
 }
-bool esk_raft_group_splits_keys(const struct esk_broker_shard *shard, uint64_t group_id) {
-    (void)shard;
-    (void)group_id;
+bool esk_raft_group_splits_keys(const struct esk_broker_shard *, uint64_t) {
     return false;
 }
-const char *esk_split_keys_remedy(enum esk_partitioner partitioner) {
-    (void)partitioner;
+const char *esk_split_keys_remedy(enum esk_partitioner) {
     return "";
 }
-void esk_broker_run_scrub(struct esk_broker_shard *shard, struct esk_scrub *scrub) {
-    (void)shard;
+void esk_broker_run_scrub(struct esk_broker_shard *, struct esk_scrub *scrub) {
     scrub->done(scrub);
 }
 
-static inline void topic_stats_done(void *context, enum esk_err err) {
-    (void)err;
+static inline void topic_stats_done(void *context, enum esk_err) {
     ((struct esk_topic_stats *)context)->done(context);
 }
 void esk_broker_collect_topic_stats(struct esk_broker_shard *shard,
@@ -116,8 +109,7 @@ uint64_t esk_broker_topic_stats_bytes(struct esk_broker_shard *shard,
     (void)shard, (void)topic_stats;
     return 0;
 }
-void esk_topic_stats_fini(struct esk_topic_stats *topic_stats) {
-    (void)topic_stats;
+void esk_topic_stats_fini(struct esk_topic_stats *) {
 }
 
 struct fake_backup {
@@ -138,22 +130,18 @@ static inline void read_backup(struct esk_backup *backup) {
 static inline void destroy_backup(struct esk_backup *backup) {
     free(ESK_CONTAINER(backup, struct fake_backup, backup));
 }
-struct esk_backup *esk_broker_backup_create(struct esk_broker_shard *shard, bool is_partial,
+struct esk_backup *esk_broker_backup_create(struct esk_broker_shard *shard, bool,
                                             void (*done)(void *context), void *context) {
-    (void)is_partial;
     struct fake_backup *own = esk_alloc(sizeof *own);
     *own = (struct fake_backup){
         {.read = read_backup, .destroy = destroy_backup}, shard, done, context};
     return &own->backup;
 }
 
-void esk_broker_overview(const struct esk_broker_shard *shard,
-                         struct esk_cluster_overview *overview) {
-    (void)shard;
+void esk_broker_overview(const struct esk_broker_shard *, struct esk_cluster_overview *overview) {
     *overview = (struct esk_cluster_overview){.id = ""};
 }
-static inline void health_done(void *context, enum esk_err err) {
-    (void)err;
+static inline void health_done(void *context, enum esk_err) {
     ((struct esk_health_query *)context)->done(context);
 }
 const struct esk_silences *esk_broker_silences(const struct esk_broker_shard *shard) {
@@ -172,9 +160,8 @@ void esk_broker_collect_health(struct esk_broker_shard *shard, struct esk_health
     query->health = (struct esk_health){.status = ESK_HEALTH_HEALTHY};
     answer_later(shard, query, ESK_OK, health_done);
 }
-struct esk_raft_group_overview esk_broker_raft_group_overview(const struct esk_broker_shard *shard,
+struct esk_raft_group_overview esk_broker_raft_group_overview(const struct esk_broker_shard *,
                                                               uint64_t group_id) {
-    (void)shard;
     return (struct esk_raft_group_overview){.group_id = group_id};
 }
 
@@ -224,8 +211,7 @@ void esk_broker_restart_empty(struct esk_broker_shard *shard,
     answer_later(shard, acceptance, ESK_OK, acceptance_done);
 }
 
-static inline void history_done(void *context, enum esk_err err) {
-    (void)err;
+static inline void history_done(void *context, enum esk_err) {
     ((struct esk_history *)context)->done(context);
 }
 void esk_broker_history(struct esk_broker_shard *shard, struct esk_history *history) {
@@ -235,8 +221,7 @@ void esk_broker_history(struct esk_broker_shard *shard, struct esk_history *hist
 static inline void browse_done(void *context, enum esk_err err) {
     ((struct esk_browse *)context)->done(context, err);
 }
-void esk_broker_browse_cancel(struct esk_browse *browse) {
-    (void)browse;
+void esk_broker_browse_cancel(struct esk_browse *) {
 }
 
 void esk_broker_browse(struct esk_broker_shard *shard, struct esk_browse *browse) {
@@ -246,15 +231,13 @@ void esk_broker_browse(struct esk_broker_shard *shard, struct esk_browse *browse
 void esk_follower_next(struct esk_broker_shard *shard, struct esk_follower *follower) {
     esk_broker_browse(shard, follower->browse);
 }
-bool esk_follower_withdraw(struct esk_follower *follower) {
-    (void)follower;
+bool esk_follower_withdraw(struct esk_follower *) {
     return false;
 }
 bool esk_follower_cancel(struct esk_follower *follower) {
     return esk_follower_withdraw(follower);
 }
-void esk_follower_fini(struct esk_follower *follower) {
-    (void)follower;
+void esk_follower_fini(struct esk_follower *) {
 }
 
 static inline void tier_done(void *context, enum esk_err err) {

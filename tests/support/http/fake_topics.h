@@ -5,13 +5,11 @@
 
 #include "support/http/fake_broker.h"
 
-size_t esk_broker_topic_count(const struct esk_broker_shard *shard) {
-    (void)shard;
+size_t esk_broker_topic_count(const struct esk_broker_shard *) {
     return 1;
 }
-bool esk_broker_topic_find(const struct esk_broker_shard *shard, struct esk_slice name,
+bool esk_broker_topic_find(const struct esk_broker_shard *, struct esk_slice name,
                            struct esk_topic_view *view) {
-    (void)shard;
     *view = (struct esk_topic_view){.name = name, .partition_count = 2};
     esk_topic_config_init(&view->config);
     return is_orders(name);

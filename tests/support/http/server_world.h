@@ -36,14 +36,10 @@ static struct {
 
 [[maybe_unused]] static char logged[4096]; /* The last log line. */
 
-static inline int64_t log_wall_ms(void *context) {
-    (void)context;
+static inline int64_t log_wall_ms(void *) {
     return 0;
 }
-static inline void log_write(void *context, enum esk_log_level level, const char *line,
-                             size_t size) {
-    (void)level;
-    (void)context;
+static inline void log_write(void *, enum esk_log_level, const char *line, size_t size) {
     pthread_mutex_lock(&fake.mutex); /* Several loops log concurrently. */
     (void)snprintf(logged, sizeof logged, "%.*s", (int)size, line);
     pthread_mutex_unlock(&fake.mutex);

@@ -58,13 +58,11 @@ static void net_leadership(void *context, struct esk_partition *partition) {
     }
 }
 
-static void net_membership_changed(void *context, struct esk_partition *partition) {
-    (void)context;
+static void net_membership_changed(void *, struct esk_partition *partition) {
     net.membership_changed += esk_partition_has_membership(partition);
 }
 
-static void net_lost(void *context, struct esk_partition *partition) {
-    (void)context;
+static void net_lost(void *, struct esk_partition *partition) {
     net.lost += partition->group_id == FIRST_GROUP + RECORDS;
 }
 
@@ -198,26 +196,22 @@ void start_nodes(bool are_initial_members) {
     pass_ms(500);
 }
 
-int enable_direct_writes(void **state) {
-    (void)state;
+int enable_direct_writes(void **) {
     range_bytes_min = 64;
     return 0;
 }
 
-int disable_direct_writes(void **state) {
-    (void)state;
+int disable_direct_writes(void **) {
     range_bytes_min = 0;
     return 0;
 }
 
-int start_three(void **state) {
-    (void)state;
+int start_three(void **) {
     start_nodes(true);
     return 0;
 }
 
-int stop_nodes(void **state) {
-    (void)state;
+int stop_nodes(void **) {
     for (uint32_t node = 1; node <= NODES; node++) {
         world_destroy(on_node(node));
         net.is_mute[node] = true;

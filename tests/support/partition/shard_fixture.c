@@ -60,14 +60,11 @@ void on_stopped(void *context) {
     ((struct world *)context)->stopped++;
 }
 
-static int64_t log_wall_ms(void *context) {
-    (void)context;
+static int64_t log_wall_ms(void *) {
     return 0;
 }
 
-static void log_write(void *context, enum esk_log_level level, const char *line, size_t size) {
-    (void)level;
-    (void)context;
+static void log_write(void *, enum esk_log_level, const char *line, size_t size) {
     assert_true(line[size - 1] == '\n');
 }
 

@@ -261,8 +261,7 @@ static enum esk_err fake_space(struct esk_platform *platform, const char *path,
     return fake_done(disk, ESK_OK);
 }
 
-static int64_t fixed_wall_ms(struct esk_platform *platform) {
-    (void)platform;
+static int64_t fixed_wall_ms(struct esk_platform *) {
     return FAKE_WALL_MS;
 }
 
@@ -278,8 +277,7 @@ static void fake_random(struct esk_platform *platform, void *bytes, size_t size)
     memset(bytes, ((struct fake_disk *)platform)->random_byte, size);
 }
 
-static uint64_t fixed_monotonic_ns(struct esk_platform *platform) {
-    (void)platform;
+static uint64_t fixed_monotonic_ns(struct esk_platform *) {
     return 0;
 }
 

@@ -216,8 +216,7 @@ static enum esk_err fake_drop_cache(struct esk_file *file, struct esk_error *err
 }
 
 /* Without a descriptor, platform/page_cache.h finds none of the file in the page cache. */
-static int fake_descriptor(const struct esk_file *file) {
-    (void)file;
+static int fake_descriptor(const struct esk_file *) {
     return -1;
 }
 

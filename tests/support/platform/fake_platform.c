@@ -13,8 +13,7 @@ static void post(struct esk_executor *to, struct esk_mail *mail) {
     executor->end = &mail->next;
 }
 
-static bool is_current(const struct esk_executor *executor) {
-    (void)executor;
+static bool is_current(const struct esk_executor *) {
     return true;
 }
 
@@ -54,16 +53,14 @@ struct executor *fake_add_worker(struct fake_platform *fake) {
     return worker;
 }
 
-static struct esk_executor *create_worker(struct esk_platform *platform, const char *name,
+static struct esk_executor *create_worker(struct esk_platform *platform, const char *,
                                           unsigned threads) {
-    (void)name;
     struct executor *worker = fake_add_worker((struct fake_platform *)platform);
     worker->threads = threads;
     return &worker->loop.executor;
 }
 
-static void destroy_worker(struct esk_platform *platform, struct esk_executor *worker) {
-    (void)platform;
+static void destroy_worker(struct esk_platform *, struct esk_executor *worker) {
     ESK_ASSERT(((struct executor *)worker)->first == nullptr);
 }
 

@@ -108,14 +108,12 @@ static void expect(const struct log logs[3], size_t base, const char *taken, con
 #define SALVAGED(text) {.batches = (text)}
 #define LOGS(...) ((const struct log[3]){__VA_ARGS__})
 
-static void healthy_replicas_need_no_piece_and_leave_nothing(void **state) {
-    (void)state;
+static void healthy_replicas_need_no_piece_and_leave_nothing(void **) {
     expect(LOGS(INTACT("..1122", 2), INTACT("1111", 1), INTACT("cc112", 2)), 0, "------", "------");
     expect(LOGS(INTACT("cccc22", 2), INTACT("1111", 1), INTACT("", 1)), 0, "------", "------");
 }
 
-static void a_longer_log_of_an_earlier_term_is_not_taken_over(void **state) {
-    (void)state;
+static void a_longer_log_of_an_earlier_term_is_not_taken_over(void **) {
     expect(LOGS(INTACT("112", 2), INTACT("11111", 1)), 0, "-----", "-----");
     expect(LOGS(INTACT("11", 2), INTACT("11111", 1)), 0, "-----", "-----");
     expect(LOGS(INTACT("11", 2), SALVAGED("11111")), 0, "-----", "--111");
@@ -123,27 +121,23 @@ static void a_longer_log_of_an_earlier_term_is_not_taken_over(void **state) {
 }
 
 /* Figure 3.7 of the Raft thesis: the batch of epoch 2 was never committed. */
-static void the_last_term_decides_a_conflict(void **state) {
-    (void)state;
+static void the_last_term_decides_a_conflict(void **) {
     expect(LOGS(INTACT("1x3", 3), INTACT("12", 2), INTACT("11", 1)), 0, "-1-", "---");
     expect(LOGS(INTACT("1x13", 3), INTACT("12", 2), INTACT("11", 1)), 0, "-2--", "----");
 }
 
-static void holes_are_filled_from_several_replicas(void **state) {
-    (void)state;
+static void holes_are_filled_from_several_replicas(void **) {
     expect(LOGS(INTACT("1xxx2x", 2), INTACT("11x22", 2), SALVAGED("xx1xx2")), 0, "-121-2",
            "------");
     expect(LOGS(INTACT("1x1", 1), INTACT("1x1", 1)), 0, "---", "---");
 }
 
-static void salvaged_replicas_extend_the_intact_one(void **state) {
-    (void)state;
+static void salvaged_replicas_extend_the_intact_one(void **) {
     expect(LOGS(INTACT("11", 1), SALVAGED(".112"), SALVAGED("...222")), 0, "--1122", "------");
     expect(LOGS(INTACT("111", 1), SALVAGED("....22")), 1, "------", "111---");
 }
 
-static void the_replica_that_keeps_the_most_becomes_the_base(void **state) {
-    (void)state;
+static void the_replica_that_keeps_the_most_becomes_the_base(void **) {
     expect(LOGS(INTACT("1111", 1), SALVAGED("11222")), 1, "-----", "-----");
     expect(LOGS(INTACT("1", 1), SALVAGED("...222")), 1, "------", "1-----");
     expect(LOGS(INTACT("1x12", 2), SALVAGED("111222x2"), INTACT("11111", 1)), 1, "--------",
@@ -153,13 +147,11 @@ static void the_replica_that_keeps_the_most_becomes_the_base(void **state) {
            "----");
 }
 
-static void compacted_segments_are_never_mixed(void **state) {
-    (void)state;
+static void compacted_segments_are_never_mixed(void **) {
     expect(LOGS(INTACT("cdc", 1), INTACT("ccd", 1)), 0, "---", "-1-");
 }
 
-static void an_accepted_loss_stands_and_its_records_are_kept(void **state) {
-    (void)state;
+static void an_accepted_loss_stands_and_its_records_are_kept(void **) {
     expect(LOGS(INTACT("......", 1025), INTACT("1111", 1)), 0, "------", "1111--");
     expect(LOGS(INTACT("11", 1025), INTACT("1111", 1)), 0, "----", "--11");
 }

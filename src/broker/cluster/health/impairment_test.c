@@ -40,8 +40,7 @@ static uint32_t after_flushes(struct node *node, unsigned count, uint32_t ms, ui
     return conditions;
 }
 
-static void a_slow_disk_is_impaired_until_it_is_clearly_better(void **state) {
-    (void)state;
+static void a_slow_disk_is_impaired_until_it_is_clearly_better(void **) {
     struct node node = {0};
     assert_int_equal(after_flushes(&node, 10, 700, 1), ESK_CONDITION_DISK_SLOW);
     assert_int_equal(after_flushes(&node, 10, 150, 1), ESK_CONDITION_DISK_SLOW);
@@ -49,8 +48,7 @@ static void a_slow_disk_is_impaired_until_it_is_clearly_better(void **state) {
     assert_int_equal(after_flushes(&node, 100, 150, 1), 0);
 }
 
-static void a_disk_that_is_known_to_be_slow_stalls_no_more(void **state) {
-    (void)state;
+static void a_disk_that_is_known_to_be_slow_stalls_no_more(void **) {
     struct node node = {0};
     after_flushes(&node, 10, 1500, 1);
     node.seen = 0;
@@ -58,29 +56,25 @@ static void a_disk_that_is_known_to_be_slow_stalls_no_more(void **state) {
     assert_int_equal(node.seen, ESK_CONDITION_DISK_SLOW);
 }
 
-static void equally_slow_disks_are_not_impaired_unless_they_hang(void **state) {
-    (void)state;
+static void equally_slow_disks_are_not_impaired_unless_they_hang(void **) {
     struct node node = {0};
     after_flushes(&node, 30, 1500, 1000);
     assert_int_equal(node.seen, 0);
     assert_int_equal(after_flushes(&node, 1, 10000, 10000), ESK_CONDITION_DISK_STALLED);
 }
 
-static void a_large_batch_may_keep_a_disk_busy_for_longer(void **state) {
-    (void)state;
+static void a_large_batch_may_keep_a_disk_busy_for_longer(void **) {
     struct node node = {.delays.has_large_write = true};
     assert_int_equal(after_flushes(&node, 1, 4000, 1), 0);
     assert_int_equal(after_flushes(&node, 1, 6000, 1), ESK_CONDITION_DISK_STALLED);
 }
 
-static void a_disk_is_not_compared_with_idle_disks(void **state) {
-    (void)state;
+static void a_disk_is_not_compared_with_idle_disks(void **) {
     struct node node = {0};
     assert_int_equal(after_flushes(&node, 30, 700, 0), 0);
 }
 
-static void one_pause_of_many_flushes_is_not_a_slow_disk(void **state) {
-    (void)state;
+static void one_pause_of_many_flushes_is_not_a_slow_disk(void **) {
     struct node node = {0};
     node.delays =
         (struct eski_node_delays){.disk = {0, 900, 16}, .peer_count = 2, .peer_disk_ms = 1};
@@ -88,8 +82,7 @@ static void one_pause_of_many_flushes_is_not_a_slow_disk(void **state) {
     assert_int_equal(node.seen, 0);
 }
 
-static void a_long_background_call_never_stalls_a_node(void **state) {
-    (void)state;
+static void a_long_background_call_never_stalls_a_node(void **) {
     struct node node = {0};
     node.delays = (struct eski_node_delays){.disk.oldest_ms = 9000, .peer_count = 2};
     assert_int_equal(after_ms(&node, TICK_MS), 0);
@@ -97,8 +90,7 @@ static void a_long_background_call_never_stalls_a_node(void **state) {
     assert_int_equal(after_ms(&node, TICK_MS), ESK_CONDITION_DISK_SLOW);
 }
 
-static void links_are_slow_only_for_long_and_beside_fast_links(void **state) {
-    (void)state;
+static void links_are_slow_only_for_long_and_beside_fast_links(void **) {
     struct node node = {0};
     node.delays = (struct eski_node_delays){.link_ms = 2000, .peer_count = 2};
     assert_int_equal(after_ms(&node, 2000), 0);

@@ -226,11 +226,8 @@ static uint64_t announced_size(struct esk_plan *plan, uint64_t group_id) {
     return leadership != nullptr ? leadership->size_bytes : 0;
 }
 
-static bool accept_any(struct esk_plan *plan, const struct esk_placement *old,
-                       const struct esk_placement *next) {
-    (void)plan;
-    (void)old;
-    (void)next;
+static bool accept_any(struct esk_plan *, const struct esk_placement *,
+                       const struct esk_placement *) {
     return true;
 }
 

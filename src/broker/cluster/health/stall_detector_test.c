@@ -22,20 +22,17 @@ static uint64_t reported_ms(uint64_t age_ms, uint64_t interval_ms, uint64_t roun
     return eski_disk_wait_ns(&wait, WRITE_NS, WRITE_NS + age_ms * ESK_NS_PER_MS) / ESK_NS_PER_MS;
 }
 
-static void a_responsive_node_reports_the_age_of_its_write(void **state) {
-    (void)state;
+static void a_responsive_node_reports_the_age_of_its_write(void **) {
     assert_int_equal(reported_ms(30, 50, 1), 30);
     assert_int_equal(reported_ms(1100, 50, 1), 1100);
 }
 
-static void a_node_that_is_short_of_cpu_is_not_stalled(void **state) {
-    (void)state;
+static void a_node_that_is_short_of_cpu_is_not_stalled(void **) {
     assert_true(reported_ms(9000, 100, 60) < ESK_STALL_MS); /* The pinged shard is slow. */
     assert_true(reported_ms(5000, 400, 0) < ESK_STALL_MS);  /* Shard 0 is slow. */
 }
 
-static void a_loop_that_hangs_is_stalled_in_the_end(void **state) {
-    (void)state;
+static void a_loop_that_hangs_is_stalled_in_the_end(void **) {
     assert_int_equal(reported_ms(10000, 50, 20000), 10000);
 }
 

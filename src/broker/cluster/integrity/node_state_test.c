@@ -9,8 +9,7 @@
 
 #include <cmocka.h>
 
-static void the_state_has_its_golden_bytes(void **unused) {
-    (void)unused;
+static void the_state_has_its_golden_bytes(void **) {
     uint8_t stored[ESKI_NODE_STATE_BYTES + 1], written[ESKI_NODE_STATE_BYTES];
     struct eski_node_state state;
     FILE *file = fopen("tests/golden/node-v1.bin", "rb");
@@ -33,8 +32,7 @@ static void the_state_has_its_golden_bytes(void **unused) {
     }
 }
 
-static void a_copy_is_older_even_after_it_has_counted_past_the_value(void **unused) {
-    (void)unused;
+static void a_copy_is_older_even_after_it_has_counted_past_the_value(void **) {
     struct eski_node_state state = {0};
     eski_node_state_raise(&state, 1);
     struct eski_node_state copy = state;
@@ -48,8 +46,7 @@ static void a_copy_is_older_even_after_it_has_counted_past_the_value(void **unus
     assert_false(eski_node_state_accounts_for(&copy, state.runs[0]));
 }
 
-static void a_value_from_before_the_listed_runs_is_accounted_for(void **unused) {
-    (void)unused;
+static void a_value_from_before_the_listed_runs_is_accounted_for(void **) {
     struct eski_node_state state = {0};
     eski_node_state_raise(&state, 1);
     const struct eski_node_counter remembered = state.runs[0];

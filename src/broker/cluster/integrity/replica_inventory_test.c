@@ -11,8 +11,7 @@ static struct eski_inventoried_replica voter(bool is_lost, uint64_t end) {
     return (struct eski_inventoried_replica){is_lost, .votes = true, .voter_count = 3, .end = end};
 }
 
-static void only_sound_voters_make_a_majority(void **state) {
-    (void)state;
+static void only_sound_voters_make_a_majority(void **) {
     struct eski_replica_inventory inventory = {0};
     assert_false(eski_replica_inventory_has_sound_majority(&inventory));
     eski_replica_inventory_add(&inventory, 1, voter(false, 10));
@@ -24,8 +23,7 @@ static void only_sound_voters_make_a_majority(void **state) {
     assert_true(eski_replica_inventory_has_sound_majority(&inventory));
 }
 
-static void the_longest_log_is_chosen_even_if_it_is_lost(void **state) {
-    (void)state;
+static void the_longest_log_is_chosen_even_if_it_is_lost(void **) {
     struct eski_replica_inventory inventory = {0};
     eski_replica_inventory_add(&inventory, 1, voter(false, 10));
     eski_replica_inventory_add(&inventory, 2, voter(true, 30));
@@ -34,8 +32,7 @@ static void the_longest_log_is_chosen_even_if_it_is_lost(void **state) {
     assert_int_equal(inventory.best.end, 30);
 }
 
-static void a_sound_replica_is_chosen_among_equal_logs(void **state) {
-    (void)state;
+static void a_sound_replica_is_chosen_among_equal_logs(void **) {
     struct eski_replica_inventory inventory = {0};
     eski_replica_inventory_add(&inventory, 1, voter(true, 10));
     eski_replica_inventory_add(&inventory, 2, voter(false, 10));

@@ -18,8 +18,7 @@ static struct {
     struct eski_founding founding;
 } world;
 
-static int setup(void **state) {
-    (void)state;
+static int setup(void **) {
     memset(&world, 0, sizeof(world));
     fake_disk_init(&world.disk);
     world.options.platform = &world.disk.platform;
@@ -27,8 +26,7 @@ static int setup(void **state) {
     return esk_folder_make(world.options.platform, "/data", nullptr) != ESK_OK;
 }
 
-static int teardown(void **state) {
-    (void)state;
+static int teardown(void **) {
     eski_founding_fini(&world.founding);
     fake_disk_fini(&world.disk);
     return 0;
@@ -50,8 +48,7 @@ static bool agrees(enum eski_founding_step step, uint64_t id) {
     return eski_founding_answer(&world.founding, &request, &error) == ESK_OK;
 }
 
-static void a_probe_binds_nobody_and_a_promise_outlasts_a_restart(void **state) {
-    (void)state;
+static void a_probe_binds_nobody_and_a_promise_outlasts_a_restart(void **) {
     start("b:1", "a:1, b:1, c:1");
     assert_true(agrees(ESKI_FOUNDING_PROBE, 0));
     assert_true(agrees(ESKI_FOUNDING_PROMISE, 7));
@@ -61,8 +58,7 @@ static void a_probe_binds_nobody_and_a_promise_outlasts_a_restart(void **state) 
     assert_true(agrees(ESKI_FOUNDING_PROMISE, 7));
 }
 
-static void only_a_listed_node_with_the_same_list_promises(void **state) {
-    (void)state;
+static void only_a_listed_node_with_the_same_list_promises(void **) {
     start("d:1", LIST);
     assert_false(agrees(ESKI_FOUNDING_PROMISE, 7));
     start("b:1", "a:1,b:1");
@@ -86,8 +82,7 @@ static void the_founder_keeps_its_id_across_a_restart(void **state) {
     assert_memory_equal(&id, &world.founding.promise.cluster, sizeof(id));
 }
 
-static void a_node_that_promised_to_another_founder_never_founds(void **state) {
-    (void)state;
+static void a_node_that_promised_to_another_founder_never_founds(void **) {
     start("b:1", LIST);
     assert_int_equal(eski_founding_step(&world.founding), ESKI_FOUNDING_NONE);
     assert_true(agrees(ESKI_FOUNDING_PROMISE, 7));

@@ -116,8 +116,7 @@ static enum esk_err decide_reports(struct esk_change *change, const struct esk_c
 }
 
 /* Clears the reports. Later checks repeat any report that had no effect. */
-static void reports_done(struct esk_change *change, enum esk_err err) {
-    (void)err;
+static void reports_done(struct esk_change *change, enum esk_err) {
     change->done = nullptr;
     ESK_CONTAINER(change, struct eski_leader_reconciler, change)->report_count = 0;
 }

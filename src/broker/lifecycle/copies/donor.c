@@ -190,8 +190,7 @@ enum esk_err eski_donor_take_inventory(struct eski_declaring *declaring, struct 
 
 /* --- Serving the collector --- */
 
-static const char *own_groups_folder(void *declaring, uint64_t group_id) {
-    (void)group_id;
+static const char *own_groups_folder(void *declaring, uint64_t) {
     return ((const struct eski_declaring *)declaring)->groups_folder;
 }
 

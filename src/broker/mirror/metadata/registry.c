@@ -250,9 +250,8 @@ static bool on_all_versions(struct reader *reader, const struct request *request
     return is_sound;
 }
 
-static bool on_settings(struct reader *reader, const struct request *request,
+static bool on_settings(struct reader *, const struct request *request,
                         const struct esk_json_value *body) {
-    (void)reader;
     struct esk_schema_settings *settings = &request->subject->settings;
     struct esk_slice name = text_of(field(body, "compatibilityLevel"));
     struct esk_json_value normalize = field(body, "normalize");

@@ -24,15 +24,13 @@ static uint64_t now_ns(void) {
     return now_s * ESK_NS_PER_S;
 }
 
-static int set_up(void **state) {
-    (void)state;
+static int set_up(void **) {
     table = esk_clients_table_create(TABLE_BYTES, nullptr);
     now_s = 1000;
     return 0;
 }
 
-static int tear_down(void **state) {
-    (void)state;
+static int tear_down(void **) {
     esk_clients_table_destroy(table);
     esk_arena_fini(&arena);
     esk_buffer_fini(&words);
@@ -74,8 +72,7 @@ static bool is_refused(void) {
     return esk_clients_error_lasts(listed("api").rows->errors, ESK_CLIENTS_LASTING_MS);
 }
 
-static void totals_cover_the_window_and_rates_the_last_minute(void **state) {
-    (void)state;
+static void totals_cover_the_window_and_rates_the_last_minute(void **) {
     for (unsigned second = 1; second <= 1800; second++) {
         produce("api", "10.0.3.7", 1000);
         now_s++;
@@ -92,8 +89,7 @@ static void totals_cover_the_window_and_rates_the_last_minute(void **state) {
     assert_int_equal(esk_clients_table_bytes(table), bytes);
 }
 
-static void numbered_ids_are_one_source(void **state) {
-    (void)state;
+static void numbered_ids_are_one_source(void **) {
     char id[32];
     for (unsigned i = 0; i < 10000; i++) {
         (void)snprintf(id, sizeof id, "producer-%u", i);
@@ -106,8 +102,7 @@ static void numbered_ids_are_one_source(void **state) {
     assert_string_equal(esk_problem_text(&words), "producer-*");
 }
 
-static void floods_stay_within_the_budget_and_displace_nobody(void **state) {
-    (void)state;
+static void floods_stay_within_the_budget_and_displace_nobody(void **) {
     char name[32];
     produce("api", "10.0.3.7", 1);
     for (unsigned i = 0; i < 10000; i++) {
@@ -135,8 +130,7 @@ static void floods_stay_within_the_budget_and_displace_nobody(void **state) {
     assert_int_equal(listed(nullptr).count, 2);
 }
 
-static void a_refusal_lasts_after_20_seconds_and_ends_by_itself(void **state) {
-    (void)state;
+static void a_refusal_lasts_after_20_seconds_and_ends_by_itself(void **) {
     for (unsigned i = 0; i < 100; i++) {
         refuse("orders", "a burst", false);
     }
@@ -158,8 +152,7 @@ static void a_refusal_lasts_after_20_seconds_and_ends_by_itself(void **state) {
     assert_false(is_refused());
 }
 
-static void transient_errors_never_last(void **state) {
-    (void)state;
+static void transient_errors_never_last(void **) {
     for (unsigned i = 0; i < 100; i++, now_s++) {
         refuse("orders", "a leader has changed", true);
         assert_false(is_refused());
@@ -168,8 +161,7 @@ static void transient_errors_never_last(void **state) {
     assert_false(esk_clients_error_is_transient("IN_PROGRESS", false));
 }
 
-static void a_streak_is_judged_over_all_shards(void **state) {
-    (void)state;
+static void a_streak_is_judged_over_all_shards(void **) {
     struct esk_clients_table *shards[6];
     struct esk_clients_rows sum = {0};
     esk_clients_table_destroy(table);
@@ -203,8 +195,7 @@ static bool is_looping(struct esk_clients_table **shards, size_t count) {
            !esk_clients_has_recovered(sums[0].rows, sums[0].rows->errors, &sums[1]);
 }
 
-static void a_crash_loop_is_reported_without_gaps_until_the_client_works(void **state) {
-    (void)state;
+static void a_crash_loop_is_reported_without_gaps_until_the_client_works(void **) {
     struct esk_clients_table *shards[5] = {table};
     for (unsigned i = 1; i < 5; i++) {
         shards[i] = esk_clients_table_create(TABLE_BYTES, nullptr);
@@ -230,8 +221,7 @@ static void a_crash_loop_is_reported_without_gaps_until_the_client_works(void **
     }
 }
 
-static void rare_errors_are_no_crash_loop_and_a_loop_expires(void **state) {
-    (void)state;
+static void rare_errors_are_no_crash_loop_and_a_loop_expires(void **) {
     for (unsigned i = 0; i < 8; i++, now_s += i < 6 ? 480 : 300) {
         refuse("orders", "too large", false);
         assert_int_equal(is_looping(&table, 1), i == 7);
@@ -240,8 +230,7 @@ static void rare_errors_are_no_crash_loop_and_a_loop_expires(void **state) {
     assert_false(is_looping(&table, 1));
 }
 
-static void a_client_that_renews_its_token_after_a_refusal_has_recovered(void **state) {
-    (void)state;
+static void a_client_that_renews_its_token_after_a_refusal_has_recovered(void **) {
     const struct esk_clients_identity nameless = {"", "api", "", "10.0.3.7", "kafka", false};
     const struct esk_clients_error error = {.kind = "UNAUTHENTICATED", .operation = "none"};
     for (unsigned i = 0; i < 5; i++, now_s += 300) {
@@ -252,8 +241,7 @@ static void a_client_that_renews_its_token_after_a_refusal_has_recovered(void **
     }
 }
 
-static void failed_handshakes_displace_no_account(void **state) {
-    (void)state;
+static void failed_handshakes_displace_no_account(void **) {
     const struct esk_clients_error error = {.kind = "TLS_REQUIRED",
                                             .operation = ESK_CLIENTS_HANDSHAKE};
     char address[32];
@@ -270,8 +258,7 @@ static void failed_handshakes_displace_no_account(void **state) {
     assert_in_range(esk_clients_table_bytes(table), TABLE_BYTES / 32, TABLE_BYTES / 8);
 }
 
-static void only_throttling_most_of_the_time_lasts(void **state) {
-    (void)state;
+static void only_throttling_most_of_the_time_lasts(void **) {
     for (unsigned i = 0; i < 240; i++, now_s++) {
         for (unsigned connection = 0; connection < 3; connection++) {
             esk_clients_count_throttle(account("api", "::1"), i < 120 ? 400 : 900, "why", now_ns());
@@ -285,8 +272,7 @@ static void only_throttling_most_of_the_time_lasts(void **state) {
     assert_false(esk_clients_throttling_lasts(listed("api").rows, 20000));
 }
 
-static void texts_lose_record_contents_and_control_characters(void **state) {
-    (void)state;
+static void texts_lose_record_contents_and_control_characters(void **) {
     static const char *const cases[][2] = {
         {"the value of record 0: does not fit schema 1: 4711 is too large for an int",
          "the value of record 0: does not fit schema 1"},

@@ -16,8 +16,7 @@ static struct esk_referrals *nodes[2];
 static uint64_t now_ms, started_ms;
 static const char *listener;
 
-static int set_up(void **state) {
-    (void)state;
+static int set_up(void **) {
     nodes[0] = esk_referrals_create();
     nodes[1] = esk_referrals_create();
     now_ms = 1000000;
@@ -26,8 +25,7 @@ static int set_up(void **state) {
     return 0;
 }
 
-static int tear_down(void **state) {
-    (void)state;
+static int tear_down(void **) {
     esk_referrals_destroy(nodes[0]);
     esk_referrals_destroy(nodes[1]);
     return 0;
@@ -69,8 +67,7 @@ static enum verdict verdict_on(const char *host) {
     return verdict;
 }
 
-static void a_client_that_may_be_idle_gets_a_remark_until_it_arrives(void **state) {
-    (void)state;
+static void a_client_that_may_be_idle_gets_a_remark_until_it_arrives(void **) {
     ask("a", 1, ESK_REFERRAL_BROKER, 1);
     assert_int_equal(verdict_on("a"), REMARK);
     ask("a", 1, ESK_REFERRAL_LEADER, 60);
@@ -79,8 +76,7 @@ static void a_client_that_may_be_idle_gets_a_remark_until_it_arrives(void **stat
     assert_int_equal(verdict_on("a"), NOTHING);
 }
 
-static void a_producer_need_not_use_every_leader(void **state) {
-    (void)state;
+static void a_producer_need_not_use_every_leader(void **) {
     ask("a", 1, ESK_REFERRAL_LEADER, 2);
     arrive("a", 1);
     assert_int_equal(verdict_on("a"), NOTHING);
@@ -90,8 +86,7 @@ static void a_producer_need_not_use_every_leader(void **state) {
     assert_int_equal(verdict_on("a"), REMARK);
 }
 
-static void a_periodic_refresh_raises_no_warning(void **state) {
-    (void)state;
+static void a_periodic_refresh_raises_no_warning(void **) {
     for (unsigned i = 0; i < 40; i++, now_ms += 4000) {
         ask("a", 1, ESK_REFERRAL_LEADER, 1);
         arrive("a", 1);
@@ -99,8 +94,7 @@ static void a_periodic_refresh_raises_no_warning(void **state) {
     assert_int_equal(verdict_on("a"), REMARK);
 }
 
-static void arrivals_and_referrals_expire(void **state) {
-    (void)state;
+static void arrivals_and_referrals_expire(void **) {
     ask("a", 1, ESK_REFERRAL_COORDINATOR, 60);
     arrive("a", 2);
     ask("a", 1, ESK_REFERRAL_COORDINATOR, 3);
@@ -115,8 +109,7 @@ static void arrivals_and_referrals_expire(void **state) {
     assert_int_equal(verdict_on("a"), REMARK);
 }
 
-static void namesakes_neither_hide_a_fault_nor_add_up_to_one(void **state) {
-    (void)state;
+static void namesakes_neither_hide_a_fault_nor_add_up_to_one(void **) {
     for (char host[] = "b"; host[0] <= 'z'; host[0]++) {
         ask(host, 1, ESK_REFERRAL_COORDINATOR, 1);
     }
@@ -129,8 +122,7 @@ static void namesakes_neither_hide_a_fault_nor_add_up_to_one(void **state) {
     assert_int_equal(verdict_on("b"), NOTHING);
 }
 
-static void a_client_with_another_host_at_the_node_raises_no_warning(void **state) {
-    (void)state;
+static void a_client_with_another_host_at_the_node_raises_no_warning(void **) {
     ask("a", 1, ESK_REFERRAL_COORDINATOR, 60);
     arrive("translated", 2);
     assert_int_equal(verdict_on("a"), REMARK);
@@ -138,8 +130,7 @@ static void a_client_with_another_host_at_the_node_raises_no_warning(void **stat
     assert_int_equal(verdict_on("a"), REMARK);
 }
 
-static void forgotten_arrivals_accuse_nobody(void **state) {
-    (void)state;
+static void forgotten_arrivals_accuse_nobody(void **) {
     ask("a", 1, ESK_REFERRAL_COORDINATOR, 60);
     started_ms = now_ms;
     assert_int_equal(verdict_on("a"), NOTHING);

@@ -28,8 +28,7 @@ static void commit_ago(int64_t age_ms) {
         .topic = "t", .offset = 10, .time_ms = NOW - age_ms, .unchanged_ms = (uint64_t)age_ms};
 }
 
-static int set_up(void **state) {
-    (void)state;
+static int set_up(void **) {
     commit_ago(HOUR);
     lags[0] = (struct esk_commit_lag){
         .is_known = true, .has_readable = true, .lag = {.records = 500, .age_ms = HOUR}};
@@ -69,8 +68,7 @@ static unsigned findings(void) {
     return bits;
 }
 
-static void an_unknown_lag_leads_to_no_finding(void **state) {
-    (void)state;
+static void an_unknown_lag_leads_to_no_finding(void **) {
     EXPECT(BIT(STUCK));
     lags[0].is_known = false;
     lags[0].start_offset = 3000000000;
@@ -82,8 +80,7 @@ static void an_unknown_lag_leads_to_no_finding(void **state) {
     EXPECT(0);
 }
 
-static void a_stall_begins_when_both_the_commit_and_the_record_are_there(void **state) {
-    (void)state;
+static void a_stall_begins_when_both_the_commit_and_the_record_are_there(void **) {
     commit_ago(MINUTE); /* A first commit, or a seek, in an old backlog. */
     EXPECT(0);
     assert_false(esk_group_needs_fetches(&facts));
@@ -94,8 +91,7 @@ static void a_stall_begins_when_both_the_commit_and_the_record_are_there(void **
     EXPECT(0);
 }
 
-static void a_member_that_keeps_fetching_is_healthy(void **state) {
-    (void)state;
+static void a_member_that_keeps_fetching_is_healthy(void **) {
     struct esk_fetch_position *own = add_reader();
     EXPECT(BIT(COMMITS_RARELY));
     own->asked_ms = HOUR / 2;
@@ -106,8 +102,7 @@ static void a_member_that_keeps_fetching_is_healthy(void **state) {
     EXPECT(BIT(COMMITS_RARELY));
 }
 
-static void fetches_excuse_a_missing_commit_only_for_a_time(void **state) {
-    (void)state;
+static void fetches_excuse_a_missing_commit_only_for_a_time(void **) {
     add_reader();
     commit_ago(2 * HOUR);
     EXPECT(BIT(COMMITS_RARELY)); /* There was nothing to commit in the first hour. */
@@ -122,8 +117,7 @@ static void fetches_excuse_a_missing_commit_only_for_a_time(void **state) {
     EXPECT(BIT(STUCK));
 }
 
-static void only_lasting_restarts_without_a_commit_are_reported(void **state) {
-    (void)state;
+static void only_lasting_restarts_without_a_commit_are_reported(void **) {
     view.offset_count = view.member_count = 0;
     view.protocol_type = esk_slice_text("consumer");
     view.signs.is_new = true;
@@ -146,8 +140,7 @@ static void only_lasting_restarts_without_a_commit_are_reported(void **state) {
     EXPECT(0);
 }
 
-static void fetches_do_not_excuse_a_group_that_used_to_commit_often(void **state) {
-    (void)state;
+static void fetches_do_not_excuse_a_group_that_used_to_commit_often(void **) {
     add_reader();
     commit_ago(5 * MINUTE);
     offsets[0].interval_ms = 6000;
@@ -158,8 +151,7 @@ static void fetches_do_not_excuse_a_group_that_used_to_commit_often(void **state
     EXPECT(BIT(STUCK));
 }
 
-static void a_long_interval_between_commits_fades(void **state) {
-    (void)state;
+static void a_long_interval_between_commits_fades(void **) {
     struct esk_commits commits = {0};
     esk_commits_change(&commits, &(struct esk_committed){.time_ms = NOW - HOUR}, 1);
     assert_int_equal(esk_committed_interval_ms(commits.items), 0);
@@ -172,8 +164,7 @@ static void a_long_interval_between_commits_fades(void **state) {
     esk_commits_fini(&commits);
 }
 
-static void a_crash_loop_without_a_commit_must_get_the_same_records(void **state) {
-    (void)state;
+static void a_crash_loop_without_a_commit_must_get_the_same_records(void **) {
     view.offset_count = view.member_count = 0;
     view.protocol_type = esk_slice_text("consumer");
     view.signs.is_new = true;
@@ -188,8 +179,7 @@ static void a_crash_loop_without_a_commit_must_get_the_same_records(void **state
     EXPECT(BIT(ENDS_UNCOMMITTED));
 }
 
-static void a_static_member_that_keeps_restarting_is_stuck(void **state) {
-    (void)state;
+static void a_static_member_that_keeps_restarting_is_stuck(void **) {
     struct esk_fetch_position *own = add_reader();
     own->opened_ms = own->served_ms = MINUTE;
     EXPECT(BIT(STUCK));
@@ -200,8 +190,7 @@ static void a_static_member_that_keeps_restarting_is_stuck(void **state) {
     EXPECT(BIT(COMMITS_RARELY));
 }
 
-static void going_back_once_is_no_failure(void **state) {
-    (void)state;
+static void going_back_once_is_no_failure(void **) {
     struct esk_fetch_position *own = add_reader();
     own->repeated_offset = 12;
     own->repeat_count = 1;
@@ -213,8 +202,7 @@ static void going_back_once_is_no_failure(void **state) {
     EXPECT(BIT(COMMITS_RARELY));
 }
 
-static void crashes_name_a_record_only_if_it_was_tried_twice(void **state) {
-    (void)state;
+static void crashes_name_a_record_only_if_it_was_tried_twice(void **) {
     view.signs.restarts = (struct esk_restarts){3, NOW - 2 * MINUTE, NOW};
     view.signs.rebalances = &(struct esk_rebalance_event){
         .cause = ESK_REBALANCE_SESSION_EXPIRED, .time_ms = NOW, .repeat_count = 3};
@@ -230,8 +218,7 @@ static void crashes_name_a_record_only_if_it_was_tried_twice(void **state) {
     EXPECT(BIT(REBALANCES) | BIT(NEAR_RETENTION));
 }
 
-static void a_timed_job_that_gave_up_a_topic_is_not_failing(void **state) {
-    (void)state;
+static void a_timed_job_that_gave_up_a_topic_is_not_failing(void **) {
     view.signs.restarts = (struct esk_restarts){9, NOW - 2 * MINUTE, NOW};
     view.signs.rebalanced_ms = NOW;
     view.member_count = 0;
@@ -240,8 +227,7 @@ static void a_timed_job_that_gave_up_a_topic_is_not_failing(void **state) {
     EXPECT(0);
 }
 
-static void a_dropped_topic_or_an_empty_group_explains_deleted_records(void **state) {
-    (void)state;
+static void a_dropped_topic_or_an_empty_group_explains_deleted_records(void **) {
     lags[0].start_offset = 50;
     EXPECT(BIT(STUCK) | BIT(OVERTAKEN));
     offsets[0].is_unsubscribed = true;
@@ -253,8 +239,7 @@ static void a_dropped_topic_or_an_empty_group_explains_deleted_records(void **st
     EXPECT(BIT(STUCK) | BIT(OVERTAKEN));
 }
 
-static void only_a_group_that_got_records_can_fail_to_commit(void **state) {
-    (void)state;
+static void only_a_group_that_got_records_can_fail_to_commit(void **) {
     view.offset_count = 0;
     add_reader();
     EXPECT(BIT(NEVER_COMMITS));
@@ -265,8 +250,7 @@ static void only_a_group_that_got_records_can_fail_to_commit(void **state) {
     EXPECT(0);
 }
 
-static void a_group_that_resumes_at_the_end_did_not_begin_there(void **state) {
-    (void)state;
+static void a_group_that_resumes_at_the_end_did_not_begin_there(void **) {
     commit_ago(0);
     add_reader()->began_at_end = true;
     view.signs.rebalanced_ms = NOW - HOUR;
@@ -277,8 +261,7 @@ static void a_group_that_resumes_at_the_end_did_not_begin_there(void **state) {
     EXPECT(0);
 }
 
-static void a_slow_group_is_warned_only_of_skew_and_retention(void **state) {
-    (void)state;
+static void a_slow_group_is_warned_only_of_skew_and_retention(void **) {
     commit_ago(0);
     lags[0].partition_count = 4;
     lags[0].topic_produced_per_s = 100;
@@ -293,8 +276,7 @@ static void a_slow_group_is_warned_only_of_skew_and_retention(void **state) {
     EXPECT(BIT(NEAR_RETENTION));
 }
 
-static void a_queue_that_delivers_is_healthy_although_it_is_full(void **state) {
-    (void)state;
+static void a_queue_that_delivers_is_healthy_although_it_is_full(void **) {
     struct esk_partition_signs signs = {
         .next_offset = 110, .held = 99, .archiving = 1, .is_full = true};
     view.kind = ESK_GROUP_SHARE;
@@ -310,8 +292,7 @@ static void a_queue_that_delivers_is_healthy_although_it_is_full(void **state) {
     EXPECT(BIT(DEAD_LETTERS_BLOCKED) | BIT(OVERTAKEN));
 }
 
-static void a_repeated_commit_stays_unchanged(void **state) {
-    (void)state;
+static void a_repeated_commit_stays_unchanged(void **) {
     struct esk_commits commits = {0};
     for (int64_t minute = 1; minute <= 10; minute++) {
         esk_commits_change(&commits,
@@ -324,8 +305,7 @@ static void a_repeated_commit_stays_unchanged(void **state) {
     esk_commits_fini(&commits);
 }
 
-static void a_lag_of_one_is_healthy_only_while_its_reader_waits_at_the_end(void **state) {
-    (void)state;
+static void a_lag_of_one_is_healthy_only_while_its_reader_waits_at_the_end(void **) {
     view.member_count = 0;
     offsets[0].interval_ms = 1000;
     lags[0].lag.records = 1;
@@ -342,8 +322,7 @@ static void a_lag_of_one_is_healthy_only_while_its_reader_waits_at_the_end(void 
     EXPECT(BIT(WITHOUT_MEMBERS));
 }
 
-static void a_partition_waits_for_its_turn_unless_it_is_passed_over(void **state) {
-    (void)state;
+static void a_partition_waits_for_its_turn_unless_it_is_passed_over(void **) {
     struct esk_fetch_position *waiting = add_reader(), *busy = add_reader();
     offsets[view.offset_count++] = (struct esk_offset_view){
         .topic = "t", .partition = 1, .offset = 6000, .time_ms = NOW, .offsets_per_s = 10};
@@ -364,8 +343,7 @@ static void a_partition_waits_for_its_turn_unless_it_is_passed_over(void **state
     EXPECT(BIT(STUCK));
 }
 
-static void a_silence_hides_neither_another_topic_nor_deleted_records(void **state) {
-    (void)state;
+static void a_silence_hides_neither_another_topic_nor_deleted_records(void **) {
     struct esk_silence silence = {.values.topic = esk_slice_text("t")};
     facts.silences = &(struct esk_silences){&silence, 1};
     view.member_count = 0;

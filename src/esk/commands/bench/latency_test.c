@@ -16,8 +16,7 @@ static void clear(void) {
     memset(&latency, 0, sizeof(latency));
 }
 
-static void every_duration_is_kept_to_one_in_128(void **state) {
-    (void)state;
+static void every_duration_is_kept_to_one_in_128(void **) {
     for (unsigned shift = 0; shift < 64; shift++) {
         for (int step = -1; step <= 1; step++) {
             uint64_t duration = (UINT64_C(1) << shift) + (uint64_t)(int64_t)step;
@@ -32,8 +31,7 @@ static void every_duration_is_kept_to_one_in_128(void **state) {
     }
 }
 
-static void quantiles_are_those_of_the_sorted_durations(void **state) {
-    (void)state;
+static void quantiles_are_those_of_the_sorted_durations(void **) {
     clear();
     assert_int_equal(esk_latency_quantile(&latency, 0.99), 0);
     for (uint64_t i = 1; i <= 100; i++) {
@@ -46,8 +44,7 @@ static void quantiles_are_those_of_the_sorted_durations(void **state) {
     assert_int_equal(latency.sum_ns, 5050);
 }
 
-static void merging_is_recording_both(void **state) {
-    (void)state;
+static void merging_is_recording_both(void **) {
     static struct esk_latency other;
     clear();
     memset(&other, 0, sizeof(other));

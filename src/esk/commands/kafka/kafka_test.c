@@ -59,8 +59,7 @@ static size_t count_of(const char *text, const char *part) {
     return count;
 }
 
-static void list_has_all_apis_and_removed_ones_when_asked(void **state) {
-    (void)state;
+static void list_has_all_apis_and_removed_ones_when_asked(void **) {
     char *text = RUN("", 0, "list", "--json");
     assert_int_equal(count_of(text, "\"api_key\":"), 91);
     assert_non_null(strstr(text, "{\"api_key\":67,\"name\":\"AllocateProducerIds\","
@@ -75,8 +74,7 @@ static void list_has_all_apis_and_removed_ones_when_asked(void **state) {
     free(text);
 }
 
-static void show_prints_the_forms_asked_for(void **state) {
-    (void)state;
+static void show_prints_the_forms_asked_for(void **) {
     char *text = RUN("", 0, "show", "AllocateProducerIds", "--request", "--hex");
     assert_string_equal(text, "00000018004300000000000000000000000000000000000000000000\n");
     free(text);
@@ -107,8 +105,7 @@ static void show_prints_the_forms_asked_for(void **state) {
     free(RUN("", 2, "show"));
 }
 
-static void lines_are_answered_one_by_one(void **state) {
-    (void)state;
+static void lines_are_answered_one_by_one(void **) {
     char *text = RUN("request AllocateProducerIds 0 "
                      "00000018004300000000000000000000000000000000000000000000\n"
                      "request AllocateProducerIds 0 00\n",
@@ -160,8 +157,7 @@ static void lines_are_answered_one_by_one(void **state) {
     free(text);
 }
 
-static void decode_takes_hex_and_says_where_damage_is(void **state) {
-    (void)state;
+static void decode_takes_hex_and_says_where_damage_is(void **) {
     char *text =
         RUN("00000018 0043 0000 00000000 0000 00 00000007 0000000000000001 00\n", 0, "decode");
     assert_non_null(strstr(text, "+-- BrokerId                int32            = 7"));
@@ -203,8 +199,7 @@ static void decode_takes_hex_and_says_where_damage_is(void **state) {
     free(RUN("", 2, "decode", "--response", "Fetch"));
 }
 
-static void export_writes_a_page_for_each_api(void **state) {
-    (void)state;
+static void export_writes_a_page_for_each_api(void **) {
     char *site = esk_text_format("%s/site", folder);
     char *path = esk_text_format("%s/AllocateProducerIds.html", site);
     struct stat status;
@@ -223,13 +218,11 @@ static void export_writes_a_page_for_each_api(void **state) {
     free(RUN("", 2, "nothing"));
 }
 
-static int make_folder(void **state) {
-    (void)state;
+static int make_folder(void **) {
     return mkdtemp(folder) == nullptr;
 }
 
-static int drop_folder(void **state) {
-    (void)state;
+static int drop_folder(void **) {
     char *command = esk_text_format("rm -rf %s", folder);
     int status = system(command);
     free(command);

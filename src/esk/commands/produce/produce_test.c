@@ -21,8 +21,7 @@ static void write_file(const char *bytes, size_t size) {
     fclose(file);
 }
 
-static void lines_are_whole_whatever_their_length(void **state) {
-    (void)state;
+static void lines_are_whole_whatever_their_length(void **) {
     size_t long_size = 700 * 1000; /* spans several reads */
     char *text = esk_alloc(long_size + 16);
     memcpy(text, "a\n\nb\r\n", 6);
@@ -43,8 +42,7 @@ static void lines_are_whole_whatever_their_length(void **state) {
     esk_lines_fini(&lines);
 }
 
-static void slow_input_is_distinguished_from_end_of_input(void **state) {
-    (void)state;
+static void slow_input_is_distinguished_from_end_of_input(void **) {
     int ends[2];
     assert_int_equal(pipe(ends), 0);
     char name[32];
@@ -66,8 +64,7 @@ static void slow_input_is_distinguished_from_end_of_input(void **state) {
     close(ends[0]);
 }
 
-static void a_missing_file_is_named(void **state) {
-    (void)state;
+static void a_missing_file_is_named(void **) {
     const char *const paths[] = {"/nonexistent/file"};
     struct esk_lines lines;
     struct esk_slice line;
@@ -91,8 +88,7 @@ static void assert_body(struct esk_produce_request *request, const char *expecte
     assert_memory_equal(body.data, expected, body.size);
 }
 
-static void text_that_is_mostly_escaped_goes_in_base64(void **state) {
-    (void)state;
+static void text_that_is_mostly_escaped_goes_in_base64(void **) {
     size_t size = 2 * 1024 * 1024;
     uint8_t *value = esk_alloc(size);
     memset(value, 1, size); /* Each byte is escaped as six in JSON. */
@@ -106,8 +102,7 @@ static void text_that_is_mostly_escaped_goes_in_base64(void **state) {
     free(value);
 }
 
-static void records_go_as_text_where_they_are(void **state) {
-    (void)state;
+static void records_go_as_text_where_they_are(void **) {
     const char *const headers[] = {"a=1", "b=", "a=2=3"};
     struct esk_produce_request request;
     esk_produce_request_init(&request, headers, 3);
@@ -117,8 +112,7 @@ static void records_go_as_text_where_they_are(void **state) {
     esk_produce_request_fini(&request);
 }
 
-static void one_byte_that_is_no_text_makes_a_request_base64(void **state) {
-    (void)state;
+static void one_byte_that_is_no_text_makes_a_request_base64(void **) {
     struct esk_produce_request request;
     esk_produce_request_init(&request, nullptr, 0);
     add(&request, esk_slice(nullptr, 0), esk_slice_text(""));
@@ -155,8 +149,7 @@ static void assert_read(const char *json, const char *expected) {
     esk_json_document_destroy(document);
 }
 
-static void records_are_read_and_written_again(void **state) {
-    (void)state;
+static void records_are_read_and_written_again(void **) {
     assert_read("{\"partition\":0,\"offset\":9223372036854775807,\"key\":\"aw==\","
                 "\"value\":null,\"headers\":{\"a\":[\"\",null],\"b\":[]}}",
                 "{\"partition\":0,\"offset\":9223372036854775807,\"timestamp_ms\":-1,"
@@ -167,8 +160,7 @@ static void records_are_read_and_written_again(void **state) {
     assert_read("[]", nullptr);
 }
 
-static void columns_are_aligned(void **state) {
-    (void)state;
+static void columns_are_aligned(void **) {
     struct esk_table table;
     struct esk_buffer out;
     esk_buffer_init(&out);
@@ -183,15 +175,13 @@ static void columns_are_aligned(void **state) {
     esk_buffer_fini(&out);
 }
 
-static int setup(void **state) {
-    (void)state;
+static int setup(void **) {
     snprintf(path, sizeof(path), "/tmp/lines-XXXXXX");
     int fd = mkstemp(path);
     return fd < 0 ? -1 : close(fd);
 }
 
-static int teardown(void **state) {
-    (void)state;
+static int teardown(void **) {
     return unlink(path);
 }
 

@@ -320,8 +320,7 @@ static struct eski_tail_flush *pick_checkpoint(struct esk_log_shard *shard,
     return flush;
 }
 
-static void trim_run(struct eski_job *job) {
-    (void)job;
+static void trim_run(struct eski_job *) {
     esk_memory_trim();
 }
 

@@ -22,8 +22,7 @@ static struct esk_slice golden(uint8_t bytes[GOLDEN_BYTES + 1]) {
     return esk_slice(bytes, GOLDEN_BYTES);
 }
 
-static void a_reference_has_its_golden_bytes(void **state) {
-    (void)state;
+static void a_reference_has_its_golden_bytes(void **) {
     uint8_t bytes[GOLDEN_BYTES + 1];
     struct eski_batch_reference reference;
     assert_int_equal(eski_batch_reference_decode(golden(bytes), &reference, nullptr), ESK_OK);
@@ -39,8 +38,7 @@ static void a_reference_has_its_golden_bytes(void **state) {
     esk_block_release(block);
 }
 
-static void short_references_and_unknown_kinds_are_refused(void **state) {
-    (void)state;
+static void short_references_and_unknown_kinds_are_refused(void **) {
     uint8_t bytes[GOLDEN_BYTES + 1];
     struct eski_batch_reference reference;
     struct esk_slice whole = golden(bytes);

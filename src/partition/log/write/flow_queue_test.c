@@ -40,8 +40,7 @@ static unsigned serve(uint64_t light_bytes, uint64_t served[FLOWS]) {
     return refused;
 }
 
-static void waiting_flows_get_equal_bytes_and_a_lighter_one_never_waits(void **state) {
-    (void)state;
+static void waiting_flows_get_equal_bytes_and_a_lighter_one_never_waits(void **) {
     uint64_t served[FLOWS] = {0};
     assert_int_equal(serve(250, served), 0);
     for (int id = 1; id < FLOWS; id++) {
@@ -49,8 +48,7 @@ static void waiting_flows_get_equal_bytes_and_a_lighter_one_never_waits(void **s
     }
 }
 
-static void a_flow_above_its_share_must_wait(void **state) {
-    (void)state;
+static void a_flow_above_its_share_must_wait(void **) {
     uint64_t served[FLOWS] = {0};
     assert_true(serve(700, served) > 2000);
 }

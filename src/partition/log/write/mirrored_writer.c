@@ -85,8 +85,7 @@ static void on_applied(struct esk_submit *submit, enum esk_err err) {
 }
 
 /* On a full disk the write waits, because the next step needs the entry's outcome. */
-static void keep_waiting(struct esk_submit *submit) {
-    (void)submit;
+static void keep_waiting(struct esk_submit *) {
 }
 
 static struct esk_submit *begin_entry(struct job *job) {

@@ -23,8 +23,7 @@ static bool is_served_for_an_hour(uint64_t bytes, uint64_t every_s) {
     return true;
 }
 
-static void a_slow_body_is_served_as_long_as_it_goes_on(void **state) {
-    (void)state;
+static void a_slow_body_is_served_as_long_as_it_goes_on(void **) {
     assert_true(is_served_for_an_hour(5000, 1));
     assert_true(is_served_for_an_hour(512, 1));
     assert_true(is_served_for_an_hour(ESK_REQUEST_PACE_BYTES, 9));

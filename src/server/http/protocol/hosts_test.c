@@ -8,8 +8,7 @@
 
 #include <cmocka.h>
 
-static void hosts_files_are_read_as_they_are(void **state) {
-    (void)state;
+static void hosts_files_are_read_as_they_are(void **) {
     static const struct {
         const char *file, *name;
         bool is_loopback;

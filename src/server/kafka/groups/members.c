@@ -145,9 +145,8 @@ void esk_kafka_sync_group(struct esk_kafka_call *call) {
 
 /* --- Heartbeat --- */
 
-static void respond_heartbeat(struct esk_kafka_call *call, const struct esk_classic_call *classic,
+static void respond_heartbeat(struct esk_kafka_call *call, const struct esk_classic_call *,
                               int16_t code) {
-    (void)classic;
     esk_kafka_answer(call, &(struct esk_kafka_heartbeat_response){.error_code = code});
 }
 

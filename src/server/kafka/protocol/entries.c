@@ -21,8 +21,7 @@ static struct esk_loop *loop_of(const struct esk_kafka_entries *entries) {
     return esk_broker_shard_loop(entries->call->broker);
 }
 
-static void await_current_entry(struct esk_kafka_call *call) {
-    (void)call;
+static void await_current_entry(struct esk_kafka_call *) {
 }
 
 bool esk_kafka_entries_are_expedited(const struct esk_kafka_entries *entries) {

@@ -21,8 +21,7 @@ static struct {
     int begun, skipped, finished;
 } world;
 
-static uint64_t now_ns(struct esk_loop *loop) {
-    (void)loop;
+static uint64_t now_ns(struct esk_loop *) {
     return world.now_ns;
 }
 
@@ -33,8 +32,7 @@ struct esk_loop *esk_broker_shard_loop(const struct esk_broker_shard *shard) {
     return &loop;
 }
 
-bool esk_connection_stopping(const struct esk_connection *connection) {
-    (void)connection;
+bool esk_connection_stopping(const struct esk_connection *) {
     return world.is_stopping;
 }
 
@@ -42,8 +40,7 @@ void *esk_kafka_alloc(struct esk_kafka_call *call, size_t count, size_t size) {
     return esk_arena_alloc_array(&call->arena, count, size);
 }
 
-bool esk_kafka_charge_concurrent(struct esk_kafka_call *call) {
-    (void)call;
+bool esk_kafka_charge_concurrent(struct esk_kafka_call *) {
     return !world.lacks_memory;
 }
 
@@ -83,8 +80,7 @@ static void expect_end(int begun, int skipped) {
     assert_int_equal(world.skipped, skipped);
 }
 
-static void no_entry_starts_once_the_broker_is_stopping(void **state) {
-    (void)state;
+static void no_entry_starts_once_the_broker_is_stopping(void **) {
     start(&cheap, 30);
     end_entry(1, ESK_OK);
     world.is_stopping = true;
@@ -92,8 +88,7 @@ static void no_entry_starts_once_the_broker_is_stopping(void **state) {
     expect_end(2, 28);
 }
 
-static void a_call_waits_for_a_majority_once_even_with_two_loops(void **state) {
-    (void)state;
+static void a_call_waits_for_a_majority_once_even_with_two_loops(void **) {
     start(&cheap, 30);
     end_entry(5000, ESK_ERR_OUTCOME_UNKNOWN);
     expect_end(1, 29);
@@ -103,8 +98,7 @@ static void a_call_waits_for_a_majority_once_even_with_two_loops(void **state) {
     expect_end(1, 39);
 }
 
-static void slow_results_and_quick_refusals_skip_nothing(void **state) {
-    (void)state;
+static void slow_results_and_quick_refusals_skip_nothing(void **) {
     start(&cheap, 4);
     end_entry(5000, ESK_OK);
     end_entry(1, ESK_ERR_NOT_LEADER);
@@ -113,8 +107,7 @@ static void slow_results_and_quick_refusals_skip_nothing(void **state) {
     expect_end(4, 0);
 }
 
-static void an_expedited_call_ends_sooner_if_its_entries_are_costly(void **state) {
-    (void)state;
+static void an_expedited_call_ends_sooner_if_its_entries_are_costly(void **) {
     start(&costly, 30);
     world.call.expedite = nullptr;
     end_entry(1, ESK_OK);
@@ -149,8 +142,7 @@ static void expect_rounds_of(int size) {
     expect_end(12, 0);
 }
 
-static void a_round_ends_at_its_width_at_a_repeat_and_without_memory(void **state) {
-    (void)state;
+static void a_round_ends_at_its_width_at_a_repeat_and_without_memory(void **) {
     memset(&world, 0, sizeof world);
     world.subject_count = 12;
     expect_rounds_of(4);

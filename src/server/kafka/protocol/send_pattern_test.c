@@ -26,8 +26,7 @@ static unsigned count_waits(struct esk_send_pattern *pattern, unsigned depth, ui
     return count;
 }
 
-static void a_producer_that_sends_after_each_response_waits_only_at_first(void **state) {
-    (void)state;
+static void a_producer_that_sends_after_each_response_waits_only_at_first(void **) {
     for (unsigned depth = 1; depth < 8; depth++) {
         assert_int_equal(count_waits(&(struct esk_send_pattern){0}, depth, 50, 1000), 1);
     }
@@ -35,14 +34,12 @@ static void a_producer_that_sends_after_each_response_waits_only_at_first(void *
                      1); /* A slow disk. */
 }
 
-static void a_producer_with_its_own_schedule_waits(void **state) {
-    (void)state;
+static void a_producer_with_its_own_schedule_waits(void **) {
     assert_int_equal(count_waits(&(struct esk_send_pattern){0}, 1, 500, 45000), 100);
     assert_in_range(count_waits(&(struct esk_send_pattern){0}, 2, 1000, 100), 199, 200);
 }
 
-static void the_waits_end_when_a_producer_changes(void **state) {
-    (void)state;
+static void the_waits_end_when_a_producer_changes(void **) {
     struct esk_send_pattern pattern = {0};
     count_waits(&pattern, 2, 1000, 100);
     assert_in_range(count_waits(&pattern, 1, 50, 100), 1, 32);
@@ -56,8 +53,7 @@ static bool fifth_request_waits(uint64_t batch_count, uint64_t bytes) {
     return esk_send_pattern_request(&pattern, batch_count, bytes, 5000000, DELAY_NS);
 }
 
-static void a_producer_at_its_limit_waits_only_if_its_batches_have_room(void **state) {
-    (void)state;
+static void a_producer_at_its_limit_waits_only_if_its_batches_have_room(void **) {
     assert_true(fifth_request_waits(10, 11000));
     assert_false(fifth_request_waits(10, 160000));
     assert_false(fifth_request_waits(1, 100));
@@ -76,8 +72,7 @@ static unsigned count_distant_waits(uint64_t round_trip_us, uint64_t extra_us) {
     return count;
 }
 
-static void a_round_trip_is_no_pause(void **state) {
-    (void)state;
+static void a_round_trip_is_no_pause(void **) {
     for (uint64_t round_trip_us = 500; round_trip_us < 30000; round_trip_us *= 2) {
         assert_int_equal(count_distant_waits(round_trip_us, round_trip_us / 5), 0);
         assert_int_equal(count_distant_waits(round_trip_us, round_trip_us + 2000), 50);
@@ -97,8 +92,7 @@ static unsigned count_expectations(struct esk_send_pattern *pattern, unsigned de
     return count;
 }
 
-static void only_a_producer_that_reached_its_limit_is_expected_to_send_more(void **state) {
-    (void)state;
+static void only_a_producer_that_reached_its_limit_is_expected_to_send_more(void **) {
     struct esk_send_pattern pattern = {0};
     assert_int_equal(count_expectations(&pattern, 4, 200000), 0);
     assert_int_equal(count_expectations(&pattern, 5, 200000), 0);

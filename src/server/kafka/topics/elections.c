@@ -102,9 +102,8 @@ static bool prepare_election(struct esk_rpc_round *round, size_t index, struct e
     return true;
 }
 
-static void collect_election(struct esk_rpc_round *round, size_t index, struct esk_rpc *rpc,
+static void collect_election(struct esk_rpc_round *round, size_t index, struct esk_rpc *,
                              enum esk_err err) {
-    (void)rpc;
     if (err != ESK_OK) {
         refuse_election(wanted_at(round, index)->result,
                         ESK_KAFKA_ERR_PREFERRED_LEADER_NOT_AVAILABLE,

@@ -94,12 +94,7 @@ static bool call_serving_node(struct esk_rpc_round *round, size_t index, struct 
            esk_broker_status(round->home, rpc->node).can_lead;
 }
 
-static void ignore_result(struct esk_rpc_round *round, size_t index, struct esk_rpc *rpc,
-                          enum esk_err err) {
-    (void)round;
-    (void)index;
-    (void)rpc;
-    (void)err;
+static void ignore_result(struct esk_rpc_round *, size_t, struct esk_rpc *, enum esk_err) {
 }
 
 static void answer_undone(struct esk_rpc_round *round) {

@@ -144,15 +144,13 @@ enum esk_err eski_mirror_put_read(struct esk_request *request, const struct esk_
     return err ? err : read_settings(request, body, error);
 }
 
-enum esk_err eski_mirror_describe_read(struct esk_request *request,
-                                       const struct esk_json_value *body, struct esk_error *error) {
-    (void)body;
+enum esk_err eski_mirror_describe_read(struct esk_request *request, const struct esk_json_value *,
+                                       struct esk_error *error) {
     return read_target(request, "refresh", &eski_mirror_operation(request)->refreshes, error);
 }
 
-enum esk_err eski_mirror_delete_read(struct esk_request *request, const struct esk_json_value *body,
+enum esk_err eski_mirror_delete_read(struct esk_request *request, const struct esk_json_value *,
                                      struct esk_error *error) {
-    (void)body;
     return read_target(request, "delete_topics", &eski_mirror_operation(request)->deletes_topics,
                        error);
 }

@@ -119,9 +119,8 @@ struct forget_call {
     struct esk_producer_removal removal;
 };
 
-enum esk_err eski_producer_forget_read(struct esk_request *request,
-                                       const struct esk_json_value *body, struct esk_error *error) {
-    (void)body;
+enum esk_err eski_producer_forget_read(struct esk_request *request, const struct esk_json_value *,
+                                       struct esk_error *error) {
     struct esk_slice *id = &request->parameters[0];
     if (!esk_http_percent_decode(*id, &request->arena, id)) {
         return esk_fail(

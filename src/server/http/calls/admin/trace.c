@@ -45,9 +45,8 @@ static enum esk_err copy_name(const struct esk_query_parameter *given, char *nam
     return ESK_OK;
 }
 
-enum esk_err eski_trace_read(struct esk_request *request, const struct esk_json_value *body,
+enum esk_err eski_trace_read(struct esk_request *request, const struct esk_json_value *,
                              struct esk_error *error) {
-    (void)body;
     struct trace_call *call = esk_request_call(request, sizeof *call);
     char api[ESK_TRACE_NAME_BYTES] = "";
     struct esk_query_parameter given[] = {

@@ -9,9 +9,8 @@
 #include <inttypes.h>
 
 /* Reads a request whose only input is the group in its path. */
-enum esk_err eski_group_read(struct esk_request *request, const struct esk_json_value *body,
+enum esk_err eski_group_read(struct esk_request *request, const struct esk_json_value *,
                              struct esk_error *error) {
-    (void)body;
     return esk_request_group(request, error);
 }
 

@@ -77,8 +77,7 @@ static enum esk_err encode(const struct esk_consume *consume, bool is_base64, si
     return err;
 }
 
-static void pieces_of_any_size_make_the_same(void **state) {
-    (void)state;
+static void pieces_of_any_size_make_the_same(void **) {
     struct esk_batch_builder builders[3];
     begin(builders);
     struct esk_record_header headers[40];
@@ -120,8 +119,7 @@ static void pieces_of_any_size_make_the_same(void **state) {
     free_consume(&consume);
 }
 
-static void limits_and_gaps_move_the_next_offset(void **state) {
-    (void)state;
+static void limits_and_gaps_move_the_next_offset(void **) {
     struct esk_batch_builder builders[3];
     begin(builders);
     for (int i = 0; i < 3; i++) {
@@ -163,8 +161,7 @@ static void limits_and_gaps_move_the_next_offset(void **state) {
     free_consume(&consume);
 }
 
-static void an_empty_record_counts_against_no_limit_but_follows_none(void **state) {
-    (void)state;
+static void an_empty_record_counts_against_no_limit_but_follows_none(void **) {
     struct esk_batch_builder builders[3];
     begin(builders);
     add(&builders[0], esk_slice(nullptr, 0), text("0123456789"));
@@ -195,8 +192,7 @@ static void an_empty_record_counts_against_no_limit_but_follows_none(void **stat
 
 /* The value is too large for one validation step, and multi-byte characters cross the step's
  * boundary at every alignment. */
-static void large_values_are_checked_in_steps(void **state) {
-    (void)state;
+static void large_values_are_checked_in_steps(void **) {
     size_t size = 900000;
     uint8_t *value = malloc(size);
     assert_non_null(value);
@@ -234,8 +230,7 @@ static void large_values_are_checked_in_steps(void **state) {
     free(value);
 }
 
-static void damage_is_an_error(void **state) {
-    (void)state;
+static void damage_is_an_error(void **) {
     struct esk_batch_builder builders[3];
     begin(builders);
     for (int i = 0; i < 3; i++) {

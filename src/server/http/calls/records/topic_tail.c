@@ -55,9 +55,8 @@ static bool is_plain_partition(struct esk_request *request) {
     return is_plain;
 }
 
-enum esk_err eski_tail_read(struct esk_request *request, const struct esk_json_value *body,
+enum esk_err eski_tail_read(struct esk_request *request, const struct esk_json_value *,
                             struct esk_error *error) {
-    (void)body;
     /* The header wins, because a browser that reconnects repeats the first URL. */
     struct esk_slice id;
     if (request->last_event_id.size == 0 && find_parameter(request, "lastEventId", &id)) {

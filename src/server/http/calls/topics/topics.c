@@ -40,9 +40,8 @@ struct change_call {
 };
 
 /* Reads a request whose only input is the topic in its path. */
-enum esk_err eski_topic_read(struct esk_request *request, const struct esk_json_value *body,
+enum esk_err eski_topic_read(struct esk_request *request, const struct esk_json_value *,
                              struct esk_error *error) {
-    (void)body;
     return esk_request_topic(request, error);
 }
 
