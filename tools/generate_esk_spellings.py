@@ -41,6 +41,7 @@ def generate(root: pathlib.Path) -> dict[str, str]:
     table = tomllib.loads((root / "definitions/esk_spellings.toml").read_text("utf-8"))
     rows = "".join(
         f"    {{ESK_SPELLING_{row.kind}, {json.dumps(row.text)}, {json.dumps(row.advice)},\n"
-        f"     (const char *const[]){{{', '.join([*map(json.dumps, row.commands), 'nullptr'])}}}}},\n"
+        f"     (const char *const[]){{"
+        f"{', '.join([*map(json.dumps, row.commands), 'nullptr'])}}}}},\n"
         for row in spellings(table))
     return {"esk/spelling_table.c": SOURCE.format(rows=rows)}

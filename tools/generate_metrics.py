@@ -118,7 +118,6 @@ def row(entry):
     unit = "ESK_METRIC_NANOSECONDS" if "unit" in entry else "ESK_METRIC_PLAIN"
     first, last = entry.get("buckets", [0, 0])
     labels = ", ".join(f'"{label}"' for label in entry["labels"]) or "nullptr"
-    labels = labels.replace("nullptr", "0")
     return (
         f'    [ESK_METRIC_{entry["name"].upper()}] = {{"{shown_name(entry["name"])}",\n'
         f'        "{entry["help"]}",\n'

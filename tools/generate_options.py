@@ -72,9 +72,7 @@ DEFAULTS = """/* SPDX-License-Identifier: Apache-2.0 */
 /* Generated from definitions/options.toml; do not edit. In bytes and milliseconds. */
 #pragma once
 
-{lines}
-#endif
-"""
+{lines}"""
 
 DOCUMENT = """<!-- Made from definitions/options.toml by tools/generate_options.py; do not edit. -->
 # Options of esker

@@ -48,8 +48,9 @@ struct esk_route {{
     enum esk_err (*read)(struct esk_request *request, const struct esk_json_value *body,
                          struct esk_error *error);
     void (*run)(struct esk_request *request);
-    /* The names in the OpenAPI description, up to a nullptr. `fields` is nullptr if `read` checks the
-     * body's names. `returned` are fields of a response that may be sent back, without effect. */
+    /* The names in the OpenAPI description, up to a nullptr. `fields` is nullptr if `read` checks
+     * the body's names. `returned` are fields of a response that may be sent back, without
+     * effect. */
     const char *const *query, *const *fields, *const *returned;
 }};
 #define ESK_ROUTE_COUNT {count}
@@ -79,9 +80,7 @@ HANDLERS = """/* SPDX-License-Identifier: Apache-2.0 */
 
 #include "server/http/protocol/route.h"
 
-{handlers}
-#endif
-"""
+{handlers}"""
 
 TABLE = """/* SPDX-License-Identifier: Apache-2.0 */
 /* Generated from definitions/routes.toml; do not edit. */

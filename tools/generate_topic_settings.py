@@ -169,7 +169,8 @@ class Setting:
         fields["mirrored"] = "ESK_MIRRORED_" + self.mirrored.upper()
         fields["preset." + self.member] = self.preset()
         if self.choices:
-            fields["choices"] = f"(const char *const[]){{{json.dumps(self.choices)[1:-1]}, nullptr}}"
+            names = json.dumps(self.choices)[1:-1]
+            fields["choices"] = f"(const char *const[]){{{names}, nullptr}}"
         lines = "".join(f"        .{name} = {value},\n" for name, value in fields.items())
         return f"    [{self.code}] = {{\n{lines}    }},\n"
 

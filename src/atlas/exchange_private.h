@@ -20,8 +20,8 @@ struct eski_capture {
     uint64_t read_bytes;  /* The bytes read since the last call of visitor->release. */
 };
 
-[[gnu::format(printf, 3, 4)]] void eski_capture_note(const struct eski_capture *c, bool problem,
-                                                     const char *format, ...);
+[[gnu::format(printf, 3, 4)]]
+void eski_capture_note(const struct eski_capture *c, bool problem, const char *format, ...);
 void eski_capture_read(struct eski_capture *c, uint64_t bytes);
 
 /* Sets input's message and version from a request frame's header. Returns false if the API key or

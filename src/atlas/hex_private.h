@@ -22,7 +22,8 @@ struct eski_hex {
     struct esk_hex_problem *problem;
 };
 
-[[gnu::format(printf, 2, 3)]] bool eski_hex_fail(struct eski_hex *hex, const char *format, ...);
+[[gnu::format(printf, 2, 3)]]
+bool eski_hex_fail(struct eski_hex *hex, const char *format, ...);
 bool eski_hex_put(struct eski_hex *hex, const void *bytes, size_t size);
 
 void eski_hex_begin_block(struct eski_hex *hex, bool is_answer);

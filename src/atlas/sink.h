@@ -19,8 +19,8 @@ void esk_atlas_sink_flush(struct esk_atlas_sink *sink);
 
 void esk_atlas_put(struct esk_atlas_sink *sink, const void *bytes, size_t size);
 void esk_atlas_text(struct esk_atlas_sink *sink, const char *text);
-[[gnu::format(printf, 2, 3)]] void esk_atlas_format(struct esk_atlas_sink *sink, const char *format,
-                                                    ...);
+[[gnu::format(printf, 2, 3)]]
+void esk_atlas_format(struct esk_atlas_sink *sink, const char *format, ...);
 /* Writes text with &, <, > and double quotes escaped for HTML. */
 void esk_atlas_html(struct esk_atlas_sink *sink, const char *text);
 void esk_atlas_html_bytes(struct esk_atlas_sink *sink, struct esk_slice text);

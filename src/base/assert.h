@@ -6,7 +6,8 @@
 #include <stddef.h>
 
 /* Prints the file, line and condition to stderr and aborts. Any thread may call it. */
-[[noreturn]] void esk_assert_fail(const char *file, int line, const char *condition);
+[[noreturn]]
+void esk_assert_fail(const char *file, int line, const char *condition);
 
 #define ESK_ASSERT(condition)                                                                      \
     (__builtin_expect(!!(condition), 1) ? (void)0 : esk_assert_fail(__FILE__, __LINE__, #condition))
@@ -17,4 +18,5 @@
 extern void (*esk_abort_writer)(const char *line, size_t size);
 
 /* Writes the formatted message through esk_abort_writer and aborts. Any thread may call it. */
-[[noreturn, gnu::format(printf, 1, 2)]] void esk_abort(const char *format, ...);
+[[noreturn, gnu::format(printf, 1, 2)]]
+void esk_abort(const char *format, ...);

@@ -9,7 +9,8 @@
 
 #define ESK_VECTOR_BYTES 16
 
-typedef uint8_t esk_byte_vector [[gnu::vector_size(ESK_VECTOR_BYTES)]];
+typedef uint8_t esk_byte_vector [[gnu::vector_size(ESK_VECTOR_BYTES)]]
+;
 
 static inline esk_byte_vector esk_vector_load(const uint8_t *at) {
     esk_byte_vector vector;
@@ -32,7 +33,8 @@ static inline uint32_t esk_vector_bits_by_product(esk_byte_vector vector) {
  * bytes for which it is true. */
 static inline uint32_t esk_vector_bits(esk_byte_vector vector) {
 #ifdef __SSE2__
-    typedef char char_vector [[gnu::vector_size(ESK_VECTOR_BYTES)]];
+    typedef char char_vector [[gnu::vector_size(ESK_VECTOR_BYTES)]]
+    ;
     return (uint32_t)__builtin_ia32_pmovmskb128((char_vector)vector);
 #else
     return esk_vector_bits_by_product(vector);

@@ -16,16 +16,18 @@ struct esk_error {
 
 /* Sets the error's code and message, and returns `code`. `error` may be nullptr. Any thread may
  * call it. */
-[[gnu::format(printf, 3, 4)]] enum esk_err esk_fail(struct esk_error *error, enum esk_err code,
-                                                    const char *format, ...);
+[[gnu::format(printf, 3, 4)]]
+enum esk_err esk_fail(struct esk_error *error, enum esk_err code, const char *format, ...);
 
 /* Works like esk_fail, and appends ": " and the description of the errno value `number`. */
-[[gnu::format(printf, 4, 5)]] enum esk_err
-esk_fail_errno(struct esk_error *error, enum esk_err code, int number, const char *format, ...);
+[[gnu::format(printf, 4, 5)]]
+enum esk_err esk_fail_errno(struct esk_error *error, enum esk_err code, int number,
+                            const char *format, ...);
 
 /* Prepends the formatted context and ": " to the error's message. The code is unchanged. Does
  * nothing if `error` is nullptr. */
-[[gnu::format(printf, 2, 3)]] void esk_wrap(struct esk_error *error, const char *format, ...);
+[[gnu::format(printf, 2, 3)]]
+void esk_wrap(struct esk_error *error, const char *format, ...);
 
 /* Returns the error code for the errno value of a blocking call:
  * - ENOSPC, EDQUOT and EFBIG give ESK_ERR_NO_SPACE.

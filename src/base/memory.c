@@ -16,7 +16,8 @@
 /* Up to this size, glibc's malloc uses a cache without locks, which its calloc bypasses. */
 #define THREAD_CACHED_BYTES_MAX 1024
 
-[[noreturn]] static void out_of_memory(size_t size) {
+[[noreturn]]
+static void out_of_memory(size_t size) {
     esk_abort("esker: out of memory: cannot allocate %zu bytes", size);
 }
 

@@ -10,18 +10,23 @@
 
 /* These functions return zeroed memory for free(), and abort with a message when memory runs out.
  * Size 0 returns a pointer that may be freed. Any thread may call them. */
-[[gnu::malloc, gnu::returns_nonnull]] void *esk_alloc(size_t size);
-[[gnu::malloc, gnu::returns_nonnull]] void *esk_alloc_zeroed(size_t count, size_t size);
+[[gnu::malloc, gnu::returns_nonnull]]
+void *esk_alloc(size_t size);
+[[gnu::malloc, gnu::returns_nonnull]]
+void *esk_alloc_zeroed(size_t count, size_t size);
 /* Like esk_alloc without the zeroing, for a byte buffer that is written before it is read. */
-[[gnu::malloc, gnu::returns_nonnull]] void *esk_alloc_uninitialized(size_t size);
+[[gnu::malloc, gnu::returns_nonnull]]
+void *esk_alloc_uninitialized(size_t size);
 /* Like realloc. The added bytes are uninitialized, so assign each new element as a whole. */
-[[gnu::returns_nonnull]] void *esk_realloc(void *old, size_t size);
+[[gnu::returns_nonnull]]
+void *esk_realloc(void *old, size_t size);
 /* Returns freed memory to the operating system. This takes milliseconds on a large heap, so call it
  * from an idle worker. */
 void esk_memory_trim(void);
 char *esk_text_copy(const char *text); /* The caller frees the result with free(). */
 /* Returns a formatted string, which the caller frees. */
-[[gnu::format(printf, 1, 2)]] char *esk_text_format(const char *format, ...);
+[[gnu::format(printf, 1, 2)]]
+char *esk_text_format(const char *format, ...);
 
 #define ESK_ARENA_ALIGNMENT ((size_t)16)
 /* Under the address sanitizer, a poisoned gap of its own size follows each allocation in an arena.
@@ -85,8 +90,8 @@ static inline uint8_t *esk_buffer_grow(struct esk_buffer *buffer, size_t more) {
 }
 void esk_buffer_append(struct esk_buffer *buffer, const void *bytes, size_t size);
 void esk_buffer_append_text(struct esk_buffer *buffer, const char *text);
-[[gnu::format(printf, 2, 3)]] void esk_buffer_format(struct esk_buffer *buffer, const char *format,
-                                                     ...);
+[[gnu::format(printf, 2, 3)]]
+void esk_buffer_format(struct esk_buffer *buffer, const char *format, ...);
 void esk_buffer_u8(struct esk_buffer *buffer, uint8_t value);
 void esk_buffer_u16(struct esk_buffer *buffer, uint16_t value);
 void esk_buffer_u32(struct esk_buffer *buffer, uint32_t value);
@@ -109,8 +114,8 @@ struct esk_block {
 struct esk_block *esk_block_create(uint32_t capacity);
 /* Enlarges a block that has only one reference, and returns its possibly new address. The caller
  * must bound `capacity`. */
-[[gnu::returns_nonnull, nodiscard]] struct esk_block *esk_block_grow(struct esk_block *block,
-                                                                     uint32_t capacity);
+[[gnu::returns_nonnull, nodiscard]]
+struct esk_block *esk_block_grow(struct esk_block *block, uint32_t capacity);
 /* Returns a block with one reference that holds exactly a copy of the bytes. */
 struct esk_block *esk_block_copy(struct esk_slice bytes);
 struct esk_block *esk_block_retain(struct esk_block *block);

@@ -3,4 +3,5 @@
  * cmake/commit.cmake generates, so a new commit relinks nothing else. */
 #include "base/version.h"
 
-[[gnu::weak]] const char esk_git_commit[] = "unknown";
+[[gnu::weak]]
+const char esk_git_commit[] = "unknown";

@@ -8,6 +8,7 @@
 #include "model/entries.h"
 
 /* Ends such a switch. A decoded entry never gets here. */
-[[noreturn]] static inline void eski_kind_misrouted(const struct esk_catalogue_change *change) {
+[[noreturn]]
+static inline void eski_kind_misrouted(const struct esk_catalogue_change *change) {
     esk_abort("a catalogue entry of kind %d reached the wrong part", (int)change->kind);
 }

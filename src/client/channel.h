@@ -18,9 +18,9 @@ struct esk_tls_client;
 struct gnutls_certificate_credentials_st;
 
 /* Formats a message into `error`, which may be nullptr, and returns `code`. */
-[[gnu::format(printf, 3, 4)]] enum esk_client_code eski_client_fail(struct esk_client_error *error,
-                                                                    enum esk_client_code code,
-                                                                    const char *format, ...);
+[[gnu::format(printf, 3, 4)]]
+enum esk_client_code eski_client_fail(struct esk_client_error *error, enum esk_client_code code,
+                                      const char *format, ...);
 
 #define ESKI_SERVERS_MAX 64
 

@@ -37,7 +37,8 @@ static int remove_entry(const char *path, const struct stat *status, int kind, s
 
 /* The child process. It inherits the mask that blocks SIGTERM and SIGINT, and its own process group
  * protects it from a SIGKILL for the broker's group. */
-[[noreturn]] static void clean_after_broker(const char *path, const int ends[2]) {
+[[noreturn]]
+static void clean_after_broker(const char *path, const int ends[2]) {
     prctl(PR_SET_NAME, "remove-data");
     close(ends[1]);
     char byte;

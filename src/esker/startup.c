@@ -679,7 +679,8 @@ static enum esk_err start_program(struct startup *startup, struct esk_error *err
 
 /* Exits without cleanup. A failed broker keeps its threads and memory and completes no request in
  * flight, so there is nothing to wait for or to tear down. */
-[[noreturn]] static void end_at_once(int code) {
+[[noreturn]]
+static void end_at_once(int code) {
     esk_log_output_flush();
     _exit(code);
 }

@@ -69,7 +69,8 @@ static bool is_starting(void) {
     return starts;
 }
 
-[[noreturn]] static void end(int code) {
+[[noreturn]]
+static void end(int code) {
     esk_log_output_flush();
     _exit(code);
 }

@@ -23,7 +23,8 @@ static bool is_listed(const char *list, const char *name, const char *ending) {
            nullptr;
 }
 
-[[noreturn]] static void print_help(const struct esk_tool *tool) {
+[[noreturn]]
+static void print_help(const struct esk_tool *tool) {
     printf("Usage: %s %s%sFLAG...\nEsker's version of this command has these flags; see " MANUAL
            ".\n",
            tool->name, tool->operands ?: "", tool->operands != nullptr ? " " : "");

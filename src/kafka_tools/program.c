@@ -21,7 +21,8 @@ static char *format_list(const char *format, va_list arguments) {
     return text;
 }
 
-[[noreturn]] void esk_tool_fail(const char *format, ...) {
+[[noreturn]]
+void esk_tool_fail(const char *format, ...) {
     va_list arguments;
     va_start(arguments, format);
     const char *message = format_list(format, arguments);

@@ -34,8 +34,10 @@ extern struct esk_arena *esk_tool_arena;
 extern const char *esk_tool_failure_prefix;
 
 /* Prints the message, and exits with 1. */
-[[gnu::format(printf, 1, 2)]] [[noreturn]] void esk_tool_fail(const char *format, ...);
-[[gnu::format(printf, 1, 2)]] char *esk_tool_format(const char *format, ...);
+[[gnu::format(printf, 1, 2)]] [[noreturn]]
+void esk_tool_fail(const char *format, ...);
+[[gnu::format(printf, 1, 2)]]
+char *esk_tool_format(const char *format, ...);
 char *esk_tool_text(struct esk_slice bytes); /* A null slice gives "". */
 /* Returns the text before the separator, and moves *rest behind it, or to nullptr if there is none.
  * Returns nullptr if *rest is nullptr. */

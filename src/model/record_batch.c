@@ -272,11 +272,10 @@ static uint64_t prefix_of(struct esk_slice value) {
 }
 
 /* Inlines all callees, because this runs for every record from a Kafka client. */
-[[gnu::flatten]] enum esk_err esk_batch_stats(struct esk_slice records,
-                                              const struct esk_batch_limits *limits,
-                                              const struct esk_batch_header *header,
-                                              struct esk_batch_stats *stats,
-                                              struct esk_error *error) {
+[[gnu::flatten]]
+enum esk_err esk_batch_stats(struct esk_slice records, const struct esk_batch_limits *limits,
+                             const struct esk_batch_header *header, struct esk_batch_stats *stats,
+                             struct esk_error *error) {
     if (header->record_count < 0 || header->last_offset_delta < 0 ||
         header->record_count > (int64_t)header->last_offset_delta + 1 ||
         (limits->dense && header->record_count != (int64_t)header->last_offset_delta + 1)) {

@@ -64,7 +64,8 @@ static void start_alarm(void) {
 }
 
 /* Fills `frames`. The unwinder faults on a damaged stack, and after a call of a null pointer. */
-[[gnu::noinline]] static void unwind(void) {
+[[gnu::noinline]]
+static void unwind(void) {
     if (sigsetjmp(unwinding_failed, 1) == 0) {
         unwinding_thread = gettid();
         pthread_sigmask(SIG_UNBLOCK, &fatal_set, nullptr);

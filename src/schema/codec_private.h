@@ -58,8 +58,8 @@ void eski_json_matcher_destroy(struct eski_json_matcher *matcher); /* Accepts nu
 
 /* --- Failures and limits (conversion.c) --- */
 
-[[gnu::format(printf, 2, 3)]] void eski_set_reason(struct eski_conversion *conversion,
-                                                   const char *format, ...);
+[[gnu::format(printf, 2, 3)]]
+void eski_set_reason(struct eski_conversion *conversion, const char *format, ...);
 /* Sets the reason of a failure and yields false. ESKI_ABORT also makes the failure final. */
 #define ESKI_REFUSE(conversion, ...) (eski_set_reason(conversion, __VA_ARGS__), (bool)false)
 #define ESKI_ABORT(conversion, ...)                                                                \

@@ -26,8 +26,8 @@ static inline void eski_append(struct esk_buffer *buffer, struct esk_slice bytes
 }
 
 /* Returns ESK_ERR_CONFLICT and prefixes the message with "backward-incompatible: ". */
-[[gnu::format(printf, 2, 3)]] enum esk_err eski_incompatible(struct esk_error *error,
-                                                             const char *format, ...);
+[[gnu::format(printf, 2, 3)]]
+enum esk_err eski_incompatible(struct esk_error *error, const char *format, ...);
 
 /* Adds the reference's name to the error if `err` is a failure and `index` denotes a reference, and
  * returns `err`. A source's texts are indexed from 0: first the references, then the main text. */

@@ -39,8 +39,8 @@ struct esk_remote_path esk_remote_manifest_path(struct esk_uuid cluster,
                                                 const struct esk_remote_owner *owner);
 struct esk_remote_path esk_remote_path(const struct esk_remote_owner *owner,
                                        const struct esk_remote_name *name);
-[[gnu::format(printf, 2, 3)]] void esk_remote_path_append(struct esk_remote_path *path,
-                                                          const char *format, ...);
+[[gnu::format(printf, 2, 3)]]
+void esk_remote_path_append(struct esk_remote_path *path, const char *format, ...);
 
 static inline bool esk_tier_same_uuid(struct esk_uuid one, struct esk_uuid other) {
     return memcmp(one.bytes, other.bytes, ESK_UUID_BYTES) == 0;

@@ -37,7 +37,8 @@ struct sim_result {
 };
 
 /* Fails the run, keeping only the first reason. The scenario should return as soon as it can. */
-[[gnu::format(printf, 2, 3)]] void sim_run_fail(struct sim_run *run, const char *format, ...);
+[[gnu::format(printf, 2, 3)]]
+void sim_run_fail(struct sim_run *run, const char *format, ...);
 
 /* Runs one seed in this process. */
 void sim_run_seed(sim_scenario scenario, uint64_t seed, bool trace, struct sim_result *result);

@@ -183,8 +183,8 @@ def provide_environment(python: Tool, groups: list[str]) -> None:
 def main(groups: list[str]) -> None:
     table = tomllib.loads((HERE / "toolchain.toml").read_text("utf-8"))
     tools = {name: Tool(name, **row) for name, row in table.items()}
-    provide_tools([tool for tool in tools.values() if tool.group in groups or tool.name == "python"],
-                  pathlib.Path(os.environ["ESKER_TOOLS"]))
+    wanted = [tool for tool in tools.values() if tool.group in groups or tool.name == "python"]
+    provide_tools(wanted, pathlib.Path(os.environ["ESKER_TOOLS"]))
     provide_environment(tools["python"], groups)
 
 

@@ -29,9 +29,9 @@ struct esk_mirror_step {
     bool has_acl_error;    /* The last copying of ACLs has failed. */
     bool may_lack_denials; /* It has failed before the source's DENYs were in force. */
     /* Reports something that cannot be copied. Each round replaces the warnings of the last. */
-    [[gnu::format(printf, 3, 4)]] void (*warn)(struct esk_mirror_step *step,
-                                               enum esk_mirror_warning kind, const char *format,
-                                               ...);
+    [[gnu::format(printf, 3, 4)]]
+    void (*warn)(struct esk_mirror_step *step, enum esk_mirror_warning kind, const char *format,
+                 ...);
     /* Reports something that a promotion would leave behind, and refuses it unless it is forced. */
     void (*object)(struct esk_mirror_step *step, enum esk_mirror_warning kind, const char *text);
     /* Called once, also inside the starting call. An error becomes a warning and prevents a

@@ -15,10 +15,12 @@ bool esk_interrupted(void);
 /* Works like poll(2), but also fails with EINTR if a signal arrived before the call. */
 int esk_interrupt_poll(struct pollfd *pollers, size_t count, int timeout_ms);
 /* Sets the message to print if the process has to end immediately; "" prints nothing. */
-[[gnu::format(printf, 1, 2)]] void esk_interrupt_set_message(const char *format, ...);
+[[gnu::format(printf, 1, 2)]]
+void esk_interrupt_set_message(const char *format, ...);
 /* Ends the process by the received signal, if any. Call this after the command has reported its
  * progress. */
 void esk_interrupt_end(void);
 
 /* Ends the process by the signal, even if the signal is handled, ignored or blocked. */
-[[noreturn]] void esk_exit_by_signal(int number);
+[[noreturn]]
+void esk_exit_by_signal(int number);

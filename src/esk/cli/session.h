@@ -45,7 +45,8 @@ const char *esk_key_hint(const struct esk_client_identity *identity);
 typedef int esk_command_function(struct esk_session *session);
 
 /* Writes "esk: ..." to stderr, escaping control characters on a terminal, and returns `code`. */
-[[gnu::format(printf, 2, 3)]] int esk_print_error(int code, const char *format, ...);
+[[gnu::format(printf, 2, 3)]]
+int esk_print_error(int code, const char *format, ...);
 
 /* Works like esk_session_exchange but prints no error. Sets *was_sent if the broker may have
  * executed the request. */

@@ -39,9 +39,9 @@ int esk_listing_get(struct esk_session *session, const char *path, const char *n
                     const struct esk_column *columns);
 
 /* Sends a request and, on success, prints the formatted line. body.data is nullptr for no body. */
-[[gnu::format(printf, 5, 6)]] int esk_listing_do(struct esk_session *session, const char *method,
-                                                 const char *path, struct esk_slice body,
-                                                 const char *format, ...);
+[[gnu::format(printf, 5, 6)]]
+int esk_listing_do(struct esk_session *session, const char *method, const char *path,
+                   struct esk_slice body, const char *format, ...);
 
 /* Sends a DELETE for each argument, with `before` as the path prefix, and prints the argument
  * followed by `done`. A rejected argument is reported and the rest are still processed. */

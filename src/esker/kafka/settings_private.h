@@ -36,8 +36,8 @@ struct eski_kafka_secret {
 
 /* --- settings.c --- */
 
-[[gnu::format(printf, 2, 3)]] char *eski_kafka_text(struct esk_kafka_config *config,
-                                                    const char *format, ...);
+[[gnu::format(printf, 2, 3)]]
+char *eski_kafka_text(struct esk_kafka_config *config, const char *format, ...);
 /* Returns the next item of *list without its blanks, or nullptr. *list may be nullptr. */
 char *eski_kafka_item(struct esk_kafka_config *config, const char **list, const char *separators);
 /* Returns the name in lower case, with one dot for each run of dots, dashes and underscores. The
@@ -57,10 +57,9 @@ static inline const char *eski_kafka_value(const struct eski_kafka_setting *sett
 bool eski_kafka_flag(struct esk_kafka_config *config, const char *name, bool otherwise);
 /* Records an outcome, unless the setting has a worse one. `setting` is nullptr for a remark about
  * the configuration as a whole. */
-[[gnu::format(printf, 4, 5)]] void eski_kafka_mark(struct esk_kafka_config *config,
-                                                   struct eski_kafka_setting *setting,
-                                                   enum eski_kafka_outcome outcome,
-                                                   const char *format, ...);
+[[gnu::format(printf, 4, 5)]]
+void eski_kafka_mark(struct esk_kafka_config *config, struct eski_kafka_setting *setting,
+                     enum eski_kafka_outcome outcome, const char *format, ...);
 /* Returns the option's value if the user has given it, or else nullptr. */
 const char *eski_kafka_users_option(const struct esk_kafka_config *config, enum esk_option option);
 /* Sets an option, or clears it if `text` is nullptr. An invalid value refuses `setting`. */

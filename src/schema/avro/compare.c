@@ -66,8 +66,9 @@ static void place(const struct comparison *comparison, char text[256]) {
                    (const char *)path->data);
 }
 
-[[gnu::noinline]] static bool changed(struct comparison *comparison, const struct eski_avro *reader,
-                                      const struct eski_avro *writer) {
+[[gnu::noinline]]
+static bool changed(struct comparison *comparison, const struct eski_avro *reader,
+                    const struct eski_avro *writer) {
     char where[256];
     char from[256];
     char to[256];
@@ -78,8 +79,8 @@ static void place(const struct comparison *comparison, char text[256]) {
     return false;
 }
 
-[[gnu::noinline]] static bool about(struct comparison *comparison, const char *format,
-                                    struct esk_slice name) {
+[[gnu::noinline]]
+static bool about(struct comparison *comparison, const char *format, struct esk_slice name) {
     char text[300];
     (void)snprintf(text, sizeof text, format, name.size > 200 ? 200 : (int)name.size,
                    (const char *)name.data);
@@ -87,8 +88,8 @@ static void place(const struct comparison *comparison, char text[256]) {
     return false;
 }
 
-[[gnu::noinline]] static bool not_taken(struct comparison *comparison,
-                                        const struct eski_avro *writer) {
+[[gnu::noinline]]
+static bool not_taken(struct comparison *comparison, const struct eski_avro *writer) {
     char where[256];
     char text[256];
     place(comparison, where);

@@ -88,8 +88,8 @@ struct eski_json_check {
 
 /* Returns the quoted path, such as "'a.b'", or "the schema" at the root. */
 const char *eski_json_path_text(const struct eski_json_check *check, char text[256]);
-[[gnu::format(printf, 2, 3)]] enum esk_err eski_json_refuse(const struct eski_json_check *check,
-                                                            const char *format, ...);
+[[gnu::format(printf, 2, 3)]]
+enum esk_err eski_json_refuse(const struct eski_json_check *check, const char *format, ...);
 /* Fails with a text such as "new schema narrows 'maximum' of 'a'". */
 enum esk_err eski_json_narrows(const struct eski_json_check *check, const char *keyword);
 /* Returns ESK_ERR_INVALID for an exceeded work limit. */

@@ -6,6 +6,7 @@
 #include "wire/json/source.h"
 #include "wire/json/validate.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 enum shape { ANY, NUMBER, STRING, ARRAY, SCHEMA, SCHEMA_LIST, SCHEMA_MAP };
@@ -225,7 +226,7 @@ static void compile(struct eski_json_graph *graph, struct eski_json_node *node) 
         return; /* These drafts ignore the keywords next to a reference. */
     }
     bool has_tuple = esk_json_find(&node->value, "items", &value) && value.type == ESK_JSON_ARRAY;
-    for (const struct keyword *at = keywords; at < keywords + sizeof keywords / sizeof *at; at++) {
+    for (const struct keyword *at = keywords; at < keywords + countof(keywords); at++) {
         if (draft < at->since || !esk_json_find(&node->value, at->name, &value) ||
             !has_shape(&value, at->shape) ||
             (!has_tuple && strcmp(at->name, "additionalItems") == 0)) {

@@ -24,8 +24,8 @@ struct eski_proto_parser {
 };
 
 /* Returns ESK_ERR_INVALID with the line number in the error text. */
-[[gnu::format(printf, 2, 3)]] enum esk_err eski_token_refuse(const struct eski_proto_parser *parser,
-                                                             const char *format, ...);
+[[gnu::format(printf, 2, 3)]]
+enum esk_err eski_token_refuse(const struct eski_proto_parser *parser, const char *format, ...);
 /* Reads the next token. */
 enum esk_err eski_token_advance(struct eski_proto_parser *parser);
 /* Returns whether the current token is this word or punctuation mark. */

@@ -15,7 +15,8 @@ static void draw_salt(void *bytes, size_t size) {
     const int failed = getentropy(bytes, size);
     ESK_ASSERT(!failed);
 }
-[[gnu::alias("draw_salt")]] extern typeof(draw_salt) salt __asm__("__wrap_arc4random_buf");
+[[gnu::alias("draw_salt")]]
+extern typeof(draw_salt) salt __asm__("__wrap_arc4random_buf");
 
 struct reading {
     XML_Parser parser;

@@ -101,7 +101,8 @@ static inline void decode_real(double real, esk_json_value *value) {
     }
 }
 
-[[gnu::always_inline]] static inline void decode(dom::element element, esk_json_value *value) {
+[[gnu::always_inline]]
+static inline void decode(dom::element element, esk_json_value *value) {
     switch (element.type()) {
     case dom::element_type::STRING:
         value->type = ESK_JSON_STRING;

@@ -44,8 +44,8 @@ static inline uint64_t find_strings(struct carry *carry, uint64_t quotes, uint64
 
 /* Classifies the block at `base`. It is inlined so that a caller pays only for the marks that it
  * uses. */
-[[gnu::always_inline]] static inline struct marks scan(struct esk_slice text, size_t base,
-                                                       struct carry *carry) {
+[[gnu::always_inline]]
+static inline struct marks scan(struct esk_slice text, size_t base, struct carry *carry) {
     const uint8_t *block = text.data + base;
     uint8_t last[BLOCK_BYTES];
     if (text.size - base < BLOCK_BYTES) {

@@ -109,8 +109,9 @@ static inline uint8_t *escape_block(uint8_t *to, const uint8_t *from, size_t siz
 
 /* Escapes as much as fits, up to the first byte outside ASCII unless `is_utf8` is known. Returns
  * the number of bytes consumed. */
-[[gnu::always_inline]] static inline size_t escape_run(struct esk_slice text, bool is_utf8,
-                                                       uint8_t **at, const uint8_t *end_of_room) {
+[[gnu::always_inline]]
+static inline size_t escape_run(struct esk_slice text, bool is_utf8, uint8_t **at,
+                                const uint8_t *end_of_room) {
     uint8_t *to = *at, last[2 * BLOCK_BYTES];
     size_t done = 0;
     while (text.size - done >= ESK_VECTOR_BYTES && end_of_room - to >= BLOCK_ROOM_BYTES) {

@@ -30,8 +30,8 @@ static inline void *take_bytes(struct decoder *d, size_t size) {
 }
 
 /* Decodes one fixed-size value. The caller has checked that its bytes are available. */
-[[gnu::always_inline]] static inline void decode_fixed(unsigned kind, void *out,
-                                                       const uint8_t *at) {
+[[gnu::always_inline]]
+static inline void decode_fixed(unsigned kind, void *out, const uint8_t *at) {
     switch (kind) {
     case ESK_KAFKA_BOOL:
         *(bool *)out = *at != 0;
@@ -70,8 +70,9 @@ static inline void *take_bytes(struct decoder *d, size_t size) {
 }
 
 /* Reads the length prefix of a string, bytes, records or array. A negative length means null. */
-[[gnu::always_inline]] static inline const uint8_t *
-read_length(const struct decoder *d, unsigned kind, const uint8_t *at, int32_t *length) {
+[[gnu::always_inline]]
+static inline const uint8_t *read_length(const struct decoder *d, unsigned kind, const uint8_t *at,
+                                         int32_t *length) {
     switch (kind) {
     case ESK_KAFKA_STRING:
         if (d->end - at < 2)
@@ -98,10 +99,9 @@ read_length(const struct decoder *d, unsigned kind, const uint8_t *at, int32_t *
     }
 }
 
-[[gnu::always_inline]] static inline const uint8_t *decode_slice(const struct decoder *d,
-                                                                 unsigned kind, unsigned flags,
-                                                                 struct esk_slice *out,
-                                                                 const uint8_t *at) {
+[[gnu::always_inline]]
+static inline const uint8_t *decode_slice(const struct decoder *d, unsigned kind, unsigned flags,
+                                          struct esk_slice *out, const uint8_t *at) {
     int32_t length;
     at = read_length(d, kind, at, &length);
     if (at == nullptr)
@@ -149,9 +149,10 @@ static const uint8_t *decode_elements(struct decoder *d, const struct esk_kafka_
     return at;
 }
 
-[[gnu::always_inline]] static inline const uint8_t *
-decode_array_of(struct decoder *d, const struct esk_kafka_op *op, unsigned kind,
-                struct esk_kafka_array *out, const uint8_t *at) {
+[[gnu::always_inline]]
+static inline const uint8_t *decode_array_of(struct decoder *d, const struct esk_kafka_op *op,
+                                             unsigned kind, struct esk_kafka_array *out,
+                                             const uint8_t *at) {
     int32_t count;
     at = read_length(d, kind, at, &count);
     if (at == nullptr)
@@ -264,15 +265,17 @@ static const uint8_t *decode_tags(struct decoder *d, const struct esk_kafka_layo
  * compiler turns into a jump. A separate jump per kind is predicted far better than the single jump
  * of a switch, and this dispatch dominates the decoding time. */
 
-[[gnu::always_inline]] static inline const uint8_t *
-next(struct decoder *d, const struct esk_kafka_op *op, const struct esk_kafka_op *ops_end,
-     uint8_t *out, const uint8_t *at, const uint8_t *end) {
+[[gnu::always_inline]]
+static inline const uint8_t *next(struct decoder *d, const struct esk_kafka_op *op,
+                                  const struct esk_kafka_op *ops_end, uint8_t *out,
+                                  const uint8_t *at, const uint8_t *end) {
     if (at == nullptr || ++op == ops_end)
         return at;
     return steps[op->kind](d, op, ops_end, out, at, end);
 }
 
-[[gnu::always_inline]] static inline const uint8_t *
+[[gnu::always_inline]]
+static inline const uint8_t *
 fixed(unsigned kind, ptrdiff_t size, struct decoder *d, const struct esk_kafka_op *op,
       const struct esk_kafka_op *ops_end, uint8_t *out, const uint8_t *at, const uint8_t *end) {
     if (end - at < size)

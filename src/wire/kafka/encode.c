@@ -48,8 +48,8 @@ static inline void done(struct encoder *e, const uint8_t *at) {
     e->output->size = (size_t)(at - e->output->data);
 }
 
-[[gnu::always_inline]] static inline uint8_t *encode_fixed(unsigned kind, const void *member,
-                                                           uint8_t *at) {
+[[gnu::always_inline]]
+static inline uint8_t *encode_fixed(unsigned kind, const void *member, uint8_t *at) {
     switch (kind) {
     case ESK_KAFKA_BOOL:
         *at = *(const bool *)member ? 1 : 0;

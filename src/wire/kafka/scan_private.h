@@ -13,14 +13,12 @@ static inline size_t eski_scan_left(const struct esk_kafka_scan *scan) {
 }
 
 /* Records a failure at `position`, unless one is already recorded, and returns false. */
-[[gnu::format(printf, 5, 6)]] bool eski_scan_fail(struct esk_kafka_scan *scan,
-                                                  const struct esk_kafka_scan_node *parent,
-                                                  const struct esk_kafka_field *field,
-                                                  size_t position, const char *format, ...);
-[[gnu::format(printf, 5, 6)]] void eski_scan_warn(struct esk_kafka_scan *scan,
-                                                  const struct esk_kafka_scan_node *parent,
-                                                  const struct esk_kafka_field *field,
-                                                  size_t position, const char *format, ...);
+[[gnu::format(printf, 5, 6)]]
+bool eski_scan_fail(struct esk_kafka_scan *scan, const struct esk_kafka_scan_node *parent,
+                    const struct esk_kafka_field *field, size_t position, const char *format, ...);
+[[gnu::format(printf, 5, 6)]]
+void eski_scan_warn(struct esk_kafka_scan *scan, const struct esk_kafka_scan_node *parent,
+                    const struct esk_kafka_field *field, size_t position, const char *format, ...);
 bool eski_scan_needs(struct esk_kafka_scan *scan, const struct esk_kafka_scan_node *parent,
                      const struct esk_kafka_field *field, uint64_t bytes);
 

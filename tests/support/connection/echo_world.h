@@ -69,8 +69,9 @@ static inline void echo_closed(struct esk_connection *) {
     pthread_mutex_unlock(&world.mutex);
 }
 
-[[maybe_unused]] static const struct esk_protocol_ops echo_ops = {echo_opened, echo_serve,
-                                                                  echo_expired, echo_closed};
+[[maybe_unused]]
+static const struct esk_protocol_ops echo_ops = {echo_opened, echo_serve, echo_expired,
+                                                 echo_closed};
 
 static inline void start_loops(void) {
     world.closed = 0;

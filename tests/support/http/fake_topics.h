@@ -59,10 +59,10 @@ void esk_broker_topic_configure(struct esk_broker_shard *shard,
                                 struct esk_topic_operation *operation) {
     topic_operation(shard, operation, false);
 }
-[[gnu::alias("esk_broker_topic_configure")]] void
-esk_broker_topic_grow(struct esk_broker_shard *shard, struct esk_topic_operation *operation);
-[[gnu::alias("esk_broker_topic_configure")]] void
-esk_broker_topic_delete(struct esk_broker_shard *shard, struct esk_topic_operation *operation);
+[[gnu::alias("esk_broker_topic_configure")]]
+void esk_broker_topic_grow(struct esk_broker_shard *shard, struct esk_topic_operation *operation);
+[[gnu::alias("esk_broker_topic_configure")]]
+void esk_broker_topic_delete(struct esk_broker_shard *shard, struct esk_topic_operation *operation);
 
 static inline void describe_done(void *context, enum esk_err err) {
     struct esk_topic_description *description = context;

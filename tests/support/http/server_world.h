@@ -32,9 +32,11 @@ static struct {
 } world;
 
 /* If not nullptr, changes the HTTP options before the server is created. */
-[[maybe_unused]] static void (*adjust)(struct esk_http_options *options);
+[[maybe_unused]]
+static void (*adjust)(struct esk_http_options *options);
 
-[[maybe_unused]] static char logged[4096]; /* The last log line. */
+[[maybe_unused]]
+static char logged[4096]; /* The last log line. */
 
 static inline int64_t log_wall_ms(void *) {
     return 0;

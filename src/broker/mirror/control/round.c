@@ -72,7 +72,8 @@ static const struct {
         vsnprintf(text, sizeof(text), format, arguments);                                          \
         va_end(arguments);                                                                         \
     }                                                                                              \
-    [[gnu::format(printf, 3, 4)]] while (0)
+    [[gnu::format(printf, 3, 4)]]                                                                  \
+    while (0)
 
 static void warn(struct esk_mirror_step *step, enum esk_mirror_warning kind, const char *format,
                  ...);

@@ -76,11 +76,12 @@ void eski_round_fini(struct eski_round *round);
 
 void eski_round_release(struct eski_round *round); /* Gives up a hold. */
 /* Records an error and warns of it. The step continues. */
-[[gnu::format(printf, 3, 4)]] void eski_round_fail(struct eski_round *round, enum esk_err err,
-                                                   const char *format, ...);
+[[gnu::format(printf, 3, 4)]]
+void eski_round_fail(struct eski_round *round, enum esk_err err, const char *format, ...);
 /* Warns of something that a promotion would leave behind, and refuses it unless it is forced. */
-[[gnu::format(printf, 3, 4)]] void
-eski_round_object(struct eski_round *round, enum esk_mirror_warning kind, const char *format, ...);
+[[gnu::format(printf, 3, 4)]]
+void eski_round_object(struct eski_round *round, enum esk_mirror_warning kind, const char *format,
+                       ...);
 /* Returns whether the round has an error after which it need not look for further ones. */
 static inline bool eski_round_is_refused(const struct eski_round *round) {
     return round->step.is_final && !round->is_dry_run && round->error.code != ESK_OK;

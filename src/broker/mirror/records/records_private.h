@@ -143,8 +143,8 @@ bool eski_feed_claim(struct eski_mirror_records *records, uint64_t request,
  */
 void eski_feed_write(struct eski_feed *feed, struct esk_partition *partition, const char *failure);
 /* Fails the partition for good. */
-[[gnu::format(printf, 2, 3)]] void eski_feed_fail(const struct eski_feed_view *view,
-                                                  const char *format, ...);
+[[gnu::format(printf, 2, 3)]]
+void eski_feed_fail(const struct eski_feed_view *view, const char *format, ...);
 /* These functions return to the first step after a pause. `error` is copied, and may be nullptr. */
 void eski_feed_retry(struct eski_feed *feed, const char *error);
 void eski_feed_block(struct eski_feed *feed, const char *error);

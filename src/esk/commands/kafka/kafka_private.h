@@ -14,7 +14,8 @@ int eski_kafka_decode(int argc, char **argv);
 int eski_kafka_encode(int argc, char **argv);
 
 /* Prints a usage error to stderr and returns ESKI_EXIT_USAGE. */
-[[gnu::format(printf, 1, 2)]] int eski_kafka_usage_error(const char *format, ...);
+[[gnu::format(printf, 1, 2)]]
+int eski_kafka_usage_error(const char *format, ...);
 /* Parses a version or API key from 0 to 32767. */
 bool eski_kafka_number(const char *text, int *number);
 

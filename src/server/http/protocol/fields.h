@@ -36,8 +36,8 @@ bool esk_request_names_member(const struct esk_request *request, struct esk_slic
 
 /* Appends a sentence to the response's X-Es-Warning header, truncated to fit. Bytes other than
  * printable ASCII become '?'. */
-[[gnu::format(printf, 2, 3)]] void esk_request_warn(struct esk_request *request, const char *format,
-                                                    ...);
+[[gnu::format(printf, 2, 3)]]
+void esk_request_warn(struct esk_request *request, const char *format, ...);
 
 /* A query parameter for esk_query_read to decode. Parameters that the handler does not list cause a
  * warning. */

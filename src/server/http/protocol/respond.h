@@ -15,8 +15,8 @@ void esk_respond_fill_status(struct esk_request *request, int status, esk_reques
 /* Responds with an error. The client sees the message, unless the error is internal. */
 void esk_respond_error(struct esk_request *request, enum esk_err err,
                        const struct esk_error *error);
-[[gnu::format(printf, 3, 4)]] void
-esk_respond_error_text(struct esk_request *request, enum esk_err err, const char *format, ...);
+[[gnu::format(printf, 3, 4)]]
+void esk_respond_error_text(struct esk_request *request, enum esk_err err, const char *format, ...);
 /* Writes the members of an error response that programs read: `code`, `maybe_written` and, if
  * request->error_resource is set, `resource`. esk_respond_error does so by itself. */
 void esk_error_write_code(struct esk_json_writer *writer, const struct esk_request *request,

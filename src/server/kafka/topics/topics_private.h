@@ -26,8 +26,9 @@ struct eski_outcome {
 #define ESKI_ACCEPTED ((struct eski_outcome){0})
 
 /* Returns an outcome with `code` and a formatted message, and marks the call as failed. */
-[[gnu::format(printf, 3, 4)]] struct eski_outcome
-eski_outcome_refused(struct esk_kafka_call *call, int16_t code, const char *format, ...);
+[[gnu::format(printf, 3, 4)]]
+struct eski_outcome eski_outcome_refused(struct esk_kafka_call *call, int16_t code,
+                                         const char *format, ...);
 /* Converts a broker result to an outcome, and marks the call as failed unless `err` is ESK_OK.
  * ESK_ERR_INVALID becomes `invalid_code`. */
 struct eski_outcome eski_outcome_of(struct esk_kafka_call *call, enum esk_err err,

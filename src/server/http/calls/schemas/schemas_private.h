@@ -102,8 +102,8 @@ void eski_schema_references_write(struct esk_json_writer *writer, struct esk_sli
 
 /* errors.c */
 /* Responds with an HTTP status and, on Confluent's routes, the registry's error_code. */
-[[gnu::format(printf, 4, 5)]] void eski_registry_fail(struct esk_request *request, int status,
-                                                      int code, const char *format, ...);
+[[gnu::format(printf, 4, 5)]]
+void eski_registry_fail(struct esk_request *request, int status, int code, const char *format, ...);
 /* Responds with the registry error for a failed operation. */
 void eski_registry_fail_operation(struct esk_schema_operation *operation, enum esk_err err);
 void eski_registry_unknown_subject(struct esk_request *request);
