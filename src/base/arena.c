@@ -2,10 +2,10 @@
 /* An arena is a list of chunks, newest first, and allocates from the newest chunk. The limit counts
  * whole chunks. An allocation that would grow the arena past the limit returns nullptr. */
 #include "base/assert.h"
-#include "base/checked.h"
 #include "base/memory.h"
 #include "base/min_max.h"
 
+#include <stdckdint.h>
 #include <stdlib.h>
 
 /* The size of an arena's first chunk, which is enough for a small request. */
@@ -62,7 +62,7 @@ void esk_arena_reset(struct esk_arena *arena) {
 
 bool esk_arena_expand(struct esk_arena *arena, size_t size) {
     size_t needed;
-    if (ESK_ADD_OVERFLOWS(size, sizeof(struct esk_arena_chunk), &needed)) {
+    if (ckd_add(&needed, size, sizeof(struct esk_arena_chunk))) {
         return false;
     }
     size_t bytes = arena->chunks ? arena->chunks->bytes * 2 : CHUNK_BYTES_FIRST;
@@ -91,14 +91,13 @@ void *esk_arena_alloc(struct esk_arena *arena, size_t size) {
 
 void *esk_arena_alloc_array(struct esk_arena *arena, size_t count, size_t size) {
     size_t bytes;
-    return ESK_MULTIPLY_OVERFLOWS(count, size, &bytes) ? nullptr : esk_arena_alloc(arena, bytes);
+    return ckd_mul(&bytes, count, size) ? nullptr : esk_arena_alloc(arena, bytes);
 }
 
 char *esk_arena_text(struct esk_arena *arena, struct esk_slice bytes) {
     size_t size;
-    char *text = ESK_ADD_OVERFLOWS(bytes.size, (size_t)1, &size)
-                     ? nullptr
-                     : esk_arena_alloc_uninitialized(arena, size);
+    char *text = ckd_add(&size, bytes.size, (size_t)1) ? nullptr
+                                                       : esk_arena_alloc_uninitialized(arena, size);
     if (!text) {
         return nullptr;
     }

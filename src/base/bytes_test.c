@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests byte cursors: round trips, varint boundaries, and that failure is sticky. */
+#include "base/align.h"
 #include "base/bytes.h"
-#include "base/checked.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdckdint.h>
 
 #include <cmocka.h>
 
@@ -109,10 +110,10 @@ static void slices_compare_by_bytes_then_length(void **) {
 static void checked_arithmetic_reports_overflow(void **) {
     uint32_t sum;
     size_t product;
-    assert_true(ESK_ADD_OVERFLOWS(UINT32_MAX, 1u, &sum));
-    assert_false(ESK_ADD_OVERFLOWS(UINT32_MAX - 1, 1u, &sum));
+    assert_true(ckd_add(&sum, UINT32_MAX, 1u));
+    assert_false(ckd_add(&sum, UINT32_MAX - 1, 1u));
     assert_int_equal(sum, UINT32_MAX);
-    assert_true(ESK_MULTIPLY_OVERFLOWS(SIZE_MAX / 2, (size_t)3, &product));
+    assert_true(ckd_mul(&product, SIZE_MAX / 2, (size_t)3));
     assert_int_equal(ESK_ALIGN_UP(4097, 4096), 8192);
     assert_int_equal(ESK_ALIGN_UP(4096, 4096), 4096);
 }

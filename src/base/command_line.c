@@ -2,10 +2,10 @@
 /* Command-line parsing and help formatting. The edit distance keeps only one row of its table. */
 #include "base/command_line.h"
 
-#include "base/checked.h"
 #include "base/min_max.h"
 
 #include <ctype.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -49,8 +49,7 @@ bool esk_quantity_read(const char *text, enum esk_quantity quantity, uint64_t *n
     const char *at = text;
     uint64_t value = 0;
     for (; *at >= '0' && *at <= '9'; at++) {
-        if (ESK_MULTIPLY_OVERFLOWS(value, 10, &value) ||
-            ESK_ADD_OVERFLOWS(value, (uint64_t)(*at - '0'), &value)) {
+        if (ckd_mul(&value, value, 10) || ckd_add(&value, value, (uint64_t)(*at - '0'))) {
             return false;
         }
     }
@@ -68,9 +67,8 @@ bool esk_quantity_read(const char *text, enum esk_quantity quantity, uint64_t *n
     at += strspn(at, " ");
     for (const struct unit *unit = units_of[quantity]; unit->name; unit++) {
         if ((is_size ? strcasecmp(at, unit->name) : strcmp(at, unit->name)) == 0) {
-            return (scale == 1 || unit->factor > 1) &&
-                   !ESK_MULTIPLY_OVERFLOWS(value, unit->factor, number) &&
-                   !ESK_ADD_OVERFLOWS(*number, fraction * unit->factor / scale, number);
+            return (scale == 1 || unit->factor > 1) && !ckd_mul(number, value, unit->factor) &&
+                   !ckd_add(number, *number, fraction * unit->factor / scale);
         }
     }
     return false;

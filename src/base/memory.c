@@ -4,11 +4,11 @@
 #include "base/memory.h"
 
 #include "base/assert.h"
-#include "base/checked.h"
 #include "base/min_max.h"
 
 #include <malloc.h>
 #include <stdarg.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -86,7 +86,7 @@ void esk_buffer_fini(struct esk_buffer *buffer) {
 
 uint8_t *esk_buffer_expand(struct esk_buffer *buffer, size_t more) {
     size_t needed;
-    bool overflows = ESK_ADD_OVERFLOWS(buffer->size, more, &needed);
+    bool overflows = ckd_add(&needed, buffer->size, more);
     ESK_ASSERT(!overflows && needed <= SIZE_MAX / 2);
     size_t capacity = buffer->capacity * 2;
     capacity = ESK_MAX(capacity, FIRST_BUFFER_BYTES);

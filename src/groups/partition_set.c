@@ -4,6 +4,7 @@
 
 #include "model/limits.h"
 
+#include <stdckdint.h>
 #include <stdlib.h>
 
 static_assert(ESK_TOPIC_PARTITIONS_MAX <= 1 << ESK_TOPIC_PARTITION_INDEX_BITS, "a partition fits");
@@ -18,7 +19,7 @@ struct set_writer {
 void esk_partition_set_advance(struct esk_partition_set_cursor *cursor) {
     uint64_t distance = esk_read_uvarint(&cursor->reader);
     if (cursor->reader.failed || distance == 0 ||
-        __builtin_add_overflow(cursor->topic_partition, distance, &cursor->topic_partition)) {
+        ckd_add(&cursor->topic_partition, cursor->topic_partition, distance)) {
         cursor->topic_partition = ESK_PARTITION_SET_END;
     }
 }

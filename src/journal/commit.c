@@ -15,8 +15,8 @@
  * take twice as long. */
 #include "journal/journal_private.h"
 
+#include "base/align.h"
 #include "base/assert.h"
-#include "base/checked.h"
 #include "base/min_max.h"
 #include "base/mutation.h"
 #include "journal/deferral.h"

@@ -10,7 +10,7 @@
  * that a load of two thirds of a disk's bandwidth would keep the disk fully busy. */
 #include "journal/journal_private.h"
 
-#include "base/checked.h"
+#include "base/align.h"
 #include "platform/disk_load.h"
 #include "platform/disk_scheduler.h"
 

@@ -9,8 +9,8 @@
  * original, and overwriting such files can fail on a full disk. */
 #include "journal/journal_private.h"
 
+#include "base/align.h"
 #include "base/assert.h"
-#include "base/checked.h"
 #include "base/memory.h"
 #include "base/mutation.h"
 

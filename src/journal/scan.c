@@ -12,8 +12,8 @@
  * All calls block, and must run on a worker. */
 #include "journal/files_private.h"
 
+#include "base/align.h"
 #include "base/assert.h"
-#include "base/checked.h"
 #include "base/memory.h"
 #include "base/mutation.h"
 #include "platform/disk_scheduler.h"

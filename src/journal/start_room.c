@@ -3,7 +3,7 @@
  * show whether there is room, because statvfs reports neither a user's quota nor shared blocks. */
 #include "journal/start_room.h"
 
-#include "base/checked.h"
+#include "base/align.h"
 #include "base/min_max.h"
 #include "journal/evidence_private.h"
 #include "journal/recovery_private.h"

@@ -8,6 +8,8 @@
 #include "model/delayed_job.h"
 #include "model/limits.h"
 
+#include <stdckdint.h>
+
 static void read_header(const uint8_t *at, struct esk_batch_header *header) {
     *header = (struct esk_batch_header){
         .base_offset = (int64_t)esk_load_u64(at + ESK_BATCH_AT_BASE_OFFSET),
@@ -310,7 +312,7 @@ enum esk_err esk_batch_stats(struct esk_slice records, const struct esk_batch_li
             (limits->dense && record.offset_delta != number)) {
             return malformed(number, "wrong offset delta", error);
         }
-        if (__builtin_add_overflow(header->base_timestamp_ms, record.timestamp_delta, &timestamp)) {
+        if (ckd_add(&timestamp, header->base_timestamp_ms, record.timestamp_delta)) {
             return malformed(number, "timestamp out of range", error);
         }
         last_delta = record.offset_delta;

@@ -2,7 +2,7 @@
 /* Implements disk_queue_private.h. */
 #include "platform/disk_queue_private.h"
 
-#include "base/checked.h"
+#include "base/align.h"
 #include "base/list.h"
 #include "base/min_max.h"
 #include "base/mutation.h"

@@ -3,7 +3,7 @@
  * Event loops take the mutex too, so no I/O happens under it. */
 #include "platform/disk_scheduler.h"
 
-#include "base/checked.h"
+#include "base/align.h"
 #include "base/list.h"
 #include "base/memory.h"
 #include "base/min_max.h"

@@ -4,6 +4,8 @@
  * changed. */
 #include "queues/index.h"
 
+#include <stdckdint.h>
+
 #define FILTER_BITS (64 * ESK_QUEUE_FILTER_WORDS)
 /* The Bloom filter bits set for each lock holder. This gives a full block a false positive rate of
  * 1 in 400. */
@@ -51,7 +53,7 @@ bool esk_queue_run_read(struct esk_reader *reader, uint64_t *offset, struct esk_
     }
     return !reader->failed && count > 0 && count <= ESK_QUEUE_TRACKED_MAX &&
            run->first <= INT64_MAX && (run->holder == 0 || run->deliveries > 0) &&
-           !__builtin_add_overflow(run->end, done, offset) && *offset <= INT64_MAX;
+           !ckd_add(offset, run->end, done) && *offset <= INT64_MAX;
 }
 
 const struct esk_queue_block *esk_queue_index_match(const struct esk_queue_encoded *encoded,

@@ -9,8 +9,8 @@
  */
 #include "runtime/loop.h"
 
+#include "base/align.h"
 #include "base/assert.h"
-#include "base/checked.h"
 #include "base/list.h"
 #include "base/min_max.h"
 #include "base/time_units.h"

@@ -9,8 +9,8 @@
  * is loaded again. */
 #include "tier/cache_entry_private.h"
 
+#include "base/align.h"
 #include "base/assert.h"
-#include "base/checked.h"
 #include "base/min_max.h"
 #include "base/mutation.h"
 #include "observe/limits.h"

@@ -8,6 +8,7 @@
 #include "broker/report/scrape_private.h"
 #include "observe/exposition.h"
 
+#include <stdckdint.h>
 #include <stdio.h>
 
 static void write_series(struct esk_buffer *out, enum esk_metric metric, uint64_t value) {
@@ -89,7 +90,7 @@ static void write_health(const struct esk_broker_shard *shard,
     write_node_reasons(overview, &health, out);
     write_node_names(shard, overview, out);
     uint64_t skew_ns;
-    if (__builtin_mul_overflow(esk_broker_clock_skew_ms(shard->broker), ESK_NS_PER_MS, &skew_ns)) {
+    if (ckd_mul(&skew_ns, esk_broker_clock_skew_ms(shard->broker), ESK_NS_PER_MS)) {
         skew_ns = UINT64_MAX;
     }
     write_series(out, ESK_METRIC_CLUSTER_CLOCK_SKEW_SECONDS, skew_ns);

@@ -8,6 +8,7 @@
 
 #include <ctype.h>
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -124,8 +125,7 @@ static bool skip_word(struct esk_slice *text, const char *word) {
 static bool read_digits(struct esk_slice *text, int64_t *number) {
     size_t before = text->size;
     for (*number = 0; text->size > 0 && isdigit(text->data[0]); text->data++, text->size--) {
-        if (__builtin_mul_overflow(*number, 10, number) ||
-            __builtin_add_overflow(*number, text->data[0] - '0', number)) {
+        if (ckd_mul(number, *number, 10) || ckd_add(number, *number, text->data[0] - '0')) {
             return false;
         }
     }
@@ -134,8 +134,7 @@ static bool read_digits(struct esk_slice *text, int64_t *number) {
 
 /* Parses a number with at most three decimal places. */
 static bool read_thousandths(struct esk_slice *text, int64_t *number) {
-    if (!read_digits(text, number) || __builtin_mul_overflow(*number, 1000, number) ||
-        *number > INT32_MAX) {
+    if (!read_digits(text, number) || ckd_mul(number, *number, 1000) || *number > INT32_MAX) {
         return false;
     }
     for (int64_t unit = skip_word(text, ".") ? 100 : 0;

@@ -3,11 +3,11 @@
 #include "esk/cli/arguments.h"
 
 #include "base/assert.h"
-#include "base/checked.h"
 #include "base/command_line.h"
 #include "base/min_max.h"
 #include "base/words.h"
 
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -23,8 +23,7 @@ bool esk_number_read(const char *text, enum esk_tool_type type, uint64_t *number
 /* Parses a duration without a unit as seconds. */
 static bool read_seconds(const char *text, uint64_t *ms) {
     uint64_t seconds;
-    return esk_quantity_read(text, ESK_QUANTITY_COUNT, &seconds) &&
-           !ESK_MULTIPLY_OVERFLOWS(seconds, 1000, ms);
+    return esk_quantity_read(text, ESK_QUANTITY_COUNT, &seconds) && !ckd_mul(ms, seconds, 1000);
 }
 
 bool esk_command_is_of(const struct esk_tool_command *command, const char *word) {

@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <fnmatch.h>
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <stdcountof.h>
 #include <stdlib.h>
 
@@ -19,8 +20,7 @@ static bool read_number(struct esk_kafka_config *config, struct eski_kafka_setti
     char *end;
     errno = 0;
     *number = strtoll(setting->value, &end, 10);
-    if (errno != 0 || *end != '\0' ||
-        (seconds != 0 && __builtin_mul_overflow(*number, seconds * 1000, number))) {
+    if (errno != 0 || *end != '\0' || (seconds != 0 && ckd_mul(number, *number, seconds * 1000))) {
         eski_kafka_mark(config, setting, ESKI_REFUSED,
                         "Write a whole number, without quotes, a unit or a comment.");
         return false;

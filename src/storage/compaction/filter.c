@@ -13,6 +13,8 @@
 #include "model/limits.h"
 #include "model/transaction.h"
 
+#include <stdckdint.h>
+
 /* The result of examining a batch's records. */
 struct verdict {
     int64_t horizon_ms; /* The batch's existing or newly computed delete horizon. */
@@ -47,8 +49,7 @@ static int64_t horizon_of(const struct esk_compaction_filter *filter,
                           const struct esk_batch_header *header, bool *stamp) {
     int64_t horizon_ms = header->base_timestamp_ms;
     *stamp = (header->attributes & ESK_BATCH_DELETE_HORIZON) == 0;
-    if (*stamp &&
-        __builtin_add_overflow(filter->now_ms, filter->tombstone_retention_ms, &horizon_ms)) {
+    if (*stamp && ckd_add(&horizon_ms, filter->now_ms, filter->tombstone_retention_ms)) {
         horizon_ms = INT64_MAX;
     }
     return horizon_ms;

@@ -6,8 +6,8 @@
  * time, so this code first syncs any earlier buffered writes. */
 #include "storage/segment/range.h"
 
+#include "base/align.h"
 #include "base/assert.h"
-#include "base/checked.h"
 #include "base/mutation.h"
 #include "platform/huge_page.h"
 #include "storage/segment/append_private.h"

@@ -4,7 +4,7 @@
  * that has a reference to the chunk. */
 #include "storage/segment/readahead.h"
 
-#include "base/checked.h"
+#include "base/align.h"
 #include "base/min_max.h"
 #include "base/mutation.h"
 #include "platform/condition.h"

@@ -8,13 +8,13 @@
 #include "storage/space/ballast.h"
 
 #include "base/assert.h"
-#include "base/checked.h"
 #include "base/memory.h"
 #include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
 
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 
 #define LOCK_WAIT_NS ESK_NS_PER_MS /* The polling interval while another worker holds `turn`. */
@@ -119,8 +119,7 @@ static void unlock_file(struct esk_ballast *ballast) {
 static uint64_t whole_steps(const struct esk_ballast *ballast, uint64_t bytes) {
     uint64_t steps = bytes / ballast->step_bytes + (bytes % ballast->step_bytes != 0);
     uint64_t size;
-    if (ESK_MULTIPLY_OVERFLOWS(steps ? steps : 1, ballast->step_bytes, &size) ||
-        size > ballast->bytes_max) {
+    if (ckd_mul(&size, steps ? steps : 1, ballast->step_bytes) || size > ballast->bytes_max) {
         return ballast->bytes_max;
     }
     return size;
@@ -235,7 +234,7 @@ static enum esk_err extend(struct esk_ballast *ballast, uint64_t target, struct 
 static enum esk_err grow(struct esk_ballast *ballast, uint64_t more, struct esk_error *error) {
     uint64_t admitted = atomic_load(&ballast->admitted);
     uint64_t needed;
-    if (ESK_ADD_OVERFLOWS(admitted, more, &needed)) {
+    if (ckd_add(&needed, admitted, more)) {
         needed = ballast->bytes_max;
     }
     if (needed > ballast->bytes_max && ballast->allocated == ballast->bytes_max) {

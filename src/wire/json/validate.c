@@ -11,6 +11,7 @@
 #include "wire/json/escapes_private.h"
 
 #include <math.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 
 struct scan {
@@ -326,8 +327,8 @@ static bool is_out_of_range_integer(struct esk_slice digits) {
     bool is_negative = *digits.data == '-';
     uint64_t value = 0;
     for (size_t i = is_negative; i < digits.size; i++) {
-        if (__builtin_mul_overflow(value, (uint64_t)10, &value) ||
-            __builtin_add_overflow(value, (uint64_t)(digits.data[i] - '0'), &value)) {
+        if (ckd_mul(&value, value, (uint64_t)10) ||
+            ckd_add(&value, value, (uint64_t)(digits.data[i] - '0'))) {
             return true;
         }
     }

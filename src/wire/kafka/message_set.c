@@ -6,6 +6,7 @@
 
 #include "model/limits.h"
 
+#include <stdckdint.h>
 #include <zlib.h>
 
 #define AT_CRC 12
@@ -144,7 +145,7 @@ static enum esk_err add_plain(struct conversion *conversion, const struct messag
         }
         builder->skipped_offsets = (int32_t)delta - builder->record_count;
     }
-    if (__builtin_sub_overflow(message->timestamp_ms, builder->timestamp_ms, &builder->delta_ms)) {
+    if (ckd_sub(&builder->delta_ms, message->timestamp_ms, builder->timestamp_ms)) {
         return esk_fail(conversion->error, ESK_ERR_CORRUPT, "message %d: time out of range",
                         builder->record_count);
     }

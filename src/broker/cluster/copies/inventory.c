@@ -2,6 +2,8 @@
 /* The codec of inventories, and the order of replicas; see inventory.h. */
 #include "broker/cluster/copies/inventory.h"
 
+#include <stdckdint.h>
+
 static bool is_valid_path(const struct eski_volume_file *file) {
     if (file->group_id == ESKI_INVENTORY_ALL_GROUPS && strcmp(file->path, "esker.meta") == 0) {
         return true;
@@ -34,7 +36,7 @@ bool eski_inventory_serde(struct esk_serde *serde, struct eski_inventory *invent
         ESK_SERDE(serde, file->group_id);
         ESK_SERDE(serde, file->size);
         file->position = position;
-        bool overflows = __builtin_add_overflow(position, file->size, &position);
+        bool overflows = ckd_add(&position, position, file->size);
         esk_serde_require(serde, !overflows && is_valid_path(file));
     }
     return !serde->in.failed;

@@ -8,7 +8,7 @@
  * the broker. */
 #include "partition/log/flush/tail_flush_private.h"
 
-#include "base/checked.h"
+#include "base/align.h"
 #include "base/mutation.h"
 #include "storage/repair/patch.h"
 #include "storage/segment/range.h"

@@ -10,6 +10,7 @@
 
 #include <inttypes.h>
 #include <stdarg.h>
+#include <stdckdint.h>
 #include <stdio.h>
 
 #define NAME_BYTES_SHOWN 100
@@ -183,9 +184,8 @@ static bool read_number(struct esk_slice text, int64_t *number) {
         return false;
     }
     for (; i < text.size; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9' || __builtin_mul_overflow(value, 10, &value) ||
-            __builtin_add_overflow(value, (uint64_t)(text.data[i] - '0'), &value) ||
-            value > INT64_MAX) {
+        if (text.data[i] < '0' || text.data[i] > '9' || ckd_mul(&value, value, 10) ||
+            ckd_add(&value, value, (uint64_t)(text.data[i] - '0')) || value > INT64_MAX) {
             return false;
         }
     }

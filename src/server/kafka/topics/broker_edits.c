@@ -6,6 +6,8 @@
 
 #include "base/list.h"
 
+#include <stdckdint.h>
+
 const struct eski_throttle_config eski_throttle_configs[ESK_THROTTLE_COUNT] = {
     [ESK_THROTTLE_LEADER] = {"leader.replication.throttled.rate",
                              "The bytes per second at which a node sends copies of the replicas in "
@@ -51,8 +53,7 @@ static bool read_rate(struct esk_slice text, int64_t *rate) {
     *rate = 0;
     for (size_t i = 0; i < text.size; i++) {
         int digit = text.data[i] - '0';
-        if (digit < 0 || digit > 9 || __builtin_mul_overflow(*rate, 10, rate) ||
-            __builtin_add_overflow(*rate, digit, rate)) {
+        if (digit < 0 || digit > 9 || ckd_mul(rate, *rate, 10) || ckd_add(rate, *rate, digit)) {
             return false;
         }
     }
