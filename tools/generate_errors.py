@@ -10,7 +10,8 @@ HEADER = """/* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 
 
-enum esk_err {{
+/* A caller handles the error, or casts it to void and says why it may be dropped. */
+enum [[nodiscard]] esk_err {{
     ESK_OK = 0,
 {codes}}};
 

@@ -20,7 +20,7 @@ static bool read_struct(struct reader *r, const struct esk_kafka_layout *layout,
                         const struct esk_json_value *object, uint8_t *out);
 
 static bool refuse_value(struct reader *r, const char *what, const char *wanted) {
-    esk_fail(r->error, ESK_ERR_INVALID, "%s: expected %s", what, wanted);
+    esk_error_set(r->error, ESK_ERR_INVALID, "%s: expected %s", what, wanted);
     return false;
 }
 
@@ -245,8 +245,8 @@ static bool read_struct(struct reader *r, const struct esk_kafka_layout *layout,
             if (!read_unknown(r, layout, &value, out))
                 return false;
         } else {
-            esk_fail(r->error, ESK_ERR_INVALID, "%.*s: no such field in this version",
-                     (int)ESK_MIN(key.size, 100), (const char *)key.data);
+            esk_error_set(r->error, ESK_ERR_INVALID, "%.*s: no such field in this version",
+                          (int)ESK_MIN(key.size, 100), (const char *)key.data);
             return false;
         }
     }

@@ -5,7 +5,6 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
-#include <stdckdint.h>
 
 #include <cmocka.h>
 
@@ -107,13 +106,7 @@ static void slices_compare_by_bytes_then_length(void **) {
     assert_true(esk_slice_compare(none, ab) < 0 && esk_slice_compare(ab, ab) == 0);
 }
 
-static void checked_arithmetic_reports_overflow(void **) {
-    uint32_t sum;
-    size_t product;
-    assert_true(ckd_add(&sum, UINT32_MAX, 1u));
-    assert_false(ckd_add(&sum, UINT32_MAX - 1, 1u));
-    assert_int_equal(sum, UINT32_MAX);
-    assert_true(ckd_mul(&product, SIZE_MAX / 2, (size_t)3));
+static void alignment_rounds_up(void **) {
     assert_int_equal(ESK_ALIGN_UP(4097, 4096), 8192);
     assert_int_equal(ESK_ALIGN_UP(4096, 4096), 4096);
 }
@@ -125,7 +118,7 @@ int main(void) {
         cmocka_unit_test(overlong_varints_fail),
         cmocka_unit_test(an_overrun_fails_and_stays_failed),
         cmocka_unit_test(slices_compare_by_bytes_then_length),
-        cmocka_unit_test(checked_arithmetic_reports_overflow),
+        cmocka_unit_test(alignment_rounds_up),
     };
     return cmocka_run_group_tests_name("base.bytes", tests, nullptr, nullptr);
 }

@@ -24,6 +24,10 @@ enum esk_err esk_fail(struct esk_error *error, enum esk_err code, const char *fo
 enum esk_err esk_fail_errno(struct esk_error *error, enum esk_err code, int number,
                             const char *format, ...);
 
+/* These two only fill in the error, for callers that report the failure in another way. */
+#define esk_error_set(...) ((void)esk_fail(__VA_ARGS__))
+#define esk_error_set_errno(...) ((void)esk_fail_errno(__VA_ARGS__))
+
 /* Prepends the formatted context and ": " to the error's message. The code is unchanged. Does
  * nothing if `error` is nullptr. */
 [[gnu::format(printf, 2, 3)]]

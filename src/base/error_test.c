@@ -35,7 +35,7 @@ static void long_texts_are_cut(void **) {
     memset(text, 'x', sizeof(text) - 1);
     text[sizeof(text) - 1] = '\0';
     struct esk_error error;
-    esk_fail_errno(&error, ESK_ERR_IO, EIO, "%s", text);
+    esk_error_set_errno(&error, ESK_ERR_IO, EIO, "%s", text);
     assert_int_equal(strlen(error.text), ESK_ERROR_TEXT_BYTES - 1);
     esk_wrap(&error, "outer");
     assert_int_equal(strlen(error.text), ESK_ERROR_TEXT_BYTES - 1);

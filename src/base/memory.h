@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/bytes.h"
+#include "base/counted_by.h"
 #include "base/poison.h"
 
 #include <stdatomic.h>
@@ -108,7 +109,7 @@ struct esk_block {
     atomic_uint references;
     uint32_t size; /* The number of valid bytes in `data`; at most `capacity`. */
     uint32_t capacity;
-    uint8_t data[];
+    uint8_t data[] ESK_COUNTED_BY(capacity);
 };
 /* Returns an empty block with one reference. */
 struct esk_block *esk_block_create(uint32_t capacity);

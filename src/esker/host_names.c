@@ -52,11 +52,12 @@ static bool joins_other_machine(const char *join) {
 }
 
 static void describe(const char *bind, const char *host, struct esk_error *error) {
-    esk_fail(error, ESK_ERR_INVALID,
-             "%.200s means the loopback address %.46s on this machine, so no other machine can "
-             "connect. Give the name this machine's network address in /etc/hosts, or listen at "
-             "that address",
-             bind, host);
+    esk_error_set(
+        error, ESK_ERR_INVALID,
+        "%.200s means the loopback address %.46s on this machine, so no other machine can "
+        "connect. Give the name this machine's network address in /etc/hosts, or listen at "
+        "that address",
+        bind, host);
 }
 
 enum esk_err esk_host_names_check(const struct esk_options *options,

@@ -99,8 +99,8 @@ static void add_remedy(const struct esk_listener_plan *plan, struct esk_error *e
     for (size_t i = 0; i < countof(remedies); i++) {
         if (strcmp(plan->settings.name, remedies[i][0]) == 0) {
             const struct esk_error cause = *error;
-            esk_fail(error, cause.code, "%.300s; choose another port with %s", cause.text,
-                     remedies[i][1]);
+            esk_error_set(error, cause.code, "%.300s; choose another port with %s", cause.text,
+                          remedies[i][1]);
         }
     }
 }

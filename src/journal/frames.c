@@ -27,8 +27,8 @@ static enum esk_err damage(const struct eski_journal_scan *scan, const struct pl
     char *path =
         eski_path(scan->recovery->folder, scan->files[place->index].header.file, "journal");
     ESK_REACHED(JOURNAL_DAMAGE);
-    (void)esk_fail(error, ESK_ERR_CORRUPT, "%s at %" PRIu64 ": damaged frame that was durable: %s",
-                   path, place->position, why);
+    esk_error_set(error, ESK_ERR_CORRUPT, "%s at %" PRIu64 ": damaged frame that was durable: %s",
+                  path, place->position, why);
     free(path);
     return ESK_ERR_CORRUPT;
 }

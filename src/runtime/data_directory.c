@@ -79,10 +79,11 @@ enum esk_err esk_data_directory_check(struct esk_error *error) {
         return ESK_OK;
     }
     char *place = describe_place(&own);
-    esk_fail(error, ESK_ERR_CONFLICT,
-             "--data-dir %.120s now names another directory, which this broker has not touched. "
-             "The records that it has written since its start %s",
-             held.path, place);
+    esk_error_set(
+        error, ESK_ERR_CONFLICT,
+        "--data-dir %.120s now names another directory, which this broker has not touched. "
+        "The records that it has written since its start %s",
+        held.path, place);
     free(place);
     return ESK_ERR_CONFLICT;
 }

@@ -361,8 +361,8 @@ static struct esk_loop *create(const char *name, struct esk_error *error) {
     if (failed) {
         close_descriptors(l);
         free(l);
-        esk_fail_errno(error, esk_err_from_errno(failed), failed, "cannot open the event loop '%s'",
-                       name);
+        esk_error_set_errno(error, esk_err_from_errno(failed), failed,
+                            "cannot open the event loop '%s'", name);
         return nullptr;
     }
     l->loop.executor.ops = &executor_ops;

@@ -141,8 +141,8 @@ static void channel_ended(struct esk_port *user, struct esk_peer_channel *channe
     struct attempt *attempt = &ESK_CONTAINER(user, struct esk_join_port, port)->attempt;
     if (channel->context == attempt) {
         bool is_denied = why == ESK_CHANNEL_DENIED;
-        esk_fail(&attempt->error, is_denied ? ESK_ERR_PERMISSION : ESK_ERR_UNAVAILABLE, "%s",
-                 is_denied ? ESKI_DENIED_TEXT : detail);
+        esk_error_set(&attempt->error, is_denied ? ESK_ERR_PERMISSION : ESK_ERR_UNAVAILABLE, "%s",
+                      is_denied ? ESKI_DENIED_TEXT : detail);
         attempt->channel = nullptr;
         end_attempt(&attempt->timer);
     } else if (channel->context != nullptr) {

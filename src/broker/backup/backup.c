@@ -39,8 +39,8 @@ static enum esk_err fail_with_missing(const struct esk_buffer *lines, enum esk_e
     if (named < count) {
         esk_buffer_format(&names, " and %zu more", count - named);
     }
-    esk_fail(error, err, "the backup would lack %.*s: %s. %s", (int)names.size,
-             (const char *)names.data, reason, advice);
+    esk_error_set(error, err, "the backup would lack %.*s: %s. %s", (int)names.size,
+                  (const char *)names.data, reason, advice);
     esk_buffer_fini(&names);
     return err;
 }

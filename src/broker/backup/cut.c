@@ -160,7 +160,7 @@ static void collect_held(struct esk_rpc_round *round, size_t index, struct esk_r
     if (err == ESK_OK) {
         cut->sources[index].replica = ((struct eski_cut_rpc *)rpc)->replica;
     } else if (err == ESK_ERR_CONFLICT) {
-        esk_fail(&rpc->error, err, "another backup is running; try again when it has ended");
+        esk_error_set(&rpc->error, err, "another backup is running; try again when it has ended");
         fail_as_conflict(cut, &rpc->error);
     } else {
         fail_partition(cut, index, rpc->error.text);

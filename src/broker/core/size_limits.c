@@ -65,7 +65,7 @@ enum esk_err esk_batch_size_check(const struct esk_broker_shard *shard, uint64_t
     } else {
         write_remedies(shard, bytes, &text);
     }
-    (void)esk_fail(error, ESK_ERR_TOO_LARGE, "%.*s", (int)text.size, (const char *)text.data);
+    esk_error_set(error, ESK_ERR_TOO_LARGE, "%.*s", (int)text.size, (const char *)text.data);
     esk_buffer_fini(&text);
     return ESK_ERR_TOO_LARGE;
 }
@@ -123,7 +123,7 @@ bool esk_message_size_is_unreachable(const struct esk_broker_shard *shard, int64
         esk_buffer_format(&text, "; lower the setting to %" PRIu64 ", the largest possible record",
                           wanted);
     }
-    (void)esk_fail(warning, ESK_ERR_TOO_LARGE, "%.*s", (int)text.size, (const char *)text.data);
+    esk_error_set(warning, ESK_ERR_TOO_LARGE, "%.*s", (int)text.size, (const char *)text.data);
     esk_buffer_fini(&text);
     return true;
 }

@@ -34,10 +34,11 @@ enum esk_err eski_layout_lock(struct esk_platform *platform, const char *folder,
             *lock = nullptr;
         }
         if (err == ESK_ERR_CONFLICT) {
-            esk_fail(error, err,
-                     "data directory %s is in use by another broker; stop that broker, or name "
-                     "another --data-dir",
-                     folder);
+            esk_error_set(
+                error, err,
+                "data directory %s is in use by another broker; stop that broker, or name "
+                "another --data-dir",
+                folder);
         }
     }
     free(path);

@@ -95,23 +95,25 @@ static struct esk_heartbeat_stats get_heartbeat_stats(void *shard0) {
 static void node_expelled(void *context) {
     const struct esk_broker_shard *shard0 = context;
     struct esk_error error;
-    esk_fail(&error, ESK_ERR_CONFLICT,
-             "node %u was removed from its cluster; with an empty data directory it can join as a "
-             "new node. If it was replaced by a start without this volume, keep the directory "
-             "below the mount point, and start the node with that. To save this directory's "
-             "records, run `esker --new-cluster-from %s`, start a single broker on it, and use "
-             "`esk topic export`",
-             shard0->broker->node, shard0->broker->data_folder);
+    esk_error_set(
+        &error, ESK_ERR_CONFLICT,
+        "node %u was removed from its cluster; with an empty data directory it can join as a "
+        "new node. If it was replaced by a start without this volume, keep the directory "
+        "below the mount point, and start the node with that. To save this directory's "
+        "records, run `esker --new-cluster-from %s`, start a single broker on it, and use "
+        "`esk topic export`",
+        shard0->broker->node, shard0->broker->data_folder);
     eski_broker_fail(shard0->broker, "node-removed", &error);
 }
 
 static void node_duplicated(void *context) {
     const struct esk_broker_shard *shard0 = context;
     struct esk_error error;
-    esk_fail(&error, ESK_ERR_CONFLICT,
-             "the cluster has accepted another process as node %u; one of the two data directories "
-             "is a copy, and only one of them may be used",
-             shard0->broker->node);
+    esk_error_set(
+        &error, ESK_ERR_CONFLICT,
+        "the cluster has accepted another process as node %u; one of the two data directories "
+        "is a copy, and only one of them may be used",
+        shard0->broker->node);
     eski_broker_fail(shard0->broker, "node-duplicate", &error);
 }
 

@@ -53,9 +53,9 @@ static void record_part(bool in_part, const char *others, struct esk_error *erro
         const struct esk_error whole = *error;
         const bool invites_retry =
             esk_err_http_status(whole.code) == esk_err_http_status(ESK_ERR_UNAVAILABLE);
-        (void)esk_fail(error, invites_retry ? ESK_ERR_OUTCOME_UNKNOWN : whole.code,
-                       "%s: some of the records were written, %s",
-                       whole.code == ESK_ERR_NO_SPACE ? "the disk is full" : whole.text, others);
+        esk_error_set(error, invites_retry ? ESK_ERR_OUTCOME_UNKNOWN : whole.code,
+                      "%s: some of the records were written, %s",
+                      whole.code == ESK_ERR_NO_SPACE ? "the disk is full" : whole.text, others);
     }
 }
 
@@ -76,8 +76,8 @@ static void name_lacking_inodes(const struct esk_broker *broker, struct esk_erro
     uint64_t inodes = esk_account_lacking_inodes(broker->storage.account);
     if (error->code == ESK_ERR_NO_SPACE && inodes > 0) {
         const struct esk_error whole = *error;
-        (void)esk_fail(error, whole.code, "%s; the broker needs %llu more free inodes (see df -i)",
-                       whole.text, (unsigned long long)inodes);
+        esk_error_set(error, whole.code, "%s; the broker needs %llu more free inodes (see df -i)",
+                      whole.text, (unsigned long long)inodes);
     }
 }
 

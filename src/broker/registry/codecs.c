@@ -103,8 +103,8 @@ const struct esk_schema_codec *eski_shared_schema_codec(struct eski_shared_schem
         }
     }
     if (compiled->codec == nullptr) {
-        (void)esk_fail(error, ESK_ERR_SCHEMA_VIOLATION, "the schema cannot be used: %.400s",
-                       compiled->error.text);
+        esk_error_set(error, ESK_ERR_SCHEMA_VIOLATION, "the schema cannot be used: %.400s",
+                      compiled->error.text);
     }
     return compiled->codec;
 }

@@ -147,8 +147,8 @@ static const struct esk_schema_codec *codec_of(const struct esk_schema_set *set,
     const struct member *member = esk_map_get(&set->schemas[is_key], frame->name);
     char name[ESK_SCHEMA_FRAME_TEXT_BYTES];
     if (member == nullptr || member->schema == nullptr) {
-        (void)esk_fail(error, ESK_ERR_SCHEMA_VIOLATION, "unknown schema %s",
-                       esk_schema_frame_text(frame, name));
+        esk_error_set(error, ESK_ERR_SCHEMA_VIOLATION, "unknown schema %s",
+                      esk_schema_frame_text(frame, name));
         return nullptr;
     }
     *id = member->id;

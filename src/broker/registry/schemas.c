@@ -303,10 +303,10 @@ static enum esk_err identify(struct esk_schema_operation *operation) {
     const struct esk_buffer *missing = &work->identity.missing;
     if (err == ESK_OK && work->flaw.code == ESK_OK && missing->size > 0 &&
         operation->has_confluent_rules) {
-        (void)esk_fail(&work->flaw, ESK_ERR_INVALID,
-                       "schema: nothing defines '%.*s'; register the schema that defines it, and "
-                       "add it to the references",
-                       missing->size > 200 ? 200 : (int)missing->size, (const char *)missing->data);
+        esk_error_set(&work->flaw, ESK_ERR_INVALID,
+                      "schema: nothing defines '%.*s'; register the schema that defines it, and "
+                      "add it to the references",
+                      missing->size > 200 ? 200 : (int)missing->size, (const char *)missing->data);
     }
     work->has_unshown_options =
         source.text.size > 0 &&

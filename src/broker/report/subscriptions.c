@@ -53,9 +53,9 @@ static enum esk_err read_selector(struct esk_slice text, size_t *attribute,
             return esk_regex_compile(without_spaces(text), pattern, error);
         }
     }
-    esk_fail(error, ESK_ERR_INVALID,
-             "match is a list of NAME=PATTERN with the names %s, %s, %s, %s and %s", names[0],
-             names[1], names[2], names[3], names[4]);
+    esk_error_set(error, ESK_ERR_INVALID,
+                  "match is a list of NAME=PATTERN with the names %s, %s, %s, %s and %s", names[0],
+                  names[1], names[2], names[3], names[4]);
     return ESK_ERR_INVALID;
 }
 

@@ -459,7 +459,7 @@ static void receive_response(struct eski_rpc_call *call, struct esk_serde *serde
                        "run the same release",
                        esk_broker_node_label(call->home, call->node).text);
     } else if (text.size > 0) {
-        esk_fail(&rpc->error, err, "%.*s", (int)text.size, (const char *)text.data);
+        esk_error_set(&rpc->error, err, "%.*s", (int)text.size, (const char *)text.data);
     }
     on_attempt_ended(call, err);
 }

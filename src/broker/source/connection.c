@@ -80,7 +80,7 @@ static void fail(struct eski_source_connection *connection, const struct esk_err
     bool has_hint = is_unreachable && connection->stream && connection->stream->is_connected;
     struct esk_error error = *cause;
     if (connection->stream != nullptr) {
-        (void)esk_fail(
+        esk_error_set(
             &error, cause->code, "the source broker %s: %s%s", connection->address, cause->text,
             has_hint         ? eski_source_handshake_hint(connection->handshake)
             : is_unreachable ? "; check that it runs, and that every node reaches this address"

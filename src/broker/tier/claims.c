@@ -155,17 +155,19 @@ static enum esk_err stop_writing_to_store(const struct claiming *claiming) {
     claiming->tier_manager->rival = claiming->rival;
     if (claiming->rival != 0) {
         ESK_REACHED(TIER_CONTESTED);
-        esk_fail(claiming->error, ESK_ERR_CONFLICT,
-                 "another broker with this cluster's identity has used the store, or has adopted "
-                 "its objects (claim %016" PRIx64
-                 "), so uploads and deletions have stopped. If one is a copy of the other, stop "
-                 "the wrong one, and run esk tier claim against the one that remains",
-                 claiming->rival);
+        esk_error_set(
+            claiming->error, ESK_ERR_CONFLICT,
+            "another broker with this cluster's identity has used the store, or has adopted "
+            "its objects (claim %016" PRIx64
+            "), so uploads and deletions have stopped. If one is a copy of the other, stop "
+            "the wrong one, and run esk tier claim against the one that remains",
+            claiming->rival);
     } else {
-        esk_fail(claiming->error, ESK_ERR_CONFLICT,
-                 "the store has no claim of this cluster, so nothing is written to it. Check that "
-                 "it is mounted, and that all nodes use the right store. To use it anyway, run esk "
-                 "tier claim");
+        esk_error_set(
+            claiming->error, ESK_ERR_CONFLICT,
+            "the store has no claim of this cluster, so nothing is written to it. Check that "
+            "it is mounted, and that all nodes use the right store. To use it anyway, run esk "
+            "tier claim");
     }
     set_claim_state(claiming->tier_manager->tier,
                     claiming->rival ? ESK_TIER_CONTESTED : ESK_TIER_MISSING, claiming->error->text);
@@ -239,9 +241,10 @@ static enum esk_err inquire(struct claiming *claiming) {
                                    &claiming->listing, claiming->error);
     }
     if (err == ESK_ERR_AGAIN) {
-        esk_fail(claiming->error, err,
-                 "this data directory may be a copy, so the broker asks whether its original still "
-                 "uses the store; that takes up to about twice --tier-interval");
+        esk_error_set(
+            claiming->error, err,
+            "this data directory may be a copy, so the broker asks whether its original still "
+            "uses the store; that takes up to about twice --tier-interval");
         set_claim_state(claiming->tier_manager->tier, ESK_TIER_INQUIRING, claiming->error->text);
     }
     return err;

@@ -95,10 +95,11 @@ static enum esk_err verify_item(const struct walk *walk, const struct esk_manife
         struct esk_tier_fault fault = {{*item, esk_remote_path(&walk->location.owner, &item->name)},
                                        operation->error};
         if (err == ESK_ERR_NOT_FOUND) { /* The store's own message advises a verify. */
-            esk_fail(&fault.error, err,
-                     "%s: the object is missing; check --tier, then put the object back, move the "
-                     "consumers past it, or trim the partition",
-                     fault.object.path.text);
+            esk_error_set(
+                &fault.error, err,
+                "%s: the object is missing; check --tier, then put the object back, move the "
+                "consumers past it, or trim the partition",
+                fault.object.path.text);
         }
         esk_buffer_append(&operation->rows, &fault, sizeof(fault));
     }

@@ -13,10 +13,10 @@ static void add_fault(struct esk_tier_operation *operation, const struct esk_upl
     struct esk_tier_fault row = {.object.path = path};
     row.object.item.name.base_offset = ESK_MAX(offset, own->start_offset);
     row.object.item.end_offset = items->at[items->count - 1].end_offset;
-    esk_fail(&row.error, ESK_ERR_CORRUPT,
-             "a restore would not find these records, because %s %s; run esk tier check, and "
-             "restart the broker if that passes",
-             path.text, fault);
+    esk_error_set(&row.error, ESK_ERR_CORRUPT,
+                  "a restore would not find these records, because %s %s; run esk tier check, and "
+                  "restart the broker if that passes",
+                  path.text, fault);
     esk_buffer_append(&operation->rows, &row, sizeof(row));
 }
 

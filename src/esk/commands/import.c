@@ -191,7 +191,7 @@ static const char *copy_folder(void) {
 
 static int fail_copy(void) {
     struct esk_error error;
-    (void)esk_fail_errno(&error, ESK_ERR_IO, errno, "cannot copy the input to %s", copy_folder());
+    esk_error_set_errno(&error, ESK_ERR_IO, errno, "cannot copy the input to %s", copy_folder());
     return esk_print_error(ESK_EXIT_FAILED, "%s; set TMPDIR, or import a file", error.text);
 }
 

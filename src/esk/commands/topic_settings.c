@@ -59,8 +59,9 @@ static enum esk_err refuse_name(const char *text, struct esk_error *error) {
     for (size_t i = 0; esk_topic_config_names[i] != nullptr; i++) {
         esk_buffer_format(&names, "%s%s", i ? ", " : "", esk_topic_config_names[i]);
     }
-    esk_fail(error, ESK_ERR_INVALID, "'%s' is not a setting; expected NAME=VALUE with one of %.*s",
-             text, (int)names.size, (const char *)names.data);
+    esk_error_set(error, ESK_ERR_INVALID,
+                  "'%s' is not a setting; expected NAME=VALUE with one of %.*s", text,
+                  (int)names.size, (const char *)names.data);
     esk_buffer_fini(&names);
     return ESK_ERR_INVALID;
 }

@@ -251,12 +251,12 @@ static enum esk_csv_event take_row(struct esk_csv_reader *reader, struct esk_csv
     size_t count = 0;
     reader->place = AT_ROWS;
     if (reader->scanner.fault != nullptr) {
-        (void)esk_fail(error, ESK_ERR_INVALID, "%s", reader->scanner.fault);
+        esk_error_set(error, ESK_ERR_INVALID, "%s", reader->scanner.fault);
         return ESK_CSV_BAD_ROW;
     }
     if (repeats_header(reader, row)) {
-        (void)esk_fail(error, ESK_ERR_INVALID,
-                       "line %" PRIu64 " repeats the header, and is skipped", row->line);
+        esk_error_set(error, ESK_ERR_INVALID, "line %" PRIu64 " repeats the header, and is skipped",
+                      row->line);
         return ESK_CSV_NOTE;
     }
     for (size_t i = 0; i < row->count; i++) {
@@ -265,20 +265,20 @@ static enum esk_csv_event take_row(struct esk_csv_reader *reader, struct esk_csv
             reader->is_quoted[count] = row->is_quoted[i];
             reader->cells[count++] = row->cells[i];
         } else if (!esk_text_is_blank(row->cells[i])) {
-            (void)esk_fail(error, ESK_ERR_INVALID,
-                           "cell %zu has no name in the header on line %" PRIu64 "; %s", i + 1,
-                           reader->options.header_line,
-                           is_first ? "name the column, or choose the header with --header-line"
-                                    : "put a cell in quotes if it contains the delimiter");
+            esk_error_set(error, ESK_ERR_INVALID,
+                          "cell %zu has no name in the header on line %" PRIu64 "; %s", i + 1,
+                          reader->options.header_line,
+                          is_first ? "name the column, or choose the header with --header-line"
+                                   : "put a cell in quotes if it contains the delimiter");
             return is_first ? ESK_CSV_FAILED : ESK_CSV_BAD_ROW;
         }
     }
     if (count < reader->name_count) {
-        (void)esk_fail(error, ESK_ERR_INVALID, "it has %zu cell%s, but the header has %zu%s",
-                       row->count, row->count == 1 ? "" : "s", reader->width,
-                       is_first && row->line > reader->options.header_line + 1
-                           ? "; if that is a title, choose the header with --header-line"
-                           : "");
+        esk_error_set(error, ESK_ERR_INVALID, "it has %zu cell%s, but the header has %zu%s",
+                      row->count, row->count == 1 ? "" : "s", reader->width,
+                      is_first && row->line > reader->options.header_line + 1
+                          ? "; if that is a title, choose the header with --header-line"
+                          : "");
         return ESK_CSV_BAD_ROW;
     }
     row->cells = reader->cells;
@@ -349,18 +349,18 @@ static enum esk_csv_event next_row(struct esk_csv_reader *reader, struct esk_csv
     enum esk_csv_event event = ESK_CSV_FAILED;
     uint64_t line = scanner->row.line;
     if (scanner->bytes.size > ESK_CSV_ROW_BYTES_MAX) {
-        (void)esk_fail(error, ESK_ERR_TOO_LARGE, "the row has over %d bytes; is a quote left open?",
-                       ESK_CSV_ROW_BYTES_MAX);
+        esk_error_set(error, ESK_ERR_TOO_LARGE, "the row has over %d bytes; is a quote left open?",
+                      ESK_CSV_ROW_BYTES_MAX);
     } else if (has_row) {
         event = take_scanned(reader, row, error);
     } else if (reader->is_invalid) {
         line = scanner->line;
-        (void)esk_fail(error, ESK_ERR_INVALID,
-                       "it is not %s; correct --charset, or " ESK_TEXT_SAVE_AS,
-                       reader->options.charset);
+        esk_error_set(error, ESK_ERR_INVALID,
+                      "it is not %s; correct --charset, or " ESK_TEXT_SAVE_AS,
+                      reader->options.charset);
     } else if (is_whole && reader->place == AT_HEADER && reader->has_given_header) {
         line = scanner->line;
-        (void)esk_fail(error, ESK_ERR_INVALID, "the file ends before its --header-line");
+        esk_error_set(error, ESK_ERR_INVALID, "the file ends before its --header-line");
     } else {
         event = ESK_CSV_WAIT;
     }
@@ -390,16 +390,16 @@ enum esk_csv_event esk_csv_reader_next(struct esk_csv_reader *reader, struct esk
         }
         reader->place = AT_HEADER;
         if (reader->layout.title_count > 0) {
-            (void)esk_fail(error, ESK_ERR_INVALID,
-                           "the header is on line %" PRIu64 ", and the text above it is skipped; "
-                           "--header-line chooses another line",
-                           reader->options.header_line);
+            esk_error_set(error, ESK_ERR_INVALID,
+                          "the header is on line %" PRIu64 ", and the text above it is skipped; "
+                          "--header-line chooses another line",
+                          reader->options.header_line);
             return ESK_CSV_NOTE;
         }
     }
     if (reader->doubts_header) {
         reader->doubts_header = false;
-        (void)esk_fail(
+        esk_error_set(
             error, ESK_ERR_INVALID,
             "line %" PRIu64
             " looks like data, but its quoted cells are taken as the names of the columns",

@@ -46,8 +46,8 @@ struct esk_http_refusal esk_http_refusal_of(struct esk_session *session) {
                                            &root, nullptr) == ESK_OK &&
                    root.type == ESK_JSON_OBJECT;
     const struct esk_slice text = is_json ? esk_json_field_text(&root, "error") : esk_slice("", 0);
-    (void)esk_fail(&refusal.error, ESK_OK, "%.*s", (int)text.size,
-                   text.data ? (const char *)text.data : "");
+    esk_error_set(&refusal.error, ESK_OK, "%.*s", (int)text.size,
+                  text.data ? (const char *)text.data : "");
     struct esk_json_value flag;
     if (is_json && esk_json_find(&root, "maybe_written", &flag)) {
         read_fields(&root, &refusal);

@@ -285,8 +285,8 @@ enum esk_err esk_commits_decode(struct esk_slice bytes, struct esk_committed **c
     }
     if (!is_sound || !read_negative_offsets(&reader, read, announced)) {
         free(read);
-        esk_fail(error, ESK_ERR_CORRUPT,
-                 "stored commits are truncated, out of order or out of range");
+        esk_error_set(error, ESK_ERR_CORRUPT,
+                      "stored commits are truncated, out of order or out of range");
         return ESK_ERR_CORRUPT;
     }
     *changes = read;

@@ -114,7 +114,7 @@ void eski_attempt_end(struct eski_repair_attempt *attempt, enum eski_repair_outc
 }
 
 void eski_attempt_fail(struct eski_repair_attempt *attempt, const char *reason) {
-    esk_fail(&attempt->error, ESK_ERR_UNAVAILABLE, "%s", reason);
+    esk_error_set(&attempt->error, ESK_ERR_UNAVAILABLE, "%s", reason);
     eski_attempt_end(attempt, ESKI_REPAIR_FAILED);
 }
 

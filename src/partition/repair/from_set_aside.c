@@ -59,10 +59,11 @@ void eski_mention_set_aside(struct eski_repair_attempt *attempt) {
     char *pattern = esk_set_aside_pattern(attempt->storage, attempt->file.group_id);
     if (pattern != nullptr) {
         const struct esk_error cause = attempt->error;
-        esk_fail(&attempt->error, cause.code,
-                 "%s; the records may be among those that were set aside: esk admin read-segment "
-                 "%s/*.segment",
-                 cause.text, pattern);
+        esk_error_set(
+            &attempt->error, cause.code,
+            "%s; the records may be among those that were set aside: esk admin read-segment "
+            "%s/*.segment",
+            cause.text, pattern);
     }
     free(pattern);
 }

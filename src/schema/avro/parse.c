@@ -41,8 +41,8 @@ static enum esk_err refuse_schema(const struct parser *parser, const char *what,
 static void *allocate(struct parser *parser, size_t count, size_t size) {
     void *memory = esk_arena_alloc_array(&parser->schema->arena, count ? count : 1, size);
     if (memory == nullptr) {
-        (void)esk_fail(parser->error, ESK_ERR_TOO_LARGE,
-                       "schema: it is too large; use fewer types and fields");
+        esk_error_set(parser->error, ESK_ERR_TOO_LARGE,
+                      "schema: it is too large; use fewer types and fields");
     }
     return memory;
 }

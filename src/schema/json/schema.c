@@ -10,8 +10,8 @@
 void *eski_json_schema_alloc(struct eski_json_schema *schema, size_t size) {
     void *memory = esk_arena_alloc(&schema->arena, size);
     if (memory == nullptr) {
-        (void)esk_fail(schema->error, ESK_ERR_TOO_LARGE,
-                       "schema: it is too large; use fewer types and fields");
+        esk_error_set(schema->error, ESK_ERR_TOO_LARGE,
+                      "schema: it is too large; use fewer types and fields");
     }
     return memory;
 }

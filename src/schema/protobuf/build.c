@@ -49,8 +49,8 @@ enum esk_err eski_proto_refuse_if_strict(const struct eski_proto_set *set, const
 void *eski_proto_alloc(struct eski_proto_set *set, size_t size) {
     void *memory = esk_arena_alloc(&set->arena, size);
     if (memory == nullptr) {
-        (void)esk_fail(set->error, ESK_ERR_TOO_LARGE,
-                       "schema: it is too large; use fewer types and fields");
+        esk_error_set(set->error, ESK_ERR_TOO_LARGE,
+                      "schema: it is too large; use fewer types and fields");
     }
     return memory;
 }

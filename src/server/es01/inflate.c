@@ -77,7 +77,7 @@ enum eski_es01_inflated eski_es01_inflate(struct eski_es01_client *client, uint8
     }
     *is_malformed = err != ESK_OK;
     if (err == ESK_ERR_AGAIN) {
-        esk_fail(error, ESK_ERR_INVALID, CUT_SHORT);
+        esk_error_set(error, ESK_ERR_INVALID, CUT_SHORT);
     }
     if (err == ESK_OK) {
         err = eski_es01_authorise(client, opcode, topic, error);
@@ -101,12 +101,12 @@ enum eski_es01_inflated eski_es01_inflate(struct eski_es01_client *client, uint8
         return ESKI_ES01_INFLATED_REFUSED;
     }
     if (payload->size == 0 && shard->inflated.size < here) {
-        esk_fail(error, ESK_ERR_INVALID, CUT_SHORT);
+        esk_error_set(error, ESK_ERR_INVALID, CUT_SHORT);
         return ESKI_ES01_INFLATED_REFUSED;
     }
     if (!eski_es01_call(opcode)->run_compressed) {
-        esk_fail(error, ESK_ERR_INVALID, "the payload is longer than any %s can be",
-                 eski_es01_call(opcode)->name);
+        esk_error_set(error, ESK_ERR_INVALID, "the payload is longer than any %s can be",
+                      eski_es01_call(opcode)->name);
         return ESKI_ES01_INFLATED_REFUSED;
     }
     *is_malformed = false;

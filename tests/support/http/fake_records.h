@@ -42,7 +42,7 @@ void esk_broker_produce(struct esk_broker_shard *shard, struct esk_produce *prod
     enum esk_err err = fake.failure;
     fake.failure = ESK_OK;
     if (err) {
-        (void)esk_fail(&produce->error, err, "write segment 3: secret path");
+        esk_error_set(&produce->error, err, "write segment 3: secret path");
     } else if (!is_orders(produce->topic)) {
         err = esk_fail(&produce->error, ESK_ERR_NOT_FOUND, "unknown topic 'x'");
     } else {

@@ -201,8 +201,8 @@ static void await_confirmation(const struct esk_broker *broker, struct eski_copy
         if (targets.has_member || err == ESK_OK) {
             return;
         }
-        esk_fail(&reason, err, "node %u was at %s, and is now at %s; %s", broker->node,
-                 former_address, broker->options.cluster_address, finding.text);
+        esk_error_set(&reason, err, "node %u was at %s, and is now at %s; %s", broker->node,
+                      former_address, broker->options.cluster_address, finding.text);
         eski_copy_port_wait(port, &reason);
     }
 }

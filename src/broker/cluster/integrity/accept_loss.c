@@ -118,9 +118,10 @@ static void survivor_placed(struct esk_change *change, enum esk_err err) {
     struct job *job = ESK_CONTAINER(change, struct job, change);
     job->acceptance->error = change->error;
     if (err != ESK_OK && esk_broker_leader(job->home, ESK_CATALOGUE_GROUP) == 0) {
-        esk_fail(&job->acceptance->error, err,
-                 "the catalogue has no leader: start the nodes that are down. If that does not "
-                 "help, " WITHOUT_CATALOGUE);
+        esk_error_set(
+            &job->acceptance->error, err,
+            "the catalogue has no leader: start the nodes that are down. If that does not "
+            "help, " WITHOUT_CATALOGUE);
     }
     finish(job, err);
 }

@@ -27,10 +27,11 @@ struct esk_slice eski_collector_call(struct eski_collector *collector,
             if (response.role == ESKI_COPY_WAITING && response.has_declaration) {
                 return response.payload;
             }
-            esk_fail(&reason, ESK_ERR_AGAIN,
-                     "the node at %s has restarted without its volume or without --declare-copy; "
-                     "begin again from the snapshots",
-                     peer->address);
+            esk_error_set(
+                &reason, ESK_ERR_AGAIN,
+                "the node at %s has restarted without its volume or without --declare-copy; "
+                "begin again from the snapshots",
+                peer->address);
         }
         eski_copy_port_wait(port, &reason);
     }

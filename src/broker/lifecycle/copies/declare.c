@@ -319,12 +319,13 @@ static enum esk_err carry_out_declaration(struct eski_declaring *declaring, stru
     }
     if (err == ESK_ERR_CORRUPT && !is_move(declaring)) {
         const struct esk_error cause = *error;
-        esk_fail(error, err, "%.280s; %s", cause.text,
-                 declaring->has_damaged_journal
-                     ? "begin again from other snapshots. Or start this node once without "
-                       "--declare-copy, so that it salvages its records, and then with it again"
-                     : "begin again from other snapshots, or keep the damaged volume, and use an "
-                       "empty one in its place with --accept-data-loss");
+        esk_error_set(
+            error, err, "%.280s; %s", cause.text,
+            declaring->has_damaged_journal
+                ? "begin again from other snapshots. Or start this node once without "
+                  "--declare-copy, so that it salvages its records, and then with it again"
+                : "begin again from other snapshots, or keep the damaged volume, and use an "
+                  "empty one in its place with --accept-data-loss");
     }
     if (err != ESK_OK) {
         esk_wrap(error, "--declare-copy %s", declaring->port.declaration);

@@ -68,9 +68,9 @@ static void run_verb(struct esk_timer *timer) {
         const struct esk_mirror *mirror = esk_mirrors_find(&job->shard->catalogue.mirrors, name);
         if (mirror == nullptr) {
             struct esk_error error;
-            esk_fail(&error, ESK_ERR_NOT_FOUND,
-                     "mirror '%.*s' does not exist; esk mirror list shows the mirrors",
-                     ESKI_NAME(name));
+            esk_error_set(&error, ESK_ERR_NOT_FOUND,
+                          "mirror '%.*s' does not exist; esk mirror list shows the mirrors",
+                          ESKI_NAME(name));
             eski_mirror_job_end(job, error.code, &error);
             return;
         }

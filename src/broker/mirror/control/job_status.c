@@ -88,10 +88,11 @@ static void check_writable(struct eski_mirror_table *table) {
                         now_ns + ESKI_MIRROR_POLL_MS * ESK_NS_PER_MS);
     } else {
         struct esk_error error;
-        esk_fail(&error, ESK_ERR_UNAVAILABLE,
-                 "the topics are switched, but %s/%u accepts no writes yet; repeat the request to "
-                 "wait for it",
-                 awaited->topic, awaited->partition);
+        esk_error_set(
+            &error, ESK_ERR_UNAVAILABLE,
+            "the topics are switched, but %s/%u accepts no writes yet; repeat the request to "
+            "wait for it",
+            awaited->topic, awaited->partition);
         eski_mirror_job_end(job, error.code, &error);
     }
 }

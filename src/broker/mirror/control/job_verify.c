@@ -36,8 +36,8 @@ static void on_compared(struct esk_rpc *rpc, enum esk_err err) {
     struct eski_mirror_job *job = verification->job;
     struct esk_mirror_partition *row = &job->table.rows[comparison->row];
     if (err != ESK_OK) {
-        (void)esk_fail(&verification->error, err, "%s/%u cannot be compared: %s", row->topic,
-                       row->partition, rpc->error.text);
+        esk_error_set(&verification->error, err, "%s/%u cannot be compared: %s", row->topic,
+                      row->partition, rpc->error.text);
     } else {
         for (uint32_t i = 0; i < call->fault_count; i++) {
             const struct esk_mirror_position fault = {row->topic, row->partition,
@@ -146,8 +146,8 @@ void eski_mirror_verify(struct eski_mirror_job *job) {
             &job->table, esk_slice_text(cursor->topic), (int32_t)cursor->partition);
         if (row == nullptr) {
             struct esk_error error;
-            esk_fail(&error, ESK_ERR_INVALID,
-                     "cursor names none of the chosen partitions; begin again without it");
+            esk_error_set(&error, ESK_ERR_INVALID,
+                          "cursor names none of the chosen partitions; begin again without it");
             eski_mirror_job_end(job, error.code, &error);
             return;
         }

@@ -94,10 +94,10 @@ static void add_denial(struct reduction *reduction, const struct esk_acl *denial
         denial->resource != ESK_RESOURCE_GROUP || step->shard->broker->options.has_strict_acls;
     if (is_open ? !can_open : may_close && !is_literal(denial)) {
         struct esk_error said;
-        (void)esk_fail(&said, ESK_ERR_CONFLICT,
-                       "'%s' is not copied, because it would close resources that are open here; "
-                       "add it here, or set acls to true",
-                       eski_acl_text(denial).text);
+        esk_error_set(&said, ESK_ERR_CONFLICT,
+                      "'%s' is not copied, because it would close resources that are open here; "
+                      "add it here, or set acls to true",
+                      eski_acl_text(denial).text);
         if (!esk_acl_table_has(step->shard->catalogue.acls.table, denial)) {
             step->object(step, ESK_WARN_ACL, said.text);
         }

@@ -76,7 +76,7 @@ static void withhold_allows(struct reading *reading) {
             is_restricted = may_restrict(&reading->lost_denials[i], &acl);
         }
         if (is_restricted) {
-            (void)esk_fail(
+            esk_error_set(
                 &reading->acls->refusal, ESK_ERR_CONFLICT,
                 "some, such as '%.200s', would allow too much without a DENY that the mirror's "
                 "warnings name; replace that DENY on the source, or set acls to false",
@@ -161,9 +161,9 @@ static void omit(struct reading *reading, const struct esk_acl *acl, const char 
     esk_source_copy_text(acl->name, name, sizeof name);
     esk_source_copy_text(esk_slice_text(cause), reason, sizeof reason);
     struct esk_error said;
-    (void)esk_fail(&said, ESK_ERR_CONFLICT,
-                   "the %s ACL of '%s' on '%s' is not copied, because %s; replace it on the source",
-                   allows ? "ALLOW" : "DENY", principal, name, reason);
+    esk_error_set(&said, ESK_ERR_CONFLICT,
+                  "the %s ACL of '%s' on '%s' is not copied, because %s; replace it on the source",
+                  allows ? "ALLOW" : "DENY", principal, name, reason);
     if (allows) {
         step->warn(step, ESK_WARN_ACL, "%s", said.text);
     } else if (!reading->acls->is_denials_only || acl->resource != ESK_RESOURCE_TOPIC ||

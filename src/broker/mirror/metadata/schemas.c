@@ -196,7 +196,7 @@ static void judge_reading(struct copy *copy) {
         copy->plan.keeps_all = true;
         step->warn(step, ESK_WARN_FAILED, "%s", copy->error.text);
     } else if (reading->may_be_cut && step->is_final && !step->is_forced) {
-        (void)esk_fail(&copy->error, ESK_ERR_CONFLICT, "%s, " ESK_MIRROR_INSIST, cut);
+        esk_error_set(&copy->error, ESK_ERR_CONFLICT, "%s, " ESK_MIRROR_INSIST, cut);
     } else if (reading->may_be_cut) {
         step->warn(step, ESK_WARN_SCHEMA, "%s", cut);
     }

@@ -151,8 +151,8 @@ static void record_times(const struct eski_feed_view *view, uint64_t sent_ns) {
 
 static void block_at_batch(struct eski_feed *feed, const struct eski_fetched *fetched) {
     struct esk_error error;
-    (void)esk_fail(&error, fetched->err, "%s; move the source's leader to an intact replica",
-                   fetched->error);
+    esk_error_set(&error, fetched->err, "%s; move the source's leader to an intact replica",
+                  fetched->error);
     eski_feed_block(feed, error.text);
 }
 

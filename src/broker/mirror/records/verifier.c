@@ -48,7 +48,7 @@ static struct esk_mirror_verify_call *current(const struct eski_verifier *verifi
 static void finish(struct eski_verifier *verifier, enum esk_err err, const char *text) {
     struct esk_mirror_verify_call *call = current(verifier);
     if (text != nullptr) {
-        (void)esk_fail(&call->rpc.error, err, "%s", text);
+        esk_error_set(&call->rpc.error, err, "%s", text);
     }
     call->next_offset = verifier->comparison.end_offset;
     call->is_done = call->next_offset >= verifier->copied_offset;

@@ -22,7 +22,7 @@ static enum esk_err look_up(struct esk_partition *partition, struct esk_tier_cac
         return ESK_OK;
     }
     if (shard->reads.tier == nullptr) {
-        esk_fail(
+        esk_error_set(
             error, ESK_ERR_COLD_STORAGE,
             "offset %" PRIu64 " is in tiered storage, and %s runs without --tier", lookup->offset,
             esk_node_label(shard->options.node, eski_node_name(shard, shard->options.node)).text);

@@ -75,8 +75,8 @@ void eski_entry_result_require_admin(struct esk_kafka_call *call,
 bool eski_entries_admit(struct esk_kafka_call *call, int32_t count, int32_t most) {
     if (count > most) {
         struct esk_error error;
-        esk_fail(&error, ESK_ERR_TOO_LARGE,
-                 "a request about users has %d entries, but the limit is %d", count, most);
+        esk_error_set(&error, ESK_ERR_TOO_LARGE,
+                      "a request about users has %d entries, but the limit is %d", count, most);
         esk_kafka_close_after_response(call, error.text);
         esk_kafka_answer(call, nullptr);
     }

@@ -37,9 +37,9 @@ static void check_interruption(struct esk_kafka_entries *entries) {
     bool may_end = entries->ops->has_costly_entries || entries->index >= ESK_KAFKA_STEP_ENTRIES;
     if (is_stopping || (may_end && esk_kafka_entries_are_expedited(entries))) {
         entries->is_interrupted = true;
-        esk_fail(&entries->refusal, ESK_ERR_UNAVAILABLE,
-                 "this entry was not started, because %s; send it again",
-                 is_stopping ? "the broker is stopping" : "the request was cut short");
+        esk_error_set(&entries->refusal, ESK_ERR_UNAVAILABLE,
+                      "this entry was not started, because %s; send it again",
+                      is_stopping ? "the broker is stopping" : "the request was cut short");
     }
 }
 
@@ -111,7 +111,7 @@ void esk_kafka_entries_run_after(struct esk_kafka_entries *entries, enum esk_err
     entries->has_waited = true;
     check_interruption(entries);
     if (err != ESK_OK) {
-        esk_fail(&entries->refusal, err, "%s", esk_err_meaning(err));
+        esk_error_set(&entries->refusal, err, "%s", esk_err_meaning(err));
     }
     esk_kafka_entries_run(entries);
 }
@@ -120,9 +120,10 @@ void esk_kafka_entries_resume(struct esk_kafka_entries *entries, enum esk_err er
     bool lacks_leader = err == ESK_ERR_NO_QUORUM || err == ESK_ERR_OUTCOME_UNKNOWN ||
                         err == ESK_ERR_NOT_LEADER || err == ESK_ERR_UNAVAILABLE;
     if (lacks_leader && esk_loop_now_ns(loop_of(entries)) - entries->began_ns >= WAITED_NS) {
-        esk_fail(&entries->refusal, ESK_ERR_NO_QUORUM,
-                 "this entry was not started, because too few nodes have answered for an earlier "
-                 "one; send it again");
+        esk_error_set(
+            &entries->refusal, ESK_ERR_NO_QUORUM,
+            "this entry was not started, because too few nodes have answered for an earlier "
+            "one; send it again");
     }
     entries->has_waited = true;
     if (entries->width > 1 && --entries->running > 0) {

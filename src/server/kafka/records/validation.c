@@ -328,9 +328,9 @@ static void name_raised_limit(const struct eski_batch_validation *validation,
     } else if (limit == validation->config->max_message_bytes) {
         bound = "the topic's limit (max.message.bytes)";
     }
-    (void)esk_fail(error, ESK_ERR_TOO_LARGE,
-                   "a record may have up to %u bytes without compression, which is %s", limit,
-                   bound);
+    esk_error_set(error, ESK_ERR_TOO_LARGE,
+                  "a record may have up to %u bytes without compression, which is %s", limit,
+                  bound);
 }
 
 /* Validates the records of a batch whose header is valid, and builds validation->batch from them.

@@ -135,7 +135,7 @@ void esk_kafka_share_group_heartbeat(struct esk_kafka_call *call) {
         const struct esk_group_request group =
             eski_kafka_group_request(call, request->group_id, nullptr);
         if (esk_broker_group_is_foreign(call->broker, &group)) {
-            esk_fail(&error, ESK_ERR_FORBIDDEN, ESKI_GROUP_REFUSED);
+            esk_error_set(&error, ESK_ERR_FORBIDDEN, ESKI_GROUP_REFUSED);
             refuse_heartbeat(call, eski_kafka_group_code(call, error.code, &error), &error);
         } else {
             refuse_heartbeat(call, esk_kafka_fail(call, error.code, error.text), &error);

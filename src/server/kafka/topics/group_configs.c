@@ -111,8 +111,8 @@ struct eski_outcome eski_group_edits_begin(struct eski_topic_series *series) {
         return ESKI_ACCEPTED;
     }
     struct esk_error error;
-    esk_fail(&error, ESK_ERR_FORBIDDEN,
-             "changing a group's settings needs an admin key, the group's owner or an ACL");
+    esk_error_set(&error, ESK_ERR_FORBIDDEN,
+                  "changing a group's settings needs an admin key, the group's owner or an ACL");
     return refuse_group(call, group, &error);
 }
 

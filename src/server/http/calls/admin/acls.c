@@ -43,8 +43,8 @@ enum esk_err eski_acl_value_read(enum esk_acl_field field, struct esk_slice text
     for (int i = ESK_ACL_ANY + 1; (name = esk_acl_value_name(field, i)) != nullptr; i++) {
         esk_buffer_format(&names, "%s%s", names.size > 0 ? ", " : "", name);
     }
-    esk_fail(error, ESK_ERR_INVALID, "%s must be one of %.*s", members[field], (int)names.size,
-             (const char *)names.data);
+    esk_error_set(error, ESK_ERR_INVALID, "%s must be one of %.*s", members[field], (int)names.size,
+                  (const char *)names.data);
     esk_buffer_fini(&names);
     return ESK_ERR_INVALID;
 }

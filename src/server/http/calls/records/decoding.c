@@ -116,8 +116,8 @@ static void write_plain_json(struct eski_decoder *decoder, struct esk_json_write
     esk_json_add_text(writer, part.is_key ? "key_encoding" : "value_encoding", encoding);
     if (is_parsed && !is_json) {
         struct esk_error error;
-        (void)esk_fail(&error, ESK_ERR_INVALID, "invalid JSON at byte %zu: %s", fault.position,
-                       fault.reason);
+        esk_error_set(&error, ESK_ERR_INVALID, "invalid JSON at byte %zu: %s", fault.position,
+                      fault.reason);
         esk_json_add_text(writer, "value_error", error.text);
     }
 }

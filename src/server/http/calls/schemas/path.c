@@ -129,7 +129,7 @@ static bool read_switch(const struct esk_query_parameter *parameter, bool *value
             return true;
         }
     }
-    (void)esk_fail(error, ESK_ERR_INVALID, "%s must be true or false", parameter->name);
+    esk_error_set(error, ESK_ERR_INVALID, "%s must be true or false", parameter->name);
     return false;
 }
 
