@@ -19,6 +19,7 @@ from harness import Broker, HttpClient
 from harness.bucket import COLD, figures, fill, objects
 from harness.cluster import Cluster
 from harness.kafka import batch
+from harness.losses import wait_until_remembered
 from harness.queues import ack, take
 from harness.transactions import Producer
 from harness.waiting import until
@@ -30,6 +31,7 @@ TOPICS: dict[str, tuple[int, dict[str, Any]]] = {
     "cold": (1, COLD),
     "jobs": (1, {}),
     "payments": (1, {}),
+    "lost": (1, {"segment_bytes": 4096}),
 }
 
 
@@ -69,6 +71,34 @@ def write_transactions(cluster: Any) -> None:
     assert Producer(kafka, coordinated_here("open", 1)).send("payments", b"open") == 0
 
 
+def accept_a_loss(cluster: Any) -> None:
+    """Both followers of `lost` lose a segment, so its last record follows a gap."""
+    for number in range(12):
+        cluster[1].client().produce("lost", f"{number:01000}")
+    leader = cluster.settle().leader("lost")
+    followers = [broker for broker in cluster if broker is not leader]
+    group = f"{cluster.replicas('lost')[leader.node]['group_id']:016x}"
+    cluster.until(lambda: all(row["applied_index"] > 12
+                              for row in cluster.replicas("lost").values()))
+    for broker in followers:
+        wait_until_remembered(cluster, broker, leader)
+    for broker in followers:
+        assert broker.stop() == 0
+        segment = sorted(broker.data_dir.glob(f"groups/{group}/*.segment"))[1]
+        segment.with_suffix(".index").unlink()
+        segment.unlink()
+    for broker in followers:
+        broker.start(ready=False)
+    for broker in followers:
+        broker.wait_ready()
+        broker.wait_for_event("replica-lost")
+    until(lambda: leader.esk("cluster", "accept-loss", "lost", "0", "--yes",
+                             check=False).returncode == 0)
+    leader.wait_for_event("loss-accepted")
+    leader.client().produce("lost", "after the gap")
+    cluster.settle()
+
+
 def paths_of(client: HttpClient) -> list[str]:
     paths = ["/subjects", "/schemas/ids/1"]
     for name, (partitions, _) in TOPICS.items():
@@ -89,6 +119,7 @@ def kill_together(cluster: Any) -> None:
 def make(stored: StoredCluster, cluster: Any, folder: pathlib.Path) -> None:
     client = start_nodes(cluster, folder)[1].client()
     write_over_http(client)
+    accept_a_loss(cluster)
     cluster.settle()
     for broker in cluster:  # a clean stop moves the records from the journals to segments
         broker.restart()

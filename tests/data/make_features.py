@@ -20,7 +20,9 @@ from data.stored_features import DELAY_S, PASSWORD, StoredFeatures, options_of
 from harness import Broker, oidc
 from harness.access import Admin
 from harness.dead_letters import enable, wait_for_dead
+from harness.kafka_errors import Errors
 from harness.logins import set_password
+from harness.members import commit
 from harness.queues import ack, take
 
 PATHS = ["/admin/acls", "/admin/keys", "/groups/workers/config", "/groups/of-tom/offsets",
@@ -28,8 +30,9 @@ PATHS = ["/admin/acls", "/admin/keys", "/groups/workers/config", "/groups/of-tom
          "/topics/jobs/consume?partition=0&offset=0"]
 
 
-def write_round(broker: Broker, key: str, number: int) -> None:
-    admin = Admin(broker, key)
+def write_round(brokers: list[Broker], key: str, number: int) -> str:
+    """Returns the secret of a key that has created one group and adopted another."""
+    admin = Admin(brokers[0], key)
     set_password(admin.kafka, f"ann-{number}", PASSWORD, bits=256 * number)
     admin.allow(f"ann-{number}", "Describe", "topic", "*", host="127.0.0.1")
     admin.deny(f"ann-{number}", "All", "topic", "dlq.*")
@@ -38,6 +41,14 @@ def write_round(broker: Broker, key: str, number: int) -> None:
     assert ack(admin.http, take(admin.http, 1, wait_ms=30000), "reject").status == 200
     assert ack(admin.http, take(admin.http, 1), "release", delay_ms=DELAY_S * 1000).status == 200
     wait_for_dead(admin.http, number)
+    reader = admin.add_user(f"reader-{number}", "read:jobs")
+    assert Errors.NONE in {  # Only the group's coordinator accepts the commit.
+        commit(Admin(broker, key).kafka, f"adopted-{number}", {0: 0}, topic="jobs")[0]
+        for broker in brokers}
+    for group in "adopted", "created":
+        call(reader.http, "POST", f"/groups/{group}-{number}/commit",
+             {"topic": "jobs", "partition": 0, "offset": 0})
+    return reader.secret
 
 
 def write(brokers: list[Broker], key: str, settle: Any) -> dict[str, Any]:
@@ -47,15 +58,15 @@ def write(brokers: list[Broker], key: str, settle: Any) -> dict[str, Any]:
     enable(admin.http, retention_ms=None)
     admin.allow("tom", "Read", "topic", "jobs")
     admin.allow("tom", "Read", "group", "of-*")
-    write_round(brokers[0], key, 1)
+    readers = [write_round(brokers, key, 1)]
     call(brokers[0].client(key=oidc.token("tom")), "POST", "/groups/of-tom/commit",
          {"topic": "jobs", "partition": 0, "offset": 1})
     for broker in brokers:
         broker.restart()
         settle()
-    write_round(brokers[0], key, 2)
+    readers.append(write_round(brokers, key, 2))
     client = brokers[0].client(key=key)
-    return {"key": key, "made_at_s": int(time.time()),
+    return {"key": key, "readers": readers, "made_at_s": int(time.time()),
             "answers": {path: ask(client, path) for path in PATHS}}
 
 

@@ -16,10 +16,11 @@ from data.stored import ask
 from data.stored_cluster import OPTIONS
 from data.stored_features import DELAY_S
 from data.stored_mirror import SOURCE_KAFKA
-from data.stored_settings import StoredSettings
+from data.stored_settings import StoredSettings, write_crc32_keys
 from harness import Broker
 from harness.kafka import batch
 from harness.kafka_errors import Errors
+from harness.members import commit
 from harness.transactions import Producer
 from harness.waiting import until
 
@@ -46,7 +47,8 @@ def write(broker: Broker, name: str) -> list[str]:
             f"/subjects/{name}-alias/versions", f"/groups/{name}/offsets", "/admin/quotas",
             "/admin/mirrors", "/cluster/defaults", *write_level_5(broker, name),
             *write_level_6(broker, name), *write_level_7(broker, name),
-            *write_level_8(broker, name), *write_level_9(broker, name)]
+            *write_level_8(broker, name), *write_level_9(broker, name),
+            *write_level_10(broker, name)]
 
 
 def write_level_5(broker: Broker, name: str) -> list[str]:
@@ -118,20 +120,70 @@ def write_level_9(broker: Broker, name: str) -> list[str]:
             f"/topics/{jobs}/consume?partition=0&offset=0"]
 
 
+def write_level_10(broker: Broker, name: str) -> list[str]:
+    """Stores default retentions, an adopted partitioner, a topic that may still adopt one, added
+    partitions with an earlier and a later group, and an empty value that is no tombstone."""
+    client, kafka, grown = broker.client(), broker.kafka(), f"{name}-grown"
+    client.create_topic(f"{name}-daily", default_retention_ms=86400000)
+    for topic in f"{name}-adopted", f"{name}-undecided":
+        client.create_topic(topic, 6)
+    write_crc32_keys(broker, f"{name}-adopted")
+    client.create_topic(grown, 2)
+    assert set(commit(kafka, f"{name}-whole", {0: 0, 1: 0}, topic=grown)) == {Errors.NONE}
+    call(client, "PUT", f"/topics/{grown}/partitions", {"partitions": 3})
+    assert set(commit(kafka, f"{name}-partial", {0: 0, 1: 0}, topic=grown)) == {Errors.NONE}
+    client.create_topic(f"{name}-empty", cleanup_policy="compact")
+    client.produce(f"{name}-empty", {"key": "empty", "value": "", "keep_empty": True},
+                   {"key": "null", "value": None})
+    return [*(f"/topics/{name}-{kind}/config" for kind in ("daily", "adopted", "undecided")),
+            f"/topics/{name}-empty/consume?partition=0&offset=0&mark_empty=1"]
+
+
+def write_safe_queue(broker: Broker, name: str) -> str:
+    """Stores dead jobs of which one is handled, a postponed, a retried and a delayed job, a job
+    whose lease has ended, and a queue that awaits its deleted topic. Returns that lease."""
+    client, group, topic = broker.client(), f"/groups/{name}-safe", f"{name}-tasks"
+
+    def work(value: str, lease_ms: int = 20000, **verdict: Any) -> str:
+        taken = call(client, "POST", f"{group}/take",
+                     {"topic": topic, "max_records": 1, "wait_ms": 30000, "lease_ms": lease_ms})
+        assert [record["value"] for record in taken["records"]] == [value]
+        if verdict:
+            call(client, "POST", f"{group}/ack", {"lease": taken["lease"], **verdict})
+        return taken["lease"]
+
+    call(client, "PUT", f"{group}/queue", {"topic": topic})
+    client.produce(topic, "handled", "dead", "postponed", "late", "retried")
+    work("handled", action="reject")
+    work("dead", action="reject")
+    work("postponed", action="postpone", delay_ms=DELAY_S * 1000)
+    lease = work("late", lease_ms=5000)
+    for delay_ms in [0] * 5 + [DELAY_S * 1000]:
+        work("retried", action="release", delay_ms=delay_ms)
+    client.produce(topic, {"value": "delayed", "delay_ms": 300 * 86400000})
+    until(lambda: (queue := ask(client, f"{group}/queue"))["dead"] == 2 and not queue["in_flight"])
+    call(client, "POST", f"{group}/redrive", {"handled": {"partition": 0, "offset": 0}})
+    call(client, "PUT", f"/groups/{name}-awaiting/queue", {"topic": f"{name}-deleted"})
+    call(client, "DELETE", f"/topics/{name}-deleted")
+    return lease
+
+
 def make(stored: StoredSettings, cluster: Any, folder: pathlib.Path) -> None:
     """A clean stop moves the first round to snapshots and segments. The second round follows it."""
     broker = cluster.make_broker(*OPTIONS, data_dir=folder / "single", start=False)
     broker.start("--max-record-bytes=18MiB", "--topic-default=segment_ms=86400000")
     paths = write(broker, "first")
+    leases = {"first": write_safe_queue(broker, "first")}
     broker.restart("--max-record-bytes=18MiB", "--topic-default=segment_ms=172800000",
                    "--journal-compression=on")
     until(lambda: list(folder.rglob("summaries")))
     assert list(folder.rglob("active-index"))
     paths += write(broker, "second")
+    leases["second"] = write_safe_queue(broker, "second")
     answers = {path: ask(broker.client(), path) for path in paths}
     broker.kill9()
     pack(folder, stored.archive)
-    stored.save({"answers": answers})
+    stored.save({"answers": answers, "leases": leases})
 
 
 if __name__ == "__main__":

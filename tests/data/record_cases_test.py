@@ -3,6 +3,7 @@
 records the case of its name, unless that archive exists.
 
 usage: tools/run_pytest.py tests/data/record_cases_test.py, as root
+Release 0.2 builds only with the package libuv1-dev, which `./do` does not install.
 """
 import base64
 import json
@@ -46,7 +47,7 @@ from harness.waiting import until
 pytestmark = pytest.mark.manual
 
 COMMITS = {"0_2": "fc3bc13", "0_3": "817bc27", "0_4": "136b56b", "0_5": "db85eeb",
-           "0_9": "f057438d", "0_10": "9b10f21d"}
+           "0_9": "f057438d", "0_10": "9b10f21d", "0_11": "9be9e3ce"}
 
 
 class Recording:
@@ -76,7 +77,7 @@ def case(request, make_broker, data_root, monkeypatch):
     name = request.node.originalname.removeprefix("test_")
     if any(StoredCase(name + suffix).archive.exists() for suffix in ("", "_1")):
         pytest.skip("the archive exists")
-    monkeypatch.setenv("ESKER_BINARY", released_broker(COMMITS[name[:3]]))
+    monkeypatch.setenv("ESKER_BINARY", released_broker(COMMITS["_".join(name.split("_")[:2])]))
     (data_root / "case").mkdir()
     return Recording(name, data_root / "case", make_broker)
 

@@ -4,7 +4,7 @@
 cluster.tar.xz holds node-1 to node-3, the data folders of three nodes that were killed together;
 store, their cold storage; backup, from `esk backup`; and export, from `esk topic export orders`.
 cluster.json holds `answers`, which the nodes gave before the kill, and `producer`, the id of an
-idempotent Kafka producer.
+idempotent Kafka producer. From v11 on, the topic `lost` has the gap of an accepted loss.
 """
 import contextlib
 import errno

@@ -4,7 +4,8 @@ identities, listeners, delayed jobs and dead letters.
 
 features.tar.xz holds `single`, the data directory of a killed broker; node-1 to node-3, those of a
 killed cluster; and `backup`, a backup of that cluster. For "single" and for "cluster",
-features.json holds the admin's `key`, the `answers` before the kill, and `made_at_s`.
+features.json holds the admin's `key`, the `answers` before the kill, and `made_at_s`. From v11
+on, it also holds the secrets of two `readers`, each of which has created one group and adopted one.
 """
 import json
 import pathlib

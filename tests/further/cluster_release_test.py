@@ -9,8 +9,8 @@ from harness.transactions import Producer
 
 pytestmark = pytest.mark.promise
 
-PREVIOUS, PREVIOUS_LEVEL = "9b10f21d", 9
-OLDER = "f057438d"  # The release before the previous one.
+PREVIOUS, PREVIOUS_LEVEL = "9be9e3ce", 10
+OLDER = "9b10f21d"  # The release before the previous one.
 REMEDY = "stop all nodes, then start them on this release"
 
 

@@ -15,7 +15,15 @@ from harness.broker import ROOT
 BUILD = ["cmake -B built -G Ninja -DCMAKE_BUILD_TYPE=None", "ninja --quiet -C built esker"]
 OPTIMIZED_BUILD = ["cmake --preset release -B built", BUILD[1]]
 # Releases up to 0.10 rely on `{0}` to clear a whole union, which GCC 15 and later do not do.
-COMPILERS = {"CC": "/usr/bin/cc", "CXX": "/usr/bin/c++"}
+# Later ones get this build's compiler, so that a benchmark compares only the sources.
+OLD_COMPILERS = {"CC": "/usr/bin/cc", "CXX": "/usr/bin/c++"}
+RELEASE_0_10 = "9b10f21d"
+
+
+def compilers_for(commit):
+    is_old = subprocess.run(["git", "-C", ROOT, "merge-base", "--is-ancestor", commit,
+                             RELEASE_0_10], check=False).returncode == 0
+    return OLD_COMPILERS if is_old else {}
 
 
 def released_broker(commit, optimized=False):
@@ -37,6 +45,6 @@ def released_broker(commit, optimized=False):
                 shutil.copytree(ROOT / "build" / "cargo", pathlib.Path(work) / "build" / "cargo")
             for command in OPTIMIZED_BUILD if optimized else BUILD:
                 subprocess.run(command.split(), cwd=work, check=True,
-                               env={**os.environ, **COMPILERS, "ESK_RAFT_LIBRARY": ""})
+                               env={**os.environ, **compilers_for(commit), "ESK_RAFT_LIBRARY": ""})
             (pathlib.Path(work) / "built" / "esker").rename(program)
     return str(program)

@@ -83,6 +83,8 @@ def test_the_nodes_open_their_folders_and_clients_go_on(content, empty_cluster, 
     client = cluster[2].client()
     assert client.values("cold") == [value(n) for n in range(24)]
     assert seen(take(client, 1)) == [("job 2", 1)]
+    if "/topics/lost/config" in content["answers"]:
+        assert client.produce("lost", "after the upgrade")[0]["offset"] == 12 + 2**32 + 1
 
     repeated = batch(b"idempotent", producer_id=content["producer"]["id"], epoch=0, sequence=0)
     answer = cluster.leader("orders", 1).kafka().produce("orders", repeated, 1)

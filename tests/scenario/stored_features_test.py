@@ -42,6 +42,9 @@ def assert_whole(broker, stored, years):
     for user, status in ("tom", 200), ("eve", 403):
         token = oidc.token(user, iat=1, nbf=1, exp=1 << 33)  # valid whatever the broker's clock
         assert broker.client(key=token).get("/groups/of-tom/offsets").status == status
+    for number, key in enumerate(stored.get("readers", []), 1):
+        assert [broker.client(key=key).delete(f"/groups/{group}-{number}").status
+                for group in ("adopted", "created")] == [403, 200]
 
     # No delay is longer than a week. Later, the jobs are delivered if the downtime counts, which it
     # cannot for all data of releases before 0.6.
