@@ -3,13 +3,13 @@
 import pytest
 
 from harness.broker import BrokerFailed
-from harness.releases import released_broker
+from harness.releases import PREVIOUS_RELEASE, released_broker
 from harness.traffic import Traffic
 from harness.transactions import Producer
 
 pytestmark = pytest.mark.promise
 
-PREVIOUS, PREVIOUS_LEVEL = "9be9e3ce", 10
+PREVIOUS, PREVIOUS_LEVEL = PREVIOUS_RELEASE, 10
 OLDER = "9b10f21d"  # The release before the previous one.
 REMEDY = "stop all nodes, then start them on this release"
 

@@ -14,7 +14,8 @@ import pytest
 
 from harness.broker import ROOT
 from harness.certificates import Authority
-from kube.cluster import PREVIOUS_RELEASE, running_kubernetes
+from harness.releases import PREVIOUS_RELEASE
+from kube.cluster import running_kubernetes
 from kube.release import CHART, PODS, SMALL, WAIT_S, Release
 
 pytestmark = [pytest.mark.manual, pytest.mark.skipif("ESKER_TEST_KUBERNETES" not in os.environ,
@@ -259,14 +260,14 @@ def test_the_previous_release_is_upgraded_under_load_and_restored_from_its_backu
         release.settle()
     release.follow("Upgrading", 1)
     print(release.run(f"kubectl get pods {PODS}"))
-    assert json.loads(release.esk("cluster nodes --json"))["feature_level"] == 10
+    assert json.loads(release.esk("cluster nodes --json"))["feature_level"] == 11
 
     release.follow("Restoring a backup", 0)
     release.run(release.commands("Restoring a backup", 1).replace(
-        "=backup", "=backup,image.tag=0.10.0,rollingUpdate.leadDelaySeconds=1"))
+        "=backup", "=backup,image.tag=0.11.0,rollingUpdate.leadDelaySeconds=1"))
     release.follow("Ending a recovery")
     release.settle()
-    assert json.loads(release.esk("cluster nodes --json"))["feature_level"] == 9
+    assert json.loads(release.esk("cluster nodes --json"))["feature_level"] == 10
     release.check_records()
 
 

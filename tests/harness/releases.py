@@ -11,6 +11,7 @@ import pytest
 
 from harness.broker import ROOT
 
+PREVIOUS_RELEASE = "9be9e3ce"
 # The build type None has no optimisation, and so builds quickly.
 BUILD = ["cmake -B built -G Ninja -DCMAKE_BUILD_TYPE=None", "ninja --quiet -C built esker"]
 OPTIMIZED_BUILD = ["cmake --preset release -B built", BUILD[1]]

@@ -13,11 +13,10 @@ import pytest
 
 from harness import registries
 from harness.broker import ROOT, esker_binary
-from harness.releases import released_broker
+from harness.releases import PREVIOUS_RELEASE, released_broker
 from harness.waiting import until
 from kube.common import HUB, START_S, make_cgroups, own_cgroups, remove_cgroups
 
-PREVIOUS_RELEASE = "9be9e3ce"
 KUBERNETES = ["etcd", "coredns", "kubernetes-server=1.34.3", "kubernetes-client=1.34.3"]
 HELM = {3: "kubernetes-helm=3", 4: "kubernetes-helm=4.2.0"}
 # Installing containerd would start it on the host.

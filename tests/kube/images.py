@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Writes the images of the tests. usage: -m kube.images FOLDER BUILD OLD_ESKER BUSYBOX KUBECTL
 
-The image of 0.10.0 has that release's broker, and today's esk and libraries. `packaging` must be in
+The image of 0.11.0 has that release's broker, and today's esk and libraries. `packaging` must be in
 PYTHONPATH.
 """
 import json
@@ -36,7 +36,7 @@ def main():
         installed = Installation(build, work)
         make_image(installed, work / "new", out)
         run("strip", "-o", installed.tree / "bin/esker", old_esker)
-        installed.name, installed.version = "esker-0.10.0", "0.10.0"
+        installed.name, installed.version = "esker-0.11.0", "0.11.0"
         make_image(installed, work / "old", out)
 
         root = work / "tools"
