@@ -179,8 +179,8 @@ static enum esk_err add_api(void *context, const struct esk_kafka_message *reque
 static void the_list_has_every_api_and_version(void **) {
     struct totals now = {.last_key = -1};
     struct totals all = {.last_key = -1};
-    esk_atlas_each_api(false, add_api, &now, nullptr);
-    esk_atlas_each_api(true, add_api, &all, nullptr);
+    assert_int_equal(esk_atlas_each_api(false, add_api, &now, nullptr), ESK_OK);
+    assert_int_equal(esk_atlas_each_api(true, add_api, &all, nullptr), ESK_OK);
     assert_int_equal(now.apis, 91);
     assert_int_equal(now.requests, 309);
     assert_int_equal(now.responses, 309);

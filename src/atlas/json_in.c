@@ -266,7 +266,8 @@ static void default_header(const struct esk_atlas_input *input, struct esk_buffe
     size_t start = output->size;
     const struct esk_kafka_layout *layout =
         esk_kafka_header_layout(input->message, input->version, nullptr);
-    esk_kafka_encode(layout, layout->defaults, output, nullptr);
+    /* A header's defaults always encode. */
+    (void)esk_kafka_encode(layout, layout->defaults, output, nullptr);
     if (input->message->type == ESK_KAFKA_REQUEST) {
         esk_store_u16(output->data + start, (uint16_t)input->message->api_key);
         esk_store_u16(output->data + start + 2, (uint16_t)input->version);

@@ -199,7 +199,7 @@ enum esk_err esk_atlas_each_api(bool removed,
 
 void esk_atlas_list_json(bool removed, struct esk_atlas_sink *sink) {
     esk_atlas_json_open(sink, '[');
-    esk_atlas_each_api(removed, list_row_json, sink, nullptr);
+    (void)esk_atlas_each_api(removed, list_row_json, sink, nullptr); /* No row fails. */
     esk_atlas_json_close(sink, ']');
     esk_atlas_text(sink, "\n");
 }
@@ -207,5 +207,5 @@ void esk_atlas_list_json(bool removed, struct esk_atlas_sink *sink) {
 void esk_atlas_list_text(bool removed, struct esk_atlas_sink *sink) {
     esk_atlas_format(sink, "%3s  %-36s %-8s  %-8s  %-8s  %s\n", "KEY", "NAME", "REQUEST",
                      "RESPONSE", "FLEXIBLE", "LISTENERS");
-    esk_atlas_each_api(removed, list_row_text, sink, nullptr);
+    (void)esk_atlas_each_api(removed, list_row_text, sink, nullptr); /* No row fails. */
 }

@@ -113,7 +113,7 @@ void eski_site_index(struct esk_atlas_sink *sink, bool removed, bool live) {
                    "</th><th scope=\"col\">Response</th><th scope=\"col\">Flexible</th>"
                    "<th scope=\"col\">Listeners</th><th scope=\"col\">Kafka</th></tr></thead>"
                    "<tbody>\n");
-    esk_atlas_each_api(removed, index_row, &index, nullptr);
+    (void)esk_atlas_each_api(removed, index_row, &index, nullptr); /* No row fails. */
     esk_atlas_text(sink, "</tbody></table></div>\n</main>\n</body>\n</html>\n");
 }
 
@@ -207,7 +207,7 @@ bool esk_atlas_file(struct esk_slice name, struct esk_atlas_sink *sink, const ch
         }
     }
     struct wanted wanted = {name, sink, false};
-    esk_atlas_each_api(false, put_wanted, &wanted, nullptr);
+    (void)esk_atlas_each_api(false, put_wanted, &wanted, nullptr); /* put_wanted never fails. */
     return wanted.found;
 }
 

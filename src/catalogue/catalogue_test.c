@@ -211,9 +211,9 @@ static void copies_share_the_round_robin_and_outlive_each_other(void **state) {
         ESK_OK);
     esk_block_release(payload);
     atomic_fetch_add(&topic->cursor->next, 5);
-    change_by_id(catalogue, ESK_CATALOGUE_TOPIC_DELETED, FIRST);
+    assert_int_equal(change_by_id(catalogue, ESK_CATALOGUE_TOPIC_DELETED, FIRST), ESK_OK);
     /* The original releases the shared cursor. */
-    change_by_id(catalogue, ESK_CATALOGUE_TOPIC_GONE, FIRST);
+    assert_int_equal(change_by_id(catalogue, ESK_CATALOGUE_TOPIC_GONE, FIRST), ESK_OK);
     assert_int_equal(atomic_load(&esk_catalogue_topic(&copy, FIRST)->cursor->next), 5);
     esk_catalogue_fini(&copy);
 }
@@ -227,7 +227,7 @@ static void lists_come_sorted_by_name_without_what_does_not_serve(void **state) 
             esk_topic_serve(catalogue, esk_catalogue_topic(catalogue, FIRST + i), 1);
         }
     }
-    change_by_id(catalogue, ESK_CATALOGUE_TOPIC_DELETED, FIRST + 4);
+    assert_int_equal(change_by_id(catalogue, ESK_CATALOGUE_TOPIC_DELETED, FIRST + 4), ESK_OK);
     size_t count;
     const struct esk_topic **topics = esk_catalogue_sorted(catalogue, &count);
     assert_int_equal(count, 3);

@@ -318,7 +318,7 @@ const struct esk_kafka_metadata_response *esk_client_metadata(const struct esk_t
         ESK_ADD(request.topics, {.name = esk_slice_text(topics->items[i])});
     }
     struct esk_status status;
-    const auto response = ESK_ASK(nullptr, metadata, &request, &status);
+    auto const response = ESK_ASK(nullptr, metadata, &request, &status);
     ESK_EACH(broker, response->brokers) {
         note_node(broker->node_id, broker->host, broker->port);
     }
@@ -327,7 +327,7 @@ const struct esk_kafka_metadata_response *esk_client_metadata(const struct esk_t
 
 const struct esk_kafka_find_coordinator_response *esk_client_coordinator(const char *group) {
     const struct esk_kafka_find_coordinator_request request = {.key = esk_slice_text(group)};
-    const auto response = ESK_ASK(nullptr, find_coordinator, &request, nullptr);
+    auto const response = ESK_ASK(nullptr, find_coordinator, &request, nullptr);
     note_node(response->node_id, response->host, response->port);
     return response;
 }

@@ -38,7 +38,7 @@ struct esk_partitions esk_partitions_of(const struct esk_kafka_metadata_response
 
 struct esk_partitions esk_partitions_of_topic(const char *topic, bool may_create) {
     for (int64_t since_ms = 0;;) {
-        const auto metadata = esk_client_metadata(&(struct esk_texts){&topic, 1}, may_create);
+        auto const metadata = esk_client_metadata(&(struct esk_texts){&topic, 1}, may_create);
         const struct esk_partitions list = esk_partitions_of(metadata);
         if (list.count > 0) {
             return list;
@@ -89,7 +89,7 @@ static struct esk_status list_offsets(struct esk_partitions waiting, int32_t lea
         }
     }
     struct esk_status status;
-    const auto response = ESK_CALL(leader, list_offsets, &request, &status);
+    auto const response = ESK_CALL(leader, list_offsets, &request, &status);
     if (status.code != ESK_KAFKA_ERR_NONE) {
         return status;
     }
@@ -135,7 +135,7 @@ struct esk_partitions esk_partitions_at(struct esk_partitions list, int64_t time
 struct esk_partitions esk_offsets_fetch(const char *group) {
     const struct esk_kafka_offset_fetch_request request = {.group_id = esk_slice_text(group),
                                                            .topics.count = -1};
-    const auto response = ESK_ASK(group, offset_fetch, &request, nullptr);
+    auto const response = ESK_ASK(group, offset_fetch, &request, nullptr);
     struct esk_partitions list = {0};
     ESK_EACH(topic, response->topics) {
         const char *name = esk_tool_text(topic->name);

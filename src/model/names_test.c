@@ -33,7 +33,7 @@ static void topic_names_have_their_alphabet_and_length(void **) {
     }
     assert_int_equal(esk_topic_name_check(esk_slice("a\0b", 3), nullptr), ESK_ERR_INVALID);
     struct esk_error error;
-    esk_topic_name_check(esk_slice(nullptr, 0), &error);
+    assert_int_equal(esk_topic_name_check(esk_slice(nullptr, 0), &error), ESK_ERR_INVALID);
     assert_string_equal(error.text, "topic name must have 1 to 249 characters, not 0");
 }
 

@@ -292,7 +292,7 @@ enum esk_err esk_file_replace(struct esk_platform *platform, struct esk_replacem
     }
     if (err != ESK_OK) {
         /* If the removal fails, the next replacement overwrites the file. */
-        esk_path_remove(platform, temporary, nullptr);
+        (void)esk_path_remove(platform, temporary, nullptr);
     }
     free(temporary);
     return err;

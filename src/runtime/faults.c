@@ -94,7 +94,7 @@ static enum esk_err file_write(struct esk_file *file, const struct esk_slice *sl
         return write_half(f, slices, count, position, written, error);
     }
     if (what == ESKI_FAULT_LOST) {
-        write_half(f, slices, count, position, written, nullptr);
+        (void)write_half(f, slices, count, position, written, nullptr); /* It fails either way. */
         what = EIO;
     }
     if (what != 0) {

@@ -105,7 +105,7 @@ static void change_at_isolated_node(struct cluster *cluster, struct cluster_node
         }
     }
     changer->actor.step = delete_unseen;
-    cluster_actor_call(&changer->actor, node, 0);
+    (void)cluster_actor_call(&changer->actor, node, 0); /* The outcome is in changer->err. */
     if (!cluster->run->failed && (changer->err == ESK_OK || changer->err == ESK_ERR_NOT_FOUND)) {
         sim_run_fail(cluster->run, "a node that is cut off answers a deletion with %s",
                      esk_err_name(changer->err));

@@ -201,7 +201,7 @@ enum esk_err tier_operate(struct tier_client *client, struct esk_tier_operation 
     struct op op = {.kind = TIER, .tier = *operation};
     op.tier.name = operation->verb == ESK_TIER_RESTORE ? operation->name : TOPIC;
     op.tier.done = tier_done;
-    run_request(client, &op);
+    (void)run_request(client, &op); /* The outcome is in op.err. */
     *operation = op.tier;
     return op.err;
 }

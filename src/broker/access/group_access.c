@@ -59,7 +59,8 @@ struct esk_group_access esk_broker_group_access(const struct esk_broker_shard *s
     case ESK_RULE_OWNERSHIP:
         return by_key;
     default:
-        esk_rule_refuse(rule, caller, operation, ESK_RESOURCE_GROUP, error);
+        /* The result reports the refusal. */
+        (void)esk_rule_refuse(rule, caller, operation, ESK_RESOURCE_GROUP, error);
         return (struct esk_group_access){.owner = by_acl.owner, .is_refused = true};
     }
 }

@@ -499,10 +499,10 @@ void esk_broker_consume(struct esk_broker_shard *shard, struct esk_consume *cons
     consume->inflated_bytes = 0;
     eski_operation_begin(shard);
     const struct esk_topic *topic = eski_serving_topic(shard, consume->topic);
-    if (topic == nullptr) {
-        eski_unknown_topic(consume->topic, &consume->error);
+    if (topic == nullptr) { /* Each refusal reports the code in consume->error. */
+        (void)eski_unknown_topic(consume->topic, &consume->error);
     } else if (consume->partition >= topic->partition_count) {
-        eski_unknown_partition(consume->topic, consume->partition, &consume->error);
+        (void)eski_unknown_partition(consume->topic, consume->partition, &consume->error);
     } else if (esk_quota_check_consume(consume->caller, esk_loop_now_ns(shard->loop),
                                        &consume->retry_after_s, &consume->error) == ESK_OK) {
         consume->topic_id = topic->topic_id;

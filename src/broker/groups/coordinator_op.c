@@ -72,7 +72,7 @@ void eski_coordinator_op_complete(struct eski_coordinator_op *op, enum esk_err e
     eski_coordinator_op_unblock(op);
     op->rpc.error = op->request->error;
     if (err != ESK_OK && op->rpc.error.code != err) {
-        eski_explain(err, &op->rpc.error);
+        err = eski_explain(err, &op->rpc.error);
     }
     esk_rpc_respond(&op->rpc, err);
 }

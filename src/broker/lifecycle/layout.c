@@ -161,23 +161,23 @@ enum esk_err eski_layout_hold_space(struct esk_platform *platform, const char *f
 
 /* --- Checking that a data directory without esker.meta is new --- */
 
-static enum esk_err stop_at_entry(void *context, uint64_t group_id, const struct esk_entry *entry,
+static enum esk_err stop_at_entry(void *context, uint64_t, const struct esk_entry *,
                                   struct esk_error *error) {
     bool *found = context;
-    (void)group_id;
-    (void)entry;
     *found = true;
     return esk_fail(error, ESK_ERR_CORRUPT, "the journal still has an entry");
 }
 
-static bool scan_for_entries(struct esk_journal_recovery *recovery) {
-    bool found = false;
-    struct esk_error ignored;
-    esk_journal_recovery_replay(recovery, UINT64_MAX, stop_at_entry, &found, &ignored);
-    for (size_t i = 0; !found && i < esk_journal_recovery_count(recovery); i++) {
-        found = esk_journal_recovery_state(recovery, i)->checkpoint.applied_index > 0;
+/* Fails if the journal cannot be read, because it may then have entries. */
+static enum esk_err scan_for_entries(struct esk_journal_recovery *recovery, bool *found,
+                                     struct esk_error *error) {
+    *found = false;
+    enum esk_err err =
+        esk_journal_recovery_replay(recovery, UINT64_MAX, stop_at_entry, found, error);
+    for (size_t i = 0; !*found && i < esk_journal_recovery_count(recovery); i++) {
+        *found = esk_journal_recovery_state(recovery, i)->checkpoint.applied_index > 0;
     }
-    return found;
+    return *found ? ESK_OK : err;
 }
 
 struct orphans {
@@ -197,7 +197,9 @@ static enum esk_err check_orphan(void *context, const char *name, bool is_folder
     struct esk_journal_recovery *recovery;
     enum esk_err err = esk_journal_recover(&options, &recovery, orphans->error);
     if (err == ESK_OK) {
-        if (scan_for_entries(recovery)) {
+        bool found;
+        err = scan_for_entries(recovery, &found, orphans->error);
+        if (found) {
             err = esk_fail(orphans->error, ESK_ERR_CORRUPT,
                            "%s has data in %s but no esker.meta; see docs/guides/recovery.md",
                            orphans->data, path);

@@ -42,9 +42,9 @@ void eski_other_cluster_called(void *context, struct esk_uuid cluster, const cha
     snprintf(other.address, sizeof(other.address), "%s", caller);
     /* This blocks the loop, which has no further work: the process ends next. If the write fails,
      * the other cluster's next call stops the node again. */
-    (void)!eski_cluster_file_store(broker->options.platform, broker->data_folder,
-                                   ESKI_OTHER_CLUSTER_FILE, &other, &error);
-    explain_stop(broker, &other, &error);
+    (void)eski_cluster_file_store(broker->options.platform, broker->data_folder,
+                                  ESKI_OTHER_CLUSTER_FILE, &other, &error);
+    error.code = explain_stop(broker, &other, &error);
     eski_broker_fail(broker, "address-taken", &error);
 }
 

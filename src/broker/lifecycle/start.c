@@ -291,8 +291,8 @@ enum esk_err esk_broker_start(const struct esk_broker_options *options, struct e
     if (err == ESK_OK) {
         err = complete_start(broker, error);
         if (err != ESK_OK) {
-            struct esk_error ignored;      /* The first error is the one reported. */
-            end_service(broker, &ignored); /* All shards serve by now. */
+            struct esk_error ignored;            /* The first error is the one reported. */
+            (void)end_service(broker, &ignored); /* All shards serve by now. */
         }
     }
     if (err != ESK_OK) {

@@ -60,12 +60,7 @@ static void record_part(bool in_part, const char *others, struct esk_error *erro
 }
 
 enum esk_err esk_produce_explain(enum esk_err err, bool in_part, struct esk_error *error) {
-    if (err == ESK_ERR_NOT_LEADER) {
-        eski_no_leader(error);
-        error->code = ESK_ERR_UNAVAILABLE;
-    } else {
-        eski_explain(err, error);
-    }
+    error->code = err == ESK_ERR_NOT_LEADER ? eski_no_leader(error) : eski_explain(err, error);
     record_part(in_part, esk_produce_may_be_written(err) ? "the others perhaps" : "some not",
                 error);
     return error->code;

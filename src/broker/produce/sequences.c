@@ -71,7 +71,7 @@ static void refused(struct esk_mail *mail) {
         ESK_CONTAINER(mail, struct eski_sequenced_produce, mail);
     enum esk_err err = sequenced->err;
     if (!sequenced->has_error_text) {
-        eski_explain(err, &sequenced->job->produce->error);
+        err = eski_explain(err, &sequenced->job->produce->error);
     }
     eski_produce_refuse(sequenced->job, err);
 }

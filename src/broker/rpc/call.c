@@ -113,7 +113,7 @@ static void end_call(struct eski_rpc_call *call, enum esk_err err) {
                              "%s does not answer; esk cluster nodes shows its state",
                              esk_broker_node_label(call->home, call->rpc->node).text);
     } else if (err != ESK_OK && error->code != err) {
-        eski_explain(err, error);
+        err = eski_explain(err, error);
     }
     set_state(call, CALL_ENDING);
     call->dispatch.err = err;

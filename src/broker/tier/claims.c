@@ -200,7 +200,7 @@ static enum esk_err make_claim(struct claiming *claiming) {
     if (err == ESK_OK) {
         err = eski_claim_write(tier, claiming->catalogue_view.cluster, claiming->claim,
                                claiming->error);
-        esk_tier_record_duty(tier, ESK_TIER_DUTY_WRITE_CLAIM, err);
+        err = esk_tier_record_duty(tier, ESK_TIER_DUTY_WRITE_CLAIM, err);
     }
     if (err == ESK_OK) {
         err = list_claims(claiming);

@@ -113,7 +113,7 @@ void eski_tier_manager_clear_deleted(struct eski_tier_manager *tier_manager,
     if (err != ESK_OK) {
         esk_tier_report_failure(tier, &error);
     } else if (clearing.err != ESK_OK || !clearing.is_cut_short) {
-        esk_tier_record_duty(tier, ESK_TIER_DUTY_CLEAR_TOPICS, clearing.err);
+        clearing.err = esk_tier_record_duty(tier, ESK_TIER_DUTY_CLEAR_TOPICS, clearing.err);
     }
     tier_manager->clear_retry_ns = clearing.err != ESK_OK ? clearing.until_ns + round_ns : 0;
 }

@@ -95,8 +95,9 @@ static void keep_copies(struct eski_tier_manager *tier_manager) {
                     uploads != tier_manager->copied_uploads || tier_manager->catalogue_hash == 0;
     struct esk_error error;
     if (!catalogue_view.leads) {
-        esk_tier_record_duty(tier_manager->tier, ESK_TIER_DUTY_COPY_COMMITS, ESK_OK);
-        esk_tier_record_duty(tier_manager->tier, ESK_TIER_DUTY_CLEAR_TOPICS, ESK_OK);
+        /* These duties are the leader's. The calls only return the ESK_OK that they are given. */
+        (void)esk_tier_record_duty(tier_manager->tier, ESK_TIER_DUTY_COPY_COMMITS, ESK_OK);
+        (void)esk_tier_record_duty(tier_manager->tier, ESK_TIER_DUTY_CLEAR_TOPICS, ESK_OK);
         tier_manager->catalogue_hash = tier_manager->commits_hash = 0;
     } else if (is_used && catalogue_view.tier_state.phase != ESK_TIER_STATE_RESTORING &&
                is_time(tier_manager->tier, tier_manager->copied_ns, has_news)) {

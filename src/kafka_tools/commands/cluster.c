@@ -32,11 +32,11 @@ static void print_versions(const struct esk_kafka_api_versions_response *respons
 static void run_api_versions(void) {
     esk_client_configure("kafka-broker-api-versions", "command-config", "");
     esk_tool_client.timeout_ms = 0; /* Like Kafka's, this command does not wait for a broker. */
-    const auto metadata = describe_cluster();
+    auto const metadata = describe_cluster();
     ESK_EACH(broker, metadata->brokers) {
         const struct esk_kafka_api_versions_request request = {0};
         struct esk_status status;
-        const auto response = ESK_CALL(broker->node_id, api_versions, &request, &status);
+        auto const response = ESK_CALL(broker->node_id, api_versions, &request, &status);
         printf("%s:%d (id: %d rack: %s isFenced: false) -> ", esk_tool_text(broker->host),
                broker->port, broker->node_id,
                broker->rack.data != nullptr ? esk_tool_text(broker->rack) : "null");
@@ -106,7 +106,7 @@ static void run_quorum(void) {
     struct esk_kafka_describe_quorum_request request = {0};
     ESK_ADD(request.topics, {.topic_name = esk_slice_text("__cluster_metadata")});
     ESK_ADD(ESK_LAST(request.topics)->partitions, {.partition_index = 0});
-    const auto response = ESK_ASK(nullptr, describe_quorum, &request, nullptr);
+    auto const response = ESK_ASK(nullptr, describe_quorum, &request, nullptr);
     printf("ClusterId:              %s\n", esk_tool_text(describe_cluster()->cluster_id));
     ESK_EACH(topic, response->topics) {
         ESK_EACH(quorum, topic->partitions) {

@@ -62,7 +62,7 @@ struct esk_topic_configs esk_topic_configs(const char *topic, struct esk_status 
     ESK_ADD(request.resources, {.resource_type = RESOURCE_TOPIC,
                                 .resource_name = esk_slice_text(topic),
                                 .configuration_keys.count = -1});
-    const auto response = ESK_ASK(nullptr, describe_configs, &request, status);
+    auto const response = ESK_ASK(nullptr, describe_configs, &request, status);
     struct esk_topic_configs configs = {0};
     ESK_EACH(result, response->results) {
         configs = (struct esk_topic_configs){result->configs.items, result->configs.count};
@@ -108,7 +108,7 @@ static void describe_topics(const char *topic) {
         describe_topic(topic, has_all);
         return;
     }
-    const auto metadata = esk_client_metadata(nullptr, false);
+    auto const metadata = esk_client_metadata(nullptr, false);
     ESK_EACH(each, metadata->topics) {
         describe_topic(esk_tool_text(each->name), has_all);
     }
@@ -139,7 +139,7 @@ static void describe_users(const char *user) {
         ESK_ADD(request.users, {.name = esk_slice_text(user)});
     }
     struct esk_status status;
-    const auto response = ESK_ASK(nullptr, describe_user_scram_credentials, &request, &status);
+    auto const response = ESK_ASK(nullptr, describe_user_scram_credentials, &request, &status);
     if (status.code == ESK_KAFKA_ERR_RESOURCE_NOT_FOUND) {
         return;
     }

@@ -151,7 +151,7 @@ static bool is_hidden(const fetched_partition *fetched, const struct esk_batch_h
                       bool *has_ended) {
     bool is_aborted = false;
     for (int32_t i = 0; i < fetched->aborted_transactions.count; i++) {
-        const auto aborted = &fetched->aborted_transactions.items[i];
+        auto const aborted = &fetched->aborted_transactions.items[i];
         if (aborted->producer_id == header->producer_id &&
             aborted->first_offset <= header->base_offset) {
             has_ended[i] |= (header->attributes & ESK_BATCH_CONTROL) != 0;
@@ -224,7 +224,7 @@ static struct esk_status fetch(struct consumer *consumer, int32_t leader, int32_
         }
     }
     struct esk_status status;
-    const auto response = ESK_CALL(leader, fetch, &request, &status);
+    auto const response = ESK_CALL(leader, fetch, &request, &status);
     if (response == nullptr) {
         return status;
     }

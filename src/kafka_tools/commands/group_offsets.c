@@ -162,7 +162,7 @@ void esk_groups_delete_offsets(void) {
         ESK_ADD(topic->partitions, {.partition_index = each->index});
     }
     struct esk_status status;
-    const auto response = ESK_ASK(group, offset_delete, &request, &status);
+    auto const response = ESK_ASK(group, offset_delete, &request, &status);
     if (status.code == ESK_KAFKA_ERR_NONE) {
         printf("Request succeeded for deleting offsets from group %s.\n\n", group);
     } else {

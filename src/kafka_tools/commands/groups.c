@@ -59,7 +59,7 @@ static struct listing list_groups(const char *states, const char *types) {
         ESK_ADD(request.types_filter, esk_slice_text(esk_tool_split(&types, ",")));
     }
     struct listing listing = {0};
-    const auto metadata = esk_client_metadata(&(struct esk_texts){0}, false);
+    auto const metadata = esk_client_metadata(&(struct esk_texts){0}, false);
     ESK_EACH(broker, metadata->brokers) {
         const struct esk_kafka_list_groups_response *response;
         struct esk_status status;
@@ -133,7 +133,7 @@ partitions_of(const struct esk_kafka_consumer_group_describe_response_assignment
 static struct esk_described_group describe_classic(const char *name) {
     struct esk_kafka_describe_groups_request request = {0};
     ESK_ADD(request.groups, esk_slice_text(name));
-    const auto response = ESK_ASK(name, describe_groups, &request, nullptr);
+    auto const response = ESK_ASK(name, describe_groups, &request, nullptr);
     struct esk_described_group group = {.state = "Dead", .assignor = "", .target_epoch = -1};
     ESK_EACH(found, response->groups) {
         group.state = esk_tool_text(found->group_state);
@@ -154,11 +154,11 @@ struct esk_described_group esk_group_describe(const char *name) {
     struct esk_kafka_consumer_group_describe_request request = {0};
     struct esk_status status;
     ESK_ADD(request.group_ids, esk_slice_text(name));
-    const auto response = ESK_ASK(name, consumer_group_describe, &request, &status);
+    auto const response = ESK_ASK(name, consumer_group_describe, &request, &status);
     if (status.code != ESK_KAFKA_ERR_NONE || response->groups.count != 1) {
         return describe_classic(name);
     }
-    const auto found = response->groups.items;
+    auto const found = response->groups.items;
     struct esk_described_group group = {.state = esk_tool_text(found->group_state),
                                         .assignor = esk_tool_text(found->assignor_name),
                                         .target_epoch = found->assignment_epoch};
@@ -248,7 +248,7 @@ static void print_members(const char *name, const struct esk_described_group *gr
 }
 
 static void print_state(const char *name, const struct esk_described_group *group) {
-    const auto coordinator = esk_client_coordinator(name);
+    auto const coordinator = esk_client_coordinator(name);
     struct esk_texts cells = {0};
     ESK_TABLE_ROW(cells, "GROUP", "COORDINATOR (ID)", "ASSIGNMENT-STRATEGY", "STATE", "#MEMBERS");
     ESK_TABLE_ROW(cells, name,

@@ -8,7 +8,7 @@
 static int32_t subscribe(const struct esk_membership *member,
                          struct esk_kafka_consumer_protocol_subscription *subscription) {
     const char *name = member->topic;
-    const auto metadata = esk_client_metadata(
+    auto const metadata = esk_client_metadata(
         name != nullptr ? &(struct esk_texts){&name, 1} : nullptr, name != nullptr);
     int32_t count = 0;
     ESK_EACH(topic, metadata->topics) {
@@ -72,7 +72,7 @@ static void assign(const struct esk_kafka_join_group_response *joined,
                              "ConsumerProtocolSubscription", each->metadata)});
     }
     ESK_SORT(shares, esk_tool_compare_texts);
-    const auto metadata = esk_client_metadata(nullptr, false);
+    auto const metadata = esk_client_metadata(nullptr, false);
     ESK_EACH(topic, metadata->topics) {
         assign_topic(shares, topic->name, topic->partitions.count);
     }
@@ -104,7 +104,7 @@ struct esk_partitions esk_membership_join(struct esk_membership *member) {
         ESK_ADD(join.protocols, {.name = esk_slice_text("range"),
                                  .metadata = esk_consumer_protocol_encode(
                                      "ConsumerProtocolSubscription", &subscription)});
-        const auto joined = ESK_ASK(member->group, join_group, &join, &status);
+        auto const joined = ESK_ASK(member->group, join_group, &join, &status);
         if (joined->member_id.size > 0 || status.code == ESK_KAFKA_ERR_UNKNOWN_MEMBER_ID) {
             free(member->id);
             member->id = status.code != ESK_KAFKA_ERR_UNKNOWN_MEMBER_ID
@@ -121,7 +121,7 @@ struct esk_partitions esk_membership_join(struct esk_membership *member) {
         if (esk_slice_equal(joined->leader, joined->member_id)) {
             assign(joined, &sync);
         }
-        const auto synced = ESK_ASK(member->group, sync_group, &sync, &status);
+        auto const synced = ESK_ASK(member->group, sync_group, &sync, &status);
         if (status.code == ESK_KAFKA_ERR_NONE) {
             return esk_partitions_assigned(synced->assignment);
         }

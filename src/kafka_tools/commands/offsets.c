@@ -60,7 +60,7 @@ static void run(void) {
     const int64_t time = read_time();
     const bool has_internal = !esk_flag_given("exclude-internal-topics");
     esk_client_configure("GetOffsetShell", "command-config", "");
-    const auto metadata = esk_client_metadata(nullptr, false);
+    auto const metadata = esk_client_metadata(nullptr, false);
     struct esk_partitions wanted = {0};
     ESK_EACH(topic, metadata->topics) {
         const char *name = esk_tool_text(topic->name);

@@ -26,7 +26,7 @@ static int compare_partitions(const void *one, const void *other) {
 static struct topics find_topics(const char *pattern, bool must_exist) {
     const bool has_internal = !esk_flag_given("exclude-internal");
     struct esk_regex *regex = esk_tool_pattern(pattern);
-    const auto metadata = esk_client_metadata(nullptr, false);
+    auto const metadata = esk_client_metadata(nullptr, false);
     struct topics found = {0};
     ESK_EACH(topic, metadata->topics) {
         if ((has_internal || !topic->is_internal) && esk_regex_matches(regex, topic->name)) {

@@ -109,7 +109,8 @@ static uint64_t end_as_found(const struct esk_partition *partition) {
     if (esk_segment_open(partition->shard->options.storage, partition->group_id,
                          partition->checkpoint.segment_offset, &file, nullptr) == ESK_OK) {
         uint8_t *bytes = esk_alloc_uninitialized(size);
-        esk_segment_read(file, bytes, size, 0, UINT64_MAX, 0, &got, nullptr);
+        /* The read ends with an error at the end of the file, which is what it looks for. */
+        (void)esk_segment_read(file, bytes, size, 0, UINT64_MAX, 0, &got, nullptr);
         free(bytes);
         esk_segment_release(file);
     }

@@ -32,7 +32,7 @@ enum esk_err eski_partition_checkpoint_all(struct esk_partition *partition,
         ESK_ASSERT(flush != nullptr);
         bool checkpoint;
         eski_tail_flush_encode(flush, SIZE_MAX);
-        eski_tail_flush_execute(flush);
+        (void)eski_tail_flush_execute(flush); /* The next call returns its error. */
         enum esk_err err = eski_tail_flush_finish(flush, &checkpoint, state, error);
         eski_tail_flush_destroy(flush);
         if (err != ESK_OK) {

@@ -178,7 +178,7 @@ static void the_ballast_is_made_after_the_first_response_and_shrinks_when_idle(v
     assert_false(fake_disk_has(disk, "/data/reserve"));
     assert_int_equal(write_number(world, 0, 0, 10), ESK_OK);
     assert_int_equal(fake_find(disk, "/data/reserve")->size, 64u << 10);
-    esk_ballast_grow(world->storage.ballast, 200u << 10, nullptr);
+    assert_int_equal(esk_ballast_grow(world->storage.ballast, 200u << 10, nullptr), ESK_OK);
     assert_int_equal(fake_find(disk, "/data/reserve")->size, 256u << 10);
     for (int i = 0; i < 2; i++) { /* The first check still sees recent writes. */
         eski_ballast_shrink_if_idle(world->shard);

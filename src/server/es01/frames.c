@@ -147,8 +147,8 @@ static bool reserve(struct eski_es01_client *client, struct eski_es01_request *r
         return true;
     }
     struct esk_error error;
-    eski_es01_out_of_memory(&error);
-    eski_es01_frames_refuse(client, error.code, error.text);
+    enum esk_err err = eski_es01_out_of_memory(&error);
+    eski_es01_frames_refuse(client, err, error.text);
     return false;
 }
 

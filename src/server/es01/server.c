@@ -313,8 +313,8 @@ static void on_expired(struct esk_connection *connection) {
     struct eski_es01_client *client = esk_connection_data(connection);
     if (client->incoming && client->incoming->state == ESKI_ES01_RESERVING) {
         struct esk_error error;
-        eski_es01_out_of_memory(&error);
-        eski_es01_frames_refuse(client, error.code, error.text);
+        enum esk_err err = eski_es01_out_of_memory(&error);
+        eski_es01_frames_refuse(client, err, error.text);
         return;
     }
     if (client->in_flight == 0 || client->partial_since_ns) {
@@ -331,8 +331,8 @@ static void on_overloaded(struct esk_connection *connection) {
     struct eski_es01_client *client = esk_connection_data(connection);
     struct esk_error error;
     if (client->is_handshake_done && !client->is_ending) {
-        eski_es01_out_of_memory(&error);
-        eski_es01_frames_end(client, 0, error.code, error.text);
+        enum esk_err err = eski_es01_out_of_memory(&error);
+        eski_es01_frames_end(client, 0, err, error.text);
     }
     client->is_ending = true;
     esk_connection_wake(connection);

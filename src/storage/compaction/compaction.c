@@ -235,8 +235,10 @@ static void give_up(struct rewrite *rewrite, bool remove) {
     esk_segment_release(result->file);
     result->file = nullptr;
     if (made && remove) {
-        esk_segment_remove_revision(rewrite->storage, rewrite->group_id,
-                                    result->summary.base_offset, result->summary.revision, nullptr);
+        /* Nothing refers to this revision, so a file that stays only takes space. */
+        (void)esk_segment_remove_revision(rewrite->storage, rewrite->group_id,
+                                          result->summary.base_offset, result->summary.revision,
+                                          nullptr);
     }
     esk_index_fini(&result->index);
 }

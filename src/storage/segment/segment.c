@@ -126,7 +126,7 @@ static enum esk_err make(struct esk_segment *segment, struct esk_error *error) {
     if (err != ESK_OK) {
         eski_segment_close_file(segment);
         /* If this fails, the next create replaces the file. */
-        esk_path_remove(segment->storage->platform, segment->path, nullptr);
+        (void)esk_path_remove(segment->storage->platform, segment->path, nullptr);
     } else {
         eski_segment_mark_recyclable(segment);
     }

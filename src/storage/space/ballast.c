@@ -224,7 +224,7 @@ static enum esk_err extend(struct esk_ballast *ballast, uint64_t target, struct 
     if (err == ESK_OK) {
         ballast->allocated = target;
     } else if (file) { /* Undo a partial allocation. A failure only leaves the file longer. */
-        esk_file_truncate(file, ballast->allocated, nullptr);
+        (void)esk_file_truncate(file, ballast->allocated, nullptr);
     }
     ballast->adopted = 0;
     esk_file_close(file);

@@ -180,7 +180,7 @@ static enum esk_err fake_folder_list(struct esk_platform *platform, const char *
         names[i] = esk_text_copy(found[i]->path + length + 1);
         folders[i] = found[i]->folder;
     }
-    fake_done(disk, ESK_OK);
+    (void)fake_done(disk, ESK_OK); /* It returns its argument. */
     for (size_t i = 0; i < count; i++) {
         err = err == ESK_OK ? visit(context, names[i], folders[i]) : err;
         free(names[i]);

@@ -71,10 +71,9 @@ static const struct {
         va_start(arguments, format);                                                               \
         vsnprintf(text, sizeof(text), format, arguments);                                          \
         va_end(arguments);                                                                         \
-    }                                                                                              \
-    [[gnu::format(printf, 3, 4)]]                                                                  \
-    while (0)
+    } while (0)
 
+[[gnu::format(printf, 3, 4)]]
 static void warn(struct esk_mirror_step *step, enum esk_mirror_warning kind, const char *format,
                  ...);
 

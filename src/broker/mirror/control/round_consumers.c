@@ -74,7 +74,7 @@ static void check_error(struct eski_round *round, struct esk_slice group, int16_
 static void read_classic(struct eski_round *round,
                          const struct esk_kafka_describe_groups_response *response) {
     for (int32_t g = 0; g < response->groups.count; g++) {
-        const auto group = &response->groups.items[g];
+        auto const group = &response->groups.items[g];
         bool consumes = is_word(group->protocol_type, "consumer");
         bool is_known = consumes && is_word(group->group_state, "Stable");
         check_error(round, group->group_id, group->error_code);
@@ -101,7 +101,7 @@ check_partitions(struct eski_round *round, struct esk_slice group,
 static void read_consumer(struct eski_round *round,
                           const struct esk_kafka_consumer_group_describe_response *response) {
     for (int32_t g = 0; g < response->groups.count; g++) {
-        const auto group = &response->groups.items[g];
+        auto const group = &response->groups.items[g];
         check_error(round, group->group_id, group->error_code);
         for (int32_t m = 0; m < group->members.count; m++) {
             check_partitions(round, group->group_id, &group->members.items[m].assignment);
@@ -160,7 +160,7 @@ static void listed(struct eski_round_call *call) {
                         esk_source_refusal(response->error_code).text);
     }
     for (int32_t i = 0; i < response->groups.count; i++) {
-        const auto group = &response->groups.items[i];
+        auto const group = &response->groups.items[i];
         if (!may_have_members(group->group_state, call->call.version) ||
             esk_mirror_patterns_exclude(&round->group_patterns, group->group_id)) {
             continue;

@@ -40,9 +40,9 @@ static void ends_listed(struct eski_round_call *call) {
     struct eski_round *round = call->round;
     const struct esk_kafka_list_offsets_response *response = call->call.response;
     for (int32_t t = 0; t < response->topics.count; t++) {
-        const auto topic = &response->topics.items[t];
+        auto const topic = &response->topics.items[t];
         for (int32_t p = 0; p < topic->partitions.count; p++) {
-            const auto listed = &topic->partitions.items[p];
+            auto const listed = &topic->partitions.items[p];
             const struct esk_mirror_partition *row =
                 eski_mirror_table_find(&round->table, topic->name, listed->partition_index);
             if (row == nullptr || query->leaders[row - round->table.rows] != call->call.node) {
@@ -122,7 +122,7 @@ static void find_leaders(struct eski_round *round, const struct esk_mirror_parti
                          int32_t *leaders) {
     const eski_source_topic *original = eski_round_original(round, first->topic_id);
     for (int32_t p = 0; original != nullptr && p < original->partitions.count; p++) {
-        const auto partition = &original->partitions.items[p];
+        auto const partition = &original->partitions.items[p];
         if ((uint32_t)partition->partition_index < first->partition_count) {
             leaders[partition->partition_index] = partition->leader_id;
         }

@@ -80,7 +80,7 @@ static void add_commit(struct reading *reading, struct esk_slice topic, int32_t 
 #define ADD_COMMITS(reading, topics)                                                               \
     for (int32_t t = 0; t < (topics).count; t++) {                                                 \
         for (int32_t p = 0; p < (topics).items[t].partitions.count; p++) {                         \
-            const auto item = &(topics).items[t].partitions.items[p];                              \
+            auto const item = &(topics).items[t].partitions.items[p];                              \
             add_commit(reading, (topics).items[t].name, item->partition_index,                     \
                        item->committed_offset, item->metadata, item->error_code);                  \
         }                                                                                          \
@@ -239,9 +239,9 @@ static void read_queue(struct eski_round *round, const queue_description *queue,
     uint64_t finished_count = 0;
     bool is_used = queue->error_code != 0 && queue->error_code != ESK_KAFKA_ERR_GROUP_ID_NOT_FOUND;
     for (int32_t t = 0; t < queue->topics.count; t++) {
-        const auto topic = &queue->topics.items[t];
+        auto const topic = &queue->topics.items[t];
         for (int32_t p = 0; p < topic->partitions.count; p++) {
-            const auto item = &topic->partitions.items[p];
+            auto const item = &topic->partitions.items[p];
             add_commit(&reading, topic->topic_name, item->partition_index, item->start_offset,
                        esk_slice_text(""), item->error_code);
             finished_count += count_finished(round, topic->topic_name, item->partition_index,
@@ -326,7 +326,7 @@ static void groups_listed(struct eski_round_call *call) {
     coordinator->groups =
         eski_round_allocate(round, (size_t)response->groups.count, sizeof(*coordinator->groups));
     for (int32_t i = 0; i < response->groups.count; i++) {
-        const auto group = &response->groups.items[i];
+        auto const group = &response->groups.items[i];
         esk_map_remove(&round->unlisted_groups, group->group_id);
         if (!esk_mirror_patterns_match(&round->group_patterns, group->group_id)) {
             continue;

@@ -58,7 +58,7 @@ static bool may_allow_everyone(const struct esk_kafka_describe_configs_response 
         return true;
     }
     for (int32_t i = 0; i < response->results.items->configs.count; i++) {
-        const auto config = &response->results.items->configs.items[i];
+        auto const config = &response->results.items->configs.items[i];
         if (esk_slice_equal(config->name, esk_slice_text(SETTING))) {
             return !esk_slice_equal(config->value, esk_slice_text("false"));
         }

@@ -73,7 +73,7 @@ static void copy_settings(struct eski_round *round, struct esk_slice group,
     struct esk_consumer_group_configuration *wanted = &change.configuration;
     bool differs = false, has_settings = false;
     for (int32_t i = 0; i < described->configs.count; i++) {
-        const auto config = &described->configs.items[i];
+        auto const config = &described->configs.items[i];
         const enum esk_group_setting_id id = esk_group_setting_find(config->name);
         if (config->config_source == DYNAMIC_GROUP_CONFIG && id < ESK_GROUP_SETTING_COUNT) {
             wanted->values[id] = config->value;

@@ -127,7 +127,7 @@ void eski_round_translate_settings(
         omit_validation(round, described->resource_name, change);
     }
     for (int32_t i = 0; i < described->configs.count; i++) {
-        const auto config = &described->configs.items[i];
+        auto const config = &described->configs.items[i];
         enum esk_setting_id id = find_setting(config->name);
         enum esk_setting_mirrored mirrored =
             id < ESK_SETTING_COUNT ? esk_topic_settings[id].mirrored : ESK_MIRRORED_NEVER;

@@ -230,7 +230,7 @@ void eski_acls_read(struct eski_wanted_acls *acls,
         reading.following = eski_acls_list_following(acls->step, mirror);
     }
     for (int32_t i = 0; i < response->resources.count; i++) {
-        const auto resource = &response->resources.items[i];
+        auto const resource = &response->resources.items[i];
         for (int32_t j = 0; j < resource->acls.count && acls->wanted.count <= ESK_ACLS_MAX; j++) {
             const struct esk_acl acl = acl_at(resource, j);
             const struct esk_kafka_unknown_tag *tag = resource->acls.items[j].unknown_tags;

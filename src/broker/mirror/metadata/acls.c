@@ -289,7 +289,7 @@ static void on_probed(struct esk_source_call *call) {
     }
     bool is_known = false;
     for (int32_t i = 0; i < response->results.count; i++) {
-        const auto result = &response->results.items[i];
+        auto const result = &response->results.items[i];
         is_known |= result->error_code == 0;
         copy->is_esker |= result->configs.count > 0 &&
                           esk_slice_equal(result->configs.items->name, copy->probed_key);

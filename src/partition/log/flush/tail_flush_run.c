@@ -136,7 +136,8 @@ enum esk_err eski_tail_flush_execute(struct eski_tail_flush *flush) {
 }
 
 static void execute_in_worker(struct eski_job *job) {
-    eski_tail_flush_execute(ESK_CONTAINER(job, struct eski_tail_flush, job));
+    /* The flush keeps its error for eski_tail_flush_finish. */
+    (void)eski_tail_flush_execute(ESK_CONTAINER(job, struct eski_tail_flush, job));
 }
 
 /* Encodes the producer state, one step in each loop iteration, and then passes the flush to its

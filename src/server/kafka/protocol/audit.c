@@ -61,7 +61,8 @@ enum esk_rule esk_kafka_authorize_transactional_id(struct esk_kafka_call *call, 
         esk_authorize(call->caller, operation, ESK_RESOURCE_TRANSACTIONAL_ID, id, nullptr);
     if (esk_rule_refuses(rule)) {
         esk_kafka_note_refused(call, id);
-        esk_rule_refuse(rule, call->caller, operation, ESK_RESOURCE_TRANSACTIONAL_ID, error);
+        /* The rule reports the refusal. */
+        (void)esk_rule_refuse(rule, call->caller, operation, ESK_RESOURCE_TRANSACTIONAL_ID, error);
     }
     return rule;
 }

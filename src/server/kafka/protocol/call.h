@@ -106,9 +106,9 @@ static inline bool esk_kafka_has_remedy(const struct esk_kafka_call *call,
 /* Allocates a zeroed array in the call's arena. */
 void *esk_kafka_alloc(struct esk_kafka_call *call, size_t count, size_t size);
 #define ESK_KAFKA_NEW(call, pointer, count)                                                        \
-    [[gnu::format(printf, 2, 3)]] (                                                                \
-        (pointer) = esk_kafka_alloc((call), (size_t)(count), sizeof *(pointer)))
+    ((pointer) = esk_kafka_alloc((call), (size_t)(count), sizeof *(pointer)))
 /* Formats a string in the call's arena. */
+[[gnu::format(printf, 2, 3)]]
 struct esk_slice esk_kafka_format(struct esk_kafka_call *call, const char *format, ...);
 
 /* Returns the Kafka error for a broker error, as mapped in definitions/errors.toml. Unless `err` is

@@ -82,7 +82,7 @@ struct eski_outcome eski_require_group(struct esk_kafka_call *call, struct esk_s
     if (!esk_rule_refuses(rule)) {
         return ESKI_ACCEPTED;
     }
-    esk_rule_refuse(rule, call->caller, call->need->group, ESK_RESOURCE_GROUP, &error);
+    error.code = esk_rule_refuse(rule, call->caller, call->need->group, ESK_RESOURCE_GROUP, &error);
     return refuse_group(call, group, &error);
 }
 
