@@ -17,23 +17,10 @@ jobs:
       options: --privileged --init --volume /dev:/dev
     steps:
       - run: |
-          apt-get update && apt-get install -y git ca-certificates curl maven
+          apt-get update && apt-get install -y git ca-certificates curl
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # The upgrade tests build earlier releases.
-      - uses: actions/setup-java@v5
-        with:
-          distribution: temurin
-          java-version: 25
-      - uses: actions/setup-go@v5
-        with:
-          go-version: stable
-          cache: false
-      - uses: actions/setup-node@v4
-        with:
-          node-version: 26
-      - uses: dtolnay/rust-toolchain@stable
-        with:
-          components: clippy, rustfmt
+      - run: ./do setup build test check docs
       - run: .ci/run

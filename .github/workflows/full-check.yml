@@ -24,29 +24,13 @@ jobs:
       - name: Make room for the builds, which need more than the 14 GB that a runner guarantees
         run: find /unused -mindepth 2 -delete
       - run: |
-          apt-get update && apt-get install -y git ca-certificates curl bzip2 maven
+          apt-get update && apt-get install -y git ca-certificates curl bzip2
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # The upgrade tests build earlier releases.
-      - uses: actions/setup-java@v5
-        with:
-          distribution: temurin
-          java-version: 25
-      - uses: actions/setup-go@v5
-        with:
-          go-version: stable
-          cache: false
-      - uses: actions/setup-node@v4
-        with:
-          node-version: 26
-      - uses: actions/setup-python@v6
-        with:
-          python-version: "3.15"
-      - uses: dtolnay/rust-toolchain@stable
-        with:
-          components: clippy, rustfmt
-      - uses: mamba-org/setup-micromamba@v2
+      - run: ./do setup build test check docs
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - name: Start Kubernetes with kind, because the tests' own cluster needs cgroup v1

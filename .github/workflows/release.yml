@@ -18,7 +18,7 @@ jobs:
           # The packages copy this system's libraries, and the archive has only current sources.
           apt-get update && apt-get upgrade -y && apt-get install -y git ca-certificates
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - name: Compare the tag with VERSION, the chart, the crate and the changelog
         run: |
           version=$(cat VERSION)
@@ -27,16 +27,17 @@ jobs:
           grep -xF "appVersion: $version" packaging/helm/esker/Chart.yaml
           grep -xF "version = \"$version\"" clients/rust/Cargo.toml
           grep -xF "## $version" CHANGELOG.md
+      - run: ./do setup build package docs
       - run: ./do package && ./do package --arm64 && ./do docs
         env:
           ESKER_WERROR: "1"
-      - run: python3 -B packaging/sources.py build/packages
-      - uses: actions/upload-artifact@v4
+      - run: ./do exec python3 -B packaging/sources.py build/packages
+      - uses: actions/upload-artifact@v7
         with:
           name: packages
           path: build/packages
           if-no-files-found: error
-      - uses: actions/upload-pages-artifact@v3
+      - uses: actions/upload-pages-artifact@v5
         with:
           path: build/site
 
@@ -53,8 +54,8 @@ jobs:
       GH_TOKEN: ${{ github.token }}
       REGISTRY: ghcr.io
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with:
           name: packages
           path: packages
@@ -83,7 +84,7 @@ jobs:
           helm push "packages/esker-$VERSION.tgz" "oci://$IMAGE/charts"
       - name: Package the crate, which also builds it
         run: |
-          cargo package --manifest-path clients/rust/Cargo.toml --target-dir crate
+          ./do exec cargo package --manifest-path clients/rust/Cargo.toml --target-dir crate
           cp "crate/package/es_broker-$VERSION.crate" packages
           (cd packages && sha256sum "es_broker-$VERSION.crate" >>SHA256SUMS)
       - name: Move latest, unless a higher release exists
@@ -117,4 +118,4 @@ jobs:
       url: ${{ steps.deploy.outputs.page_url }}
     steps:
       - id: deploy
-        uses: actions/deploy-pages@v4
+        uses: actions/deploy-pages@v5
