@@ -43,7 +43,7 @@ def first_record(address: str) -> float:
         return time.monotonic()
 
 
-def use_esker(process: "subprocess.Popen[bytes]") -> float:
+def use_esker(process: subprocess.Popen[bytes]) -> float:
     assert process.stdout is not None
     return first_record(json.loads(process.stdout.readline())["kafka"])
 

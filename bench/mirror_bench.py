@@ -58,7 +58,7 @@ class Side:
 
     def await_ends(self, topic: str, ends: list[int]) -> None:
         for _ in attempts(f"the ends of {topic}", PATIENCE_S):
-            if all(map(int.__ge__, self.ends(topic, len(ends)), ends)):
+            if all(map(int.__ge__, self.ends(topic, len(ends)), ends, strict=False)):
                 return
             time.sleep(len(ends) / 10000)  # A long request costs both sides CPU time.
 
@@ -154,7 +154,7 @@ def longest_lag_s(run: Any, source: Side, target: Side, name: str) -> float:
             ends = target.ends("load")
             if copied < len(sent):
                 longest_s = max(longest_s, time.monotonic() - sent[copied])
-            copied = min(map(int.__sub__, ends, before)) // LAG_BATCH_RECORDS
+            copied = min(map(int.__sub__, ends, before, strict=False)) // LAG_BATCH_RECORDS
         loading.result()
     run.goal(f"rate of the load for {name}", requests * interval_s / (sent[-1] - began) * 100, 95,
              " % of 20,000 records/s", at_least=True)

@@ -94,7 +94,7 @@ def check_tidy() -> bool:
     entries: dict[pathlib.Path, dict[str, str]] = {}
     for entry in json.loads((BUILD / "compile_commands.json").read_bytes()):
         file = pathlib.Path(entry["file"]).resolve()
-        if file.suffix == ".c" and any(file.is_relative_to(ROOT / each) for each in C_FOLDERS):
+        if any(file.is_relative_to(ROOT / each) for each in C_FOLDERS):
             entries.setdefault(file, entry)
     settings = [importlib.metadata.version("clang-tidy"), digest_of(str(ROOT / ".clang-tidy"))]
     with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:

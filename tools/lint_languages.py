@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs Biome, ShellCheck, `go vet` and clippy on the files that `unlinted.txt` does not list.
+"""Runs Biome, TypeScript, ShellCheck, `go vet`, clippy, javac and actionlint on the files that
+`unlinted.txt` does not list.
 
 Each linter takes files of one language and returns its findings. A linter is needed only once a
 file of its language is not listed.
@@ -7,10 +8,13 @@ file of its language is not listed.
 import pathlib
 import re
 import subprocess
+import tempfile
 from collections.abc import Callable
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 BIOME = "@biomejs/biome@2.6.13"
+TYPESCRIPT = ["typescript@7.1.2", "@types/node@26.6.13"]
+KAFKA_POM = ROOT / "tests/interop/drivers/java/pom.xml"
 
 Files = list[pathlib.Path]
 
@@ -33,6 +37,53 @@ def findings_of(folder: pathlib.Path, *command: str | pathlib.Path) -> list[str]
 def biome(files: Files) -> list[str]:
     command = ["npx", "--yes", BIOME, "lint", "--error-on-warnings"]
     return findings_of(files[0].parent, *command, *files)
+
+
+def typescript(files: Files) -> list[str]:
+    """Checks the types of sources, which in JavaScript are JSDoc comments. The older modules that
+    they import are read too, but their findings are left out."""
+    sources = [file for file in files if "tests" not in file.parts and ".test." not in file.name]
+    folder = ROOT / "build" / "typescript"
+    folder.mkdir(parents=True, exist_ok=True)
+    if not sources:
+        return []
+    if problem := findings_of(folder, "npm", "install", "--prefix=.", "--prefer-offline",
+                              *TYPESCRIPT):
+        return problem
+    has_passed, output = run(
+        folder, folder / "node_modules/.bin/tsc", "--noEmit", "--strict", "--checkJs", "--pretty",
+        "false", "--target", "esnext", "--module", "preserve", "--types", "node", *sources)
+    places = {found[0]: (folder / found[1]).resolve()
+              for found in re.finditer(r"(?m)^(\S.*?)\(\d+,\d+\): error .*", output)
+              # An example's client library is installed only where the example runs.
+              if not re.search(r"TS2307: Cannot find module '[^.]", found[0])}
+    if not has_passed and not re.search(r"\): error TS", output):
+        return [output]
+    return [line for line, place in places.items() if place in sources]
+
+
+def javascript(files: Files) -> list[str]:
+    return biome(files) + typescript(files)
+
+
+def javac(files: Files) -> list[str]:
+    """A file is compiled against the pom.xml beside it, or else against Kafka's clients."""
+    findings = []
+    for file in files:
+        pom = own if (own := file.with_name("pom.xml")).exists() else KAFKA_POM
+        with tempfile.TemporaryDirectory() as folder:
+            jars = pathlib.Path(folder, "classpath")
+            findings += findings_of(
+                ROOT, "mvn", "-q", "-B", "-f", pom, "dependency:build-classpath",
+                f"-Dmdep.outputFile={jars}") or findings_of(
+                # The jars' manifests name missing files, and some jars have annotation processors.
+                ROOT, "javac", "-Xlint:all,-path", "-proc:none", "-Werror", "-implicit:none",
+                "-d", folder, "-sourcepath", file.parent, "-cp", jars.read_text(), file)
+    return findings
+
+
+def actionlint(files: Files) -> list[str]:
+    return findings_of(ROOT, "actionlint", *files)
 
 
 def shellcheck(files: Files) -> list[str]:
@@ -66,12 +117,16 @@ def clippy(files: Files) -> list[str]:
 
 
 LINTERS: dict[str, Callable[[Files], list[str]]] = {
-    ".js": biome, ".mjs": biome, ".cjs": biome, ".ts": biome, ".sh": shellcheck,
-    ".bash": shellcheck, ".go": go_vet, ".rs": clippy}
+    ".js": javascript, ".mjs": javascript, ".cjs": javascript, ".ts": javascript,
+    ".sh": shellcheck, ".bash": shellcheck, ".go": go_vet, ".rs": clippy, ".java": javac,
+    ".yml": actionlint}
 
 
 def suffix_of(file: pathlib.Path) -> str:
-    """A shell script without a suffix is recognised by its first line."""
+    """A shell script without a suffix is recognised by its first line. Of YAML files, only
+    workflows have a linter."""
+    if file.suffix == ".yml" and file.parent.name != "workflows":
+        return ""
     is_shell = not file.suffix and re.match(rb"#!.*[/ ](ba|da)?sh\b", file.read_bytes())
     return ".sh" if is_shell else file.suffix
 

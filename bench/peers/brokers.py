@@ -92,7 +92,7 @@ class Target:
     def address(self) -> str:
         return str(self.nodes[0].door("kafka"))
 
-    def with_options(self, **options: object) -> "Target":
+    def with_options(self, **options: object) -> Target:
         return dataclasses.replace(self, options=self.options | options)
 
 

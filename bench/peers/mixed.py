@@ -13,7 +13,7 @@ import subprocess
 import time
 from collections.abc import Callable, Iterator, Sequence
 from statistics import median
-from typing import Any, TypeVar
+from typing import Any
 
 from lib import fio, report, tables, tail
 from lib.disk import Disk
@@ -38,7 +38,6 @@ FIGURES = {
 }
 
 Rounds = dict[str, list[Figures]]  # by the name of the target; the first is the build under test
-T = TypeVar("T")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -127,7 +126,7 @@ def age_journals(run: Any, esker: Target) -> Target:
     return aged
 
 
-def alternating(items: Sequence[T], rounds: int) -> Iterator[T]:
+def alternating[T](items: Sequence[T], rounds: int) -> Iterator[T]:
     """Yields all items once for each round. Every other round has the reverse order."""
     for number in range(rounds):
         yield from reversed(items) if number % 2 else items

@@ -5,6 +5,7 @@
 const server = process.env.ESK_SERVER ?? "http://127.0.0.1:9000";
 const headers = { authorization: `Bearer ${process.env.ESK_KEY ?? "none"}` };
 
+/** @type {(path: string, body?: object, tolerated?: number) => Promise<any>} */
 async function call(path, body, tolerated) {
   const method = body ? "POST" : "GET";
   const response = await fetch(server + path, { method, headers, body: JSON.stringify(body) });

@@ -18,10 +18,13 @@ await consumer.connect();
 await consumer.subscribe({ topic: "orders" });
 // A service would keep running. This example stops after two records.
 let left = 2;
-await new Promise((resolve) => consumer.run({
+const { promise: finished, resolve } = Promise.withResolvers();
+await consumer.run({
+  /** @param {import("@confluentinc/kafka-javascript").KafkaJS.EachMessagePayload} payload */
   eachMessage: async ({ message: { offset, key, value } }) => {
     console.log(`${offset} ${key} ${value}`);
-    if (--left === 0) resolve();
+    if (--left === 0) resolve(true);
   },
-}));
+});
+await finished;
 await consumer.disconnect();

@@ -11,11 +11,19 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tools"))
 import lint_languages
 
 MANIFESTS = {"go.mod": "module sample\n\ngo 1.27\n",
-             "Cargo.toml": '[package]\nname = "sample"\nversion = "0.1.0"\nedition = "2021"\n'
+             "Cargo.toml": '[package]\nname = "sample"\nversion = "0.1.0"\nedition = "2024"\n'
                            '[lib]\npath = "new.rs"\n'}
 GO = 'package sample\n\nimport "fmt"\n\nfunc {}() {{ fmt.Printf("%d", {}) }}\n'
+JS = "/** @param {{number}} n */\nconst twice = (n) => 2 * n;\nexport const a = twice({});\n"
+JAVA = "class New {{ java.util.List{} names; org.apache.kafka.common.Uuid id; }}\n"
+WORKFLOW = ("on: push\njobs:\n  a:\n    runs-on: ubuntu-24.04\n    steps:\n"
+            "      - run: echo ${{{{ github.{} }}}}\n")
 SAMPLES = [
     ("npx --version", "new.js", "export const a = 1;\n", "debugger;\n", "noDebugger"),
+    ("npx --version", "new.mjs", JS.format("1"), JS.format('"a"'), "TS2345"),
+    ("mvn --version", "New.java", JAVA.format("<String>"), JAVA.format(""), "[rawtypes]"),
+    ("actionlint --version", "workflows/new.yml", WORKFLOW.format("sha"), WORKFLOW.format("hash"),
+     'property "hash" is not defined'),
     ("shellcheck --version", "new.sh", '#!/bin/sh\nls "$1"\n', "#!/bin/sh\nls $1\n", "SC2086"),
     ("shellcheck --version", "new", '#!/bin/sh\nls "$1"\n', "#!/bin/sh\nls $1\n", "SC2086"),
     ("go version", "new.go", GO.format("New", "1"), GO.format("New", '"a"'), "wrong type"),
@@ -33,6 +41,7 @@ def test_only_the_faults_of_a_new_file_are_reported(tmp_path, probe, name, clean
     for manifest, text in MANIFESTS.items():
         (tmp_path / manifest).write_text(text)
     (tmp_path / "old.go").write_text(GO.format("Old", '"a"'))
+    (tmp_path / name).parent.mkdir(exist_ok=True)
     (tmp_path / name).write_text(clean)
     assert lint_languages.lint([tmp_path / name]) == []
     (tmp_path / name).write_text(faulty)
