@@ -210,10 +210,10 @@ setup)
     ;;
 exec)
     [ $# -gt 0 ] || {
-        echo "usage: ./do exec COMMAND..., like ./do exec pytest tests/scenario/tail_test.py" >&2
+        echo "usage: ./do exec COMMAND..., like ./do exec cmake --preset debug" >&2
         exit 2
     }
-    packages build test
+    packages build
     exec "$@"
     ;;
 format)

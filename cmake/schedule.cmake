@@ -7,7 +7,7 @@
 set(ESK_FIRST_SCENARIOS http_api http_input keys quotas tls cors groups producers cleaning schemas
     raft metrics es01_protocol es01_records es01_keys client_library atlas_routes kafka_agreed
     readme transactions safe_queue redrive tail record_search acl_tools backup mirror tier_folder
-    erase esk_tool stored_data cluster_protocols oidc delayed_jobs)
+    erase esk_tool stored_data cluster_protocols oidc delayed_jobs system_libraries)
 list(TRANSFORM ESK_FIRST_SCENARIOS PREPEND scenario.)
 # Python tests have the marker `slow` instead.
 set(ESK_SLOW_TESTS bench.es01_http server.connection.tls)

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The tarball and the wheel on other systems, their checksums and their debug symbols. The part
 arm64 of the check runs this file on the cross build too."""
-import platform
 import re
 import shutil
 import ssl
@@ -15,6 +14,7 @@ from harness import oidc, registries
 from harness.broker import ROOT
 from harness.bucket import COLD, QUICK, Bucket, freeze, value
 from harness.certificates import Authority
+from harness.linking import IS_DEBIAN_12, linking_of, needed_versions, too_new_for_rhel_9
 
 pytestmark = pytest.mark.emulated
 
@@ -22,14 +22,11 @@ VERSION = (ROOT / "VERSION").read_text().strip()
 TRIPLET, SYSROOT = (BUILD / "target.txt").read_text().splitlines()
 MACHINE = TRIPLET.partition("-")[0]
 EMULATOR = [f"qemu-{MACHINE}", "-L", SYSROOT] if SYSROOT else []
-# What RHEL 9 offers. Amazon Linux 2023 and Ubuntu 22.04 offer at least as much.
-NEWEST = {"GLIBC": [2, 34], "GLIBCXX": [3, 4, 29], "CXXABI": [1, 3, 13], "GCC": [7, 0, 0]}
 SYSTEM_LIBRARIES = re.compile(r"lib(c|m|dl|pthread|resolv|gcc_s|stdc\+\+)\.so|ld-linux")
 RHEL_AUTHORITIES = "etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem"
 
-on_debian_12 = pytest.mark.skipif(
-    platform.freedesktop_os_release().get("VERSION_CODENAME") != "bookworm",
-    reason="only packages from Debian 12 run on glibc 2.34")
+on_debian_12 = pytest.mark.skipif(not IS_DEBIAN_12,
+                                  reason="only packages from Debian 12 run on glibc 2.34")
 
 
 @pytest.fixture(scope="module")
@@ -66,21 +63,18 @@ def elf_files(top):
 def test_no_file_needs_more_than_rhel_9_has(packages, top):
     assert (packages / f"esker_broker-{VERSION}-py3-none-manylinux_2_34_{MACHINE}.whl").exists()
     for file in elf_files(top):
-        text = run("readelf", "--dynamic", "--version-info", file)
+        text = linking_of(file)
         assert not SYSTEM_LIBRARIES.match(file.name)
         for name in re.findall(r"\(NEEDED\).*\[(.+)\]", text):
             assert SYSTEM_LIBRARIES.match(name) or (top / "lib/esker" / name).exists(), file
-        needs = re.findall(rf"Name: ({'|'.join(NEWEST)})_(\S+)", text)
-        assert needs, file
-        for family, version in needs:
-            assert version[0].isdigit(), (file, family, version)
-            assert list(map(int, version.split("."))) <= NEWEST[family], (file, family)
+        needs = needed_versions(file)
+        assert needs and too_new_for_rhel_9(needs) == set(), file
 
 
 def test_the_programs_and_the_library_are_hardened(top):
     # The instructions that mark the target of an indirect branch, and that probe a large frame.
     patterns = {"x86_64": [r"endbr64", r"sub +\$0x1000,%rsp\n.*or[bq] +\$0x0,\(%rsp\)"],
-                "aarch64": [r"bti\s+c", r"paciasp", r"str\s+xzr, \[sp, #1024\]"]}[MACHINE]
+                "aarch64": [r"bti\s+c", r"paciasp", r"(str|ldr)\s+xzr, \[sp\]"]}[MACHINE]
     files = [file for file in elf_files(top) if file.name in ("esker", "esk", "libesker.so.0")]
     assert len(files) >= 2
     for file in files:
