@@ -112,7 +112,6 @@ def test_successful_commands_of_a_user_count_as_no_error(admin):
         admin.broker.esk(*command.split(), "--key", ann.secret, stdin="v\n")
     assert not [error for each in accounts(admin.http) for error in each["errors"]
                 if error["kind"] == "FORBIDDEN"]
-    assert ann.http.get("/admin/clients?topic=pay").status == 403  # As esk 0.7 asks.
     assert not refusals(admin.http)
 
 

@@ -113,11 +113,10 @@ static void write_settings(const struct eski_import_topic *topic, struct esk_sli
     esk_buffer_u8(out, '}');
 }
 
-static int post_topic(const struct eski_import_topic *topic, const struct esk_buffer *settings,
-                      const char *retention_name) {
+static int post_topic(const struct eski_import_topic *topic, const struct esk_buffer *settings) {
     struct esk_buffer body = {0}, config = {0};
     struct esk_json_writer writer = esk_json_writer(&body);
-    write_settings(topic, esk_buffer_slice(settings), retention_name, &config);
+    write_settings(topic, esk_buffer_slice(settings), topic->retention_name, &config);
     esk_json_open_object(&writer);
     esk_json_write_key(&writer, "name");
     esk_json_write_text(&writer, topic->name);
@@ -154,13 +153,9 @@ static int create(const struct eski_import_topic *topic) {
                                      : ESK_EXIT_DONE;
     const struct esk_buffer *settings =
         topic->has_validation && status_of(topic) != 403 ? &topic->early : &topic->exported;
-    bool is_unchosen = strcmp(topic->retention_name, RETENTION) != 0;
+    const bool is_unchosen = strcmp(topic->retention_name, RETENTION) != 0;
     struct esk_json_value root;
-    code = code == ESK_EXIT_DONE ? post_topic(topic, settings, topic->retention_name) : code;
-    if (code == ESK_EXIT_DONE && is_unchosen && status_of(topic) == 409) {
-        is_unchosen = false; /* Below feature level 10, every retention counts as chosen. */
-        code = post_topic(topic, settings, RETENTION);
-    }
+    code = code == ESK_EXIT_DONE ? post_topic(topic, settings) : code;
     code = code == ESK_EXIT_DONE ? esk_session_read(session, &session->client.answer, &root) : code;
     if (code == ESK_EXIT_DONE && is_unchosen) {
         return overrule_default(topic);

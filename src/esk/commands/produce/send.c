@@ -289,12 +289,6 @@ static int count_results(struct eski_produce_state *producer, const struct esk_j
     }
     warn_of_split_keys(producer);
     producer->requests++;
-    /* A broker before 0.10 ignores the fields of newer options. */
-    const char *ignored =
-        strstr(producer->session->client.answer.warning, "unknown field records[");
-    if (ignored != nullptr && producer->requests == 1) {
-        (void)esk_print_error(0, "warning: %s; upgrade the broker", ignored);
-    }
     return ESK_EXIT_DONE;
 }
 

@@ -85,9 +85,6 @@ void esk_request_count_error(struct esk_request *request, enum esk_err err, cons
     if (route != nullptr && route->operation == ESK_OPERATION_COMMIT) {
         error.is_transient &= err != ESK_ERR_CONFLICT && err != ESK_ERR_NOT_FOUND;
     }
-    /* esk 0.7 asks for the refused clients of every topic that it describes, whoever runs it. */
-    error.is_transient |= err == ESK_ERR_FORBIDDEN && route != nullptr &&
-                          route->operation == ESK_OPERATION_CLIENT_LIST;
     /* Many clients send a password only after the broker has asked for one. */
     error.is_transient |= request->is_challenged;
     /* The console has shown the error to the person who caused it. */
