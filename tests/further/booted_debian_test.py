@@ -14,11 +14,9 @@ from secured_cluster_guide_test import commands_and_output
 
 from harness.broker import ROOT
 from harness.guides import GUIDES, all_steps
-from harness.releases import released_broker
+from harness.releases import PREVIOUS_RELEASE, released_broker
 from harness.virtual_machine import VirtualMachine
 
-RELEASE_09 = "f057438d"
-OLD_LIBRARY = "usr/lib/x86_64-linux-gnu/libsimdjson.so.14"
 MAKE_DEB = """import sys, pathlib, package
 build, work = map(pathlib.Path, sys.argv[1:])
 package.make_deb(package.Installation(build, work), work / "new", work)"""
@@ -33,19 +31,24 @@ def blocks(page, heading):
     return [textwrap.dedent(block) for block in re.findall(r"(?m)\n\n((?:^ {4,}\S.*\n)+)", section)]
 
 
+def previous_file(path):
+    return run("git", "show", f"{PREVIOUS_RELEASE}:{path}", cwd=ROOT)
+
+
 def make_old_deb(new, work):
-    """Puts the broker, the unit, the options and the scripts of 0.9 into a copy of the package."""
+    """Puts the previous release's broker, unit, options and scripts into a copy of the package."""
     tree = work / "old"
     run("dpkg-deb", "--raw-extract", new, tree)
-    run("strip", "-o", tree / "usr/bin/esker", released_broker(RELEASE_09))
-    # Debian 13 lacks this library of 0.9. The upgrade removes it with the package's other files.
-    run("install", "-D", f"/{OLD_LIBRARY}", tree / OLD_LIBRARY)
+    run("strip", "-o", tree / "usr/bin/esker", released_broker(PREVIOUS_RELEASE))
+    # Debian 13 lacks the broker's version of simdjson, so the package has a copy there.
+    run("patchelf", "--force-rpath", "--set-rpath", "$ORIGIN/../lib/esker", tree / "usr/bin/esker")
     files = {"esker.service": "usr/lib/systemd/system/esker.service",
              "esker.conf": "etc/esker.conf",
              **{f"debian/{name}": f"DEBIAN/{name}" for name in ("postinst", "prerm", "postrm")}}
     for source, target in files.items():
-        (tree / target).write_text(run("git", "show", f"{RELEASE_09}:packaging/{source}", cwd=ROOT))
-    run("sed", "-i", "s/^Version: .*/Version: 0.9.0/", tree / "DEBIAN/control")
+        (tree / target).write_text(previous_file(f"packaging/{source}"))
+    version = previous_file("VERSION").strip()
+    run("sed", "-i", f"s/^Version: .*/Version: {version}/", tree / "DEBIAN/control")
     run("dpkg-deb", "-Zgzip", "-z1", "--build", tree, work / "old.deb")
     return work / "old.deb"
 
@@ -249,12 +252,12 @@ def test_an_upgrade_keeps_the_records_and_the_options(vm):
     assert records(vm) == ["old", "new"]
 
 
-def test_the_broker_runs_under_the_unit_of_0_9(vm):
+def test_the_broker_runs_under_the_unit_of_the_previous_release(vm):
     """An administrator's copy of the unit outlasts an upgrade."""
     vm.run("""sudo cp old.service /etc/systemd/system/esker.service; sudo systemctl daemon-reload
         sudo systemctl restart esker""")
     vm.wait_for(SERVES)
-    assert show(vm, "Type") != "notify" and records(vm) == ["old", "new"]
+    assert records(vm) == ["old", "new"]
     vm.run("sudo systemctl reload esker; sudo systemctl kill --signal=KILL esker")
     vm.wait_for(f"[ $(systemctl show --value --property NRestarts esker) = 1 ]; {SERVES}")
     vm.run("sudo systemctl stop esker")
