@@ -28,6 +28,8 @@ struct esk_tool_option {{
     const char *min_text;        /* nullptr: no range */
     const char *max_text;
     const char *const *choices; /* nullptr-terminated; nullptr: no choice */
+    const char *needs;          /* nullptr, or an option without which this one is refused */
+    const char *excludes;       /* nullptr, or an option with which this one is refused */
     uint64_t min;
     uint64_t max;
     enum esk_tool_type type;
@@ -162,6 +164,7 @@ UNITS = {
     "duration": {"ms": 1, "s": 1000, "m": 60000, "h": 3600000, "d": 86400000},
 }
 KINDS = {"text", "choice", "flag", *UNITS}
+RELATIONS = {"needs": " It needs --{}.", "excludes": " It cannot be used with --{}."}
 COMMAND_FIELDS = {"name", "arguments", "summary", "detail", "examples"}
 
 
@@ -187,7 +190,7 @@ def check_option(entry, names, letters):
         required.add("automatic" if "automatic" in entry else "default")
     required |= {"choices"} if kind == "choice" else {"value"} if kind != "flag" else set()
     required |= {"min", "max"} if kind in UNITS else set()
-    if not required <= set(entry) <= required | {"letter", "repeats"}:
+    if not required <= set(entry) <= required | {"letter", "repeats", *RELATIONS}:
         raise Invalid(f"{name}: fields of a {kind} must be {', '.join(sorted(required))}")
     if not re.fullmatch(r"[a-z]+(-[a-z]+)*", name) or name in names:
         raise Invalid(f"{name}: not a new name in small letters and dashes")
@@ -226,6 +229,9 @@ def load(text):
         own_names, own_letters = set(names), set(letters)
         for entry in command.get("option", []):
             check_option(entry, own_names, own_letters)
+        for entry in [*global_options, *command.get("option", [])]:
+            if unknown := {entry[each] for each in RELATIONS if each in entry} - own_names:
+                raise Invalid(f"{name}: --{entry['name']} names --{min(unknown)}, which is unknown")
         arguments_range(command)
     return global_options, commands
 
@@ -253,6 +259,11 @@ def shown_value(entry):
     return "|".join(entry["choices"]) if "choices" in entry else entry.get("value")
 
 
+def shown_help(entry):
+    return entry["help"] + "".join(sentence.format(entry[each])
+                                   for each, sentence in RELATIONS.items() if each in entry)
+
+
 def literal(text):
     if text is None:
         return "nullptr"
@@ -273,7 +284,7 @@ def option_row(entry):
     fields = {
         "name": literal(entry["name"]),
         "value": literal(shown_value(entry)),
-        "help": literal(entry["help"]),
+        "help": literal(shown_help(entry)),
         "default_text": literal(entry.get("default")),
         "default_meaning": literal(entry.get("default", entry.get("automatic"))),
         "min_text": literal(entry.get("min")),
@@ -282,6 +293,7 @@ def option_row(entry):
         "letter": f"'{entry['letter']}'" if "letter" in entry else "0",
         "repeats": "true" if entry.get("repeats") else "false",
     }
+    fields |= {each: literal(entry[each]) for each in RELATIONS if each in entry}
     if "choices" in entry:
         fields["choices"] = literals(entry["choices"])
     if "min" in entry:
@@ -323,7 +335,7 @@ def page_row(entry):
     allowed = f"{entry['min']} to {entry['max']}" if "min" in entry else shown_value(entry) or ""
     default = entry.get("default", entry.get("automatic", ""))
     again = " May be repeated." if entry.get("repeats") else ""
-    cells = [name, cell(allowed), cell(default), cell(entry["help"] + again)]
+    cells = [name, cell(allowed), cell(default), cell(shown_help(entry) + again)]
     return f"| {' | '.join(cells)} |\n"
 
 

@@ -158,12 +158,10 @@ def test_records_do_not_steer_a_terminal(broker, client, options):
     client.create_topic("t")
     client.produce("t", {"key": HOSTILE, "value": HOSTILE})
     command = ["--server", broker.url, "--binary-server", broker.door("binary"), "consume", "t",
-               "-k", "=", *options]
+               *([] if options == ["--json"] else ["-k", "="]), *options]
     code, output = on_terminal(*command)
     assert code == 0
     if options == ["--json"]:
-        warning, output = output.split("\n", 1)
-        assert warning == "esk: warning: --key-separator has no effect with --json"
         record = json.loads(output)
         assert (record["key"], record["value"]) == (HOSTILE, HOSTILE)
         assert output.isprintable() or output.rstrip("\n").isprintable()

@@ -158,3 +158,22 @@ def test_a_binary_tail_fails_when_its_topic_is_created_again(make_broker):
         finally:
             tail.kill()
     assert (tail.returncode, output) == (1, "") and errors
+
+
+@pytest.mark.parametrize(("command", "unused", "reason"), [
+    *((f"cluster {each}", "--count=2", "without --wait")
+      for each in ("nodes", "drain 9", "resume 9", "remove 9", "move t 0 9")),
+    *((f"{each} --json", "--key-separator=:", "with --json")
+      for each in ("consume t", "search t --contains a", "topic tail t", "admin read-segment a")),
+    ("cluster ready", "--yes", "without --override"),
+    ("mirror status m", "--retries=1", "without --wait"),
+    ("backup a --check", "--partial", "with --check"),
+    ("bench produce --requests 1", "--seconds=1", "with --requests"),
+    ("bench produce --requests 1", "--warmup-seconds=1", "with --requests"),
+    ("kafka trace --api none --brief", "--full", "with --brief"),
+    ("kafka trace --api none --json", "--brief", "with --json")])
+def test_an_option_without_effect_is_refused(broker, command, unused, reason):
+    assert "no effect" not in broker.esk(*command.split(), check=False).stderr
+    refused = broker.esk(*command.split(), unused, check=False)
+    assert refused.returncode == 2
+    assert f"esk: {unused.partition('=')[0]} has no effect {reason}; " in refused.stderr

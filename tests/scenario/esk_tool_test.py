@@ -336,7 +336,7 @@ def test_bench_tells_of_errors(broker, client):
 def test_count_makes_a_change_wait_for_that_many_nodes(make_cluster):
     cluster = make_cluster(1)
     words = "cluster", "resume", "1", "--count", "2"
-    assert "--count has no effect without --wait" in cluster.settle()[1].esk(*words).stderr
+    cluster.settle()
     with subprocess.Popen([esk_binary(), "--server", cluster[1].url, *words, "--wait", "--json"],
                           stdout=subprocess.PIPE) as waiting:
         try:
@@ -347,19 +347,3 @@ def test_count_makes_a_change_wait_for_that_many_nodes(make_cluster):
             assert len(json.loads(waiting.communicate(timeout=TIMEOUT_S)[0])["nodes"]) == 2
         finally:
             waiting.kill()
-
-
-def test_an_option_without_effect_gets_a_warning(broker, tmp_path):
-    for words, unused, warning in [
-        *((f"cluster {each}", "--count 2", "--count has no effect without --wait")
-          for each in ("nodes", "drain 9", "resume 9", "remove 9", "move t 0 9")),
-        *((f"{each} --json", "--key-separator :", "--key-separator has no effect with --json")
-          for each in ("consume t", "search t --contains a", f"admin read-segment {tmp_path}/a")),
-        ("cluster ready", "--yes", "--yes has no effect without --override"),
-        ("mirror status m", "--retries 1", "--retries has no effect without --wait"),
-        (f"backup {tmp_path}/a --check", "--partial", "--partial has no effect with --check"),
-        ("bench produce --requests 1", "--seconds 1", "--seconds has no effect with --requests"),
-        ("kafka trace --api none --brief", "--full", "--full has no effect with --brief"),
-    ]:
-        assert "warning" not in broker.esk(*words.split(), check=False).stderr
-        assert warning in broker.esk(*words.split(), *unused.split(), check=False).stderr

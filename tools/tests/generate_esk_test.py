@@ -55,6 +55,7 @@ def test_a_good_table_is_rendered():
     (command() + option(default='"1x"'), "default is no size"),
     (command() + option(default='"2MiB"'), "out of order"),
     (command() + option(min=None), "fields of a size"),
+    (command() + option(needs='"wait"'), "--batch names --wait, which is unknown"),
     (command() + option(type='"time"'), "unknown type"),
     (command() + option(type='"choice"', choices='["a"]', value=None, min=None, max=None),
      "of the choices"),

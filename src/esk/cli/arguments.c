@@ -271,7 +271,29 @@ static enum esk_err complete(const char *first, struct esk_error *error) {
                 : ESK_ERR_INVALID;
 }
 
-static enum esk_err check_count(const struct esk_arguments *arguments, struct esk_error *error) {
+/* Refuses an option that would have no effect. */
+static enum esk_err check_relations(const struct esk_arguments *arguments,
+                                    struct esk_error *error) {
+    const struct esk_tool_option *option;
+    for (unsigned i = 0; (option = option_at(arguments->command, i)); i++) {
+        if (arguments->values[i].count == 0) {
+            continue;
+        }
+        if (option->needs != nullptr && !esk_arguments_given(arguments, option->needs)) {
+            return esk_fail(error, ESK_ERR_INVALID,
+                            "--%s has no effect without --%s; give both options or neither",
+                            option->name, option->needs);
+        }
+        if (option->excludes != nullptr && esk_arguments_given(arguments, option->excludes)) {
+            return esk_fail(error, ESK_ERR_INVALID,
+                            "--%s has no effect with --%s; leave one of them out", option->name,
+                            option->excludes);
+        }
+    }
+    return ESK_OK;
+}
+
+static enum esk_err check_usage(const struct esk_arguments *arguments, struct esk_error *error) {
     const struct esk_tool_command *command = arguments->command;
     if (!command || esk_arguments_number(arguments, "help") ||
         esk_arguments_number(arguments, "version")) {
@@ -284,7 +306,7 @@ static enum esk_err check_count(const struct esk_arguments *arguments, struct es
                         few ? "few" : "many", command->name, *command->arguments ? " " : "",
                         command->arguments, command->name);
     }
-    return ESK_OK;
+    return check_relations(arguments, error);
 }
 
 static void set_defaults(struct esk_arguments *arguments) {
@@ -328,7 +350,7 @@ enum esk_err esk_arguments_parse(struct esk_arguments *arguments, int argc, char
         return first ? complete(first, error) : err;
     }
     set_defaults(arguments);
-    return arguments->passed_on ? ESK_OK : check_count(arguments, error);
+    return arguments->passed_on ? ESK_OK : check_usage(arguments, error);
 }
 
 void esk_arguments_fini(struct esk_arguments *arguments) {

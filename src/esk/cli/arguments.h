@@ -26,9 +26,9 @@ struct esk_arguments {
 };
 
 /* Parses the command line, skipping argv[0]. On ESK_ERR_INVALID the message says what is wrong and
- * what is allowed. The argument count is not checked with --help. If only the first word of a
- * two-word command is present, `command` is nullptr and the word becomes an argument. Call
- * esk_arguments_fini even after a failure. */
+ * what is allowed. With --help, it checks neither the argument count nor which options go together.
+ * If only the first word of a two-word command is present, `command` is nullptr and the word
+ * becomes an argument. Call esk_arguments_fini even after a failure. */
 enum esk_err esk_arguments_parse(struct esk_arguments *arguments, int argc, char *const *argv,
                                  struct esk_error *error);
 void esk_arguments_fini(struct esk_arguments *arguments);

@@ -11,7 +11,6 @@
 #include "esk/cli/password.h"
 #include "esk/cli/random.h"
 #include "esk/cli/spellings.h"
-#include "esk/cli/unused_options.h"
 #include "esk/commands/commands.h"
 #include "esk/commands/kafka/kafka.h"
 #include "esk/output/terminal.h"
@@ -288,7 +287,6 @@ static int run_line(struct esk_session *session, int argc, char **argv) {
         esk_help_command(arguments->command, &session->out);
         return esk_session_flush(session);
     }
-    esk_warn_of_unused_options(arguments);
     session->is_json = esk_arguments_number(arguments, "json") != 0;
     session->shows_progress = isatty(STDERR_FILENO) != 0;
     session->has_colours = esk_terminal_has_colours(STDOUT_FILENO);
