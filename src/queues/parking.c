@@ -31,29 +31,6 @@ void esk_queue_window_park(struct esk_queue_window *window, uint64_t holder,
     pass_to(window, range.first, range.end);
 }
 
-void esk_queue_window_defer(struct esk_queue_window *window, uint64_t holder, uint64_t now_ms,
-                            struct esk_queue_range range, uint64_t *room) {
-    struct esk_queue_run delayed = {.until_ms = now_ms + (uint64_t)range.time_ms};
-    eski_window_decode_range(window, 0, range.first, range.end);
-    size_t at = eski_window_split_at(window, range.first);
-    for (size_t end = eski_window_split_at(window, range.end); at < end; at++) {
-        struct esk_queue_run *run = &window->runs[at];
-        if (eski_run_is_acknowledged(run, holder, ESK_ACK_TYPE_GAP)) {
-            delayed.first = run->first;
-            delayed.end = run->end;
-            *run = delayed;
-            window->is_changed = true;
-        }
-    }
-    if (range.first <= window->next_offset && range.end > window->next_offset && *room != 0) {
-        delayed.first = window->next_offset;
-        delayed.end = window->next_offset = ESK_MIN(range.end, delayed.first + *room);
-        eski_window_insert_run(window, window->count, delayed);
-        *room -= delayed.end - delayed.first;
-        window->is_changed = true;
-    }
-}
-
 static void park_found(struct esk_queue_window *window, const struct esk_queue_chunk *found) {
     for (uint64_t bits = found->parked; bits != 0;) {
         const uint64_t first = found->base + (uint64_t)__builtin_ctzll(bits);

@@ -206,7 +206,7 @@ static void advance_run(struct esk_queue_window *window, const struct esk_queue_
         run->holder = run->until_ms = 0;
     }
     if (run->holder != holder) {
-        run->former_holder = rules->counts_late_acks ? holder : 0;
+        run->former_holder = holder;
         window->has_failed_suspects |= run->deliveries > ESK_QUEUE_SUSPECT_DELIVERIES;
     }
     if (run->until_ms == ESK_QUEUE_UNTIL_EXHAUSTED &&

@@ -63,12 +63,13 @@ enum esk_ack_type {
     /* The log has no records in the range, which may extend beyond what was acquired. */
     ESK_ACK_TYPE_GAP,
     ESK_ACK_TYPE_ARCHIVED, /* The dead letters have committed. Never sent between nodes. */
-    /* The records are delayed jobs that are not due, so they wait in the window, and no delivery is
-     * counted. The range may extend beyond what was acquired. */
+    /* Only a node of release 0.11 sends this, in place of PARK, until it knows of feature level 10.
+     */
     ESK_ACK_TYPE_NOT_DUE,
-    /* The next two need ESK_LEVEL_SAFE_QUEUES. */
     ESK_ACK_TYPE_POSTPONE, /* Like RELEASE, but the delivery is not counted. */
-    ESK_ACK_TYPE_PARK,     /* Like NOT_DUE, but the jobs wait in the schedule. */
+    /* The records are delayed jobs that are not due, so they wait in the schedule, and no delivery
+     * is counted. The range may extend beyond what was acquired. */
+    ESK_ACK_TYPE_PARK,
 };
 
 struct esk_queue_range {
@@ -140,7 +141,6 @@ struct esk_queue_limits {
     uint32_t delayed_max; /* The delayed records that do not count towards pending_max. */
     struct esk_queue_backoff backoff;
     bool has_dead_letters;
-    bool counts_late_acks;   /* A run keeps its former holder. */
     uint64_t ended_gateways; /* A bit set. The locks that were taken through these have ended. */
 };
 
@@ -232,11 +232,8 @@ uint64_t esk_queue_window_acknowledge(struct esk_queue_window *window,
                                       const struct esk_queue_acquisition *acquisition,
                                       struct esk_queue_range range);
 
-/* Applies a range of ESK_ACK_TYPE_NOT_DUE to the holder's records, to records without a holder, and
- * to those from next_offset on while `room` lasts, which it reduces. */
-void esk_queue_window_defer(struct esk_queue_window *window, uint64_t holder, uint64_t now_ms,
-                            struct esk_queue_range range, uint64_t *room);
-/* Applies a range of ESK_ACK_TYPE_PARK to the same records, of which any number fit. */
+/* Applies a range of ESK_ACK_TYPE_PARK to the holder's records, to records without a holder, and to
+ * those from next_offset on. */
 void esk_queue_window_park(struct esk_queue_window *window, uint64_t holder,
                            struct esk_queue_range range);
 

@@ -19,7 +19,7 @@ struct fixture {
     struct record {
         bool is_done;
         uint8_t deliveries;
-        uint64_t holder, until_ms;
+        uint64_t holder, former_holder, until_ms;
     } records[RECORDS];
 };
 
@@ -39,6 +39,7 @@ static size_t acquire(struct fixture *fixture, struct esk_queue_acquisition acqu
             assert_false(record->is_done || record->holder != 0);
             assert_int_equal(ranges[i].deliveries, ++record->deliveries);
             record->holder = acquisition.holder;
+            record->former_holder = 0;
             record->until_ms = acquisition.until_ms;
             most = record->deliveries == fixture->rules.deliveries_max ? 1 : most;
         }
@@ -53,15 +54,18 @@ static void acknowledge(struct fixture *fixture, struct esk_queue_acquisition ac
     uint64_t count = 0;
     for (struct record *record = fixture->records + range.first;
          record < fixture->records + range.end; record++) {
-        if (record->holder == acquisition.holder) {
+        const uint64_t last_holder = record->holder | record->former_holder;
+        if (last_holder == acquisition.holder) {
             count++;
+            record->holder = range.outcome == ESK_ACK_TYPE_RENEW ? last_holder : 0;
+            record->former_holder = 0;
             record->is_done =
                 range.outcome == ESK_ACK_TYPE_ACCEPT || range.outcome == ESK_ACK_TYPE_REJECT;
             record->deliveries =
                 (uint8_t)(record->deliveries - (range.outcome == ESK_ACK_TYPE_UNSENT));
             record->until_ms = range.outcome == ESK_ACK_TYPE_RENEW ? acquisition.until_ms : 0;
         } else if (range.outcome == ESK_ACK_TYPE_UNSENT &&
-                   record->deliveries > (record->holder != 0)) {
+                   record->deliveries > (last_holder != 0)) {
             record->deliveries--;
         }
     }
@@ -89,8 +93,9 @@ static void pass_time(struct fixture *fixture, uint32_t time_ms, bool changes_ep
     for (struct record *record = fixture->records; record < fixture->records + RECORDS; record++) {
         if (record->until_ms <= fixture->rules.now_ms ||
             (changes_epoch && (record->holder & ESK_HOLDER_IS_SESSION))) {
-            record->holder = 0;
             record->is_done |= record->deliveries == fixture->rules.deliveries_max;
+            record->former_holder = record->is_done ? 0 : record->holder | record->former_holder;
+            record->holder = 0;
         }
         left += !record->is_done;
     }
@@ -221,8 +226,7 @@ static void without_a_limit_pauses_begin_after_five_deliveries_and_the_count_sto
 
 static void a_lapsed_run_stores_its_former_holder(void **) {
     static const char stored[] = "\0\0\0\7\1\0\1\2\x80\x80\x80\x80\x80\x80\x80\x80\x40";
-    struct esk_queue_limits rules = {
-        .epoch = 7, .pending_max = 1, .deliveries_max = 5, .counts_late_acks = true};
+    struct esk_queue_limits rules = {.epoch = 7, .pending_max = 1, .deliveries_max = 5};
     struct esk_queue_window window = {0};
     struct esk_buffer bytes = {0};
     assert_int_equal(take(&window, &rules, 1), 1);
@@ -298,33 +302,6 @@ static void only_an_archiving_run_stores_its_reason(void **) {
     esk_buffer_fini(&bytes);
 }
 
-static void jobs_that_are_not_due_wait_without_a_delivery(void **) {
-    struct esk_queue_limits rules = {.now_ms = 100, .pending_max = 50, .deliveries_max = 5};
-    struct esk_queue_window window = {0};
-    struct esk_buffer ranges = {0};
-    for (uint64_t holder = 2; holder <= 4; holder += 2) {
-        struct esk_queue_acquisition acquisition = {holder, 9000, .records_left = 2};
-        esk_queue_window_acquire(&window, &rules, 0, RECORDS, &acquisition, &ranges);
-    }
-    uint64_t room = 3;
-    esk_queue_window_defer(&window, 2, 100, (struct esk_queue_range){1, 9, .time_ms = 50}, &room);
-    room = 3; /* This range does not continue the window, so offset 7 stays undelivered. */
-    esk_queue_window_defer(&window, 2, 100, (struct esk_queue_range){8, 9, .time_ms = 50}, &room);
-    esk_queue_window_normalize(&window, &rules);
-    assert_int_equal(window.next_offset, 7);
-    assert_int_equal(esk_queue_window_counts(&window).delayed, 4);
-    assert_true(esk_queue_window_holds(&window, 4, 2, 4));
-    rules.now_ms = 150;
-    ranges.size = 0;
-    esk_queue_window_acquire(&window, &rules, 0, RECORDS,
-                             &(struct esk_queue_acquisition){6, 9000, .records_left = 1}, &ranges);
-    const struct esk_queue_range *due = (const void *)ranges.data;
-    assert_int_equal(due->first, 1);
-    assert_int_equal(due->deliveries, 1);
-    esk_buffer_fini(&ranges);
-    esk_queue_window_fini(&window);
-}
-
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_record_has_one_holder_at_a_time_and_comes_to_an_end),
@@ -334,7 +311,6 @@ int main(void) {
         cmocka_unit_test(a_lapsed_run_stores_its_former_holder),
         cmocka_unit_test(only_its_dead_letter_finishes_an_archiving_record),
         cmocka_unit_test(only_an_archiving_run_stores_its_reason),
-        cmocka_unit_test(jobs_that_are_not_due_wait_without_a_delivery),
         cmocka_unit_test(a_gap_is_skipped_only_if_it_covers_the_next_offset),
     };
     return cmocka_run_group_tests(tests, nullptr, nullptr);

@@ -26,8 +26,7 @@ enum esk_transaction_action {
     /* An abort by an operator or by the timeout. Fails with ESK_ERR_NOT_FOUND for an unknown id,
      * and with ESK_ERR_TRANSACTION_STATE if there is no transaction to abort. */
     ESK_TRANSACTION_CANCEL,
-    /* Likewise, but only for the transaction with the command's `serial`. It needs
-     * ESK_LEVEL_NAMED_ABORTS. */
+    /* Likewise, but only for the transaction with the command's `serial`. */
     ESK_TRANSACTION_CANCEL_NAMED,
     ESK_TRANSACTION_ACTION_COUNT,
 };

@@ -29,11 +29,8 @@ struct esk_heartbeat_stats {
     uint64_t free_bytes; /* The free space on the node's disk. */
     uint32_t write_ms;   /* The longest wait for the disk; above ESK_STALL_MS only if stalled. */
     bool can_lead, is_full;
-    /* A node of release 0.10 leaves out the remaining fields until it has received the catalogue.
-     * They are then zero. */
     int64_t wall_ms;      /* The node's wall clock, in milliseconds since 1970. */
     uint32_t conditions;  /* Bits of enum esk_node_condition. */
-    bool has_delays;      /* The next four fields were sent. */
     uint32_t disk_ms;     /* How long the node's disk takes for a flush; 0 if it had none lately. */
     uint32_t link_ms;     /* How long the node's messages take to half of its peers and back. */
     uint32_t data_ms;     /* The same for the ack's receiver alone. The transport fills it in. */
@@ -53,8 +50,6 @@ struct esk_cluster_events {
     void (*connected)(void *shard, uint32_t node);
     void (*disconnected)(void *shard, uint32_t node);
     void (*status_changed)(void *shard, uint32_t node);
-    /* Returns whether to accept a node that does not announce its feature level. */
-    bool (*may_have_previous_release)(void *shard);
     /* The callbacks below run in shard 0 only. */
     struct esk_heartbeat_stats (*stats)(void *shard);
     void (*expelled)(void *shard); /* Another node reports that this node was removed. */

@@ -168,9 +168,6 @@ void eski_port_received(struct esk_port *port, struct esk_peer_channel *channel,
                         struct esk_slice bytes);
 void eski_port_ended(struct esk_port *port, struct esk_peer_channel *channel,
                      enum esk_channel_end why, const char *detail);
-/* Returns whether the sender of a hello or an ack runs a release that is too old for this cluster.
- */
-bool eski_is_outdated(const struct esk_transport *transport, const struct eski_node_frame *frame);
 /* Closes the inbound channels from only_node, or from all nodes if only_node is 0. */
 void eski_inbound_channels_close(struct esk_transport *transport, uint32_t only_node);
 /* Decides the node's contested channels, in shard 0, after an ack from the run `start`. */

@@ -72,15 +72,6 @@ size_t eski_node_frame_encode(const struct eski_node_frame *frame,
     return esk_writer_size(&writer);
 }
 
-/* Each returns 0 if the frame ends before the field, as some frames of earlier releases do. */
-static uint32_t read_optional_u32(struct esk_reader *reader) {
-    return esk_reader_left(reader) > 0 ? esk_read_u32(reader) : 0;
-}
-
-static uint64_t read_optional_u64(struct esk_reader *reader) {
-    return esk_reader_left(reader) > 0 ? esk_read_u64(reader) : 0;
-}
-
 static void read_hello(struct esk_reader *reader, struct eski_hello *hello) {
     uint64_t high = esk_read_u64(reader);
     hello->uuid = esk_uuid(high, esk_read_u64(reader));
@@ -89,7 +80,6 @@ static void read_hello(struct esk_reader *reader, struct eski_hello *hello) {
     hello->stream = esk_read_u32(reader);
     hello->start = esk_read_u64(reader);
     hello->address = esk_read_bytes(reader, esk_read_u16(reader));
-    hello->number = read_optional_u64(reader);
     reader->failed |= hello->address.size > ESK_ADDRESS_BYTES_MAX;
 }
 
@@ -106,17 +96,27 @@ static void read_stats(struct esk_reader *reader, struct esk_heartbeat_stats *st
     stats->write_ms = esk_read_u32(reader);
     stats->can_lead = esk_read_u8(reader) != 0;
     stats->is_full = esk_read_u8(reader) != 0;
-    stats->wall_ms = (int64_t)read_optional_u64(reader);
-    stats->conditions = read_optional_u32(reader);
-    stats->has_delays = esk_reader_left(reader) > 0;
-    stats->disk_ms = read_optional_u32(reader);
-    stats->link_ms = read_optional_u32(reader);
-    stats->data_ms = read_optional_u32(reader);
-    stats->is_slow = stats->has_delays && esk_read_u8(reader) != 0;
-    stats->total_bytes = read_optional_u64(reader);
-    stats->unallocated_bytes = read_optional_u64(reader);
-    stats->granted_bytes = read_optional_u64(reader);
-    stats->room_bytes = read_optional_u64(reader);
+    stats->wall_ms = (int64_t)esk_read_u64(reader);
+    stats->conditions = esk_read_u32(reader);
+    stats->disk_ms = esk_read_u32(reader);
+    stats->link_ms = esk_read_u32(reader);
+    stats->data_ms = esk_read_u32(reader);
+    stats->is_slow = esk_read_u8(reader) != 0;
+    stats->total_bytes = esk_read_u64(reader);
+    stats->unallocated_bytes = esk_read_u64(reader);
+    stats->granted_bytes = esk_read_u64(reader);
+    stats->room_bytes = esk_read_u64(reader);
+}
+
+/* Releases up to 0.10 end a hello or an ack early. Such a frame is valid and gets level 0, so that
+ * the receiver can report the sender's release as the cause of the refusal. */
+static void read_up_to_level(struct esk_reader rest, struct eski_node_frame *frame) {
+    if (frame->type == ESKI_FRAME_HELLO) {
+        frame->hello.number = esk_read_u64(&rest);
+    } else {
+        read_stats(&rest, &frame->ack.stats);
+    }
+    frame->level = rest.failed ? 0 : esk_read_u32(&rest);
 }
 
 bool eski_node_frame_decode(struct esk_slice bytes, struct eski_node_frame *frame) {
@@ -128,7 +128,7 @@ bool eski_node_frame_decode(struct esk_slice bytes, struct eski_node_frame *fram
     switch (frame->type) {
     case ESKI_FRAME_HELLO:
         read_hello(&reader, &frame->hello);
-        frame->level = read_optional_u32(&reader);
+        read_up_to_level(reader, frame);
         break;
     case ESKI_FRAME_RELAY:
         read_relay_request(&reader, &frame->relay);
@@ -144,8 +144,7 @@ bool eski_node_frame_decode(struct esk_slice bytes, struct eski_node_frame *fram
         break;
     case ESKI_FRAME_HEARTBEAT_ACK:
         frame->ack.start = esk_read_u64(&reader);
-        read_stats(&reader, &frame->ack.stats);
-        frame->level = read_optional_u32(&reader);
+        read_up_to_level(reader, frame);
         break;
     case ESKI_FRAME_MESSAGE:
         frame->message.kind = (enum esk_delivery_kind)esk_read_u8(&reader);

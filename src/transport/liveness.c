@@ -19,6 +19,7 @@
 #include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
+#include "model/feature_level.h"
 
 #include <stdio.h>
 
@@ -197,7 +198,7 @@ void eski_liveness_received(struct esk_cluster *cluster, struct eski_monitored_n
                             const struct eski_node_frame *frame) {
     monitored->channel_beats = 0;
     monitored->is_outdated =
-        frame->type == ESKI_FRAME_HEARTBEAT_ACK && eski_is_outdated(&cluster->transports[0], frame);
+        frame->type == ESKI_FRAME_HEARTBEAT_ACK && frame->level < ESK_BASELINE_LEVEL;
     if (monitored->is_outdated) {
         monitored->has_acked = monitored->has_refused = false;
         monitored->silent_beats = 0;

@@ -32,7 +32,6 @@ static struct {
     unsigned channel_count, received, disconnections, expulsions;
     bool has_majority;
     uint64_t now_ns;
-    bool is_past_previous_release;
 } world;
 
 static void post_mail(struct esk_executor *to, struct esk_mail *mail) {
@@ -107,10 +106,6 @@ static void count_expulsion(void *) {
     world.expulsions++;
 }
 
-static bool may_have_previous_release(void *) {
-    return !world.is_past_previous_release;
-}
-
 static bool has_majority(void *) {
     return world.has_majority;
 }
@@ -126,10 +121,20 @@ static enum esk_liveness verdict(void) {
     return esk_transport_status(world.transport, 2).liveness;
 }
 
+/* The frame comes from the previous release, unless it has a level. */
 static void bring(struct fake_channel *fake, struct eski_node_frame frame) {
     uint8_t bytes[ESKI_FRAME_HEAD_BYTES_MAX];
+    frame.level = frame.level != 0 ? frame.level : ESK_BASELINE_LEVEL;
     eski_port_received(&world.transport->port, &fake->channel,
                        esk_slice(bytes, eski_node_frame_encode(&frame, bytes)));
+}
+
+/* Leaves out the level and `cut_bytes` more, as releases up to 0.10 do. */
+static void bring_without_level(struct fake_channel *fake, struct eski_node_frame frame,
+                                size_t cut_bytes) {
+    uint8_t bytes[ESKI_FRAME_HEAD_BYTES_MAX];
+    const size_t size = eski_node_frame_encode(&frame, bytes) - sizeof frame.level - cut_bytes;
+    eski_port_received(&world.transport->port, &fake->channel, esk_slice(bytes, size));
 }
 
 static enum esk_liveness after_ack(uint64_t start, uint32_t write_ms) {
@@ -170,17 +175,9 @@ static int setup(void **state) {
     static const struct esk_network_ops ops = {open_or_close, open_or_close,      dial,
                                                note_frame,    queued_on,          hang_up,
                                                nullptr,       retransmissions_on, nullptr};
-    static const struct esk_cluster_events events = {count_message,
-                                                     ignore_node,
-                                                     count_disconnection,
-                                                     ignore_node,
-                                                     may_have_previous_release,
-                                                     no_stats,
-                                                     count_expulsion,
-                                                     has_majority,
-                                                     ignore_caller,
-                                                     count_expulsion,
-                                                     ignore_grant};
+    static const struct esk_cluster_events events = {
+        count_message,   ignore_node,  count_disconnection, ignore_node,     no_stats,
+        count_expulsion, has_majority, ignore_caller,       count_expulsion, ignore_grant};
     static struct esk_loop loop = {{&executor}, &timers}, *loops = &loop;
     static struct esk_network network = {&ops};
     memset(&world, 0, sizeof(world));
@@ -294,19 +291,26 @@ static void of_two_channels_the_one_that_was_opened_later_counts(void **) {
     assert_int_equal(world.received, 2);
 }
 
-static void a_node_without_a_level_is_refused_unless_it_may_run_the_previous_release(void **) {
+static void a_node_of_a_release_before_the_previous_one_is_refused(void **) {
     const struct fake_channel *admitted = call_with(1);
     assert_int_equal(world.received, 1);
-    world.is_past_previous_release = true;
-    assert_int_equal(after_ack(5, 0), ESK_NODE_DEAD);
-    assert_true(esk_transport_status(world.transport, 2).is_outdated);
-    assert_false(can_send());
-    assert_true(admitted->is_closed);
-    call_with(2);
-    assert_int_equal(world.received, 1);
+    struct eski_node_frame ack = {.type = ESKI_FRAME_HEARTBEAT_ACK, .ack = {.start = 6}};
+    const struct eski_hello hello = {esk_uuid(7, 7), 2, 1, 0, 5, esk_slice_text("two:1"), 2};
+    for (size_t cut_bytes = 0; cut_bytes <= 8; cut_bytes += 8) {
+        bring_without_level(world.heartbeats, ack, cut_bytes);
+        assert_int_equal(verdict(), ESK_NODE_DEAD);
+        assert_true(esk_transport_status(world.transport, 2).is_outdated);
+        assert_false(can_send());
+        assert_true(admitted->is_closed);
+        struct fake_channel *inbound = (struct fake_channel *)dial(nullptr, nullptr, nullptr);
+        bring_without_level(
+            inbound, (struct eski_node_frame){.type = ESKI_FRAME_HELLO, .hello = hello}, cut_bytes);
+        bring(inbound, (struct eski_node_frame){.type = ESKI_FRAME_MESSAGE,
+                                                .message = {.kind = ESK_DELIVERY_REPLICA}});
+        assert_int_equal(world.received, 1);
+    }
 
-    struct eski_node_frame ack = {
-        .type = ESKI_FRAME_HEARTBEAT_ACK, .level = ESK_BASELINE_LEVEL - 1, .ack = {.start = 6}};
+    ack.level = ESK_BASELINE_LEVEL - 1;
     bring(world.heartbeats, ack);
     assert_int_equal(verdict(), ESK_NODE_DEAD);
     ack.level = ESK_FEATURE_LEVEL;
@@ -521,9 +525,8 @@ int main(void) {
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(a_new_address_is_admitted_once_the_old_run_is_dead, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(
-            a_node_without_a_level_is_refused_unless_it_may_run_the_previous_release, setup,
-            teardown),
+        cmocka_unit_test_setup_teardown(a_node_of_a_release_before_the_previous_one_is_refused,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(a_full_queue_refuses, setup, teardown),
         cmocka_unit_test_setup_teardown(only_members_of_this_cluster_are_heard, setup, teardown),
     };

@@ -134,12 +134,6 @@ static enum eski_refusal admit_node(struct esk_transport *transport, const struc
     return admission == ESKI_SENDER_REMOVED ? ESKI_REFUSED_REMOVED : 0;
 }
 
-bool eski_is_outdated(const struct esk_transport *transport, const struct eski_node_frame *frame) {
-    return frame->level != 0
-               ? frame->level < ESK_BASELINE_LEVEL
-               : !transport->cluster->options.events->may_have_previous_release(transport->shard);
-}
-
 /* An outdated node gets no refusal, for which it would log a wrong cause. This node reports it when
  * it acknowledges a heartbeat. */
 static void add_inbound(struct esk_transport *transport, struct esk_peer_channel *channel,
@@ -149,7 +143,13 @@ static void add_inbound(struct esk_transport *transport, struct esk_peer_channel
     bool is_outdated =
         hello->sender != 0 &&
         memcmp(&hello->uuid, &transport->cluster->options.uuid, sizeof(hello->uuid)) == 0 &&
-        eski_is_outdated(transport, frame);
+        frame->level < ESK_BASELINE_LEVEL;
+    if (is_outdated && hello->stream == ESKI_HEARTBEAT_STREAM && transport->port.index == 0 &&
+        eski_peer_info_find(transport, hello->sender)->node == 0) {
+        /* A joining node has no catalogue, and so learns only here whom to send heartbeats. */
+        bool is_ignored;
+        admit_node(transport, hello, &is_ignored);
+    }
     const struct eski_node_frame verdict = {
         .type = ESKI_FRAME_REFUSAL,
         .refusal =

@@ -9,6 +9,7 @@
 #include "transport/cluster_private.h"
 
 #include "base/mutation.h"
+#include "model/feature_level.h"
 
 /* The heartbeat intervals without an ack on the direct route before relays are probed. */
 #define SILENT_BEATS 6
@@ -91,8 +92,8 @@ void eski_probe_received(struct esk_cluster *cluster, struct eski_monitored_node
                          const struct eski_node_frame *frame) {
     struct eski_probe *probe = &monitored->probe;
     bool is_relayed = probe->route.relay != 0;
-    if (frame->type != ESKI_FRAME_HEARTBEAT_ACK ||
-        eski_is_outdated(&cluster->transports[0], frame) || !needs_probe(monitored)) {
+    if (frame->type != ESKI_FRAME_HEARTBEAT_ACK || frame->level < ESK_BASELINE_LEVEL ||
+        !needs_probe(monitored)) {
         eski_endpoint_close(cluster, &probe->endpoint);
         return;
     }

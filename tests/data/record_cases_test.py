@@ -17,12 +17,14 @@ import pytest
 sys.path[:0] = [str(pathlib.Path(__file__).parents[1] / name) for name in ("further", "scenario")]
 
 import acl_cluster_test
+import adopted_partitioner_test
 import batch_headers_test
 import damaged_tier_test
 import full_cluster_test
 import kafka_offset_expiry_test
 import lag_test
 import mirror_copies_test
+import mixed_releases_test
 import offset_gaps_test
 import schema_ids_test
 import watermark_test
@@ -38,7 +40,7 @@ from harness.kafka_admin import alter
 from harness.kafka_errors import Errors
 from harness.members import commit
 from harness.mirrors import Mirror
-from harness.queues import take
+from harness.queues import Sharer, ack, configure, take
 from harness.releases import released_broker
 from harness.small_disks import MIB, write
 from harness.transactions import Producer
@@ -281,4 +283,46 @@ def test_0_9_empty_batch(case):
     client = broker.client()
     until(lambda: client.post("/admin/run-compaction") and len(client.values("orders")) == 3)
     broker.stop()
+    case.save()
+
+
+def test_0_10_defaults(case):
+    broker = case.broker()
+    client = broker.client()
+    client.create_topic("old", adopted_partitioner_test.COUNT)
+    client.create_topic("dlq.jobs", errors_deadletterqueue_group_enable=True)
+    assert client.put("/groups/old/config", {NAME: "dlq.jobs"}).json == {NAME: "dlq.jobs"}
+    broker.stop()
+    case.save()
+
+
+def test_0_10_queues(case):
+    """The group `workers` has settings and a job in each state, and `plain` has no settings."""
+    broker = case.broker()
+    client, hour_ms = broker.client(), 3600000
+    client.create_topic("jobs")
+    configure(broker, delivery_count_limit=3)
+    client.produce("jobs", "done", "held", {"value": "delayed", "delay_ms": 24 * hour_ms}, "failed",
+                   "new")
+    assert ack(client, take(client, 1)).status == 200
+    lease = take(client, 1, lease_ms=hour_ms)["lease"]
+    assert ack(client, take(client, 1, wait_ms=5000), "release").status == 200
+    assert Sharer(broker, "m", "plain").fetch() == []
+    client.create_topic("orders")
+    client.produce("orders", *"abc")
+    event_id = mixed_releases_test.first_event_id(broker, "2")
+    broker.kill9()
+    case.save(lease=lease, event_id=event_id)
+
+
+def test_0_10_refused_pattern(case):
+    """Later releases refuse the pattern with which the mirror excludes the topic `secret`."""
+    source, standby = case.broker(name="source"), case.broker()
+    for topic in "orders", "secret":
+        source.client().create_topic(topic)
+    source.client().produce("orders", "a")
+    Mirror(standby.client(), source.door("kafka"), exclude_topics=[r"s\pL{1,100}"]).refresh()
+    until(lambda: standby.client().values("orders") == ["a"])
+    for each in standby, source:
+        each.stop()
     case.save()

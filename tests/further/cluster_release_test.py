@@ -89,13 +89,25 @@ def test_empty_nodes_of_both_releases_join_a_cluster_of_the_previous_one(make_cl
     assert levels(cluster) == {PREVIOUS_LEVEL}
 
 
-@pytest.mark.parametrize("upgraded", [(), (1,), (1, 2)], ids=["joining", "minority", "majority"])
+def test_a_node_that_joins_an_older_cluster_says_why_it_waits(make_cluster):
+    cluster = found(make_cluster, OLDER, 1)
+    new = cluster.make_broker("--cluster-key", str(cluster.key_file), "--cluster-bind",
+                              cluster.reserve_address(), "--join", cluster[1].cluster_address,
+                              start=False).start(ready=False)
+    cluster.until(lambda: REMEDY in new.log_text())
+    cluster[1].client().produce("t", "meanwhile")
+    cluster[1].program = None
+    cluster[1].restart()
+    assert cluster.enter(new).client().values("t") == ["before", "meanwhile"]
+
+
+@pytest.mark.parametrize("upgraded", [(1,), (1, 2)], ids=["minority", "majority"])
 def test_older_nodes_are_refused_until_all_start_on_this_release(make_cluster, upgraded):
     cluster = found(make_cluster, OLDER, 3)
     for node in upgraded:
         cluster[node].program = None
         cluster[node].restart()
-    new = cluster[1] if upgraded else cluster.add()
+    new = cluster[1]
     cluster.until(lambda: REMEDY in new.log_text())
     cluster.until(lambda: REMEDY in new.esk("status", check=False).stdout.lower())
     with_majority = (cluster[1] if len(upgraded) == 2 else cluster[3]).client()

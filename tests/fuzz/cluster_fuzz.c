@@ -16,17 +16,15 @@ static void restore(void *copy, struct esk_slice payload) {
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct eski_node_frame frame;
     uint8_t head[ESKI_FRAME_HEAD_BYTES_MAX];
-    if (eski_node_frame_decode(esk_slice(data, size), &frame)) {
+    const bool is_valid = eski_node_frame_decode(esk_slice(data, size), &frame);
+    /* A hello or an ack without a level may end early. */
+    if (is_valid && ((frame.type != ESKI_FRAME_HEARTBEAT_ACK && frame.type != ESKI_FRAME_HELLO) ||
+                     frame.level != 0)) {
         size_t head_size = eski_node_frame_encode(&frame, head);
-        if (frame.type == ESKI_FRAME_HEARTBEAT_ACK || frame.type == ESKI_FRAME_HELLO) {
-            head_size = head_size < size ? head_size : size; /* Their last fields are optional. */
-        }
         ESK_ASSERT(head_size <= size);
         if (frame.type == ESKI_FRAME_HEARTBEAT_ACK) { /* Its flags are normalized to 0 or 1. */
             memcpy(head + ECHO_FLAGS_POSITION, data + ECHO_FLAGS_POSITION, 2);
-            if (frame.ack.stats.has_delays) {
-                head[SLOW_FLAG_POSITION] = data[SLOW_FLAG_POSITION];
-            }
+            head[SLOW_FLAG_POSITION] = data[SLOW_FLAG_POSITION];
         }
         ESK_ASSERT(memcmp(head, data, head_size) == 0);
     }

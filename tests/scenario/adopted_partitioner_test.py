@@ -7,6 +7,7 @@ import zlib
 
 import pytest
 
+from data.stored_cases import unpack_case
 from harness import es01, mirrors
 from harness.broker import pause
 from harness.kafka import batch
@@ -169,12 +170,8 @@ def test_a_mirror_follows_the_adoption_of_its_source(make_broker, broker, client
     assert write_with_http(client, "t") == CRC32
 
 
-@pytest.mark.hooks
-def test_topics_from_below_level_10_keep_their_partitioner(make_broker):
-    broker = make_broker(environment={"ESKER_PREVIOUS_RELEASE": "9"})
-    client = broker.client()
-    client.create_topic("t", COUNT)
-    write_with_kafka("t", CRC32, lambda _: broker)
-    assert write_with_http(client, "t") == FNV1A
-    answer = client.post("/topics", {"name": "u", "config": {"partitioner": "crc32"}})
-    assert answer.status == 409 and "level 10" in answer.error
+def test_a_topic_of_release_0_10_keeps_its_partitioner(make_broker, data_root, monkeypatch):
+    unpack_case("0_10_defaults", data_root, monkeypatch)
+    broker = make_broker(data_dir=data_root / "data")
+    write_with_kafka("old", CRC32, lambda _: broker)
+    assert write_with_http(broker.client(), "old") == FNV1A

@@ -25,7 +25,7 @@ def test_a_single_broker_gets_two_nodes_and_is_then_not_needed(make_broker, make
     assert [(r["node"], r["voter"]) for r in rows[1]["replicas"]] == [(1, True), (2, False)]
     cluster.add("--shards", "3")
     view = cluster.settle().get(cluster[3], "/cluster")
-    assert (view["cluster_id"], view["node"], view["feature_level"]) == (cluster_id, 3, 10)
+    assert (view["cluster_id"], view["node"], view["feature_level"]) == (cluster_id, 3, 11)
     assert [node["replicas"] for node in view["nodes"]] == [23, 23, 23]
     assert [node["kafka"] for node in view["nodes"]] == [b.door("kafka") for b in cluster]
     assert sorted(cluster.leader("orders", p).node for p in range(6)) == [1, 1, 2, 2, 3, 3]

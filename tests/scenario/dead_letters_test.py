@@ -9,6 +9,7 @@ import time
 import pytest
 from kafka_access_test import WRITE, acl, create, log_in
 
+from data.stored_cases import unpack_case
 from harness.dead_letters import (
     CONFIG,
     COPY,
@@ -71,16 +72,11 @@ def test_rejected_and_exhausted_records_get_kafka_s_letters(broker, jobs):
         "4", "2", EXHAUSTED]
 
 
-@pytest.mark.hooks
-def test_letters_have_a_copy_unless_the_group_is_older_or_has_declined(make_broker):
-    broker = make_broker(environment={"ESKER_PREVIOUS_RELEASE": "9"})
+def test_letters_have_a_copy_unless_the_group_is_older_or_has_declined(make_broker, data_root,
+                                                                       monkeypatch):
+    unpack_case("0_10_defaults", data_root, monkeypatch)
+    broker = make_broker(data_dir=data_root / "data")
     client, topic = broker.client(), {NAME: "dlq.jobs"}
-    client.create_topic("dlq.jobs", errors_deadletterqueue_group_enable=True)
-    assert client.put("/groups/old/config", topic).json == topic
-    broker.stop()
-    broker = make_broker(data_dir=broker.data_dir)
-    client = broker.client()
-    until(lambda: client.get("/cluster").json["feature_level"] == 10)
     assert client.put("/groups/old/config", topic).json == topic
     client.put("/groups/declined/config", {COPY: False})
     assert client.put("/groups/declined/config", topic).json == topic | {COPY: "false"}

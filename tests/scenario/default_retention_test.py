@@ -6,6 +6,7 @@ import time
 import pytest
 from tier_folder_test import lose
 
+from data.stored_cases import unpack_case
 from harness.bucket import COLD, QUICK, figures, fill, freeze
 from harness.clock import MovableClock, set_clock
 from harness.copies import snapshot
@@ -166,15 +167,10 @@ def test_a_default_retention_ignores_the_time_since_the_last_upload(clock, make_
     check_that_the_default_has_waited(heir, clock)
 
 
-@pytest.mark.hooks
-def test_topics_from_before_the_upgrade_keep_their_week(make_cluster, monkeypatch):
-    monkeypatch.setenv("ESKER_PREVIOUS_RELEASE", "9")
-    node = make_cluster(1)[1]
-    node.client().create_topic("old")
-    assert node.client().get("/topics/old").json["own"] == {}
-    monkeypatch.delenv("ESKER_PREVIOUS_RELEASE")
-    client = node.restart().client()
-    until(lambda: client.put("/topics/old/config", {}).status == 200 and client.post(
-        "/topics", {"name": "probe", "config": {"default_retention_ms": 5}}).status == 201)
+def test_topics_of_release_0_10_keep_their_week(make_broker, data_root, monkeypatch):
+    unpack_case("0_10_defaults", data_root, monkeypatch)
+    client = make_broker(data_dir=data_root / "data").client()
+    for topic in "old", "dlq.jobs":
+        assert client.put(f"/topics/{topic}/config", {}).status == 200
     client.create_topic("new")
-    assert retentions(client) == {"old": WEEK_MS, "probe": 5, "new": None}
+    assert retentions(client) == {"old": WEEK_MS, "dlq.jobs": WEEK_MS, "new": None}

@@ -1,17 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What clients and stored settings rely on while release 0.10 is being replaced."""
+"""What clients rely on while release 0.11 is being replaced."""
 import http.client
 
 import pytest
 
-from harness import mirrors
+from data.stored_cluster import StoredCluster, make_node, start_together
+from harness.broker import ROOT
+from harness.queues import seen
 from harness.releases import released_broker
-from harness.waiting import TIMEOUT_S, until
+from harness.waiting import TIMEOUT_S, attempts
 
 
 @pytest.fixture(scope="module")
 def previous():
-    return released_broker("9b10f21d")
+    return released_broker("9be9e3ce")
 
 
 def first_event_id(broker, last_id):
@@ -23,11 +25,6 @@ def first_event_id(broker, last_id):
                     if line.startswith(b"id: "))
     finally:
         connection.close()
-
-
-def upgrade(broker):
-    broker.program = None
-    broker.restart()
 
 
 def test_old_and_new_nodes_agree_on_duplicates_and_tails(make_cluster, previous):
@@ -54,27 +51,36 @@ def test_old_and_new_nodes_agree_on_duplicates_and_tails(make_cluster, previous)
 
     event_id = first_event_id(new, "2")
     assert event_id.startswith("2@") and first_event_id(old, event_id) == event_id
-    for broker in old, other:
-        upgrade(broker)
+
+
+def test_the_level_does_not_pass_a_node_of_0_11_that_still_awaits_one_of_0_10(
+        empty_cluster, data_root, monkeypatch, previous):
+    """Node 3 has last run 0.10, so the nodes of 0.11 stay at level 9 and send its messages."""
+    StoredCluster(ROOT / "tests" / "data" / "v10").unpack(data_root, monkeypatch)
+    old, new = (make_node(empty_cluster, data_root, node) for node in (1, 2))
+    old.program = new.program = previous
+    cluster = start_together(empty_cluster, [old, new]).settle()
+
+    def level():
+        return cluster.get(old, "/cluster")["feature_level"]
+
+    assert level() == 9
+    new.program = None
+    new.restart()
+    client = cluster.settle()[1].client()
+    client.create_topic("delays")
+    client.produce("delays", {"value": "later", "delay_ms": 3600000}, "now")
+    for group in "abcdefgh":  # Each node coordinates some of them.
+        taken = client.post(f"/groups/{group}/take", {"topic": "delays", "wait_ms": 30000}).json
+        assert seen(taken) == [("now", 1)]
+        cluster.until(lambda group=group: client.get(f"/groups/{group}/queue").json["delayed"] == 1)
+
+    for _ in attempts("a term in which the new node leads the catalogue"):
+        if level() > 9:
+            break
+        old.restart()
         cluster.settle()
-    until(lambda: first_event_id(new, "2") != event_id)
-    assert first_event_id(new, event_id).startswith("2@")
-
-
-def test_a_mirror_with_a_refused_pattern_copies_nothing_that_is_excluded(
-        make_broker, make_cluster, previous):
-    source = mirrors.make_source(make_broker, make_cluster)
-    source.client().create_topic("secret")
-    broker = make_broker(start=False)
-    broker.program = previous
-    mirrors.create(broker.start(), source, exclude_topics=[r"s\pL{1,100}"])
-    mirrors.catch_up(broker)
-    upgrade(broker)
-    client = broker.client()
-    until(lambda: "change the mirror's patterns" in str(client.get(mirrors.PATH).json["warnings"]))
-    assert client.post(f"{mirrors.PATH}/promote", {}).status == 409
-    source.client().produce("orders", "f")
-    until(lambda: client.values("orders") == [*"abcdef"])
-    assert client.get("/topics/secret").status == 404
-    assert client.put(mirrors.PATH, {"exclude_topics": ["s[a-z]+"]}).status == 200
-    assert mirrors.states(mirrors.catch_up(broker)) == {("orders", 0): "following"}
+    assert level() == 10
+    old.program = None
+    old.restart()
+    cluster.settle().until(lambda: level() == 11)

@@ -150,19 +150,6 @@ def test_a_repeated_create_attaches_a_recreated_topic(broker, client):
     until(lambda: client.post("/admin/run-retention").json["segments_deleted"])
 
 
-@pytest.mark.hooks
-def test_the_new_rules_wait_for_the_feature_level(make_broker):
-    broker = make_broker(environment={"ESKER_PREVIOUS_RELEASE": "9"})
-    client = broker.client()
-    client.create_topic("jobs")
-    client.produce("jobs", "a", {"value": "later", "delay_ms": MINUTES_5})
-    for _ in range(5):
-        taken = take(client)
-        assert ack(client, taken, "postpone").status == 409
-        ack(client, taken, "release")
-    assert dead_letters.counts(client) == {"delayed": 1, "dead": 1}
-
-
 def test_a_safe_queue_retries_for_an_hour_and_then_keeps_a_copy(broker, client):
     hostile = {"retention_bytes": 1, "cleanup_policy": "compact", "max_message_bytes": 1000}
     assert client.put("/cluster/defaults", {"config": hostile}).status == 200

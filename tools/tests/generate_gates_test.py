@@ -10,6 +10,12 @@ import generate_features
 import generate_needs
 
 DEFINITIONS = pathlib.Path(__file__).parents[2] / "definitions"
+FEATURES = """releases = ["0.2", "0.3"]
+[[feature]]
+name = "holds"
+level = 2
+about = "Holds."
+"""
 
 
 @pytest.mark.parametrize("line", ['transactional_id = "Write"\n', 'or_cluster = "Create"\n'])
@@ -19,10 +25,10 @@ def test_a_need_that_lacks_a_column_is_refused(line):
 
 
 @pytest.mark.parametrize("right, wrong, words", [
-    ("level = 10\n", "", "a feature needs"),
-    ("level = 10\n", "level = 9\n", "only level 10 has gates"),
+    ("level = 2\n", "", "a feature needs"),
+    ("level = 2\n", "level = 1\n", "only level 2 has gates"),
     ('name = "', 'name = "5', "a `name` of words"),
 ])
 def test_a_feature_needs_a_name_and_the_level_of_a_release(right, wrong, words):
     with pytest.raises(ValueError, match=words):
-        generate_features.render((DEFINITIONS / "features.toml").read_text().replace(right, wrong))
+        generate_features.render(FEATURES.replace(right, wrong))

@@ -53,7 +53,6 @@ struct esk_heartbeat_stats eski_own_heartbeat_stats(const struct esk_broker_shar
         .granted_bytes =
             esk_account_grant_bytes(&broker->storage, shard0->catalogue.nodes.count - 1),
         .room_bytes = esk_account_largest_batch(&broker->storage),
-        .has_delays = true,
         .can_lead =
             atomic_load(&broker->can_lead) && !atomic_load(&broker->registration->is_leaving),
     };

@@ -51,7 +51,7 @@ struct job {
     bool is_forwarded;
     bool polls;         /* The next attempt reserves nothing, and may wait for records. */
     bool skips_wait;    /* This attempt does not wait for records, although time is left. */
-    uint64_t allowance; /* 0 if the requesting node sets none. */
+    uint64_t allowance; /* Set only for a read on another node. */
     bool accepts_less;  /* The leader may leave out the last batches to keep the allowance. */
     /* Output, if the leader sent nothing because of the allowance: the size of all batches, and of
      * the first. */
@@ -106,7 +106,7 @@ static void keep_allowance(struct job *job) {
     for (uint32_t i = 0; i < read->part_count; i++) {
         total += read->parts[i].size;
     }
-    if (job->allowance == 0 || total <= job->allowance) {
+    if (total <= job->allowance) {
         return;
     }
     bool has_room = job->accepts_less;
@@ -140,10 +140,8 @@ static void serde_read(struct esk_serde *serde, struct esk_rpc *rpc) {
     ESK_SERDE(serde, job->read.records_max);
     ESK_SERDE(serde, job->read.wait_ms);
     ESK_SERDE(serde, job->read.committed_only);
-    if (esk_serde_is_decoding(serde) ? esk_reader_left(&serde->in) > 0 : job->allowance > 0) {
-        ESK_SERDE(serde, job->allowance);
-        ESK_SERDE(serde, job->accepts_less);
-    }
+    ESK_SERDE(serde, job->allowance);
+    ESK_SERDE(serde, job->accepts_less);
 }
 
 static void serde_batches(struct esk_serde *serde, struct esk_rpc *rpc) {
@@ -174,10 +172,8 @@ static void serde_batches(struct esk_serde *serde, struct esk_rpc *rpc) {
         const struct esk_read_part *part = &read->parts[i];
         esk_serde_fixed(serde, part->block->data + part->position, part->size);
     }
-    if (job->allowance > 0) {
-        ESK_SERDE(serde, job->unsent_bytes);
-        ESK_SERDE(serde, job->first_batch_bytes);
-    }
+    ESK_SERDE(serde, job->unsent_bytes);
+    ESK_SERDE(serde, job->first_batch_bytes);
 }
 
 static void release_batches(struct esk_rpc *rpc) {

@@ -11,7 +11,6 @@
 #include <inttypes.h>
 
 #define CLOCK_NOISE_MS 1000 /* The readings of other nodes can be about this old. */
-#define WEEK_MS 604800000   /* Release 0.10 deletes a job after this time by default. */
 #define REFUSAL_MS 5000     /* A queue without memory repeats its refusal every second. */
 
 static int64_t monotonic_ms(const struct esk_broker *broker) {
@@ -81,11 +80,6 @@ enum esk_err esk_delays_check(const struct esk_broker_shard *shard, uint64_t top
                         "a job is due in %" PRId64 " ms, but a delay can be at most %" PRId64
                         " ms, which is 366 days",
                         delay_ms, ESK_JOB_DELAY_MS_MAX);
-    }
-    if (delay_ms > WEEK_MS &&
-        esk_require_level(shard->broker, ESK_LEVEL_SAFE_QUEUES, "a delay of over seven days",
-                          ESK_ERR_INVALID, error) != ESK_OK) {
-        return ESK_ERR_INVALID;
     }
     if (is_full(shard->broker, topic)) {
         esk_limit_refuse(ESK_LIMIT_DELAYED_JOB_MEMORY);

@@ -55,10 +55,6 @@ struct esk_broker_shard *esk_broker_shard(struct esk_broker *broker, uint32_t sh
     return &broker->shards[shard];
 }
 
-const struct esk_broker *esk_broker_of(const struct esk_broker_shard *shard) {
-    return shard->broker;
-}
-
 struct esk_loop *esk_broker_shard_loop(const struct esk_broker_shard *shard) {
     return shard->loop;
 }

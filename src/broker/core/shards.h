@@ -11,7 +11,6 @@ struct esk_broker_shard;
 
 /* Returns the shard with this index. Valid only after esk_broker_start has returned. */
 struct esk_broker_shard *esk_broker_shard(struct esk_broker *broker, uint32_t shard);
-const struct esk_broker *esk_broker_of(const struct esk_broker_shard *shard);
 struct esk_loop *esk_broker_shard_loop(const struct esk_broker_shard *shard);
 const struct esk_broker_options *esk_broker_shard_options(const struct esk_broker_shard *shard);
 struct esk_compute_pool *esk_broker_compute_pool(const struct esk_broker_shard *shard);

@@ -30,13 +30,11 @@ static bool has_all_commits(const struct esk_consumer_group_state *state, uint64
                                    count;
 }
 
-uint32_t eski_first_added_partition(const struct esk_broker_shard *shard,
-                                    const struct esk_consumer_group_state *state,
+uint32_t eski_first_added_partition(const struct esk_consumer_group_state *state,
                                     const struct esk_topic *topic) {
     uint32_t count = known_count(state, topic);
     return count < topic->groups.count && has_all_commits(state, topic->topic_id, count) &&
-                   !state->is_queue &&
-                   esk_broker_has_level(shard->broker, ESK_LEVEL_ADDED_PARTITIONS)
+                   !state->is_queue
                ? count
                : topic->groups.count;
 }
@@ -52,8 +50,7 @@ static void on_count_stored(struct esk_submit *submit, enum esk_err err) {
 void eski_store_partition_count(const struct eski_consumer_group *group, uint64_t topic_id) {
     struct esk_broker_shard *shard = group->coordinator->shard;
     const struct esk_topic *topic = esk_catalogue_topic(&shard->catalogue, topic_id);
-    if (topic == nullptr || topic->groups.count == topic->groups.first_count ||
-        !esk_broker_has_level(shard->broker, ESK_LEVEL_ADDED_PARTITIONS)) {
+    if (topic == nullptr || topic->groups.count == topic->groups.first_count) {
         return;
     }
     const struct esk_consumer_group_state *state = eski_consumer_group_get_state(group);

@@ -179,8 +179,7 @@ void eski_coordinator_op_assign_owner(struct eski_coordinator_op *op) {
     op->owner_assignment.is_new_group = eski_coordinator_op_group_state(op) == nullptr;
     op->owner_assignment.is_adopted =
         !request->admin && op->owner_assignment.owner == request->owner &&
-        eski_consumer_group_has_state(op->coordinator, request->group) &&
-        esk_broker_has_level(op->coordinator->broker, ESK_LEVEL_ADOPTED_GROUPS);
+        eski_consumer_group_has_state(op->coordinator, request->group);
     op->owner_assignment.done = on_owner_assigned;
     eski_owner_assignment_start(op->coordinator, &op->owner_assignment);
 }

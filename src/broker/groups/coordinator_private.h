@@ -178,8 +178,7 @@ eski_consumer_group_get_state(const struct eski_consumer_group *group) {
 
 /* Returns the first of the partitions that the group begins at their log start, or the topic's
  * partition count if there are none (added_partitions.c). `state` may be nullptr. */
-uint32_t eski_first_added_partition(const struct esk_broker_shard *shard,
-                                    const struct esk_consumer_group_state *state,
+uint32_t eski_first_added_partition(const struct esk_consumer_group_state *state,
                                     const struct esk_topic *topic);
 /* Must be called before a commit on the topic is submitted. */
 void eski_store_partition_count(const struct eski_consumer_group *group, uint64_t topic_id);

@@ -82,26 +82,24 @@ static void serde_view(struct esk_serde *serde, const struct esk_view_scope *sco
     }
 }
 
-/* Encodes or decodes the last fields of a response. A node of release 0.10 leaves them out until
- * it has received the catalogue. */
+/* Encodes or decodes the last fields of a response. */
 static void serde_additions(struct esk_serde *serde, const struct esk_view_scope *scope,
                             struct esk_group_view *views, size_t count) {
-    bool is_present = !esk_serde_is_decoding(serde) || esk_reader_left(&serde->in) > 0;
-    for (size_t v = 0; is_present && v < count; v++) {
+    for (size_t v = 0; v < count; v++) {
         ESK_SERDE(serde, views[v].has_rates);
         for (size_t i = 0; i < views[v].offset_count; i++) {
             esk_rate_serde(serde, &views[v].offsets[i].offsets_per_s);
             ESK_SERDE(serde, views[v].offsets[i].removed_records);
         }
     }
-    for (size_t v = 0; is_present && scope->signs && v < count; v++) {
+    for (size_t v = 0; scope->signs && v < count; v++) {
         esk_group_activity_serde(serde, &views[v]);
     }
-    for (size_t v = 0; is_present && scope->signs && v < count; v++) {
+    for (size_t v = 0; scope->signs && v < count; v++) {
         esk_group_delays_serde(serde, &views[v]);
         esk_group_given_up_serde(serde, &views[v]);
     }
-    for (size_t v = 0; is_present && scope->signs && v < count; v++) {
+    for (size_t v = 0; scope->signs && v < count; v++) {
         esk_group_failing_serde(serde, &views[v]);
     }
 }

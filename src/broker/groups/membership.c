@@ -266,7 +266,6 @@ void esk_broker_group_assignment(struct esk_broker_shard *shard,
 
 void esk_broker_group_heartbeat(struct esk_broker_shard *shard,
                                 struct esk_member_operation *operation) {
-    operation->hands_over &= esk_broker_has_level(shard->broker, ESK_LEVEL_HANDOVERS);
     send_operation(shard, operation, ESKI_HEARTBEAT);
 }
 

@@ -20,7 +20,6 @@ struct settings_job {
     struct esk_consumer_group_configuration *configuration;
     struct esk_buffer lines;
     struct esk_buffer caller; /* The stored form of the caller, if it enables dead letters. */
-    bool copies_by_default;
     struct esk_error refusal; /* From the checks in the caller's shard. */
 };
 
@@ -123,7 +122,8 @@ static bool begins_copying(const struct settings_job *job,
     const bool has_old_default =
         esk_group_settings_line(settings, group, ESK_GROUP_DEAD_LETTER_CALLER).data != nullptr &&
         esk_group_setting_text(settings, group, COPY_RECORD).data == nullptr;
-    return job->copies_by_default && job->caller.size > 0 && !has_old_default;
+    /* A mirror, which has no caller, makes the settings equal to the source's. */
+    return job->configuration->caller != nullptr && job->caller.size > 0 && !has_old_default;
 }
 
 static enum esk_err merge_settings(struct settings_job *job,
@@ -206,9 +206,6 @@ void esk_broker_group_configure(struct esk_broker_shard *shard,
                                 struct esk_consumer_group_configuration *configuration) {
     struct settings_job *job = esk_alloc_zeroed(1, sizeof(*job));
     job->configuration = configuration;
-    /* A mirror makes the settings equal to the source's. */
-    job->copies_by_default = configuration->caller != nullptr &&
-                             esk_broker_has_level(shard->broker, ESK_LEVEL_SAFE_QUEUES);
     job->refusal.code = check_dead_letters(shard, job, &job->refusal);
     job->change =
         (struct esk_change){.decide = decide_settings, .done = settings_changed, .may_batch = true};

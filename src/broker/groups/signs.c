@@ -284,8 +284,7 @@ void esk_group_given_up_serde(struct esk_serde *serde, struct esk_group_view *vi
 void esk_group_failing_serde(struct esk_serde *serde, struct esk_group_view *view) {
     for (size_t i = 0; i < view->offset_count; i++) {
         struct esk_partition_signs *signs = view->offsets[i].signs;
-        if (signs != nullptr &&
-            (!esk_serde_is_decoding(serde) || esk_reader_left(&serde->in) > 0)) {
+        if (signs != nullptr) {
             ESK_SERDE(serde, signs->failing_count);
             ESK_SERDE(serde, signs->failing_offset);
         }

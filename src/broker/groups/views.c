@@ -284,8 +284,7 @@ static struct esk_buffer find_added(const struct viewing *viewing) {
     for (uint32_t t = 0; t < view->topic_count; t++) {
         const struct esk_slice name = esk_slice_text(view->topics[t]);
         const struct esk_topic *topic = eski_serving_topic(viewing->shard, name);
-        for (uint32_t p = topic ? eski_first_added_partition(viewing->shard, viewing->state, topic)
-                                : 0;
+        for (uint32_t p = topic ? eski_first_added_partition(viewing->state, topic) : 0;
              topic != nullptr && p < topic->groups.count; p++) {
             const struct esk_offset_view offset = {.topic = view->topics[t],
                                                    .partition = p,
@@ -571,7 +570,7 @@ static void sift_down(struct run *heap, size_t count, size_t at) {
 }
 
 /* Merges the runs, and drops repeated names. An offset partition usually is one run, but the groups
- * in their first rebalance and those from a node of release 0.10 come in any order. */
+ * in their first rebalance come in any order. */
 static void sort_views(struct esk_offload *offload) {
     struct esk_group_listing *listing = ESK_CONTAINER(offload, struct sorting, offload)->listing;
     struct esk_group_view *views = listing->groups;

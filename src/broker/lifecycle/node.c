@@ -124,19 +124,6 @@ static void node_granted(void *context, uint32_t node, uint64_t bytes, uint64_t 
     esk_waiters_wake(esk_account_waiters(account));
 }
 
-/* Release 0.10 and the releases before it do not announce their level, so the catalogue must tell
- * which of them a peer runs. A catalogue that is still being copied to this node cannot tell. */
-static bool may_have_previous_release(void *context) {
-    const struct esk_broker_shard *shard = context;
-    const struct esk_nodes *nodes = &shard->catalogue.nodes;
-    if (shard->broker->node >= nodes->next_id || !eski_trusts_catalogue(shard->broker)) {
-        return true;
-    }
-    return nodes->level == ESK_BASELINE_LEVEL ||
-           (nodes->level < ESK_BASELINE_LEVEL &&
-            esk_nodes_common_level(nodes) == ESK_BASELINE_LEVEL);
-}
-
 static bool has_majority(void *shard0) {
     return esk_broker_has_majority(shard0, ESK_CATALOGUE_GROUP);
 }
@@ -147,7 +134,6 @@ void eski_node_create(struct esk_broker *broker) {
         .connected = node_connected,
         .disconnected = node_disconnected,
         .status_changed = node_changed,
-        .may_have_previous_release = may_have_previous_release,
         .stats = get_heartbeat_stats,
         .expelled = node_expelled,
         .has_majority = has_majority,

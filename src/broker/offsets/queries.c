@@ -487,8 +487,7 @@ static enum esk_err find_group(const struct esk_broker_shard *shard, bool finds_
         return ESK_ERR_POLICY;
     }
     query->group_id = esk_partition_group(&topic->groups, query->partition);
-    query->keeps_jobs = !esk_retention_is_chosen(&topic->config) &&
-                        esk_broker_has_level(shard->broker, ESK_LEVEL_RETENTION_HOLDS);
+    query->keeps_jobs = !esk_retention_is_chosen(&topic->config);
     return ESK_OK;
 }
 

@@ -31,7 +31,7 @@ enum esk_offset_kind {
     ESK_OFFSET_REMOTE_END,
     /* Like ESK_OFFSET_END, and also returns the backlog from offset `value` on. */
     ESK_OFFSET_BACKLOG,
-    /* An offset from which no batch has a delayed job. It needs ESK_LEVEL_SAFE_QUEUES. */
+    /* An offset from which no batch has a delayed job. */
     ESK_OFFSET_UNDELAYED,
 };
 

@@ -54,11 +54,6 @@ static void serde_sequences(struct esk_serde *serde, struct forwarded_batch *bat
     }
 }
 
-static void serde_sequence_check(struct esk_serde *serde, struct esk_rpc *rpc) {
-    serde_sequences(serde, batch_of(rpc));
-    esk_serde_require(serde, batch_of(rpc)->sequences.count > 0);
-}
-
 static void serde_batch(struct esk_serde *serde, struct esk_rpc *rpc) {
     struct forwarded_batch *batch = batch_of(rpc);
     struct esk_sequences *sequences = &batch->sequences;
@@ -183,19 +178,12 @@ static void on_lock_acquired(struct esk_sequences *sequences, enum esk_err err) 
         esk_sequences_unlock(sequences);
         return;
     }
-    if (batch->rpc.kind == &esk_sequence_check_rpc) {
-        esk_sequences_await(sequences, &batch->submit);
-        esk_sequences_unlock(sequences);
-        return;
-    }
     batch->submit.block = block_to_submit(batch);
-    batch->write = (struct eski_sequenced_write){
-        .owner = batch->rpc.server,
-        .sequences = sequences,
-        .submit = &batch->submit,
-        .is_encoded = batch->is_encoded ||
-                      !esk_broker_has_level(batch->rpc.server->broker, ESK_LEVEL_ENCODED_RETRIES),
-        .abandoned = batch_abandoned};
+    batch->write = (struct eski_sequenced_write){.owner = batch->rpc.server,
+                                                 .sequences = sequences,
+                                                 .submit = &batch->submit,
+                                                 .is_encoded = batch->is_encoded,
+                                                 .abandoned = batch_abandoned};
     if (sequences->new_count < sequences->count) {
         eski_duplicates_compare(&batch->write, on_compared);
     } else {
@@ -225,8 +213,7 @@ static void serve_batch(struct esk_rpc *rpc, struct esk_partition *partition) {
                                         .lacks_delays = batch->part != nullptr &&
                                                         batch->part->submit.lacks_delays,
                                         .done = batch_written};
-    if (batch->part == nullptr &&
-        batch->block != nullptr) { /* The requesting node has taken its own sample. */
+    if (batch->part == nullptr) { /* The requesting node has taken its own sample. */
         sample_keys(batch);
     }
     if (sequences->count == 0) {
@@ -314,18 +301,6 @@ const struct esk_rpc_kind esk_strict_produce_rpc = {
     .clean = release_batch,
 };
 
-/* A dry run with the sequences but without their batch, which only nodes of release 0.10 send. */
-const struct esk_rpc_kind esk_sequence_check_rpc = {
-    .number = ESK_RPC_SEQUENCE_CHECK,
-    .size = sizeof(struct forwarded_batch),
-    .is_idempotent = true,
-    .ignores_catalogue = true,
-    .request = serde_sequence_check,
-    .answer = serde_offsets,
-    .serve = serve_batch,
-    .clean = release_batch,
-};
-
 /* --- In the requesting shard: sending the batches and receiving their results --- */
 
 static void on_batch_response(struct esk_rpc *rpc, enum esk_err err) {
@@ -382,8 +357,7 @@ void eski_produce_forward(struct eski_produce_job *job) {
         if (part->sequenced != nullptr) {
             batch->sequences = part->sequenced->sequences;
             batch->sequences.producer_id = job->sequenced->producer_id;
-            batch->is_encoded = job->produce->is_encoded &&
-                                esk_broker_has_level(job->home->broker, ESK_LEVEL_ENCODED_RETRIES);
+            batch->is_encoded = job->produce->is_encoded;
         }
         part->submit.block = nullptr;
         part->owner = job->home;

@@ -284,15 +284,6 @@ static void note_delay(struct eski_produce_job *job, const struct esk_produce_re
         job->latest_due_ms > before_ms ? job->record_count : job->latest_due_record;
 }
 
-static enum esk_err keep_empty_value(const struct eski_produce_job *job,
-                                     struct eski_produce_part *part) {
-    const struct esk_broker *broker = job->home->broker;
-    part->submit.keeps_empty_values = esk_broker_has_level(broker, ESK_LEVEL_KEPT_EMPTY_VALUES);
-    return job->is_compacted ? esk_require_level(broker, ESK_LEVEL_KEPT_EMPTY_VALUES, "keep_empty",
-                                                 ESK_ERR_CONFLICT, &job->produce->error)
-                             : ESK_OK;
-}
-
 enum esk_err esk_produce_put(struct esk_produce *produce, const struct esk_produce_record *record) {
     struct eski_produce_job *job = produce->job;
     uint64_t limit = job->record_bytes_max;
@@ -318,9 +309,7 @@ enum esk_err esk_produce_put(struct esk_produce *produce, const struct esk_produ
     if (partition != part->partition || job->part_count == 0) {
         part = part_of(job, partition);
     }
-    if (record->empty_value == ESK_EMPTY_AS_VALUE && (err = keep_empty_value(job, part))) {
-        return err;
-    }
+    part->submit.keeps_empty_values |= record->empty_value == ESK_EMPTY_AS_VALUE;
     if (job->part_indexes != nullptr) {
         keep_part_index(job);
     }

@@ -194,4 +194,3 @@ extern const struct esk_rpc_kind esk_produce_rpc;
 extern const struct esk_rpc_kind esk_conditional_append_rpc;
 extern const struct esk_rpc_kind esk_strict_produce_rpc;
 extern const struct esk_rpc_kind esk_keyed_produce_rpc;
-extern const struct esk_rpc_kind esk_sequence_check_rpc;

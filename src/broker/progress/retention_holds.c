@@ -267,7 +267,7 @@ void esk_broker_find_holds(void *context, struct esk_hold_query *query) {
         struct esk_retention_hold *hold = &query->holds[i];
         const struct esk_topic *topic = esk_catalogue_topic_of(&shard->catalogue, hold->group_id);
         hold->offset = topic != nullptr ? ESK_NOT_HELD : 0;
-        if (topic != nullptr && esk_broker_has_level(shard->broker, ESK_LEVEL_RETENTION_HOLDS)) {
+        if (topic != nullptr) {
             struct place *place = &search->places[search->count++];
             *place = (struct place){.topic = topic->topic_id, .hold = hold};
             esk_group_partition(&topic->groups, hold->group_id, &place->partition);

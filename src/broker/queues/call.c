@@ -134,24 +134,9 @@ static void on_op_done(struct esk_group_request *request, enum esk_err err) {
     esk_rpc_respond(&call->rpc, err);
 }
 
-static bool postpones(const struct esk_queue_call *call) {
-    bool is_found = call->rest == ESK_ACK_TYPE_POSTPONE;
-    for (size_t i = 0; i < call->item_count; i++) {
-        for (uint32_t r = 0; r < call->items[i].range_count; r++) {
-            is_found |= call->items[i].ranges[r].outcome == ESK_ACK_TYPE_POSTPONE;
-        }
-    }
-    return is_found;
-}
-
 static void serve_call(struct esk_rpc *rpc, struct esk_partition *partition) {
     struct esk_queue_call *call = ESK_CONTAINER(rpc, struct esk_queue_call, rpc);
     (void)partition;
-    if (postpones(call) && esk_require_level(rpc->server->broker, ESK_LEVEL_SAFE_QUEUES, "postpone",
-                                             ESK_ERR_CONFLICT, &rpc->error) != ESK_OK) {
-        esk_rpc_respond(rpc, ESK_ERR_CONFLICT);
-        return;
-    }
     eski_queue_gateway_mark(call);
     call->request.done = on_op_done;
     eski_queue_call_here(rpc->server, call);
@@ -277,12 +262,8 @@ const struct esk_rpc_kind esk_queue_rpc = {
 
 void esk_broker_queue_call(struct esk_broker_shard *shard, struct esk_queue_call *call) {
     ESK_ASSERT(call->action <= ESK_QUEUE_ACK_AND_ACQUIRE);
-    /* A coordinator of release 0.10 would misread the action, so this node refuses it. */
-    const bool is_refused =
-        !esk_broker_has_level(shard->broker, ESK_LEVEL_SAFE_QUEUES) && postpones(call);
     call->rpc = (struct esk_rpc){
         .kind = &esk_queue_rpc,
-        .node = is_refused ? esk_broker_node(shard) : 0,
         .group_id =
             ESK_FIRST_OFFSET_GROUP +
             esk_offsets_partition(call->request.group, shard->broker->options.offset_partitions),

@@ -95,7 +95,7 @@ struct esk_queue_call {
     size_t item_count;
     struct esk_queue_item *acks; /* For ESK_QUEUE_ACK_AND_ACQUIRE. */
     size_t ack_count;
-    /* For an acquire: a set of ESK_QUEUE_DEFAULT_*, which needs ESK_LEVEL_SAFE_QUEUES. */
+    /* For an acquire: a set of ESK_QUEUE_DEFAULT_*. */
     uint8_t kafka_defaults;
     bool has_old_defaults; /* Output, if kafka_defaults is set: Kafka's own defaults were used. */
     const struct esk_queue_scan *scans; /* For ESK_QUEUE_SCAN. */
@@ -106,7 +106,7 @@ struct esk_queue_call {
 };
 /* Sends the call to the group's coordinator. In addition to the errors in request.h and rpc.h, it
  * fails with ESK_ERR_GROUP_KIND if the group is not a share group, and with ESK_ERR_NOT_FOUND if it
- * does not exist. ESK_ACK_TYPE_POSTPONE gets ESK_ERR_CONFLICT below ESK_LEVEL_SAFE_QUEUES. */
+ * does not exist. */
 void esk_broker_queue_call(struct esk_broker_shard *shard, struct esk_queue_call *call);
 extern const struct esk_rpc_kind esk_queue_rpc;
 extern const struct esk_rpc_kind esk_delay_refusal_rpc;

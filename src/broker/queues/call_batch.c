@@ -7,6 +7,7 @@
 
 #include "base/min_max.h"
 #include "broker/core/coordinator_term.h"
+#include "broker/core/delays.h"
 #include "broker/core/steps.h"
 #include "broker/watches/log_watch.h"
 #include "groups/offsets/awaited_topics.h"
@@ -46,7 +47,6 @@ struct call_batch {
     struct esk_buffer totals;    /* The entry's rows of dead and removed records. */
     struct esk_buffer schedules; /* The entry's rows of delayed jobs. */
     bool is_scanning;            /* The current call is ESK_QUEUE_SCAN. */
-    bool is_safe;                /* The cluster has ESK_LEVEL_SAFE_QUEUES. */
 };
 
 /* Returns the partition's window, decoding it on first use, or nullptr if the partition does not
@@ -261,9 +261,8 @@ static uint32_t count_taken(const struct esk_buffer *ranges) {
 }
 
 static void apply_old_defaults(const struct call_batch *call_batch, struct esk_queue_call *call) {
-    call->has_old_defaults = call->kafka_defaults != 0 &&
-                             (call_batch->state != nullptr ? !call_batch->state->has_safe_defaults
-                                                           : !call_batch->is_safe);
+    call->has_old_defaults = call->kafka_defaults != 0 && call_batch->state != nullptr &&
+                             !call_batch->state->has_safe_defaults;
     for (size_t i = 0; i < call->item_count && call->has_old_defaults; i++) {
         struct esk_queue_item *item = &call->items[i];
         const bool starts_at_end = call->kafka_defaults & ESK_QUEUE_DEFAULT_START;
@@ -448,30 +447,20 @@ static uint64_t acknowledge_range(struct esk_queue_window *window,
     return esk_queue_window_acknowledge(window, acquisition, range);
 }
 
-/* Returns how many delayed jobs may enter the window without having been acquired. */
-static uint64_t room_for_delayed(const struct call_batch *call_batch,
-                                 const struct esk_queue_window *window) {
-    const uint64_t most = call_batch->rules.pending_max + call_batch->rules.delayed_max;
-    return eski_group_has_room(call_batch->shard, call_batch->state, 0)
-               ? most - ESK_MIN(most, esk_queue_window_pending(window))
-               : 0;
-}
-
 static uint64_t acknowledge_item(const struct call_batch *call_batch,
                                  struct esk_queue_window *window,
                                  const struct esk_queue_acquisition *acquisition,
                                  const struct esk_queue_item *item) {
-    uint64_t count = 0, room = UINT64_MAX;
+    uint64_t count = 0;
     for (uint32_t i = 0; i < item->range_count; i++) {
         struct esk_queue_range range = item->ranges[i];
-        if (range.outcome == ESK_ACK_TYPE_PARK && call_batch->is_safe) {
+        if (range.outcome == ESK_ACK_TYPE_NOT_DUE) {
+            range.outcome = ESK_ACK_TYPE_PARK;
+            range.time_ms = esk_delays_now_ms(call_batch->shard) +
+                            ESK_MIN(range.time_ms, ESK_QUEUE_DELAY_MS_MAX);
+        }
+        if (range.outcome == ESK_ACK_TYPE_PARK) {
             esk_queue_window_park(window, acquisition->holder, range);
-        } else if (range.outcome == ESK_ACK_TYPE_PARK || range.outcome == ESK_ACK_TYPE_NOT_DUE) {
-            /* If the sender has learned of the feature level first, it tries again later. */
-            range.time_ms = range.outcome == ESK_ACK_TYPE_PARK ? POSTPONED_MS : range.time_ms;
-            room = room == UINT64_MAX ? room_for_delayed(call_batch, window) : room;
-            esk_queue_window_defer(window, acquisition->holder, call_batch->rules.now_ms, range,
-                                   &room);
         } else {
             count += acknowledge_range(window, acquisition, item, range);
         }
@@ -709,7 +698,6 @@ struct esk_block *eski_queue_run_batch(struct eski_queue *queue) {
                                     .state = eski_consumer_group_get_state(group)};
     call_batch.rules = eski_queue_rules(call_batch.shard, eski_consumer_group_name(group));
     call_batch.writes_patches = call_batch.state != nullptr;
-    call_batch.is_safe = esk_broker_has_level(call_batch.shard->broker, ESK_LEVEL_SAFE_QUEUES);
     esk_u64_map_init(&call_batch.windows);
     for (struct esk_link *link;
          call_batch.work < WORK_PER_BATCH && (link = esk_list_first(&queue->waiting)) != nullptr;) {
@@ -723,7 +711,7 @@ struct esk_block *eski_queue_run_batch(struct eski_queue *queue) {
     close_windows(&call_batch, &rows);
     esk_u64_map_fini(&call_batch.initial_partitions);
     struct esk_block *entry = nullptr;
-    if (call_batch.state == nullptr && call_batch.is_safe) {
+    if (call_batch.state == nullptr) {
         entry = esk_queue_created_payload(eski_consumer_group_name(group), esk_buffer_slice(&rows));
     } else if (call_batch.schedules.size > 0) {
         entry = esk_queue_schedules_payload(
@@ -732,10 +720,8 @@ struct esk_block *eski_queue_run_batch(struct eski_queue *queue) {
     } else if (call_batch.totals.size > 0) {
         entry = esk_queue_totals_payload(eski_consumer_group_name(group), esk_buffer_slice(&rows),
                                          esk_buffer_slice(&call_batch.totals));
-    } else if (rows.size > 0 && call_batch.writes_patches) {
+    } else if (rows.size > 0) {
         entry = esk_queue_patches_payload(eski_consumer_group_name(group), esk_buffer_slice(&rows));
-    } else if (rows.size > 0 || call_batch.state == nullptr) {
-        entry = esk_queue_rows_payload(eski_consumer_group_name(group), esk_buffer_slice(&rows));
     }
     if (call_batch.rules.has_dead_letters) {
         eski_dead_letters_watch(call_batch.shard, eski_consumer_group_name(group),

@@ -18,7 +18,6 @@
 struct search {
     const struct esk_queue_item *item;
     int64_t now_ms;
-    bool parks;      /* The cluster has ESK_LEVEL_SAFE_QUEUES. */
     uint64_t cursor; /* Lower offsets have been handled by earlier reads. */
     uint32_t range;  /* The first acquired range that ends after the current record. */
     /* The offset that would continue the delayed jobs beyond the acquired ones, or NOT_AHEAD. */
@@ -67,14 +66,10 @@ static void search_records(struct search *search, const struct esk_batch_header 
             continue;
         }
         const int64_t delay_ms = esk_record_deliver_at_ms(record) - search->now_ms;
-        if (delay_ms > 0 && search->parks) {
+        if (delay_ms > 0) {
             add_found(search,
                       (struct esk_queue_range){offset, offset + 1, .outcome = ESK_ACK_TYPE_PARK,
                                                .time_ms = search->now_ms + delay_ms});
-        } else if (delay_ms > 0) {
-            add_found(search, (struct esk_queue_range){
-                                  offset, offset + 1, .outcome = ESK_ACK_TYPE_NOT_DUE,
-                                  .time_ms = ESK_MIN(delay_ms, ESK_QUEUE_DELAY_MS_MAX)});
         }
         if (acquired == UINT64_MAX) {
             search->ahead = delay_ms > 0 ? offset + 1 : NOT_AHEAD;
@@ -142,7 +137,6 @@ static void keep_due_ranges(struct eski_delivery *delivery, const struct esk_buf
 }
 
 enum esk_err eski_delivery_hold_back(struct eski_delivery *delivery, bool is_in_loop) {
-    const struct esk_broker *broker = delivery->shard->broker;
     const struct esk_consume *consume = &delivery->consume;
     const struct esk_queue_item *item = &delivery->items[delivery->item];
     if (delivery->is_searched) {
@@ -150,7 +144,6 @@ enum esk_err eski_delivery_hold_back(struct eski_delivery *delivery, bool is_in_
     }
     struct search search = {.item = item,
                             .now_ms = esk_delays_now_ms(delivery->shard),
-                            .parks = esk_broker_has_level(broker, ESK_LEVEL_SAFE_QUEUES),
                             .cursor = delivery->cursor,
                             .range = delivery->range,
                             .ahead = item->ranges[item->range_count - 1].end == item->next_offset

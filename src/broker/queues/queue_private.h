@@ -76,7 +76,7 @@ void eski_queue_enqueue(struct eski_coordinator_op *op);
 void eski_queue_call_here(struct esk_broker_shard *shard, struct esk_queue_call *call);
 
 struct esk_queue_take;
-/* Gives a take the defaults of a group from before ESK_LEVEL_SAFE_QUEUES (rules.c). */
+/* Gives a take the defaults of a group without has_safe_defaults (rules.c). */
 void eski_queue_take_use_old_defaults(struct esk_queue_take *take);
 /* Returns whether any of the group's workers may get records of aborted transactions. */
 bool eski_queue_may_show_uncommitted(const struct esk_broker_shard *shard,

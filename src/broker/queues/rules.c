@@ -2,7 +2,7 @@
 /* Derives a share group's rules from its settings, and from the defaults for those that nobody has
  * chosen. No default gives up a job without a dead letter.
  *
- * Kafka's consumers in a group from before ESK_LEVEL_SAFE_QUEUES keep Kafka's defaults for where to
+ * Kafka's consumers in a group from release 0.10 or earlier keep Kafka's defaults for where to
  * start and what to read. Only the coordinator knows such a group, so a take just says which
  * defaults it relies on. */
 #include "broker/queues/queue_private.h"
@@ -30,7 +30,6 @@ struct esk_queue_limits eski_queue_rules(const struct esk_broker_shard *shard,
                                          struct esk_slice group) {
     const struct esk_partition *log =
         esk_log_shard_find(shard->owned->log, eski_coordinator_raft_group(shard, group));
-    const bool is_safe = esk_broker_has_level(shard->broker, ESK_LEVEL_SAFE_QUEUES);
     struct esk_queue_limits rules = {
         .now_ms = (uint64_t)esk_partition_time_ms(log),
         .epoch = (uint32_t)esk_partition_leader_epoch(log),
@@ -43,11 +42,9 @@ struct esk_queue_limits eski_queue_rules(const struct esk_broker_shard *shard,
                         setting_of(shard, group, ESK_GROUP_SHARE_RETRY_BACKOFF_FACTOR),
                     .max_ms = setting_of(shard, group, ESK_GROUP_SHARE_RETRY_BACKOFF_MAX_MS)},
         .has_dead_letters = esk_broker_dead_letter_topic(shard, group).size > 0,
-        .counts_late_acks = is_safe,
         .ended_gateways = eski_queue_gateways_ended(shard),
     };
-    if (!is_safe || rules.has_dead_letters ||
-        is_chosen(shard, group, ESK_GROUP_SHARE_DELIVERY_COUNT_LIMIT)) {
+    if (rules.has_dead_letters || is_chosen(shard, group, ESK_GROUP_SHARE_DELIVERY_COUNT_LIMIT)) {
         return rules;
     }
     rules.deliveries_max = ESK_QUEUE_UNLIMITED;
@@ -94,8 +91,5 @@ void esk_queue_take_apply_settings(const struct esk_broker_shard *shard,
     }
     if (!is_chosen(shard, group, ESK_GROUP_SHARE_ISOLATION_LEVEL)) {
         take->kafka_defaults |= ESK_QUEUE_DEFAULT_ISOLATION;
-    }
-    if (!esk_broker_has_level(shard->broker, ESK_LEVEL_SAFE_QUEUES)) {
-        eski_queue_take_use_old_defaults(take);
     }
 }

@@ -204,7 +204,7 @@ static void begin_review(struct esk_timer *timer) {
 /* --- Planning searches --- */
 
 /* Returns where a partition's search continues. Delayed records in a window without a schedule may
- * be jobs from before ESK_LEVEL_SAFE_QUEUES, which the search then moves. */
+ * be jobs from release 0.10 or earlier, which the search then moves. */
 static uint64_t search_start(const struct scheduler *scheduler,
                              const struct esk_consumer_group_state *state, uint64_t topic,
                              uint32_t partition) {
@@ -304,10 +304,6 @@ static void begin_search(struct esk_timer *timer) {
         return;
     }
     struct esk_broker_shard *shard = scan_loop->scanner.shard;
-    if (!esk_broker_has_level(shard->broker, ESK_LEVEL_SAFE_QUEUES)) {
-        end_round(scan_loop);
-        return;
-    }
     if (has_parked_jobs(state)) {
         wake_reviews(scan_loop->scheduler);
     }

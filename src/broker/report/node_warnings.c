@@ -37,12 +37,11 @@ static void serde_request(struct esk_serde *serde, struct esk_rpc *rpc) {
     ESK_SERDE(serde, checks->has_slow_disk);
 }
 
-/* Release 0.10 expects unused fields here: a zero, 1,024 bytes and an empty list. A one takes the
- * place of them all. */
-static void serde_padding(struct esk_serde *serde, const struct esk_rpc *rpc) {
-    uint8_t padding[1024] = {0};
-    bool is_short = !esk_serde_is_decoding(serde) &&
-                    esk_broker_has_level(rpc->server->broker, ESK_LEVEL_SHORT_WARNINGS);
+/* A node of release 0.11 sends unused fields here until it knows of feature level 10: a zero, 1,024
+ * bytes and an empty list. Other nodes send a one in place of them all. */
+static void serde_padding(struct esk_serde *serde) {
+    uint8_t padding[1024];
+    bool is_short = true;
     ESK_SERDE(serde, is_short);
     if (!is_short) {
         esk_serde_fixed(serde, padding, sizeof padding);
@@ -61,7 +60,7 @@ static void serde_response(struct esk_serde *serde, struct esk_rpc *rpc) {
         esk_serde_bytes(serde, &call->problems[i].remedy);
     }
     ESK_SERDE(serde, call->unlisted_count);
-    serde_padding(serde, rpc);
+    serde_padding(serde);
     for (size_t i = 0; i < call->problem_count; i++) {
         esk_serde_bytes(serde, &call->problems[i].topic);
     }

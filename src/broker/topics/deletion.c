@@ -42,10 +42,9 @@ static void commits_dropped(struct esk_submit *submit, enum esk_err err) {
 
 static struct esk_block *drop_payload(const struct esk_broker_shard *shard, uint64_t id) {
     const struct esk_topic *topic = esk_catalogue_topic(&shard->catalogue, id);
-    return topic != nullptr ? esk_offsets_named_drop_payload(
-                                  id, esk_slice(topic->name, topic->name_size),
-                                  esk_broker_has_level(shard->broker, ESK_LEVEL_SAFE_QUEUES))
-                            : esk_offsets_drop_payload(id);
+    return topic != nullptr
+               ? esk_offsets_named_drop_payload(id, esk_slice(topic->name, topic->name_size))
+               : esk_offsets_drop_payload(id);
 }
 
 static void serve_drop(struct esk_rpc *rpc, struct esk_partition *partition) {

@@ -168,19 +168,15 @@ static enum esk_err check_setting_levels(const struct topic_job *job, struct esk
             return ESK_ERR_CONFLICT;
         }
     }
-    return job->operation.resolved.partitioner != ESK_PARTITIONER_CRC32
-               ? ESK_OK
-               : esk_require_level(job->shard0->broker, ESK_LEVEL_ADOPTED_PARTITIONERS,
-                                   "the partitioner crc32", ESK_ERR_CONFLICT, error);
+    return ESK_OK;
 }
 
 /* Marks a new topic if nobody has chosen its partitioner. A restored topic stays as it was. */
 static void allow_adoption(struct topic_job *job) {
     const struct esk_topic_operation *operation = &job->operation;
     const bool is_given = operation->resolved.given & ESK_SETTING_BIT(ESK_SETTING_PARTITIONER);
-    if (((operation->config != nullptr && operation->config->values.adopts_partitioner) ||
-         (!is_given && !operation->is_restored)) &&
-        esk_broker_has_level(job->shard0->broker, ESK_LEVEL_ADOPTED_PARTITIONERS)) {
+    if ((operation->config != nullptr && operation->config->values.adopts_partitioner) ||
+        (!is_given && !operation->is_restored)) {
         esk_buffer_format(&job->settings, ESK_ADOPTION_LINE "\n");
     }
 }
@@ -203,8 +199,7 @@ static bool keeps_everything(const struct topic_job *job, const struct esk_topic
         (topic == nullptr ||
          (!topic->config.errors_deadletterqueue_group_enable && !esk_topic_is_following(topic)));
     return (job->operation.keeps_everything || begins_letters) &&
-           !(values->given & ESK_SETTING_BIT(ESK_SETTING_DEFAULT_RETENTION_MS)) &&
-           esk_broker_has_level(job->shard0->broker, ESK_LEVEL_DEFAULT_RETENTION);
+           !(values->given & ESK_SETTING_BIT(ESK_SETTING_DEFAULT_RETENTION_MS));
 }
 
 /* Applies the operation's change to the stored settings of `topic`, which is nullptr if it is new.

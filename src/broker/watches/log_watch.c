@@ -158,7 +158,7 @@ static void add_leader(struct esk_log_watch *watch, uint64_t group_id) {
     const uint32_t node = esk_broker_leader(watch->shard, group_id);
     if (node == broker->node) {
         add_target(watch, node, eski_owner(broker, group_id)->index);
-    } else if (node != 0 && esk_broker_has_level(broker, ESK_LEVEL_LOG_WATCHES)) {
+    } else if (node != 0) {
         add_target(watch, node, 0);
     }
 }

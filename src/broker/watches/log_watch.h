@@ -5,9 +5,8 @@
  *
  * A watch carries no data, and may signal without cause. Its client looks for records, and waits if
  * it has found none. Whatever changes after the client began to look makes the watch signal, unless
- * the watch is *blind*: it has only just been opened, a leader is missing or does not answer, or
- * the cluster lacks ESK_LEVEL_LOG_WATCHES. The client then asks for a poll, which all waiters
- * share.
+ * the watch is *blind*: it has only just been opened, or a leader is missing or does not answer.
+ * The client then asks for a poll, which all waiters share.
  *
  * A signal wakes all waiters, except in a queue. There it wakes the workers that have waited
  * longest, and only enough of them for the new records. Such a worker must pass the signal on

@@ -257,7 +257,9 @@ enum esk_err esk_nodes_apply(struct esk_nodes *nodes, const struct esk_catalogue
 uint32_t esk_nodes_common_level(const struct esk_nodes *nodes) {
     uint32_t level = esk_feature_level();
     for (uint32_t i = 0; i < nodes->count; i++) {
-        level = ESK_MIN(nodes->all[i].level, level);
+        if (nodes->all[i].level >= ESK_BASELINE_LEVEL) {
+            level = ESK_MIN(nodes->all[i].level, level);
+        }
     }
     return level;
 }

@@ -66,5 +66,7 @@ struct esk_catalogue_change esk_node_version_entry(uint32_t node, const char *ve
 enum esk_err esk_nodes_apply(struct esk_nodes *nodes, const struct esk_catalogue_change *change,
                              struct esk_error *error);
 
-/* Returns the highest level that all members have recorded as supported, up to this program's. */
+/* Returns the highest level that all members have recorded as supported, up to this program's.
+ * A member that has last run a release before the previous one does not count. It is refused until
+ * it is upgraded, and this node already writes formats that it cannot read. */
 uint32_t esk_nodes_common_level(const struct esk_nodes *nodes);

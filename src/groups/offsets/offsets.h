@@ -40,7 +40,7 @@ struct esk_consumer_group_state {
     struct esk_commits started_topics;
     struct esk_buffer awaited_topics; /* See awaited_topics.h. */
     bool is_queue;                    /* The group is a share group. */
-    bool has_safe_defaults;           /* The share group was created with ESK_LEVEL_SAFE_QUEUES. */
+    bool has_safe_defaults;           /* The share group is from release 0.11 or later. */
     /* A share group's delivery state of unfinished records, one row (window) for each partition;
      * see queue_rows.h. */
     struct esk_commits windows;
@@ -133,10 +133,9 @@ struct esk_block *esk_offsets_classic_metadata_payload(struct esk_slice group, u
                                                        int64_t time_ms,
                                                        struct esk_slice classic_metadata);
 struct esk_block *esk_offsets_drop_payload(uint64_t topic);
-/* The same with the topic's name, which the tombstones of its commits need. `is_awaited` makes the
- * topic's share groups await a new topic of that name, and needs ESK_LEVEL_SAFE_QUEUES. */
-struct esk_block *esk_offsets_named_drop_payload(uint64_t topic, struct esk_slice name,
-                                                 bool is_awaited);
+/* The same with the topic's name, which the tombstones of its commits need. The topic's share
+ * groups then await a new topic of that name. */
+struct esk_block *esk_offsets_named_drop_payload(uint64_t topic, struct esk_slice name);
 /* Builds the entry that installs a membership as `generation`. If a topic deletion has raised the
  * group's generation meanwhile, applying the entry uses a later generation. May be called on any
  * thread. */

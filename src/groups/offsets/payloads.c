@@ -68,11 +68,10 @@ struct esk_block *esk_offsets_drop_payload(uint64_t topic) {
     });
 }
 
-struct esk_block *esk_offsets_named_drop_payload(uint64_t topic, struct esk_slice name,
-                                                 bool is_awaited) {
+struct esk_block *esk_offsets_named_drop_payload(uint64_t topic, struct esk_slice name) {
     return payload_of(&(struct esk_offsets_change){
         .kind = ESK_OFFSETS_NAMED_TOPIC_DROPPED,
-        .named_topic_dropped = {topic, name, is_awaited},
+        .named_topic_dropped = {topic, name, .is_awaited = true},
     });
 }
 

@@ -38,7 +38,7 @@ void esk_queue_rows_forget(struct esk_commits *windows, const struct esk_committ
                            size_t count);
 /* Builds the payload of a queue_stored entry. The caller owns the block. */
 struct esk_block *esk_queue_rows_payload(struct esk_slice group, struct esk_slice rows);
-/* The same for a new group, which gets the defaults of ESK_LEVEL_SAFE_QUEUES. */
+/* The same for a new group, which gets has_safe_defaults. */
 struct esk_block *esk_queue_created_payload(struct esk_slice group, struct esk_slice rows);
 /* The same for a copy of a group, which keeps its defaults. */
 struct esk_block *esk_queue_state_payload(const struct esk_consumer_group_state *group,

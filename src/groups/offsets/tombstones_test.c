@@ -49,7 +49,7 @@ static void snapshots_hold_the_newest_tombstones(void **) {
     for (uint32_t partition = 0; partition < ESK_TOMBSTONES_KEPT; partition++) {
         commit_and_delete(&offsets, "large", partition);
     }
-    apply_block(&offsets, esk_offsets_named_drop_payload(17, esk_slice_text("orders"), false));
+    apply_block(&offsets, esk_offsets_named_drop_payload(17, esk_slice_text("orders")));
     apply_block(&offsets, esk_offsets_drop_payload(17));
     assert_int_equal(count_in_snapshot(&offsets), ESK_TOMBSTONES_KEPT + 2);
     esk_offsets_fini(&offsets);

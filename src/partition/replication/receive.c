@@ -230,7 +230,7 @@ void esk_log_shard_receive(struct esk_log_shard *shard, uint32_t node, uint64_t 
         shard->repairer->receive(partition, &message);
     } else if (message.kind == ESKI_REPLICA_SNAPSHOT_DAMAGED) {
         eski_snapshot_sender_on_damage(partition, message.raft.from);
-    } else if (message.kind == ESKI_REPLICA_CLEANED || message.kind == ESKI_REPLICA_COMPACTED) {
+    } else if (message.kind == ESKI_REPLICA_COMPACTED) {
         eski_cleaned_receive(partition, &message);
     } else if (message.kind == ESKI_REPLICA_DISK_FULL || message.kind == ESKI_REPLICA_OVERDRAW) {
         eski_full_majority_receive(partition, &message);

@@ -30,7 +30,6 @@ static const size_t fields[][FIELDS_MAX] = {
                                      FIELD(snapshot), FIELD(load)},
     [ESKI_REPLICA_SNAPSHOT_GONE] = {ADDRESS, FIELD(session)},
     [ESKI_REPLICA_SNAPSHOT_DAMAGED] = {ADDRESS},
-    [ESKI_REPLICA_CLEANED] = {ADDRESS, FIELD(applied_index), FIELD(cleaned_offset)},
     [ESKI_REPLICA_CONTRADICTED] = {ADDRESS},
     [ESKI_REPLICA_READ_REQUEST] = {ADDRESS, FIELD(session), FIELD(offset), FIELD(cleaned_offset)},
     [ESKI_REPLICA_READ_RESPONSE] = {ADDRESS, FIELD(session), FIELD(offset)},

@@ -23,9 +23,6 @@ enum eski_replica_message_kind {
     /* From a follower: it found damage in the leader's snapshot, so the leader should transfer
      * leadership. */
     ESKI_REPLICA_SNAPSHOT_DAMAGED = 8,
-    /* Reports the offset below which the sender has compacted or, from a leader, below which all
-     * replicas have. */
-    ESKI_REPLICA_CLEANED = 9,
     /* The receiver's commit index is beyond the end of the leader's log. */
     ESKI_REPLICA_CONTRADICTED = 10,
     /* Asks for verified batches from `offset` on (inclusive), to replace damaged batches on the
@@ -34,8 +31,8 @@ enum eski_replica_message_kind {
     ESKI_REPLICA_READ_RESPONSE = 15,
     /* From a follower: it cannot continue its log with appends, and asks for a snapshot. */
     ESKI_REPLICA_SNAPSHOT_REQUEST = 16,
-    /* Reports compaction progress. Release 0.10 sends CLEANED until it has received the catalogue.
-     */
+    /* Reports the offset below which the sender has compacted or, from a leader, below which all
+     * replicas have. */
     ESKI_REPLICA_COMPACTED = 22,
     /* From a follower: it has consumers, and asks to be told of each commit at once. */
     ESKI_REPLICA_COMMIT_SUBSCRIPTION = 23,
@@ -68,7 +65,7 @@ struct eski_replica_message {
     uint64_t shared_index;
     uint64_t log_start; /* RAFT: the sender's log start offset, or 0. */
     uint64_t time_ms;   /* RAFT from a leader: the partition's clock. */
-    /* CLEANED and COMPACTED: the offset below which the log is compacted; sent together with
+    /* COMPACTED: the offset below which the log is compacted; sent together with
      * applied_index. */
     uint64_t cleaned_offset;
     /* COMPACTED: the receiver should compact the records below this offset. */

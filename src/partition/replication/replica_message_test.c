@@ -29,7 +29,7 @@ static struct esk_slice read_golden(unsigned kind, struct eski_replica_message *
 }
 
 static void each_kind_has_its_golden_bytes_and_no_shorter_form(void **) {
-    for (unsigned kind = ESKI_REPLICA_RAFT; kind <= ESKI_REPLICA_CLEANED; kind++) {
+    for (unsigned kind = ESKI_REPLICA_RAFT; kind <= ESKI_REPLICA_SNAPSHOT_DAMAGED; kind++) {
         struct eski_replica_message message;
         struct esk_buffer written = {0};
         struct esk_slice golden = read_golden(kind, &message);

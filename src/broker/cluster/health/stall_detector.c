@@ -104,7 +104,7 @@ static void measure_peers(const struct esk_broker_shard *shard0, struct eski_nod
     for (uint32_t i = 0; i < nodes->count; i++) {
         uint32_t node = nodes->all[i].id;
         const struct esk_heartbeat_stats stats = esk_cluster_heartbeat_stats(cluster, node);
-        if (!stats.has_delays ||
+        if (node == shard0->broker->node ||
             esk_transport_status(shard0->transport, node).liveness < ESK_NODE_STALLED) {
             continue;
         }

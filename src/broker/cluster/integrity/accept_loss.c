@@ -152,8 +152,7 @@ static uint64_t choose_gap_end(const struct job *job) {
     const struct esk_placement *old = &job->placement;
     const struct esk_topic *topic = esk_catalogue_topic_of(&job->home->catalogue, old->group_id);
     const uint64_t end = job->inventory.best.end;
-    if (topic == nullptr || esk_topic_is_following(topic) || (old->restart_epoch > 0 && end == 0) ||
-        !esk_broker_has_level(job->home->broker, ESK_LEVEL_ACCEPTED_GAPS)) {
+    if (topic == nullptr || esk_topic_is_following(topic) || (old->restart_epoch > 0 && end == 0)) {
         return 0;
     }
     return ESK_MAX(end, job->acceptance->restart_offset) + ESK_RESTORE_GAP;

@@ -147,15 +147,8 @@ static void review_open_moves(struct balancing *balancing) {
     }
 }
 
-/* A member that has last run a release before the previous one is not awaited. It is refused until
- * it runs this release, and the other nodes already write formats that it cannot read. */
-static uint32_t due_level(const struct esk_nodes *nodes) {
-    uint32_t level = esk_nodes_common_level(nodes);
-    return ESK_MAX(level, nodes->level) < ESK_BASELINE_LEVEL ? esk_feature_level() : level;
-}
-
 static void decide_on_members(const struct esk_plan *plan, struct esk_catalogue_change *entry) {
-    uint32_t level = due_level(&plan->catalogue->nodes);
+    uint32_t level = esk_nodes_common_level(&plan->catalogue->nodes);
     for (uint32_t i = 0; i < plan->count; i++) {
         const struct esk_node *member = plan->nodes[i].member;
         if (member->state == ESK_NODE_REMOVING && plan->nodes[i].held == 0) {

@@ -193,14 +193,13 @@ static void serde_request(struct esk_serde *serde, struct esk_rpc *rpc) {
         ESK_SERDE(serde, call->topics[i]);
     }
     ESK_SERDE_ARRAY(serde, call->groups, call->group_count);
-    bool has_queues = false; /* Otherwise the request ends as in 0.10. */
     for (size_t i = 0; i < call->group_count; i++) {
         esk_serde_bytes(serde, &call->groups[i].name);
         esk_serde_bytes(serde, &call->groups[i].commits);
-        has_queues |= call->groups[i].is_queue;
     }
-    has_queues = esk_serde_is_decoding(serde) ? esk_reader_left(&serde->in) > 0 : has_queues;
-    for (size_t i = 0; has_queues && i < call->group_count; i++) {
+    /* Release 0.11 ends the request here if no group is a queue. */
+    const bool has_kinds = !esk_serde_is_decoding(serde) || esk_reader_left(&serde->in) > 0;
+    for (size_t i = 0; has_kinds && i < call->group_count; i++) {
         ESK_SERDE(serde, call->groups[i].is_queue);
     }
 }

@@ -18,7 +18,7 @@ struct esk_mirrored_group {
     /* All the group's commits on the call's topics, from esk_commits_encode. Here ESK_NO_COMMIT
      * means that the offset is unknown, and the local commit stays. */
     struct esk_slice commits;
-    bool is_queue;                           /* Needs ESK_LEVEL_MIRRORED_QUEUES. */
+    bool is_queue;
     uint32_t offset_partition;               /* Not sent. */
     enum esk_mirrored_group_outcome outcome; /* Output. */
     bool has_members; /* Output: it has commits on the source, and members here. */

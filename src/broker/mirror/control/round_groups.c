@@ -254,12 +254,8 @@ static void read_queue(struct eski_round *round, const queue_description *queue,
     }
     if (queue->error_code != 0 && queue->error_code != ESK_KAFKA_ERR_GROUP_ID_NOT_FOUND) {
         fail_group(&reading, ESK_ERR_UNAVAILABLE, esk_source_refusal(queue->error_code).text);
-    } else if (esk_broker_has_level(round->step.shard->broker, ESK_LEVEL_MIRRORED_QUEUES)) {
+    } else {
         keep_group(&reading);
-    } else if (reading.commits.size > 0) {
-        eski_round_object(round, ESK_WARN_GROUP,
-                          "queue '%.*s' is not copied below feature level 10; finish the upgrade",
-                          ESKI_NAME(queue->group_id));
     }
     if (finished_count > 0 && round->step.is_final) {
         eski_round_object(

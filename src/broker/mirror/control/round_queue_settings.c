@@ -80,17 +80,8 @@ static void copy_settings(struct eski_round *round, struct esk_slice group,
             has_settings |= is_of_queues(id);
         }
     }
-    if (esk_map_get(&round->committing_groups, group) == nullptr) {
-        if (!has_settings) {
-            return; /* The settings are those of a consumer group. */
-        }
-        if (!esk_broker_has_level(round->step.shard->broker, ESK_LEVEL_MIRRORED_QUEUES)) {
-            eski_round_object(
-                round, ESK_WARN_GROUP,
-                "queue '%.*s' is not copied below feature level 10; finish the upgrade",
-                ESKI_NAME(group));
-            return;
-        }
+    if (esk_map_get(&round->committing_groups, group) == nullptr && !has_settings) {
+        return; /* The settings are those of a consumer group. */
     }
     for (enum esk_group_setting_id id = 0; id < ESK_GROUP_SETTING_COUNT; id++) {
         struct esk_slice *value = &wanted->values[id];

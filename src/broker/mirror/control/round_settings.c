@@ -63,8 +63,7 @@ static void keep_retention_unchosen(const struct eski_round *round,
     struct esk_topic_config defaults;
     esk_topic_config_resolve(&defaults, esk_topic_defaults(&shard->catalogue.broker_settings),
                              esk_slice_text(""));
-    if (esk_broker_has_level(shard->broker, ESK_LEVEL_DEFAULT_RETENTION) &&
-        !esk_retention_is_chosen(&defaults)) {
+    if (!esk_retention_is_chosen(&defaults)) {
         esk_setting_give(values, ESK_SETTING_DEFAULT_RETENTION_MS,
                          values->of[ESK_SETTING_RETENTION_MS].number);
         values->given &= ~ESK_SETTING_BIT(ESK_SETTING_RETENTION_MS);

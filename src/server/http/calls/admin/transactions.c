@@ -204,10 +204,6 @@ enum esk_err eski_transaction_abort_read(struct esk_request *request,
     struct transactions_call *call = esk_request_call(request, sizeof *call);
     call->serial = (struct esk_query_parameter){.name = "serial", .high = INT64_MAX};
     enum esk_err err = esk_query_read(request, &call->serial, 1, error);
-    if (err == ESK_OK && call->serial.is_given) {
-        err = esk_require_level(esk_broker_of(request->broker), ESK_LEVEL_NAMED_ABORTS,
-                                "the parameter serial", ESK_ERR_CONFLICT, error);
-    }
     return err ? err : eski_transactional_id_read(request, body, error);
 }
 

@@ -47,15 +47,11 @@ static enum esk_err read_ends(struct esk_request *request, const struct esk_json
 static enum esk_err read_handled(struct esk_request *request, const struct esk_json_value *letter,
                                  struct esk_redrive *redrive, struct esk_error *error) {
     static const char *const known[] = {"partition", "offset", nullptr};
-    struct eski_body_reader reader = {
-        request, letter, error,
-        esk_require_level(esk_broker_of(request->broker), ESK_LEVEL_HANDLED_LETTERS,
-                          "the field handled", ESK_ERR_CONFLICT, error)};
     if (redrive->ends != nullptr || redrive->discards || redrive->sends_doubtful) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "handled sends nothing, so it goes only with from and dry_run");
     }
-    reader.err = reader.err ? reader.err : esk_body_object(letter, error);
+    struct eski_body_reader reader = {request, letter, error, esk_body_object(letter, error)};
     reader.err = reader.err ? reader.err : esk_body_check("handled.", letter, known, error);
     redrive->marks_handled = true;
     redrive->cursor.partition =

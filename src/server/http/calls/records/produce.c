@@ -7,14 +7,11 @@
  *   read the records from the body                        // eski_produce_read, eski_append_read
  *   with a schema: await the records' encoding            // eski_produce_run
  *   await the commits of the partitions' batches          // eski_produce_run, on_produced
- *   below level 10: await the duplicates' comparison      // on_produced, respond_produced
  *   send the offsets in pieces                            // fill_results
  */
-#include "broker/core/shards.h"
 #include "broker/metadata/split_keys.h"
 #include "server/http/calls/calls_private.h"
 
-#include "server/http/calls/records/duplicates_private.h"
 #include "server/http/calls/records/encoding_private.h"
 #include "server/http/calls/records/record_options_private.h"
 #include "wire/json/base64.h"
@@ -553,7 +550,7 @@ static void warn_of_split_keys(struct esk_request *request, const struct esk_pro
     }
 }
 
-static void respond_produced(struct esk_produce *produce, enum esk_err err) {
+static void on_produced(struct esk_produce *produce, enum esk_err err) {
     struct esk_request *request = ESK_CONTAINER(produce, struct produce_call, produce)->request;
     if (err == ESK_ERR_OFFSET_MISMATCH) {
         respond_mismatch(request, produce);
@@ -569,16 +566,6 @@ static void respond_produced(struct esk_produce *produce, enum esk_err err) {
         warn_of_split_keys(request, produce);
     }
     esk_respond_fill(request, fill_results);
-}
-
-static void on_produced(struct esk_produce *produce, enum esk_err err) {
-    struct esk_request *request = ESK_CONTAINER(produce, struct produce_call, produce)->request;
-    if (err == ESK_OK && produce->producer_id.data != nullptr &&
-        !esk_broker_has_level(esk_broker_of(request->broker), ESK_LEVEL_ENCODED_RETRIES)) {
-        eski_duplicates_verify(request, produce, respond_produced);
-    } else {
-        respond_produced(produce, err);
-    }
 }
 
 static bool is_abandoned(struct esk_produce *produce) {

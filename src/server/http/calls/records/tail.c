@@ -68,12 +68,6 @@ static uint64_t tag_of(uint64_t topic_id, const struct esk_uuid *uuid) {
     return (topic_id ^ esk_load_u64(uuid->bytes)) & INT64_MAX;
 }
 
-/* A node of release 0.10 would take a tag for another topic's id, and start the tail again. */
-static uint64_t tag_to_send(const struct esk_request *request, uint64_t topic_id, uint64_t tag) {
-    return esk_broker_has_level(esk_broker_of(request->broker), ESK_LEVEL_TAGGED_TAILS) ? tag
-                                                                                        : topic_id;
-}
-
 /* --- Query parameters of a tail --- */
 
 enum { PARTITION, OFFSET, TIME, ENCODING, UNIONS, ISOLATION, LAST_EVENT, PARAMETER_COUNT };
@@ -205,8 +199,7 @@ static void keep(struct esk_request *request) {
         eski_consume_encoder_use(&call->encoder, &call->decoder.rendered);
     }
     call->encoder.is_stream = true;
-    call->encoder.topic_tag =
-        tag_to_send(request, consume->topic_id, tag_of(consume->topic_id, &consume->topic_uuid));
+    call->encoder.topic_tag = tag_of(consume->topic_id, &consume->topic_uuid);
     call->has_records = true;
 }
 
@@ -312,7 +305,7 @@ static bool encode(struct esk_request *request, struct esk_buffer *out) {
 static bool begin_events(struct esk_request *request, struct esk_buffer *out) {
     struct tail_call *call = esk_request_call(request, sizeof *call);
     esk_buffer_format(out, ": tail\nid: %" PRIu64 "@%" PRIu64 "\n\n", call->consume.offset,
-                      tag_to_send(request, call->topic_id, call->topic_tag));
+                      call->topic_tag);
     if (!call->has_records) {
         return call->err != ESK_OK;
     }
@@ -422,7 +415,7 @@ static void found(struct esk_consume *consume, enum esk_err err) {
     bool is_beyond =
         call->is_resumed && call->offset > end &&
         !esk_broker_topic_is_unconfirmed(request->broker, consume->topic, consume->partition);
-    /* An event from before ESK_LEVEL_TAGGED_TAILS has the topic's id instead of its tag. */
+    /* An event from below feature level 10 has the topic's id instead of its tag. */
     bool is_other_topic = call->topic_tag != topic_tag && call->topic_tag != call->topic_id;
     if (call->topic_tag != 0 ? is_other_topic : is_beyond) {
         call->offset = 0;
