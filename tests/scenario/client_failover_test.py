@@ -288,7 +288,8 @@ def test_esk_does_not_repeat_a_write_without_sequences_because_of_silence(make_b
     for broker in brokers:
         broker.client().create_topic("t")
     command = [esk_binary(), "--timeout", "1h", "--server", second.url, "--binary-server",
-               ",".join(broker.door("binary") for broker in brokers), "produce", "t", "--binary"]
+               ",".join(broker.door("binary") for broker in brokers), "produce", "t", "--binary",
+               "--retries", "0"]
     with contextlib.ExitStack() as stack:
         def start():
             process = stack.enter_context(subprocess.Popen(

@@ -265,9 +265,8 @@ def test_clients_go_on_through_a_kill(cluster):
                "--binary-server", ",".join(broker.door("binary") for broker in cluster)]
     client = cluster[3].client()
     client.create_topic("lines", 3)
-    # Without a producer id, --binary ends when only some partitions have taken a request.
     tools = [subprocess.Popen([esk_binary(), *servers, "produce", "lines", *door], bufsize=0,
-                              stdin=subprocess.PIPE) for door in ([], ["--binary", "-p", "0"])]
+                              stdin=subprocess.PIPE) for door in ([], ["--binary"])]
 
     def write_lines(first):
         for tool, start in zip(tools, (first, 100 + first), strict=True):
@@ -285,6 +284,4 @@ def test_clients_go_on_through_a_kill(cluster):
     for tool in tools:
         tool.stdin.close()
         assert tool.wait(TIMEOUT_S) == 0
-    written = lines()
-    assert written[:30] == list(range(30))
-    assert set(written[30:]) == set(range(100, 130))  # --binary has no producer id, and may repeat
+    assert lines() == [*range(30), *range(100, 130)]

@@ -258,9 +258,10 @@ def test_retries_end_and_doubt_is_told(broker, client, troubled, data_root):
     command = ["produce", "t", data_root / "one", "--retries", "1", "--server"]
     result = broker.esk(*command, troubled(507, 507), check=False)
     assert result.returncode == 1 and "line 1 was not acknowledged" in result.stderr
-    assert "may have been written twice" in broker.esk(*command, troubled("lost")).stderr
-    said = broker.esk(*command, troubled("lost", 507), check=False).stderr
-    assert "line 1 was not acknowledged but may have been written" in said
+    for fate in "lost", 504:
+        said = broker.esk(*command, troubled(fate), check=False).stderr
+        assert "line 1 was not acknowledged but may have been written" in said
+    assert client.values("t") == ["a"]
 
 
 def test_an_erasure_waits_for_a_full_disk_as_long_as_wait_says(broker, client, troubled):

@@ -80,11 +80,12 @@ int esk_binary_check(const struct esk_arguments *arguments) {
                : ESK_EXIT_DONE;
 }
 
-struct esk_client *esk_binary_open(const struct esk_session *session) {
+struct esk_client *esk_binary_open(const struct esk_session *session, const char *producer_id) {
     struct esk_binary binary;
     struct esk_client *client;
     struct esk_client_error error;
     esk_binary_init(&binary, session);
+    binary.options.producer_id = producer_id;
     if (esk_client_open(&binary.options, &client, &error) != ESK_CLIENT_OK) {
         bool is_nobody = error.code == ESK_CLIENT_CONNECT;
         (void)esk_print_error(ESK_EXIT_FAILED, "%s%s", error.text,

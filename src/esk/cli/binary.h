@@ -21,8 +21,9 @@ void esk_binary_fini(struct esk_binary *binary);
 /* Prints an error and returns ESK_EXIT_USAGE if --gzip is given without --binary. */
 int esk_binary_check(const struct esk_arguments *arguments);
 
-/* Connects an ES01 client. On failure, prints the error and returns nullptr. */
-struct esk_client *esk_binary_open(const struct esk_session *session);
+/* Connects an ES01 client. With a producer_id, which may be nullptr, all its records need
+ * sequences. On failure, prints the error and returns nullptr. */
+struct esk_client *esk_binary_open(const struct esk_session *session, const char *producer_id);
 
 /* Prints a libesker error and returns ESK_EXIT_FAILED. */
 int esk_binary_print_error(const struct esk_session *session, const struct esk_client_error *error);

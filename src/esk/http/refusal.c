@@ -29,7 +29,6 @@ static void read_fields(const struct esk_json_value *root, struct esk_http_refus
         }
     }
     refusal->is_maybe_written = is_true(root, "maybe_written");
-    refusal->is_written_in_part = is_true(root, "written_in_part");
     refusal->record =
         (struct esk_refused_record){number_of(root, "record"), number_of(root, "partition"),
                                     number_of(root, "expected_sequence")};

@@ -17,7 +17,7 @@ struct esk_http_refusal {
     /* The code is ESK_OK if the request succeeded, or if the code is unknown. */
     struct esk_error error;
     enum esk_refused_resource resource;
-    bool is_maybe_written, is_written_in_part;
+    bool is_maybe_written;
     struct esk_refused_record record;
 };
 

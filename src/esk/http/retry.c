@@ -28,6 +28,7 @@ void esk_retry_reset(struct esk_retry *retry) {
 
 bool esk_retry_pause(struct esk_retry *retry, const char *cause, uint64_t least_ms) {
     if (retry->count == retry->count_max || esk_interrupted() ||
+        (retry->is_in_doubt && retry->may_duplicate) ||
         !(retry->session->was_reached || retry->awaits_first)) {
         return false;
     }
@@ -88,9 +89,7 @@ int esk_retry_exchange(struct esk_retry *retry, const char *method, const char *
             retry->count = 0;
             pause_ms = FULL_DISK_PAUSE_MS;
         }
-        /* A retry would certainly write some records twice. */
-        if ((refusal.is_written_in_part && !retry->is_idempotent) ||
-            !esk_retry_pause(retry, refusal.error.text, pause_ms)) {
+        if (!esk_retry_pause(retry, refusal.error.text, pause_ms)) {
             return ESK_EXIT_DONE;
         }
     }

@@ -11,6 +11,7 @@ struct esk_retry {
     uint64_t count_max; /* The most retries per request. */
     bool awaits_first;  /* Retry even if the broker has never responded. */
     bool is_idempotent; /* The broker deduplicates a retry. */
+    bool may_duplicate; /* A retry could store records twice, so none is sent while in doubt. */
     bool can_split;     /* A 429 is returned unless the request is in doubt. */
     uint64_t count;     /* The retries of the current request. */
     bool is_in_doubt; /* The broker may have executed an earlier attempt of the current request. */

@@ -372,7 +372,7 @@ int esk_consume(struct esk_session *session) {
     consumer.shows_progress =
         session->shows_progress && fstat(STDOUT_FILENO, &out) == 0 && S_ISREG(out.st_mode);
     if (code == ESK_EXIT_DONE && esk_arguments_number(arguments, "binary")) {
-        consumer.binary = esk_binary_open(session);
+        consumer.binary = esk_binary_open(session, nullptr);
         code = consumer.binary ? code : ESK_EXIT_FAILED;
     }
     eski_consume_deliver_begin(&consumer);

@@ -546,7 +546,7 @@ int esk_produce(struct esk_session *session) {
         return esk_print_error(ESK_EXIT_FAILED, "%s; nothing was sent", error.text);
     }
     struct esk_client *binary = nullptr;
-    if (esk_arguments_number(arguments, "binary") && !(binary = esk_binary_open(session))) {
+    if (esk_arguments_number(arguments, "binary") && !(binary = esk_binary_open(session, nullptr))) {
         return ESK_EXIT_FAILED;
     }
     session->was_reached = binary != nullptr;

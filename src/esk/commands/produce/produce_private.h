@@ -107,6 +107,13 @@ void eski_produce_drop_known(struct eski_produce_state *producer);
 /* Checks whether the last response rejected the producer id or sequences in a way that can be
  * corrected. If so, adjusts the state and returns true to request a resend. */
 bool eski_produce_adjust_for_retry(struct eski_produce_state *producer);
+/* After a refusal of the first request, drops the producer id, because the API key may have
+ * exhausted its ids. Returns whether the request is to be sent again. */
+bool eski_produce_give_up_id(struct eski_produce_state *producer);
+/* Replaces the ES01 client by one with the current producer id. */
+int eski_produce_reconnect(struct eski_produce_state *producer);
+/* With only --binary-server, the default of --server may be another broker. */
+bool eski_produce_knows_http_server(const struct eski_produce_state *producer);
 /* Deletes this run's one-off producer id on the broker, if the API key is allowed to. */
 void eski_produce_forget(struct eski_produce_state *producer);
 

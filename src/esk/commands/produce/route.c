@@ -3,13 +3,15 @@
  * per-partition sequences, so esk chooses partitions as the broker would.
  *
  * An API key may have 10,000 producer ids. An input that fits in one request uses no id, because a
- * script that runs `esk produce` in a loop would otherwise exhaust them.
+ * script that runs `esk produce` in a loop would otherwise exhaust them. Such a request is never
+ * repeated after an attempt that the broker may have stored.
  *
  * Idempotency keys take memory on the broker for each record, so --idempotency-key gives them only
  * to the first KEYED_RECORDS_MAX records. The rest have sequences, under a producer id that is
  * derived from where the first record is stored. A rerun thus has the same id exactly if the broker
  * has recognized that record as a duplicate. */
 #include "base/hash.h"
+#include "esk/cli/binary.h"
 #include "esk/cli/random.h"
 #include "esk/cli/timestamp.h"
 #include "esk/commands/produce/produce_private.h"
@@ -50,12 +52,37 @@ int eski_produce_take_route(struct eski_produce_state *producer,
     return ESK_EXIT_DONE;
 }
 
+static int describe_over_es01(struct eski_produce_state *producer) {
+    struct esk_client_topic topic;
+    struct esk_client_error error;
+    enum esk_client_code result;
+    esk_retry_reset(&producer->retry);
+    do {
+        result = esk_client_describe(producer->binary, producer->topic, &topic, &error);
+    } while (result != ESK_CLIENT_OK && esk_client_code_retriable(result) &&
+             esk_retry_pause(&producer->retry, error.text, 0));
+    if (result != ESK_CLIENT_OK) {
+        return esk_binary_print_error(producer->session, &error);
+    }
+    if (topic.partition_count == 0 || topic.partition_count > ESK_TOPIC_PARTITIONS_MAX) {
+        return esk_print_error(ESK_EXIT_FAILED, "the broker's answer has no valid partition count");
+    }
+    producer->route.partition_count = topic.partition_count;
+    producer->route.partitioner =
+        topic.partitioner < ESK_PARTITIONER_COUNT ? topic.partitioner : -1;
+    producer->route.seen_ms = esk_steady_ms();
+    return ESK_EXIT_DONE;
+}
+
 static int refresh_route(struct eski_produce_state *producer) {
     const struct eski_topic_route *route = &producer->route;
     struct esk_json_value root;
     if (route->partition_count &&
         (route->is_fixed || esk_steady_ms() < route->seen_ms + ROUTE_AGE_MS_MAX)) {
         return ESK_EXIT_DONE;
+    }
+    if (producer->binary != nullptr) {
+        return describe_over_es01(producer);
     }
     char *path = esk_path("/topics/", producer->topic, "?partial=true");
     int code = esk_retry_call(&producer->retry, "GET", path, esk_slice(nullptr, 0), &root);
@@ -137,11 +164,14 @@ int eski_produce_route(struct eski_produce_state *producer) {
         return ESK_EXIT_FAILED;
     }
     if (begins_several && !producer->producer_id[0] &&
-        !lacks_partition(producer, &request->records[0].record) && !producer->binary &&
+        !lacks_partition(producer, &request->records[0].record) &&
         producer->key_prefix == nullptr && producer->retry.count_max) {
         snprintf(producer->producer_id, sizeof(producer->producer_id), "esk-produce-%016" PRIx64,
                  esk_random_id());
         producer->route.round_robin = (uint32_t)esk_random_id();
+        if (producer->binary != nullptr && eski_produce_reconnect(producer) != ESK_EXIT_DONE) {
+            return ESK_EXIT_FAILED;
+        }
     }
     const bool has_sequences = continues_keys || (producer->producer_id[0] != '\0' && !has_keys);
     bool needs_route = has_sequences;
@@ -213,23 +243,45 @@ static bool learn_from_refusal(struct eski_produce_state *producer) {
     return true;
 }
 
+bool eski_produce_give_up_id(struct eski_produce_state *producer) {
+    if (producer->requests > 0 || producer->producer_id[0] == '\0' || producer->retry.is_in_doubt) {
+        return false;
+    }
+    producer->producer_id[0] = '\0';
+    return true;
+}
+
+int eski_produce_reconnect(struct eski_produce_state *producer) {
+    const char *id = producer->producer_id[0] != '\0' ? producer->producer_id : nullptr;
+    struct esk_client *client = esk_binary_open(producer->session, id);
+    if (client == nullptr) {
+        return ESK_EXIT_FAILED;
+    }
+    esk_client_close(producer->binary);
+    producer->binary = client;
+    return ESK_EXIT_DONE;
+}
+
+bool eski_produce_knows_http_server(const struct eski_produce_state *producer) {
+    const struct esk_session *session = producer->session;
+    const struct esk_tool_value *option = esk_arguments_value(session->arguments, "server");
+    return producer->binary == nullptr || session->settings.binary_server == nullptr ||
+           option->count > 0 || strcmp(session->settings.server, option->text) != 0;
+}
+
 bool eski_produce_adjust_for_retry(struct eski_produce_state *producer) {
     int status = producer->session->client.answer.status;
     if (producer->is_resumable) {
         return status == 400 && learn_from_refusal(producer);
     }
-    if (status == 403 && producer->requests == 0 && producer->producer_id[0]) {
-        producer->producer_id[0] = '\0'; /* The API key may have exhausted its producer ids. */
-        return true;
-    }
-    return false;
+    return status == 403 && eski_produce_give_up_id(producer);
 }
 
 void eski_produce_forget(struct eski_produce_state *producer) {
     struct esk_error error;
     bool was_sent;
     if (producer->producer_id[0] && producer->requests && !producer->is_resumable &&
-        !producer->session->is_unreachable) {
+        !producer->session->is_unreachable && eski_produce_knows_http_server(producer)) {
         char *path = esk_path("/admin/producers/", producer->producer_id, "");
         (void)esk_session_try(producer->session, "DELETE", path, esk_slice(nullptr, 0), &was_sent,
                               &error);

@@ -2,7 +2,6 @@
 /* Sends the requests of `esk produce` and tracks their outcome. A signal may end the process at any
  * time, so the message that reports the progress is always kept up to date. */
 #include "base/min_max.h"
-#include "client/socket/silence.h"
 #include "esk/cli/binary.h"
 #include "esk/cli/interrupt.h"
 #include "esk/commands/produce/produce_private.h"
@@ -18,7 +17,9 @@
 #define NAME_BYTES 104 /* A file name plus a suffix; longer names are truncated. */
 #define LINES_TEXT_BYTES 320
 #define WARNING_TIMEOUT_MS 1000
-#define SPLIT (-1) /* In place of an enum esk_exit: the batches must be sent singly. */
+/* In place of an enum esk_exit: */
+#define SPLIT (-1) /* The batches must be sent singly. */
+#define AGAIN (-2) /* The request must be sent again without sequences. */
 
 /* --- progress messages --- */
 
@@ -139,12 +140,7 @@ static void warn_of_split_keys(struct eski_produce_state *producer) {
 
 void eski_produce_fetch_warning(struct eski_produce_state *producer) {
     struct esk_session *session = producer->session;
-    const struct esk_tool_value *option = esk_arguments_value(session->arguments, "server");
-    /* With only --binary-server, the default of --server may be another broker. */
-    const bool is_default =
-        option->count == 0 && strcmp(session->settings.server, option->text) == 0;
-    if (!producer->has_sent_binary_key ||
-        (is_default && session->settings.binary_server != nullptr)) {
+    if (!producer->has_sent_binary_key || !eski_produce_knows_http_server(producer)) {
         return;
     }
     struct esk_error error;
@@ -169,13 +165,9 @@ static void count_result(struct eski_produce_state *producer, uint64_t partition
     }
 }
 
-/* Returns whether a silent server has the write, and may store it when it resumes. A repetition
- * would double the records, unless the write is conditional. */
-static bool may_be_stored_later(const struct eski_produce_state *producer,
-                                const struct esk_client_error *error) {
-    return error->code == ESK_CLIENT_LOST &&
-           strstr(error->text, ESK_SILENT_SERVER_TEXT) != nullptr &&
-           !producer->request.is_conditional;
+/* A conditional append needs no producer id, because the first attempt spoils its condition. */
+static bool may_duplicate(const struct eski_produce_state *producer) {
+    return !eski_produce_is_idempotent(producer) && !producer->request.is_conditional;
 }
 
 /* Returns the headers of each record in the request's arena, or nullptr if there are none. */
@@ -199,11 +191,11 @@ static const struct esk_client_headers *binary_headers(struct esk_produce_reques
     return all;
 }
 
-static int send_binary(struct eski_produce_state *producer) {
-    struct esk_retry *retry = &producer->retry;
-    size_t count = producer->request.record_count;
+/* The caller frees the result. */
+static struct esk_client_record *binary_records(struct eski_produce_state *producer) {
+    const bool has_sequences = producer->producer_id[0] != '\0';
+    const size_t count = producer->request.record_count;
     struct esk_client_record *records = esk_alloc_zeroed(count, sizeof(*records));
-    struct esk_client_written *written = esk_alloc_zeroed(count, sizeof(*written));
     for (size_t i = 0; i < count; i++) {
         const struct esk_tool_record *record = &producer->request.records[i].record;
         producer->has_sent_binary_key |= record->key.size > 0;
@@ -214,9 +206,27 @@ static int send_binary(struct eski_produce_state *producer) {
             .value_size = record->value.size,
             .partition =
                 record->partition < 0 ? ESK_CLIENT_PARTITION_ANY : (int32_t)record->partition,
-            .sequence = ESK_CLIENT_SEQUENCE_NONE,
+            .sequence = has_sequences ? producer->request.records[i].sequence
+                                      : ESK_CLIENT_SEQUENCE_NONE,
         };
     }
+    return records;
+}
+
+/* libesker itself repeats a request with sequences, so a refusal may concern a second attempt. */
+static bool leaves_doubt(const struct eski_produce_state *producer,
+                         const struct esk_client_error *error) {
+    return error->code == ESK_CLIENT_LOST || error->code == ESK_CLIENT_TIMEOUT ||
+           esk_es01_error_written(esk_slice_text(error->text)) != ESK_ES01_WRITTEN_NOTHING ||
+           (producer->producer_id[0] != '\0' && (esk_client_code_retriable(error->code) ||
+                                                 error->code == ESK_CLIENT_SEQUENCE_TOO_LOW));
+}
+
+static int send_binary(struct eski_produce_state *producer) {
+    struct esk_retry *retry = &producer->retry;
+    const size_t count = producer->request.record_count;
+    struct esk_client_record *records = binary_records(producer);
+    struct esk_client_written *written = esk_alloc_zeroed(count, sizeof(*written));
     const struct esk_client_append_request append = {
         .topic = producer->topic,
         .partition = (uint32_t)producer->request.records[0].record.partition,
@@ -227,8 +237,8 @@ static int send_binary(struct eski_produce_state *producer) {
     };
     struct esk_client_error error;
     enum esk_client_code result;
-    enum esk_es01_written stored;
     esk_retry_reset(retry);
+    retry->may_duplicate = may_duplicate(producer);
     do {
         if (producer->request.is_conditional) {
             result = esk_client_append(producer->binary, &append, written, nullptr, &error);
@@ -236,13 +246,9 @@ static int send_binary(struct eski_produce_state *producer) {
             result = esk_client_produce_with_headers(producer->binary, producer->topic, records,
                                                      append.headers, count, written, &error);
         }
-        stored = result == ESK_CLIENT_OK ? ESK_ES01_WRITTEN_NOTHING
-                                         : esk_es01_error_written(esk_slice_text(error.text));
-        retry->is_in_doubt |= result == ESK_CLIENT_LOST || result == ESK_CLIENT_TIMEOUT ||
-                              stored != ESK_ES01_WRITTEN_NOTHING;
+        retry->is_in_doubt |= result != ESK_CLIENT_OK && leaves_doubt(producer, &error);
     } while (result != ESK_CLIENT_OK && esk_client_code_retriable(result) &&
-             (stored != ESK_ES01_WRITTEN_IN_PART || retry->is_idempotent) &&
-             !may_be_stored_later(producer, &error) && esk_retry_pause(retry, error.text, 0));
+             esk_retry_pause(retry, error.text, 0));
     for (size_t i = 0; i < count && result == ESK_CLIENT_OK; i++) {
         count_result(producer, written[i].partition, written[i].offset);
     }
@@ -251,6 +257,9 @@ static int send_binary(struct eski_produce_state *producer) {
     free(written);
     if (result == ESK_CLIENT_OK) {
         return ESK_EXIT_DONE;
+    }
+    if (result == ESK_CLIENT_FORBIDDEN && eski_produce_give_up_id(producer)) {
+        return eski_produce_reconnect(producer) == ESK_EXIT_DONE ? AGAIN : ESK_EXIT_FAILED;
     }
     /* An error of ES01 has only a message, before which libesker may put words of its own. */
     const char *element = strstr(error.text, "records[");
@@ -321,6 +330,7 @@ static int send_http(struct eski_produce_state *producer) {
         producer->retry.can_split =
             producer->merges_batches && producer->request.record_count > producer->batch;
         producer->retry.is_idempotent = eski_produce_is_idempotent(producer);
+        producer->retry.may_duplicate = may_duplicate(producer);
         code =
             esk_retry_exchange(&producer->retry, "POST", path,
                                esk_produce_request_body(&producer->request, producer->producer_id));
@@ -360,7 +370,10 @@ static int send_routed(struct eski_produce_state *producer, int code) {
     bool is_in_doubt = false;
     if (code == ESK_EXIT_DONE) {
         set_interrupt_message_in_flight(producer);
-        code = producer->binary ? send_binary(producer) : send_http(producer);
+        do {
+            code = producer->binary ? send_binary(producer) : send_http(producer);
+        } while (code == AGAIN);
+        producer->retry.may_duplicate = false;
         is_in_doubt = producer->retry.is_in_doubt;
     }
     if (code == SPLIT) {
@@ -378,12 +391,12 @@ static int send_routed(struct eski_produce_state *producer, int code) {
                               lines, count == 1 ? "was" : "were",
                               is_in_doubt ? " but may have been written" : "",
                               count == 1 ? "it" : "them");
+        if (is_in_doubt && may_duplicate(producer)) {
+            (void)esk_print_error(code, "a retry could store records twice, so check the topic "
+                                        "first; with --idempotency-key, retries are safe");
+        }
         advise_resuming(producer, producer->first);
         return code;
-    }
-    if (producer->retry.is_in_doubt && !eski_produce_is_idempotent(producer) &&
-        !producer->request.is_conditional) {
-        (void)esk_print_error(0, "%s had to be sent again, and may have been written twice", lines);
     }
     producer->done = producer->last;
     set_interrupt_message_idle(producer);
