@@ -19,6 +19,7 @@ from harness.broker import BrokerFailed, has_test_hooks
 from harness.cluster import Cluster
 from harness.small_disks import SmallDisk
 from harness.stock_host import StockHost, has_stock_hosts
+from harness.terminal import leave_terminal
 from harness.tmpfs import usable_tmpfs
 
 # A broker's default is one shard for each core, and tests must behave alike on every machine. The
@@ -49,6 +50,7 @@ REQUIREMENTS = {
 
 
 def pytest_configure(config):
+    leave_terminal()
     config.crash_watch = crashes.Watch()
     config.add_cleanup(config.crash_watch.close)
 

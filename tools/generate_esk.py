@@ -101,6 +101,10 @@ The completion scripts for bash, zsh and fish ask the broker for topics, groups 
 On a terminal, `esk` escapes control characters and bidirectional text controls in records, names
 and errors, for example as `\\u001b`. A pipe or a file receives the original bytes.
 
+A command with the option `--yes` asks for confirmation through the terminal, even if its input
+and output are redirected. It fails if no answer comes within a minute, or if it runs in the
+background. Without a terminal, as under cron or in CI, it does not ask.
+
 | exit code | meaning |
 |---|---|
 | 0 | The command succeeded. |

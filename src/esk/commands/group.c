@@ -5,6 +5,7 @@
 #include "esk/commands/commands.h"
 #include "esk/output/listing.h"
 #include "esk/output/table.h"
+#include "esk/output/terminal.h"
 
 #include <stdlib.h>
 
@@ -125,9 +126,15 @@ int esk_group_offsets(struct esk_session *session) {
 
 int esk_group_delete_offsets(struct esk_session *session) {
     const char **arguments = session->arguments->arguments;
+    char *question = esk_text_format("Delete the offsets of %s for %s?", arguments[0], arguments[1]);
+    int code = esk_confirm(session, question);
+    free(question);
+    if (code != ESK_EXIT_DONE) {
+        return code;
+    }
     char *offsets = esk_path("/groups/", arguments[0], "/offsets/");
     char *path = esk_path(offsets, arguments[1], "");
-    int code = esk_listing_do(session, "DELETE", path, esk_slice(nullptr, 0),
+    code = esk_listing_do(session, "DELETE", path, esk_slice(nullptr, 0),
                               "%s now has no offsets for %s", arguments[0], arguments[1]);
     free(path);
     free(offsets);

@@ -284,6 +284,14 @@ static int write_request(const struct esk_arguments *arguments, bool is_dry_run,
     return code;
 }
 
+static int confirm_seek(const struct esk_session *session, bool creates) {
+    const char **arguments = session->arguments->arguments;
+    char *question = esk_text_format(creates ? "Create the group %s at %s?" : "Move the group %s to %s?", arguments[0], arguments[1]);
+    const int code = esk_confirm(session, question);
+    free(question);
+    return code;
+}
+
 /* Prints the offset changes from a dry run of the seek, asks for confirmation, and then applies
  * exactly those changes. */
 static int confirm_moves(struct esk_session *session, const char *path,
@@ -309,9 +317,7 @@ static int confirm_moves(struct esk_session *session, const char *path,
         return esk_session_flush(session);
     }
     int code = esk_session_flush(session);
-    code = code != ESK_EXIT_DONE
-               ? code
-               : esk_confirm(session, creates ? "Create the group?" : "Move the group?");
+    code = code == ESK_EXIT_DONE ? confirm_seek(session, creates) : code;
     if (code != ESK_EXIT_DONE) {
         return code;
     }
@@ -357,7 +363,7 @@ int esk_group_seek(struct esk_session *session) {
     bool previews = !session->is_json || esk_arguments_given(arguments, "dry-run");
     struct esk_json_value root;
     struct esk_buffer body = {0};
-    int code = ESK_EXIT_DONE;
+    int code = previews ? ESK_EXIT_DONE : confirm_seek(session, false);
     /* Only a missing group makes esk send `create`. */
     for (int creates = 0; creates <= esk_arguments_given(arguments, "topic") &&
                           code == ESK_EXIT_DONE && (!creates || lacks_group(session));

@@ -4,6 +4,7 @@
 #include "esk/cli/timestamp.h"
 #include "esk/commands/commands.h"
 #include "esk/output/listing.h"
+#include "esk/output/terminal.h"
 #include "security/cluster_key/rescue.h"
 
 #include <ctype.h>
@@ -162,5 +163,7 @@ int esk_key_list(struct esk_session *session) {
 }
 
 int esk_api_key_revoke(struct esk_session *session) {
-    return esk_listing_delete_each(session, "/admin/keys/", "revoked");
+    /* The question does not repeat the arguments, which may be secrets. */
+    const int code = esk_confirm(session, session->arguments->count > 1 ? "Revoke the keys?" : "Revoke the key?");
+    return code == ESK_EXIT_DONE ? esk_listing_delete_each(session, "/admin/keys/", "revoked") : code;
 }

@@ -8,7 +8,6 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 struct totals {
     uint64_t sent, lost, kept, foreign;
@@ -152,8 +151,7 @@ static int warn_of_groups(struct redrive *redrive, bool *affects_others) {
 }
 
 static int confirm(const struct redrive *redrive) {
-    if (!esk_arguments_given(redrive->session->arguments, "yes") &&
-        !(isatty(STDIN_FILENO) && isatty(STDERR_FILENO))) {
+    if (!esk_arguments_given(redrive->session->arguments, "yes") && !esk_terminal_exists()) {
         return esk_print_error(ESK_EXIT_FAILED, "nothing was sent; --yes sends the jobs anyway");
     }
     return esk_confirm(redrive->session, "Send the jobs?");

@@ -5,6 +5,7 @@
 #include "esk/commands/topic_settings.h"
 #include "esk/http/refusal.h"
 #include "esk/output/listing.h"
+#include "esk/output/terminal.h"
 #include "wire/json/source.h"
 
 #include <inttypes.h>
@@ -297,5 +298,6 @@ int esk_topic_add_partitions(struct esk_session *session) {
 }
 
 int esk_topic_delete(struct esk_session *session) {
-    return esk_listing_delete_each(session, "/topics/", "deleted");
+    const int code = esk_confirm_names(session, "Delete the topic", " with all records");
+    return code == ESK_EXIT_DONE ? esk_listing_delete_each(session, "/topics/", "deleted") : code;
 }

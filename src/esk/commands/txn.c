@@ -2,6 +2,7 @@
 /* Implements `esk txn list`, `describe` and `abort`. */
 #include "esk/commands/commands.h"
 #include "esk/output/listing.h"
+#include "esk/output/terminal.h"
 
 #include <stdlib.h>
 
@@ -72,16 +73,33 @@ static int find_hanging(struct esk_session *session, uint64_t least_ms, struct e
                          : esk_print_error(code, "no transaction has been ongoing for that long");
 }
 
+static int confirm_ids(const struct esk_session *session, struct esk_slice ids) {
+    size_t count = 0;
+    for (size_t i = 0; i < ids.size; i++) {
+        count += ids.data[i] == 0;
+    }
+    char *question = count == 1 ? esk_text_format("Abort the transaction %s?", (const char *)ids.data)
+                                : esk_text_format("Abort %zu transactions?", count);
+    const int code = esk_confirm(session, question);
+    free(question);
+    return code;
+}
+
 int esk_txn_abort(struct esk_session *session) {
     const struct esk_arguments *arguments = session->arguments;
     if (esk_arguments_given(arguments, "older-than") == (arguments->count > 0)) {
         return esk_print_error(ESK_EXIT_USAGE, "give either a transactional id or --older-than");
     }
     if (arguments->count > 0) {
-        return esk_listing_delete_each(session, PATH "/", "aborted");
+        const int code = esk_confirm_names(session, "Abort the transaction", "");
+    return code == ESK_EXIT_DONE ? esk_listing_delete_each(session, PATH "/", "aborted") : code;
     }
     struct esk_buffer ids = {0};
     int worst = find_hanging(session, esk_arguments_number(arguments, "older-than"), &ids);
+    if (ids.size > 0 && confirm_ids(session, esk_buffer_slice(&ids)) != ESK_EXIT_DONE) {
+        esk_buffer_fini(&ids);
+        return ESK_EXIT_FAILED;
+    }
     for (size_t at = 0; at < ids.size; at += strlen((const char *)ids.data + at) + 1) {
         const char *id = (const char *)ids.data + at;
         char *path = esk_path(PATH "/", id, "");

@@ -5,6 +5,7 @@
 #include "esk/cli/password.h"
 #include "esk/commands/commands.h"
 #include "esk/output/listing.h"
+#include "esk/output/terminal.h"
 #include "model/names.h"
 
 #include <ctype.h>
@@ -95,5 +96,6 @@ int esk_user_list(struct esk_session *session) {
 }
 
 int esk_user_delete(struct esk_session *session) {
-    return esk_listing_delete_each(session, "/admin/users/", "deleted");
+    const int code = esk_confirm_names(session, "Delete the user", "");
+    return code == ESK_EXIT_DONE ? esk_listing_delete_each(session, "/admin/users/", "deleted") : code;
 }

@@ -3,17 +3,22 @@
 
 #include "base/command_line.h"
 #include "base/min_max.h"
+#include "esk/cli/interrupt.h"
 #include "esk/output/sanitize.h"
 
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 #include <sys/ioctl.h>
+#include <termios.h>
 #include <unistd.h>
 
 #define WIDTH_MIN 40
+#define ANSWER_TIMEOUT_MS 60000
+#define TERMINAL_LINE_BYTES 4096 /* Linux's limit on a typed line. */
 
 bool esk_terminal_has_colours(int fd) {
     const char *none = getenv("NO_COLOR");
@@ -58,19 +63,72 @@ struct esk_formatted esk_formatted_duration(uint64_t ms) {
     return formatted;
 }
 
-int esk_confirm(const struct esk_session *session, const char *question) {
-    if (esk_arguments_number(session->arguments, "yes") || !isatty(STDIN_FILENO) ||
-        !isatty(STDERR_FILENO)) {
-        return ESK_EXIT_DONE;
+/* --- Asking for confirmation --- */
+
+/* Returns a descriptor that the caller closes, or -1. A command that `su -c` has started has no
+ * controlling terminal, but still has the terminal as its standard streams. */
+static int open_terminal(void) {
+    const int fd = open("/dev/tty", O_RDWR | O_CLOEXEC);
+    return fd < 0 && isatty(STDIN_FILENO) && isatty(STDERR_FILENO) ? dup(STDIN_FILENO) : fd;
+}
+
+bool esk_terminal_exists(void) {
+    const int terminal = open_terminal();
+    if (terminal >= 0) {
+        close(terminal);
     }
-    struct esk_buffer line;
-    esk_buffer_init(&line);
+    return terminal >= 0;
+}
+
+/* Returns nullptr after a yes, and otherwise what to add to the message. */
+static const char *ask(int terminal, const char *question) {
+    /* Reading would stop a background process, which could then not even time out. */
+    const pid_t foreground = tcgetpgrp(terminal);
+    if (foreground > 0 && foreground != getpgrp()) {
+        return ", because a command in the background cannot ask for confirmation; add --yes";
+    }
+    struct esk_buffer line = {0};
     esk_sanitize_append(&line, esk_slice_text(question), ESK_SANITIZE_LINE);
     esk_buffer_append_text(&line, " [y/N] ");
-    fwrite(line.data, 1, line.size, stderr);
+    const int output = write(terminal, line.data, line.size) < 0 ? STDERR_FILENO : terminal;
+    if (output != terminal) { /* Standard input may be open only for reading. */
+        (void)!write(output, line.data, line.size);
+    }
     esk_buffer_fini(&line);
-    char answer[16];
-    bool is_yes = fgets(answer, sizeof(answer), stdin) &&
-                  (strcasecmp(answer, "y\n") == 0 || strcasecmp(answer, "yes\n") == 0);
-    return is_yes ? ESK_EXIT_DONE : esk_print_error(ESK_EXIT_FAILED, "nothing was changed");
+    struct pollfd poller = {.fd = terminal, .events = POLLIN};
+    const int ready = esk_interrupt_poll(&poller, 1, ANSWER_TIMEOUT_MS);
+    if (ready == 0) {
+        (void)tcflush(terminal, TCIFLUSH); /* The shell must not get a half-typed answer. */
+        (void)!write(output, "\n", 1);
+        return ", because no answer came within a minute; --yes skips the question";
+    }
+    char answer[TERMINAL_LINE_BYTES + 1] = "";
+    (void)!read(terminal, answer, ready > 0 ? TERMINAL_LINE_BYTES : 0);
+    return strcasecmp(answer, "y\n") == 0 || strcasecmp(answer, "yes\n") == 0 ? nullptr : "";
+}
+
+int esk_confirm(const struct esk_session *session, const char *question) {
+    const int terminal = esk_arguments_number(session->arguments, "yes") ? -1 : open_terminal();
+    if (terminal < 0) {
+        return ESK_EXIT_DONE;
+    }
+    const char *refusal = ask(terminal, question);
+    close(terminal);
+    return refusal == nullptr ? ESK_EXIT_DONE
+                              : esk_print_error(ESK_EXIT_FAILED, "nothing was changed%s", refusal);
+}
+
+int esk_confirm_names(const struct esk_session *session, const char *action, const char *effect) {
+    const struct esk_arguments *arguments = session->arguments;
+    struct esk_buffer question = {0};
+    esk_buffer_append_text(&question, action);
+    for (uint32_t i = 0; i < arguments->count; i++) {
+        esk_buffer_append_text(&question, i > 0 ? ", " : arguments->count > 1 ? "s " : " ");
+        esk_buffer_append_text(&question, arguments->arguments[i]);
+    }
+    esk_buffer_format(&question, "%s?", effect);
+    esk_buffer_u8(&question, '\0');
+    const int code = esk_confirm(session, (const char *)question.data);
+    esk_buffer_fini(&question);
+    return code;
 }

@@ -23,6 +23,12 @@ struct esk_formatted {
 struct esk_formatted esk_formatted_size(uint64_t bytes);  /* 512 B, 1.5 GiB */
 struct esk_formatted esk_formatted_duration(uint64_t ms); /* 42s, 3m 20s, 2d 5h */
 
-/* Asks for confirmation if stdin and stderr are terminals and --yes is not given. Unless the reply
- * is yes, prints a message and returns ESK_EXIT_FAILED. */
+/* Returns whether the process has a terminal through which esk_confirm would ask. */
+bool esk_terminal_exists(void);
+/* Asks through the terminal, whatever is redirected, and blocks for up to a minute. Returns
+ * ESK_EXIT_DONE after a yes, with --yes, and without a terminal. Otherwise prints a message and
+ * returns ESK_EXIT_FAILED. The command must have the option --yes. */
 int esk_confirm(const struct esk_session *session, const char *question);
+/* Works like esk_confirm for a question about the command's arguments. With "Delete the topic" and
+ * " with all records", it asks "Delete the topics a, b with all records?". */
+int esk_confirm_names(const struct esk_session *session, const char *action, const char *effect);

@@ -1,0 +1,66 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A destructive command of esk asks through the terminal, whatever is redirected."""
+import pathlib
+import sys
+
+import pytest
+
+from harness import Broker
+from harness.broker import TIMEOUT_S, esk_binary
+from harness.terminal import run_at_terminal
+
+
+@pytest.fixture
+def esk(broker: Broker) -> str:
+    """The beginning of a command line for a broker with a record and a committed offset."""
+    client = broker.client()
+    client.create_topic("t")
+    client.produce("t", {"value": "order"})
+    client.post("/groups/g/commit", {"topic": "t", "partition": 0, "offset": 0})
+    return f"{esk_binary()} --server {broker.url}"
+
+
+def is_unharmed(broker: Broker) -> bool:
+    client = broker.client()
+    return (client.get("/groups/g/offsets").json.get("offsets") == {"t": {"0": 0}}
+            and client.values("t") == ["order"])
+
+
+@pytest.mark.parametrize("line", [
+    "{esk} topic delete t", "{esk} topic trim t --before end 2>&1 | cat",
+    "echo y | {esk} topic trim t --before end &>/dev/null", "{esk} group seek g end --json",
+    "{esk} group delete g </dev/null", "{esk} group delete-offsets g t"])
+def test_only_a_typed_yes_deletes(broker: Broker, esk: str, line: str) -> None:
+    code, screen = run_at_terminal(line.format(esk=esk), b"n\n")
+    assert code == 1 and "[y/N]" in screen and is_unharmed(broker)
+    code, screen = run_at_terminal(line.format(esk=esk), b"y\n")
+    assert code == 0 and not is_unharmed(broker), screen
+
+
+def test_commands_that_remove_names_ask(esk: str) -> None:
+    for command, question in {"topic delete a b": "Delete the topics a, b with all records?",
+                              "key revoke k_1": "Revoke the key?",
+                              "user delete ann": "Delete the user ann?",
+                              "txn abort x": "Abort the transaction x?",
+                              "producer forget p": "Forget the producer p?"}.items():
+        code, screen = run_at_terminal(f"{esk} {command}", b"\n")
+        assert code == 1 and f"{question} [y/N]" in screen and "nothing was changed" in screen
+
+
+def test_a_background_job_needs_yes(broker: Broker, esk: str) -> None:
+    code, screen = run_at_terminal(f"set -m; {esk} topic delete t & wait $!", b"y\n")
+    assert code == 1 and "add --yes" in screen and is_unharmed(broker)
+    assert run_at_terminal(f"set -m; {esk} topic delete t --yes & wait $!", b"")[0] == 0
+
+
+def test_the_tests_do_not_ask_whoever_runs_them(broker: Broker, esk: str) -> None:
+    script = f"import conftest, os; conftest.leave_terminal(); os.system('{esk} topic delete t')"
+    tests = pathlib.Path(__file__).parents[1]
+    _, screen = run_at_terminal(f'cd {tests} && {sys.executable} -B -c "{script}" </dev/null', b"n\n")
+    assert "[y/N]" not in screen and broker.client().get("/topics/t").status == 404, screen
+
+
+@pytest.mark.slow
+def test_an_unanswered_question_fails(broker: Broker, esk: str) -> None:
+    code, screen = run_at_terminal(f"{esk} topic delete t", b"y", 60 + TIMEOUT_S)
+    assert code == 1 and "no answer came within a minute" in screen and is_unharmed(broker)
