@@ -38,8 +38,8 @@ def check_everywhere(broker, verdict):
     assert re.search(f"verdict +{verdict}\n", shown)
     assert all(problem["effect"] in shown for problem in health.get("problems", []))
     assert ("accepted" in shown) == (severity < 2)
-    for require, worst in ("available", 1), ("healthy", 0):
-        done = broker.esk("status", "--require", require, check=False)
+    for options, worst in ([], 1), (["--require", "healthy"], 0), (["--require", "nothing"], 2):
+        done = broker.esk("status", *options, check=False)
         assert done.returncode == (severity > worst)
 
 
@@ -53,7 +53,7 @@ def test_the_verdict_follows_the_nodes_that_die_and_return(cluster):
     await_verdict(cluster, first, "unavailable",
                   {"no_majority": 17, "node_down": 2, "under_replicated": 17})
     check_everywhere(first, "unavailable")
-    assert "(node 3) have not answered" in first.esk("status").stdout
+    assert "(node 3) have not answered" in first.esk("status", check=False).stdout
     assert first.client().get("/cluster/health").error == "the cluster is unavailable"
     cluster[2].start()
     cluster[3].start()

@@ -40,7 +40,7 @@ def test_a_single_broker_gets_two_nodes_and_is_then_not_needed(make_broker, make
     metrics = client.get("/metrics").body.decode()
     assert "esker_cluster_nodes_down 1\n" in metrics
     assert "esker_cluster_partitions_under_replicated 26\n" in metrics
-    assert "(node 1) has not answered" in cluster[2].esk("status").stdout
+    assert "(node 1) has not answered" in cluster[2].esk("status", check=False).stdout
 
     cluster[1].start()
     assert cluster[1].client().get("/topics/meanwhile").status == 200
@@ -132,11 +132,12 @@ def test_an_outage_is_named_and_a_request_that_some_partitions_took_is_not_repea
     lost = next(row["partition"] for row in rows if row["replicas"] == [3])
     assert rows[lost]["leader"] == 3 and not rows[lost]["pinned"]
     assert "topic 'x' does not exist" in cluster[1].client().get("/cluster/topics/x").error
-    assert "refuse" not in cluster[1].esk("status").stdout
+    assert "refuse" not in cluster[1].esk("status", check=False).stdout
     cluster[3].kill9()
     cluster.until(lambda: cluster.get(cluster[1], "/cluster")["partitions"]["leaderless"] == 1
                   and cluster.get(cluster[1], "/cluster")["partitions"]["without_majority"] == 1)
-    assert "cheap refuses writes in 1 of 3 partitions" in cluster[1].esk("status").stdout
+    status = cluster[1].esk("status", check=False)
+    assert "cheap refuses writes in 1 of 3 partitions" in status.stdout
     shown = cluster[1].esk("cluster", "nodes").stdout
     assert "1 without a majority" in shown and shown.split()[-4:-1] == ["cheap", str(lost), "3"]
     shown = cluster[1].esk("cluster", "topic", "cheap").stdout

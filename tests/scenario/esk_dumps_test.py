@@ -141,11 +141,13 @@ def test_consume_resumes_at_its_written_offsets_and_names_deleted_ones(broker, c
     assert file.read_text() == f"0=4,1=1@{uuid}\n"
     broker.esk("consume", "t", "--group", "g", "--max", "5")
     broker.esk("topic", "trim", "t", "--partition", "1", "--before", "2", "--yes")
-    second = broker.esk("consume", "t", "--offset", f"0=4,1=1@{uuid}", "--write-offsets", file)
+    second = broker.esk("consume", "t", "--offset", f"0=4,1=1@{uuid}", "--write-offsets", file,
+                        check=False)
     assert first.stdout + second.stdout == "0/0\n0/1\n0/2\n0/3\n1/0\n1/2\n1/3\n"
     assert file.read_text() == f"0=4,1=4@{uuid}\n"
-    for said in (second, broker.esk("consume", "t", "--offset", "1"),
-                 broker.esk("consume", "t", "--group", "g")):
+    for said, code in ((second, 1), (broker.esk("consume", "t", "--offset", "1", check=False), 1),
+                       (broker.esk("consume", "t", "--group", "g"), 0)):
+        assert said.returncode == code
         assert said.stderr == ("esk: t/1: offsets 1 to 1 have been deleted; "
                                "reading continues at offset 2\n")
     assert broker.esk("consume", "t").stderr == ""

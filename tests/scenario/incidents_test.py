@@ -90,7 +90,7 @@ def test_problems_name_only_what_the_caller_may_see(make_cluster):
         "name": "r", "acls": [{"action": "read", "topic_prefix": "shown"}]}).json["secret"]
     cluster.settle()[2].kill9()
     until(lambda: b"The topics secret and shown refuse" in admin.get("/status").body)
-    shown = cluster[1].esk("status", "--key", key).stdout
+    shown = cluster[1].esk("status", "--key", key, check=False).stdout
     assert f"{cluster[2].cluster_address} (node 2) has not" in shown and "secret" not in shown
     public = cluster[1].client().get("/cluster/health").body.decode()
     assert "node 2 has not" in public and not re.search("secret|shown|127", public)

@@ -32,7 +32,7 @@ def test_a_lone_stale_node_says_what_it_cannot_know(make_cluster, tmp_path):
         assert lone.esk(*command.split(), check=False).stderr.count("is unconfirmed") == 1
     search = lone.esk("search", "orders", "--contains", "ack", check=False)
     assert search.returncode == 3 and "no record matches" not in search.stderr
-    status = lone.esk("status")
+    status = lone.esk("status", check=False)
     assert "have not answered for at least" in status.stdout and status.stderr == ""
     assert status.stdout.count(" (unconfirmed)\n") == 2
     assert "esk status shows why" in lone.esk("group", "list", check=False).stderr
@@ -46,7 +46,7 @@ def test_a_lone_stale_node_says_what_it_cannot_know(make_cluster, tmp_path):
 
     cluster[1].start()
     cluster.settle()
-    assert "unconfirmed" not in lone.esk("status").stdout
+    assert "unconfirmed" not in lone.esk("status", check=False).stdout
     assert "may lack records" in lone.esk("topic", "import", "audit", file).stderr
     # An export that is resumed keeps the end offsets with which it began.
     (tmp_path / "resumed.part").write_text(file.read_text().splitlines(keepends=True)[0])
@@ -74,7 +74,7 @@ def test_names_and_conditions_as_one_node_dies_and_then_another(make_cluster):
     cluster[2].kill9()
     first.wait_for_event("node-dead", name="n3")
     until(lambda: "The topic orders refuses writes in 1 of 2 partitions. The topics invoices, "
-          "clicks and audit accept" in first.esk("status").stdout)
+          "clicks and audit accept" in first.esk("status", check=False).stdout)
     assert "n3 (node 2) is dead" in first.esk("cluster", "remove", "n3", check=False).stderr
     placement = first.esk("cluster", "topic", "orders")
     assert placement.stdout.split()[-1] == "healthy" and "no_majority" in placement.stdout
@@ -87,7 +87,7 @@ def test_names_and_conditions_as_one_node_dies_and_then_another(make_cluster):
         described = first.esk("topic", "describe", topic, check=False)
         assert "unwritable (no_majority)" in described.stderr
         assert ("unreadable" in described.stderr) == (topic == "orders") == described.returncode
-    assert first.esk("status").stdout.endswith("3 nodes; this is n1 (node 1)\n")
+    assert first.esk("status", check=False).stdout.endswith("3 nodes; this is n1 (node 1)\n")
     assert "22 partitions (17 internal)" in first.esk("cluster", "nodes").stdout
 
 
@@ -118,7 +118,7 @@ def test_only_the_partitions_without_a_majority_are_unconfirmed(make_cluster):
         commit(client, group, 0)
     cluster[4].kill9()
     cluster[5].kill9()
-    until(lambda: "orders refuses writes in 1 of 2" in first.esk("status").stdout)
+    until(lambda: "orders refuses writes in 1 of 2" in first.esk("status", check=False).stdout)
     consume = "/topics/orders/consume?offset=0&partition="
     for path in (f"{consume}0", "/topics/orders", "/topics/orders/records", "/topics?totals=1",
                  "/topics/orders/partitions"):

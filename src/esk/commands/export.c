@@ -315,12 +315,51 @@ static int take_answer(struct exporter *exporter, struct range *range,
     return write_lines(exporter);
 }
 
+/* A read passes deleted records silently. It also passes compacted and aborted ones, so only the
+ * log start can tell what a gap at the beginning of a response means. */
+static int check_not_deleted(struct exporter *exporter, size_t partition,
+                             const struct esk_json_value *response) {
+    const struct range *range = &exporter->ranges[partition];
+    struct esk_json_iterator each = esk_json_field_elements(response, "records");
+    struct esk_json_value element, root;
+    const uint64_t gap_end = esk_json_next_element(&each, &element)
+                                 ? esk_json_field_number(&element, "offset")
+                                 : esk_json_field_number(response, "next_offset");
+    if (gap_end <= range->next) {
+        return ESK_EXIT_DONE;
+    }
+    char *path = esk_path("/topics/", exporter->topic, "?partial=true");
+    const int code = esk_retry_call(&exporter->retry, "GET", path, esk_slice(nullptr, 0), &root);
+    free(path);
+    if (code != ESK_EXIT_DONE) {
+        return code;
+    }
+    uint64_t start = 0;
+    for (each = esk_json_field_elements(&root, "partitions");
+         esk_json_next_element(&each, &element);) {
+        if (esk_json_field_number(&element, "partition") == partition) {
+            start = esk_json_field_number(&element, "start_offset");
+        }
+    }
+    if (start <= range->next) {
+        return ESK_EXIT_DONE;
+    }
+    const uint64_t skipped_end = ESK_MIN(gap_end, range->end);
+    const bool is_allowed = esk_arguments_number(exporter->session->arguments, "allow-deleted");
+    return esk_print_error(is_allowed ? ESK_EXIT_DONE : ESK_EXIT_FAILED,
+                           "%s/%zu: offsets %" PRIu64 " to %" PRIu64
+                           " were deleted before they could be exported%s",
+                           exporter->topic, partition, range->next, ESK_MIN(start, skipped_end) - 1,
+                           is_allowed ? "" : "; add --allow-deleted to export the other records");
+}
+
 static int copy_partition(struct exporter *exporter, size_t partition) {
     struct range *range = &exporter->ranges[partition];
     int code = ESK_EXIT_DONE;
     while (code == ESK_EXIT_DONE && range->next < range->end) {
         struct esk_json_value root;
         code = consume(exporter, partition, range->next, RECORDS_PER_READ, &root);
+        code = code == ESK_EXIT_DONE ? check_not_deleted(exporter, partition, &root) : code;
         code = code == ESK_EXIT_DONE ? take_answer(exporter, range, &root) : code;
         code = esk_interrupted() ? ESK_EXIT_FAILED : code;
         esk_progress_show(&exporter->progress, exporter->done, exporter->records, exporter->bytes);

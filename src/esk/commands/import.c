@@ -13,6 +13,7 @@
 #include "esk/commands/commands.h"
 #include "esk/commands/export_private.h"
 #include "esk/commands/produce/produce_private.h"
+#include "model/limits.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -354,6 +355,40 @@ static int check_file(struct importer *importer) {
                                        "line {\"" ESKI_EXPORT_END "\":COUNT}");
 }
 
+/* The broker remembers the sequences of an earlier run even after their records are deleted. Their
+ * offsets are unknown, so a partition that has deleted anything may lack them. That is certain if
+ * it has too few offsets left, and is assumed if this run has written nothing. */
+static int check_earlier_records(struct importer *importer) {
+    struct eski_produce_state *producer = &importer->producer;
+    struct esk_json_value root, row;
+    if (producer->known == 0) {
+        return ESK_EXIT_DONE;
+    }
+    const int code = eski_import_topic_open(&importer->topic, &root);
+    if (code != ESK_EXIT_DONE) {
+        return code;
+    }
+    for (struct esk_json_iterator each = esk_json_field_elements(&root, "partitions");
+         esk_json_next_element(&each, &row);) {
+        const uint64_t partition = esk_json_field_number(&row, "partition");
+        const struct eski_destination *sent =
+            &producer->destinations[partition % ESK_TOPIC_PARTITIONS_MAX];
+        const uint64_t count = (uint64_t)sent->next_sequence;
+        const uint64_t start = esk_json_field_number(&row, "start_offset");
+        const bool has_too_few = esk_json_field_number(&row, "high_watermark") - start < count;
+        if (start > 0 && count > sent->records && (has_too_few || producer->records == 0)) {
+            return esk_print_error(
+                ESK_EXIT_FAILED,
+                "%s/%" PRIu64 " %s records that an earlier run imported, because its offsets below "
+                "%" PRIu64 " are deleted; to import the whole file again, first run: esk producer "
+                "forget %s",
+                producer->topic, partition, has_too_few ? "lacks" : "may lack", start,
+                producer->producer_id);
+        }
+    }
+    return ESK_EXIT_DONE;
+}
+
 static int send_file(struct importer *importer) {
     struct eski_produce_state *producer = &importer->producer;
     int fd = -1;
@@ -402,6 +437,9 @@ int esk_topic_import(struct esk_session *session) {
     }
     if (code == ESK_EXIT_DONE) {
         code = send_file(&importer);
+    }
+    if (code == ESK_EXIT_DONE) {
+        code = check_earlier_records(&importer);
     }
     if (importer.copy) {
         (void)fclose(importer.copy);

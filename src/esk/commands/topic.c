@@ -21,16 +21,43 @@ static bool says_topic_exists(struct esk_session *session) {
     return esk_http_was_refused(session, ESK_ERR_CONFLICT, ESK_REFUSED_TOPIC);
 }
 
+static size_t count_of(const struct esk_json_value *object, const char *field) {
+    struct esk_json_value list;
+    return esk_json_find(object, field, &list) ? esk_json_count(&list) : 0;
+}
+
 static int print_existing(struct esk_session *session) {
-    if (!session->is_json) {
-        esk_buffer_format(&session->out, "%s exists already\n", first_argument(session));
-        return esk_session_flush(session);
-    }
-    struct esk_json_value root;
-    char *path = esk_path("/topics/", first_argument(session), "");
+    const struct esk_tool_value *partitions = esk_arguments_value(session->arguments, "partitions");
+    const struct esk_tool_value *settings = esk_arguments_value(session->arguments, "config");
+    struct esk_json_value root, config;
+    char *path = esk_path("/topics/", first_argument(session), "?partial=true");
     int code = esk_session_get(session, path, &root);
     free(path);
-    return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
+    if (code != ESK_EXIT_DONE) {
+        return code;
+    }
+    struct esk_buffer differences = {0};
+    const size_t count = count_of(&root, "partitions") + count_of(&root, "unavailable_partitions");
+    if (partitions->count > 0 && partitions->number != count) {
+        esk_buffer_format(&differences, "; it has %zu partition%s, not %" PRIu64, count,
+                          count == 1 ? "" : "s", partitions->number);
+    }
+    config = esk_listing_find(&root, "config");
+    for (uint32_t i = 0; i < settings->count; i++) {
+        esk_topic_settings_compare(&differences, settings->texts[i], &config);
+    }
+    if (differences.size > 0) {
+        code = esk_print_error(ESK_EXIT_FAILED, "%s exists already, and was not changed%.*s",
+                               first_argument(session), (int)differences.size,
+                               (const char *)differences.data);
+    } else if (session->is_json) {
+        code = esk_session_print_answer(session);
+    } else {
+        esk_buffer_format(&session->out, "%s exists already\n", first_argument(session));
+        code = esk_session_flush(session);
+    }
+    esk_buffer_fini(&differences);
+    return code;
 }
 
 int esk_topic_create(struct esk_session *session) {

@@ -5,6 +5,7 @@
 #include "esk/cli/arguments.h"
 #include "esk/output/listing.h"
 #include "esk/output/table.h"
+#include "wire/json/copy.h"
 
 #include <string.h>
 
@@ -29,11 +30,10 @@ static enum esk_err write_quantity(struct esk_json_writer *writer,
     return ESK_OK;
 }
 
-static enum esk_err write_setting(struct esk_json_writer *writer, enum esk_setting_id id,
+static enum esk_err write_value(struct esk_json_writer *writer, enum esk_setting_id id,
                                   const char *text, struct esk_error *error) {
     const struct esk_setting *setting = &esk_topic_settings[id];
     union esk_setting_value value;
-    esk_json_write_key(writer, setting->name);
     if (setting->type == ESK_SETTING_TYPE_DURATION || setting->type == ESK_SETTING_TYPE_SIZE) {
         return write_quantity(writer, setting, text, error);
     }
@@ -100,13 +100,61 @@ enum esk_err esk_topic_settings_write(struct esk_json_writer *writer, const char
                             "'%s': this setting of Kafka has no effect in Esker; leave it out",
                             settings[i]);
         }
-        enum esk_err err = write_setting(writer, id, settings[i] + size + 1, error);
+        esk_json_write_key(writer, esk_topic_settings[id].name);
+        enum esk_err err = write_value(writer, id, settings[i] + size + 1, error);
         if (err != ESK_OK) {
             return err;
         }
     }
     esk_json_close_object(writer);
     return ESK_OK;
+}
+
+/* Replaces the JSON text of a value by a spelling that all equal values share. */
+static void normalize(enum esk_setting_id id, struct esk_buffer *json) {
+    struct esk_slice text = esk_buffer_slice(json);
+    union esk_setting_value value;
+    if (text.size >= 2 && text.data[0] == '"') {
+        text = esk_slice(text.data + 1, text.size - 2);
+    }
+    if (is_named(text, "null") || is_named(text, "-1")) {
+        json->size = 0;
+        esk_buffer_append_text(json, "unlimited");
+    } else if (esk_setting_parse(id, text, &value)) {
+        json->size = 0;
+        esk_setting_format(id, value, json);
+    }
+}
+
+void esk_topic_settings_compare(struct esk_buffer *out, const char *setting,
+                                const struct esk_json_value *config) {
+    const size_t size = strcspn(setting, "=");
+    struct esk_buffer wanted = {0}, actual = {0};
+    struct esk_json_value value;
+    struct esk_error error;
+    enum esk_setting_id id;
+    (void)esk_topic_settings_find(esk_slice(setting, size), &id);
+    const char *name = esk_topic_settings[id].name;
+    struct esk_json_writer writer = esk_json_writer(&actual);
+    if (esk_json_find(config, name, &value)) {
+        esk_json_copy(&writer, &value, ESK_JSON_AS_READ);
+    } else if (esk_json_count(config) > 1) { /* The broker omits most built-in defaults. */
+        struct esk_topic_config defaults;
+        esk_topic_config_init(&defaults);
+        esk_setting_format(id, esk_topic_config_get(&defaults, id), &actual);
+    } else {
+        esk_buffer_append_text(&actual, "hidden from you");
+    }
+    writer = esk_json_writer(&wanted);
+    (void)write_value(&writer, id, setting + size + 1, &error);
+    normalize(id, &wanted);
+    normalize(id, &actual);
+    if (!esk_slice_equal(esk_buffer_slice(&wanted), esk_buffer_slice(&actual))) {
+        esk_buffer_format(out, "; %s is %.*s, not %.*s", name, (int)actual.size,
+                          (const char *)actual.data, (int)wanted.size, (const char *)wanted.data);
+    }
+    esk_buffer_fini(&wanted);
+    esk_buffer_fini(&actual);
 }
 
 static const char *source_of(struct esk_slice name, const struct esk_json_value *changed) {

@@ -33,7 +33,7 @@ struct eski_consume_state {
     struct eski_member *member; /* nullptr unless consuming as a group member. */
     bool is_following;
     bool is_outdated; /* The group has rebalanced, so other members may own the partitions. */
-    bool has_stopped; /* At least one cursor was stopped, or a partition was left out. */
+    bool has_stopped; /* A cursor was stopped, or a partition or given offset is missing. */
     struct esk_printer printer;
     struct eski_csv_output *csv; /* nullptr without --csv */
     uint64_t left;               /* records that may still be printed */

@@ -186,7 +186,8 @@ bool eski_consume_add_new_partitions(struct eski_consume_state *consumer) {
     return true;
 }
 
-static void warn_if_deleted(const struct eski_consume_state *consumer,
+/* Returns whether the cursor's offset has been deleted, and then says so. */
+static bool report_deleted(const struct eski_consume_state *consumer,
                             const struct eski_cursor *cursor) {
     const uint64_t start = consumer->log_starts[cursor->partition % ESK_TOPIC_PARTITIONS_MAX];
     if (cursor->offset < start) {
@@ -195,6 +196,7 @@ static void warn_if_deleted(const struct eski_consume_state *consumer,
                               " have been deleted; reading continues at offset %" PRIu64,
                               consumer->topic, cursor->partition, cursor->offset, start - 1, start);
     }
+    return cursor->offset < start;
 }
 
 int eski_consume_from_commits(struct eski_consume_state *consumer, struct esk_retry *retry) {
@@ -217,7 +219,7 @@ int eski_consume_from_commits(struct eski_consume_state *consumer, struct esk_re
             cursor->offset = cursor->committed;
         }
         if (esk_json_find(&commits, partition, &root)) {
-            warn_if_deleted(consumer, cursor);
+            (void)report_deleted(consumer, cursor);
         }
     }
     return code;
@@ -328,13 +330,13 @@ static int identify_topic(struct eski_consume_state *consumer) {
 }
 
 /* Continuing from the end would skip what a recreated topic has got so far. */
-static int move_to_listed(const struct eski_consume_state *consumer, struct eski_cursor *cursor) {
+static int move_to_listed(struct eski_consume_state *consumer, struct eski_cursor *cursor) {
     const uint64_t listed = consumer->listed[cursor->partition % ESK_TOPIC_PARTITIONS_MAX];
     if (listed == 0) {
         return ESK_EXIT_DONE;
     }
     cursor->offset = listed - 1;
-    warn_if_deleted(consumer, cursor);
+    consumer->has_stopped |= report_deleted(consumer, cursor);
     return cursor->offset <= cursor->end
                ? ESK_EXIT_DONE
                : esk_print_error(ESK_EXIT_FAILED,
@@ -414,7 +416,7 @@ static int find_starts(struct eski_consume_state *consumer) {
         if (code == ESK_EXIT_DONE && consumer->listed != nullptr) {
             code = move_to_listed(consumer, cursor);
         } else if (start.kind == AT_OFFSET) {
-            warn_if_deleted(consumer, cursor);
+            consumer->has_stopped |= report_deleted(consumer, cursor);
         }
     }
     return code;

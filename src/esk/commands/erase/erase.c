@@ -199,8 +199,10 @@ static int run(struct eski_erase *erase) {
             "all records before an offset",
             erase->topic);
     }
+    bool has_letters = false;
     if (is_preview(erase)) {
-        return eski_erase_print_plan(erase);
+        code = eski_erase_find_letters(erase, &has_letters);
+        return code == ESK_EXIT_DONE ? eski_erase_print_plan(erase) : code;
     }
     advise_resuming(erase, ESK_EXIT_DONE, "if this run is interrupted,");
     code = eski_erase_write_tombstones(erase);
@@ -210,6 +212,14 @@ static int run(struct eski_erase *erase) {
     if (code != ESK_EXIT_DONE) {
         advise_resuming(erase, code, "the values are not erased yet; remove the obstacle, and");
         return code;
+    }
+    code = eski_erase_find_letters(erase, &has_letters);
+    if (code != ESK_EXIT_DONE || has_letters) {
+        return esk_print_error(
+            ESK_EXIT_FAILED, "the values are erased from %s, but %s", erase->topic,
+            has_letters ? "remain in those dead letters; when the other letters there are no longer "
+                          "needed, delete them all with esk topic trim --before end"
+                        : "the dead-letter topics could not be searched; repeat the command");
     }
     return eski_erase_print_result(erase);
 }

@@ -71,6 +71,8 @@ int eski_erase_check_write_access(struct eski_erase *erase);
 int eski_erase_check(struct eski_erase *erase);
 /* Has the nodes erase up to the targets, and waits for them. */
 int eski_erase_wait(struct eski_erase *erase);
+/* letters.c: names the partitions whose dead letters have values of the keys. */
+int eski_erase_find_letters(struct eski_erase *erase, bool *has_letters);
 
 /* --- report.c --- */
 
