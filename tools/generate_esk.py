@@ -87,8 +87,8 @@ DOCUMENT = """<!-- Made from definitions/esk.toml by tools/generate_esk.py; do n
 `esk help COMMAND` prints the section of this page for that command. Options and arguments may come
 in any order. Everything after `--` is an argument.
 
-A duration is a number followed by `ms`, `s`, `m`, `h` or `d`. A number without a unit means
-seconds, except in topic settings whose names end in `_ms`, where it means milliseconds. A size is
+A duration is a number followed by `ms`, `s`, `m`, `h` or `d`. The unit may be left out only
+for 0, and where the name has one, as in `--seconds` and `retention_ms`. A size is
 a number of bytes, optionally followed by `kB` to `TB` (powers of 1000), or by `KiB` to `TiB` or
 `K` to `T` (powers of 1024). The unit of a size may be in upper or lower case, as in `64k` and
 `1.5GiB`.

@@ -71,7 +71,11 @@ bool esk_quantity_read(const char *text, enum esk_quantity quantity, uint64_t *n
                    !ckd_add(number, *number, fraction * unit->factor / scale);
         }
     }
-    return false;
+    if (*at != '\0' || value != 0) {
+        return false;
+    }
+    *number = 0; /* A duration of 0 needs no unit. */
+    return true;
 }
 
 /* --- Edit distance, for correcting mistyped words --- */

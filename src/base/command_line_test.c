@@ -25,6 +25,7 @@ static void numbers_have_the_units_of_their_kind(void **) {
         {"64k", ESK_QUANTITY_BYTES, 65536},
         {"250ms", ESK_QUANTITY_MS, 250},
         {"2d", ESK_QUANTITY_MS, 172800000},
+        {"0", ESK_QUANTITY_MS, 0},
     };
     static const struct {
         const char *text;

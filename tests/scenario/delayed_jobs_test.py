@@ -351,7 +351,8 @@ def test_esk_sets_the_time(broker, client):
     first, second = (int(job["headers"][HEADER]) for job in client.consume("jobs")["records"])
     assert began_ms <= first - HOUR_MS <= now_ms() and second == began_ms + HOUR_MS
     for wrong in (["--delay", "367d"], ["--deliver-at", "soon"], ["--delay", "1s", "--binary"],
-                  ["--delay", "1s", "--deliver-at", "2030-01-01"]):
+                  ["--delay", "1s", "--deliver-at", "2030-01-01"], ["--delay", "2000"],
+                  ["--deliver-at", "20300101"]):
         assert broker.esk("produce", "jobs", *wrong, stdin="c\n", check=False).returncode == 2
 
 

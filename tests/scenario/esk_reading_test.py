@@ -95,7 +95,8 @@ def test_reading_begins_before_the_end(broker, client):
     assert broker.esk("consume", "t", "--offset", "-5").stdout.split() == list("cdefg")
     assert broker.esk("consume", "t", "-o-99").stdout.split() == list("abcdefg")
     assert broker.esk("topic", "tail", "t", "-o", "-1", "-n1").stdout == "g\n"
-    for wrong in ("-", "-1h", "@", "@-1", "@2026-02-30", "@2026-12-24T25:00", "@24-12-24"):
+    for wrong in ("-", "-1h", "@", "@-1", "@2026-02-30", "@2026-12-24T25:00", "@24-12-24",
+                  "@20270110", "@2027", "@202701100800", "@20270110080000"):
         result = broker.esk("consume", "t", "-o", wrong, check=False)
         assert result.returncode == 2 and "@-1h" in result.stderr, wrong
 

@@ -231,7 +231,7 @@ def test_esk_trims(broker, client):
     write(broker.kafka(), 10, 20, 30, 40)
     assert [trim(*options).returncode for options in ([], ["--before=soon"], ["--before=1"])] \
         == [2, 2, 1]
-    for before, start in (("1", "1"), ("@25", "2"), ("end", "4")):
+    for before, start in (("1", "1"), ("@1970-01-01T00:00:00.025Z", "2"), ("end", "4")):
         assert trim("-p", "0", "--before", before).stdout.split() \
             == ["PARTITION", "START", "END", "0", start, "4"]
 

@@ -20,10 +20,10 @@ bool esk_number_read(const char *text, enum esk_tool_type type, uint64_t *number
                              number);
 }
 
-/* Parses a duration without a unit as seconds. */
-static bool read_seconds(const char *text, uint64_t *ms) {
+/* Parses a duration without a unit, for an option such as --warmup-seconds whose name has one. */
+static bool read_seconds(const struct esk_tool_option *option, const char *text, uint64_t *ms) {
     uint64_t seconds;
-    return esk_quantity_read(text, ESK_QUANTITY_COUNT, &seconds) && !ckd_mul(ms, seconds, 1000);
+    return strstr(option->name, "seconds") != nullptr && esk_quantity_read(text, ESK_QUANTITY_COUNT, &seconds) && !ckd_mul(ms, seconds, 1000);
 }
 
 bool esk_command_is_of(const struct esk_tool_command *command, const char *word) {
@@ -74,11 +74,11 @@ static const char *wrong_value(const struct esk_tool_option *option, const char 
     case ESK_TOOL_SIZE:
     case ESK_TOOL_DURATION:
         if (!esk_number_read(text, option->type, number) &&
-            (option->type != ESK_TOOL_DURATION || !read_seconds(text, number))) {
+            (option->type != ESK_TOOL_DURATION || !read_seconds(option, text, number))) {
             return option->type == ESK_TOOL_INTEGER ? "not a whole number"
                    : option->type == ESK_TOOL_SIZE
                        ? "not a size (bytes, or such as 64k, 10MB, 1.5GiB)"
-                       : "not a duration (a whole number of seconds, or one with ms, s, m, h or d)";
+                       : "not a duration (a whole number with ms, s, m, h or d)";
         }
         return *number < option->min ? "too small" : *number > option->max ? "too large" : nullptr;
     case ESK_TOOL_CHOICE:

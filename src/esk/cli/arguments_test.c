@@ -60,7 +60,7 @@ static void options_may_surround_the_words(void **) {
 }
 
 static void a_short_option_may_have_an_attached_value(void **) {
-    assert_int_equal(PARSE("topic", "create", "-p3", "orders", "--timeout", "5"), ESK_OK);
+    assert_int_equal(PARSE("topic", "create", "-p3", "orders", "--timeout", "5s"), ESK_OK);
     assert_int_equal(esk_arguments_number(&arguments, "partitions"), 3);
     assert_int_equal(esk_arguments_number(&arguments, "timeout"), 5000);
     assert_int_equal(PARSE("bench", "produce", "-s2", "--warmup-seconds=2s"), ESK_OK);

@@ -29,15 +29,20 @@ static bool read_date(const char *text, int64_t *ms) {
     return is_valid;
 }
 
-/* Returns whether the text is a ten-digit number: the years 2001 to 2286 as seconds, but early 1970
- * as milliseconds. */
-static bool looks_like_seconds(const char *text) {
-    return strlen(text) == 10 && strspn(text, "0123456789") == 10;
-}
-
+/* Returns why a number was probably not meant as milliseconds since 1970, or "". Ten digits are the
+ * years 2001 to 2286 as seconds, and fewer digits are before May 1970 as milliseconds. */
 const char *esk_timestamp_hint(const char *text) {
-    return *text == '@' && looks_like_seconds(text + 1)
-               ? "; this looks like seconds since 1970: add 000 for milliseconds"
+    text += *text == '@';
+    const size_t size = strlen(text);
+    if (strspn(text, "0123456789") != size || strspn(text, "0") == size) {
+        return "";
+    }
+    if (size == 10) {
+        return "; this looks like seconds since 1970: add 000 for milliseconds";
+    }
+    const bool is_date_and_time = (size == 12 || size == 14) && strncmp(text, "20", 2) == 0;
+    return size < 10 || is_date_and_time
+               ? "; a number means milliseconds since 1970, so write a date with hyphens"
                : "";
 }
 
@@ -57,7 +62,7 @@ bool esk_timestamp_read(const char *text, int64_t now_ms, int64_t *ms) {
     }
     if (esk_quantity_read(text, ESK_QUANTITY_COUNT, &number)) {
         *ms = (int64_t)number;
-        return number <= INT64_MAX && !looks_like_seconds(text);
+        return number <= INT64_MAX && *esk_timestamp_hint(text) == '\0';
     }
     return read_date(text, ms);
 }

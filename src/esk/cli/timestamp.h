@@ -16,7 +16,7 @@ static inline uint64_t esk_steady_ms(void) {
 /* Parses a time, with an optional leading @, in one of three forms:
  * 2026-12-24[T08:00[:00[.000]][Z|+01:00]] (local time if it has no zone), a duration before now_ms
  * such as -1h, or milliseconds since 1970. Times before 1970 become 0. Returns false for other
- * text, and for a ten-digit number, which was probably meant as seconds. */
+ * text, and for a number that was probably meant as seconds or as a date. */
 bool esk_timestamp_read(const char *text, int64_t now_ms, int64_t *ms);
 /* Returns a hint, possibly empty, to append to the error for a text that esk_timestamp_read
  * rejected. */
