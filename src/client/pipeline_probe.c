@@ -132,7 +132,8 @@ void eski_probe_run(struct esk_pipeline *pipeline) {
     /* A server that has closed the greeting is no better than the silent one. */
     if (is_answered(pipeline, &probe->other) && probe->other.channel.fd >= 0) {
         struct esk_client_error error;
-        eski_client_fail(&error, ESK_CLIENT_CONNECT, "%s port %s does not respond, although another server does",
+        eski_client_fail(&error, ESK_CLIENT_CONNECT,
+                         "%s port %s does not respond, although another server does",
                          pipeline->target.host, pipeline->target.port);
         pipeline->is_server_failing = true;
         eski_pipeline_disconnect(pipeline, &error);

@@ -91,7 +91,6 @@ def test_an_ambiguous_file_gets_a_message_and_an_option_settles_it(client, send)
     assert "no column for --key-field .ID" in send(CLEAN, options=["--key-field", ".ID"]).stderr
     assert "ends before its --header-line" in send(CLEAN, options=["--header-line", "9"]).stderr
     assert len(objects(client)) == 7
-    assert "line 3 looks like a sum" in send("a,b\nx,1\nTotal,1\n").stderr
     send('a, "b,c"\n1, "2,3"\n')
     assert objects(client)[-1] == {"a": "1", "b,c": "2,3"}
     send('a,b\r\n\r\nx,y\r\n\r\n1,"p\r\nq\nr"\r\n')

@@ -121,7 +121,7 @@ def test_a_validated_topic_imports_under_any_name_with_its_history(broker, targe
     there = target.client()
     assert there.get("/subjects/common/versions").json == [1]
     assert there.get("/subjects/copy-value/versions/latest").json["schema"] == record("unused")
-    assert there.get("/config/copy-value?defaultToGlobal=false").status == 404
+    assert there.get("/config/copy-value").json == {"compatibilityLevel": "NONE"}
     assert there.get("/subjects/copy-value/versions").json == [2, 3, 4]
     take(target, export(broker), REGISTER, "copy")  # The validation now needs the deleted version.
     assert decoded(target, "copy") == 2 * decoded(broker, "t")

@@ -61,10 +61,11 @@ def test_an_erasure_fails_while_a_dead_letter_has_the_value(broker: Broker, poli
     client = broker.client()
     client.create_topic("people", cleanup_policy="compact")
     broker.esk("queue", "create", "workers", "people")
-    [letters] = set(client.get("/topics").json["topics"]) - {"people"}
+    [letters] = {topic["name"] for topic in client.get("/topics").json["topics"]} - {"people"}
     broker.esk("topic", "config", letters, f"cleanup_policy={policy}")
     client.produce("people", {"key": "ann", "value": "secret"})
-    lease = until(lambda: re.findall(r"l_\w+", broker.esk("queue", "take", "workers", "people").stdout))
+    take = "queue", "take", "workers", "people"
+    lease = until(lambda: re.findall(r"l_\w+", broker.esk(*take).stdout))
     broker.esk("queue", "ack", "workers", lease[0], "--action", "reject")
     until(lambda: client.values(letters) == ["secret"])
     client.produce("people", {"key": "bob", "value": "secret"})

@@ -56,7 +56,8 @@ def test_a_background_job_needs_yes(broker: Broker, esk: str) -> None:
 def test_the_tests_do_not_ask_whoever_runs_them(broker: Broker, esk: str) -> None:
     script = f"import conftest, os; conftest.leave_terminal(); os.system('{esk} topic delete t')"
     tests = pathlib.Path(__file__).parents[1]
-    _, screen = run_at_terminal(f'cd {tests} && {sys.executable} -B -c "{script}" </dev/null', b"n\n")
+    line = f'cd {tests} && {sys.executable} -B -c "{script}" </dev/null'
+    _, screen = run_at_terminal(line, b"n\n")
     assert "[y/N]" not in screen and broker.client().get("/topics/t").status == 404, screen
 
 

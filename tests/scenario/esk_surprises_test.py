@@ -45,7 +45,7 @@ def test_a_copy_warns_of_moved_keys_or_keeps_their_partitions(broker, client):
     client.produce("from", *({"key": f"k{n}", "value": str(n)} for n in range(30)))
     lines = broker.esk("consume", "from", "--json").stdout
     for topic, options in ("moved", []), ("kept", ["--keep-partitions"]):
-        client.create_topic(topic, 3)
+        client.create_topic(topic, 3, partitioner="fnv1a")
         warning = broker.esk("produce", topic, "--records", *options, stdin=lines).stderr
         is_same = all(client.values(topic, p) == client.values("from", p) for p in range(3))
         assert (is_same, warning.count("--keep-partitions")) == (bool(options), int(not options))

@@ -23,7 +23,8 @@ bool esk_number_read(const char *text, enum esk_tool_type type, uint64_t *number
 /* Parses a duration without a unit, for an option such as --warmup-seconds whose name has one. */
 static bool read_seconds(const struct esk_tool_option *option, const char *text, uint64_t *ms) {
     uint64_t seconds;
-    return strstr(option->name, "seconds") != nullptr && esk_quantity_read(text, ESK_QUANTITY_COUNT, &seconds) && !ckd_mul(ms, seconds, 1000);
+    return strstr(option->name, "seconds") != nullptr &&
+           esk_quantity_read(text, ESK_QUANTITY_COUNT, &seconds) && !ckd_mul(ms, seconds, 1000);
 }
 
 bool esk_command_is_of(const struct esk_tool_command *command, const char *word) {

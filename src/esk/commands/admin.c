@@ -38,7 +38,8 @@ int esk_group_list(struct esk_session *session) {
 }
 
 int esk_group_delete(struct esk_session *session) {
-    const int code = esk_confirm_names(session, "Delete the group", " with all offsets and queue state");
+    const int code =
+        esk_confirm_names(session, "Delete the group", " with all offsets and queue state");
     return code == ESK_EXIT_DONE ? esk_listing_delete_each(session, "/groups/", "deleted") : code;
 }
 
@@ -74,7 +75,9 @@ int esk_producer_list(struct esk_session *session) {
 
 int esk_producer_forget(struct esk_session *session) {
     const int code = esk_confirm_names(session, "Forget the producer", "");
-    return code == ESK_EXIT_DONE ? esk_listing_delete_each(session, "/admin/producers/", "forgotten") : code;
+    return code == ESK_EXIT_DONE
+               ? esk_listing_delete_each(session, "/admin/producers/", "forgotten")
+               : code;
 }
 
 int esk_raft_list(struct esk_session *session) {

@@ -126,7 +126,8 @@ int esk_group_offsets(struct esk_session *session) {
 
 int esk_group_delete_offsets(struct esk_session *session) {
     const char **arguments = session->arguments->arguments;
-    char *question = esk_text_format("Delete the offsets of %s for %s?", arguments[0], arguments[1]);
+    char *question =
+        esk_text_format("Delete the offsets of %s for %s?", arguments[0], arguments[1]);
     int code = esk_confirm(session, question);
     free(question);
     if (code != ESK_EXIT_DONE) {
@@ -135,7 +136,7 @@ int esk_group_delete_offsets(struct esk_session *session) {
     char *offsets = esk_path("/groups/", arguments[0], "/offsets/");
     char *path = esk_path(offsets, arguments[1], "");
     code = esk_listing_do(session, "DELETE", path, esk_slice(nullptr, 0),
-                              "%s now has no offsets for %s", arguments[0], arguments[1]);
+                          "%s now has no offsets for %s", arguments[0], arguments[1]);
     free(path);
     free(offsets);
     return code;

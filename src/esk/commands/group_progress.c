@@ -286,7 +286,9 @@ static int write_request(const struct esk_arguments *arguments, bool is_dry_run,
 
 static int confirm_seek(const struct esk_session *session, bool creates) {
     const char **arguments = session->arguments->arguments;
-    char *question = esk_text_format(creates ? "Create the group %s at %s?" : "Move the group %s to %s?", arguments[0], arguments[1]);
+    char *question =
+        esk_text_format(creates ? "Create the group %s at %s?" : "Move the group %s to %s?",
+                        arguments[0], arguments[1]);
     const int code = esk_confirm(session, question);
     free(question);
     return code;

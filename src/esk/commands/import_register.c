@@ -141,6 +141,28 @@ static int delete_version(struct esk_schema_list *registry, const struct eski_im
     return esk_schema_list_status(registry) == 403 ? check_posted(registry, code) : code;
 }
 
+/* Gives a new subject its exported level. That precedes its first version, because a repeated run
+ * could not tell the subject from one whose owner wants the registry's level. */
+static int copy_level(struct esk_schema_list *registry, const struct eski_import_step *step) {
+    const char *level = step->schema != nullptr ? step->schema->compatibility : "", *own;
+    struct esk_tool_versions versions;
+    if (*level == '\0' || strspn(level, "ABCDEFGHIJKLMNOPQRSTUVWXYZ_") != strlen(level)) {
+        return ESK_EXIT_DONE;
+    }
+    int code = esk_schema_list_fetch_level(registry, step->subject, &own);
+    if (code != ESK_EXIT_DONE || *own != '\0') {
+        return code;
+    }
+    code = esk_schema_list_fetch_subject(registry, step->subject, false, &versions);
+    if (code != ESK_EXIT_DONE || versions.count > 0 ||
+        write_setting(registry, step->subject, &no_compatibility, level) == ESK_EXIT_DONE) {
+        return code;
+    }
+    return esk_print_error(ESK_EXIT_FAILED,
+                           "first let an admin run: esk schema compatibility %s --set %s",
+                           step->subject, level);
+}
+
 static int run_step(struct eski_import_schemas *schemas, struct eski_import_step *step) {
     struct esk_schema_list *registry = &schemas->registry;
     struct esk_tool_schema *result = nullptr;
@@ -189,7 +211,8 @@ int eski_import_schemas_register(struct eski_import_schemas *schemas) {
     }
     int code = eski_import_plan(schemas, &step);
     for (; code == ESK_EXIT_DONE && step != nullptr; step = step->next) {
-        code = esk_interrupted() ? ESK_EXIT_FAILED : run_step(schemas, step);
+        code = esk_interrupted() ? ESK_EXIT_FAILED : copy_level(&schemas->registry, step);
+        code = code == ESK_EXIT_DONE ? run_step(schemas, step) : code;
     }
     for (size_t i = 0; i < carried->count; i++) { /* A second spelling shares its version's copy. */
         struct esk_tool_schema *schema = carried->schemas[i];

@@ -164,6 +164,8 @@ int esk_key_list(struct esk_session *session) {
 
 int esk_api_key_revoke(struct esk_session *session) {
     /* The question does not repeat the arguments, which may be secrets. */
-    const int code = esk_confirm(session, session->arguments->count > 1 ? "Revoke the keys?" : "Revoke the key?");
-    return code == ESK_EXIT_DONE ? esk_listing_delete_each(session, "/admin/keys/", "revoked") : code;
+    const int code = esk_confirm(session, session->arguments->count > 1 ? "Revoke the keys?"
+                                                                        : "Revoke the key?");
+    return code == ESK_EXIT_DONE ? esk_listing_delete_each(session, "/admin/keys/", "revoked")
+                                 : code;
 }

@@ -31,7 +31,7 @@ static enum esk_err write_quantity(struct esk_json_writer *writer,
 }
 
 static enum esk_err write_value(struct esk_json_writer *writer, enum esk_setting_id id,
-                                  const char *text, struct esk_error *error) {
+                                const char *text, struct esk_error *error) {
     const struct esk_setting *setting = &esk_topic_settings[id];
     union esk_setting_value value;
     if (setting->type == ESK_SETTING_TYPE_DURATION || setting->type == ESK_SETTING_TYPE_SIZE) {

@@ -78,8 +78,9 @@ static int confirm_ids(const struct esk_session *session, struct esk_slice ids) 
     for (size_t i = 0; i < ids.size; i++) {
         count += ids.data[i] == 0;
     }
-    char *question = count == 1 ? esk_text_format("Abort the transaction %s?", (const char *)ids.data)
-                                : esk_text_format("Abort %zu transactions?", count);
+    char *question = count == 1
+                         ? esk_text_format("Abort the transaction %s?", (const char *)ids.data)
+                         : esk_text_format("Abort %zu transactions?", count);
     const int code = esk_confirm(session, question);
     free(question);
     return code;
@@ -92,7 +93,7 @@ int esk_txn_abort(struct esk_session *session) {
     }
     if (arguments->count > 0) {
         const int code = esk_confirm_names(session, "Abort the transaction", "");
-    return code == ESK_EXIT_DONE ? esk_listing_delete_each(session, PATH "/", "aborted") : code;
+        return code == ESK_EXIT_DONE ? esk_listing_delete_each(session, PATH "/", "aborted") : code;
     }
     struct esk_buffer ids = {0};
     int worst = find_hanging(session, esk_arguments_number(arguments, "older-than"), &ids);

@@ -97,5 +97,6 @@ int esk_user_list(struct esk_session *session) {
 
 int esk_user_delete(struct esk_session *session) {
     const int code = esk_confirm_names(session, "Delete the user", "");
-    return code == ESK_EXIT_DONE ? esk_listing_delete_each(session, "/admin/users/", "deleted") : code;
+    return code == ESK_EXIT_DONE ? esk_listing_delete_each(session, "/admin/users/", "deleted")
+                                 : code;
 }

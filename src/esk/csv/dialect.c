@@ -11,7 +11,7 @@
  * A title such as "Sales report, March 2026" has several cells, and so passes for the header. A row
  * of names below it is a rival if it is set off by a blank row, or lacks the title's spaces after
  * the delimiters. With both signs, the rival is the header. With one, the file is ambiguous if the
- * title or the row below the rival has a number. Only a rival holds the input back for another row.
+ * title or the row below the rival has a number. A rival holds the input back for another row.
  */
 #include "esk/csv/syntax_private.h"
 
@@ -40,11 +40,32 @@ struct trial {
     bool is_rival_set_off, is_rival_unspaced, is_rival_confirmed;
 };
 
+static bool is_address(struct esk_slice cell) {
+    if (cell.size < 5 || memchr(cell.data, ' ', cell.size) != nullptr) {
+        return false;
+    }
+    const uint8_t *at = memchr(cell.data, '@', cell.size);
+    /* OData and JSON-LD have names such as "owner@odata.bind" and "@id". */
+    return (at != nullptr && at > cell.data &&
+            memchr(at, '.', cell.size - (size_t)(at - cell.data)) != nullptr &&
+            memmem(cell.data, cell.size, "@odata.", 7) == nullptr) ||
+           memmem(cell.data, cell.size, "://", 3) != nullptr;
+}
+
+static bool is_uuid(struct esk_slice cell) {
+    bool fits = cell.size == 36;
+    for (size_t i = 0; fits && i < cell.size; i++) {
+        const bool is_hyphen = i == 8 || i == 13 || i == 18 || i == 23;
+        fits = is_hyphen ? cell.data[i] == '-' : isxdigit(cell.data[i]) != 0;
+    }
+    return fits;
+}
+
 bool eski_csv_looks_like_data(struct esk_slice cell) {
     bool has_digit = false;
     for (size_t i = 0; i < cell.size; i++) {
         if (!isdigit(cell.data[i]) && memchr("+-.,:/ ", cell.data[i], 7) == nullptr) {
-            return false;
+            return is_address(cell) || is_uuid(cell);
         }
         has_digit |= isdigit(cell.data[i]) != 0;
     }

@@ -26,6 +26,7 @@ struct esk_csv_reader {
     bool is_whole;
     bool has_given_header, has_bom;
     bool doubts_header; /* The header looks like data, and no note has said so yet. */
+    bool may_be_own;    /* esk may have written the file, so each row is a record. */
     struct eski_csv_layout layout;
     struct esk_csv_dialect dialect;
     uint64_t utf8_line;          /* The first line with valid UTF-8 beyond ASCII, or 0. */
@@ -41,6 +42,7 @@ struct esk_csv_reader {
     struct esk_slice *names, *cells; /* Only those of the named columns. */
     bool *is_quoted;                 /* For each of `cells`. */
     size_t name_count;
+    struct eski_csv_sums sums;
 };
 
 struct esk_csv_reader *esk_csv_reader_create(struct esk_csv_options options) {
@@ -158,6 +160,9 @@ static enum esk_err choose_dialect(struct esk_csv_reader *reader, struct esk_err
         text = esk_slice(text.data + 5, text.size - 5);
     }
     enum esk_err err = eski_csv_detect(text, is_whole, &options, &reader->layout, error);
+    if (err == ESK_OK && !reader->has_given_header) {
+        err = eski_csv_check_header(text, is_whole, &options, reader->has_bom, error);
+    }
     if (err == ESK_OK) {
         reader->options = options;
         reader->scanner = (struct eski_csv_scanner){
@@ -189,8 +194,9 @@ static enum esk_err take_header(struct esk_csv_reader *reader, struct esk_error 
     struct esk_map seen = {0};
     enum esk_err err =
         scanner->fault ? esk_fail(error, ESK_ERR_INVALID, "%s", scanner->fault) : ESK_OK;
-    bool is_typed = scanner->delimiter == ',' && !scanner->ends_in_cr &&
-                    scanner->space_count == 0 && is_all_quoted(row);
+    const bool is_typed = eski_csv_is_typed(scanner);
+    reader->sums.columns =
+        esk_arena_alloc_array(&reader->arena, row->count, sizeof *reader->sums.columns);
     reader->dialect =
         (struct esk_csv_dialect){.delimiter = scanner->delimiter, .is_typed = is_typed};
     reader->is_quoted = esk_arena_alloc_array(&reader->arena, row->count, sizeof(bool));
@@ -218,8 +224,9 @@ static enum esk_err take_header(struct esk_csv_reader *reader, struct esk_error 
     }
     esk_map_fini(&seen);
     /* esk may write a name such as "2025", but its files begin with a byte order mark. */
-    bool may_be_own = is_typed && (reader->has_bom || reader->options.is_piped);
-    return err != ESK_OK || ((!reader->doubts_header || may_be_own) && reader->name_count > 0)
+    reader->may_be_own = is_typed && (reader->has_bom || reader->options.is_piped);
+    return err != ESK_OK ||
+                   ((!reader->doubts_header || reader->may_be_own) && reader->name_count > 0)
                ? err
                : esk_fail(error, ESK_ERR_INVALID,
                           "it looks like data, and not like the names of columns; add a header, "
@@ -284,6 +291,13 @@ static enum esk_csv_event take_row(struct esk_csv_reader *reader, struct esk_csv
     row->cells = reader->cells;
     row->is_quoted = reader->is_quoted;
     row->count = count;
+    if (!reader->may_be_own && eski_csv_sums_add(&reader->sums, row) &&
+        (!row->is_quoted[0] || is_all_quoted(row))) {
+        esk_error_set(error, ESK_ERR_INVALID,
+                      "it has the sums of the rows above it; if it is a record, put only its first "
+                      "cell in quotes");
+        return ESK_CSV_BAD_ROW;
+    }
     return ESK_CSV_ROW;
 }
 

@@ -127,3 +127,8 @@ bool eski_csv_scan(struct eski_csv_scanner *scanner, struct esk_slice text, bool
     end_row(scanner);
     return true;
 }
+
+bool eski_csv_is_typed(const struct eski_csv_scanner *scanner) {
+    return scanner->delimiter == ',' && !scanner->ends_in_cr && scanner->space_count == 0 &&
+           memchr(scanner->row.is_quoted, false, scanner->row.count) == nullptr;
+}

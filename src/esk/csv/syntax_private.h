@@ -33,8 +33,11 @@ void eski_csv_scanner_fini(struct eski_csv_scanner *scanner);
 /* Returns whether the last row has nothing but delimiters and spaces. */
 bool eski_csv_is_blank(const struct eski_csv_scanner *scanner);
 
-/* Returns whether the cell is a number, a date or a time, which no column is expected to be named.
- */
+/* Returns whether the last row is a header as esk and R write it; see struct esk_csv_dialect. */
+bool eski_csv_is_typed(const struct eski_csv_scanner *scanner);
+
+/* Returns whether the cell is a number, a date, a time, a mail address, a URL or a UUID, which no
+ * column is expected to be named. */
 bool eski_csv_looks_like_data(struct esk_slice cell);
 
 struct eski_csv_layout {
@@ -45,3 +48,20 @@ struct eski_csv_layout {
  * ESK_ERR_AGAIN if it needs more text, and ESK_ERR_INVALID if the file is ambiguous. */
 enum esk_err eski_csv_detect(struct esk_slice text, bool is_whole, struct esk_csv_options *options,
                              struct eski_csv_layout *layout, struct esk_error *error);
+/* Returns ESK_ERR_INVALID if the rows below a detected header put it in doubt, and ESK_ERR_AGAIN if
+ * it needs more text. */
+enum esk_err eski_csv_check_header(struct esk_slice text, bool is_whole,
+                                   const struct esk_csv_options *options, bool has_bom,
+                                   struct esk_error *error);
+
+/* Each array has the sum with the point as the decimal mark, and that with the comma. */
+struct eski_csv_column_sums {
+    double whole[2];
+    double section[2]; /* Since the last row of sums. */
+};
+struct eski_csv_sums {
+    struct eski_csv_column_sums *columns; /* One for each cell of a row; zeroed at first. */
+    uint64_t row_count;
+};
+/* Adds a row to the sums, or else returns true because it has the sums of the rows above it. */
+bool eski_csv_sums_add(struct eski_csv_sums *sums, const struct esk_csv_row *row);

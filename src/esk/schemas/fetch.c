@@ -137,3 +137,14 @@ int esk_schema_list_fetch_subject(struct esk_schema_list *list, const char *subj
                ? mark_deleted(list, subject, versions)
                : code;
 }
+
+int esk_schema_list_fetch_level(struct esk_schema_list *list, const char *subject,
+                                const char **level) {
+    struct esk_json_value root;
+    char *path = esk_path("/config/", subject, "?defaultToGlobal=false");
+    const int code = esk_schema_list_call(list, "GET", path, esk_slice(nullptr, 0), &root);
+    const struct esk_slice text = esk_json_field_text(&root, "compatibilityLevel");
+    *level = text.size > 0 ? esk_arena_text(&list->arena, text) : "";
+    free(path);
+    return code;
+}

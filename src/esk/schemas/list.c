@@ -79,6 +79,7 @@ struct esk_tool_schema *esk_schema_list_parse(struct esk_schema_list *list,
         .is_deleted = is_true(object, "deleted"),
         .is_of_keys = is_true(object, "of_keys"),
         .is_of_values = is_true(object, "of_values"),
+        .compatibility = (const char *)text_of(list, object, "compatibility").data,
         .type = ESK_SCHEMA_AVRO,
         .text = text_of(list, object, "schema"),
     };
@@ -171,6 +172,10 @@ void esk_schema_list_write(const struct esk_schema_list *list, size_t first,
         write_if_true(&writer, "deleted", schema->is_deleted);
         write_if_true(&writer, "of_keys", schema->is_of_keys);
         write_if_true(&writer, "of_values", schema->is_of_values);
+        if (*schema->compatibility != '\0') {
+            esk_json_write_key(&writer, "compatibility");
+            esk_json_write_text(&writer, schema->compatibility);
+        }
         esk_tool_schema_write(schema, false, &writer);
         esk_json_close_object(&writer);
     }

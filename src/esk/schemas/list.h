@@ -28,6 +28,7 @@ struct esk_tool_schema {
     bool has_guid;
     bool is_deleted;
     bool is_of_keys, is_of_values; /* It is a version of the topic's key or value subject. */
+    const char *compatibility;     /* The subject's own level in an export; "" if it has none. */
     enum esk_schema_type type;
     struct esk_slice text;
     struct esk_tool_reference *references;
@@ -100,6 +101,9 @@ int esk_schema_list_call(struct esk_schema_list *list, const char *method, const
                          struct esk_slice body, struct esk_json_value *root);
 int esk_schema_list_status(const struct esk_schema_list *list); /* Of the last response. */
 int esk_schema_list_refuse(const struct esk_schema_list *list);
+/* Sets *level to the subject's own compatibility level in the list's arena, or to "". */
+int esk_schema_list_fetch_level(struct esk_schema_list *list, const char *subject,
+                                const char **level);
 /* These add a schema with its references, unless the list has it. *schema is nullptr if the
  * registry lacks the schema or hides it from the caller. */
 int esk_schema_list_fetch(struct esk_schema_list *list, const char *subject, uint32_t version,

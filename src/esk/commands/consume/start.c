@@ -188,7 +188,7 @@ bool eski_consume_add_new_partitions(struct eski_consume_state *consumer) {
 
 /* Returns whether the cursor's offset has been deleted, and then says so. */
 static bool report_deleted(const struct eski_consume_state *consumer,
-                            const struct eski_cursor *cursor) {
+                           const struct eski_cursor *cursor) {
     const uint64_t start = consumer->log_starts[cursor->partition % ESK_TOPIC_PARTITIONS_MAX];
     if (cursor->offset < start) {
         (void)esk_print_error(0,

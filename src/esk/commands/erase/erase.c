@@ -217,9 +217,10 @@ static int run(struct eski_erase *erase) {
     if (code != ESK_EXIT_DONE || has_letters) {
         return esk_print_error(
             ESK_EXIT_FAILED, "the values are erased from %s, but %s", erase->topic,
-            has_letters ? "remain in those dead letters; when the other letters there are no longer "
-                          "needed, delete them all with esk topic trim --before end"
-                        : "the dead-letter topics could not be searched; repeat the command");
+            has_letters
+                ? "remain in those dead letters; when the other letters there are no longer "
+                  "needed, delete them all with esk topic trim --before end"
+                : "the dead-letter topics could not be searched; repeat the command");
     }
     return eski_erase_print_result(erase);
 }

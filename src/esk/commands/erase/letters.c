@@ -10,7 +10,9 @@
 #include <stdlib.h>
 
 #define TOPIC_HEADER "__dlq.errors.topic"
-#define KEY_HEADER "__dlq.errors.key" /* In a compacted topic, a letter's key is in this header. */
+#define KEY_HEADER                                                                                 \
+    "__dlq.errors.key" /* In a compacted topic, a letter's key is in this header.                  \
+                        */
 
 struct letter_search {
     struct eski_erase *erase;
@@ -105,14 +107,15 @@ static int search_topic(struct letter_search *search, const char *topic) {
 int eski_erase_find_letters(struct eski_erase *erase, bool *has_letters) {
     struct letter_search search = {.erase = erase};
     struct esk_buffer names = {0};
-    struct esk_json_value root, name;
+    struct esk_json_value root, row;
     int code = esk_retry_call(&erase->retry, "GET", "/topics", esk_slice(nullptr, 0), &root);
     if (code != ESK_EXIT_DONE) {
         return code;
     }
     for (struct esk_json_iterator each = esk_json_field_elements(&root, "topics");
-         esk_json_next_element(&each, &name) && name.type == ESK_JSON_STRING;) {
-        esk_buffer_append(&names, name.string.data, name.string.size);
+         esk_json_next_element(&each, &row);) {
+        const struct esk_slice name = esk_json_field_text(&row, "name");
+        esk_buffer_append(&names, name.data, name.size);
         esk_buffer_u8(&names, '\0');
     }
     for (size_t i = 0; i < erase->key_count; i++) {

@@ -13,7 +13,6 @@
 #include <inttypes.h>
 #include <stdcountof.h>
 #include <stdlib.h>
-#include <strings.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -40,7 +39,6 @@ struct eski_csv_input {
         struct eski_csv_prescan prescan; /* It has a reader only for a pipe. */
         bool has_header;
         uint64_t from_line;
-        uint64_t total_line; /* The line of the last row if that looks like a sum; otherwise 0. */
         uint64_t held_bytes, waited_ms;
     } current;
 };
@@ -172,10 +170,6 @@ void eski_csv_input_destroy(struct eski_csv_input *input) {
 
 /* --- Rows --- */
 
-static bool is_word(struct esk_slice text, const char *word) {
-    return text.size == strlen(word) && strncasecmp((const char *)text.data, word, text.size) == 0;
-}
-
 static int take_header(struct eski_csv_input *input, const struct esk_csv_row *row) {
     struct esk_error error;
     if (eski_csv_table_bind(input->table, row, esk_csv_reader_dialect(input->current.reader),
@@ -194,9 +188,6 @@ static int take_header(struct eski_csv_input *input, const struct esk_csv_row *r
 static int take_value(struct eski_csv_input *input, const struct esk_csv_row *row,
                       const struct eski_csv_value *value) {
     struct eski_produce_state *producer = input->producer;
-    bool is_sum = is_word(row->cells[0], "total") || is_word(row->cells[0], "grand total") ||
-                  is_word(row->cells[0], "sum");
-    input->current.total_line = is_sum ? row->line : 0;
     if (value->older_version != 0 && !input->has_noted_version) {
         input->has_noted_version = true;
         (void)esk_print_error(0,
@@ -288,11 +279,6 @@ static int take_bytes(struct eski_csv_input *input, struct esk_slice bytes, bool
 int eski_csv_input_end(struct eski_csv_input *input) {
     const struct current *current = &input->current;
     int code = current->reader ? take_bytes(input, esk_slice(nullptr, 0), true) : ESK_EXIT_DONE;
-    if (code == ESK_EXIT_DONE && current->total_line != 0) {
-        (void)esk_print_error(0,
-                              "%s, line %" PRIu64 " looks like a sum, but it becomes a record too",
-                              current->name, current->total_line);
-    }
     close_current(input);
     return code;
 }

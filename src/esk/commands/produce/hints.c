@@ -11,6 +11,8 @@
 
 /* A longer beginning of a document is refused without a look at its end. */
 #define DOCUMENT_BYTES_MAX (8 * 1024 * 1024)
+/* So many bytes of blank lines and comments are held back, to see whether a document follows. */
+#define PREAMBLE_BYTES_MAX 4096
 
 /* Returns whether the object has "value", and either has "key" or has only record fields. */
 static bool looks_like_record(const struct esk_json_value *object) {
@@ -89,11 +91,50 @@ static struct esk_slice without_leading_space(struct esk_slice text) {
     return esk_slice(text.data + at, text.size - at);
 }
 
+static bool begins_with(struct esk_slice text, const char *start) {
+    return text.size >= strlen(start) && memcmp(text.data, start, strlen(start)) == 0;
+}
+
+/* Skips blank lines, comments and the opening of a Markdown code block. The result is empty if
+ * nothing else has arrived yet. */
+static struct esk_slice without_preamble(struct esk_slice text) {
+    for (;;) {
+        text = without_leading_space(text);
+        const bool is_block = begins_with(text, "/*");
+        if (!is_block && !begins_with(text, "#") && !begins_with(text, "//") &&
+            !begins_with(text, "```")) {
+            return text;
+        }
+        const uint8_t *end =
+            is_block ? memmem(text.data, text.size, "*/", 2) : memchr(text.data, '\n', text.size);
+        const size_t size = end != nullptr ? (size_t)(end - text.data) + 1 + is_block : text.size;
+        text = esk_slice(text.data + size, text.size - size);
+    }
+}
+
+static bool opens_json(struct esk_slice text) {
+    return begins_with(text, "{") || begins_with(text, "[");
+}
+
+bool eski_begins_json_lines(struct esk_slice start) {
+    struct esk_slice line = without_preamble(start);
+    struct esk_json_fault fault;
+    if (!opens_json(line)) {
+        return false;
+    }
+    const uint8_t *end = memchr(line.data, '\n', line.size);
+    line.size = end != nullptr ? (size_t)(end - line.data) : line.size;
+    return esk_json_validate(line, &fault);
+}
+
 enum esk_err eski_refuse_document(const char *name, struct esk_slice start, bool is_whole,
                                   struct esk_error *error) {
-    struct esk_slice text = without_leading_space(start);
+    struct esk_slice text = without_preamble(start);
     struct esk_json_fault fault;
-    if (text.size == 0 || (text.data[0] != '{' && text.data[0] != '[')) {
+    if (text.size == 0 && !is_whole && start.size < PREAMBLE_BYTES_MAX) {
+        return ESK_ERR_AGAIN;
+    }
+    if (!opens_json(text)) {
         return ESK_OK;
     }
     const uint8_t *first_end = memchr(text.data, '\n', text.size);
@@ -132,7 +173,7 @@ enum esk_err eski_refuse_document(const char *name, struct esk_slice start, bool
 
 enum esk_err eski_refuse_array(const char *name, struct esk_slice start, bool is_whole,
                                struct esk_error *error) {
-    const struct esk_slice text = without_leading_space(start);
-    return text.size > 0 && text.data[0] == '[' ? eski_refuse_document(name, start, is_whole, error)
-                                                : ESK_OK;
+    return begins_with(without_preamble(start), "{")
+               ? ESK_OK
+               : eski_refuse_document(name, start, is_whole, error);
 }

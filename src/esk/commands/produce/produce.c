@@ -40,6 +40,7 @@ struct command {
     struct esk_buffer object; /* With takes_records: the lines so far of an indented record. */
     struct eski_input_line object_origin;
     bool takes_plain_lines; /* No option specifies the line format. */
+    bool is_json_lines;     /* The current file begins with a line of JSON. */
     bool has_warned_text;
     bool has_warned_bytes;
     bool has_warned_attempts;
@@ -230,7 +231,8 @@ static int take_record(struct eski_produce_state *producer, struct esk_slice lin
     struct command *command = ESK_CONTAINER(producer, struct command, producer);
     struct esk_tool_record record;
     struct esk_error error;
-    bool has_text = command->csv == nullptr || line.size > 0;
+    bool has_text = command->csv != nullptr ? line.size > 0
+                                            : !(command->is_json_lines && esk_text_is_blank(line));
     if (has_text && read_line(command, line, &record, &error) == ESK_OK &&
         read_partition_header(command, &record, &error) == ESK_OK &&
         check_for_encoding(producer, &record, &error) == ESK_OK) {
@@ -302,6 +304,11 @@ static int take_line(struct eski_produce_state *producer, struct esk_slice line)
     if (producer->lines.gives_files && producer->request.encodes) {
         const size_t mark = esk_text_bom_size(line);
         line = esk_slice(line.data + mark, line.size - mark);
+    }
+    if (producer->lines.number == 1 && !producer->lines.keeps_bytes) {
+        const struct esk_buffer *read = &producer->lines.buffer;
+        command->is_json_lines = eski_begins_json_lines(
+            esk_slice(line.data, (size_t)(read->data + read->size - line.data)));
     }
     look_for_records(command, line); /* A resumed run must read the lines as the first run did. */
     if (producer->lines.path_index == 1 && producer->lines.number < command->from_line) {
@@ -546,7 +553,8 @@ int esk_produce(struct esk_session *session) {
         return esk_print_error(ESK_EXIT_FAILED, "%s; nothing was sent", error.text);
     }
     struct esk_client *binary = nullptr;
-    if (esk_arguments_number(arguments, "binary") && !(binary = esk_binary_open(session, nullptr))) {
+    if (esk_arguments_number(arguments, "binary") &&
+        !(binary = esk_binary_open(session, nullptr))) {
         return ESK_EXIT_FAILED;
     }
     session->was_reached = binary != nullptr;

@@ -97,6 +97,11 @@ int eski_produce_partitioner(const struct esk_json_value *config);
 /* Sets producer->route, the partition count and partitioner, from a topic's description. */
 int eski_produce_take_route(struct eski_produce_state *producer,
                             const struct esk_json_value *topic);
+/* Fetches the topic's description over HTTP, and sets producer->route from it. */
+int eski_produce_describe(struct eski_produce_state *producer, struct esk_json_value *topic);
+/* For `esk produce`: fails if the pending records are a dump that shows another partitioner than
+ * the one to which they would fix a new topic. */
+int eski_produce_check_partitioner(struct eski_produce_state *producer);
 /* Gives the record its key of --idempotency-key, in producer->arena, if it is to have one. */
 void eski_produce_give_key(struct eski_produce_state *producer, struct esk_tool_record *record);
 /* Assigns partitions and sequences to the pending records, unless routing can be left to the
@@ -164,3 +169,6 @@ enum esk_err eski_refuse_document(const char *name, struct esk_slice start, bool
                                   struct esk_error *error);
 enum esk_err eski_refuse_array(const char *name, struct esk_slice start, bool is_whole,
                                struct esk_error *error);
+/* Returns whether the first line of a file that is neither blank nor a comment is a JSON object or
+ * array. */
+bool eski_begins_json_lines(struct esk_slice start);

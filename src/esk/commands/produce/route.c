@@ -52,6 +52,13 @@ int eski_produce_take_route(struct eski_produce_state *producer,
     return ESK_EXIT_DONE;
 }
 
+int eski_produce_describe(struct eski_produce_state *producer, struct esk_json_value *topic) {
+    char *path = esk_path("/topics/", producer->topic, "?partial=true");
+    int code = esk_retry_call(&producer->retry, "GET", path, esk_slice(nullptr, 0), topic);
+    free(path);
+    return code == ESK_EXIT_DONE ? eski_produce_take_route(producer, topic) : code;
+}
+
 static int describe_over_es01(struct eski_produce_state *producer) {
     struct esk_client_topic topic;
     struct esk_client_error error;
@@ -84,10 +91,7 @@ static int refresh_route(struct eski_produce_state *producer) {
     if (producer->binary != nullptr) {
         return describe_over_es01(producer);
     }
-    char *path = esk_path("/topics/", producer->topic, "?partial=true");
-    int code = esk_retry_call(&producer->retry, "GET", path, esk_slice(nullptr, 0), &root);
-    free(path);
-    return code == ESK_EXIT_DONE ? eski_produce_take_route(producer, &root) : code;
+    return eski_produce_describe(producer, &root);
 }
 
 /* Returns -1 for a key if the topic's partitioner is unknown. */

@@ -206,8 +206,8 @@ static struct esk_client_record *binary_records(struct eski_produce_state *produ
             .value_size = record->value.size,
             .partition =
                 record->partition < 0 ? ESK_CLIENT_PARTITION_ANY : (int32_t)record->partition,
-            .sequence = has_sequences ? producer->request.records[i].sequence
-                                      : ESK_CLIENT_SEQUENCE_NONE,
+            .sequence =
+                has_sequences ? producer->request.records[i].sequence : ESK_CLIENT_SEQUENCE_NONE,
         };
     }
     return records;
@@ -218,8 +218,8 @@ static bool leaves_doubt(const struct eski_produce_state *producer,
                          const struct esk_client_error *error) {
     return error->code == ESK_CLIENT_LOST || error->code == ESK_CLIENT_TIMEOUT ||
            esk_es01_error_written(esk_slice_text(error->text)) != ESK_ES01_WRITTEN_NOTHING ||
-           (producer->producer_id[0] != '\0' && (esk_client_code_retriable(error->code) ||
-                                                 error->code == ESK_CLIENT_SEQUENCE_TOO_LOW));
+           (producer->producer_id[0] != '\0' &&
+            (esk_client_code_retriable(error->code) || error->code == ESK_CLIENT_SEQUENCE_TOO_LOW));
 }
 
 static int send_binary(struct eski_produce_state *producer) {
@@ -425,6 +425,10 @@ static int send_singly(struct eski_produce_state *producer) {
 int eski_produce_send(struct eski_produce_state *producer) {
     if (producer->request.record_count == 0) {
         return ESK_EXIT_DONE;
+    }
+    if (producer->requests == 0 && !producer->is_import &&
+        eski_produce_check_partitioner(producer) != ESK_EXIT_DONE) {
+        return esk_print_error(ESK_EXIT_FAILED, "nothing was sent");
     }
     int code = send_routed(producer, eski_produce_route(producer));
     code = code == SPLIT ? send_singly(producer) : code;

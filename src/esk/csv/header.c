@@ -1,0 +1,160 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Compares a detected header with the rows below it, to notice a file without a header, a title
+ * that has as many cells as the table, and a row of units. A first row without any number holds the
+ * input back for up to three more rows. */
+#include "esk/csv/syntax_private.h"
+
+#include "esk/cli/text.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <strings.h>
+
+#define LATER_ROWS_MIN 2
+#define LATER_ROWS_MAX 3
+
+static const char *const missing_values[] = {"na",   "n/a", "n.a.", "#n/a", "\\n",     "null",
+                                             "none", "nil", "nan",  "inf",  "unknown", "missing",
+                                             "tbd",  "-",   "--",   "?",    ".",       nullptr};
+static const char *const usual_names[] = {
+    "id",     "name",        "first name", "last name", "first_name", "last_name", "email",
+    "e-mail", "mail",        "phone",      "address",   "street",     "city",      "country",
+    "date",   "time",        "timestamp",  "amount",    "price",      "quantity",  "status",
+    "type",   "description", "column",     "field",     "key",        "value",     nullptr};
+
+static bool is_one_of(struct esk_slice cell, const char *const *words) {
+    for (; *words != nullptr; words++) {
+        if (cell.size == strlen(*words) &&
+            strncasecmp((const char *)cell.data, *words, cell.size) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static size_t count_usual_names(const struct esk_csv_row *row) {
+    size_t count = 0;
+    for (size_t i = 0; i < row->count; i++) {
+        count += is_one_of(row->cells[i], usual_names);
+    }
+    return count;
+}
+
+/* Returns whether two cells differ only in their numbers, as ORD-998 and ORD-1002 do. */
+static bool are_alike(struct esk_slice one, struct esk_slice other) {
+    size_t a = 0, b = 0;
+    while (a < one.size && b < other.size) {
+        if (isdigit(one.data[a]) && isdigit(other.data[b])) {
+            while (a < one.size && isdigit(one.data[a])) {
+                a++;
+            }
+            while (b < other.size && isdigit(other.data[b])) {
+                b++;
+            }
+        } else if (one.data[a++] != other.data[b++]) {
+            return false;
+        }
+    }
+    return a == one.size && b == other.size;
+}
+
+/* A row that is wholly like the header is a repeated header, or has a number. */
+static bool resembles(const struct esk_csv_row *header, const struct esk_csv_row *row) {
+    bool has_alike = false, is_repeated = true;
+    for (size_t i = 0; i < row->count; i++) {
+        const struct esk_slice name = header->cells[i];
+        has_alike |= !esk_text_is_blank(name) && !is_one_of(name, usual_names) &&
+                     are_alike(name, row->cells[i]);
+        is_repeated &= esk_slice_equal(name, esk_text_without_bom(row->cells[i]));
+    }
+    return has_alike && !is_repeated;
+}
+
+/* Scans to the next row that is not blank. */
+static bool scan_row(struct eski_csv_scanner *scanner, struct esk_slice text, bool is_whole,
+                     uint64_t first_line) {
+    while (eski_csv_scan(scanner, text, is_whole)) {
+        if (scanner->row.line >= first_line && !eski_csv_is_blank(scanner)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Sets *has_labels if the scanner's row has only words, and one of them stands above a column of
+ * numbers. Returns ESK_ERR_AGAIN if it needs more text. */
+static enum esk_err find_labels(struct eski_csv_scanner *scanner, struct esk_slice text,
+                                bool is_whole, bool *has_labels) {
+    const struct esk_csv_row *row = &scanner->row;
+    const size_t width = row->count;
+    bool *is_label = esk_alloc_zeroed(width, sizeof *is_label);
+    bool has_data = false, has_label = false, has_row = true;
+    for (size_t i = 0; i < width; i++) {
+        is_label[i] =
+            !esk_text_is_blank(row->cells[i]) && !is_one_of(row->cells[i], missing_values);
+        has_label |= is_label[i];
+        has_data |= eski_csv_looks_like_data(row->cells[i]);
+    }
+    has_label &= !has_data;
+    unsigned count = 0;
+    for (; has_label && count < LATER_ROWS_MAX; count++) {
+        has_row = scan_row(scanner, text, is_whole, 0);
+        if (!has_row) {
+            break;
+        }
+        has_label = false;
+        for (size_t i = 0; i < width; i++) {
+            is_label[i] &= i < row->count && eski_csv_looks_like_data(row->cells[i]);
+            has_label |= is_label[i];
+        }
+    }
+    free(is_label);
+    *has_labels = has_label && count >= LATER_ROWS_MIN;
+    return has_row || is_whole ? ESK_OK : ESK_ERR_AGAIN;
+}
+
+static enum esk_err compare(const struct esk_csv_row *header, struct eski_csv_scanner *below,
+                            struct esk_slice text, bool is_whole, struct esk_error *error) {
+    if (!scan_row(below, text, is_whole, header->last_line + 1)) {
+        return is_whole ? ESK_OK : ESK_ERR_AGAIN;
+    }
+    const struct esk_csv_row *row = &below->row;
+    const uint64_t line = row->line, next_line = row->last_line + 1;
+    if (row->count != header->count || below->fault != nullptr) {
+        return ESK_OK;
+    }
+    if (resembles(header, row)) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "line %" PRIu64
+                        ": it looks like data, as the next row does; add a header, or "
+                        "confirm this one with --header-line %" PRIu64,
+                        header->line, header->line);
+    }
+    bool has_labels = count_usual_names(row) >= 2 && count_usual_names(header) == 0;
+    const enum esk_err err = has_labels ? ESK_OK : find_labels(below, text, is_whole, &has_labels);
+    if (err != ESK_OK || !has_labels) {
+        return err;
+    }
+    return esk_fail(error, ESK_ERR_INVALID,
+                    "line %" PRIu64 ": it has words unlike the rows below it; use --header-line "
+                    "%" PRIu64 " if they name the columns, or else --header-line %" PRIu64
+                    ", with --from-line %" PRIu64 " if they are units",
+                    line, line, header->line, next_line);
+}
+
+enum esk_err eski_csv_check_header(struct esk_slice text, bool is_whole,
+                                   const struct esk_csv_options *options, bool has_bom,
+                                   struct esk_error *error) {
+    struct eski_csv_scanner header = {
+        .delimiter = options->delimiter, .skips_space = true, .line = 1};
+    struct eski_csv_scanner below = header;
+    enum esk_err err = is_whole ? ESK_OK : ESK_ERR_AGAIN;
+    if (scan_row(&header, text, is_whole, options->header_line)) {
+        const bool may_be_own = eski_csv_is_typed(&header) && (has_bom || options->is_piped);
+        err = may_be_own ? ESK_OK : compare(&header.row, &below, text, is_whole, error);
+    }
+    eski_csv_scanner_fini(&header);
+    eski_csv_scanner_fini(&below);
+    return err;
+}

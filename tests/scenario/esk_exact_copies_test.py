@@ -1,0 +1,96 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What esk copies from a file, a dump or an export is exact, or is refused."""
+import json
+import subprocess
+import zlib
+
+import pytest
+
+from harness import Broker
+from harness.broker import TIMEOUT_S, esk_binary
+
+
+def load(broker: Broker, text: str, *options: str) -> subprocess.CompletedProcess[str]:
+    broker.esk("topic", "create", "t", "--if-not-exists")
+    return broker.esk("produce", "t", *options, stdin=text, check=False)
+
+
+def test_a_doubtful_first_row_needs_header_line(broker: Broker) -> None:
+    for text in ("Ann,ann@example.com\nBob,bob@example.com\n", "Ann,paid\nBob,paid\n",
+                 "ORD-998,tea\nORD-1002,rum\n", "tea,$3.50\nrum,$12.00\n",
+                 "Customers,Northern region\nName,City\nAnn,Bonn\n",
+                 "Stock,Northern region\narticle,left\ntea,3\nrum,4\n",
+                 "time,temperature\ns,°C\n1,20.5\n2,21\n"):
+        refused = load(broker, text, "--csv")
+        assert refused.returncode == 1 and "--header-line" in refused.stderr, text
+    assert broker.client().values("t") == []
+    load(broker, text, "--csv", "--header-line", "1", "--from-line", "3")
+    assert [json.loads(value)["time"] for value in broker.client().values("t")] == ["1", "2"]
+
+
+def test_ordinary_csv_needs_no_option(broker: Broker) -> None:
+    for text in ("who,where\nAnn,Bonn\nBob,Graz\nCy,Bern\n", "name,age\nAnn,N/A\nBob,31\nCy,7\n",
+                 "q1,q2\nyes,no\nno,no\nno,yes\n", "firm,sales\nShell,3\nBP,4\nTotal,5\n",
+                 "field,type\nname,string\nid,int\ndate,date\n", 'a,b\nx,1\ny,2\n"Total",3\n'):
+        assert load(broker, text, "--csv").stdout == "3 records written\n", text
+
+
+def test_rows_of_sums_are_no_records(broker: Broker) -> None:
+    result = load(broker, "item;cost\ntea;1.000,5\nrum;2\nSubtotal;1.002,50\ngin;4\nSubtotal;4\n"
+                          ";1006,5\n", "--csv")
+    assert result.returncode == 1 and result.stderr.count("the sums of the rows above") == 3
+    items = [json.loads(value)["item"] for value in broker.client().values("t")]
+    assert items == ["tea", "rum", "gin"]
+
+
+@pytest.mark.parametrize("preamble", ["\n", "// an order\n", "# a\n\n/* b\n*/\n", "```json\n"])
+def test_a_json_document_after_a_preamble_is_not_cut(broker: Broker, preamble: str) -> None:
+    broker.client().create_topic("t")
+    with subprocess.Popen([esk_binary(), "--server", broker.url, "produce", "t"], text=True,
+                          stdin=subprocess.PIPE, stderr=subprocess.PIPE) as process:
+        assert process.stdin is not None
+        process.stdin.write(preamble)
+        process.stdin.flush()
+        broker.esk("ping")  # The preamble may thus be read by itself.
+        _, said = process.communicate('{\n "id": 1\n}\n```\n', TIMEOUT_S)
+    assert process.returncode == 1 and "--whole" in said and broker.client().values("t") == []
+
+
+def test_blank_lines_are_records_only_in_text(broker: Broker) -> None:
+    assert "2 empty lines were skipped" in load(broker, '\n{"a":1}\n \n{"a":2}\n').stderr
+    load(broker, "\n# a\n\nb\n")
+    load(broker, "{}\n\n", "--raw")
+    assert broker.client().values("t") == ['{"a":1}', '{"a":2}', "", "# a", "", "b", "{}", ""]
+
+
+@pytest.mark.parametrize(("partitions", "options"), [(6, []), (6, ["--keep-partitions"]), (4, [])])
+def test_a_dump_does_not_fix_a_new_topic_to_another_partitioner(
+        broker: Broker, partitions: int, options: list[str]) -> None:
+    keys = [f"user-{number}" for number in range(50)]
+    dump = "".join(json.dumps({"topic": "old", "partition": zlib.crc32(key.encode()) % 6,
+                               "offset": 0, "tstype": "create", "ts": 1000, "broker": 1, "key": key,
+                               "payload": "v"}) + "\n" for key in keys)
+    client = broker.client()
+    client.create_topic("t", partitions)
+    refused = load(broker, dump, "--records", *options)
+    assert refused.returncode == 1 and "--config partitioner=crc32" in refused.stderr
+    assert broker.esk("consume", "t").stdout == ""
+    for partitioner in "fnv1a", "crc32":
+        client.create_topic(partitioner, partitions, partitioner=partitioner)
+        broker.esk("produce", partitioner, "--records", *options, stdin=dump)
+    assert set(broker.esk("consume", "crc32", "--format", r"%k %p\n").stdout.splitlines()) == {
+        f"{key} {zlib.crc32(key.encode()) % partitions}" for key in keys}
+
+
+def test_an_import_gives_a_new_subject_its_compatibility_level(broker: Broker) -> None:
+    client = broker.client()
+    client.create_topic("t")
+    for subject in "t-value", "used-value":
+        broker.esk("schema", "register", subject, "--type", "avro", stdin='"long"')
+    broker.esk("schema", "compatibility", "t-value", "--set", "FULL")
+    broker.esk("produce", "t", "--encode", stdin="7\n")
+    export = broker.esk("topic", "export", "t", "-").stdout
+    for topic in "new", "used":
+        broker.esk("topic", "import", topic, "-", "--register-schemas", stdin=export)
+    assert client.get("/config/new-value").json == {"compatibilityLevel": "FULL"}
+    assert client.get("/config/used-value?defaultToGlobal=false").status == 404
