@@ -48,7 +48,7 @@ class Installation:
         has_abseil = "absl_" in self.locate("pkgconfig/re2.pc").read_text()
         add_notices(self.tree, STATIC_PACKAGES | ({"libabsl-dev"} if has_abseil else set()),
                     self.root)
-        add_crate_notices(self.tree, "/usr/bin/rustc" if sysroot else "rustc")
+        add_crate_notices(self.tree)
 
     def split_symbols(self) -> None:
         objcopy = f"{self.triplet}-objcopy"

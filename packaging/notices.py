@@ -23,13 +23,13 @@ and run `./do package` in a fresh copy of the source. The shared libraries can s
 """
 
 
-def add_crate_notices(prefix: Path, rustc: str) -> None:
+def add_crate_notices(prefix: Path) -> None:
     """The terms and versions of the Rust code in the broker."""
     folder = prefix / DOCUMENTS / "third-party"
     listed = run("cargo", "tree", "--locked", "--edges=normal,no-proc-macro", "--prefix=none",
                  "--no-dedupe", "--format={p} {l}", cwd=CRATE)
     sources = Path(os.environ.get("CARGO_HOME", Path.home() / ".cargo"), "registry/src")
-    compiler = run(rustc, "--version")
+    compiler = run("rustc", "--version")
     parts = [licensed(component("generic", "rust-std", compiler.split()[1]), "MIT OR Apache-2.0")]
     for line in set(listed.splitlines()[1:]):  # the first is ours
         name, version, licence = line.split(" ", 2)
