@@ -14,6 +14,8 @@ from collections.abc import Callable
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 BIOME = "@biomejs/biome@2.6.13"
 TYPESCRIPT = ["typescript@7.1.2", "@types/node@26.6.13"]
+# These modules of the console are older than the type check, and need no annotations. Add none.
+UNANNOTATED = ["clients", "letters", "question", "quotas", "topic_removal"]
 KAFKA_POM = ROOT / "tests/interop/drivers/java/pom.xml"
 
 Files = list[pathlib.Path]
@@ -39,9 +41,30 @@ def biome(files: Files) -> list[str]:
     return findings_of(files[0].parent, *command, *files)
 
 
+def copy_for_typescript(source: pathlib.Path, sources: Files, tree: pathlib.Path) -> pathlib.Path:
+    """Returns the copy. An older module that it imports is declared without types, because
+    TypeScript would take each option of its functions for a required one."""
+    copy = tree / source.relative_to(source.anchor)
+    copy.parent.mkdir(parents=True, exist_ok=True)
+    copy.write_text(text := source.read_text())
+    for name in re.findall(r"""from ['"](\.\S+\.js)['"]""", text):
+        if (module := (source.parent / name).resolve()) not in sources and module.exists():
+            exports = re.findall(r"(?m)^export (?:async )?\w+\*? (\w+)", module.read_text())
+            (copy.parent / name).parent.mkdir(parents=True, exist_ok=True)
+            (copy.parent / name).with_suffix(".d.ts").write_text(
+                "".join(f"export const {each}: any;\n" for each in exports))
+    return copy
+
+
+def is_tolerated(line: str) -> bool:
+    """An example's client library is installed only where the example runs."""
+    is_unannotated = any(f"/console/{name}.js(" in line for name in UNANNOTATED)
+    return bool(re.search(r"TS2307: Cannot find module '[^.]", line) or
+                is_unannotated and re.search(r"error TS70\d\d", line))
+
+
 def typescript(files: Files) -> list[str]:
-    """Checks the types of sources, which in JavaScript are JSDoc comments. The older modules that
-    they import are read too, but their findings are left out."""
+    """Checks the types of sources, which in JavaScript are JSDoc comments."""
     sources = [file for file in files if "tests" not in file.parts and ".test." not in file.name]
     folder = ROOT / "build" / "typescript"
     folder.mkdir(parents=True, exist_ok=True)
@@ -50,16 +73,14 @@ def typescript(files: Files) -> list[str]:
     if problem := findings_of(folder, "npm", "install", "--prefix=.", "--prefer-offline",
                               *TYPESCRIPT):
         return problem
-    has_passed, output = run(
-        folder, folder / "node_modules/.bin/tsc", "--noEmit", "--strict", "--checkJs", "--pretty",
-        "false", "--target", "esnext", "--module", "preserve", "--types", "node", *sources)
-    places = {found[0]: (folder / found[1]).resolve()
-              for found in re.finditer(r"(?m)^(\S.*?)\(\d+,\d+\): error .*", output)
-              # An example's client library is installed only where the example runs.
-              if not re.search(r"TS2307: Cannot find module '[^.]", found[0])}
-    if not has_passed and not re.search(r"\): error TS", output):
-        return [output]
-    return [line for line, place in places.items() if place in sources]
+    with tempfile.TemporaryDirectory(dir=folder) as tree:
+        has_passed, output = run(
+            pathlib.Path(tree), folder / "node_modules/.bin/tsc", "--noEmit", "--strict",
+            "--checkJs", "--pretty", "false", "--target", "esnext", "--module", "preserve",
+            "--types", "node",
+            *(copy_for_typescript(source, sources, pathlib.Path(tree)) for source in sources))
+    errors = [f"/{line}" for line in output.splitlines() if "): error TS" in line]
+    return [line for line in errors if not is_tolerated(line)] if errors or has_passed else [output]
 
 
 def javascript(files: Files) -> list[str]:
