@@ -141,7 +141,7 @@ test)
     fi
     ;;
 check)
-    packages build test check docs
+    packages build test check
     exec python3 -B "$root/tools/check.py" "$@"
     ;;
 coverage)

@@ -22,5 +22,5 @@ jobs:
       - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # The upgrade tests build earlier releases.
-      - run: ./do setup build test check docs
+      - run: ./do setup build test check
       - run: .ci/run

@@ -29,7 +29,7 @@ jobs:
       - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # The upgrade tests build earlier releases.
-      - run: ./do setup build test check docs
+      - run: ./do setup build test check
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none

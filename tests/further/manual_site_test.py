@@ -2,6 +2,7 @@
 """The site of `./do docs`, opened from its files in Chromium."""
 import importlib
 import pathlib
+import subprocess
 
 import pytest
 
@@ -14,6 +15,7 @@ BACKGROUND = "getComputedStyle(document.body).backgroundColor.match(/\\d+/)[0]"
 
 @pytest.fixture(scope="module")
 def manual_site():
+    subprocess.run([ROOT / "do", "setup", "docs"], check=True)
     with pytest.MonkeyPatch.context() as patch:
         patch.syspath_prepend(ROOT / "tools")
         return importlib.import_module("manual_site")
