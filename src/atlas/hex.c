@@ -3,11 +3,13 @@
  * with offsets are parsed in hex_dump.c. */
 #include "atlas/hex_private.h"
 
+#include "base/min_max.h"
 #include "base/text_file.h"
 
 #include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 bool eski_hex_fail(struct eski_hex *hex, const char *format, ...) {
@@ -194,8 +196,46 @@ bool esk_hex_is_text(struct esk_slice bytes) {
     return any;
 }
 
+static bool ends_with(const char *name, const char *suffix) {
+    const size_t size = strlen(name);
+    return size >= strlen(suffix) && strcmp(name + size - strlen(suffix), suffix) == 0;
+}
+
+size_t esk_hex_read_caption(struct esk_slice text, struct esk_hex_caption *caption) {
+    char line[128];
+    size_t start = esk_text_bom_size(text);
+    while (start < text.size && (isspace(text.data[start]) || text.data[start] == '#')) {
+        start++;
+    }
+    size_t end = start;
+    while (end < text.size && text.data[end] != '\n') {
+        end++;
+    }
+    *caption = (struct esk_hex_caption){};
+    if (start == end) {
+        return 0;
+    }
+    snprintf(line, sizeof line, "%.*s", (int)ESK_MIN(end - start, sizeof line - 1),
+             (const char *)text.data + start);
+    char digits[4];
+    if (sscanf(line, "%63[A-Za-z] v%3[0-9]", caption->name, digits) != 2) {
+        return 0;
+    }
+    caption->version = (int)strtol(digits, nullptr, 10);
+    caption->type = ends_with(caption->name, "Response")        ? "response"
+                    : strcmp(caption->name, "RecordBatch") == 0 ? "data"
+                                                                : nullptr;
+    return caption->type != nullptr || ends_with(caption->name, "Request") ? end : 0;
+}
+
 static bool read_form(struct eski_hex *hex, struct esk_slice text) {
-    text = esk_text_without_bom(text);
+    struct esk_hex_caption caption;
+    const size_t caption_size = esk_hex_read_caption(text, &caption);
+    for (size_t i = 0; i < caption_size; i++) {
+        hex->line += text.data[i] == '\n';
+    }
+    text = caption_size > 0 ? esk_slice(text.data + caption_size, text.size - caption_size)
+                            : esk_text_without_bom(text);
     hex->at = (const char *)text.data;
     hex->end = hex->at + text.size;
     if (eski_hex_is_dump(text))

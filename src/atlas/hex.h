@@ -15,11 +15,22 @@ struct esk_hex_problem {
     char text[140]; /* "line 3: …" */
 };
 
+/* What a first line such as "# FetchResponse v12" says about the bytes. */
+struct esk_hex_caption {
+    const char *type; /* "response" or "data", or nullptr for a request, which names itself. */
+    char name[64];
+    int version;
+};
+
+/* Returns the size of the caption at the start of the text, without its line end, or 0 if there is
+ * none. The # is optional, and the rest of the line is ignored. */
+size_t esk_hex_read_caption(struct esk_slice text, struct esk_hex_caption *caption);
+
 /* Returns whether the bytes are text other than white space, and so must be parsed as hex. */
 bool esk_hex_is_text(struct esk_slice bytes);
 
-/* Appends the bytes that the text represents, at most limit_bytes. TCP packets as printed by
- * tcpdump or Wireshark are converted to a pcap file. On failure, returns false and describes the
- * position in `problem`. */
+/* Appends the bytes that the text represents, at most limit_bytes, and skips a caption. TCP packets
+ * as printed by tcpdump or Wireshark are converted to a pcap file. On failure, returns false and
+ * describes the position in `problem`. */
 bool esk_hex_read(struct esk_slice text, size_t limit_bytes, struct esk_buffer *output,
                   struct esk_hex_problem *problem);

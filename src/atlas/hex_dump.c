@@ -113,6 +113,20 @@ static bool next_row(const char *at, const char *end, struct row *row) {
     return false;
 }
 
+/* Parses a first row that lacks its offset, as in a selection that begins at a dump's first byte.
+ * The next row must begin where that row ends. */
+static bool parse_bare_row(const char *at, const char *stop, const char *end, struct row *row) {
+    uint8_t bytes[ROW_BYTES];
+    const char *following = stop + (stop < end);
+    if (!parse_row(following, line_end(following, end), row) || row->is_empty || row->is_vague ||
+        !is_offset(row, ROW_BYTES) || row_bytes(row, line_end(following, end), 1, bytes) == 0) {
+        return false;
+    }
+    row->at = at;
+    row->offset = row->octal = 0;
+    return row_bytes(row, stop, ROW_BYTES, bytes) == ROW_BYTES;
+}
+
 /* Returns whether the text is a hex dump. If its offsets have no colons, the first row must be at
  * offset 0 or the second row must start where the first ends, because the supposed offsets could
  * otherwise be groups of data bytes. */
@@ -133,6 +147,9 @@ bool eski_hex_is_dump(struct esk_slice text) {
                 return true;
             return count > 0 && next_row(following, end, &next) &&
                    is_offset(&next, row.offset + count);
+        }
+        if (parse_bare_row(at, stop, end, &row)) {
+            return true;
         }
         at = following;
     }
@@ -219,7 +236,8 @@ bool eski_hex_read_dump(struct eski_hex *hex) {
             at++;
         if (at < end && *at == '*') {
             dump->is_repeated = true;
-        } else if (parse_row(hex->at, end, &row)) {
+        } else if (parse_row(hex->at, end, &row) ||
+                   (indent == UINT_MAX && parse_bare_row(hex->at, end, hex->end, &row))) {
             indent = indent == UINT_MAX ? row.indent : indent;
             bool is_answer = indent == 0 && row.indent > 0 && !row.has_colon;
             dump = &dumps[is_answer];

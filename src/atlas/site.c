@@ -67,6 +67,31 @@ static void put_listeners(const struct esk_kafka_message *request, const char *s
     }
 }
 
+/* The pages that describe something other than an API. */
+static const struct format_page {
+    const char *name, *title;
+    const char *own_names; /* For the search. */
+    void (*put)(struct esk_atlas_sink *sink, bool live);
+    void (*add_names)(struct esk_buffer *names);
+} format_pages[] = {
+    {"RecordBatch.html", "RecordBatch", "RecordBatch v2", eski_site_batch, eski_site_batch_names},
+    {"errors.html", "Error codes", "error codes", eski_site_errors, eski_site_error_names},
+};
+#define FORMAT_PAGE_COUNT countof(format_pages)
+
+/* These pages appear in the index only while a search finds them. */
+static void put_format_pages(struct esk_atlas_sink *sink) {
+    for (size_t i = 0; i < FORMAT_PAGE_COUNT; i++) {
+        const struct format_page *page = &format_pages[i];
+        struct esk_buffer names = {0};
+        page->add_names(&names);
+        esk_atlas_format(sink, "<p hidden data-find=\"%s\" data-names=\"", page->own_names);
+        esk_atlas_html_bytes(sink, esk_buffer_slice(&names));
+        esk_atlas_format(sink, "\"><a href=\"%s\">%s</a></p>\n", page->name, page->title);
+        esk_buffer_fini(&names);
+    }
+}
+
 struct index {
     struct esk_atlas_sink *sink;
 };
@@ -81,10 +106,17 @@ static enum esk_err index_row(void *context, const struct esk_kafka_message *req
     eski_site_file_name(request, file);
     esk_atlas_versions(request, requests);
     esk_atlas_versions(response, responses);
-    esk_atlas_format(sink, "<tr data-find=\"k%d ", request->api_key);
-    for (const char *c = request->api_name; *c != '\0'; c++)
-        esk_atlas_format(sink, "%c", *c >= 'A' && *c <= 'Z' ? *c + 32 : *c);
-    esk_atlas_text(sink, " ");
+    struct esk_buffer names = {0};
+    eski_site_message_names(request, &names);
+    eski_site_message_names(response, &names);
+    esk_atlas_text(sink, "<tr data-names=\"");
+    esk_atlas_html_bytes(sink, esk_buffer_slice(&names));
+    esk_buffer_fini(&names);
+    esk_atlas_format(sink, "\" data-find=\"k%d %s %s ", request->api_key, request->name,
+                     response->name);
+    for (int version = request->version_min; version <= request->version_max; version++) {
+        esk_atlas_format(sink, "v%d ", version);
+    }
     esk_atlas_releases(request, " ", sink);
     esk_atlas_text(sink, " ");
     put_listeners(request, " ", sink);
@@ -105,9 +137,13 @@ void eski_site_index(struct esk_atlas_sink *sink, bool removed, bool live) {
     esk_atlas_text(sink,
                    "<main>\n<h1>All Kafka APIs</h1>\n<p>Every request and response of Kafka's wire "
                    "protocol in every version, byte by byte.</p>\n"
-                   "<form id=\"search\" hidden role=\"search\"><label>Name, key or Kafka version "
+                   "<form id=\"search\" hidden role=\"search\"><label>Name of a message or field, "
+                   "key or Kafka version "
                    "<input name=\"q\" type=\"search\" autocomplete=\"off\"></label> "
-                   "<output id=\"count\"></output></form>\n<div class=\"scroll\" tabindex=\"0\" "
+                   "<output id=\"count\"></output></form>\n");
+    put_format_pages(sink);
+    esk_atlas_text(sink,
+                   "<div class=\"scroll\" tabindex=\"0\" "
                    "role=\"region\" aria-label=\"All APIs\"><table class=\"index\"><thead><tr>"
                    "<th scope=\"col\">Key</th><th scope=\"col\">API</th><th scope=\"col\">Request"
                    "</th><th scope=\"col\">Response</th><th scope=\"col\">Flexible</th>"
@@ -137,13 +173,6 @@ static enum esk_err write_page(void *context, const struct esk_kafka_message *re
     esk_atlas_sink_fini(&sink);
     return err;
 }
-
-/* The pages that describe something other than an API. */
-static const struct format_page {
-    const char *name;
-    void (*put)(struct esk_atlas_sink *sink, bool live);
-} format_pages[] = {{"RecordBatch.html", eski_site_batch}, {"errors.html", eski_site_errors}};
-#define FORMAT_PAGE_COUNT countof(format_pages)
 
 static enum esk_err write_format_page(const char *directory, const struct format_page *page,
                                       struct esk_error *error) {

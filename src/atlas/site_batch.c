@@ -24,23 +24,24 @@ static struct esk_block *build_example(void) {
     return esk_batch_builder_finish(&builder);
 }
 
+static const struct {
+    unsigned mask;
+    const char *name, *about;
+} bits[] = {
+    {ESK_BATCH_CODEC_MASK, "compression",
+     "0 is none, 1 gzip, 2 snappy, 3 lz4 and 4 zstd. The records are compressed together, and "
+     "the header is never compressed."},
+    {ESK_BATCH_LOG_APPEND_TIME, "log append time",
+     "The broker set the time, and max_timestamp applies to every record."},
+    {ESK_BATCH_TRANSACTIONAL, "transactional", "The batch belongs to a transaction."},
+    {ESK_BATCH_CONTROL, "control",
+     "The batch holds a control record, such as the marker that commits or aborts a "
+     "transaction. Applications never receive it."},
+    {ESK_BATCH_DELETE_HORIZON, "delete horizon",
+     "base_timestamp is the time after which compaction may remove the batch's tombstones."},
+};
+
 static void put_attributes(struct esk_atlas_sink *sink) {
-    static const struct {
-        unsigned mask;
-        const char *name, *about;
-    } bits[] = {
-        {ESK_BATCH_CODEC_MASK, "compression",
-         "0 is none, 1 gzip, 2 snappy, 3 lz4 and 4 zstd. The records are compressed together, and "
-         "the header is never compressed."},
-        {ESK_BATCH_LOG_APPEND_TIME, "log append time",
-         "The broker set the time, and max_timestamp applies to every record."},
-        {ESK_BATCH_TRANSACTIONAL, "transactional", "The batch belongs to a transaction."},
-        {ESK_BATCH_CONTROL, "control",
-         "The batch holds a control record, such as the marker that commits or aborts a "
-         "transaction. Applications never receive it."},
-        {ESK_BATCH_DELETE_HORIZON, "delete horizon",
-         "base_timestamp is the time after which compaction may remove the batch's tombstones."},
-    };
     esk_atlas_text(sink, "<h2>Attributes of a batch</h2>\n<div class=\"scroll\" tabindex=\"0\" "
                          "role=\"region\" aria-label=\"Attribute bits\"><table class=\"index\">"
                          "<thead><tr><th scope=\"col\">Mask</th><th scope=\"col\">Name</th>"
@@ -52,6 +53,17 @@ static void put_attributes(struct esk_atlas_sink *sink) {
         esk_atlas_text(sink, "</td></tr>\n");
     }
     esk_atlas_text(sink, "</tbody></table></div>\n");
+}
+
+void eski_site_batch_names(struct esk_buffer *names) {
+    struct esk_block *batch = build_example();
+    const struct esk_atlas_input input = {nullptr, ESK_BATCH_MAGIC,
+                                          esk_slice(batch->data, batch->size)};
+    eski_site_tree_names(&input, names);
+    for (size_t i = 0; i < countof(bits); i++) {
+        esk_buffer_format(names, "%s ", bits[i].name);
+    }
+    esk_block_release(batch);
 }
 
 void eski_site_batch(struct esk_atlas_sink *sink, bool live) {

@@ -18,6 +18,12 @@ void eski_site_errors(struct esk_atlas_sink *sink, bool live);
 /* Writes the byte layout and the object tree of an input. `prefix` begins the bytes' HTML ids. */
 void eski_site_layout(const struct esk_atlas_input *input, const char *prefix,
                       struct esk_atlas_sink *sink);
+/* These add the names of fields, types or errors to a list that is separated by blanks: those of an
+ * input's tree, of all versions of a message, of the page about RecordBatch, and of the errors. */
+void eski_site_tree_names(const struct esk_atlas_input *input, struct esk_buffer *names);
+void eski_site_message_names(const struct esk_kafka_message *message, struct esk_buffer *names);
+void eski_site_batch_names(struct esk_buffer *names);
+void eski_site_error_names(struct esk_buffer *names);
 /* Writes the index page. */
 void eski_site_index(struct esk_atlas_sink *sink, bool removed, bool live);
 /* Writes the page that sends bytes to the broker's decoder. */

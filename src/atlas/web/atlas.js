@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Optional enhancements; the pages are complete without them. Bytes and tree rows highlight each
-// other on hover, focus and arrow keys, the index can be filtered, and a link to a byte opens the
-// section of its version.
+// other on hover, focus and arrow keys, bytes can be copied, the index can be filtered, and a link
+// to a byte opens the section of its version.
 'use strict';
 (function () {
   function cells(section) {
@@ -82,31 +82,93 @@
     if (target.tagName === 'TD') say(section, cells(section).indexOf(target));
   }
 
+  // A selection of bytes is copied as plain hex. Only a request names itself, so the whole of any
+  // other message gets a first line that tells the decoder what it is.
+  function copy(event) {
+    var selection = getSelection();
+    if (selection.isCollapsed) return;
+    var range = selection.getRangeAt(0), node = range.commonAncestorContainer;
+    var section = (node.closest ? node : node.parentNode).closest('details.version');
+    if (!section || range.intersectsNode(section.querySelector('table.tree tbody'))) return;
+    var all = cells(section), chosen = all.filter(function (cell) {
+      return range.isPointInRange(cell.firstChild, 1); // between the byte's two digits
+    });
+    if (!chosen.length) return;
+    var isNamed = chosen.length === all.length && section.getAttribute('name') !== 'request';
+    var caption = '# ' + /^\w+ v\d+/.exec(section.querySelector('summary').textContent) + '\n';
+    event.clipboardData.setData('text/plain', (isNamed ? caption : '') + chosen.map(
+      function (cell, i) { return cell.textContent + (i % 16 === 15 ? '\n' : ' '); }
+    ).join('').trim());
+    event.preventDefault();
+  }
+
+  // The button selects and copies, because navigator.clipboard needs HTTPS or localhost.
+  function addCopyButton(section) {
+    var button = document.createElement('button');
+    button.textContent = 'Copy bytes';
+    button.setAttribute('aria-live', 'polite');
+    button.addEventListener('click', function () {
+      getSelection().selectAllChildren(section.querySelector('table.bytes tbody'));
+      button.textContent = document.execCommand('copy') ? 'Copied' : 'Press Ctrl+C to copy';
+      setTimeout(function () { button.textContent = 'Copy bytes'; }, 2500);
+    });
+    section.querySelector('.where').after(button);
+  }
+
+  // Names match in any case, and with or without underscores.
+  function plain(text) {
+    return text.toLowerCase().replaceAll('_', '');
+  }
+
+  // An entry has its own names in data-find, and the other names of its page in data-names. A part
+  // of the latter counts only if nothing else is found, because "produce" should not find every API
+  // with a ProducerId.
   function index() {
     var form = document.getElementById('search');
     if (!form) return;
     form.hidden = false;
-    var rows = Array.from(document.querySelectorAll('table.index tbody tr'));
-    var count = document.getElementById('count');
+    var entries = Array.from(document.querySelectorAll('[data-find]'), function (node) {
+      var hint = document.createElement('small');
+      node.querySelector('a').after(hint);
+      return { node: node, hint: hint, own: plain(node.dataset.find).split(' '),
+        names: (node.dataset.names || '').split(' '), isRow: node.tagName === 'TR' };
+    });
+    var rows = entries.filter(function (entry) { return entry.isRow; });
+
+    function show(words, takesParts) {
+      entries.forEach(function (entry) {
+        var found = new Set();
+        var fits = words.every(function (word) {
+          if (/^(-?\d|v\d+$)/.test(word)) {
+            return entry.own.includes(word) || entry.own.includes('k' + word);
+          }
+          if (entry.own.some(function (name) { return name.includes(word); })) return true;
+          var names = entry.names.filter(function (name) {
+            return takesParts ? plain(name).includes(word) : plain(name) === word;
+          });
+          names.forEach(function (name) { found.add(name); });
+          return names.length > 0;
+        });
+        entry.node.hidden = !fits || !entry.isRow && !words.length;
+        entry.hint.textContent = found.size ? ' has ' + Array.from(found).join(', ') : '';
+      });
+    }
+
+    function isShown(entry) { return !entry.node.hidden; }
+
     form.addEventListener('submit', function (event) { event.preventDefault(); });
     form.addEventListener('input', function () {
-      var words = form.q.value.toLowerCase().split(/\s+/).filter(Boolean);
-      var shown = 0;
-      rows.forEach(function (row) {
-        var text = row.dataset.find.split(' ');
-        var fits = words.every(function (word) {
-          return text.some(function (t) {
-            return /^\d/.test(word) ? t === word || t === 'k' + word : t.includes(word);
-          });
-        });
-        row.hidden = !fits;
-        shown += fits ? 1 : 0;
-      });
-      count.textContent = shown + ' of ' + rows.length;
+      var words = plain(form.q.value).match(/-?\d+(\.\d+)?|\p{L}[\p{L}\d]*/gu) || [];
+      show(words, false);
+      if (!entries.some(isShown)) show(words, true);
+      document.getElementById('count').textContent =
+        rows.filter(isShown).length + ' of ' + rows.length;
     });
   }
 
   document.querySelectorAll('details.version').forEach(connect);
+  document.querySelectorAll('details.version').forEach(addCopyButton);
+  document.addEventListener('copy', copy);
   index();
   addEventListener('hashchange', follow);
   follow();

@@ -28,6 +28,7 @@ struct decode {
     int version;  /* -1: not given */
     char **words; /* a file, or hex */
     int word_count;
+    struct esk_hex_caption caption; /* Gives the type, name and version if no option does. */
 };
 
 static int parse_decode(int argc, char **argv, struct decode *decode) {
@@ -175,7 +176,7 @@ static void on_release(void *context) {
     eski_kafka_input_release(print->input);
 }
 
-static int decode_input(const struct decode *decode, struct eski_kafka_input *input,
+static int decode_input(struct decode *decode, struct eski_kafka_input *input,
                         struct print *print) {
     struct esk_capture_visitor visitor = {
         .context = print, .message = on_message, .note = on_note, .release = on_release};
@@ -186,6 +187,11 @@ static int decode_input(const struct decode *decode, struct eski_kafka_input *in
     esk_buffer_init(&plain);
     if (!esk_capture_is(bytes) && esk_hex_is_text(bytes)) {
         size_t limit = ESK_MAX(bytes.size, DUMP_BYTES_MAX);
+        if (decode->type == nullptr && esk_hex_read_caption(bytes, &decode->caption) > 0) {
+            decode->type = decode->caption.type;
+            decode->name = decode->caption.name;
+            decode->version = decode->caption.version;
+        }
         if (!esk_hex_read(bytes, limit, &plain, &problem))
             on_note(print, problem.text, true);
         bytes = esk_buffer_slice(&plain);

@@ -24,7 +24,7 @@
 struct atlas_call {
     struct esk_request *request;
     char *bytes; /* Hex or base64. All these strings are in the request's arena. */
-    char *type;  /* nullptr to detect the message type from the bytes. */
+    char *type;  /* nullptr to detect the message type from the bytes or their caption. */
     char *name;
     int version;
     bool is_hex;
@@ -247,7 +247,11 @@ static enum esk_err decode_bytes(struct esk_request *request, struct esk_buffer 
         .context = output, .message = on_message, .note = on_note};
     struct esk_atlas_problem problem;
     struct esk_atlas_input input;
-    if (call->type == nullptr) {
+    struct esk_hex_caption caption = {};
+    if (call->is_hex) {
+        esk_hex_read_caption(esk_slice_text(call->bytes), &caption);
+    }
+    if (call->type == nullptr && caption.type == nullptr) {
         struct esk_slice all = esk_buffer_slice(bytes);
         if (esk_capture_is(all)) {
             esk_capture_walk(all, &visitor);
@@ -256,7 +260,10 @@ static enum esk_err decode_bytes(struct esk_request *request, struct esk_buffer 
         }
         return ESK_OK;
     }
-    if (!esk_atlas_input_named(&input, call->type, call->name, call->version, &problem)) {
+    if (call->type != nullptr
+            ? !esk_atlas_input_named(&input, call->type, call->name, call->version, &problem)
+            : !esk_atlas_input_named(&input, caption.type, caption.name, caption.version,
+                                     &problem)) {
         return esk_fail(error, ESK_ERR_INVALID, "%s", problem.text);
     }
     if (esk_capture_is(esk_buffer_slice(bytes))) {
