@@ -5,7 +5,7 @@ import { fill, h } from './dom.js';
 import { actionDialog, actionForm, dialog } from './forms.js';
 import { listPanel } from './list.js';
 import {
-  announce, badge, button, field, heading, input, select, soft, writeButton,
+  badge, button, field, heading, input, select, soft, warning, writeButton,
 } from './widgets.js';
 
 const OPERATIONS = ['read', 'write', 'describe', 'create', 'delete', 'alter', 'describe_configs',
@@ -22,7 +22,10 @@ const resourceFields = hint => h('div.fields',
   field('Resource name', input('resource_name', { placeholder: hint })));
 
 /** Refuses a name whose ACL would match nothing, or not what was meant. */
-function checkName({ resource_type, resource_name: name, pattern_type }) {
+function checkName({ principal, resource_type, resource_name: name, pattern_type }) {
+  if (/[^:]\*$/.test(principal)) {
+    throw new Error(`The * in “${principal}” is no wildcard. Only User:* stands for all users.`);
+  }
   const isLiteral = pattern_type === 'literal';
   if (resource_type !== 'topic' && /.\*$/.test(name)) {
     throw new Error(`The * in “${name}” is no wildcard. Leave it out, and choose the pattern ` +
@@ -51,10 +54,8 @@ function addDialog(changed) {
     warnsItself: session.identity.auth === 'off',
     check: checkName,
     request: values => ({ method: 'POST', path: '/admin/acls', body: { acls: [given(values)] } }),
-    done() {
-      announce('The ACL is added.');
-      changed();
-    },
+    success: 'The ACL is added.',
+    done: changed,
   });
 }
 
@@ -66,10 +67,8 @@ function removeDialog({ key_id, ...acl }, changed) {
     kind: 'danger',
     request: () => ({ method: 'POST', path: '/admin/acls/delete',
       body: { filters: [{ ...acl, key_id: key_id ?? null }] } }),
-    done() {
-      announce('The ACL is removed.');
-      changed();
-    },
+    success: 'The ACL is removed.',
+    done: changed,
   });
 }
 
@@ -111,15 +110,14 @@ export function aclsPage(page) {
     label: 'ACLs',
     request: { path: '/admin/acls' },
     expand: withKeyNames,
-    rowsOf: acls => acls,
     columns: [
       { title: 'Principal', kind: 'main', sort: 'principal',
         cell: acl => [acl.principal, keyNames.has(acl) && soft(` (${keyNames.get(acl)})`)] },
       { title: 'Permission', kind: 'bare', sort: 'permission', width: 8, cell: acl =>
         badge(acl.permission === 'deny' ? 'bad' : 'plain', acl.key_id ? 'grant' : acl.permission) },
-      { title: 'Operation', sort: 'operation', width: 10, cell: acl => acl.operation },
+      { title: 'Operation', sort: 'operation', width: 10 },
       { title: 'Resource', sort: 'resource_name', cell: resourceOf },
-      { title: 'Host', width: 10, cell: acl => acl.host },
+      { title: 'Host', width: 10, field: 'host' },
       { title: 'Action', kind: 'bare', width: 7,
         cell: acl => isAdmin() &&
           writeButton('Remove…', () => removeDialog(acl, list.refresh), 'link') },
@@ -131,8 +129,8 @@ export function aclsPage(page) {
   return [
     heading('ACLs', isAdmin() && [button('Check access', checkDialog),
       writeButton('New ACL', () => addDialog(list.refresh), 'primary')]),
-    session.identity.auth === 'off' && h('p.notice.warn',
-      'ACLs are not enforced until the broker is started with --auth required.'),
+    session.identity.auth === 'off' &&
+      warning('ACLs are not enforced until the broker is started with --auth required.'),
     list,
   ];
 }

@@ -13,11 +13,14 @@ export const DECODED = { decode: 'schema_text', unions: 'named', check: 'schema'
 /** The largest `preview_bytes`, with which a record is not cut. */
 export const WHOLE_BYTES = 16 * 2 ** 20;
 
+/** A compacted topic stores the empty value of an HTTP or ES01 client as null. */
+const isTombstone = record => record.key != null && record.value_bytes === 0 && !record.keep_empty;
+
 /** {data: text, base64 or null; isText; size: of the whole, which the data may be the start of;
  * schemaId, message: if the data is decoded; error: why it could not be decoded; violation: why it
  * does not fit the topic's schema} */
 export const partOf = (holder, name) => ({
-  data: holder[name],
+  data: name === 'value' && isTombstone(holder) ? null : holder[name],
   isText: holder[`${name}_encoding`] !== 'base64',
   size: holder[`${name}_text_bytes`] ?? holder[`${name}_bytes`],
   schemaId: holder[`${name}_schema_id`],

@@ -1,33 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 // #/clients: the clients of the last 15 minutes, and #/clients/details: the accounts of one client.
-import { isAdmin, nodeLabel, queryText } from './api.js';
+import { isAdmin, queryText } from './api.js';
 import { h, update } from './dom.js';
-import { count, duration, rate, size } from './format.js';
-import { ownWarnings, remarkNotices } from './health.js';
-import { listPanel } from './list.js';
+import { byteRate, count, duration, rate, size } from './format.js';
+import { ownWarnings, remarkNotices, withCode } from './health.js';
+import { bytesColumn, listPanel, missedNodes } from './list.js';
 import { panel } from './panel.js';
 import { Table } from './table.js';
-import { badge, curlBox, facts, heading, link, soft } from './widgets.js';
+import { badge, curlBox, facts, heading, legible, link, soft, warning } from './widgets.js';
 
 const PATH = '/admin/clients';
-const orDash = text => text ?? soft('–');
 const nameOf = client => client.client_id ?? `${client.protocol} client`;
 const keyOf = client => [client.client_id, client.user, client.address, client.protocol].join(' ');
 const linkTo = ({ client_id, user, address }, text) =>
   link(`/clients/details${queryText({ client_id, user, address })}`, text);
-const bytesColumn = (title, name, unit = '/s') =>
-  ({ title, kind: 'number', sort: name, width: 7, cell: row => size(row[name]) + unit });
 
 /** Only a remedy has commands. An explanation quotes the client, so it stays plain text. */
 const refusalsOf = (client, more) => client.errors.filter(error => !error.transient).map(error =>
-  h('p.notice.warn', h('span', error.explanation, ' ',
-    error.remedy.split('`').map((part, index) => index % 2 ? h('code', part) : part), ' ', more)));
+  warning(error.explanation, ' ', withCode(error.remedy), ' ', more));
 
 const omissions = ({ truncated, nodes_missed }) => [
-  truncated && h('p.notice.warn', 'There are more clients than this page shows.'),
-  nodes_missed.map(node => h('p.notice.warn',
-    `The clients of ${nodeLabel(node)} are missing: `,
-    'it does not answer.')),
+  truncated && warning('There are more clients than this page shows.'),
+  missedNodes('clients', nodes_missed),
 ];
 
 /** Notices about the clients that a `topic` or a `group` has refused. Only admins see them. */
@@ -51,12 +45,11 @@ export function clientsPage(page) {
     },
     columns: [
       { title: 'Client id', kind: 'main', sort: 'client_id',
-        cell: row => linkTo(row, nameOf(row)) },
-      { title: 'User', sort: 'user', cell: row => orDash(row.user) },
-      { title: 'Address', sort: 'address', cell: row => row.address },
-      { title: 'Software', kind: 'minor', cell: row => orDash(row.software) },
-      { title: 'Requests', kind: 'number minor', sort: 'requests_per_sec', width: 6,
-        cell: row => rate(row.requests_per_sec) },
+        cell: row => linkTo(row, legible(nameOf(row))) },
+      { title: 'User', sort: 'user' },
+      { title: 'Address', sort: 'address' },
+      { title: 'Software', kind: 'minor', field: 'software' },
+      { title: 'Requests', kind: 'number minor', sort: 'requests_per_sec', width: 6, format: rate },
       bytesColumn('In', 'bytes_received_per_sec'),
       bytesColumn('Out', 'bytes_sent_per_sec'),
       { title: 'Throttled', kind: 'number', sort: 'throttled_ms', width: 6,
@@ -73,18 +66,18 @@ export function clientsPage(page) {
 }
 
 const TOPIC_COLUMNS = [
-  { title: 'Topic', kind: 'main', sort: 'topic', cell: row => row.topic },
+  { title: 'Topic', kind: 'main', sort: 'topic' },
   bytesColumn('Producing', 'bytes_produced_per_sec'),
   bytesColumn('Consuming', 'bytes_consumed_per_sec'),
-  bytesColumn('Produced', 'bytes_produced', ''),
-  bytesColumn('Consumed', 'bytes_consumed', ''),
+  bytesColumn('Produced', 'bytes_produced', size),
+  bytesColumn('Consumed', 'bytes_consumed', size),
 ];
 const ERROR_COLUMNS = [
-  { title: 'Error', kind: 'main', sort: 'kind', cell: row => row.kind },
-  { title: 'Operation', kind: 'minor', cell: row => row.operation },
-  { title: 'Topic', sort: 'topic', cell: row => orDash(row.topic) },
-  { title: 'Group', sort: 'group', cell: row => orDash(row.group) },
-  { title: 'Count', kind: 'number', sort: 'count', cell: row => count(row.count) },
+  { title: 'Error', kind: 'main', sort: 'kind' },
+  { title: 'Operation', kind: 'minor', field: 'operation' },
+  { title: 'Topic', sort: 'topic' },
+  { title: 'Group', sort: 'group' },
+  { title: 'Count', kind: 'number', sort: 'count', format: count },
   { title: 'Last', kind: 'number', sort: 'last_ms', cell: row => `${duration(row.last_ms)} ago` },
 ];
 
@@ -105,12 +98,12 @@ export function clientPage(page) {
     update(summary, omissions(answer),
       !found.length && h('p.empty', 'This client was not active in the last 15 minutes.'),
       found.map(client => [
-        client.throttling && h('p.notice.warn', client.throttling), refusalsOf(client),
+        client.throttling && warning(client.throttling), refusalsOf(client),
         remarkNotices(client),
         h('div.card', facts({ User: client.user, Address: client.address, Protocol: client.protocol,
           Software: client.software, Requests: rate(client.requests_per_sec),
-          In: `${size(client.bytes_received_per_sec)}/s`,
-          Out: `${size(client.bytes_sent_per_sec)}/s`, Idle: duration(client.idle_ms) }))]));
+          In: byteRate(client.bytes_received_per_sec),
+          Out: byteRate(client.bytes_sent_per_sec), Idle: duration(client.idle_ms) }))]));
     topics.show(found.flatMap(client => client.topics), { empty: 'The client moved no records.' });
     errors.show(found.flatMap(client => client.errors), { empty: 'The client had no errors.' });
   }

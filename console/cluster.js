@@ -21,8 +21,7 @@ function replicasOf({ replicas, role, commit_index }) {
 }
 
 export function clusterPage(page) {
-  const index = (title, name) =>
-    ({ title, kind: 'number minor', width: 7.5, cell: group => group[name] });
+  const index = (title, field) => ({ title, kind: 'number minor', width: 7.5, field });
 
   const list = listPanel(page, {
     label: 'Raft groups',

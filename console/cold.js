@@ -2,10 +2,10 @@
 // Tiered storage on #/cluster: its state, each partition's totals, and a partition's objects.
 import { path } from './api.js';
 import { h, update } from './dom.js';
-import { count, size } from './format.js';
+import { count, partitionName, size } from './format.js';
 import { dialog } from './forms.js';
 import { panel } from './panel.js';
-import { Table } from './table.js';
+import { Table, figure } from './table.js';
 import { second, zone } from './time.js';
 import { badge, button, curlBox, facts, soft } from './widgets.js';
 
@@ -26,17 +26,15 @@ const RESTORES = {
   unadopted: 'Restored records do not expire until you run esk tier adopt.',
 };
 
-const nameOf = ({ topic, partition }) => `${topic} / ${partition}`;
-
 export function coldDialog(page, group) {
   const request = { path: path`/admin/tiered/${group.topic}/${group.partition}` };
   const table = new Table(page, {
     label: 'Segments',
     keyOf: row => row.start_offset,
     columns: [
-      { title: 'Object', kind: 'main', cell: row => row.object },
+      { title: 'Object', kind: 'main', field: 'object' },
       { title: 'Offsets', cell: row => `${row.start_offset}–${row.end_offset}` },
-      { title: 'Size', kind: 'number', cell: row => size(row.size_bytes) },
+      figure('Size', 'size_bytes', size),
       { title: `Uploaded (${zone})`, kind: 'minor', cell: row => second(row.uploaded_ms) },
     ],
   });
@@ -46,7 +44,7 @@ export function coldDialog(page, group) {
     update(more, next_offset &&
       `Only the first ${count(segments.length)} are shown. esk admin tiered lists all segments.`);
   };
-  dialog(`Tiered storage of ${nameOf(group)}`,
+  dialog(`Tiered storage of ${partitionName(group)}`,
     panel(page, { request, show }, table.node, more, curlBox({}, request)));
 }
 
@@ -66,13 +64,11 @@ function factsOf(status) {
 /** Shows nothing on a broker without tiered storage. */
 export function coldPanel(page) {
   const summary = h('div.card');
-  const figure = (title, name, format) =>
-    ({ title, kind: 'number', cell: row => name in row ? format(row[name]) : '–' });
   const table = new Table(page, {
     label: 'Partitions in tiered storage',
-    keyOf: nameOf,
+    keyOf: partitionName,
     columns: [
-      { title: 'Partition', kind: 'main', cell: nameOf },
+      { title: 'Partition', kind: 'main', cell: partitionName },
       figure('In the store', 'cold_bytes', size), figure('On disk', 'local_bytes', size),
       figure('To upload', 'pending_bytes', size),
       figure('On disk from', 'local_start_offset', String),

@@ -28,7 +28,6 @@ export function consumersPage(page) {
       }
       return rows;
     },
-    rowsOf: rows => rows,
     columns: [name, { ...lag, title: 'Lag in this topic', width: 11 }, members, state, topics],
     keyOf: group => group.group,
     sort: '-lag',

@@ -5,7 +5,7 @@ import { h } from './dom.js';
 import { size } from './format.js';
 import { panel } from './panel.js';
 import { bar } from './plot.js';
-import { Table } from './table.js';
+import { Table, figure } from './table.js';
 import { curlBox, soft } from './widgets.js';
 
 const DISKS = { path: '/cluster', query: { disks: 1 } };
@@ -23,7 +23,7 @@ export function disksPanel(page) {
     keyOf: row => String(row.node),
     columns: [
       { title: 'Node', kind: 'main', cell: row => nodeLabel(row.node) },
-      { title: 'Records', kind: 'number', width: 9, cell: row => size(row.records_bytes) },
+      figure('Records', 'records_bytes', size, 9),
       { title: 'Free', kind: 'number', width: 9,
         cell: ({ free_bytes }) => free_bytes === null ? soft('unknown') : size(free_bytes) },
       { title: 'Used by records and by other files', kind: 'minor', cell: useOf },

@@ -7,7 +7,7 @@ import { count, counted, size } from './format.js';
 import { dialog } from './forms.js';
 import { stringify } from './json.js';
 import { moment, zone } from './time.js';
-import { announce, field, problem, saveBlob, select, soft } from './widgets.js';
+import { announce, field, problem, saveBlob, select, soft, warning } from './widgets.js';
 
 const FILE_BYTES_MAX = 256 * 2 ** 20;
 
@@ -22,13 +22,14 @@ const guarded = text => NUMBERS.some(form => form.test(text)) ? text : text.repl
 const FIELDS = ['partition', 'offset', 'timestamp_ms', 'key', 'key_encoding', 'value',
   'value_encoding'];
 
-function csvFormat(textOf) {
+/** Spreadsheets need a byte order mark to recognize UTF-8, but programs take it for data. */
+function csvFormat(textOf, mark = '') {
   const cellOf = value =>
     typeof value === 'string' ? `"${textOf(value).replaceAll('"', '""')}"` : value ?? '';
   const rowOf = cells => cells.map(cellOf).join(',') + '\r\n';
   return {
     extension: 'csv',
-    head: () => '\ufeff' + rowOf([`time (${zone})`, ...FIELDS, 'headers']),
+    head: () => mark + rowOf([`time (${zone})`, ...FIELDS, 'headers']),
     line: record => rowOf([moment(record.timestamp_ms), ...FIELDS.map(name => record[name]),
       stringify(record.headers)]),
   };
@@ -36,7 +37,7 @@ function csvFormat(textOf) {
 
 const FORMATS = {
   jsonl: { extension: 'jsonl', head: () => '', line: record => stringify(record) + '\n' },
-  csv: csvFormat(guarded),
+  csv: csvFormat(guarded, '\ufeff'),
   exact_csv: csvFormat(String),
 };
 
@@ -101,8 +102,8 @@ export function downloadDialog(topic, { listed, lacking, all, prefersAll }) {
     h('div.fields', field('Records', scope), field('Format', format)),
     h('small', 'CSV for spreadsheets puts an apostrophe before text that could run as a ' +
       'formula, also inside a value. The other formats keep text unchanged.'),
-    lacking && h('p.notice.warn',
-      `The list lacks ${lacking}, so a file of it has “incomplete” in its name.`),
+    lacking &&
+      warning(`The list lacks ${lacking}, so a file of it has “incomplete” in its name.`),
     state, h('div.row', h('button.primary', 'Save file'))));
   node.addEventListener('close', () => work?.abort());
   addEventListener('hashchange', () => work?.abort(), { once: true });

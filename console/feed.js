@@ -2,7 +2,7 @@
 // The records that a topic's page holds, and the two ways in which they come: scanning, following.
 import { call, eventsOf, path, send, whenVisible } from './api.js';
 import { DECODED, WHOLE_BYTES } from './bytes.js';
-import { count } from './format.js';
+import { count, ranges } from './format.js';
 import { parse } from './json.js';
 import { retryMs } from './panel.js';
 import { conditionsOf, filterOf } from './question.js';
@@ -49,6 +49,7 @@ export class Feed {
   #position = null; // the id of the last event
   #end = 0; // about the sum of the partitions' offsets at that event
   #newest = new Map(); // for each partition, the highest offset that was listed
+  #reached = new Map(); // for each partition, an offset below which the stream needs nothing
   #unread = []; // the partitions that have been unavailable from the start
 
   constructor(topic, query, changed) {
@@ -174,6 +175,20 @@ export class Feed {
       this.#interrupt(`About ${count(end - this.#end)} records were skipped here.`);
     }
     if (!this.#position) this.#end = end;
+    this.#noteDeletions(partitions);
+  }
+
+  /** A search does not tell how far it has read, so only its matches show what it has passed. */
+  #noteDeletions(partitions) {
+    const wanted = this.request.query.partition;
+    const cut = partitions.filter(({ partition, start_offset, high_watermark }) => {
+      const listed = this.#newest.get(partition) ?? -1;
+      const next = Math.max(this.#reached.get(partition) ?? 0, listed + 1);
+      this.#reached.set(partition, this.#position ? Math.max(next, start_offset) : high_watermark);
+      return this.#position && start_offset > next && (!wanted || partition === Number(wanted));
+    }).map(row => row.partition);
+    const note = `Records may be missing here, because of deletions in partition ${ranges(cut)}.`;
+    if (cut.length) this.records = [{ note }, ...this.records];
   }
 
   /** A new tail is opened before the newest records are read, so that none falls between them. */
@@ -193,6 +208,7 @@ export class Feed {
       const added = this.#add(newest.records.reverse());
       this.arrived += isFirst ? 0 : added;
       this.#unread = newest.unavailable_partitions ?? [];
+      if (isFirst) this.#addOlder(newest);
     }
     this.unavailable = this.#unread;
     this.error = null;
@@ -209,6 +225,22 @@ export class Feed {
       if (failure) throw new Error(failure.error);
       this.changed();
     }
+  }
+
+  /** One request scans only a part of a topic, so the first page fills up while the tail runs. */
+  async #addOlder(answer) {
+    const { signal } = this.#work;
+    try {
+      for (let found = answer.records.length; !answer.done && found < PAGE_RECORDS;) {
+        this.isBusy = true;
+        answer = await call(this.#nextRequest(answer.next), signal);
+        found += answer.records.length;
+        this.records = bounded([...this.records, ...answer.records]);
+      }
+    } catch {
+      this.records = [...this.records, { note: 'The search of older records has stopped here.' }];
+    }
+    this.isBusy = false;
   }
 
   /** The tail reads a partition that it has never reached only from its end. */

@@ -16,6 +16,8 @@ function scaled(amount, units) {
 export const count = amount => whole.format(amount);
 export const counted = (amount, noun) => `${count(amount)} ${noun}${amount === 1 ? '' : 's'}`;
 export const size = bytes => scaled(bytes, SIZES);
+export const byteRate = bytes => `${size(bytes)}/s`;
+export const partitionName = ({ topic, partition }) => `${topic} / ${partition}`;
 export const rate = perSecond => perSecond == null ? '–' : `${rough.format(perSecond)}/s`;
 
 /** From a minute on, in two whole units: "1 min 16 s". */
@@ -43,6 +45,9 @@ const SPELT_DURATIONS = { m: 6e4, minutes: 6e4, hour: 36e5, hours: 36e5, day: 86
 /** A capital M could mean months, so it is no unit. */
 export const readDuration = text =>
   /\d\s*M\s*$/.test(text) ? null : readAmount(text, { ...DURATIONS, ...SPELT_DURATIONS });
+
+/** As readDuration, but a bare number is null too, because a form names no unit for it. */
+export const readSpan = text => /[a-z]\s*$/i.test(text) ? readDuration(text) : null;
 
 /** The ascending numbers 0, 1, 2, 5 as "0–2, 5". */
 export function ranges(numbers) {

@@ -3,12 +3,26 @@
 import { call, nodeLabel } from './api.js';
 import { fill, h } from './dom.js';
 import { stringify } from './json.js';
-import { button, curlBox, field, input, problem, writeButton } from './widgets.js';
+import {
+  announce, button, curlBox, field, input, problem, warning, writeButton,
+} from './widgets.js';
 
-/** Modal. Escape closes it, and the browser gives the focus back. */
+/** Modal. Escape closes it, after a warning if something was typed, and the browser gives the focus
+ * back. */
 export function dialog(title, ...content) {
-  const node = h('dialog', { 'aria-label': title },
-    h('div.heading', h('h2', title), button('Close', () => node.close(), 'small')), content);
+  const hint = h('div');
+  let isTyped;
+  function oninput({ target }) {
+    isTyped ||= target.tagName !== 'SELECT';
+    fill(hint);
+  }
+  function oncancel(event) {
+    if (!isTyped || hint.firstChild) return;
+    event.preventDefault();
+    reveal(hint, warning('Press Escape again to discard what you have typed.'));
+  }
+  const node = h('dialog', { 'aria-label': title, oninput, oncancel },
+    h('div.heading', h('h2', title), button('Close', () => node.close(), 'small')), hint, content);
   node.addEventListener('close', () => node.remove());
   document.body.append(node);
   node.showModal();
@@ -51,30 +65,38 @@ export function busyForm({ fields, sender, submit, below, ...handlers }) {
   }
 
   const form = h('form.stack', { onsubmit, onkeydown, ...handlers },
-    fields, trouble, h('div.row', sender, state), below);
+    fields, trouble, h('div.row.sender', sender, state), below);
   form.values = () => Object.fromEntries(new FormData(form));
   return form;
 }
 
+/** The broker's errors name a request's fields, and a form has other labels for them. */
+const inFormWords = text => text
+  .replace(/^acls\[(\d+)]\.topic_prefix/, (_, index) => `The prefix of grant ${+index + 1}`)
+  .replace(/^(acls|records)\[0](\.|:? )/, '')
+  .replace(/\b(produce|consume)_bytes_per_sec\b/g, 'the $1 quota')
+  .replace(/\b(resource|pattern|client)_(name|type|id)\b/g, '$1 $2');
+
 /** Names what a successful change has left open. */
-function showCaveats({ warning, missing_nodes: nodes }, warnsItself) {
-  const notices = [!warnsItself && warning, nodes?.length > 0 &&
+function showCaveats({ warning: text, missing_nodes: nodes }, warnsItself) {
+  const notices = [!warnsItself && text, nodes?.length > 0 &&
     `Not confirmed by ${nodes.map(nodeLabel).join(', ')}. Until a node has caught up, its ` +
     'clients are served as before the change.'].filter(Boolean);
   if (notices.length) {
-    dialog('Done, with a warning', h('div.stack', notices.map(text => h('p.notice.warn', text))));
+    dialog('Done, with a warning', h('div.stack', notices.map(each => warning(each))));
   }
 }
 
 /**
  * `request(values)` makes the request, or a list of them, from the named fields, or throws what is
- * wrong with them. `check(values)` may throw as well, at sending. `effect(values)` resolves to a
- * text that says what would be lost, or to nothing; no request is sent before that text was shown.
- * `done(answer)` follows a success. `ifInDoubt` is the advice after an unknown outcome. With
- * `warnsItself`, the page already says what the response warns of.
+ * wrong with them. `check(values)` may throw or reject as well, at sending. `effect(values)`
+ * resolves to a text that says what would be lost, or to nothing; no request is sent before that
+ * text was shown. `done(answer)` follows a success, and the text `success` announces it.
+ * `ifInDoubt` is the advice after an unknown outcome. With `warnsItself`, the page already says
+ * what the response warns of.
  */
 export function actionForm({ fields, label, kind = 'primary', request, check, effect, done,
-  warnsItself, ifInDoubt = 'Look at the current state before you try again.' }) {
+  success, warnsItself, ifInDoubt = 'Look at the current state before you try again.' }) {
   const consequence = h('div');
   const curl = curlBox({ open: true });
   const requestsOf = values => [request(values)].flat();
@@ -106,6 +128,7 @@ export function actionForm({ fields, label, kind = 'primary', request, check, ef
     try {
       return await call(each);
     } catch (error) {
+      error.message = inFormWords(error.message);
       if (error.isInDoubt && each.method && !each.body?.dry_run) {
         error.message = `The outcome is unknown. ${ifInDoubt} Cause: ${error.message}`;
       } else if (isBegun) {
@@ -116,7 +139,7 @@ export function actionForm({ fields, label, kind = 'primary', request, check, ef
   }
 
   async function submit(values) {
-    check?.(values);
+    await check?.(values);
     const isSeen = consequence.hasChildNodes() && choiceOf(values) === explained;
     await opening;
     if (effect && !isSeen && await explain(values)) return;
@@ -127,6 +150,7 @@ export function actionForm({ fields, label, kind = 'primary', request, check, ef
       isBegun ||= !each.body?.dry_run;
     }
     done(...answers);
+    if (success) announce(success);
     for (const answer of answers) showCaveats(answer, warnsItself);
   }
 
@@ -150,18 +174,19 @@ export function actionDialog(title, action) {
 }
 
 /** For what cannot be undone: asks for the name. Without `request`, it deletes `path`. */
-export function removalDialog({ label, name, warning, fields, path, request, effect, done }) {
+export function removalDialog({ label, name, warning: text, fields, path, check, ...action }) {
   actionDialog(`${label} ${name}`, {
-    fields: [h('p', warning), fields,
+    fields: [h('p', text), fields,
       field(['Type ', h('code', name), ' to confirm'], input('name'))],
     label,
     kind: 'danger',
-    request: request ?? (() => ({ method: 'DELETE', path })),
+    request: () => ({ method: 'DELETE', path }),
     check(values) {
-      if (values.name !== name) throw new Error('The name does not match.');
+      const [typed, shown] = [values.name, name].map(each => each.replace(/\s+/g, ' ').trim());
+      if (typed !== shown) throw new Error('The name does not match.');
+      return check?.();
     },
-    effect,
-    done,
+    ...action,
   });
 }
 

@@ -3,9 +3,10 @@
 import { isAdmin, isReachable, path } from './api.js';
 import { refusedClients } from './clients.js';
 import { h, update } from './dom.js';
-import { count, duration, ranges, rate } from './format.js';
+import { count, duration, partitionName, ranges, rate } from './format.js';
 import { removalDialog } from './forms.js';
 import { STATUS, problemNotice, remarkNotices } from './health.js';
+import { isProgress } from './letters.js';
 import { listPanel } from './list.js';
 import { Trends, panel } from './panel.js';
 import { sparkline } from './plot.js';
@@ -14,7 +15,7 @@ import { seekDialog } from './seek.js';
 import { Table } from './table.js';
 import { second } from './time.js';
 import {
-  announce, badge, curlBox, facts, field, heading, link, soft, writeButton,
+  announce, badge, curlBox, facts, field, heading, legible, link, soft, warning, writeButton,
 } from './widgets.js';
 
 export const GROUPS = { path: '/groups', query: { totals: 1 } };
@@ -28,8 +29,12 @@ const STEADY_SHARE = 0.2; // Rates that differ by less count as equal.
 const COMMIT_PAUSE_MS = 60000; // A younger lag may only be waiting for the next commit.
 const lags = new Trends(13); // a minute of polls
 
-export const withTrends = groups => groups.map(group =>
-  ({ ...group, trend: group.lag === null ? null : lags.note(group.group, group.lag) }));
+export const withTrends = groups => groups.map(group => isProgress(group.group)
+  ? { ...group, lag: null, lag_ms: null }
+  : { ...group, trend: group.lag === null ? null : lags.note(group.group, group.lag) });
+
+const PROGRESS_WARNING = 'This group records which dead letters a queue has sent back. If its ' +
+  'offsets are deleted or moved, a redrive runs finished jobs again, or skips dead ones.';
 
 function lagOf({ lag, unavailable_partitions }) {
   if (lag === null) return soft(unavailable_partitions ? 'unknown' : 'none');
@@ -44,7 +49,7 @@ const hasCommitBeyondEnd = ({ partitions }) => partitions?.some(row => row.lag <
 function trendOf(group) {
   const { lag, lag_ms, trend, unavailable_partitions, produced_per_s, consumed_per_s } = group;
   if (unavailable_partitions) return badge('warn', `${count(unavailable_partitions)} unreadable`);
-  if (lag === null) return soft('no topics');
+  if (lag === null) return soft(isProgress(group.group) ? '–' : 'no topics');
   if (hasCommitBeyondEnd(group)) return soft('unknown');
   if (lag === 0) return group.has_warnings ? soft('–') : badge('good', 'no lag');
   if (consumed_per_s == null) return soft('measuring…');
@@ -89,12 +94,12 @@ const stateOf = ({ state, problems }) => problems ? badge('warn', `${state}, wit
 
 export const groupColumns = {
   name: { title: 'Group', kind: 'main', sort: 'group',
-    cell: ({ group }) => link(path`/groups/${group}`, group) },
+    cell: ({ group }) => [link(path`/groups/${group}`, legible(group)),
+      isProgress(group) && [' ', badge('plain', 'progress of redrives')]] },
   lag: { title: 'Lag', kind: 'number', sort: 'lag', width: 9, cell: lagOf },
   trend: { title: 'Trend', kind: 'bare', width: 11, cell: trendOf },
   age: { title: 'Age', kind: 'number', sort: 'lag_ms', width: 8, cell: ageOf },
-  members: { title: 'Members', kind: 'number', sort: 'members', width: 7,
-    cell: group => count(group.members) },
+  members: { title: 'Members', kind: 'number', sort: 'members', width: 7, format: count },
   state: { title: 'State', kind: 'minor', width: 7,
     cell: group => group.has_warnings ? badge('warn', 'warning') : stateOf(group) },
   topics: { title: 'Topics', kind: 'minor', cell: group => group.topics.join(', ') },
@@ -121,7 +126,7 @@ const PARTITION_COLUMNS = [
       path`/topics/${topic}?partition=${partition}&order=oldest&offset=${committed ?? 0}`,
       `${topic} / ${partition}`) },
   { title: 'Committed', kind: 'number', width: 12, cell: row => row.committed ?? soft('none') },
-  { title: 'End', kind: 'number', width: 9, cell: row => row.high_watermark },
+  { title: 'End', kind: 'number', width: 9, field: 'high_watermark' },
   { ...groupColumns.lag, width: 10 },
   groupColumns.age,
   { title: 'Member', kind: 'minor', cell: row => row.member_id ?? soft('unassigned') },
@@ -135,18 +140,18 @@ function assignmentOf({ assignment }) {
 
 const MEMBER_COLUMNS = [
   { title: 'Member', kind: 'main', cell: member => h('code', member.member_id) },
-  { title: 'Client', kind: 'minor', width: 13, cell: member => member.client_id ?? soft('–') },
-  { title: 'Host', kind: 'minor', width: 11, cell: member => member.host ?? soft('–') },
+  { title: 'Client', kind: 'minor', width: 13, field: 'client_id' },
+  { title: 'Host', kind: 'minor', width: 11, field: 'host' },
   { title: 'Assignment', cell: assignmentOf },
 ];
 
 const REBALANCE_COLUMNS = [
   { title: 'Time', width: 12, cell: event => second(event.time_ms) },
-  { title: 'Generation', kind: 'number', width: 8, cell: event => event.generation },
+  { title: 'Generation', kind: 'number', width: 8, field: 'generation' },
   { title: 'Cause', kind: 'main', cell: ({ cause, reason }) =>
     [cause.replaceAll('_', ' '), reason && soft(` (${reason})`)] },
   ...MEMBER_COLUMNS.slice(1, 3),
-  { title: 'Member', kind: 'minor', cell: event => event.member_id ?? soft('–') },
+  { title: 'Member', kind: 'minor', field: 'member_id' },
 ];
 
 export function groupPage(page) {
@@ -155,6 +160,7 @@ export function groupPage(page) {
       h('p.empty', 'A browser cannot put this group name in a URL. Use esk group instead.')];
   }
   const request = { path: path`/groups/${page.name}`, query: STATUS.query };
+  const danger = isProgress(page.name) && PROGRESS_WARNING;
   const notices = h('div.warnings');
   const summary = h('div.card');
   const actions = h('div.row');
@@ -162,7 +168,7 @@ export function groupPage(page) {
   const members = new Table(page,
     { label: 'Members', columns: MEMBER_COLUMNS, keyOf: member => member.member_id });
   const partitions = new Table(page, { label: 'Partitions', columns: PARTITION_COLUMNS,
-    keyOf: row => `${row.topic}/${row.partition}`, sort: '-lag' });
+    keyOf: partitionName, sort: '-lag' });
 
   const rebalances = new Table(page, { label: 'Last rebalances', columns: REBALANCE_COLUMNS,
     keyOf: event => `${event.time_ms} ${event.cause} ${event.member_id}` });
@@ -172,18 +178,17 @@ export function groupPage(page) {
     label: 'Delete group',
     effect: kind === 'share' ? () => effectOnJobs(page.name) : null,
     name: page.name,
-    warning: 'The committed offsets are deleted permanently, so consumers lose their positions.',
+    warning: danger ||
+      'The committed offsets are deleted permanently, so consumers lose their positions.',
     path: request.path,
-    done() {
-      announce(`${page.name} is deleted.`);
-      page.go('/groups');
-    },
+    success: `${page.name} is deleted.`,
+    done: () => page.go('/groups'),
   });
 
   const removeOffsets = topics => removalDialog({
     label: 'Delete offsets',
     name: page.name,
-    warning: 'The group loses its position in this topic. No member may subscribe to it.',
+    warning: danger || 'The group loses its position in this topic. No member may subscribe to it.',
     fields: field('Topic', h('select', { name: 'topic' }, topics.map(each => h('option', each)))),
     request: ({ topic }) =>
       ({ method: 'DELETE', path: path`/groups/${page.name}/offsets/${topic}` }),
@@ -198,12 +203,13 @@ export function groupPage(page) {
     const [group] = withTrends([answer]);
     const topics = [...new Set(group.partitions.filter(row => row.committed !== null)
       .map(row => row.topic))];
-    update(notices, group.problems?.map(problemNotice), remarkNotices(group));
+    update(notices, danger && warning(danger), group.problems?.map(problemNotice),
+      remarkNotices(group));
     update(actions, group.may_delete && writeButton('Delete…', () => remove(group), 'danger'),
       group.may_delete && group.kind !== 'share' && topics.length > 0
         && writeButton('Delete offsets…', () => removeOffsets(topics), 'danger'),
-      group.may_move &&
-        writeButton('Move offsets…', () => seekDialog(page, group, body.refresh), 'primary'));
+      group.may_move && writeButton('Move offsets…',
+        () => seekDialog(page, group, body.refresh, danger), 'primary'));
     update(summary, facts({ Lag: lagOf(group), 'Oldest unread record': ageOf(group),
       Trend: trendOf(group), Produced: rate(group.produced_per_s),
       Consumed: rate(group.consumed_per_s), 'Caught up': catchUpOf(group),

@@ -12,7 +12,8 @@ export const unavailableNotice = (numbers, retry) => numbers?.length > 0 && h('p
   retry && button('Try again', retry, 'small'));
 
 const toneOf = ({ severity }) => severity === 'unavailable' ? 'bad' : 'warn';
-const withCode = text => text.split('`').map((part, index) => index % 2 ? h('code', part) : part);
+export const withCode = text =>
+  text.split('`').map((part, index) => index % 2 ? h('code', part) : part);
 
 const linksOf = ({ groups = [], topic, client_id, user, address }) => [
   address && link(`/clients/details${queryText({ client_id, user, address })}`,
@@ -73,6 +74,7 @@ const banner = ([worst, ...others], close) => worst && h(`p.notice.summary.${ton
 
 /** A hidden notice returns in a new tab, when its problem gets worse, or when that recurs. */
 const HIDDEN = 'esker.hidden_notices';
+const COUNTS = 'esker.health_counts';
 const identityOf = ({ reason, severity, topic, groups }) =>
   [reason, severity, topic, groups].join();
 
@@ -114,7 +116,12 @@ export function watchHealth(node) {
     const health = !session.isAway && await currentHealth();
     if (health?.verdict && (!identity || identity === session.identity)) {
       problems = health.problems ?? [];
-      setHidden(hidden.filter(each =>
+      // A further node or partition can fail without a change of the problem's reason or severity.
+      const before = JSON.parse(sessionStorage.getItem(COUNTS)) ?? [];
+      const isWorse = health.reasons.some(({ reason, count }) =>
+        !before.some(each => each.reason === reason && each.count >= count));
+      sessionStorage.setItem(COUNTS, JSON.stringify(health.reasons));
+      setHidden(hidden.filter(each => !isWorse &&
         problems.some(({ reason }) => each.startsWith(`${reason},`))));
     }
     show();

@@ -2,15 +2,17 @@
 // #/keys. To change a key, it is replaced by one that takes over its groups, then revoked. A user
 // with a password is a key without grants.
 import { call, isAdmin, path, session } from './api.js';
-import { h } from './dom.js';
-import { counted } from './format.js';
+import { fill, h } from './dom.js';
+import { counted, readSpan } from './format.js';
 import { actionDialog, dialog, removalDialog, rowList } from './forms.js';
 import { listPanel } from './list.js';
-import { quotaOf, readQuota } from './quotas.js';
+import { quotaLines, readQuota } from './quotas.js';
 import { second, zone } from './time.js';
 import {
-  announce, badge, button, copyButton, facts, field, heading, input, select, soft, writeButton,
+  badge, button, copyButton, facts, field, heading, input, legible, select, soft, writeButton,
 } from './widgets.js';
+
+const KEYS = { path: '/admin/keys' };
 
 const isUser = key => key.acls.length === 0;
 const isExpired = key => key.expires_ms <= Date.now();
@@ -31,25 +33,31 @@ function grantEditor(acl) {
 function createDialog(old, changed) {
   const grants = rowList('grant', old?.acls ?? [null], grantEditor);
   const quota = name =>
-    input(name, { value: old?.[`${name}_bytes_per_sec`], placeholder: 'unlimited' });
+    input(name, { value: old?.[`${name}_bytes_per_sec`], placeholder: 'not set' });
+  function expiryOf(text) {
+    const ms = text.trim() ? readSpan(text) : old?.expires_ms && old.expires_ms - old.created_ms;
+    if (ms === null) throw new Error(`“${text}” is not a duration with a unit, such as 90d.`);
+    return ms === undefined ? ms : Date.now() + Number(ms);
+  }
   actionDialog(old ? `Replace ${old.name}` : 'New key', {
     fields: [
       old && h('p', 'The new key shares the groups and producer ids of the old key. ',
-        'The old key works until you revoke it.',
-        old.expires_ms ? ' The new key gets the same lifetime.' : ''),
-      field('Name', input('name', { required: true, value: old?.name })),
+        'It has a new secret, and no password. The old key works until you revoke it.'),
+      h('div.fields', field('Name', input('name', { required: true, value: old?.name })),
+        field('Expires after', input('lifetime',
+          { placeholder: old?.expires_ms ? 'the old key’s lifetime' : 'never, or 90d' }))),
       grants.node,
       h('div.fields', field('Produce quota per second', quota('produce')),
         field('Consume quota per second', quota('consume'))),
     ],
     label: 'Create key',
-    request: ({ name, produce, consume }) => ({ method: 'POST', path: '/admin/keys', body: {
-      name,
+    request: ({ name, lifetime, produce, consume }) => ({ method: 'POST', ...KEYS, body: {
+      name: name === old?.name ? name : name.trim(),
       acls: grants.read(),
-      produce_bytes_per_sec: readQuota(produce) ?? undefined,
-      consume_bytes_per_sec: readQuota(consume) ?? undefined,
+      produce_bytes_per_sec: readQuota(produce),
+      consume_bytes_per_sec: readQuota(consume),
       replaces: old?.key_id,
-      expires_ms: old?.expires_ms && Date.now() + old.expires_ms - old.created_ms,
+      expires_ms: expiryOf(lifetime),
     } }),
     warnsItself: true,
     ifInDoubt: 'If the list of keys has the new key, revoke it, because its secret is lost.',
@@ -69,7 +77,7 @@ function passwordDialog(key, changed) {
     input(name, { type: 'password', required: true, autocomplete: 'new-password' });
   actionDialog(key ? `Set the password of ${key.name}` : 'New user', {
     fields: [
-      key ? h('p', 'The password replaces the secret of the key in SCRAM logins.')
+      key ? h('p', 'SCRAM logins then need this password, and clients must log in again.')
         : field('Name', input('name', { required: true }), 'ACLs give the user its rights.'),
       h('div.fields', field('Password', secret('password')),
         field('Repeat the password', secret('again'))),
@@ -81,10 +89,8 @@ function passwordDialog(key, changed) {
     request: ({ name, password }) => key
       ? { method: 'PUT', path: path`/admin/users/${key.key_id}/password`, body: { password } }
       : { method: 'POST', path: '/admin/users', body: { name: name.trim(), password } },
-    done() {
-      announce(key ? `${key.name} has a new password.` : 'The user is created.');
-      changed();
-    },
+    success: key ? `${key.name} has a new password.` : 'The user is created.',
+    done: changed,
   });
 }
 
@@ -96,28 +102,32 @@ function keyDialog(key, changed) {
   async function effect() {
     const { acls } = await call({ path: '/admin/acls', query: { principal: `User:${key.name}` } });
     const { length } = acls.filter(acl => !acl.key_id);
-    return length > 0 && `The name keeps ${counted(length, 'ACL')}, so a later user or key ` +
-      `named ${key.name} gets these rights. You can remove them on the page ACLs.`;
+    const { keys } = await call(KEYS);
+    const isShared = keys.some(each => each.name === key.name && each.key_id !== key.key_id);
+    return length > 0 && `The name keeps ${counted(length, 'ACL')}, ` + (isShared
+      ? `on which another key named ${key.name} depends.`
+      : 'which you can remove on the page ACLs.');
   }
   const revoke = () => removalDialog({
     label: isUser(key) ? 'Delete user' : 'Revoke key',
     effect,
     name: key.name,
     warning: key.key_id === session.identity.key?.key_id
-      ? 'You are signed in with this key, and will be signed out.'
+      ? 'You are signed in with it, and will be signed out.'
       : 'Clients that log in with it are refused.',
     path: path`/admin/keys/${key.key_id}`,
-    done() {
-      announce(`${key.name} is ${isUser(key) ? 'deleted' : 'revoked'}.`);
-      changed();
-    },
+    success: `${key.name} is ${isUser(key) ? 'deleted' : 'revoked'}.`,
+    done: changed,
   });
-  const node = dialog(key.name, h('div.stack',
+  const quotas = h('div', '…');
+  quotaLines(({ user }) => [undefined, '<default>', key.name, key.key_id].includes(user)).then(
+    lines => fill(quotas, lines.length ? lines.map(line => h('p', line)) : 'none'),
+    error => fill(quotas, error.message));
+  const node = dialog(legible(key.name), h('div.stack',
     facts({ Id: h('code', key.key_id), Replaces: key.replaces, Grants: grantsOf(key),
       [isExpired(key) ? 'Expired' : 'Expires']:
         key.expires_ms && `${second(key.expires_ms)} (${zone})`,
-      'Produce quota': quotaOf(key.produce_bytes_per_sec),
-      'Consume quota': quotaOf(key.consume_bytes_per_sec) }),
+      'Quotas, of which the most specific applies': quotas }),
     h('div.row', writeButton('Replace…', instead(() => createDialog(key, changed))),
       writeButton('Set password…', instead(() => passwordDialog(key, changed))),
       writeButton(isUser(key) ? 'Delete…' : 'Revoke…', instead(revoke), 'danger'))));
@@ -126,16 +136,15 @@ function keyDialog(key, changed) {
 export function keysPage(page) {
   const list = listPanel(page, {
     label: 'Keys',
-    request: { path: '/admin/keys' },
+    request: KEYS,
     rowsOf: ({ keys }) => keys,
     columns: [
       { title: 'Name', kind: 'main', sort: 'name',
-        cell: key => [button(key.name, () => keyDialog(key, list.refresh), 'link'),
+        cell: key => [button(legible(key.name), () => keyDialog(key, list.refresh), 'link'),
           isExpired(key) && [' ', badge('bad', 'expired')]] },
       { title: 'Grants', kind: 'bare', cell: grantsOf },
       { title: 'Id', kind: 'minor', width: 12, cell: key => h('code', key.key_id) },
-      { title: `Created (${zone})`, kind: 'minor', sort: 'created_ms', width: 16,
-        cell: key => second(key.created_ms) },
+      { title: `Created (${zone})`, kind: 'minor', sort: 'created_ms', width: 16, format: second },
       { title: 'Last used', kind: 'minor', width: 16,
         cell: key => (key.last_used_ms ? second(key.last_used_ms) : '') },
     ],

@@ -1,13 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 // A page's table of named things, with a field that filters them.
+import { nodeLabel } from './api.js';
 import { h, update } from './dom.js';
-import { count } from './format.js';
+import { byteRate, count } from './format.js';
 import { panel } from './panel.js';
 import { Table } from './table.js';
-import { curlBox, input, soft } from './widgets.js';
+import { curlBox, input, soft, warning } from './widgets.js';
+
+export const bytesColumn = (title, sort, format = byteRate) =>
+  ({ title, kind: 'number', sort, width: 7, format });
+
+/** Notices about the nodes whose `things` a list lacks. */
+export const missedNodes = (things, nodes) => nodes.map(node =>
+  warning(`The ${things} of ${nodeLabel(node)} are missing: it does not answer.`));
 
 /** `rowsOf(answer)` gives the rows; other options are those of a panel and of a table. */
-export function listPanel(page, { request, expand, rowsOf, empty, textOf, ...options }) {
+export function listPanel(page, { request, expand, rowsOf = rows => rows, empty, textOf,
+  ...options }) {
   const table = new Table(page, options);
   const tally = soft();
   const label = `Filter ${options.label.replace(/^.(?=[a-z])/, first => first.toLowerCase())}`;

@@ -62,6 +62,7 @@ const main = document.querySelector('main');
 const part = id => document.getElementById(id);
 const unknownPage = () => [heading('No such page'), h('p', link('/', 'Go to the overview'))];
 let current = null;
+let otherNodes = [];
 
 function readAddress() {
   const [, place, search] = /^#?([^?]*)(.*)/.exec(location.hash);
@@ -170,7 +171,12 @@ async function enter() {
     if (error.status !== 401) fill(main, heading('Esker'), problem(error, enter));
     return;
   }
-  const { key, user = key?.name } = session.identity;
+  const { key, user = key?.name, nodes } = session.identity;
+  if (isAdmin() && nodes?.length > 1) {
+    call({ path: '/cluster' }).then(view => {
+      otherNodes = view.nodes.filter(each => each.http && each.node !== view.node);
+    }, () => null);
+  }
   const onchange = ({ target }) => {
     setZone(target.value);
     showPage();
@@ -210,7 +216,10 @@ function knockLater(failures) {
 function showConnection() {
   fill(part('connection'), session.isAway && h('p.notice.warn',
     h('span', `The broker has not answered since ${clock(Date.now())}. `,
-      'The page shows the last known data, and changes are disabled.'),
+      'The page shows the last known data, and changes are disabled.',
+      otherNodes.length > 0 && ' The other nodes have consoles too:',
+      otherNodes.map(({ name, http }) =>
+        [' ', h('a', { href: `//${http}/${location.hash}` }, name ?? http)])),
     button('Try now', () => knock(0))));
   document.querySelectorAll('.writes').forEach(node => node.disabled = session.isAway);
   knockLater(0);

@@ -2,14 +2,13 @@
 // Mirrors on #/cluster: the progress and warnings of each, and the state of their partitions.
 import { call, path } from './api.js';
 import { h, update } from './dom.js';
-import { count, duration } from './format.js';
+import { count, duration, partitionName } from './format.js';
 import { panel } from './panel.js';
-import { Table } from './table.js';
+import { Table, figure } from './table.js';
 import { badge, facts, soft } from './widgets.js';
 
 const TONES = { following: 'plain', failed: 'bad', promoted: 'good' };
 
-const nameOf = ({ topic, partition }) => `${topic} / ${partition}`;
 const remaining = row => Math.max(0, Number(row.source_end_offset) - Number(row.copied_offset));
 const withStatus = ({ mirrors }, signal) => Promise.all(
   mirrors.map(({ name }) => call({ path: path`/admin/mirrors/${name}` }, signal)));
@@ -45,17 +44,15 @@ function summaryOf(mirror) {
 
 /** Shows nothing on a cluster without mirrors. */
 export function mirrorsPanel(page) {
-  const figure = (title, name, format) =>
-    ({ title, kind: 'number', width: 8, cell: row => row[name] == null ? '–' : format(row[name]) });
   const table = new Table(page, {
     label: 'Mirrored partitions',
-    keyOf: nameOf,
+    keyOf: partitionName,
     columns: [
-      { title: 'Partition', kind: 'main', cell: nameOf },
+      { title: 'Partition', kind: 'main', cell: partitionName },
       { title: 'State', width: 8, cell: ({ state }) => badge(TONES[state], state) },
-      figure('Copied to', 'copied_offset', String),
-      figure('Source end', 'source_end_offset', String),
-      figure('Lag', 'lag_ms', duration),
+      figure('Copied to', 'copied_offset', String, 8),
+      figure('Source end', 'source_end_offset', String, 8),
+      figure('Lag', 'lag_ms', duration, 8),
       { title: 'Error', cell: ({ error }) => error ? h('span', { title: error }, error) : '–' },
     ],
   });

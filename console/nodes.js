@@ -2,9 +2,9 @@
 // The nodes of a cluster, and their problems, as /cluster reports them.
 import { nodeLabel, session } from './api.js';
 import { h, update } from './dom.js';
-import { count, counted, size } from './format.js';
+import { count, counted, partitionName, size } from './format.js';
 import { panel } from './panel.js';
-import { Table } from './table.js';
+import { Table, figure } from './table.js';
 import { badge, curlBox, facts, link } from './widgets.js';
 
 export const CLUSTER = { path: '/cluster' };
@@ -20,7 +20,6 @@ const TROUBLES = [
   ['displaced_leaders', 'plain', 'not on the preferred leader'],
 ];
 
-const nameOf = ({ topic, partition }) => `${topic} / ${partition}`;
 const toneOf = ({ health }) => ({ alive: 'good', dead: 'bad' })[health] ?? 'warn';
 
 function kafkaAddresses({ kafka, listeners = [] }) {
@@ -54,9 +53,7 @@ export function clusterLine(page) {
 
 export function nodesPanel(page) {
   const summary = h('div.card');
-  const text = (title, name, width) => ({ title, width, cell: row => row[name] || '–' });
-  const figure = (title, name) =>
-    ({ title, kind: 'number', width: 7, cell: row => count(row[name]) });
+  const text = (title, field, width) => ({ title, field, width });
   const table = new Table(page, {
     label: 'Nodes',
     keyOf: row => String(row.node),
@@ -66,7 +63,7 @@ export function nodesPanel(page) {
       text('State', 'state', 7), text('Name', 'name'), text('Rack', 'rack'),
       text('Address', 'address'), text('HTTP', 'http'),
       { title: 'Kafka', cell: row => kafkaAddresses(row).map(each => h('div', each)) },
-      figure('Replicas', 'replicas'), figure('Leaders', 'leaders'),
+      figure('Replicas', 'replicas', count, 7), figure('Leaders', 'leaders', count, 7),
       { title: 'Version',
         cell: row => row.version ? [row.version, h('span.minor', ` (${row.commit})`)] : '–' },
       { title: 'Disk', kind: 'number', width: 6, cell: ({ disk_used_percent }) =>
@@ -76,12 +73,12 @@ export function nodesPanel(page) {
   const blockers = h('div.stack');
   const moves = new Table(page, {
     label: 'Moves',
-    keyOf: nameOf,
+    keyOf: partitionName,
     columns: [
-      { title: 'Moving', kind: 'main', cell: nameOf },
+      { title: 'Moving', kind: 'main', cell: partitionName },
       { title: 'From', cell: ({ leaving }) => leaving.map(nodeLabel).join(', ') || '–' },
       { title: 'To', cell: ({ adding }) => adding.map(nodeLabel).join(', ') || '–' },
-      { title: 'Size', kind: 'number', width: 8, cell: row => size(row.size_bytes) },
+      figure('Size', 'size_bytes', size, 8),
       { title: 'Reason', cell: ({ reason }) => reason?.replace('_', ' ') ?? '–' },
     ],
   });

@@ -2,9 +2,10 @@
 // #/ : the health and load of the broker.
 import { isAdmin, session } from './api.js';
 import { h, update } from './dom.js';
-import { counted, duration, rate, size } from './format.js';
+import { byteRate, counted, duration, rate, size } from './format.js';
 import { GROUPS, groupColumns, noGroups, withTrends } from './groups.js';
 import { STATUS, problemList, silencesNotice } from './health.js';
+import { isProgress } from './letters.js';
 import { CLUSTER, clusterLine } from './nodes.js';
 import { panel } from './panel.js';
 import { bar, plot } from './plot.js';
@@ -72,7 +73,7 @@ function historyPanel(page) {
   const plots = [
     plot(page, 'Records', rate,
       { in: perSecond('records_produced'), out: perSecond('records_out') }),
-    plot(page, 'Traffic', bytes => `${size(bytes)}/s`,
+    plot(page, 'Traffic', byteRate,
       { in: perSecond('bytes_produced'), out: perSecond('bytes_out') }),
     plot(page, 'Journal latency', us => us ? duration(us / 1000) : '–',
       { mean: point => point.flush_mean_us, '99th percentile': point => point.flush_p99_us }),
@@ -118,7 +119,8 @@ export const overviewPage = page => [
       request: GROUPS,
       columns: [groupColumns.name, groupColumns.lag, groupColumns.trend],
       keyOf: group => group.group,
-      rowsOf: ({ groups }) => sorted(withTrends(groups), '-lag'),
+      rowsOf: ({ groups }) =>
+        sorted(withTrends(groups.filter(each => !isProgress(each.group))), '-lag'),
       empty: noGroups,
     })),
   isAdmin() && historyPanel(page),

@@ -6,8 +6,8 @@ import { fill, h, update } from './dom.js';
 import { size } from './format.js';
 import { actionDialog, rowList } from './forms.js';
 import { indent, stringify } from './json.js';
-import { handledRequest, isFailureHeader, originOf } from './letters.js';
-import { announce, button, field, input, link, select } from './widgets.js';
+import { handledRequest, isFailureHeader, letterWarning, originOf } from './letters.js';
+import { announce, button, field, input, link, select, warning } from './widgets.js';
 
 const EDITED_BYTES_MAX = 64 * 1024;
 const TYPES = { avro: 'Avro', protobuf: 'Protobuf', json_schema: 'JSON Schema' };
@@ -37,7 +37,7 @@ function partEditor(label, stored, control, { schema, decoded } = {}) {
   const message = input(`${control.name}_message`,
     { value: own?.message, placeholder: 'the schema’s first' });
   const messageField = field(`Protobuf message of the ${control.name}`, message);
-  const warning = h('div');
+  const notice = h('div');
   let data, isEdited = false, editedBytesMax = EDITED_BYTES_MAX;
   const opener = button(`Edit the ${control.name}`, () => {
     editedBytesMax = Infinity;
@@ -88,7 +88,7 @@ function partEditor(label, stored, control, { schema, decoded } = {}) {
     messageField.hidden = !(form.value in schemas && (newest?.type === 'protobuf' || own?.message));
     const fault = newest && !(form.value in schemas) && form.value !== 'null'
       ? 'is not encoded with' : isOriginal() && own.violation && 'does not fit';
-    update(warning, fault && h('p.notice.warn',
+    update(notice, fault && warning(
       `The ${control.name} ${fault} the topic’s schema. Consumers may fail on it.`));
   }
 
@@ -111,7 +111,8 @@ function partEditor(label, stored, control, { schema, decoded } = {}) {
   };
   setSchema(schema);
   const node = [field(label, control), field(`${label} is`, form)];
-  return { node, below: [opener, messageField, warning], read, setSchema };
+  const state = () => form.selectedOptions[0].text + notice.textContent;
+  return { node, below: [opener, messageField, notice], read, setSchema, state };
 }
 
 function headerEditor(header) {
@@ -137,6 +138,7 @@ function bodyOf(key, value, headers, partition) {
   const isText = [key, value, ...headers].every(part => part.isText);
   const encode = part => isText || part.schema ? part.data : base64Of(part);
   const record = { key: encode(key), value: encode(value), partition };
+  if (key.data !== null && value.data === '') record.keep_empty = true;
   if (headers.length) record.header_list = headers.map(each => ({ [each.name]: encode(each) }));
   const encoding = isText ? undefined : 'base64';
   if (!key.schema && !value.schema) return { records: [record], encoding };
@@ -151,8 +153,9 @@ function bodyOf(key, value, headers, partition) {
 
 const schemasOf = topic => call({ path: path`/topics/${topic}/schemas` });
 
-const originNotice = ({ writer, topic, record }) => h('p.notice.plain.remark', h('span',
+const originNotice = ({ writer, topic, group, record }) => h('p.notice.plain.remark', h('span',
   `This is a dead letter of ${writer}. Its headers name `, h('code', topic), ' as its origin.',
+  !group && ' Nothing records whether it was sent back before.',
   record.value === null && ' It has no value, so it may not be a copy of the record.'));
 
 /** `stored` is a record as it is stored, and `decoded` is the same record as the page shows it. */
@@ -160,7 +163,8 @@ export async function produceDialog(shownTopic, produced, stored, decoded) {
   const origin = stored && originOf(stored);
   const like = origin?.record ?? stored;
   const topic = input('topic',
-    { value: origin?.topic ?? shownTopic, required: true, oninput: rename, onchange: retarget });
+    { value: origin?.topic ?? shownTopic, required: true, oninput: rename,
+      onchange: () => retarget().catch(() => null) });
   const name = () => topic.value.trim();
   // Sending tells if another topic is missing or forbidden.
   const schemas = await schemasOf(name()).catch(error => origin ? {} : Promise.reject(error));
@@ -215,15 +219,29 @@ export async function produceDialog(shownTopic, produced, stored, decoded) {
 
   async function retarget() {
     const asked = name();
-    const found = await schemasOf(asked).catch(() => ({}));
+    const found = await schemasOf(asked)
+      .catch(error => error.isInDoubt ? Promise.reject(error) : {});
     if (asked !== name()) return;
     key.setSchema(found.key);
     value.setSchema(found.value);
   }
 
+  // Schemas arrive after an edit, so the form may have changed since the user last touched it.
+  let seen;
+  const look = () => seen = key.state() + value.state();
+  look();
+  async function check(values) {
+    await retarget();
+    if (seen !== look()) {
+      throw new Error(`Nothing was sent yet, because the schemas of ${name()} have changed this ` +
+        'form. Check it, and send again.');
+    }
+    bodyFor(values, true);
+  }
+
   if (document.querySelector('dialog:not(.drawer)')) return; // a second click while it loaded
   actionDialog(`Produce to ${name()}`, {
-    fields: [
+    fields: h('div.stack', { oninput: look },
       origin && originNotice(origin),
       like && h('div.fields.top', field('Topic', topic), partitionField),
       h('div.fields', key.node), key.below,
@@ -232,11 +250,11 @@ export async function produceDialog(shownTopic, produced, stored, decoded) {
       failure.length > 0 && field('Headers about the failure', failureChoice,
         'Spring does not retry a record that keeps the count of its attempts.'),
       letterField,
-      !like && partitionField,
-    ],
+      !like && partitionField),
     label: 'Send',
     ifInDoubt: 'Send again soon, without an edit, and the record is stored only once.',
-    check: values => bodyFor(values, true),
+    check,
+    effect: origin?.group && (() => letterWarning(shownTopic, stored)),
     request(values) {
       if (!isReachable(name())) throw new Error('A browser cannot reach a topic of this name.');
       const produce =

@@ -2,7 +2,7 @@
 // The form above a topic's records: conditions, the place to start, and further columns.
 import { visible, withoutSigns } from './bytes.js';
 import { fill, h } from './dom.js';
-import { moment, readMoment, zone } from './time.js';
+import { isTimestamp, moment, readMoment, zone } from './time.js';
 import { button, field, input, select } from './widgets.js';
 
 /** The query parameters of the conditions, each with its label and its placeholder. */
@@ -93,7 +93,7 @@ export function questionForm(ask, ...buttons) {
       order: order.value, columns: columns.value.trim() });
     const start = from.value.trim();
     try {
-      ask({ ...query, .../^\d*$/.test(start) ? { offset: start }
+      ask({ ...query, .../^\d*$/.test(start) && !isTimestamp(start) ? { offset: start }
         : { timestamp_ms: readMoment(start) } });
     } catch (error) {
       from.setCustomValidity(error.message);

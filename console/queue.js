@@ -2,7 +2,7 @@
 // The jobs of a share group by state, which are a part of #/groups/G.
 import { call, isAdmin, mayWrite, path } from './api.js';
 import { h, update } from './dom.js';
-import { count, counted } from './format.js';
+import { count, counted, partitionName } from './format.js';
 import { dialog } from './forms.js';
 import { panel } from './panel.js';
 import { redriveDialog } from './redrive.js';
@@ -12,10 +12,9 @@ import { facts, link, problem, soft, writeButton } from './widgets.js';
 const STATES = { waiting: 'Waiting', in_flight: 'In flight', delayed: 'Delayed' };
 
 const COLUMNS = [
-  { title: 'Topic and partition', kind: 'main', sort: 'topic',
-    cell: row => `${row.topic} / ${row.partition}` },
+  { title: 'Topic and partition', kind: 'main', sort: 'topic', cell: partitionName },
   ...Object.entries({ ...STATES, dead: 'Given up so far' }).map(([state, title]) =>
-    ({ title, kind: 'number', sort: state, width: 9, cell: row => count(row[state]) })),
+    ({ title, kind: 'number', sort: state, width: 9, format: count })),
 ];
 
 /** Says which jobs the `moves` of a seek, or else the queue's deletion, cancel; or returns ''. */
@@ -35,33 +34,43 @@ export async function effectOnJobs(group, moves) {
 export function jobsPanel(page) {
   const summary = h('div.card');
   const notices = h('div');
-  let topic;
+  let topic, refusal;
   const redrive = writeButton('Send dead jobs back', () => redriveDialog(page.name, topic,
     node.refresh).catch(error => dialog('Send dead jobs back', problem(error))));
   redrive.hidden = true;
   const table = new Table(page, { label: 'Jobs', columns: COLUMNS,
-    keyOf: row => `${row.topic}/${row.partition}` });
+    keyOf: partitionName });
 
   async function expand(queue, signal) {
     const [jobs] = queue.partitions;
-    return { ...queue, mayRedrive: isAdmin() || jobs && await mayWrite(jobs.topic, signal) };
+    const mayRedrive = queue.dead_letter_topic &&
+      (isAdmin() || jobs && await mayWrite(jobs.topic, signal));
+    // This dry run reads no letter, but checks the other rights.
+    const body = { dry_run: true, until_offsets: [] };
+    if (mayRedrive && !isAdmin()) {
+      refusal ??= await call({ method: 'POST', path: path`/groups/${page.name}/redrive`, body })
+        .then(() => '', error => error.status === 403 ? error.message : null);
+    }
+    return { ...queue, mayRedrive };
   }
 
   function show(queue) {
     topic = queue.dead_letter_topic;
     const total = number => number === null ? soft('unknown')
       : `${queue.unavailable_partitions ? '≥ ' : ''}${count(number)}`;
-    redrive.hidden = !topic || !queue.mayRedrive;
+    redrive.hidden = !queue.mayRedrive || Boolean(refusal);
     update(summary, facts({
       ...Object.fromEntries(Object.entries(STATES).map(([state, title]) =>
         [title, total(queue[state])])),
       'Awaiting a dead letter': total(queue.archiving),
-      'Dead, awaiting a redrive': topic && total(queue.awaiting_redrive),
+      'Dead, awaiting a redrive': topic && (queue.awaiting_redrive > 0
+        ? `at most ${count(queue.awaiting_redrive)}` : total(queue.awaiting_redrive)),
       'Given up so far': total(queue.dead),
       'Deleted unfinished so far': total(queue.removed),
       'Dead letters': topic ? link(path`/topics/${topic}`, topic) : soft('off'),
     }));
-    update(notices, queue.dead_letter_error &&
+    update(notices, refusal && soft(`You may not send dead jobs back: ${refusal}.`),
+      queue.dead_letter_error &&
       h('p.notice.bad', `Dead letters cannot be written: ${queue.dead_letter_error}.`));
     table.show(queue.partitions, { empty: 'The group has not read a topic that you may read.' });
   }

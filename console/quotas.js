@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 // #/quotas. Lists, sets and removes the byte rates of users and client ids.
-import { isAdmin } from './api.js';
+import { call, isAdmin } from './api.js';
 import { h } from './dom.js';
-import { readSize, size } from './format.js';
+import { byteRate, readSize } from './format.js';
 import { actionDialog } from './forms.js';
 import { listPanel } from './list.js';
-import { announce, button, field, heading, input, writeButton } from './widgets.js';
+import { button, field, heading, input, writeButton } from './widgets.js';
 
-export const quotaOf = bytes => bytes === null ? 'unlimited' : `${size(bytes)}/s`;
+const QUOTAS = { path: '/admin/quotas' };
+const RATES = ['produce', 'consume'];
+
+/** Where a rate is not set, a more general quota may still apply. */
+const quotaOf = bytes => bytes === null ? 'not set' : byteRate(bytes);
 
 /** Returns null for an empty field. */
 export function readQuota(text) {
@@ -19,51 +23,60 @@ export function readQuota(text) {
 const nameOf = ({ user, client_id }) => [user != null && `user ${user}`,
   client_id != null && `client id ${client_id}`].filter(Boolean).join(', ');
 
+const ratesOf = quota => RATES.filter(name => quota[`${name}_bytes_per_sec`] !== null);
+
+/** Resolves to a line for each quota with a rate that `isWanted` accepts. */
+export const quotaLines = async isWanted => (await call(QUOTAS)).quotas.filter(isWanted)
+  .flatMap(quota => ratesOf(quota).map(name =>
+    `${nameOf(quota)}: ${name} ${quotaOf(quota[`${name}_bytes_per_sec`])}`));
+
 /** `rates` has pairs such as ['produce', 1024]. The rate null means no limit. */
 const quotaRequest = ({ user, client_id }, rates) => ({ method: 'PUT', path: '/admin/quotas',
   body: { user, client_id,
     ...Object.fromEntries(rates.map(([name, rate]) => [`${name}_bytes_per_sec`, rate])) } });
 
 function removeDialog(quota, changed) {
-  const shown = ['produce', 'consume'].filter(name => quota[`${name}_bytes_per_sec`] !== null);
+  const shown = ratesOf(quota);
   actionDialog(`Remove the quota of ${quota.name}`, {
     fields: shown.map(name =>
       h('p', `The ${name} rate of ${quotaOf(quota[`${name}_bytes_per_sec`])} is removed.`)),
     label: 'Remove',
     kind: 'danger',
     request: () => quotaRequest(quota, shown.map(name => [name, null])),
-    done() {
-      announce('The quota is removed.');
-      changed();
-    },
+    success: 'The quota is removed.',
+    done: changed,
   });
 }
 
 function quotaDialog(old, changed) {
   const name = (label, name) => field(label, input(name, { placeholder: 'any' }));
   const rate = (label, name) => field(`${label} quota per second`,
-    input(name, { value: old?.[`${name}_bytes_per_sec`], placeholder: 'unlimited' }));
+    input(name, { value: old?.[`${name}_bytes_per_sec`], placeholder: 'not set' }));
+  const entityOf = ({ user, client_id }) =>
+    ({ user: user.trim() || undefined, client_id: client_id || undefined });
+  async function effect(values) {
+    const lines = await quotaLines(quota => nameOf(quota) === nameOf(entityOf(values)));
+    return lines.length > 0 && `This changes an existing quota (${lines.join('; ')}).`;
+  }
   actionDialog(old ? `Quota of ${nameOf(old)}` : 'New quota', {
     fields: [
       !old && h('div.fields', name('User', 'user'), name('Client id', 'client_id')),
       h('div.fields', rate('Produce', 'produce'), rate('Consume', 'consume')),
-      h('p', 'Each node applies the rates separately. ', old ? 'An empty rate is unlimited.'
+      h('p', 'Each node applies the rates separately. ', old ? 'An empty rate is removed.'
         : 'The name <default> stands for each user or client id without a quota of its own.'),
     ],
     label: 'Set quota',
+    effect: !old && effect,
     request(values) {
       // Somebody else may have changed the other rate meanwhile.
-      const edited = ['produce', 'consume'].filter(name =>
+      const edited = RATES.filter(name =>
         values[name].trim() !== String(old?.[`${name}_bytes_per_sec`] ?? ''));
       if (!edited.length) throw new Error(old ? 'No rate was changed.' : 'Enter a rate.');
-      return quotaRequest(
-        old ?? { user: values.user.trim() || undefined, client_id: values.client_id || undefined },
+      return quotaRequest(old ?? entityOf(values),
         edited.map(name => [name, readQuota(values[name].trim())]));
     },
-    done() {
-      announce('The quota is saved.');
-      changed();
-    },
+    success: 'The quota is saved.',
+    done: changed,
   });
 }
 
@@ -72,7 +85,7 @@ export function quotasPage(page) {
     ({ title, sort: name, width: 10, cell: quota => quotaOf(quota[name]) });
   const list = listPanel(page, {
     label: 'Quotas',
-    request: { path: '/admin/quotas' },
+    request: QUOTAS,
     rowsOf: ({ quotas }) => quotas.map(quota => ({ ...quota, name: nameOf(quota) })),
     columns: [
       { title: 'Applies to', kind: 'main', sort: 'name',

@@ -9,13 +9,13 @@ import { fill, h } from './dom.js';
 import { counted, size } from './format.js';
 import { dialog } from './forms.js';
 import { indent, isJson, withLetters } from './json.js';
-import { originOf } from './letters.js';
+import { letterWarning, originOf } from './letters.js';
 import { panel } from './panel.js';
 import { produceDialog } from './produce.js';
 import { moment, zone } from './time.js';
 import { transactionNames } from './transactions.js';
 import {
-  button, copyButton, curlBox, facts, link, problem, quickButton, saveBlob, writeButton,
+  button, copyButton, curlBox, facts, link, problem, quickButton, saveBlob, warning, writeButton,
 } from './widgets.js';
 
 const SHOWN_BYTES = 64 * 1024;
@@ -148,10 +148,11 @@ export function recordDrawer(page, { closed, produced }) {
   async function expand({ records: [record] }, signal) {
     const mayRepeat = session.identity.key?.acls.some(acl => acl.action === 'write') ||
       await mayWrite(isIt(record) && originOf(record)?.topic || page.name, signal);
-    return { record, mayRepeat };
+    return { record, mayRepeat, sent: isIt(record) && await letterWarning(page.name, record) };
   }
 
-  const show = ({ record, mayRepeat }) => fill(body, !isIt(record) ? missing(record) : [
+  const show = ({ record, mayRepeat, sent }) => fill(body, !isIt(record) ? missing(record) : [
+    sent && warning(sent),
     h('div.heading',
       facts({ [`Time (${zone})`]: moment(record.timestamp_ms), Size: size(record.size_bytes) }),
       h('div.row',

@@ -8,6 +8,7 @@ import { Feed, isRecord, placeOf } from './feed.js';
 import { count, counted, ranges, rate, size } from './format.js';
 import { unavailableNotice } from './health.js';
 import { parseExactly, stringify } from './json.js';
+import { settledLetters } from './letters.js';
 import { LOADING_MS, Trends, panel } from './panel.js';
 import { conditionsOf, filterOf, questionForm } from './question.js';
 import { recordDrawer } from './record.js';
@@ -70,7 +71,7 @@ function fieldColumn(name) {
 const columnsOf = query =>
   String(query.columns ?? '').split(/\s*,\s*/).filter(Boolean).slice(0, COLUMNS_MAX);
 
-function recordTable(page) {
+function recordTable(page, isSettled) {
   const shown = name => record => {
     const part = partOf(record, name);
     return [part.violation && [badge('bad', 'does not fit'), ' '],
@@ -88,11 +89,12 @@ function recordTable(page) {
     columns: [
       { title: `Time (${zone})`, kind: 'bare', width: 13.5,
         cell: record => link(address(record), time(record.timestamp_ms)) },
-      { title: 'Partition', kind: 'number bare slash', width: 6.2, cell: r => r.partition },
-      { title: 'Offset', kind: 'number bare', width: 7.5, cell: record => record.offset },
+      { title: 'Partition', kind: 'number bare slash', width: 6.2, field: 'partition' },
+      { title: 'Offset', kind: 'number bare', width: 7.5, field: 'offset' },
       { title: 'Key', kind: 'bare', width: 12, cell: shown('key') },
       ...columnsOf(page.query).map(fieldColumn),
-      { title: 'Value', kind: 'main', cell: shown('value') },
+      { title: 'Value', kind: 'main', cell: record =>
+        [isSettled(record) && [badge('warn', 'sent or discarded'), ' '], shown('value')(record)] },
       { title: 'Size', kind: 'number minor', width: 6, cell: record => size(record.size_bytes) },
     ],
   });
@@ -187,7 +189,8 @@ class RecordsView {
     this.question = queryText(this.page.query);
     this.form.show(this.page.query);
     if (!this.table || columns !== this.columns) {
-      [this.table, this.columns] = [recordTable(this.page), columns];
+      this.table = recordTable(this.page, record => this.settled?.has(placeOf(record)));
+      this.columns = columns;
       fill(this.list, this.table.node);
     }
     if (columns) query.preview_bytes = COLUMN_PREVIEW_BYTES;
@@ -212,8 +215,15 @@ class RecordsView {
       show: ({ topic, open_transactions }) => {
         update(this.summary, topicSummary(topic));
         this.showBlocked(open_transactions ?? []);
+        this.markLetters();
       },
     });
+  }
+
+  async markLetters() {
+    const { name, signal } = this.page;
+    this.settled = await settledLetters(name, this.feed.records ?? [], signal).catch(() => null);
+    this.table.draw();
   }
 
   showBlocked(open) {
@@ -237,7 +247,7 @@ class RecordsView {
       this.isSlow = true;
       this.draw();
     }, LOADING_MS);
-    this.feed.scan();
+    this.feed.scan().then(() => this.markLetters());
   }
 
   draw() {
@@ -308,7 +318,7 @@ class RecordsView {
   }
 
   followProgress() {
-    const { arrived, dropped, error, records } = this.feed;
+    const { arrived, dropped, error, records, isBusy } = this.feed;
     const isPaused = this.pausedAt !== null;
     return [
       button(isPaused ? 'Resume' : 'Pause', () => this.pause(!isPaused), 'small'),
@@ -316,7 +326,7 @@ class RecordsView {
         : isPaused ? badge('warn', `Paused, ${count(arrived - this.pausedAt)} new`)
           : badge('good', 'Live'),
       soft(`${rate(this.arrivals.note('', arrived).perSecond)} · ${count(arrived)} arrived · ` +
-        `${count(dropped)} dropped from this list`),
+        `${count(dropped)} dropped from this list`, isBusy && ' · searching older records…'),
     ];
   }
 }

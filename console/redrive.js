@@ -4,7 +4,7 @@ import { call, path } from './api.js';
 import { fill, h } from './dom.js';
 import { counted } from './format.js';
 import { actionForm, dialog } from './forms.js';
-import { field, problem, select } from './widgets.js';
+import { field, problem, select, warning } from './widgets.js';
 
 /** Repeats the request until the last letter or an error, and adds up the responses. */
 async function completed(request, answer, isWanted) {
@@ -59,10 +59,11 @@ export async function redriveDialog(group, from, sent) {
   async function preview(answer) {
     const total = await finish({ ...options, dry_run: true }, answer);
     // A preview that was cut short has not counted all that a redrive would send.
-    fill(step, total.error ? reportOf(total) : actionForm({
-      fields: [...reportOf(total), total.sent > 0 && h('p.notice.warn',
+    const isIdle = !total.sent && total.unsent.every(row => row.outcome === 'kept');
+    fill(step, total.error || isIdle ? reportOf(total) : actionForm({
+      fields: [...reportOf(total), total.sent > 0 && warning(
         `Every group that reads the jobs’ topic (${total.topics.join(', ')}) sees them again.`)],
-      label: `Send ${counted(total.sent, 'job')}`,
+      label: total.sent ? `Send ${counted(total.sent, 'job')}` : 'Give up these letters',
       request: () => requestOf(options),
       done: report,
     }));

@@ -11,13 +11,17 @@ import { indent, isJson } from './json.js';
 import { listPanel } from './list.js';
 import { panel } from './panel.js';
 import {
-  announce, copyButton, curlBox, facts, field, heading, input, link, select, writeButton,
+  announce, copyButton, curlBox, facts, field, heading, input, legible, link, select, writeButton,
 } from './widgets.js';
 
 const textOf = ({ schema }) => isJson(schema) ? indent(schema) : schema;
 
+/** What JSON Schema lacks: a bare name or union, most of Avro's types, and a name as `items`. */
+const AVRO =
+  /^\s*["[]|"items"\s*:[\s[]*"|"type"\s*:\s*"(record|enum|fixed|map|int|long|float|double|bytes)"/;
+
 const likelyType = text => /^\s*[^\s{["t]/.test(text) ? 'protobuf'
-  : /^\s*["[]|"type"\s*:\s*"(record|enum|fixed)"/.test(text) ? 'avro' : 'json_schema';
+  : AVRO.test(text) ? 'avro' : 'json_schema';
 
 /** `like` is the version to begin with, if the subject has one. */
 function registerDialog(like, registered) {
@@ -58,10 +62,10 @@ export function subjectsPage(page) {
       rowsOf: ({ schemas }) => [...Map.groupBy(schemas, each => each.subject).values()].map(newest),
       columns: [
         { title: 'Subject', kind: 'main', sort: 'subject',
-          cell: ({ subject }) => link(path`/schemas/${subject}`, subject) },
-        { title: 'Type', width: 10, cell: row => row.type },
-        { title: 'Version', kind: 'number', sort: 'version', width: 8, cell: row => row.version },
-        { title: 'Id', kind: 'number', sort: 'id', width: 8, cell: row => row.id },
+          cell: ({ subject }) => link(path`/schemas/${subject}`, legible(subject)) },
+        { title: 'Type', width: 10, field: 'type' },
+        { title: 'Version', kind: 'number', sort: 'version', width: 8 },
+        { title: 'Id', kind: 'number', sort: 'id', width: 8 },
       ],
       keyOf: row => row.subject,
       sort: 'subject',

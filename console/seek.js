@@ -3,12 +3,12 @@
 // question, so the group lands there however the topic has grown since.
 import { path } from './api.js';
 import { fill, h } from './dom.js';
-import { count, counted } from './format.js';
+import { count, counted, partitionName } from './format.js';
 import { actionForm, dialog } from './forms.js';
 import { effectOnJobs } from './queue.js';
 import { Table } from './table.js';
 import { readMoment, zone } from './time.js';
-import { announce, button, field, input, select, soft } from './widgets.js';
+import { button, field, input, select, soft, warning } from './widgets.js';
 
 const TARGETS = [['start', 'the start'], ['end', 'the end'], ['time', 'a time'],
   ['offset', 'an offset']];
@@ -22,7 +22,7 @@ function effectOf({ from, to }) {
 }
 
 const COLUMNS = [
-  { title: 'Partition', kind: 'main', cell: move => `${move.topic} / ${move.partition}` },
+  { title: 'Partition', kind: 'main', cell: partitionName },
   { title: 'Old', kind: 'number', cell: move => move.from ?? soft('none') },
   { title: 'New', kind: 'number', cell: move => h('b', move.to) },
   { title: 'Effect', kind: 'number bare', cell: effectOf },
@@ -42,7 +42,7 @@ const questionOf = ({ to, time, offset, topic, partitions }) => ({
   dry_run: true,
 });
 
-export function seekDialog(page, group, moved) {
+export function seekDialog(page, group, moved, danger) {
   const requestOf = body => ({ method: 'POST', path: path`/groups/${group.group}/seek`, body });
   const topics = [...new Set(group.partitions.map(row => row.topic))];
   const time = field(`Time (${zone})`, input('time', { placeholder: '2026-12-24 08:00, -15m' }));
@@ -60,17 +60,17 @@ export function seekDialog(page, group, moved) {
   }
 
   function preview({ moves }) {
-    const table = new Table(page, { label: 'Moves', columns: COLUMNS, keyOf: COLUMNS[0].cell });
+    const table = new Table(page, { label: 'Moves', columns: COLUMNS, keyOf: partitionName });
     const list = h('div.scroll', { tabindex: 0, role: 'group', 'aria-label': 'Moves' }, table.node);
     fill(step, actionForm({
       fields: [h('div.heading', 'Nothing has moved yet.', button('Back', chooseAgain, 'small')),
         list],
       label: `Move ${counted(moves.length, 'partition')}`,
-      effect: group.kind === 'share' ? () => effectOnJobs(group.group, moves) : null,
+      effect: group.kind === 'share' ? () => effectOnJobs(group.group, moves) : () => danger,
       request: () => requestOf({ moves }),
+      success: `The offsets of ${group.group} were moved.`,
       done() {
         node.close();
-        announce(`The offsets of ${group.group} were moved.`);
         moved();
       },
     }));
@@ -81,8 +81,7 @@ export function seekDialog(page, group, moved) {
   const choice = actionForm({
     fields: [
       group.members.length > 0 &&
-        h('p.notice.warn',
-          'The group has members. Stop them first, or they would overwrite the new offsets.'),
+        warning('The group has members. Stop them first, or they would overwrite the new offsets.'),
       h('div.fields', field('Move to', to), time, offset),
       h('div.fields',
         field('Topic', select('topic', topics.length === 1 ? topics : [['', 'all'], ...topics])),

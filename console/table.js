@@ -2,7 +2,7 @@
 // A real table of any length. In a short table, long names wrap. In a long table, only the rows
 // near the window are in the page, so all rows are equally high and a name has at most two lines.
 import { h, update } from './dom.js';
-import { button } from './widgets.js';
+import { button, soft } from './widgets.js';
 
 const WHOLE_ROWS_MAX = 100;
 const MARGIN_ROWS = 20;
@@ -10,7 +10,8 @@ const UNBROKEN_LENGTH_MAX = 24; // Addresses, times and ids stay on one line.
 const TARGET = 'a, button';
 
 /**
- * A column is {title, cell(row), kind, width (rem), sort (a field of the rows)}. Kinds are classes:
+ * A column is {title, cell(row), kind, width (rem), sort (a field of the rows)}. Without `cell`, it
+ * shows the row's `field`, by default that of `sort`, through `format`. Kinds are classes:
  * number; and for a phone main (a line of its own), bare (needs no label), minor (left out).
  * A row with a `note` is one line of text. With `onslice` the owner sorts and gives slices.
  * With `isDense`, no cell wraps.
@@ -54,6 +55,7 @@ export class Table {
     this.#rows = this.sort && !this.onslice ? sorted(rows, this.sort) : rows;
     this.#from = from;
     this.total = total;
+    this.place = null;
     this.#table.hidden = total === 0;
     this.#table.className = this.isDense ? 'dense' : total > WHOLE_ROWS_MAX ? 'sliced' : 'whole';
     this.#table.setAttribute('aria-rowcount', total + 1);
@@ -61,7 +63,7 @@ export class Table {
     update(this.#empty, empty);
     update(this.#head,
       h('tr', { 'aria-rowindex': 1 }, this.columns.map(column => this.#title(column))));
-    this.#draw();
+    this.draw();
   }
 
   /** The rows that belong into the page now. */
@@ -81,11 +83,11 @@ export class Table {
     const place = `${Object.values(this.slice)} ${innerWidth}`;
     if (this.total <= WHOLE_ROWS_MAX || place === this.place) return;
     this.place = place;
-    this.#draw();
+    this.draw();
     this.onslice?.();
   }
 
-  #draw() {
+  draw() {
     const { from, count } = this.slice;
     const length = Math.min(count, this.total - from);
     update(this.#body, Array.from({ length }, (_, index) => this.#row(from + index)));
@@ -106,8 +108,9 @@ export class Table {
       : this.columns.map(column => this.#cell(column, row)));
   }
 
-  #cell({ title, kind, cell }, row) {
-    const node = h('td', { class: kind, 'data-label': title }, [cell(row)]);
+  #cell({ title, kind, cell, sort, field = sort, format = String }, row) {
+    const node = h('td', { class: kind, 'data-label': title },
+      [cell ? cell(row) : row[field] == null ? soft('–') : format(row[field])]);
     if (!this.isDense && node.textContent.length > UNBROKEN_LENGTH_MAX) {
       node.append(h('div.wraps', [...node.childNodes]));
     }
@@ -135,6 +138,9 @@ export class Table {
     row?.querySelector(TARGET).focus();
   }
 }
+
+export const figure = (title, field, format, width) =>
+  ({ title, kind: 'number', field, format, width });
 
 /** A cell that is cut shows its whole text as a tooltip. */
 function nameCutCell({ target }) {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The one time zone in which every table, field and plot shows and reads times.
-import { readDuration } from './format.js';
+import { readSpan } from './format.js';
 
 const ZONE = 'esker-zone';
 const LOCAL = Intl.DateTimeFormat().resolvedOptions().timeZone;
@@ -13,11 +13,14 @@ export function setZone(name) {
   localStorage.setItem(ZONE, name);
 }
 
-/** "2026-12-24 08:00:00.000". Producers may send any number; what is no date stays a number. */
+/** "2026-12-24 08:00:00.000". Producers may send any number; what is no date stays a number.
+ * The hour that is repeated when daylight saving ends has the zone's offset, such as +0100. */
 export function moment(ms) {
   if (ms < 0 || ms > 2.5e14) return ms === -1 ? 'no time' : `${ms} ms`;
   const shift = zone === 'UTC' ? 0 : new Date(ms).getTimezoneOffset() * 60000;
-  return new Date(ms - shift).toISOString().replace('T', ' ').slice(0, -1);
+  const text = new Date(ms - shift).toISOString().slice(0, -1);
+  const isRepeated = zone !== 'UTC' && Date.parse(text) !== ms;
+  return text.replace('T', ' ') + (isRepeated ? new Date(ms).toTimeString().slice(12, 17) : '');
 }
 
 export const second = ms => moment(ms).slice(0, 19);
@@ -26,9 +29,13 @@ export const clock = ms => moment(ms).slice(11, 19);
 const MOMENT =
   /^(\d{4}-\d\d-\d\d)?[ T]?(\d\d?:\d\d(?::\d\d(?:\.\d+)?)?)? ?(Z|[+-]\d\d(?::?\d\d)?)?$/;
 
-/** Milliseconds of "2026-12-24 08:00", "8:00" (today) or "-15m"; throws for anything else. */
+/** Milliseconds from the year 2001 to 2065. No offset grows that large. */
+export const isTimestamp = text => /^[12]\d{12}$/.test(text);
+
+/** Milliseconds of "2026-12-24 08:00", "8:00" (today), "-15m" or a timestamp; else it throws. */
 export function readMoment(text) {
-  const ago = /^-.*[a-z]$/.test(text) ? readDuration(text.slice(1)) : null;
+  if (isTimestamp(text)) return Number(text);
+  const ago = text[0] === '-' ? readSpan(text.slice(1)) : null;
   if (ago !== null) return Math.max(0, Date.now() - Number(ago));
   const [all, day = moment(Date.now()).slice(0, 10), time = '00:00', own] = MOMENT.exec(text) ?? [];
   const shift = own?.replace(/(\d\d):?(.*)/, (_, hours, rest) => `${hours}:${rest || '00'}`);

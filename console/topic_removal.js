@@ -105,15 +105,30 @@ async function effectOfDeletion(name) {
   return effects.filter(Boolean).join(' ');
 }
 
-export const deletionDialog = page => removalDialog({
-  label: 'Delete topic',
-  name: page.name,
-  warning: 'The topic’s records and its committed offsets are deleted permanently.',
-  effect: () => effectOfDeletion(page.name)
-    .catch(error => `What the topic holds is unknown: ${error.message}`),
-  path: path`/topics/${page.name}`,
-  done() {
-    announce(`${page.name} is deleted.`);
-    page.go('/topics');
-  },
-});
+/** Resolves to the number that changes when a topic is created again. Only a read tells it. */
+async function idOf(name) {
+  const { partitions: [{ partition, high_watermark: offset }] } = await call(describeRequest(name));
+  const query = { partition, offset, max_records: 1, encoding: 'base64', with_topic_id: 1 };
+  return (await call({ path: path`/topics/${name}/consume`, query })).topic_id;
+}
+
+export function deletionDialog({ name, go }) {
+  const identify = () => idOf(name).catch(() => null);
+  const shown = identify();
+  removalDialog({
+    label: 'Delete topic',
+    name,
+    warning: 'The topic’s records and its committed offsets are deleted permanently.',
+    effect: () => effectOfDeletion(name)
+      .catch(error => `What the topic holds is unknown: ${error.message}`),
+    async check() {
+      if (await shown !== await identify()) {
+        throw new Error('Nothing was deleted, because this may no longer be the topic that the ' +
+          'dialog has shown. Open the dialog again.');
+      }
+    },
+    path: path`/topics/${name}`,
+    success: `${name} is deleted.`,
+    done: () => go('/topics'),
+  });
+}

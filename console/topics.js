@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // #/topics, #/topics/T/partitions, and the head of every page of a topic.
-import { isAdmin, nodeLabel, path, session } from './api.js';
+import { call, isAdmin, nodeLabel, path, session } from './api.js';
 import { refusedClients } from './clients.js';
 import { h, update } from './dom.js';
-import { count, counted, duration, rate, readDuration, size } from './format.js';
+import { count, counted, duration, rate, readSpan, size } from './format.js';
 import { actionDialog, dialog } from './forms.js';
 import { ownWarnings, remarkNotices, unavailableNotice } from './health.js';
 import { listPanel } from './list.js';
@@ -43,7 +43,7 @@ export const topicColumns = {
       topic.mirrored && [' ', mirroredBadge()],
       trouble('bad', topic.unavailable_partitions, ' unreadable'),
       trouble('bad', topic.unwritable_partitions, ' unwritable')] },
-  policy: { title: 'Cleanup', kind: 'minor', width: 9, cell: topic => topic.cleanup_policy },
+  policy: { title: 'Cleanup', kind: 'minor', width: 9, field: 'cleanup_policy' },
   partitions: figure('Partitions', 'partitions', count),
   records: { ...figure('Records, at most', 'records_max', count, 'minor'), width: 11 },
   in: figure('In', 'in', rate),
@@ -55,26 +55,33 @@ export const topicColumns = {
 function readRetention(text) {
   if (['', 'default'].includes(text)) return undefined;
   if (text === 'unlimited') return null;
-  const ms = /[a-z]$/i.test(text) ? readDuration(text) : null;
+  const ms = readSpan(text);
   if (ms !== null) return ms;
   throw new Error(`“${text}” is not a duration with a unit. Write 30min, 12h, 7d or unlimited.`);
 }
 
 function createDialog(page) {
   const meaning = h('span');
-  function oninput({ target }) {
-    const ms = /[a-z]$/i.test(target.value.trim()) ? readDuration(target.value) : null;
-    update(meaning, ms !== null && `Records are deleted after ${duration(ms)}.`);
+  const cleanup = select('policy', [['', 'default'], ...POLICIES], { oninput });
+  const span = input('retention', { placeholder: 'default, 7d, unlimited', oninput });
+  let defaults;
+  function oninput() {
+    const ms = readSpan(span.value);
+    const policy = cleanup.value || defaults?.cleanup_policy;
+    update(meaning, ms !== null && policy && (policy.includes('delete')
+      ? `Records are deleted after ${duration(ms)}.` : 'This has no effect with compact alone.'));
   }
+  call({ path: '/cluster/defaults' }).then(({ config }) => {
+    defaults = config;
+    oninput();
+  }, () => null);
   actionDialog('New topic', {
     fields: [
       field('Name', input('name', { required: true }), 'Letters, digits, and . - _'),
       h('div.fields.top',
         field('Partitions', input('partitions', { type: 'number', min: 1, value: 1 })),
         field('Replicas', select('replicas', [['', 'automatic'], '1', '3', '5'])),
-        field('Cleanup', select('policy', [['', 'default'], ...POLICIES])),
-        field('Keep records for',
-          input('retention', { placeholder: 'default, 7d, unlimited', oninput }), meaning)),
+        field('Cleanup', cleanup), field('Keep records for', span, meaning)),
       field('Partitioner', select('partitioner',
         [['', 'automatic'], ['murmur2', 'murmur2, as in Kafka’s Java client'],
           ['crc32', 'crc32, as in librdkafka'], ['fnv1a', 'fnv1a, as in Sarama']]),
@@ -96,7 +103,7 @@ function createDialog(page) {
 
 export const noTopics = page => isAdmin()
   ? [h('p', 'There are no topics yet.'), writeButton('Create the first', () => createDialog(page))]
-  : 'This key may not read any topic. An admin can create a key with more grants.';
+  : 'You may not read any topic. An admin can give you that right.';
 
 export const topicsPage = page => [
   heading('Topics', isAdmin() && writeButton('New topic', () => createDialog(page), 'primary')),

@@ -5,7 +5,7 @@ import { h } from './dom.js';
 import { duration, ranges } from './format.js';
 import { removalDialog } from './forms.js';
 import { listPanel } from './list.js';
-import { announce, badge, heading, link, soft, writeButton } from './widgets.js';
+import { badge, heading, link, soft, writeButton } from './widgets.js';
 
 const OPEN = { path: '/admin/transactions' };
 const DESCRIBED_MAX = 50; // the list has no partitions, so the oldest are asked for one by one
@@ -37,10 +37,8 @@ export function transactionsPage(page) {
     warning: 'The records of this transaction are discarded. Its producer gets a fatal error, ' +
       'and must be restarted. If the transaction has ended meanwhile, nothing is aborted.',
     request: () => ({ method: 'DELETE', path: pathOf(row), query: { serial: row.serial } }),
-    done() {
-      announce('The transaction is aborted.');
-      list.refresh();
-    },
+    success: 'The transaction is aborted.',
+    done: () => list.refresh(),
   });
   const written = ({ topics }) => topics?.map(({ topic, partitions }) => [
     link(path`/topics/${topic}`, topic), ` ${ranges(partitions.toSorted((a, b) => a - b))} `]);
@@ -48,16 +46,14 @@ export function transactionsPage(page) {
     label: 'Transactions',
     request: OPEN,
     expand: withTopics,
-    rowsOf: rows => rows,
     columns: [
       { title: 'Transactional id', kind: 'main', sort: 'transactional_id',
         cell: row => row.transactional_id ?? soft('none') },
       { title: 'State', kind: 'minor', width: 8,
         cell: ({ state }) => badge(state === 'orphaned' ? 'warn' : 'plain', state) },
-      { title: 'Open for', kind: 'number', sort: 'open_ms', width: 7,
-        cell: row => duration(row.open_ms) },
+      { title: 'Open for', kind: 'number', sort: 'open_ms', width: 7, format: duration },
       { title: 'Timeout', kind: 'number minor', width: 7, cell: row => duration(row.timeout_ms) },
-      { title: 'Producer', kind: 'number minor', width: 12, cell: row => row.producer_id },
+      { title: 'Producer', kind: 'number minor', width: 12, field: 'producer_id' },
       { title: 'Partitions', kind: 'minor', cell: row => written(row) ?? soft('not loaded') },
       { title: 'Action', kind: 'bare', width: 6, cell: row => row.state === 'ongoing' &&
         isAdmin() && hasPath(row) && writeButton('Abort…', () => abort(row), 'link') },

@@ -16,6 +16,11 @@ export const writeButton = (label, onclick, kind = '') => h('button', {
 /** The tone is good, warn, bad or plain. A colour always has its word. */
 export const badge = (tone, word) => h(`span.badge.${tone}`, word);
 export const soft = (...text) => h('span.soft', text);
+export const warning = (...text) => h('p.notice.warn', h('span', text));
+
+/** Quotes a name that begins or ends with white space, which a page would not show. */
+export const legible = name => name === name.trim() ? name : `“${name}”`;
+
 export const link = (address, ...text) => h('a', { href: '#' + address }, text);
 
 export const field = (label, control, hint) =>

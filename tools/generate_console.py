@@ -34,8 +34,10 @@ def setting_table(definitions: str) -> bytes:
 
 
 def without_comments(source: bytes) -> bytes:
-    """Empties the lines that are only a comment, so that line numbers stay."""
-    return re.sub(rb"(?m)^// (?!SPDX).*|^ */\*\*(?s:.*?)\*/$",
+    """Removes comments, but keeps their lines, so that line numbers stay. A comment after code
+    stays if it has a quote or a slash, because it could then be part of a literal."""
+    return re.sub(rb"(?m)^ *// (?!SPDX).*|^/\* .*\*/$|^ */\*\*(?s:.*?)\*/$"
+                  rb"|(?<=[;,{)]) // [^'\"`/\n]*$",
                   lambda comment: b"\n" * comment[0].count(b"\n"), source)
 
 

@@ -252,7 +252,7 @@ def test_quotas_are_shown_set_and_removed(make_broker, visit):
     tab.see("is not a size")
     tab.submit(produce="1 MiB")
     name = "user <default>, client id <b>app"
-    assert tab.rows("Quotas", 1)[0][:3:2] == [name, "unlimited"]
+    assert tab.rows("Quotas", 1)[0][:3:2] == [name, "not set"]
     assert broker.admin().get("/admin/quotas").json["quotas"] == [{
         "user": "<default>", "client_id": "<b>app", "produce_bytes_per_sec": 1 << 20,
         "consume_bytes_per_sec": None}]
