@@ -129,7 +129,8 @@ def test_esk_decodes_a_copy_and_a_dump_that_is_selected_from_its_first_byte(atla
 def test_the_search_finds_every_name_that_a_page_shows(atlas, client):
     places = {}
     for page in pages(client):
-        text = html.unescape(re.sub(r"</?a\b[^>]*>", "", client.get("/kafka/" + page).body.decode()))
+        source = client.get("/kafka/" + page).body.decode()
+        text = html.unescape(re.sub(r"</?a\b[^>]*>", "", source))
         for pattern in (r"\+-- ([A-Za-z]\w*)", r'"(?:name|type)": *"(?:\[])?(\w+)"',
                         r"<summary>(\w+ v\d+)"):
             for name in re.findall(pattern, text):
