@@ -85,6 +85,11 @@ file. If an option appears twice on the command line, the later value applies. A
 variable counts as not set. An option without a variable in the tables below works only on the
 command line.
 
+A security option that has no effect stops the start. An example is `--super-users` without
+`--auth required`, which only an explicit `--auth off` permits. So does a variable that is a near
+spelling of a security option, such as `ESKER_AUHT` or `ESKER_AUTH_REQUIRED`, unless the command
+line or the right variable gives that option. The broker ignores other unknown variables.
+
 A duration is a number followed by `ms`, `s`, `m`, `h` or `d`. A size is a number of bytes,
 optionally followed by `kB`, `MB` or `GB` (powers of 1000) or by `KiB`, `MiB` or `GiB` (powers of
 1024). The [glossary](../guides/concepts.md#glossary) explains terms such as shard and journal.

@@ -7,7 +7,7 @@
 #include "esker/machine.h"
 #include "esker/node.h"
 #include "esker/oidc.h"
-#include "esker/option_warnings.h"
+#include "esker/option_checks.h"
 #include "esker/options.h"
 #include "esker/startup.h"
 #include "esker/stop.h"
@@ -67,11 +67,15 @@ static int configure_and_serve(struct esk_options *options) {
     struct esk_buffer out = {0};
     struct esk_error error;
     int code = ESK_EXIT_USAGE;
+    esk_crash_allow_core(options->values[ESK_OPTION_CORE_DUMPS].number != 0);
     enum esk_err err = esk_kafka_config_apply(&kafka, options, environ, &error);
     err = err == ESK_OK ? esk_tls_check(options, &error) : err;
     err = err == ESK_OK ? esk_ephemeral_check(options, &error) : err;
     err = err == ESK_OK ? esk_oidc_options_check(options, &error) : err;
     err = err == ESK_OK ? esk_listener_plans_init(&listeners, options, &error) : err;
+    if (err == ESK_OK) {
+        err = esk_options_check_security(options, kafka.is_users, &listeners, environ, &error);
+    }
     err = err == ESK_OK ? esk_user_files_load(&listeners, &error) : err;
     err = err == ESK_OK ? esk_node_options_check(options, &error) : err;
     if (options->values[ESK_OPTION_PRINT_CONFIG].number) {

@@ -290,7 +290,8 @@ static enum esk_err plan_tls(const char *const *values, const struct esk_option_
         tls->user_rules = nullptr;
     }
     if (tls->certificate == nullptr &&
-        (values[TLS] != nullptr || tls->client_authorities != nullptr)) {
+        (values[TLS] != nullptr || tls->client_authorities != nullptr ||
+         tls->password != nullptr)) {
         return esk_fail(
             error, ESK_ERR_INVALID,
             "TLS needs a certificate: give tls-cert and tls-key, or --tls-cert and --tls-key");
@@ -373,7 +374,7 @@ static enum esk_err add_short_form(struct esk_listener_plans *plans, enum esk_pr
             .protocol = protocol,
             .tls = shared_tls(options),
             .short_option = forms[protocol].name,
-            .is_optional = bind->text == nullptr,
+            .has_default_address = bind->text == nullptr,
         };
     }
     return ESK_OK;
@@ -418,6 +419,15 @@ static bool needs_ipv6_alias(const char *bind, const char *choice) {
                : equals(choice, "standard") && index_of(bind, standard, count) < count;
 }
 
+/* The package's /etc/esker.conf repeats the default of --bind, which is no choice of an address. */
+static bool has_default_http(const struct esk_listener_plans *plans,
+                             const struct esk_option_value *bind) {
+    const struct esk_listener_plan *http = esk_listener_plans_main(plans, ESK_PROTOCOL_HTTP);
+    return http != nullptr && http->short_option != nullptr &&
+           (bind->is_default || bind->is_from_file) &&
+           equals(bind->text, esk_option_table[ESK_OPTION_BIND].default_text);
+}
+
 enum esk_err esk_listener_plans_init(struct esk_listener_plans *plans,
                                      const struct esk_options *options, struct esk_error *error) {
     const char *text = options->values[ESK_OPTION_LISTENER].text;
@@ -441,6 +451,8 @@ enum esk_err esk_listener_plans_init(struct esk_listener_plans *plans,
     }
     add_registry(plans, options->values);
     for (uint32_t i = 0; i < plans->count; i++) {
+        plans->all[i].is_optional = plans->all[i].has_default_address &&
+                                    !has_default_http(plans, &options->values[ESK_OPTION_BIND]);
         plans->all[i].has_ipv6_alias = needs_ipv6_alias(
             plans->all[i].settings.bind, options->values[ESK_OPTION_DUAL_LOOPBACK].text);
     }

@@ -27,7 +27,9 @@ struct esk_listener_plan {
     struct esk_certificate_files tls; /* tls.certificate is nullptr without TLS. */
     const char *users_file;           /* esk_user_files_load fills settings.users from it. */
     const char *short_option; /* The short form, such as "--bind"; nullptr for --listener. */
-    /* The user did not ask for this listener, so a failure to bind it is only a warning. */
+    bool has_default_address; /* This is the Kafka listener, and no option has given its address. */
+    /* A failure to bind that address is only a warning, because the broker has its own --bind, as a
+     * second broker on a machine has. */
     bool is_optional;
     bool has_ipv6_alias; /* The listener is at 127.0.0.1, and is to serve ::1 too. */
 };

@@ -105,15 +105,45 @@ static void add_remedy(const struct esk_listener_plan *plan, struct esk_error *e
     }
 }
 
-static void add_ipv6_alias(const struct esk_listeners *listeners,
-                           const struct esk_listener_plan *plan) {
-    struct esk_error failure;
-    if (esk_server_add_ipv6_alias(listeners->server, plan->settings.name, &failure) != ESK_OK) {
-        esk_wrap(&failure, "clients of localhost may reach another program; stop that program, or "
-                           "connect to 127.0.0.1");
-        ESK_LOG(listeners->log, ESK_LOG_WARN, "ipv6-loopback-taken", failure.text,
+/* Clients that expect this broker at the default address would write to the other program. */
+static void explain_taken_default(const char *remedy, struct esk_error *error) {
+    const struct esk_error cause = *error;
+    esk_error_set(error, cause.code,
+                  "%.200s; Kafka clients would reach another program, so stop that program, or %s",
+                  cause.text, remedy);
+}
+
+static enum esk_err open_default(const struct esk_listeners *listeners,
+                                 const struct esk_listener_plan *plan, char **advertised,
+                                 bool *is_closed, struct esk_error *error) {
+    enum esk_err err = open_one(listeners, plan, advertised, error);
+    *is_closed = err != ESK_OK;
+    if (err != ESK_OK && plan->is_optional) {
+        esk_wrap(error, "Kafka's clients are not served; --bind-kafka chooses another address");
+        ESK_LOG(listeners->log, ESK_LOG_WARN, "door-closed", error->text,
+                esk_field_text("door", "kafka"));
+        return ESK_OK;
+    }
+    if (err == ESK_ERR_CONFLICT) {
+        explain_taken_default("give --bind-kafka another address or none", error);
+    }
+    return err;
+}
+
+static enum esk_err add_ipv6_alias(const struct esk_listeners *listeners,
+                                   const struct esk_listener_plan *plan, struct esk_error *error) {
+    enum esk_err err = esk_server_add_ipv6_alias(listeners->server, plan->settings.name, error);
+    if (err != ESK_OK && plan->has_default_address && !plan->is_optional) {
+        explain_taken_default("give --bind-kafka an address or none", error);
+        return err;
+    }
+    if (err != ESK_OK) {
+        esk_wrap(error, "clients of localhost may reach another program; stop that program, or "
+                        "connect to 127.0.0.1");
+        ESK_LOG(listeners->log, ESK_LOG_WARN, "ipv6-loopback-taken", error->text,
                 esk_field_text("listener", plan->settings.name));
     }
+    return ESK_OK;
 }
 
 enum esk_err esk_listeners_open(const struct esk_listeners *listeners, struct esk_error *error) {
@@ -122,8 +152,9 @@ enum esk_err esk_listeners_open(const struct esk_listeners *listeners, struct es
     bool is_closed[ESK_LISTENERS_MAX] = {0};
     enum esk_err err = ESK_OK;
     for (uint32_t i = 0; i < plans->count && err == ESK_OK; i++) {
-        err = plans->all[i].is_optional ? ESK_OK
-                                        : open_one(listeners, &plans->all[i], &addresses[i], error);
+        err = plans->all[i].has_default_address
+                  ? ESK_OK
+                  : open_one(listeners, &plans->all[i], &addresses[i], error);
         if (err == ESK_ERR_CONFLICT) {
             add_remedy(&plans->all[i], error);
         }
@@ -133,20 +164,14 @@ enum esk_err esk_listeners_open(const struct esk_listeners *listeners, struct es
     }
     /* The default Kafka listener opens last, so that it cannot take a configured address. */
     for (uint32_t i = 0; i < plans->count && err == ESK_OK; i++) {
-        struct esk_error failure;
-        if (plans->all[i].is_optional &&
-            open_one(listeners, &plans->all[i], &addresses[i], &failure) != ESK_OK) {
-            esk_wrap(&failure,
-                     "Kafka's clients are not served; --bind-kafka chooses another address");
-            ESK_LOG(listeners->log, ESK_LOG_WARN, "door-closed", failure.text,
-                    esk_field_text("door", "kafka"));
-            is_closed[i] = true;
+        if (plans->all[i].has_default_address) {
+            err = open_default(listeners, &plans->all[i], &addresses[i], &is_closed[i], error);
         }
     }
     /* The aliases follow, for the same reason. */
     for (uint32_t i = 0; i < plans->count && err == ESK_OK; i++) {
         if (plans->all[i].has_ipv6_alias && !is_closed[i]) {
-            add_ipv6_alias(listeners, &plans->all[i]);
+            err = add_ipv6_alias(listeners, &plans->all[i], error);
         }
     }
     err = err == ESK_OK ? esk_server_accept(listeners->server, error) : err;

@@ -60,11 +60,6 @@ enum esk_err esk_oidc_start(const struct esk_options *options, struct esk_platfo
     if (provider.key_set == nullptr) {
         return ESK_OK;
     }
-    if (strcmp(options->values[ESK_OPTION_AUTH].text, "required") != 0) {
-        esk_log_line(log, ESK_LOG_WARN, "oidc-unused",
-                     "tokens are not checked, because --auth is off; start with --auth required",
-                     nullptr, 0);
-    }
     enum esk_err err = esk_oidc_create(&provider, oidc, error);
     if (err != ESK_OK) {
         esk_wrap(error, "--oidc-jwks");

@@ -34,3 +34,10 @@ enum esk_err eski_options_read_file(struct esk_options *options, const char *pat
 enum esk_option eski_option_find(struct esk_slice name);
 /* Returns the option with the most similar name, or ESK_OPTION_COUNT if none is close. */
 enum esk_option eski_option_nearest(struct esk_slice name);
+
+/* misspelt_variables.c. The check returns ESK_ERR_INVALID for a near spelling of a security option,
+ * unless the command line or the right variable gives that option. */
+bool eski_option_is_for_security(enum esk_option option);
+enum esk_err eski_variables_check(const struct esk_options *options,
+                                  const bool is_users[ESK_OPTION_COUNT], char *const *environment,
+                                  struct esk_error *error);

@@ -17,11 +17,15 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #define STACK_BYTES (128u << 10) /* Untouched pages cost no memory. */
 #define REPORT_TIMEOUT_S 2
+/* With this RLIMIT_CORE, Linux writes no core file and starts no program of core_pattern. With 0,
+ * it would start that program. */
+#define NO_CORE 1
 #define FRAMES_MAX 50
 #define HANDLER_FRAMES 3 /* `unwind`, the handler, and the trampoline that returns from it. */
 
@@ -102,6 +106,10 @@ static void on_fatal_signal(int number, siginfo_t *cause, void *) {
             pause(); /* The thread that crashed first ends the process. */
         }
     }
+    struct rlimit core;
+    if (getrlimit(RLIMIT_CORE, &core) == 0 && core.rlim_cur <= NO_CORE) {
+        prctl(PR_SET_DUMPABLE, 0); /* Doing this earlier would lock debuggers and profilers out. */
+    }
     start_alarm();
     char thread[16] = "", address[24] = "", trace[1024] = "";
     struct esk_crash crash = {.thread = thread, .address = address, .backtrace = trace};
@@ -142,6 +150,14 @@ void esk_crash_watch_thread(void) {
         pthread_setspecific(stack_key, memory);
     }
     pthread_sigmask(SIG_UNBLOCK, &fatal_set, nullptr);
+}
+
+void esk_crash_allow_core(bool is_allowed) {
+    struct rlimit core;
+    if (getrlimit(RLIMIT_CORE, &core) == 0) {
+        core.rlim_cur = is_allowed || core.rlim_max < NO_CORE ? core.rlim_max : NO_CORE;
+        setrlimit(RLIMIT_CORE, &core);
+    }
 }
 
 void esk_crash_install(void (*report)(const struct esk_crash *crash)) {

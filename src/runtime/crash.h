@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reports a fatal signal, such as a segmentation fault or an abort, and then lets that signal end
- * the process, so that the system still writes a core dump. In a build with the address or thread
- * sanitizer these functions do nothing, because the sanitizer reports such signals. */
+ * the process, so that the system can write a core dump. In a build with the address or thread
+ * sanitizer there is no such report, because the sanitizer reports such signals. */
 #pragma once
 
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
@@ -27,3 +27,7 @@ void esk_crash_install(void (*report)(const struct esk_crash *crash));
 /* Unblocks the fatal signals in the calling thread, and gives the thread a second stack on which a
  * stack overflow can be reported. Does nothing without esk_crash_install. */
 void esk_crash_watch_thread(void);
+
+/* Sets the soft limit of core dumps to the hard limit, or else so that no signal causes a dump. An
+ * operator can still raise the limit of the running process with prlimit. */
+void esk_crash_allow_core(bool is_allowed);

@@ -150,7 +150,7 @@ def test_an_option_is_reported_until_it_has_the_option_that_it_needs(make_broker
         return {each["option"]: each["needs"] for each in broker.events("option-unused")}
 
     broker = make_broker("--flush-interval", "2s", "--strict-acls", "--tier-interval", "1m",
-                         "--allow-without-acl=false", "--stop-delay", "0s")
+                         "--allow-without-acl=false", "--stop-delay", "0s", "--auth=off")
     assert unused() == {"flush-interval": "flush-every-records", "strict-acls": "auth",
                         "tier-interval": "tier"}
     broker = make_broker("--flush-interval", "2s", "--flush-every-records", "0", "--strict-acls",

@@ -81,16 +81,26 @@ def test_a_host_without_ipv6_starts_without_a_warning(stock_host, removal):
 
 def test_a_taken_port_gets_a_warning(stock_host):
     stock_host.broker("--bind=[::1]:9092", "--bind-kafka=none")
-    broker = stock_host.broker()
+    broker = stock_host.broker("--bind-kafka=127.0.0.1:9092")
     (warning,) = broker.events("ipv6-loopback-taken")
     assert (warning["level"], warning["listener"]) == ("warn", "kafka")
     assert "[::1]:9092" in warning["text"]
     assert listening(stock_host) == both(9000, 9092)
 
 
+@pytest.mark.parametrize("options", [[], ["--config", PACKAGED]])
+@pytest.mark.parametrize("taken", ["127.0.0.1:9092", "[::1]:9092"])
+def test_default_addresses_need_the_kafka_port(stock_host, make_broker, taken, options):
+    stock_host.broker(f"--bind={taken}", "--bind-kafka=none", "--dual-loopback=off")
+    broker = make_broker(*options, start=False, wrapper=stock_host.wrapper)
+    broker.has_default_addresses = True
+    assert broker.start(ready=False).wait_exit() == 1 and not broker.events("ready")
+    assert all(words in broker.log_text() for words in (taken, "another program", "--bind-kafka"))
+
+
 def test_a_closed_kafka_listener_does_not_take_the_other_address(stock_host):
     stock_host.broker("--bind=127.0.0.1:9092", "--bind-kafka=none", "--dual-loopback=off")
-    assert stock_host.broker().events("door-closed")
+    assert stock_host.broker("--bind=127.0.0.1:9000").events("door-closed")
     assert listening(stock_host) == {"127.0.0.1:9092", *both(9000)}
 
 

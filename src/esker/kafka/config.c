@@ -31,11 +31,11 @@ static void find_users_options(struct esk_kafka_config *config) {
 enum esk_err esk_kafka_config_apply(struct esk_kafka_config *config, struct esk_options *options,
                                     char *const *environment, struct esk_error *error) {
     *config = (struct esk_kafka_config){.options = options};
+    find_users_options(config);
     if (options->values[ESK_OPTION_KAFKA_CONFIG].text == nullptr &&
         options->values[ESK_OPTION_KAFKA_ENV].number == 0) {
         return ESK_OK;
     }
-    find_users_options(config);
     if (eski_kafka_read(config, environment, error) != ESK_OK) {
         config->settings = nullptr;
         return ESK_ERR_INVALID;
