@@ -100,7 +100,7 @@ static void harmless_requests_pass_the_guard(void **) {
          "Host: 127.0.0.1:%s\r\n" SITE "same-origin\r\nOrigin: https://ui.example\r\n", 200},
         {"POST", PRODUCE, "Host: ui.example\r\nOrigin: https://ui.example\r\n", 200},
         {"POST", PRODUCE, "Host: ui.example\r\nOrigin: http://ui.example:8080\r\n", 200},
-        {"POST", PRODUCE, "Host: ui.example:8080\r\nOrigin: http://ui.example:8080\r\n", 200},
+        {"POST", PRODUCE, "Host: localhost:8080\r\nOrigin: http://localhost:8080\r\n", 200},
         {"POST", PRODUCE,
          "Host: 127.0.0.1:%s\r\nX-Forwarded-Host: ui.example, inner\r\n"
          "Origin: http://ui.example\r\n",
@@ -166,8 +166,9 @@ static void a_rebound_name_is_refused(void **) {
         {"GET", "/topics", "Host: localhost.evil.example:%s\r\n", 403},
         {"GET", "/topics", "Host: a:b:%s\r\n", 403},
         {"GET", "/topics", "Host: my.example:%s\r\n", 403},  /* Not in the hosts file yet. */
-        {"GET", "/topics", "Host: evil.example:1\r\n", 200}, /* A proxy's own port. */
-        {"GET", "/topics", "Host: evil.example\r\n", 200},
+        {"GET", "/topics", "Host: evil.example:1\r\n", 403}, /* A forwarded port. */
+        {"GET", "/topics", "Host: localhost:1\r\n", 200},
+        {"GET", "/topics", "Host: evil.example\r\n", 200}, /* A proxy. */
         {"GET", "/topics", "Host: localhost:%s\r\n", 200},
         {"GET", "/topics", "Host: LocalHost.:%s\r\n", 200},
         {"GET", "/topics", "Host: app.localhost:%s\r\n", 200},
@@ -185,14 +186,14 @@ static void a_rebound_name_is_refused(void **) {
         {"GET", "/topics", "Host: here:%s\r\n", 403},
     };
     EXPECT_ALL(named);
-    /* A Host that one listener took for a proxy's is still checked by the listener at its port. */
+    /* Each listener checks a Host, whichever listener's port it names. */
     const struct esk_server_addresses first = world.addresses;
     listen_at("127.0.0.1:0");
     const struct esk_server_addresses second = world.addresses;
     char *host = esk_text_format("Host: evil.example%s\r\n", strrchr(first.texts[0], ':'));
     for (int i = 0; i < 2 * SHARDS; i++) {
         world.addresses = i < SHARDS ? second : first;
-        assert_int_equal(status_of("GET", "/topics", host), i < SHARDS ? 200 : 403);
+        assert_int_equal(status_of("GET", "/topics", host), 403);
     }
     free(host);
     /* On a non-loopback address, any Host is accepted. */

@@ -187,8 +187,10 @@ static bool check_host(struct esk_request *request, struct esk_slice host) {
     if (!esk_http_authority_read(host, &at)) {
         return true; /* The lookup will refuse this malformed name. */
     }
-    bool is_own_port = at.port ? at.port == own : own == 80 || own == 443;
-    if (is_own_port && !esk_http_name_is_fixed(at.name) && !is_listed_host(http, at.name)) {
+    /* Any port may be forwarded to the listener, as by ssh -L. A host without a port comes from a
+     * proxy, unless the listener has a port that browsers omit. */
+    bool may_be_rebound = at.port != 0 || own == 80 || own == 443;
+    if (may_be_rebound && !esk_http_name_is_fixed(at.name) && !is_listed_host(http, at.name)) {
         return true;
     }
     remember(request, host, UINT64_MAX);
