@@ -32,6 +32,7 @@ struct esk_jwt {
     char *user;
     char *groups;       /* A list as in user_groups.h, or nullptr. */
     int64_t expires_ms; /* Milliseconds since 1970. */
+    uint64_t signer;    /* After the check of the signature: the key, as in key_set.h. */
 };
 
 /* Returns whether the text has three parts that are separated by dots. No API key's secret has. */

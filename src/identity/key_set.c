@@ -3,6 +3,7 @@
  * supplies a key or an address: `jwk`, `jku` and `x5u` are ignored. */
 #include "identity/key_set.h"
 
+#include "base/hash.h"
 #include "identity/json_private.h"
 
 #include <dlfcn.h>
@@ -23,6 +24,7 @@ struct cjose {
 
 struct key {
     cjose_jwk_t *jwk;
+    uint64_t signer;
     const char *kind; /* As in struct esk_jwt_algorithm. */
     char *id;         /* nullptr if the key has no `kid`. */
     char *algorithm;  /* nullptr if the key may be used with any algorithm of its kind. */
@@ -95,7 +97,7 @@ static bool append_number(struct esk_buffer *out, const struct esk_json_value *k
 }
 
 static cjose_jwk_t *import_key(const struct cjose *cjose, const struct esk_json_value *key,
-                               const char *kind) {
+                               const char *kind, uint64_t *signer) {
     struct esk_buffer text = {0};
     bool is_valid;
     cjose_err reason;
@@ -110,6 +112,10 @@ static cjose_jwk_t *import_key(const struct cjose *cjose, const struct esk_json_
     }
     cjose_jwk_t *jwk =
         is_valid ? cjose->jwk_import((const char *)text.data, text.size, &reason) : nullptr;
+    char *id = eski_json_member_copy(key, "kid");
+    esk_buffer_append_text(&text, id != nullptr ? id : "");
+    *signer = esk_hash64(text.data, text.size);
+    free(id);
     esk_buffer_fini(&text);
     return jwk;
 }
@@ -123,11 +129,13 @@ static struct esk_key_set *import_keys(const struct cjose *cjose,
     set->cjose = *cjose;
     while (esk_json_next_element(&keys, &key)) {
         const char *kind = kind_of(&key);
+        uint64_t signer = 0;
         cjose_jwk_t *jwk =
-            kind && is_for_signatures(&key) ? import_key(cjose, &key, kind) : nullptr;
+            kind && is_for_signatures(&key) ? import_key(cjose, &key, kind, &signer) : nullptr;
         if (jwk != nullptr) {
-            set->keys[set->count++] = (struct key){jwk, kind, eski_json_member_copy(&key, "kid"),
-                                                   eski_json_member_copy(&key, "alg")};
+            set->keys[set->count++] =
+                (struct key){jwk, signer, kind, eski_json_member_copy(&key, "kid"),
+                             eski_json_member_copy(&key, "alg")};
         }
     }
     return set;
@@ -171,6 +179,10 @@ size_t esk_key_set_count(const struct esk_key_set *set) {
     return set->count;
 }
 
+uint64_t esk_key_set_signer(const struct esk_key_set *set, size_t index) {
+    return set->keys[index].signer;
+}
+
 static bool may_have_signed(const struct key *key, const struct esk_jwt *jwt) {
     return strcmp(key->kind, jwt->algorithm->key_kind) == 0 &&
            (key->algorithm == nullptr || strcmp(key->algorithm, jwt->algorithm->name) == 0) &&
@@ -178,7 +190,7 @@ static bool may_have_signed(const struct key *key, const struct esk_jwt *jwt) {
 }
 
 bool esk_key_set_verifies(const struct esk_key_set *set, struct esk_slice token,
-                          const struct esk_jwt *jwt) {
+                          struct esk_jwt *jwt) {
     bool is_signed = false;
     for (size_t i = 0; i < set->count && !is_signed; i++) {
         if (!may_have_signed(&set->keys[i], jwt)) {
@@ -191,6 +203,7 @@ bool esk_key_set_verifies(const struct esk_key_set *set, struct esk_slice token,
         if (jws != nullptr) {
             is_signed = set->cjose.jws_verify(jws, set->keys[i].jwk, &reason);
             set->cjose.jws_release(jws);
+            jwt->signer = set->keys[i].signer;
         }
     }
     return is_signed;

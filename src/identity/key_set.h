@@ -17,9 +17,12 @@ void esk_key_set_destroy(struct esk_key_set *set); /* Does nothing for nullptr. 
 size_t esk_key_set_count(const struct esk_key_set *set);
 
 /* Returns whether a key of the set has signed the token, from which esk_jwt_read has read `jwt`.
- * The key must be of the kind that the algorithm needs, and must have the token's key id. */
+ * The key must be of the kind that the algorithm needs, and must have the token's key id. Sets
+ * jwt->signer to that key's hash. */
 bool esk_key_set_verifies(const struct esk_key_set *set, struct esk_slice token,
-                          const struct esk_jwt *jwt);
+                          struct esk_jwt *jwt);
+/* Returns a hash of a key's id and public numbers, which is the same in every set that has it. */
+uint64_t esk_key_set_signer(const struct esk_key_set *set, size_t index);
 
 /* Returns ESK_ERR_UNSUPPORTED unless cjose can be loaded. */
 enum esk_err esk_key_set_check_library(struct esk_error *error);

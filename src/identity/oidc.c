@@ -23,7 +23,8 @@ static struct eski_checked_token *slot_of(struct esk_oidc *oidc, struct esk_slic
 static struct esk_jwt copy_claims(const struct esk_jwt *jwt) {
     return (struct esk_jwt){.user = esk_text_copy(jwt->user),
                             .groups = jwt->groups != nullptr ? esk_text_copy(jwt->groups) : nullptr,
-                            .expires_ms = jwt->expires_ms};
+                            .expires_ms = jwt->expires_ms,
+                            .signer = jwt->signer};
 }
 
 bool esk_oidc_find_checked(struct esk_oidc *oidc, struct esk_slice token, struct esk_jwt *jwt) {
@@ -38,6 +39,16 @@ bool esk_oidc_find_checked(struct esk_oidc *oidc, struct esk_slice token, struct
     }
     pthread_mutex_unlock(&oidc->lock);
     return is_valid;
+}
+
+bool esk_oidc_has_signer(struct esk_oidc *oidc, uint64_t signer) {
+    bool has = false;
+    pthread_mutex_lock(&oidc->lock);
+    for (size_t at = 0; at < oidc->signers.size && !has; at += sizeof signer) {
+        has = memcmp(oidc->signers.data + at, &signer, sizeof signer) == 0;
+    }
+    pthread_mutex_unlock(&oidc->lock);
+    return has;
 }
 
 static void remember(const struct esk_token_check *check, uint64_t generation) {
@@ -138,6 +149,7 @@ static void free_oidc(struct esk_oidc *oidc) {
     esk_key_set_destroy(oidc->keys);
     esk_key_set_destroy(oidc->new_keys);
     esk_buffer_fini(&oidc->keys_text);
+    esk_buffer_fini(&oidc->signers);
     pthread_cond_destroy(&oidc->is_needed);
     pthread_mutex_destroy(&oidc->lock);
     free(oidc);

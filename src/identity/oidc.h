@@ -58,3 +58,6 @@ void esk_oidc_check(struct esk_oidc *oidc, struct esk_token_check *check);
 /* Sets the user, groups and expiry of *jwt and returns true if the token has passed a check with
  * the current keys and has not expired. This costs one hash, and any thread may call it. */
 bool esk_oidc_find_checked(struct esk_oidc *oidc, struct esk_slice token, struct esk_jwt *jwt);
+/* Returns whether the provider still publishes the key that has signed a checked token. Any thread
+ * may call it. */
+bool esk_oidc_has_signer(struct esk_oidc *oidc, uint64_t signer);

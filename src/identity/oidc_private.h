@@ -36,6 +36,7 @@ struct esk_oidc {
     struct esk_link waiting;      /* The checks that wait for the next fetch. */
     struct esk_key_set *new_keys; /* Keys that no check has taken yet, or nullptr. */
     uint64_t generation;          /* Counts the changes of the keys. */
+    struct esk_buffer signers;    /* The esk_key_set_signer of each of the newest keys. */
     struct eski_checked_token checked[ESKI_CHECKED_TOKENS];
 };
 

@@ -30,6 +30,11 @@ enum esk_err eski_oidc_fetch(struct esk_oidc *oidc, struct esk_error *error) {
     struct esk_key_set *unused = oidc->new_keys;
     oidc->new_keys = keys;
     oidc->generation++;
+    oidc->signers.size = 0;
+    for (size_t i = 0; i < count; i++) {
+        const uint64_t signer = esk_key_set_signer(keys, i);
+        esk_buffer_append(&oidc->signers, &signer, sizeof signer);
+    }
     pthread_mutex_unlock(&oidc->lock);
     esk_key_set_destroy(unused);
     ESK_LOG(oidc->options.log, count > 0 ? ESK_LOG_INFO : ESK_LOG_WARN, "oidc-keys",

@@ -17,10 +17,12 @@
 
 #include <errno.h>
 #include <stdatomic.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include <gnutls/abstract.h>
 #include <gnutls/gnutls.h>
 #include <gnutls/x509.h>
 
@@ -38,6 +40,7 @@ struct esk_certificates {
     int64_t from_ms;
     int64_t until_ms;
     struct esk_authority_expiry authority;
+    struct esk_buffer authority_hashes; /* The SHA-256 of each authority of clients. */
     gnutls_certificate_credentials_t credentials;
     gnutls_priority_t priorities;
     gnutls_datum_t ticket_key;
@@ -226,10 +229,25 @@ static void swap(struct chain *chain, unsigned one, unsigned other) {
     chain->certificates[other] = kept;
 }
 
+/* Returns whether the certificate has issued one of the chain's first `count`, and is none of them.
+ */
+static bool is_further_issuer(const struct chain *chain, unsigned count,
+                              gnutls_x509_crt_t certificate) {
+    bool has_issued = false;
+    for (unsigned i = 0; i < count; i++) {
+        if (gnutls_x509_crt_equals(chain->certificates[i], certificate)) {
+            return false;
+        }
+        has_issued |= gnutls_x509_crt_check_issuer(chain->certificates[i], certificate) != 0;
+    }
+    return has_issued;
+}
+
 /* Sorts a chain, because users concatenate certificates in any order. The certificate that matches
- * the private key comes first, and each certificate is followed by its issuer. Unrelated
- * certificates are dropped. Returns false if no certificate matches the key. */
-static bool put_in_order(struct chain *chain, gnutls_x509_privkey_t key) {
+ * the private key comes first, and each certificate is followed by its issuer, which makes a path
+ * of *path_count certificates. The issuers of further paths follow, such as a cross-signed copy of
+ * an intermediate. Unrelated certificates are dropped. Returns false if none matches the key. */
+static bool put_in_order(struct chain *chain, gnutls_x509_privkey_t key, unsigned *path_count) {
     uint8_t wanted[KEY_ID_BYTES];
     uint8_t found[KEY_ID_BYTES];
     unsigned own = 0;
@@ -252,10 +270,47 @@ static bool put_in_order(struct chain *chain, gnutls_x509_privkey_t key) {
             i = ordered - 1;
         }
     }
+    *path_count = ordered;
+    for (unsigned i = ordered; i < chain->count; i++) {
+        if (is_further_issuer(chain, ordered, chain->certificates[i])) {
+            swap(chain, ordered++, i);
+            i = ordered - 1;
+        }
+    }
     while (chain->count > ordered) {
         gnutls_x509_crt_deinit(chain->certificates[--chain->count]);
     }
     return true;
+}
+
+/* gnutls_certificate_set_x509_key would keep only one path. Returns an error code of GnuTLS. */
+static int set_chain(gnutls_certificate_credentials_t credentials, const struct chain *chain,
+                     gnutls_x509_privkey_t key) {
+    gnutls_pcert_st *list = esk_alloc_zeroed(chain->count, sizeof *list);
+    gnutls_privkey_t copy = nullptr;
+    unsigned count = 0;
+    int result = gnutls_privkey_init(&copy);
+    if (result == 0) {
+        result = gnutls_privkey_import_x509(copy, key, GNUTLS_PRIVKEY_IMPORT_COPY);
+    }
+    while (result == 0 && count < chain->count) {
+        result = gnutls_pcert_import_x509(&list[count], chain->certificates[count], 0);
+        count += result == 0;
+    }
+    if (result == 0) {
+        /* The credentials take the key and the list's elements. They would keep them even if their
+         * check of the key failed, which put_in_order has made needless. */
+        gnutls_certificate_set_flags(credentials, GNUTLS_CERTIFICATE_SKIP_KEY_CERT_MATCH);
+        result = gnutls_certificate_set_key(credentials, nullptr, 0, list, (int)count, copy);
+    }
+    if (result < 0) {
+        while (count > 0) {
+            gnutls_pcert_deinit(&list[--count]);
+        }
+        gnutls_privkey_deinit(copy);
+    }
+    free(list);
+    return result;
 }
 
 static enum esk_err add_own_certificate(struct esk_certificates *made,
@@ -271,7 +326,8 @@ static enum esk_err add_own_certificate(struct esk_certificates *made,
         err = read_key(files->key, (char *)password.data, key, error);
     }
     esk_buffer_fini(&password);
-    if (err == ESK_OK && !put_in_order(&chain, key)) {
+    unsigned path_count = 0;
+    if (err == ESK_OK && !put_in_order(&chain, key, &path_count)) {
         err = esk_fail(error, ESK_ERR_INVALID,
                        "--tls-key: %s is not the key of any certificate in --tls-cert %s",
                        files->key, files->certificate);
@@ -279,9 +335,8 @@ static enum esk_err add_own_certificate(struct esk_certificates *made,
     if (err == ESK_OK) {
         made->from_ms = (int64_t)gnutls_x509_crt_get_activation_time(chain.certificates[0]) * 1000;
         made->until_ms = (int64_t)gnutls_x509_crt_get_expiration_time(chain.certificates[0]) * 1000;
-        note_intermediates(made, &chain, files->now_ms);
-        int result = gnutls_certificate_set_x509_key(made->credentials, chain.certificates,
-                                                     (int)chain.count, key);
+        note_intermediates(made, &(struct chain){chain.certificates, path_count}, files->now_ms);
+        int result = set_chain(made->credentials, &chain, key);
         if (result < 0) {
             err = esk_fail(error, ESK_ERR_INVALID, "--tls-cert: %s cannot be used: %s",
                            files->certificate, gnutls_strerror(result));
@@ -304,6 +359,13 @@ static enum esk_err add_authorities(struct esk_certificates *made,
     esk_buffer_fini(&password);
     if (err == ESK_OK) {
         note_client_authorities(made, &chain, files->now_ms);
+        for (unsigned i = 0; i < chain.count; i++) {
+            uint8_t hash[KEY_ID_BYTES] = {0};
+            size_t size = sizeof hash;
+            (void)gnutls_x509_crt_get_fingerprint(chain.certificates[i], GNUTLS_DIG_SHA256, hash,
+                                                  &size);
+            esk_buffer_append(&made->authority_hashes, hash, sizeof hash);
+        }
         int result = gnutls_certificate_set_x509_trust(made->credentials, chain.certificates,
                                                        (int)chain.count);
         if (result < 0) {
@@ -389,6 +451,7 @@ void esk_certificates_release(struct esk_certificates *certificates) {
         gnutls_free(certificates->ticket_key.data);
     }
     esk_user_rules_destroy(certificates->user_rules);
+    esk_buffer_fini(&certificates->authority_hashes);
     free(certificates);
 }
 
@@ -414,6 +477,19 @@ bool esk_certificates_verify_clients(const struct esk_certificates *certificates
     return certificates->ask_clients;
 }
 
+bool esk_certificates_lack_authority_of(const struct esk_certificates *certificates,
+                                        const struct esk_certificates *earlier) {
+    const struct esk_buffer *kept = &certificates->authority_hashes;
+    const struct esk_buffer *all = &earlier->authority_hashes;
+    for (size_t at = 0; at < all->size; at += KEY_ID_BYTES) {
+        if (kept->size == 0 ||
+            memmem(kept->data, kept->size, all->data + at, KEY_ID_BYTES) == nullptr) {
+            return true;
+        }
+    }
+    return false;
+}
+
 unsigned esk_certificates_session_flags(const struct esk_certificates *certificates) {
     return GNUTLS_SERVER | GNUTLS_NONBLOCK | (certificates->ask_clients ? GNUTLS_NO_TICKETS : 0);
 }
@@ -421,8 +497,34 @@ unsigned esk_certificates_session_flags(const struct esk_certificates *certifica
 static int verify_client(gnutls_session_t session) {
     gnutls_typed_vdata_st purpose = {.type = GNUTLS_DT_KEY_PURPOSE_OID,
                                      .data = (unsigned char *)GNUTLS_KP_TLS_WWW_CLIENT};
-    return esk_x509_verify_peer(session, &purpose) == 0 ? 0
-                                                        : GNUTLS_E_CERTIFICATE_VERIFICATION_ERROR;
+    const unsigned faults = esk_x509_verify_peer(session, &purpose);
+    gnutls_session_set_ptr(session, (void *)(uintptr_t)faults);
+    return faults == 0 ? 0 : GNUTLS_E_CERTIFICATE_VERIFICATION_ERROR;
+}
+
+const char *esk_client_certificate_fault(struct gnutls_session_int *session) {
+    /* broker/report/clients/remedies.c chooses a remedy by these words. */
+    static const struct {
+        unsigned faults;
+        const char *cause;
+    } causes[] = {
+        {GNUTLS_CERT_SIGNER_NOT_FOUND, "no trusted authority has signed it"},
+        {GNUTLS_CERT_EXPIRED, "it or an issuer has expired"},
+        {GNUTLS_CERT_NOT_ACTIVATED, "it or an issuer is not valid yet"},
+        {GNUTLS_CERT_PURPOSE_MISMATCH, "its extended key usage lacks client authentication"},
+        {GNUTLS_CERT_INSECURE_ALGORITHM, "it or an issuer has a weak signature or key"},
+        {GNUTLS_CERT_SIGNER_NOT_CA | GNUTLS_CERT_SIGNER_CONSTRAINTS_FAILURE,
+         "its issuer may not sign it"},
+        {GNUTLS_CERT_UNKNOWN_CRIT_EXTENSIONS, "it has an unknown critical extension"},
+        {GNUTLS_CERT_SIGNATURE_FAILURE, "the key of the trusted authority has not signed it"},
+    };
+    const unsigned faults = (unsigned)(uintptr_t)gnutls_session_get_ptr(session);
+    for (size_t i = 0; i < countof(causes); i++) {
+        if ((faults & causes[i].faults) != 0) {
+            return causes[i].cause;
+        }
+    }
+    return nullptr;
 }
 
 /* Lets the handshake continue if the client has a valid certificate, or has none. */

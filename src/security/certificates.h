@@ -58,6 +58,9 @@ const struct esk_authority_expiry *
 esk_certificates_authority_expiry(const struct esk_certificates *certificates);
 
 bool esk_certificates_verify_clients(const struct esk_certificates *certificates);
+/* Returns whether one of the authorities of clients in `earlier` is missing. */
+bool esk_certificates_lack_authority_of(const struct esk_certificates *certificates,
+                                        const struct esk_certificates *earlier);
 
 struct gnutls_session_int;
 /* Configures a GnuTLS server session to use the certificates, which must outlive the session. Any
@@ -79,3 +82,5 @@ struct esk_client_certificate *
 esk_client_certificate_create(const struct esk_certificates *certificates,
                               struct gnutls_session_int *session);
 void esk_client_certificate_destroy(struct esk_client_certificate *client); /* Accepts nullptr. */
+/* Says why the session's handshake has refused the client's certificate; nullptr if unknown. */
+const char *esk_client_certificate_fault(struct gnutls_session_int *session);

@@ -2,6 +2,8 @@
 """A certificate is accepted if any path leads to a trusted authority. OpenSSL is the reference."""
 import contextlib
 import datetime
+import pathlib
+import select
 import socket
 import ssl
 import subprocess
@@ -13,7 +15,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from harness.broker import esk_binary
-from harness.waiting import TIMEOUT_S
+from harness.waiting import TIMEOUT_S, until
 
 PEM = serialization.Encoding.PEM
 CA = x509.BasicConstraints(ca=True, path_length=None)
@@ -136,3 +138,78 @@ def test_esk_accepts_a_server_of_either_key_and_still_checks_its_name(make_broke
                                  save(tmp_path / "ca", *trusted), "topic", "list"],
                                 capture_output=True, timeout=TIMEOUT_S, check=False)
         assert result.returncode == code, result
+
+
+def context_of(folder, chain):
+    client = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    client.check_hostname, client.verify_mode = False, ssl.CERT_NONE
+    client.load_cert_chain(save(folder / "client.pem", *chain))
+    return client
+
+
+def connect(folder, chain, port):
+    link = socket.create_connection(("127.0.0.1", port), TIMEOUT_S)
+    return context_of(folder, chain).wrap_socket(link)
+
+
+def is_served(link):
+    link.sendall(b"HEAD /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n")
+    return link.recv(4096).startswith(b"HTTP")
+
+
+def is_closed(link):
+    """Waits without OpenSSL, which reports a failed write again on the next link that must wait."""
+    poll = select.poll()
+    poll.register(link, select.POLLRDHUP)
+    return bool(poll.poll(TIMEOUT_S * 1000))
+
+
+def test_a_removed_authority_closes_its_connections_and_no_others(make_broker, tmp_path):
+    server = save(tmp_path / "server.pem", Certificate("server", NEW, HOST))
+    other = Certificate("other", None, CA)
+    authorities = pathlib.Path(save(tmp_path / "ca", OLD, NEW, other))
+    port = serve(make_broker, server, "--tls-client-ca", authorities)
+    chains = [below(OLD)[:1], below(TEAM), below(NEW)[:1], below(other)[:1]]
+    with contextlib.ExitStack() as stack:
+        links = [stack.enter_context(connect(tmp_path, chain, port)) for chain in chains]
+        assert all(is_served(link) for link in links)
+        renewed = Certificate("other", None, CA, key=other.key)
+        pathlib.Path(save(tmp_path / "next", NEW, renewed)).rename(authorities)
+        assert is_closed(links[0]) and is_closed(links[1])
+        assert is_served(links[2]) and is_served(links[3])
+        pathlib.Path(save(tmp_path / "next", renewed)).rename(authorities)
+        assert is_closed(links[2])
+        assert is_served(links[3])
+
+
+def test_each_path_of_a_cross_signed_chain_is_sent(make_broker, tmp_path):
+    roots = [Certificate(name, None, CA) for name in ("old", "new")]
+    middle = Certificate("middle", roots[0], CA)
+    cross = Certificate("middle", roots[1], CA, key=middle.key)
+    chain = [Certificate("server", middle, HOST), middle, cross]
+    port = serve(make_broker, save(tmp_path / "server.pem", *chain, middle, FOREIGN))
+    with connect(tmp_path, below(OLD), port) as link:
+        sent = link.get_unverified_chain()
+    assert sent == [ssl.PEM_cert_to_DER_cert(each.pem.decode()) for each in chain]
+
+
+@pytest.mark.parametrize(("fault", "cause", "remedy"), [
+    ("for servers only", "extended key usage lacks", "`clientAuth`"),
+    ("expired", "has expired", "Renew"),
+    ("not valid yet", "not valid yet", "clocks"),
+    ("an issuer that is no authority", "issuer may not sign", "CA:TRUE"),
+    ("no intermediate", "no trusted authority", "tls-client-ca")])
+def test_the_status_says_why_a_certificate_is_refused(make_broker, tmp_path, fault, cause, remedy):
+    server = save(tmp_path / "server.pem", Certificate("server", NEW, HOST))
+    tls = f"tls-cert={server},tls-key={server},tls-client-ca={save(tmp_path / 'ca', OLD)}"
+    broker = make_broker("--listener", f"name=mutual,protocol=http,bind=127.0.0.1:0,{tls}")
+    port = int(broker.wait_for_event("listening", listener="mutual")["address"].rpartition(":")[2])
+    client = context_of(tmp_path, INVALID[fault])
+
+    def advice():
+        assert not esker_admits(client, port)
+        status = broker.esk("status", check=False).stdout
+        return " ".join(status.split()) if "verification" in status else None
+
+    said = until(advice)
+    assert cause in said and remedy in said

@@ -73,3 +73,21 @@ def test_expiry_refuses_the_next_request_and_ends_no_work(make_broker, tmp_path)
     first, last, _ = worker.jobs[-1]
     assert worker.acknowledge((first, last, ACCEPT)) == Errors.NONE
     assert worker.kafka.fetch("jobs")["Records"]
+
+
+def test_a_withdrawn_signing_key_ends_its_sessions_and_no_others(make_broker, tmp_path):
+    def publish(*names):
+        (tmp_path / "new").write_text(json.dumps({"keys": [*map(oidc.public_jwk, names)]}))
+        (tmp_path / "new").rename(tmp_path / "keys.json")
+
+    publish("first", "second")
+    broker = make_broker(*oidc.options(tmp_path / "keys.json"), "--super-users", "User:ann",
+                         "--oidc-refresh-interval", "100ms")
+    broker.admin().create_topic("t", partitions=1)
+    ends, stays = (logged_in(broker.kafka(), oidc.token(key=key)) for key in ("first", "second"))
+    ends.send("Fetch", 12, **fetch_fields("t"))
+    publish("third", "second")
+    assert not ends.receive()["Responses"][0]["Partitions"][0]["Records"]
+    with pytest.raises(ConnectionError):
+        ends.fetch("t")
+    assert stays.produce("t", batch("after"))["ErrorCode"] == Errors.NONE

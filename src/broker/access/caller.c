@@ -46,9 +46,14 @@ enum esk_err esk_caller_ended_error(const struct esk_caller *caller, struct esk_
         return esk_fail(error, ESK_ERR_UNAUTHENTICATED,
                         "the key has expired or was revoked; use another key");
     }
-    return caller->expiry != nullptr && caller->expiry->has_passed
-               ? esk_fail(error, ESK_ERR_UNAUTHENTICATED, "the token has expired")
-               : esk_caller_revoked_error(error);
+    const struct esk_expiry *expiry = caller->expiry;
+    if (expiry == nullptr || !expiry->has_passed) {
+        return esk_caller_revoked_error(error);
+    }
+    return esk_fail(error, ESK_ERR_UNAUTHENTICATED, "%s",
+                    esk_loop_now_ns(expiry->loop) < expiry->due_ns
+                        ? "the provider has withdrawn the token's signing key; get a new token"
+                        : "the token has expired");
 }
 
 enum esk_err esk_caller_revoked_error(struct esk_error *error) {

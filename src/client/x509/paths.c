@@ -18,11 +18,12 @@
 /* The priority string NORMAL implies this profile. */
 #define FLAGS                                                                                      \
     (GNUTLS_PROFILE_TO_VFLAGS(GNUTLS_PROFILE_LOW) | GNUTLS_VERIFY_DO_NOT_ALLOW_UNSORTED_CHAIN)
+#define ANY_TIME (GNUTLS_VERIFY_DISABLE_TIME_CHECKS | GNUTLS_VERIFY_DISABLE_TRUSTED_TIME_CHECKS)
 
 struct search {
     gnutls_typed_vdata_st *demand;
     gnutls_x509_crt_t presented[PRESENTED_MAX], path[PRESENTED_MAX], authority;
-    unsigned count, steps;
+    unsigned count, steps, flags;
 };
 
 static bool is_valid(struct search *search, unsigned length) {
@@ -31,10 +32,10 @@ static bool is_valid(struct search *search, unsigned length) {
     if (gnutls_x509_trust_list_init(&only, 1) < 0) {
         return false;
     }
-    bool has_verdict =
-        gnutls_x509_trust_list_add_cas(only, &search->authority, 1, 0) == 1 &&
-        gnutls_x509_trust_list_verify_crt2(only, search->path, length, search->demand,
-                                           search->demand != nullptr, FLAGS, &status, nullptr) == 0;
+    bool has_verdict = gnutls_x509_trust_list_add_cas(only, &search->authority, 1, 0) == 1 &&
+                       gnutls_x509_trust_list_verify_crt2(only, search->path, length,
+                                                          search->demand, search->demand != nullptr,
+                                                          search->flags, &status, nullptr) == 0;
     gnutls_x509_trust_list_deinit(only, 0);
     return has_verdict && status == 0;
 }
@@ -66,15 +67,9 @@ static bool may_have_issued_any(const struct search *search) {
     return false;
 }
 
-static bool reaches_an_authority(struct search *search, gnutls_session_t session) {
-    void *credentials;
-    gnutls_x509_trust_list_t trusted;
+static bool reaches_an_authority(struct search *search, gnutls_x509_trust_list_t trusted) {
     gnutls_x509_trust_list_iter_t iterator = nullptr;
     bool is_found = false;
-    if (gnutls_credentials_get(session, GNUTLS_CRD_CERTIFICATE, &credentials) < 0) {
-        return false;
-    }
-    gnutls_certificate_get_trust_list(credentials, &trusted);
     while (!is_found &&
            gnutls_x509_trust_list_iter_get_ca(trusted, &iterator, &search->authority) == 0) {
         is_found = may_have_issued_any(search) && extend_path(search, 0, 0, 0);
@@ -84,29 +79,57 @@ static bool reaches_an_authority(struct search *search, gnutls_session_t session
     return is_found;
 }
 
+static bool read_presented(struct search *search, const gnutls_datum_t *chain, unsigned count) {
+    bool is_read = true;
+    for (unsigned i = 0; is_read && i < count; i++) {
+        is_read = gnutls_x509_crt_init(&search->presented[i]) == 0;
+        search->count += is_read;
+        is_read = is_read &&
+                  gnutls_x509_crt_import(search->presented[i], &chain[i], GNUTLS_X509_FMT_DER) == 0;
+    }
+    return is_read;
+}
+
+static void free_presented(struct search *search) {
+    while (search->count > 0) {
+        gnutls_x509_crt_deinit(search->presented[--search->count]);
+    }
+}
+
 unsigned esk_x509_verify_peer(gnutls_session_t session, gnutls_typed_vdata_st *demand) {
     unsigned status = 0, count = 0;
     if (gnutls_certificate_verify_peers(session, demand, demand != nullptr, &status) < 0) {
         return GNUTLS_CERT_INVALID;
     }
     const gnutls_datum_t *chain = gnutls_certificate_get_peers(session, &count);
+    void *credentials;
     if (status == 0 || (status & ~(unsigned)PATH_FAULTS) != 0 || chain == nullptr ||
-        count > PRESENTED_MAX) {
+        count > PRESENTED_MAX ||
+        gnutls_credentials_get(session, GNUTLS_CRD_CERTIFICATE, &credentials) < 0) {
         return status;
     }
-    struct search search = {.demand = demand};
-    bool is_read = true;
-    for (unsigned i = 0; is_read && i < count; i++) {
-        is_read = gnutls_x509_crt_init(&search.presented[i]) == 0;
-        search.count += is_read;
-        is_read = is_read &&
-                  gnutls_x509_crt_import(search.presented[i], &chain[i], GNUTLS_X509_FMT_DER) == 0;
-    }
-    if (is_read && reaches_an_authority(&search, session)) {
+    gnutls_x509_trust_list_t trusted;
+    gnutls_certificate_get_trust_list(credentials, &trusted);
+    struct search search = {.demand = demand, .flags = FLAGS};
+    if (read_presented(&search, chain, count) && reaches_an_authority(&search, trusted)) {
         status = 0;
     }
-    while (search.count > 0) {
-        gnutls_x509_crt_deinit(search.presented[--search.count]);
-    }
+    free_presented(&search);
     return status;
+}
+
+bool esk_x509_has_authority(gnutls_certificate_credentials_t credentials,
+                            const gnutls_datum_t *chain, unsigned count) {
+    gnutls_x509_trust_list_t trusted;
+    gnutls_certificate_get_trust_list(credentials, &trusted);
+    struct search search = {.flags = FLAGS | ANY_TIME};
+    unsigned status = GNUTLS_CERT_INVALID;
+    bool has = count > 0 &&
+               read_presented(&search, chain, count < PRESENTED_MAX ? count : PRESENTED_MAX) &&
+               ((gnutls_x509_trust_list_verify_crt(trusted, search.presented, search.count,
+                                                   ANY_TIME, &status, nullptr) == 0 &&
+                 status == 0) ||
+                reaches_an_authority(&search, trusted));
+    free_presented(&search);
+    return has;
 }

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "platform/descriptors.h"
 #include "security/certificates.h"
+#include "server/connection/tls_private.h"
 
 #include <errno.h>
 #include <netinet/in.h>
@@ -82,6 +83,18 @@ static void run_certificates(struct esk_mail *mail) {
         if (listener->certificates == server->old_certificates) {
             esk_certificates_release(listener->certificates);
             listener->certificates = esk_certificates_retain(server->renewed_certificates);
+        }
+    }
+    complete_command(server, 0);
+}
+
+/* Only run_certificates changes a listener's certificates, and it has ended. */
+static void run_withdrawal(struct esk_mail *mail) {
+    struct eski_shard *shard = shard_of_command(mail);
+    struct esk_server *server = shard->server;
+    for (struct eski_listener *listener = server->listeners; listener; listener = listener->next) {
+        if (listener->certificates == server->renewed_certificates) {
+            eski_tls_check_clients(shard, &listener->settings, listener->certificates);
         }
     }
     complete_command(server, 0);
@@ -240,7 +253,11 @@ void esk_server_replace_certificates(struct esk_server *server, const struct esk
     ESK_ASSERT(old != nullptr);
     server->old_certificates = old;
     server->renewed_certificates = renewed;
+    const bool has_withdrawal = esk_certificates_lack_authority_of(renewed, old);
     (void)command(server, 1, run_certificates);
+    if (has_withdrawal) {
+        (void)command(server, server->options.shard_count, run_withdrawal);
+    }
 }
 
 /* --- Stopping the server --- */

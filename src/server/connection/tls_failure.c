@@ -4,6 +4,7 @@
 #include "server/connection/tls_private.h"
 
 #include "broker/report/clients/advice.h"
+#include "security/certificates.h"
 #include "server/connection/account.h"
 #include "server/connection/proxy_header.h"
 
@@ -78,7 +79,8 @@ void eski_tls_count_failure(struct esk_connection *connection) {
     case GNUTLS_E_CERTIFICATE_ERROR:
     case GNUTLS_E_CERTIFICATE_VERIFICATION_ERROR:
         count(connection, "TLS_CLIENT_CERTIFICATE_INVALID",
-              "its client certificate did not pass verification", nullptr);
+              "its client certificate did not pass verification",
+              esk_client_certificate_fault(tls->session));
         break;
     case GNUTLS_E_UNSUPPORTED_VERSION_PACKET:
     case GNUTLS_E_NO_CIPHER_SUITES:

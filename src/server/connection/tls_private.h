@@ -71,6 +71,11 @@ void eski_tls_handshake(struct esk_connection *connection);
 void eski_tls_count_plain(struct esk_connection *connection, struct esk_slice head);
 void eski_tls_count_failure(struct esk_connection *connection);
 
+/* tls_withdrawal.c: closes the listener's connections in this shard whose client certificate the
+ * new `certificates` do not accept. The checks end later. */
+void eski_tls_check_clients(struct eski_shard *shard, const struct esk_listener *listener,
+                            struct esk_certificates *certificates);
+
 /* tls_record.c: reads and writes on an established session, with the return values of socket.c. */
 void eski_tls_set_transport(struct eski_tls *tls);
 ssize_t eski_tls_read(struct esk_connection *connection, void *bytes, size_t size);

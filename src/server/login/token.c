@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Login with an OIDC token. The caller gets an expiry, which ends its session with the token. */
+/* Login with an OIDC token. The caller gets an expiry, which ends its session with the token or
+ * with the key that has signed the token. */
 #include "server/login/login_private.h"
 
 #include "base/min_max.h"
 #include "base/time_units.h"
 #include "broker/core/shards.h"
 #include "identity/oidc.h"
+#include "security/signed_expiry.h"
 
 #include <stdlib.h>
 
@@ -24,6 +26,10 @@ static bool is_wanted_user(const struct esk_login *login, const char *user) {
            esk_slice_equal(login->acts_as, esk_slice_text(user + prefix_size));
 }
 
+static bool is_published(void *oidc, uint64_t key) {
+    return esk_oidc_has_signer(oidc, key);
+}
+
 /* Creates the caller for a token that has passed its check. */
 static enum esk_err admit(const struct esk_login *login, const struct esk_jwt *jwt) {
     struct esk_loop *loop = esk_broker_shard_loop(login->shard);
@@ -39,8 +45,9 @@ static enum esk_err admit(const struct esk_login *login, const struct esk_jwt *j
     enum esk_err err = eski_login_keyless(login, ESK_PRINCIPAL_TOKEN, jwt->user);
     if (err == ESK_OK) {
         uint64_t lifetime_ms = (uint64_t)ESK_MIN(left_ms, LIFETIME_MS_MAX);
-        login->caller->expiry =
-            esk_expiry_create(loop, esk_loop_now_ns(loop) + lifetime_ms * ESK_NS_PER_MS);
+        const struct esk_token_signer signer = {is_published, login->logins->oidc, jwt->signer};
+        login->caller->expiry = esk_expiry_create_signed(
+            loop, esk_loop_now_ns(loop) + lifetime_ms * ESK_NS_PER_MS, &signer);
     }
     if (err == ESK_OK && jwt->groups != nullptr) {
         esk_broker_caller_set_groups(login->shard, login->caller, esk_slice_text(jwt->groups));

@@ -43,6 +43,19 @@ static const struct {
      "Give the client the authority that signed the broker's certificate. Check that the "
      "certificate"
      " is current, and that it names both the bootstrap host and the advertised host."},
+    {" TLS_CLIENT_CERTIFICATE_INVALID ", "extended key usage", NONE,
+     "Give the client a certificate whose extended key usage includes `clientAuth`."},
+    {" TLS_CLIENT_CERTIFICATE_INVALID ", "has expired", NONE,
+     "Renew the client's certificate, or the expired certificate of its authority."},
+    {" TLS_CLIENT_CERTIFICATE_INVALID ", "not valid yet", NONE,
+     "Check the clocks of the broker and of the authority that issued the client's certificate."},
+    {" TLS_CLIENT_CERTIFICATE_INVALID ", "weak signature or key", NONE,
+     "Give the client a certificate whose chain has SHA-256 signatures and keys of 2,048 bits."},
+    {" TLS_CLIENT_CERTIFICATE_INVALID ", "issuer may not sign", NONE,
+     "Give the client a certificate from an issuer with `CA:TRUE`, whose key usage, path length "
+     "and name constraints allow it."},
+    {" TLS_CLIENT_CERTIFICATE_INVALID ", "critical extension", NONE,
+     "Give the client a certificate in which that extension is absent or not critical."},
     {" TLS_CLIENT_CERTIFICATE_MISSING TLS_CLIENT_CERTIFICATE_INVALID ", "", NONE,
      "Give the client a current client certificate from an authority in the listener's "
      "`tls-client-ca`."},
