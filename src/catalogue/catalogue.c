@@ -5,6 +5,7 @@
 
 #include "base/list.h"
 #include "catalogue/access/former_names.h"
+#include "catalogue/access/removed_names.h"
 #include "catalogue/kinds_private.h"
 #include "catalogue/mirrors/mirrored_metadata.h"
 #include "catalogue/placement/raft_groups_private.h"
@@ -57,7 +58,8 @@ static enum esk_err apply_change(struct esk_catalogue *catalogue,
     case ESK_CATALOGUE_OF_TIER:
         return esk_tier_state_apply(&catalogue->tier_state, change, error);
     case ESK_CATALOGUE_OF_KEYS:
-        return esk_keys_apply(&catalogue->keys, change, keeps_former_names(catalogue), error);
+        return esk_removed_names_apply(&catalogue->keys, &catalogue->acls, change,
+                                       keeps_former_names(catalogue), error);
     case ESK_CATALOGUE_OF_MIRRORED:
         return esk_mirrored_metadata_apply(catalogue, change, error);
     case ESK_CATALOGUE_OF_SCHEMAS:
@@ -209,6 +211,9 @@ static void machine_snapshot_sharing(
     }
     esk_keys_snapshot(&catalogue->keys, emit, context);
     esk_acls_snapshot(&catalogue->acls, emit, context);
+    if (keeps_former_names(catalogue)) {
+        esk_removed_names_snapshot(&catalogue->acls, emit, context);
+    }
     esk_tier_state_snapshot(&catalogue->tier_state, emit, context);
     esk_schemas_snapshot(&catalogue->schemas, emit, share, context);
     esk_mirrored_metadata_snapshot(catalogue, emit, context);

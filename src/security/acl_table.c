@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/map.h"
 #include "identity/user_groups.h"
+#include "security/removed_users.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -49,7 +50,8 @@ struct name_index {
 };
 
 struct user {
-    size_t acl_count;
+    size_t acl_count, allow_count;
+    bool is_removed; /* See removed_users.h. */
     struct name_index indexes[INDEXED_TYPES];
 };
 
@@ -113,6 +115,10 @@ static void update_user(struct user *user, enum place place, struct stored_acl *
         count_prefix(index, acl->name.size, adds);
     }
     user->acl_count = adds ? user->acl_count + 1 : user->acl_count - 1;
+    if (acl->permission == ESK_ACL_ALLOW) {
+        user->allow_count = adds ? user->allow_count + 1 : user->allow_count - 1;
+        user->is_removed &= user->allow_count > 0;
+    }
     if (adds) {
         bucket = esk_realloc(bucket, sizeof *bucket + (count + 1) * sizeof(struct stored_acl *));
         bucket->acls[count] = stored;
@@ -335,6 +341,35 @@ size_t esk_acl_table_count(const struct esk_acl_table *table) {
 
 uint64_t esk_acl_table_version(const struct esk_acl_table *table) {
     return table != nullptr ? atomic_load(&table->version) : 0;
+}
+
+/* --- Removed users --- */
+
+bool esk_acl_table_allows_user(const struct esk_acl_table *table, struct esk_slice name) {
+    const struct user *user = esk_map_get(&table->contents.users, name);
+    return user != nullptr && user->allow_count > 0;
+}
+
+void esk_acl_table_mark_removed_user(struct esk_acl_table *table, struct esk_slice name) {
+    struct user *user = esk_map_get(&table->contents.users, name);
+    if (user != nullptr) {
+        user->is_removed = user->allow_count > 0;
+    }
+}
+
+bool esk_acl_table_is_user_removed(const struct esk_acl_table *table, struct esk_slice name) {
+    const struct user *user = esk_map_get(&table->contents.users, name);
+    return user != nullptr && user->is_removed;
+}
+
+void esk_acl_table_list_removed_users(const struct esk_acl_table *table, struct esk_buffer *names) {
+    struct esk_slice name;
+    void *user;
+    for (size_t position = 0; esk_map_next(&table->contents.users, &position, &name, &user);) {
+        if (((const struct user *)user)->is_removed) {
+            esk_buffer_append(names, &name, sizeof name);
+        }
+    }
 }
 
 /* --- Matching --- */

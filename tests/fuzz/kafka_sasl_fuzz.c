@@ -4,7 +4,7 @@
 #include "fuzz.h"
 
 #include "base/assert.h"
-#include "broker/access/keys.h"
+#include "broker/access/namesakes.h"
 #include "server/kafka/access/sasl_private.h"
 #include "server/kafka/protocol/server.h"
 
@@ -22,13 +22,19 @@ struct esk_slice esk_kafka_format(struct esk_kafka_call *, const char *format, .
     return esk_slice_text(format);
 }
 
-enum esk_err esk_broker_key_find(const struct esk_broker_shard *shard, struct esk_slice user,
-                                 struct esk_key **key, struct esk_error *error) {
-    static struct esk_key only = {
-        .about = {.id = 1, .verifiers = {{.iterations = ESK_SCRAM_ITERATIONS_MIN}}}};
-    (void)shard;
-    *key = &only;
-    return user.size > 0 ? ESK_OK : esk_fail(error, ESK_ERR_NOT_FOUND, "unknown");
+static struct esk_key only = {
+    .about = {.id = 1, .verifiers = {{.iterations = ESK_SCRAM_ITERATIONS_MIN}}}};
+
+struct esk_key *esk_namesakes_find_login(const struct esk_broker_shard *, struct esk_slice user,
+                                         unsigned) {
+    return user.size > 0 ? &only : nullptr;
+}
+
+struct esk_key *esk_namesakes_find_prover(const struct esk_broker_shard *, struct esk_slice,
+                                          enum esk_scram_hash hash, struct esk_slice transcript,
+                                          struct esk_slice proof) {
+    return esk_scram_is_proof(hash, &only.about.verifiers[hash], transcript, proof) ? &only
+                                                                                    : nullptr;
 }
 
 struct esk_caller esk_broker_caller_of(const struct esk_broker_shard *, struct esk_key *key) {

@@ -104,7 +104,7 @@ def test_a_second_key_with_a_name_gets_a_warning_or_is_not_created(broker, clien
     assert not first.stderr and "secret" in first.stdout
     assert json.loads(create("--if-not-exists").stdout) == {"key_id": key_id, "name": "svc"}
     assert len(client.get("/admin/keys").json["keys"]) == 1
-    assert "need a key's id" in create("--replaces", key_id).stderr
+    assert not create("--replaces", key_id).stderr
     second = create()
     assert "neither key" in second.stderr and "neither key" in json.loads(second.stdout)["warning"]
     for name, said in [("ann", "ann created"), ("ann", "ann exists"), ("svc", "svc exists")]:

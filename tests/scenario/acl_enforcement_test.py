@@ -134,16 +134,15 @@ def test_hosts_are_matched_by_address_and_network(admin):
 
 def test_a_shared_name_matches_deny_but_no_allow(admin):
     first = admin.add_user("alice")
-    admin.allow("alice", "Read", "topic", "orders")
     rotated = admin.add_user("alice", replaces=first.key_id)
-    assert rights(admin, first) == rights(admin, rotated) == "RD"
     other = admin.add_user("alice", "write:orders2")
+    admin.allow("alice", "Read", "topic", "orders")
     admin.deny("alice", "Write", "topic", "orders2")
     assert (rights(admin, first), rights(admin, other, "orders2")) == ("", "RD")
     admin.allow(first.key_id, "Write", "topic", "orders")
     assert (rights(admin, first), rights(admin, admin.add_user(first.key_id))) == ("WD", "")
     admin.http.delete(f"/admin/keys/{other.key_id}")
-    assert rights(admin, first) == "RWD"
+    assert (rights(admin, first), rights(admin, rotated)) == ("RWD", "RD")
 
 
 def test_topics_are_managed_through_acls(admin):

@@ -142,11 +142,25 @@ def test_a_malformed_token_is_refused_with_its_cause(guarded):
             log_in(guarded.kafka(), secret, "SCRAM-SHA-256", "bootstrap", final=final)
 
 
+@pytest.mark.parametrize("mechanism", MECHANISMS[1:3])
+def test_each_key_of_a_rotation_logs_in_by_name(guarded, mechanism):
+    keys = [make_key(guarded)]
+    for _ in range(2):
+        keys.append(make_key(guarded, replaces=keys[-1][0]))
+    with pytest.raises(Refused, match="wrong user or password"):
+        log_in(guarded.kafka(), keys[1][1], mechanism, keys[0][0])
+    while keys:
+        for _, secret in keys:
+            log_in(guarded.kafka(), secret, mechanism, "alice")
+        key_id, secret = keys.pop(0)
+        assert guarded.admin().delete(f"/admin/keys/{key_id}").status == 200
+        with pytest.raises(Refused, match="wrong user or password"):
+            log_in(guarded.kafka(), secret, mechanism, "alice")
+
+
 def test_a_connection_moves_to_the_replacing_key_and_to_no_other(guarded):
     old_id, old = make_key(guarded)
     _, new = make_key(guarded, replaces=old_id)
-    with pytest.raises(Refused, match="no other key has"):
-        log_in(guarded.kafka(), old, "SCRAM-SHA-256", "alice")
     stays, moves = log_in(guarded.kafka(), old), log_in(log_in(guarded.kafka(), old), new)
 
     def revoke_before_the_proof(text):

@@ -31,11 +31,6 @@ def test_a_key_is_revoked_by_its_secret_which_no_log_line_has(admin):
     assert secret[4:-1] not in admin.broker.log_text()
 
 
-def test_a_replacement_without_grants_gets_a_warning(admin):
-    body = {"name": "shop", "replaces": admin.add_user("shop").key_id}
-    assert "does not inherit the grants" in admin.http.post("/admin/keys", body).json["warning"]
-
-
 def test_a_new_password_ends_the_connections_of_the_old_one(admin):
     broker = admin.broker
     admin.http.create_topic("pay")

@@ -5,6 +5,7 @@
 #include "broker/access/key_edit.h"
 
 #include "broker/access/keys_private.h"
+#include "broker/access/namesakes.h"
 #include "broker/access/quotas.h"
 #include "broker/metadata/change_batch.h"
 #include "model/names.h"
@@ -75,8 +76,10 @@ static enum esk_err edit_description(const struct esk_key_editing *editing,
     return ESK_OK;
 }
 
-static enum esk_err decide_new_key(struct esk_key_editing *editing, const struct esk_keys *keys,
+static enum esk_err decide_new_key(struct esk_key_editing *editing,
+                                   const struct esk_catalogue *catalogue,
                                    struct esk_catalogue_change *entry, struct esk_error *error) {
+    const struct esk_keys *keys = &catalogue->keys;
     const struct esk_key_edit *edit = editing->edit;
     struct esk_key_description *key = &editing->key;
     if (esk_change_postpone_at_limit(&editing->change, keys->by_id.count, ESK_KEYS_MAX)) {
@@ -92,6 +95,11 @@ static enum esk_err decide_new_key(struct esk_key_editing *editing, const struct
     esk_random_bytes(editing->platform, key->hash, sizeof(key->hash));
     set_verifiers(editing, key);
     enum esk_err err = esk_id_check(key->name, "name", error);
+    /* Kafka's API has no way to ask for a removed user's rights, and grants them as Kafka does. */
+    if (err == ESK_OK && edit->kind == ESK_KEY_CREATE_USER) {
+        err = esk_namesakes_check(catalogue, editing->broker->options.super_users, key,
+                                  editing->inherits_acls, error);
+    }
     if (err == ESK_OK) {
         err = eski_keys_check_room(keys, key, error);
     }
@@ -119,7 +127,7 @@ static enum esk_err decide_edit(struct esk_change *change, const struct esk_cata
     }
     if (err == ESK_ERR_NOT_FOUND &&
         (edit->kind == ESK_KEY_SET_VERIFIER || edit->kind == ESK_KEY_CREATE_USER)) {
-        return decide_new_key(editing, &catalogue->keys, entry, error);
+        return decide_new_key(editing, catalogue, entry, error);
     }
     if (edit->kind == ESK_KEY_CREATE_USER) {
         if (key == nullptr) {

@@ -34,6 +34,7 @@ struct esk_key_edit {
 struct esk_key_editing {
     const struct esk_key_edit *edit;
     bool spares_admins; /* An edit of an admin key fails with ESK_ERR_FORBIDDEN. */
+    bool inherits_acls; /* For ESK_KEY_CREATE_USER; see esk_namesakes_check. */
     enum esk_change_reach reach;
     void (*done)(struct esk_key_editing *editing, enum esk_err err);
     struct esk_change change; /* Internal, except that change.error has the error message. */

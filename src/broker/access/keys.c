@@ -3,8 +3,10 @@
  * its SCRAM verifiers are stored in the catalogue. */
 #include "broker/access/keys_private.h"
 
+#include "broker/access/namesakes.h"
 #include "observe/limits.h"
 
+#include <stdckdint.h>
 #include <stdlib.h>
 
 static enum esk_err unknown_key(uint64_t id, struct esk_error *error) {
@@ -32,13 +34,49 @@ enum esk_err eski_keys_check_room(const struct esk_keys *keys,
     return ESK_OK;
 }
 
+/* The grants are copied, because the replaced key may be revoked before `done` runs. */
+static void inherit_grants(struct esk_key_creation *creation,
+                           const struct esk_key_description *old) {
+    struct esk_arena *arena = &creation->inherited;
+    struct esk_grant *grants = esk_arena_alloc_array(arena, old->grant_count + 1, sizeof *grants);
+    for (uint32_t i = 0; i < old->grant_count; i++) {
+        grants[i] =
+            (struct esk_grant){old->grants[i].action, esk_arena_copy(arena, old->grants[i].prefix)};
+    }
+    creation->grants = grants;
+    creation->grant_count = old->grant_count;
+}
+
+static void inherit_limits(struct esk_key_creation *creation,
+                           const struct esk_key_description *old) {
+    if (creation->inherits.grants) {
+        inherit_grants(creation, old);
+    }
+    if (creation->inherits.produce_quota) {
+        creation->produce_bytes_per_sec = old->produce_bytes_per_sec;
+    }
+    if (creation->inherits.consume_quota) {
+        creation->consume_bytes_per_sec = old->consume_bytes_per_sec;
+    }
+    if (creation->inherits.expiry && old->expires_ms != 0 &&
+        ckd_add(&creation->expires_ms, creation->created_ms, old->expires_ms - old->created_ms)) {
+        creation->expires_ms = INT64_MAX;
+    }
+}
+
 static enum esk_err create_decide(struct esk_change *change, const struct esk_catalogue *catalogue,
                                   struct esk_catalogue_change *entry, struct esk_error *error) {
     struct esk_key_creation *creation = ESK_CONTAINER(change, struct esk_key_creation, change);
     const struct esk_keys *keys = &catalogue->keys;
+    const struct esk_key *replaced = esk_keys_find(keys, creation->replaces);
+    if (replaced != nullptr) {
+        inherit_limits(creation, &replaced->about);
+    } else if (creation->replaces != 0) {
+        return unknown_key(creation->replaces, error);
+    }
     struct esk_key_description description = {
         .id = creation->key_id,
-        .owner = creation->key_id,
+        .owner = replaced != nullptr ? replaced->about.owner : creation->key_id,
         .replaces = creation->replaces,
         .created_ms = creation->created_ms,
         .expires_ms = creation->expires_ms,
@@ -54,13 +92,6 @@ static enum esk_err create_decide(struct esk_change *change, const struct esk_ca
         return esk_fail(error, ESK_ERR_INVALID,
                         "expires_ms must be in the future, in milliseconds since 1970");
     }
-    if (creation->replaces != 0) {
-        const struct esk_key *replaced = esk_keys_find(keys, creation->replaces);
-        if (replaced == nullptr) {
-            return unknown_key(creation->replaces, error);
-        }
-        description.owner = replaced->about.owner;
-    }
     const struct esk_key *namesake = esk_map_get(&keys->by_name, creation->name);
     creation->namesake_id = namesake != nullptr ? namesake->about.id : 0;
     creation->takes_name = namesake != nullptr &&
@@ -70,6 +101,10 @@ static enum esk_err create_decide(struct esk_change *change, const struct esk_ca
                         "a key with this name exists; choose another name, or replace that key");
     }
     enum esk_err err = eski_keys_check_room(keys, &description, error);
+    if (err == ESK_OK && creation->checks_name) {
+        err = esk_namesakes_check(catalogue, creation->shard->broker->options.super_users,
+                                  &description, creation->inherits_acls, error);
+    }
     if (err != ESK_OK) {
         return err;
     }
@@ -88,7 +123,25 @@ static void create_done(struct esk_change *change, enum esk_err err) {
     if (err != ESK_OK) {
         esk_secret_wipe(creation->secret, sizeof(creation->secret));
     }
+    struct esk_arena inherited = creation->inherited; /* `done` may free the creation. */
     creation->done(creation, err);
+    esk_arena_fini(&inherited);
+}
+
+/* Derives the verifiers of the secret. One that is set already keeps its salt and iterations. */
+static void derive_verifiers(struct esk_platform *platform, struct esk_key_creation *creation) {
+    const struct esk_slice secret = esk_slice_text(creation->secret);
+    struct esk_scram_verifier fresh[ESK_SCRAM_HASHES];
+    esk_scram_from_password(platform, secret, fresh);
+    for (unsigned hash = 0; hash < ESK_SCRAM_HASHES; hash++) {
+        uint8_t proof[ESK_SCRAM_DIGEST_BYTES_MAX];
+        if (creation->verifiers[hash].iterations == 0) {
+            creation->verifiers[hash] = fresh[hash];
+        } else {
+            esk_scram_prove(hash, secret, esk_slice("", 0), &creation->verifiers[hash], proof);
+            esk_secret_wipe(proof, sizeof proof);
+        }
+    }
 }
 
 void eski_key_creation_prepare(struct esk_broker_shard *shard, struct esk_key_creation *creation) {
@@ -98,12 +151,13 @@ void eski_key_creation_prepare(struct esk_broker_shard *shard, struct esk_key_cr
     esk_secret_format(bits, creation->secret);
     esk_secret_wipe(bits, sizeof(bits));
     esk_secret_hash(esk_slice_text(creation->secret), creation->hash);
-    esk_scram_from_password(platform, esk_slice_text(creation->secret), creation->verifiers);
+    derive_verifiers(platform, creation);
     do {
         esk_random_bytes(platform, &creation->key_id, sizeof(creation->key_id));
     } while (creation->key_id == 0 || esk_owner_is_keyless(creation->key_id));
     creation->created_ms = esk_wall_ms(platform);
     esk_buffer_init(&creation->grant_bytes);
+    creation->inherited = (struct esk_arena){0};
     creation->change = (struct esk_change){.decide = create_decide, .done = create_done};
 }
 
@@ -134,6 +188,12 @@ static void prepare_on_helper(struct esk_mail *mail) {
 }
 
 void esk_broker_key_create(struct esk_broker_shard *shard, struct esk_key_creation *creation) {
+    /* With the same salts, the holders of all keys with this name can log in by name. */
+    for (unsigned hash = 0; hash < ESK_SCRAM_HASHES; hash++) {
+        const struct esk_key *namesake = esk_namesakes_find_login(shard, creation->name, hash);
+        creation->verifiers[hash] =
+            namesake != nullptr ? namesake->about.verifiers[hash] : (struct esk_scram_verifier){0};
+    }
     creation->shard = shard;
     creation->mail.run = prepare_on_helper;
     eski_operation_begin(shard);

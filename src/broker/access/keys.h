@@ -17,8 +17,15 @@ struct esk_key_creation {
     uint64_t consume_bytes_per_sec;
     /* The id of a key whose groups and producer ids the new key shares; 0 if none. */
     uint64_t replaces;
-    int64_t expires_ms;  /* A time in the future, or 0 for never. */
+    int64_t expires_ms; /* A time in the future, or 0 for never. */
+    /* The limits to take from the replaced key. They overwrite the members above, and `grants` is
+     * then valid until `done` returns. Of an expiry, the new key takes the length. */
+    struct {
+        bool grants, produce_quota, consume_quota, expiry;
+    } inherits;
     bool needs_new_name; /* Fail with ESK_ERR_CONFLICT if a key has the name. */
+    bool checks_name;    /* Apply esk_namesakes_check, with `inherits_acls`. */
+    bool inherits_acls;
     void (*done)(struct esk_key_creation *creation, enum esk_err err);
     /* Outputs: */
     uint64_t namesake_id; /* An earlier key with the same name; 0 if none. */
@@ -33,11 +40,12 @@ struct esk_key_creation {
     struct esk_broker_shard *shard;
     struct esk_mail mail;
     struct esk_buffer grant_bytes;
+    struct esk_arena inherited; /* Holds the inherited grants. */
     struct esk_change change;
 };
 /* Creates an API key. `done` receives ESK_ERR_INVALID for an invalid field (the message names it),
  * ESK_ERR_NOT_FOUND if the key to replace does not exist, and ESK_ERR_CONFLICT if ESK_KEYS_MAX keys
- * exist already or the cluster is not ready for keys that expire. */
+ * exist already or the name is refused. */
 void esk_broker_key_create(struct esk_broker_shard *shard, struct esk_key_creation *creation);
 /* Validates the name and grants of a new key. Any thread may call this. */
 enum esk_err esk_key_creation_check(const struct esk_key_creation *creation,

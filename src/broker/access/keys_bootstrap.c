@@ -49,7 +49,7 @@ static void inspect_run(struct esk_mail *mail) {
             "ACLs are stored, but they are not enforced until the broker runs with --auth required",
             esk_field_u64("acls", acls));
     } else if (options->auth_required && keys->admins == 0) {
-        /* A second key with a user's name would end that user's logins. */
+        /* A second key with a user's name would cost that user its ACLs. */
         bool is_taken = esk_map_get(&keys->by_name, esk_slice_text("bootstrap")) != nullptr;
         bootstrap->creation.name = esk_slice_text(is_taken ? "bootstrap-admin" : "bootstrap");
     } else if (options->auth_required &&

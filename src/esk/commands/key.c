@@ -41,13 +41,18 @@ static void write_rate(struct esk_json_writer *writer, const struct esk_argument
 static int write_expiry(struct esk_json_writer *writer, const char *text) {
     int64_t now_ms = esk_now_ms(), expires_ms = 0;
     uint64_t duration_ms;
+    if (strcmp(text, "never") == 0) {
+        esk_json_write_key(writer, "expires_ms");
+        esk_json_write_null(writer);
+        return ESK_EXIT_DONE;
+    }
     if (esk_number_read(text, ESK_TOOL_DURATION, &duration_ms) &&
         isalpha((unsigned char)text[strlen(text) - 1]) && duration_ms <= INT64_MAX / 2) {
         expires_ms = now_ms + (int64_t)duration_ms;
     } else if (!esk_timestamp_read(text, now_ms, &expires_ms) || expires_ms <= now_ms) {
         return esk_print_error(ESK_EXIT_USAGE,
                                "--expires '%s': expected a duration such as 90d, or a time in the "
-                               "future such as 2030-12-24T08:00Z",
+                               "future such as 2030-12-24T08:00Z, or never",
                                text);
     }
     esk_json_write_key(writer, "expires_ms");
@@ -61,6 +66,10 @@ void esk_write_if_not_exists(struct esk_json_writer *writer,
         esk_json_write_key(writer, "if_not_exists");
         esk_json_write_bool(writer, true);
     }
+    if (esk_arguments_given(arguments, "inherit-acls")) {
+        esk_json_write_key(writer, "inherit_acls");
+        esk_json_write_bool(writer, true);
+    }
 }
 
 static int write_body(const struct esk_arguments *arguments, struct esk_buffer *body) {
@@ -70,12 +79,14 @@ static int write_body(const struct esk_arguments *arguments, struct esk_buffer *
     esk_json_open_object(&writer);
     esk_json_write_key(&writer, "name");
     esk_json_write_text(&writer, arguments->arguments[0]);
-    esk_json_write_key(&writer, "acls");
-    esk_json_open_array(&writer);
-    for (uint32_t i = 0; i < rules->count && code == ESK_EXIT_DONE; i++) {
-        code = write_rule(&writer, rules->texts[i]);
+    if (rules->count > 0) { /* Otherwise a replacement inherits the grants. */
+        esk_json_write_key(&writer, "acls");
+        esk_json_open_array(&writer);
+        for (uint32_t i = 0; i < rules->count && code == ESK_EXIT_DONE; i++) {
+            code = write_rule(&writer, rules->texts[i]);
+        }
+        esk_json_close_array(&writer);
     }
-    esk_json_close_array(&writer);
     write_rate(&writer, arguments, "produce-rate", "produce_bytes_per_sec");
     write_rate(&writer, arguments, "consume-rate", "consume_bytes_per_sec");
     if (code == ESK_EXIT_DONE && esk_arguments_given(arguments, "expires")) {

@@ -12,7 +12,7 @@
 #include "server/login/login_private.h"
 
 #include "base/utf8.h"
-#include "broker/access/keys.h"
+#include "broker/access/namesakes.h"
 #include "broker/core/shards.h"
 #include "security/file_users.h"
 #include "server/connection/listener.h"
@@ -72,8 +72,10 @@ static const struct esk_scram_verifier *find_user(const struct esk_login *login,
     if (user->listed != nullptr) {
         return user->listed->verifiers;
     }
-    if (listener->stored_passwords == ESK_STORED_PASSWORDS_NONE ||
-        esk_broker_key_find(login->shard, login->user, &user->key, nullptr) != ESK_OK) {
+    if (listener->stored_passwords != ESK_STORED_PASSWORDS_NONE) {
+        user->key = esk_namesakes_find_login(login->shard, login->user, ESK_ANY_SCRAM_HASH);
+    }
+    if (user->key == nullptr) {
         return of_unknown_user;
     }
     for (unsigned hash = 0; hash < ESK_SCRAM_HASHES; hash++) {

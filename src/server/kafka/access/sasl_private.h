@@ -7,10 +7,9 @@
 
 #define ESKI_SASL_TOKEN_BYTES_MAX 32768 /* Room for the largest JWT and its extensions. */
 
-/* State kept between the two steps of SCRAM. The API key is stored by id, so the second step sees
+/* State kept between the two steps of SCRAM. The second step finds the API key again, so it sees
  * any change to the key or its verifier. */
 struct eski_scram {
-    uint64_t key_id; /* The API key's id, unless `file_user` is set. */
     const struct esk_file_user *file_user;
     struct esk_slice header; /* The GS2 header. This slice and the next three point into `text`. */
     struct esk_slice transcript; /* The messages so far that the client's proof must cover. */

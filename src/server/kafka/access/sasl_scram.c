@@ -7,7 +7,7 @@
  *   broker  v=SIGNATURE */
 #include "server/kafka/access/sasl_private.h"
 
-#include "broker/access/keys.h"
+#include "broker/access/namesakes.h"
 #include "security/file_users.h"
 #include "server/kafka/protocol/server.h"
 #include "wire/json/base64.h"
@@ -19,9 +19,8 @@ static enum esk_err refuse_form(struct eski_sasl_step *step, const char *what) {
 }
 
 static enum esk_err refuse_credentials(struct eski_sasl_step *step) {
-    return esk_fail(
-        &step->error, ESK_ERR_UNAUTHENTICATED,
-        "wrong user or password; the user is a key's id, or its name if no other key has that");
+    return esk_fail(&step->error, ESK_ERR_UNAUTHENTICATED,
+                    "wrong user or password; the user is a key's name or id");
 }
 
 static struct esk_slice to_base64(struct esk_kafka_call *call, struct esk_slice bytes) {
@@ -98,16 +97,16 @@ static enum esk_err answer_first(struct eski_sasl_step *step) {
         !(eski_sasl_take_prefix(&acts_as, "a=") && esk_slice_equal(acts_as, user))) {
         return refuse_form(step, "an authorization id that differs from the user");
     }
-    struct esk_key *key;
     step->user = eski_sasl_unescape(step->call, user);
     const struct esk_file_user *listed = esk_file_user_find(step->file_users, step->user);
-    bool has_key = esk_broker_key_find(step->call->broker, step->user, &key, nullptr) == ESK_OK;
+    const struct esk_key *key =
+        esk_namesakes_find_login(step->call->broker, step->user, step->hash);
     /* As in Kafka, a user of the configuration may have another password for SCRAM. */
-    if (listed != nullptr && !(has_key && key->about.verifiers[step->hash].is_from_client)) {
+    if (listed != nullptr && !(key != nullptr && key->about.verifiers[step->hash].is_from_client)) {
         step->scram->file_user = listed;
         return challenge(step, &listed->verifiers[step->hash], header_bytes, user, nonce);
     }
-    if (!has_key) {
+    if (key == nullptr) {
         return refuse_credentials(step);
     }
     if (key->about.verifiers[step->hash].iterations == 0) {
@@ -115,7 +114,6 @@ static enum esk_err answer_first(struct eski_sasl_step *step) {
                         "the key has no credential for this mechanism: replace the key, give it "
                         "one, or use PLAIN");
     }
-    step->scram->key_id = key->about.id;
     return challenge(step, &key->about.verifiers[step->hash], header_bytes, user, nonce);
 }
 
@@ -149,17 +147,17 @@ static enum esk_err answer_final(struct eski_sasl_step *step) {
     struct esk_slice proved =
         esk_slice(step->token.data, step->token.size - rest.size - strlen(",p="));
     struct esk_slice transcript = concatenate(call, scram->transcript, ",", proved);
-    char id[ESK_KEY_ID_BYTES];
+    const struct esk_slice given = esk_slice(proof, proof_bytes);
     struct esk_key *key = nullptr;
-    esk_key_id_format(scram->key_id, id);
     const struct esk_scram_verifier *verifiers = nullptr;
-    if (scram->file_user != nullptr) {
+    if (scram->file_user == nullptr) {
+        key = esk_namesakes_find_prover(call->broker, step->user, step->hash, transcript, given);
+        verifiers = key != nullptr ? key->about.verifiers : nullptr;
+    } else if (esk_scram_is_proof(step->hash, &scram->file_user->verifiers[step->hash], transcript,
+                                  given)) {
         verifiers = scram->file_user->verifiers;
-    } else if (esk_broker_key_find(call->broker, esk_slice_text(id), &key, nullptr) == ESK_OK) {
-        verifiers = key->about.verifiers;
     }
-    if (verifiers == nullptr || !esk_scram_is_proof(step->hash, &verifiers[step->hash], transcript,
-                                                    esk_slice(proof, proof_bytes))) {
+    if (verifiers == nullptr) {
         return refuse_credentials(step);
     }
     uint8_t signature[ESK_SCRAM_DIGEST_BYTES_MAX];

@@ -44,16 +44,16 @@ static enum esk_err read_replaces(const struct esk_json_value *body, uint64_t *r
     return err;
 }
 
-enum esk_err eski_read_if_not_exists(const struct esk_json_value *body, bool *is_set,
-                                     struct esk_error *error) {
+enum esk_err eski_read_key_flag(const struct esk_json_value *body, const char *name, bool *is_set,
+                                struct esk_error *error) {
     struct esk_json_value value;
-    if (!esk_body_find(body, "if_not_exists", &value)) {
+    if (!esk_body_find(body, name, &value)) {
         return ESK_OK;
     }
     *is_set = value.type == ESK_JSON_BOOL && value.boolean;
     return value.type == ESK_JSON_BOOL
                ? ESK_OK
-               : esk_fail(error, ESK_ERR_INVALID, "if_not_exists must be true or false");
+               : esk_fail(error, ESK_ERR_INVALID, "%s must be true or false", name);
 }
 
 static enum esk_err read_acl(struct esk_request *request, const struct esk_json_value *object,
@@ -137,7 +137,14 @@ enum esk_err eski_key_create_read(struct esk_request *request, const struct esk_
     if (err == ESK_OK) {
         err = read_replaces(body, &creation->replaces, error);
     }
-    err = err ? err : eski_read_if_not_exists(body, &creation->needs_new_name, error);
+    err = err ? err : eski_read_key_flag(body, "if_not_exists", &creation->needs_new_name, error);
+    err = err ? err : eski_read_key_flag(body, "inherit_acls", &creation->inherits_acls, error);
+    creation->checks_name = true;
+    /* A field that is null removes the limit. */
+    creation->inherits.grants = !esk_json_find(body, "acls", &value);
+    creation->inherits.produce_quota = !esk_json_find(body, "produce_bytes_per_sec", &value);
+    creation->inherits.consume_quota = !esk_json_find(body, "consume_bytes_per_sec", &value);
+    creation->inherits.expiry = !esk_json_find(body, "expires_ms", &value);
     uint64_t expires_ms = 0;
     err = err ? err : read_limit(body, "expires_ms", &expires_ms, error);
     creation->expires_ms = (int64_t)expires_ms;
@@ -224,36 +231,16 @@ void eski_write_warning(struct esk_json_writer *writer, const struct esk_request
     }
 }
 
-/* A name cannot stay with the first key, because an ACL that is added later may be meant for
- * either key. */
+/* No ALLOW names the key yet. One that is added later may be meant for either key. */
 static void warn_of_namesake(struct esk_request *request, const struct esk_key_creation *creation) {
-    char other[ESK_KEY_ID_BYTES], own[ESK_KEY_ID_BYTES];
+    char other[ESK_KEY_ID_BYTES];
     esk_key_id_format(creation->namesake_id, other);
-    esk_key_id_format(creation->key_id, own);
     if (creation->takes_name) {
         esk_request_warn(request,
-                         "the key %s has this name too, so ACLs that allow the name and SCRAM or "
-                         "password logins with it now work for neither key; revoke %s to undo "
-                         "this, and rotate a key by replacing it",
-                         other, own);
-    } else if (creation->namesake_id != 0) {
-        esk_request_warn(request,
-                         "SCRAM and password logins need a key's id until only one key has this "
-                         "name; the other key is %s",
+                         "the key %s has this name too, so an ACL that allows the name will work "
+                         "for neither key; allow such keys by their ids, and rotate a key by "
+                         "replacing it",
                          other);
-    }
-}
-
-static void warn_of_lost_grants(struct esk_request *request,
-                                const struct esk_key_creation *creation) {
-    char id[ESK_KEY_ID_BYTES];
-    struct esk_key *old;
-    esk_key_id_format(creation->replaces, id);
-    if (creation->grant_count == 0 && creation->replaces != 0 &&
-        esk_broker_key_find(request->broker, esk_slice_text(id), &old, nullptr) == ESK_OK &&
-        old->about.grant_count > 0) {
-        esk_request_warn(request, "the new key does not inherit the grants of %s, and has none",
-                         id);
     }
 }
 
@@ -268,7 +255,6 @@ static void created(struct esk_key_creation *creation, enum esk_err err) {
         return;
     }
     warn_of_namesake(request, creation);
-    warn_of_lost_grants(request, creation);
     eski_warn_of_login_name(request, creation->name);
     const struct esk_key_description key = {
         .id = creation->key_id,

@@ -6,9 +6,9 @@
 
 /* Writes a member with a rate in bytes per second, which is null for 0. */
 void eski_write_quota(struct esk_json_writer *writer, const char *name, uint64_t quota);
-/* Reads the optional field `if_not_exists`. */
-enum esk_err eski_read_if_not_exists(const struct esk_json_value *body, bool *is_set,
-                                     struct esk_error *error);
+/* Reads an optional boolean field, such as `if_not_exists`. */
+enum esk_err eski_read_key_flag(const struct esk_json_value *body, const char *name, bool *is_set,
+                                struct esk_error *error);
 /* Responds with 200 and the id of the key that has the name in request->target. */
 void eski_respond_existing(struct esk_request *request, uint64_t key_id);
 /* Warns if HTTP Basic cannot carry the name of a new key or user. */

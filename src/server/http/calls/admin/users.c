@@ -19,7 +19,7 @@ static enum esk_err read_path_user(struct esk_request *request, struct esk_error
 struct password_call {
     struct esk_request *request;
     struct esk_slice password;
-    bool accepts_existing;
+    bool accepts_existing, inherits_acls;
     struct esk_scram_verifier verifiers[ESK_SCRAM_HASHES];
     struct esk_key_edit edit;
     struct esk_key_editing editing;
@@ -57,7 +57,8 @@ enum esk_err eski_user_create_read(struct esk_request *request, const struct esk
     uint64_t id;
     enum esk_err err = read_password(request, body, error);
     err = err ? err : read_text(request, body, "name", &request->target, error);
-    err = err ? err : eski_read_if_not_exists(body, &call->accepts_existing, error);
+    err = err ? err : eski_read_key_flag(body, "if_not_exists", &call->accepts_existing, error);
+    err = err ? err : eski_read_key_flag(body, "inherit_acls", &call->inherits_acls, error);
     if (err == ESK_OK &&
         (esk_key_id_parse(request->target, &id) ||
          esk_slice_equal(request->target, esk_slice_text("*")) ||
@@ -117,8 +118,10 @@ static void store_password(struct esk_request *request, enum esk_key_edit_kind k
     call->edit =
         (struct esk_key_edit){.kind = kind, .user = request->target, .verifier = call->verifiers};
     /* Whoever sets an admin's password becomes that admin. */
-    call->editing = (struct esk_key_editing){
-        .edit = &call->edit, .spares_admins = !request->caller.admin, .done = on_edited};
+    call->editing = (struct esk_key_editing){.edit = &call->edit,
+                                             .spares_admins = !request->caller.admin,
+                                             .inherits_acls = call->inherits_acls,
+                                             .done = on_edited};
     call->mail.run = hash_on_helper;
     esk_request_to_helper(request, ESK_WORK_ADMIN, &call->mail);
 }
