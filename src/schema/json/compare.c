@@ -7,6 +7,7 @@
  * - Types, bounds and `enum` may only be widened.
  * - `pattern`, and `format` up to draft 7, may be removed but not added or changed.
  * - Branches may be added to `anyOf`, and to `oneOf` if no old value matches two branches.
+ * - Branches may replace a list of types, an `enum` or nested branches, and the reverse.
  * - A change that cannot be analysed, such as a different `if`, is rejected with the keyword's
  *   name.
  * - Unknown keywords are annotations, as the drafts specify.
@@ -26,6 +27,7 @@
 #define PAIRS_MAX 1000000
 #define SUBSCHEMAS_MAX 1000 /* The most subschemas in one flattened list. */
 #define TRIALS_DEPTH_MAX 30
+#define NESTED_SUMS_MAX 4 /* The levels of older branches within branches that are split. */
 #define ARENA_BYTES_MAX (512u << 20)
 #define PATH_BYTES_MAX 400 /* Paths are truncated, because an error text has only 511 bytes. */
 
@@ -359,6 +361,53 @@ static enum esk_err find_branch(const struct eski_json_check *check, const struc
     return err;
 }
 
+/* Sets *found if each type, or else each enumerated value, of `older` has a newer branch. */
+static enum esk_err find_branch_per_case(const struct eski_json_check *check,
+                                         const struct sum *newer,
+                                         const struct eski_json_subschemas *older,
+                                         const struct sum *older_sum, size_t from, bool *found) {
+    enum esk_err err = ESK_OK;
+    *found = false;
+    for (unsigned by_value = 0; err == ESK_OK && !*found && by_value < 2; by_value++) {
+        const struct eski_json_subschemas cases =
+            eski_json_cases_of(check->comparison, older, by_value);
+        *found = cases.count > 1;
+        for (size_t i = 0; err == ESK_OK && *found && i < cases.count; i++) {
+            const struct eski_json_subschemas list =
+                with_branch(check->comparison, older, &cases.items[i], 0, SIZE_MAX);
+            err = find_branch(check, newer, &list, older_sum, older_sum ? from : i, found);
+        }
+    }
+    return err;
+}
+
+/* Sets *found if the newer branches together accept all values of `older`, whose last subschema is
+ * the branch `from` of `older_sum`. That branch is split if no newer branch accepts all of it. */
+static enum esk_err cover_branch(const struct eski_json_check *check, const struct sum *newer,
+                                 const struct eski_json_subschemas *older,
+                                 const struct sum *older_sum, size_t from, unsigned depth,
+                                 bool *found) {
+    struct eski_json_comparison *comparison = check->comparison;
+    struct eski_json_subschemas flat;
+    enum esk_err err = find_branch(check, newer, older, older_sum, from, found);
+    if (err || *found || older->count == 0 || !eski_json_flatten(comparison, older, &flat)) {
+        return err;
+    }
+    struct sum nested;
+    size_t owner = older->count - 1;
+    unsigned flag = ESKI_JSON_NO_ANY_OF;
+    if (depth == NESTED_SUMS_MAX || !next_sum(comparison, &flat, &owner, &flag, &nested)) {
+        return find_branch_per_case(check, newer, &flat, older_sum, from, found);
+    }
+    *found = true;
+    for (size_t i = 0; err == ESK_OK && *found && i < nested.branches.count; i++) {
+        const struct eski_json_subschemas list =
+            with_branch(comparison, &flat, &nested.branches.items[i], nested.flag, nested.owner);
+        err = cover_branch(check, newer, &list, &nested, i, depth + 1, found);
+    }
+    return err;
+}
+
 /* Reports that no newer branch accepts an older branch. If possible, queues the newer branch with
  * the same index, so that its check produces a specific error. */
 static enum esk_err explain(const struct eski_json_check *check, const struct sum *newer,
@@ -380,8 +429,8 @@ static enum esk_err explain(const struct eski_json_check *check, const struct su
                             eski_json_path_text(check, place));
 }
 
-/* Checks a newer anyOf or oneOf. Either each branch of one older anyOf or oneOf is accepted by some
- * newer branch, or one newer branch accepts the whole older side. */
+/* Checks a newer anyOf or oneOf. Either the newer branches accept each branch of one older anyOf or
+ * oneOf, or they accept the older side as a whole or case by case. */
 static enum esk_err check_alternatives(struct eski_json_check *check, const struct sum *newer) {
     struct eski_json_comparison *comparison = check->comparison;
     struct sum older;
@@ -397,7 +446,7 @@ static enum esk_err check_alternatives(struct eski_json_check *check, const stru
         for (size_t i = 0; err == ESK_OK && found && i < older.branches.count; i++) {
             struct eski_json_subschemas list = with_branch(
                 comparison, &check->older, &older.branches.items[i], older.flag, older.owner);
-            err = find_branch(check, newer, &list, &older, i, &found);
+            err = cover_branch(check, newer, &list, &older, i, 0, &found);
             if (err == ESK_OK && !found) {
                 culprit = list;
                 from = i;
@@ -407,6 +456,9 @@ static enum esk_err check_alternatives(struct eski_json_check *check, const stru
     }
     if (err == ESK_OK && !found) {
         err = find_branch(check, newer, &check->older, nullptr, 0, &found);
+        if (err == ESK_OK && !found) {
+            err = find_branch_per_case(check, newer, &check->older, nullptr, 0, &found);
+        }
         if (err == ESK_OK && found && !comparison->is_strict) {
             err = eski_json_check_kept(check, &found);
         }
@@ -510,6 +562,9 @@ static enum esk_err check_flat(struct eski_json_check *check) {
         return err;
     }
     if (!next_sum(comparison, &check->older, &owner, &flag, &sum)) {
+        if (had_sum) { /* The trials have found the older properties, which a branch may declare. */
+            check->older = eski_json_flagged(comparison, &check->older, ESKI_JSON_KEPT);
+        }
         return check_keywords(check);
     }
     bool is_kept = (check->older.items[sum.owner].flags & ESKI_JSON_KEPT) != 0;
@@ -611,7 +666,6 @@ enum esk_err eski_json_try(struct eski_json_comparison *comparison, struct esk_s
 
 static enum esk_err compare(struct eski_json_schema schemas[2], struct esk_error *error) {
     struct eski_json_comparison comparison = {.error = error};
-    struct esk_slice dialect = schemas[0].unknown_dialect;
     struct eski_json_subschema subschemas[2];
     for (size_t i = 0; i < 2; i++) {
         subschemas[i] =
@@ -624,16 +678,9 @@ static enum esk_err compare(struct eski_json_schema schemas[2], struct esk_error
     esk_map_init(&comparison.types);
     esk_buffer_init(&comparison.scratch);
     esk_arena_init(&comparison.arena, ARENA_BYTES_MAX);
-    enum esk_err err = ESK_OK;
-    struct eski_json_schema *both[2] = {&schemas[0], &schemas[1]};
-    if (dialect.size > 0 &&
-        !eski_json_is_same(&comparison, both, &schemas[0].root, &schemas[1].root)) {
-        err = eski_incompatible(error, "the change cannot be judged: unknown '$schema' '%.*s'",
-                                dialect.size > 200 ? 200 : (int)dialect.size,
-                                (const char *)dialect.data);
-    }
-    err = err ? err : add_pair(&comparison, esk_slice("", 0), &newer, &older);
+    enum esk_err err = add_pair(&comparison, esk_slice("", 0), &newer, &older);
     err = err ? err : run(&comparison, 0);
+    eski_json_cases_fini(&comparison);
     esk_arena_fini(&comparison.arena);
     esk_buffer_fini(&comparison.scratch);
     esk_map_fini(&comparison.same);

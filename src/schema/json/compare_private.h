@@ -61,6 +61,7 @@ struct eski_json_comparison {
     struct esk_map verdicts; /* Maps a pair's identity to its result. */
     struct esk_map same;     /* Caches eski_json_is_same for pairs of objects. */
     struct esk_map types;    /* Maps a schema to its type mask plus 1. */
+    struct esk_map cases;    /* Maps a text of cases.c to its struct eski_json_text. */
     struct eski_json_pair *pairs;
     size_t count, capacity;
     struct esk_buffer scratch;
@@ -146,8 +147,8 @@ bool eski_json_prove_disjoint(struct eski_json_comparison *comparison,
 bool eski_json_keyword_values(struct eski_json_comparison *comparison,
                               const struct esk_json_value *schema, const char *keyword,
                               struct esk_map *values);
-/* Stores, as canonical JSON, the values allowed by every enum and const in the list. Returns false
- * if the list has neither keyword. */
+/* Stores, as canonical JSON, a set that includes all values that every enum and const in the list
+ * allows. Returns false if the list has neither keyword. */
 bool eski_json_values(struct eski_json_comparison *comparison,
                       const struct eski_json_subschemas *subschemas, struct esk_map *values);
 
@@ -160,6 +161,13 @@ eski_json_property_schemas(const struct eski_json_check *check,
 /* These return whether the name possibly, and whether it certainly, matches the pattern. */
 bool eski_json_may_match(struct esk_slice pattern, struct esk_slice name);
 bool eski_json_must_match(struct esk_slice pattern, struct esk_slice name);
+
+/* Returns schemas of which every value of the flat list satisfies at least one: a schema for each
+ * type, or with by_value for each element of an `enum`. The result is empty if there are none. */
+struct eski_json_subschemas eski_json_cases_of(struct eski_json_comparison *comparison,
+                                               const struct eski_json_subschemas *flat,
+                                               bool by_value);
+void eski_json_cases_fini(struct eski_json_comparison *comparison);
 
 /* --- declared.c: older subschemas that may or may not apply to the value --- */
 

@@ -6,6 +6,8 @@
 #include <stdcountof.h>
 
 #define DEPTH_MAX 8 /* The nesting of branches and references examined to determine types. */
+/* A longer enum is ignored beside a const, because it is compared once for each of its values. */
+#define SHORT_ENUM_MAX 16
 
 /* --- The types that a schema allows --- */
 
@@ -167,13 +169,21 @@ bool eski_json_keyword_values(struct eski_json_comparison *comparison,
 
 bool eski_json_values(struct eski_json_comparison *comparison,
                       const struct eski_json_subschemas *subschemas, struct esk_map *values) {
-    bool found = false;
+    bool found = false, has_const = false;
     for (size_t i = 0; i < 2 * subschemas->count; i++) {
+        const struct esk_json_value *schema = &subschemas->items[i % subschemas->count].value;
+        const bool is_enum = i >= subschemas->count;
         struct esk_map own = {0}, common = {0};
+        struct esk_json_value list;
         struct esk_slice text;
         void *ignored;
-        if (!eski_json_keyword_values(comparison, &subschemas->items[i / 2].value,
-                                      i % 2 ? "enum" : "const", found ? &own : values)) {
+        has_const = is_enum ? has_const : found || esk_json_find(schema, "const", &list);
+        if (is_enum && has_const && esk_json_find(schema, "enum", &list) &&
+            esk_json_count(&list) > SHORT_ENUM_MAX) {
+            continue;
+        }
+        if (!eski_json_keyword_values(comparison, schema, is_enum ? "enum" : "const",
+                                      found ? &own : values)) {
             continue;
         }
         for (size_t position = 0; found && esk_map_next(values, &position, &text, &ignored);) {

@@ -54,9 +54,8 @@ struct eski_json_schema {
     struct eski_json_link *waiting, **waiting_end;
     struct eski_json_link **main_links; /* Where the main text's links begin in `waiting`. */
     struct esk_json_value root;
-    enum eski_json_draft draft;       /* The root's draft. */
-    struct esk_slice unknown_dialect; /* An unrecognized $schema value; empty if there is none. */
-    struct esk_slice missing_uri;     /* A `$ref` of the main text that no reader can resolve. */
+    enum eski_json_draft draft;   /* The root's draft. */
+    struct esk_slice missing_uri; /* A `$ref` of the main text that no reader can resolve. */
     uint64_t work;
     bool is_lenient; /* Also accepts invalid schemas that older Esker releases accepted. */
     struct esk_error *error;

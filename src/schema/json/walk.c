@@ -144,8 +144,8 @@ static enum esk_err check_rules(const struct eski_json_schema *schema,
 
 /* --- Registering ids, anchors and references --- */
 
-static enum eski_json_draft draft_of(struct eski_json_schema *schema,
-                                     const struct esk_json_value *object,
+/* A dialect that is no draft, such as a company's own, counts as if `$schema` were absent. */
+static enum eski_json_draft draft_of(const struct esk_json_value *object,
                                      enum eski_json_draft otherwise) {
     static const struct {
         const char *mark;
@@ -166,7 +166,6 @@ static enum eski_json_draft draft_of(struct eski_json_schema *schema,
             return drafts[i].draft;
         }
     }
-    schema->unknown_dialect = value.string;
     return otherwise;
 }
 
@@ -190,7 +189,7 @@ static enum esk_err add_anchor(struct eski_json_schema *schema, struct eski_json
  * older drafts. */
 static enum esk_err enter(struct eski_json_schema *schema, const struct esk_json_value *object,
                           struct eski_json_resource **resource) {
-    enum eski_json_draft draft = draft_of(schema, object, (*resource)->draft);
+    enum eski_json_draft draft = draft_of(object, (*resource)->draft);
     bool is_root =
         memcmp((*resource)->root.container, object->container, sizeof object->container) == 0;
     if (is_root) {
