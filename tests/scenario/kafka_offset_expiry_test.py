@@ -58,7 +58,7 @@ def test_an_empty_group_keeps_usable_commits_unless_a_retention_was_set(make_bro
 
 
 @pytest.mark.hooks
-def test_old_commits_make_room_for_new_groups(make_broker, monkeypatch):
+def test_the_oldest_groups_make_room_and_each_goes_whole(make_broker, monkeypatch):
     broker = make_broker("--memory", "32MiB", "--journals", "1", environment=QUICK_EXPIRY)
     broker.client().create_topic("orders", 10)
     kafka, count = broker.kafka(), 0
@@ -67,7 +67,16 @@ def test_old_commits_make_room_for_new_groups(make_broker, monkeypatch):
         count += 1
     set_clock(monkeypatch, time.time() + 9 * 86400)
     kafka = broker.restart().kafka()
-    until(lambda: 0.3 < sum(bool(committed(kafka, f"g{n}")) for n in range(count)) / count < 0.6)
+
+    def commit_counts():
+        return [len(committed(kafka, f"g{n}")) for n in range(count)]
+
+    def has_evicted_the_oldest():
+        counts = commit_counts()
+        return 0.3 < counts.count(10) / count < 0.6 and set(counts) == {0, 10} and \
+            not any(counts[:counts.count(0) - 5])  # Neighbours may have the same millisecond.
+
+    until(has_evicted_the_oldest)
     assert set(commit(kafka, "new", offsets)) == {Errors.NONE}
 
 

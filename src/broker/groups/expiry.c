@@ -6,9 +6,9 @@
  * newer commits. Releases before 0.5 kept those, so their age counts from a
  * stored time.
  *
- * A dormant commit (expiry.h) expires only if it lies below the log start, or if groups use over
- * half of their memory. A scan that meets such commits asks for the log starts, and then runs
- * again.
+ * A dormant commit (expiry.h) expires if it lies below the log start. A scan that meets such
+ * commits asks for the log starts, and then runs again. While groups use over half of their memory,
+ * the shard's groups that have been idle longest also lose all their dormant commits.
  *
  * Times come from the offset partition's clock, so changing the system clock expires nothing. A
  * failed removal is retried by the next scan. */
@@ -21,8 +21,10 @@
 #include "broker/offsets/queries.h"
 #include "groups/consumer_protocol.h"
 #include "groups/member_state.h"
+#include "groups/offsets/group_bytes.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 /* The longest period in which all offset partitions are scanned once for expired commits; Kafka's
  * default. */
@@ -36,7 +38,7 @@ struct sweep {
     uint32_t partition;
     int64_t now_ms;
     unsigned acted;
-    uint64_t excess_bytes; /* The memory that the expiry of dormant commits has yet to free. */
+    struct esk_map evicted; /* The names of the groups that must make room. */
     /* The log starts of the partitions with dormant commits. `positions` maps a Raft group id to 1
      * plus the index of its query. */
     struct esk_buffer queries;
@@ -93,6 +95,83 @@ bool esk_commit_is_dormant(const struct esk_broker_shard *shard,
            (int64_t)options->offsets_retention_ms;
 }
 
+/* --- Choosing the groups that make room --- */
+
+struct idle_group {
+    const struct esk_consumer_group_state *state;
+    int64_t idle_ms;
+    size_t bytes; /* The memory that its eviction frees. */
+    uint32_t partition;
+};
+
+struct idle_groups {
+    const struct esk_broker_shard *shard;
+    uint32_t partition;
+    struct esk_buffer all; /* An array of struct idle_group. */
+};
+
+/* Adds the group if it has dormant commits, and no commit that is more recent than those can be. */
+static void add_if_idle(void *context, const struct esk_consumer_group_state *state) {
+    struct idle_groups *idle = context;
+    struct esk_committed newest = {.time_ms = state->metadata_ms,
+                                   .retention_ms = ESK_COMMIT_EXPIRES};
+    size_t bytes = 0, count = 0;
+    for (size_t i = 0; i < state->commits.count; i++) {
+        const struct esk_committed *commit = &state->commits.items[i];
+        newest.time_ms = ESK_MAX(newest.time_ms, commit->time_ms);
+        if (can_expire(commit) && commit->retention_ms <= 0) {
+            bytes += sizeof(*commit) + commit->metadata.size;
+            count++;
+        }
+    }
+    if (count > 0 && esk_commit_is_dormant(idle->shard, state, &newest)) {
+        const struct idle_group group = {
+            .state = state,
+            .idle_ms = esk_coordinator_term_time_ms(idle->shard, idle->partition) - newest.time_ms,
+            .bytes = bytes + (count == state->commits.count ? ESK_GROUP_BYTES : 0),
+            .partition = idle->partition};
+        esk_buffer_append(&idle->all, &group, sizeof(group));
+    }
+}
+
+static int compare_idle_times(const void *a, const void *b) {
+    const struct idle_group *left = a;
+    const struct idle_group *right = b;
+    return left->idle_ms != right->idle_ms ? (left->idle_ms > right->idle_ms ? -1 : 1)
+                                           : strcmp(left->state->name, right->state->name);
+}
+
+/* All of the shard's offset partitions share the memory, so the groups of all are ranked. Those of
+ * the other partitions go in their own scans. */
+static void choose_evicted(struct sweep *sweep) {
+    struct esk_broker_shard *shard = sweep->shard;
+    const struct esk_limit_usage memory = eski_consumer_group_memory(shard);
+    uint64_t excess_bytes = memory.used - ESK_MIN(memory.used, memory.max / 2);
+    struct idle_groups idle = {.shard = shard};
+    if (excess_bytes == 0 || !esk_coordinator_term_is_active(shard, sweep->partition)) {
+        return;
+    }
+    for (; idle.partition < shard->broker->options.offset_partitions; idle.partition++) {
+        if (esk_coordinator_term_is_active(shard, idle.partition)) {
+            esk_offsets_each(shard->owned->offsets[idle.partition], add_if_idle, &idle);
+        }
+    }
+    struct idle_group *groups = (void *)idle.all.data;
+    const size_t count = idle.all.size / sizeof(*groups);
+    if (count > 0) {
+        qsort(groups, count, sizeof(*groups), compare_idle_times);
+    }
+    for (size_t i = 0; i < count && excess_bytes > 0; i++) {
+        excess_bytes -= ESK_MIN(excess_bytes, groups[i].bytes);
+        if (groups[i].partition == sweep->partition) {
+            esk_map_put(&sweep->evicted, esk_consumer_group_name(groups[i].state), sweep);
+        }
+    }
+    esk_buffer_fini(&idle.all);
+}
+
+/* --- Scanning an offset partition --- */
+
 /* Returns whether an expired commit of an empty group stays. It does while its log start is
  * unknown.
  */
@@ -102,11 +181,6 @@ static bool outlasts_retention(struct sweep *sweep, const struct esk_consumer_gr
     if (!esk_commit_is_dormant(sweep->shard, state, commit) || topic == nullptr || topic->deleted ||
         commit->partition >= topic->groups.count ||
         esk_committed_position(commit) == ESK_NO_COMMIT) {
-        return false;
-    }
-    if (sweep->excess_bytes > 0) {
-        sweep->excess_bytes -=
-            ESK_MIN(sweep->excess_bytes, sizeof(*commit) + commit->metadata.size);
         return false;
     }
     uint64_t group_id = esk_partition_group(&topic->groups, commit->partition);
@@ -229,15 +303,21 @@ static void sweep_empty_group(struct sweep *sweep, const struct esk_consumer_gro
     struct esk_buffer changes;
     esk_buffer_init(&changes);
     size_t count = 0, expired_count = 0, metadata_bytes = 0;
-    for (size_t i = 0; i < state->commits.count && count < COMMITS_PER_ENTRY; i++) {
+    const bool is_evicted = esk_map_get(&sweep->evicted, name) != nullptr;
+    for (size_t i = 0; i < state->commits.count; i++) {
         const struct esk_committed *commit = &state->commits.items[i];
-        if (is_expired(sweep, commit, commit->retention_ms > 0 ? 0 : state->metadata_ms) &&
-            !outlasts_retention(sweep, state, commit)) {
+        bool expires =
+            is_expired(sweep, commit, commit->retention_ms > 0 ? 0 : state->metadata_ms) &&
+            (is_evicted || !outlasts_retention(sweep, state, commit));
+        expired_count += expires;
+        if (count == COMMITS_PER_ENTRY) {
+            continue;
+        }
+        if (expires) {
             const struct esk_committed change = {
                 .topic = commit->topic, .partition = commit->partition, .offset = ESK_NO_COMMIT};
             esk_buffer_append(&changes, &change, sizeof(change));
             count++;
-            expired_count++;
         } else if (metadata_bytes < METADATA_BYTES_PER_ENTRY && begins_retention(sweep, commit)) {
             struct esk_committed change = *commit;
             esk_committed_set_origin(&change, ESK_COMMIT_PROMOTED);
@@ -302,15 +382,16 @@ static void sweep_next(struct esk_timer *timer) {
     struct eski_group_coordinator *coordinator =
         ESK_CONTAINER(timer, struct eski_group_coordinator, expiry_timer);
     struct esk_broker_shard *shard = coordinator->shard;
-    const struct esk_limit_usage memory = eski_consumer_group_memory(shard);
     struct sweep *sweep = esk_alloc(sizeof(*sweep));
     *sweep = (struct sweep){.shard = shard,
                             .partition = coordinator->expiry_turns++ %
                                          shard->broker->options.offset_partitions,
-                            .excess_bytes = memory.used - ESK_MIN(memory.used, memory.max / 2),
                             .log_starts.done = on_log_starts};
     esk_u64_map_init(&sweep->positions);
+    choose_evicted(sweep);
     scan(sweep);
+    esk_map_fini(&sweep->evicted); /* A group may return before the second scan. */
+    esk_map_init(&sweep->evicted);
     if (sweep->log_starts.count == 0) {
         end_sweep(sweep);
         return;

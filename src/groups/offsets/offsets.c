@@ -11,6 +11,7 @@
 #include "groups/edit.h"
 #include "groups/member_state.h"
 #include "groups/offsets/awaited_topics.h"
+#include "groups/offsets/group_bytes.h"
 #include "groups/offsets/notes.h"
 #include "groups/offsets/queue_rows.h"
 #include "model/names.h"
@@ -23,13 +24,11 @@
 #define GENERATION_MAX (UINT64_C(1) << 62)
 /* The most commits in one snapshot payload; about 4 MiB if all have the longest metadata. */
 #define SNAPSHOT_COMMITS_MAX 1000
-/* The memory counted for a group without commits: its name, protocol type and map slots. */
-#define GROUP_BYTES 1024
 /* The memory counted for a member and its session, excluding its member state. */
 #define MEMBER_BYTES 160
 
 static size_t bytes_of(const struct esk_consumer_group_state *group) {
-    return GROUP_BYTES + group->awaited_topics.size +
+    return ESK_GROUP_BYTES + group->awaited_topics.size +
            group->started_topics.count * sizeof(struct esk_committed) +
            (group->commits.count + group->windows.count + group->window_indexes.count +
             group->queue_totals.count) *
