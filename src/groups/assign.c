@@ -5,7 +5,10 @@
  * 2. The most loaded member passes partitions along the shortest chain to the least loaded member
  *    that it can reach. When that no longer helps, all members that it can reach are marked
  *    balanced. This repeats until every member is balanced.
- * 3. Unnecessary moves are undone, and the counts are turned into concrete partitions. */
+ * 3. Unnecessary moves are undone.
+ * 4. Members swap partitions of different topics, if that spreads the topics more evenly and costs
+ *    no further move. Step 3 then runs again.
+ * 5. The counts are turned into concrete partitions. */
 #include "groups/assign.h"
 
 #include "base/min_max.h"
@@ -13,6 +16,7 @@
 #include <stdlib.h>
 
 #define NO_EDGE UINT32_MAX
+#define SPREAD_STEPS_MAX 5000000 /* Bounds the edges that step 4 examines. */
 
 struct edge {
     uint16_t member;
@@ -37,6 +41,7 @@ struct plan {
     uint32_t *given, *taken;
     bool *member_seen, *topic_seen, *balanced;
     uint32_t balanced_count;
+    uint64_t spread_steps;
 };
 
 static void plan_init(struct plan *plan, struct esk_membership *membership) {
@@ -353,7 +358,74 @@ static void take_moves_back(struct plan *plan) {
     }
 }
 
-/* --- Step 3, continued: turn the counts into concrete partitions --- */
+/* --- Step 4: spread each topic over its subscribers --- */
+
+/* Returns by how much the number of moved partitions changes if one passes between the edges. */
+static int added_moves(const struct edge *from, const struct edge *to) {
+    return (to->now >= to->before) - (from->now > from->before);
+}
+
+/* Passes a partition from `many` to `few`, in return for one of the topic in which the receiver is
+ * furthest ahead. Only members with the same topics swap, which keeps the group balanced. */
+static bool swap(struct plan *plan, struct edge *many, struct edge *few) {
+    const uint32_t *mine = &plan->member_edges[plan->member_first[many->member]];
+    const uint32_t *theirs = &plan->member_edges[plan->member_first[few->member]];
+    const uint32_t count = plan->membership->members[many->member].topic_count;
+    struct edge *from = nullptr, *to = nullptr;
+    uint32_t lead = many->now == few->now + 1; /* A swap must narrow one of the differences. */
+    if (count != plan->membership->members[few->member].topic_count) {
+        return false;
+    }
+    plan->spread_steps += count;
+    for (uint32_t i = 0; i < count; i++) {
+        struct edge *giver = &plan->edges[theirs[i]], *taker = &plan->edges[mine[i]];
+        if (giver->topic != taker->topic) {
+            return false;
+        }
+        if (giver->now > taker->now + lead &&
+            added_moves(many, few) + added_moves(giver, taker) <= 0) {
+            lead = giver->now - taker->now;
+            from = giver;
+            to = taker;
+        }
+    }
+    if (from != nullptr) {
+        many->now--;
+        few->now++;
+        from->now--;
+        to->now++;
+    }
+    return from != nullptr;
+}
+
+/* Returns whether a member that gains partitions of the topic has swapped any. */
+static bool spread_topic(struct plan *plan, uint32_t topic) {
+    struct edge *first = &plan->edges[plan->topic_edges[topic]];
+    struct edge *end = &plan->edges[plan->topic_edges[topic + 1]];
+    bool changed = false;
+    for (struct edge *many = first; many < end; many++) {
+        for (struct edge *few = first;
+             few < end && many->now > many->before && plan->spread_steps++ < SPREAD_STEPS_MAX;
+             few++) {
+            while (many->now > few->now && plan->spread_steps < SPREAD_STEPS_MAX &&
+                   swap(plan, many, few)) {
+                changed = true;
+            }
+        }
+    }
+    return changed;
+}
+
+static void spread_topics(struct plan *plan) {
+    for (bool changed = plan->membership->topic_count > 1; changed;) {
+        changed = false;
+        for (uint32_t t = 0; t < plan->membership->topic_count; t++) {
+            changed |= spread_topic(plan, t);
+        }
+    }
+}
+
+/* --- Step 5: turn the counts into concrete partitions --- */
 
 static void topic_partition(struct plan *plan, uint32_t position) {
     struct esk_group_topic *topic = &plan->membership->topics[position];
@@ -384,6 +456,8 @@ void esk_membership_assign(struct esk_membership *membership) {
     plan_init(&plan, membership);
     assign_unowned(&plan);
     even_out(&plan);
+    take_moves_back(&plan);
+    spread_topics(&plan);
     take_moves_back(&plan);
     for (uint32_t t = 0; t < membership->topic_count; t++) {
         topic_partition(&plan, t);

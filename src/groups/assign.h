@@ -10,6 +10,9 @@
  * Sticky: a partition moves only when balance requires it, so a balanced assignment is unchanged.
  * If all members subscribe to the same topics, the number of moves is minimal.
  *
+ * Spread: among members with the same topics, the partitions that move are chosen so that each
+ * topic is shared evenly too.
+ *
  * Every partition of a topic that has a subscriber gets an owner. */
 #pragma once
 

@@ -289,6 +289,44 @@ static void with_the_same_topics_counts_differ_by_one_and_moves_are_the_fewest(v
     }
 }
 
+static uint32_t widest_spread(const struct esk_membership *membership) {
+    uint32_t widest = 0;
+    for (uint32_t t = 0; t < membership->topic_count; t++) {
+        uint32_t least = UINT32_MAX, most = 0;
+        for (uint32_t m = 0; m < membership->member_count; m++) {
+            uint32_t count = 0;
+            for (uint32_t p = 0; p < membership->topics[t].partition_count; p++) {
+                count += membership->topics[t].owners[p] == m;
+            }
+            least = ESK_MIN(least, count);
+            most = ESK_MAX(most, count);
+        }
+        widest = ESK_MAX(widest, most - least);
+    }
+    return widest;
+}
+
+static void each_topic_is_shared_as_members_join_and_leave(void **) {
+    static const uint32_t shapes[][2] = {{2, 6}, {2, 12}, {3, 60}, {5, 8}};
+    for (size_t shape = 0; shape < countof(shapes); shape++) {
+        random_state = shape;
+        struct world world;
+        world_init(&world, shapes[shape][0], 1);
+        for (uint32_t t = 0; t < world.topic_count; t++) {
+            world.topics[t].partition_count = shapes[shape][1];
+        }
+        for (unsigned step = 0; step < 10; step++) {
+            if (step < 6) {
+                join(&world, 0, 1);
+            } else {
+                leave(&world, below(world.membership.member_count));
+            }
+            assert_in_range(widest_spread(&world.membership), 0, step == 1 ? 0 : 2);
+        }
+        world_fini(&world);
+    }
+}
+
 static void two_hundred_members_and_ten_thousand_partitions_are_assigned(void **) {
     static const uint32_t shapes[][3] = {
         {1, 10000, 1}, {100, 100, 1}, {100, 100, 4}, {1000, 10, 12}};
@@ -394,6 +432,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(random_joins_and_leaves_stay_even_and_move_only_what_they_must),
         cmocka_unit_test(with_the_same_topics_counts_differ_by_one_and_moves_are_the_fewest),
+        cmocka_unit_test(each_topic_is_shared_as_members_join_and_leave),
         cmocka_unit_test(two_hundred_members_and_ten_thousand_partitions_are_assigned),
         cmocka_unit_test(members_are_bound_to_their_key),
         cmocka_unit_test(an_unknown_member_gets_a_new_id_and_the_same_join_again_changes_nothing),
