@@ -2,8 +2,10 @@
 #include "security/usage.h"
 
 #include "base/assert.h"
+#include "base/list.h"
 #include "base/map.h"
 #include "base/memory.h"
+#include "security/budget_queue.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -12,6 +14,15 @@ struct esk_usage_registry {
     pthread_mutex_t lock;
     struct esk_u64_map by_key;
 };
+
+struct registered_usage {
+    struct esk_usage usage;
+    struct esk_budget_queue produce_queue;
+};
+
+struct esk_budget_queue *esk_usage_produce_queue(struct esk_usage *usage) {
+    return &ESK_CONTAINER(usage, struct registered_usage, usage)->produce_queue;
+}
 
 struct esk_usage_registry *esk_usage_registry_create(void) {
     struct esk_usage_registry *registry = esk_alloc_zeroed(1, sizeof(*registry));
@@ -35,7 +46,9 @@ struct esk_usage *esk_usage_find(struct esk_usage_registry *registry, uint64_t k
     pthread_mutex_lock(&registry->lock);
     struct esk_usage *usage = esk_u64_map_get(&registry->by_key, key_id);
     if (usage == nullptr) {
-        usage = esk_alloc_zeroed(1, sizeof(*usage));
+        struct registered_usage *registered = esk_alloc_zeroed(1, sizeof(*registered));
+        esk_budget_queue_init(&registered->produce_queue);
+        usage = &registered->usage;
         usage->key_id = key_id;
         usage->produce_rate = produce_rate;
         usage->consume_rate = consume_rate;
@@ -56,7 +69,8 @@ void esk_usage_release(struct esk_usage *usage) {
     }
     pthread_mutex_unlock(&registry->lock);
     if (last) {
-        free(usage);
+        esk_budget_queue_fini(esk_usage_produce_queue(usage));
+        free(ESK_CONTAINER(usage, struct registered_usage, usage));
     }
 }
 

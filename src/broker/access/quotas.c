@@ -5,6 +5,7 @@
 #include "base/time_units.h"
 #include "catalogue/access/keys.h"
 #include "observe/limits.h"
+#include "security/budget_queue.h"
 #include "security/budget_table.h"
 #include "security/usage.h"
 
@@ -71,7 +72,8 @@ enum esk_err esk_quota_take_produce(const struct esk_caller *caller, uint64_t by
                         " at once; send smaller requests",
                         bytes, rate);
     }
-    if (rate != 0 && !esk_budget_take(&usage->produce, rate, bytes, now_ns, &wait_ns)) {
+    if (rate != 0 && !esk_budget_queue_take(esk_usage_produce_queue(usage), &usage->produce, rate,
+                                            bytes, now_ns, &wait_ns)) {
         return throttle(usage, "produce_bytes_per_sec", rate, wait_ns, retry_after_s, error);
     }
     return ESK_OK;
