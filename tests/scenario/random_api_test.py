@@ -249,6 +249,14 @@ class Walk:
         if name not in self.model.topics:
             assert answer.status == 404, answer
             return
+        for group, members in self.model.members.items():
+            if any(name in topics for topics in members.values()):
+                for place in range(len(self.model.topics[name].partitions)):
+                    self.model.committed(group, name, place, 0)
+                while members:
+                    beat = self.client.post(f"/groups/{quoted(group)}/heartbeat",
+                                            {"member_id": members.popitem()[0], "generation": 1})
+                    assert beat.json == {"status": "unknown_member"}, beat
         moved = 0
         for commits in self.model.commits.values():
             places = [place for place in commits if place[0] == name]

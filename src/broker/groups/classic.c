@@ -8,7 +8,9 @@
 #include "base/assert.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
+#include "broker/groups/dismissal_private.h"
 #include "broker/groups/server_assigned_private.h"
+#include "groups/classic/dismissal.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -142,6 +144,13 @@ void eski_classic_resume(struct eski_consumer_group *group, bool reassigns) {
         esk_classic_rebalance(group->classic);
     }
     after_step(driver_of(group));
+}
+
+void eski_classic_dismiss(struct eski_consumer_group *group) {
+    struct driver *driver = driver_of(group);
+    esk_classic_dismiss_members(group->classic, esk_slice_text(ESKI_DISMISSAL_REASON),
+                                eski_now_ms(driver->shard));
+    after_step(driver);
 }
 
 void eski_classic_destroy(struct eski_consumer_group *group) {

@@ -13,6 +13,7 @@
 #include "broker/groups/commit_batch.h"
 
 #include "base/mutation.h"
+#include "broker/groups/dismissal_private.h"
 #include "broker/groups/forward_private.h"
 #include "broker/groups/server_assigned_private.h"
 #include "broker/offsets/offsets_view.h"
@@ -113,7 +114,9 @@ static enum esk_err check_rule(const struct plan *plan) {
         return plan->batch->serial > 0 ? check_staging_member(plan) : check_member(plan);
     }
     if (rule == ESK_COMMIT_PLAIN) {
-        return has_classic ? eski_classic_conflict(&request->error) : ESK_OK;
+        return has_classic ? eski_classic_conflict(&request->error)
+                           : eski_dismissal_check_commit(plan->group, plan->batch->member.id,
+                                                         &request->error);
     }
     if (plan->state == nullptr && !has_classic &&
         !(rule == ESK_COMMIT_REMOVAL && eski_can_purge_staged(plan->shard, request->group))) {

@@ -4,6 +4,7 @@
 #include "broker/groups/server_assigned_private.h"
 
 #include "base/assert.h"
+#include "broker/groups/dismissal_private.h"
 
 #include <stdlib.h>
 
@@ -34,6 +35,7 @@ struct eski_consumer_group *eski_consumer_group_obtain(struct esk_broker_shard *
 static void group_destroy(struct eski_consumer_group *group) {
     eski_member_sessions_drop(group, nullptr);
     esk_u64_map_fini(&group->sessions);
+    eski_dismissals_destroy(group->dismissals);
     if (group->classic != nullptr) {
         eski_classic_destroy(group);
     }

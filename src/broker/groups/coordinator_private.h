@@ -56,7 +56,8 @@ struct eski_member_session {
     struct esk_deadline deadline;
     struct eski_consumer_group *group;
     uint64_t member_id;
-    bool expired; /* The member's removal is queued; a heartbeat still cancels it. */
+    bool expired;      /* The member's removal is queued; a heartbeat still cancels it. */
+    bool is_dismissed; /* A reset removes the member, and no heartbeat cancels that. */
     /* Identifies the pending revocation of partitions from the member; 0 if there is none. */
     uint64_t revocation_id;
     /* The deadline for the member to give up its revoked partitions. Heartbeats do not extend the
@@ -81,8 +82,9 @@ struct eski_member_session {
 struct eski_consumer_group {
     struct eski_group_coordinator *coordinator;
     uint32_t partition;
-    struct esk_u64_map sessions; /* Keyed by member id. */
-    struct esk_link queue;       /* The waiting changes (struct eski_member_job). */
+    struct esk_u64_map sessions;        /* Keyed by member id. */
+    struct eski_dismissals *dismissals; /* See dismissal.c; nullptr if there were none. */
+    struct esk_link queue;              /* The waiting changes (struct eski_member_job). */
     /* Starts the queue after other mails that have already arrived, so that their changes are
      * batched. */
     struct esk_mail mail;

@@ -66,8 +66,12 @@ enum esk_err eski_server_assigned_check_commit(struct eski_consumer_group *group
     if (err != ESK_OK && err != ESK_ERR_STALE_EPOCH) {
         return err;
     }
-    const struct esk_member_state member_state =
-        esk_member_state_of(eski_member_named(state, identity->id));
+    const struct esk_group_member *member = eski_member_named(state, identity->id);
+    const struct eski_member_session *session = esk_u64_map_get(&group->sessions, member->id);
+    if (session != nullptr && session->is_dismissed) {
+        return ESK_ERR_UNKNOWN_MEMBER;
+    }
+    const struct esk_member_state member_state = esk_member_state_of(member);
     if (batch->is_classic_only && member_state.group_protocol != ESK_GROUP_PROTOCOL_CLASSIC) {
         return ESK_ERR_VERSION;
     }

@@ -77,7 +77,7 @@ static uint64_t pending_revocation_id(const struct eski_consumer_group *group,
 void eski_member_session_renew(struct eski_consumer_group *group,
                                const struct esk_group_member *member) {
     struct eski_member_session *session = esk_u64_map_get(&group->sessions, member->id);
-    if (session == nullptr) {
+    if (session == nullptr || session->is_dismissed) {
         return;
     }
     const struct esk_member_state member_state = esk_member_state_of(member);

@@ -367,6 +367,11 @@ static void answer_job(struct eski_consumer_group *group, struct eski_member_job
         eski_member_session_set_timeout(group, job->member_id, RETRY_MS);
     } else if (job->action == ESKI_EXPIRE) {
         ESK_REACHED(MEMBER_EXPIRED);
+        const struct eski_member_session *session =
+            esk_u64_map_get(&group->sessions, job->member_id);
+        if (session != nullptr && session->is_dismissed) { /* It has rejoined in the same round. */
+            eski_member_session_set_timeout(group, job->member_id, 0);
+        }
     }
     /* A heartbeat that removes its member also succeeds if the member was gone already. */
     if (err == ESK_OK && job->action != ESKI_REBALANCE && job->action != ESKI_EXPIRE &&

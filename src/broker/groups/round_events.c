@@ -3,6 +3,8 @@
  * and after the round show who joined and left, and the round's inputs show the reasons. */
 #include "broker/groups/server_assigned_private.h"
 
+#include "broker/groups/dismissal_private.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -27,6 +29,11 @@ static void add_event(struct round_events *events, enum esk_rebalance_cause caus
         event.member_id = state.name.size > 0 ? state.name : esk_slice_text(id);
         event.client_id = state.attributes[ESK_ATTRIBUTE_CLIENT];
         event.host = state.attributes[ESK_ATTRIBUTE_HOST];
+        const struct eski_member_session *session =
+            esk_u64_map_get(&events->group->sessions, member->id);
+        if (session != nullptr && session->is_dismissed) {
+            event.reason = esk_slice_text(ESKI_DISMISSAL_REASON);
+        }
         event.timeout_ms = cause == ESK_REBALANCE_SESSION_EXPIRED
                                ? eski_member_session_timeout_ms(events->group, &state)
                                : state.rebalance_timeout_ms;
@@ -38,7 +45,7 @@ static void add_event(struct round_events *events, enum esk_rebalance_cause caus
 static enum esk_rebalance_cause departure_of(const struct eski_consumer_group *group,
                                              uint64_t member_id) {
     const struct eski_member_session *session = esk_u64_map_get(&group->sessions, member_id);
-    if (session == nullptr || !session->expired) {
+    if (session == nullptr || !session->expired || session->is_dismissed) {
         return ESK_REBALANCE_LEFT;
     }
     return session->revocation_id != 0 &&

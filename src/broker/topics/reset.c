@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Resets every consumer group's commits on a topic to the partitions' start offsets. The start
- * offsets are queried first, and then each offset partition with such commits gets one entry. If
- * one entry fails, the operation fails and the other entries stay in effect. Repeating it is
- * harmless. */
+ * offsets are queried first, and then each offset partition's coordinator resets its groups
+ * (broker/groups/topic_reset.h). If one fails, the operation fails and the other resets stay in
+ * effect. Repeating it is harmless. */
 #include "broker/core/broker_private.h"
+#include "broker/groups/topic_reset.h"
 #include "broker/rpc/rpc.h"
 #include "broker/topics/topics_private.h"
 
@@ -11,11 +12,7 @@
 
 struct reset_rpc {
     struct esk_rpc rpc;
-    uint64_t topic;
-    uint64_t *starts;
-    uint32_t start_count;
-    uint64_t groups; /* Output. */
-    struct esk_submit submit;
+    struct esk_topic_reset reset;
 };
 
 struct reset_job {
@@ -27,14 +24,14 @@ struct reset_job {
     struct esk_rpc_round round;
 };
 
-static struct reset_rpc *part_of(struct esk_rpc *rpc) {
-    return ESK_CONTAINER(rpc, struct reset_rpc, rpc);
+static struct esk_topic_reset *part_of(struct esk_rpc *rpc) {
+    return &ESK_CONTAINER(rpc, struct reset_rpc, rpc)->reset;
 }
 
 /* --- The RPC that resets the committed offsets in one offset partition --- */
 
 static void serde_starts(struct esk_serde *serde, struct esk_rpc *rpc) {
-    struct reset_rpc *part = part_of(rpc);
+    struct esk_topic_reset *part = part_of(rpc);
     ESK_SERDE(serde, part->topic);
     ESK_SERDE_ARRAY(serde, part->starts, part->start_count);
     for (uint32_t i = 0; i < part->start_count; i++) {
@@ -46,36 +43,15 @@ static void serde_count(struct esk_serde *serde, struct esk_rpc *rpc) {
     ESK_SERDE(serde, part_of(rpc)->groups);
 }
 
-static void part_done(struct esk_submit *submit, enum esk_err err) {
-    esk_rpc_respond(&ESK_CONTAINER(submit, struct reset_rpc, submit)->rpc, err);
+static void part_done(struct esk_topic_reset *part, enum esk_err err) {
+    esk_rpc_respond(&ESK_CONTAINER(part, struct reset_rpc, reset)->rpc, err);
 }
 
-static void count_group(void *context, const struct esk_consumer_group_state *group) {
-    struct reset_rpc *part = context;
-    part->groups += esk_consumer_group_reads(group, part->topic);
-}
-
-static void reset_part(struct esk_rpc *rpc, struct esk_partition *partition) {
-    struct reset_rpc *part = part_of(rpc);
-    const struct esk_topic *topic = esk_catalogue_topic(&rpc->server->catalogue, part->topic);
-    if (topic == nullptr || topic->deleted) {
-        esk_rpc_respond(rpc, ESK_ERR_NOT_FOUND);
-        return;
-    }
-    part->groups = 0;
-    esk_offsets_each(rpc->server->owned->offsets[rpc->group_id - ESK_FIRST_OFFSET_GROUP],
-                     count_group, part);
-    if (part->groups == 0) {
-        esk_rpc_respond(rpc, ESK_OK);
-        return;
-    }
-    part->submit = (struct esk_submit){
-        .kind = ESK_ENTRY_OFFSETS,
-        .strict = true,
-        .block = esk_offsets_reset_payload(part->topic, part->starts, part->start_count),
-        .done = part_done,
-    };
-    esk_partition_submit(partition, &part->submit);
+static void reset_part(struct esk_rpc *rpc, struct esk_partition *) {
+    part_of(rpc)->done = part_done;
+    part_of(rpc)->error = &rpc->error;
+    esk_topic_reset_start(rpc->server, (uint32_t)(rpc->group_id - ESK_FIRST_OFFSET_GROUP),
+                          part_of(rpc));
 }
 
 const struct esk_rpc_kind esk_reset_rpc = {

@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "base/min_max.h"
 #include "base/mutation.h"
+#include "groups/classic/dismissal.h"
 
 /* The delay before retrying a failed log write of an empty group's metadata. */
 #define RETRY_MS 1000
@@ -167,6 +168,16 @@ void eski_classic_advance(struct esk_classic *group) {
     if (group->member_count == 0 || (!expects_more && first_with(group, false) == nullptr)) {
         end_joining(group);
     }
+}
+
+void esk_classic_dismiss_members(struct esk_classic *group, struct esk_slice reason,
+                                 uint64_t now_ms) {
+    group->now_ms = now_ms;
+    for (struct esk_classic_member *member; (member = esk_classic_next(group, nullptr));) {
+        eski_classic_report(group, member, ESK_REBALANCE_LEFT, nullptr, reason);
+        eski_classic_evict(group, member);
+    }
+    eski_classic_advance(group);
 }
 
 /* --- Session and rebalance timeouts --- */

@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Removes a running group's members, so that they join again and start at its committed offsets.
+ * Everything runs in the coordinator's loop. */
+#pragma once
+
+#include "broker/groups/coordinator_private.h"
+
+#define ESKI_DISMISSAL_REASON "an admin reset the group's offsets"
+
+/* Removes the members of a classic group that has some and is not being converted (classic.c). */
+void eski_classic_dismiss(struct eski_consumer_group *group);
+/* Starts the removal of a server-assigned group's members, who cannot commit from now on. */
+void eski_members_dismiss(struct eski_consumer_group *group);
+/* Returns whether a removal of either kind may not be durable yet. */
+bool eski_dismissal_is_pending(const struct eski_consumer_group *group);
+
+/* Notes that an HTTP or ES01 client has called with this id, and so learns of its removal. */
+void eski_dismissal_note_call(struct eski_consumer_group *group, uint64_t member_id);
+/* Returns ESK_ERR_NOT_HELD if a commit over HTTP or ES01 may be for records that a dismissed member
+ * has read. `group` may be nullptr, and `member_id` empty. */
+enum esk_err eski_dismissal_check_commit(const struct eski_consumer_group *group,
+                                         struct esk_slice member_id, struct esk_error *error);
+void eski_dismissals_destroy(struct eski_dismissals *dismissals);
