@@ -157,19 +157,21 @@ export function topicHead(page, tab, { summary, produced }) {
   ];
 }
 
-function growDialog(name, now, grown) {
+function growDialog(name, now, isCompacted, grown) {
   actionDialog(`Add partitions to ${name}`, {
-    fields: field('New number of partitions',
+    fields: [field('New number of partitions',
       input('partitions', { type: 'number', min: now + 1, value: now + 1, required: true }),
       'Keys map to different partitions afterwards. An HTTP or ES01 producer that sends sequence ' +
       'numbers must name the partition of each record, or new records can be refused. ' +
       'Partitions cannot be removed.'),
+    isCompacted && field('Add them although the topic is compacted', select('force', ['no', 'yes']),
+      'A key that moves to another partition keeps its old value, even after its deletion.')],
     label: 'Add partitions',
     warnsItself: true,
-    request: ({ partitions }) => ({
+    request: ({ partitions, force }) => ({
       method: 'PUT',
       path: path`/topics/${name}/partitions`,
-      body: { partitions: Number(partitions) },
+      body: { partitions: Number(partitions), ...force === 'yes' && { force: true } },
     }),
     done: grown,
   });
@@ -197,13 +199,14 @@ export function partitionsPage(page) {
       topicColumns.size,
     ],
   });
-  const grow = () => growDialog(page.name, table.total, list.refresh);
-  let asked;
+  const grow = () => growDialog(page.name, table.total, isCompacted, list.refresh);
+  let asked, isCompacted;
   const list = panel(page, {
     polls: true,
     request: () => asked =
       { path: path`/topics/${page.name}/partitions`, query: { ...table.slice, sort: table.sort } },
     show({ topic, partitions }) {
+      isCompacted = topic.cleanup_policy?.includes('compact');
       update(summary, topicSummary(topic));
       update(notice, unavailableNotice(topic.unavailable_partitions));
       for (const row of partitions) {

@@ -307,7 +307,9 @@ int esk_topic_add_partitions(struct esk_session *session) {
         return esk_print_error(ESK_EXIT_USAGE, "'%s' is not a number of partitions", text);
     }
     char *path = esk_path("/topics/", first_argument(session), "/partitions");
-    char *body = esk_text_format("{\"partitions\":%llu}", (unsigned long long)total);
+    char *body =
+        esk_text_format("{\"partitions\":%llu%s}", (unsigned long long)total,
+                        esk_arguments_given(session->arguments, "force") ? ",\"force\":true" : "");
     struct esk_json_value root;
     int code = esk_session_call(session, "PUT", path, esk_slice_text(body), &root);
     esk_session_print_warning(session);

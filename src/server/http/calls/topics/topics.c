@@ -37,6 +37,7 @@ struct change_call {
     struct esk_request *request;
     struct esk_topic_operation operation;
     struct esk_topic_config_change change;
+    bool is_forced; /* Partitions are added although the topic is compacted. */
 };
 
 /* Reads a request whose only input is the topic in its path. */
@@ -393,6 +394,12 @@ enum esk_err eski_partitions_put_read(struct esk_request *request,
                 ? esk_body_integer("partitions", &value, 1, ESK_TOPIC_PARTITIONS_MAX, &count, error)
                 : esk_body_missing("partitions", error);
     }
+    if (err == ESK_OK && esk_json_find(body, "force", &value)) {
+        call->is_forced = value.type == ESK_JSON_BOOL && value.boolean;
+        err = value.type == ESK_JSON_BOOL
+                  ? ESK_OK
+                  : esk_fail(error, ESK_ERR_INVALID, "force must be true or false");
+    }
     call->operation.partition_count = (uint32_t)count;
     return err;
 }
@@ -424,8 +431,21 @@ static void partitions_added(struct esk_topic_operation *operation, enum esk_err
 
 void eski_partitions_put_run(struct esk_request *request) {
     struct change_call *call = esk_request_call(request, sizeof *call);
+    struct esk_topic_view topic;
     call->operation.name = request->parameters[0];
     call->operation.done = partitions_added;
+    if (!call->is_forced && esk_broker_topic_find(request->broker, call->operation.name, &topic) &&
+        (topic.config.cleanup_policy & ESK_CLEANUP_COMPACT) &&
+        call->operation.partition_count > topic.partition_count) {
+        partitions_added(
+            &call->operation,
+            esk_fail(&call->operation.error, ESK_ERR_CONFLICT,
+                     "topic '%.*s' is compacted, and a key that moves to another partition keeps "
+                     "its old value even after its deletion; copy the records to a new topic, or "
+                     "set force (esk: --force)",
+                     (int)topic.name.size, (const char *)topic.name.data));
+        return;
+    }
     esk_broker_topic_grow(request->broker, &call->operation);
 }
 
