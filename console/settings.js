@@ -63,9 +63,8 @@ function setting({ name, type, unlimited, fixed, about, ...row }, config, defaul
 const valuesOf = settings => Object.fromEntries(settings.map(each => [each.name, each.read()]));
 
 /** A policy that deletes takes effect after the limits that go with it, and any other before. */
-function requestsOf(place, config, changed) {
+function requestsOf(place, changed) {
   const edits = valuesOf(changed.filter(each => !each.isReset()));
-  if ('retention_ms' in edits && config.seal_expired) edits.seal_expired ??= true; // or it ends
   const rankOf = names => !names.includes('cleanup_policy') ? 0
     : valuesOf(changed).cleanup_policy.includes('delete') ? 1 : -1;
   return [[Object.keys(edits), { method: 'PUT', path: place, body: edits }],
@@ -94,7 +93,7 @@ export function settingsPage(page) {
         changed().filter(each => each.isReset()).map(each => each.name)),
       request() {
         if (!changed().length) throw new Error('No setting was changed.');
-        return requestsOf(path`/topics/${page.name}/config`, config, changed());
+        return requestsOf(path`/topics/${page.name}/config`, changed());
       },
       done() {
         isSaved = true;

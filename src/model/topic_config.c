@@ -9,6 +9,7 @@
 
 /* The time that a delayed job needs for its retries. Those of esk queue create take 83 minutes. */
 #define RETRY_MS INT64_C(7200000)
+#define TIERED_SEGMENT_MS INT64_C(86400000) /* The default of seal_ms in tier/tier.h. */
 
 bool esk_setting_values_parse(struct esk_setting_values *values, enum esk_setting_id id,
                               struct esk_slice text) {
@@ -118,6 +119,11 @@ void esk_topic_config_overlay(struct esk_topic_config *config,
     }
     if (!esk_retention_is_chosen(config)) {
         config->retention_ms = config->default_retention_ms;
+    }
+    if (!(config->given & ESK_SETTING_BIT(ESK_SETTING_SEGMENT_MS))) {
+        config->segment_ms = config->tiered
+                                 ? TIERED_SEGMENT_MS
+                                 : esk_topic_settings[ESK_SETTING_SEGMENT_MS].preset.number;
     }
 }
 
@@ -237,10 +243,6 @@ enum esk_err esk_topic_config_apply(const struct esk_slice *before,
     ESK_ASSERT(((change->added | change->subtracted) & ~change->values.given) == 0);
     ESK_ASSERT(esk_setting_values_read(before ? *before : esk_slice(nullptr, 0), &old, nullptr) ==
                ESK_OK);
-    uint64_t reset = change->reset;
-    if ((change->values.given | reset) & ESK_SETTING_BIT(ESK_SETTING_RETENTION_MS)) {
-        reset |= ESK_SETTING_BIT(ESK_SETTING_SEAL_EXPIRED);
-    }
     for (enum esk_setting_id id = 0; id < ESK_SETTING_COUNT; id++) {
         uint64_t bit = ESK_SETTING_BIT(id);
         if (id == ESK_SETTING_REPLICAS && (change->values.given & bit) &&
@@ -251,7 +253,7 @@ enum esk_err esk_topic_config_apply(const struct esk_slice *before,
             write_combined(id, &old, &change->values, change->added & bit, after);
         } else if (change->values.given & bit) {
             write_line(&change->values, id, after);
-        } else if (old.given & ~reset & bit) {
+        } else if (old.given & ~change->reset & bit) {
             write_line(&old, id, after);
         }
     }

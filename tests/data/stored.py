@@ -32,6 +32,7 @@ AGES = [pytest.param(0, id="new"), pytest.param(10, id="ten_years_old", marks=py
 # Numbers that go up while a broker runs, and how much too low a start may show them.
 RISING = {"term": 0, "last_index": 0, "commit_index": 0, "applied_index": 0, "match_index": 0,
           "last_used_ms": 3_600_000}
+UNSET_SEGMENT_MS = (604_800_000, 86_400_000)  # The second is that of a tiered topic.
 
 
 @functools.cache
@@ -107,6 +108,8 @@ def differences(then: Any, now: Any, place: str = "") -> list[str]:
                 continue  # A key's first use is stored with a delay, so the kill may have lost it.
             if name not in now:
                 found.append(f"{place}.{name} is gone")
+            elif name == "segment_ms" and value == 3_600_000 and now[name] in UNSET_SEGMENT_MS:
+                continue  # Up to 0.11, a topic without this setting showed an hour.
             elif name in RISING:
                 if now[name] < value - RISING[name]:
                     found.append(f"{place}.{name} was {value}, is only {now[name]}")

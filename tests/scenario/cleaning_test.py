@@ -236,7 +236,7 @@ def test_produce_goes_on_while_passes_run(client):
 
 def test_a_small_topic_expires_too(broker, client):
     client.create_topic("t", retention_ms=1, segment_ms=1)
-    client.create_topic("young", retention_ms=1)  # segment_ms is an hour
+    client.create_topic("young", retention_ms=1)  # sealed after an hour
     client.create_topic("kept", cleanup_policy="compact", retention_ms=1, segment_ms=1)
     for topic in ("t", "young", "kept"):
         client.produce(topic, {"value": "x", "partition": 0})

@@ -4,7 +4,7 @@ import subprocess
 
 CONFIG = {
     "retention_ms": None, "retention_bytes": None, "cleanup_policy": "delete",
-    "segment_bytes": 67108864, "segment_ms": 3600000, "tombstone_retention_ms": 86400000,
+    "segment_bytes": 67108864, "segment_ms": 604800000, "tombstone_retention_ms": 86400000,
     "partitioner": "fnv1a",
 }
 

@@ -69,7 +69,7 @@ def test_a_short_retention_from_a_kafka_client_purges_the_topic_in_one_pass(brok
     result = run_retention(client)
     assert result["segments_deleted"] == 1 and "open_segments_kept" not in result
     assert alter(kafka, "t", {"retention.ms": None}) == Errors.NONE
-    assert (offset(kafka, "t"), seals_expired(client, "t")) == (2, False)
+    assert (offset(kafka, "t"), seals_expired(client, "t")) == (2, True)
     assert kafka.produce("t", batch(b"c"))["BaseOffset"] == 2
     broker.kill9()
     assert broker.start().client().consume("t", offset=2)["records"][0]["value"] == "c"
@@ -79,7 +79,7 @@ def test_a_retention_from_http_spares_the_active_segment(broker, client):
     kafka = broker.kafka()
     assert alter(kafka, "", {"log.retention.ms": "0"}, BROKER) == Errors.NONE
     create(kafka, "changed", {"retention.ms": "0"})
-    assert client.put("/topics/changed/config", {"retention_ms": 0}).status == 200
+    assert client.put("/topics/changed/config", {"seal_expired": False}).status == 200
     client.create_topic("own", retention_ms=0)
     client.create_topic("default")
     client.create_topic("chosen", retention_ms=0, seal_expired=True)
@@ -89,6 +89,32 @@ def test_a_retention_from_http_spares_the_active_segment(broker, client):
     until(lambda: run_retention(client) and offset(kafka, "chosen") == 1)
     assert [offset(kafka, topic) for topic in topics] == [0, 0, 1, 1]
     assert client.get("/cluster/defaults").json["changed"] == ["retention_ms"]
+
+
+def test_a_change_of_the_retention_keeps_seal_expired(broker, client):
+    client.create_topic("chosen", retention_ms=60000, seal_expired=True)
+    assert alter(broker.kafka(), "", {"log.retention.ms": "60000"}, BROKER) == Errors.NONE
+    assert client.put("/cluster/defaults", {"config": {"retention_ms": 90000}}).status == 200
+    client.create_topic("inherited")
+    for topic in "chosen", "inherited":
+        client.produce(topic, "v")
+        assert client.put(f"/topics/{topic}/config", {"retention_ms": 0}).json["seal_expired"]
+        until(lambda topic=topic: run_retention(client) and offset(broker.kafka(), topic) == 1)
+    assert client.put("/cluster/defaults", {"reset": ["retention_ms"]}).status == 200
+    client.create_topic("later")
+    assert not seals_expired(client, "later")
+
+
+def test_the_segment_time_in_force_is_shown(make_broker, data_root):
+    broker = make_broker("--tier", f"file://{data_root}/store")
+    client = broker.client()
+    for topic, config, shown in (("plain", {}, 604800000), ("tiered", {"tiered": True}, 86400000),
+                                 ("own", {"tiered": True, "segment_ms": 5000}, 5000)):
+        client.create_topic(topic, **config)
+        asked = {"ResourceType": 2, "ResourceName": topic, "ConfigurationKeys": ["segment.ms"]}
+        [result] = broker.kafka().call("DescribeConfigs", 4, Resources=[asked])["Results"]
+        assert int(result["Configs"][0]["Value"]) == shown
+        assert client.get(f"/topics/{topic}/config").json["segment_ms"] == shown
 
 
 def test_scheduled_passes_purge_every_replica(make_cluster):

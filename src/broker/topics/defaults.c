@@ -140,6 +140,14 @@ static struct esk_catalogue_change entry_with_origin(struct esk_broker_settings_
                                      &operation->stored_origin);
 }
 
+/* The default of seal_expired exists only together with that of retention_ms. Returns the bit of
+ * seal_expired if `settings` has that of retention_ms. */
+static uint64_t seal_of_retention(uint64_t settings) {
+    return settings & ESK_SETTING_BIT(ESK_SETTING_RETENTION_MS)
+               ? ESK_SETTING_BIT(ESK_SETTING_SEAL_EXPIRED)
+               : 0;
+}
+
 static enum esk_err decide_option(struct esk_change *change, const struct esk_catalogue *catalogue,
                                   struct esk_catalogue_change *entry, struct esk_error *error) {
     struct esk_broker_settings_change *operation =
@@ -147,10 +155,8 @@ static enum esk_err decide_option(struct esk_change *change, const struct esk_ca
     const struct esk_broker_settings *settings = &catalogue->broker_settings;
     const uint64_t due = find_due(operation->broker, catalogue, operation);
     struct esk_topic_config_change defaults = *operation->topic_defaults;
-    defaults.values.given &= due & ESK_SETTING_BIT(ESK_SETTING_RETENTION_MS)
-                                 ? due | ESK_SETTING_BIT(ESK_SETTING_SEAL_EXPIRED)
-                                 : due;
-    defaults.reset = operation->ended;
+    defaults.values.given &= due | seal_of_retention(due);
+    defaults.reset = operation->ended | seal_of_retention(due);
     bool differs = false;
     operation->stored.size = 0;
     enum esk_err err = merge_defaults(operation, &defaults, catalogue, &differs, error);
@@ -158,20 +164,6 @@ static enum esk_err decide_option(struct esk_change *change, const struct esk_ca
         *entry = entry_with_origin(operation, settings->from_option | due);
     }
     return err;
-}
-
-/* Confirming the retention that --topic-default has stored must not reset its seal_expired. */
-static struct esk_topic_config_change keeping_seal(const struct esk_broker_settings *settings,
-                                                   struct esk_topic_config_change change) {
-    const enum esk_setting_id id = ESK_SETTING_RETENTION_MS;
-    struct esk_setting_values stored;
-    if ((settings->from_option & change.values.given & ESK_SETTING_BIT(id)) &&
-        esk_setting_values_read(esk_topic_defaults(settings), &stored, nullptr) == ESK_OK &&
-        stored.of[id].number == change.values.of[id].number &&
-        stored.of[ESK_SETTING_SEAL_EXPIRED].number != 0) {
-        esk_setting_give(&change.values, ESK_SETTING_SEAL_EXPIRED, true);
-    }
-    return change;
 }
 
 static enum esk_err decide_settings(struct esk_change *change,
@@ -183,8 +175,8 @@ static enum esk_err decide_settings(struct esk_change *change,
     bool differs = false, has_new_rate = false;
     operation->stored.size = 0;
     if (node == ESK_WHOLE_CLUSTER) {
-        const struct esk_topic_config_change defaults =
-            keeping_seal(&catalogue->broker_settings, *operation->topic_defaults);
+        struct esk_topic_config_change defaults = *operation->topic_defaults;
+        defaults.reset |= seal_of_retention(defaults.reset);
         enum esk_err err = merge_defaults(operation, &defaults, catalogue, &differs, error);
         if (err != ESK_OK) {
             return err;

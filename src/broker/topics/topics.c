@@ -214,6 +214,11 @@ static enum esk_err change_settings(struct topic_job *job, const struct esk_topi
     if (keeps_everything(job, topic, &change.values)) {
         esk_setting_give(&change.values, ESK_SETTING_DEFAULT_RETENTION_MS, ESK_UNLIMITED);
     }
+    if (topic != nullptr && topic->config.seal_expired &&
+        !((change.values.given | change.reset) & ESK_SETTING_BIT(ESK_SETTING_SEAL_EXPIRED))) {
+        /* A topic with its own retention no longer inherits the setting from the cluster. */
+        esk_broker_give_seal_expired(&change.values);
+    }
     enum esk_err err = esk_topic_config_apply(topic ? &before : nullptr, &change, &job->settings,
                                               &operation->resolved, error);
     if (err != ESK_OK) {

@@ -4,6 +4,8 @@
  * default counts as set. */
 #include "catalogue/topics/topics_private.h"
 
+#define FORMER_SEGMENT_MS 3600000 /* The default of those releases. */
+
 static struct esk_slice store_fields(const struct esk_catalogue_topic_configured *fields,
                                      int64_t partitioner, struct esk_buffer *settings) {
     struct esk_setting_values values = {0};
@@ -15,7 +17,9 @@ static struct esk_slice store_fields(const struct esk_catalogue_topic_configured
     esk_setting_give(&values, ESK_SETTING_TOMBSTONE_RETENTION_MS, fields->tombstone_retention_ms);
     esk_setting_give(&values, ESK_SETTING_PARTITIONER, partitioner);
     for (enum esk_setting_id id = 0; id < ESK_SETTING_COUNT; id++) {
-        if (values.of[id].number == esk_topic_settings[id].preset.number) {
+        if (values.of[id].number == (id == ESK_SETTING_SEGMENT_MS
+                                         ? FORMER_SEGMENT_MS
+                                         : esk_topic_settings[id].preset.number)) {
             values.given &= ~ESK_SETTING_BIT(id);
         }
     }

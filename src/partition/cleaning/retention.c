@@ -29,8 +29,8 @@
 
 /* The longest that a pass waits for checkpoints: 10 s. */
 #define TIMEOUT_NS UINT64_C(10000000000)
-/* How long a segment stays active unless segment_ms is set: 7 days, as in Kafka. */
-#define OPEN_MS_MAX 604800000
+/* How long a segment of expired records stays active unless segment_ms is set. */
+#define EXPIRED_OPEN_MS_MAX INT64_C(3600000)
 #define TIMELINES_PER_PASS 200
 #define EXPIRED_KEYS_PER_PASS 200000 /* In one partition. They take a few milliseconds. */
 
@@ -331,6 +331,15 @@ static struct esk_submit *begin_entry(struct eski_retention *retention,
     return &entry->submit;
 }
 
+static bool has_segment_ms(const struct esk_topic_config *settings) {
+    return (settings->given & ESK_SETTING_BIT(ESK_SETTING_SEGMENT_MS)) != 0;
+}
+
+static int64_t expired_open_ms(const struct esk_topic_config *settings) {
+    return has_segment_ms(settings) ? settings->segment_ms
+                                    : ESK_MIN(settings->segment_ms, EXPIRED_OPEN_MS_MAX);
+}
+
 bool eski_open_segment_is_due(const struct esk_partition *partition) {
     const struct esk_topic_config *settings = &partition->settings;
     const struct eski_segment *segment = eski_active_segment(partition);
@@ -339,7 +348,6 @@ bool eski_open_segment_is_due(const struct esk_partition *partition) {
     if (segment->bytes == 0 || partition->submit.segment_offset > segment->base_offset) {
         return false;
     }
-    bool is_set = (settings->given & ESK_SETTING_BIT(ESK_SETTING_SEGMENT_MS)) != 0;
     bool has_expired = (settings->cleanup_policy & ESK_CLEANUP_DELETE) != 0 &&
                        partition->submit.segment_bytes == segment->bytes &&
                        is_old(partition, segment, now_ms);
@@ -347,9 +355,11 @@ bool eski_open_segment_is_due(const struct esk_partition *partition) {
                       open_ms > settings->max_compaction_lag_ms;
     const struct esk_tier *tier = partition->shard->reads.tier;
     bool uploads = tier != nullptr && settings->tiered && !ESK_MUTATED(TIER_NEVER_SEALED);
-    int64_t usual_ms = uploads ? (int64_t)tier->options.seal_ms : OPEN_MS_MAX;
+    int64_t usual_ms = uploads ? (int64_t)tier->options.seal_ms
+                               : esk_topic_settings[ESK_SETTING_SEGMENT_MS].preset.number;
     return is_overdue || (has_expired && settings->seal_expired) ||
-           open_ms > (is_set || has_expired ? settings->segment_ms : usual_ms);
+           open_ms >
+               (has_segment_ms(settings) || has_expired ? expired_open_ms(settings) : usual_ms);
 }
 
 /* Returns whether this node applies retention to the partition. */
@@ -365,7 +375,7 @@ static bool would_drop_open_segment(const struct esk_partition *partition, int64
     const struct esk_topic_config *settings = &partition->settings;
     const struct eski_segment *segment = eski_active_segment(partition);
     return !esk_partition_is_mirrored(partition) && is_old(partition, segment, now_ms) &&
-           (settings->seal_expired || now_ms - segment->begun_ms > settings->segment_ms);
+           (settings->seal_expired || now_ms - segment->begun_ms > expired_open_ms(settings));
 }
 
 static void check_partition(struct eski_retention *retention, struct esk_partition *partition) {

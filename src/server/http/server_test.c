@@ -145,7 +145,7 @@ static void right_requests_are_answered(void **) {
     start(0);
     static const char config[] =
         "{\"retention_ms\":604800000,\"retention_bytes\":null,\"cleanup_policy\":\"delete\","
-        "\"segment_bytes\":67108864,\"segment_ms\":3600000,"
+        "\"segment_bytes\":67108864,\"segment_ms\":604800000,"
         "\"tombstone_retention_ms\":86400000,\"partitioner\":\"fnv1a\"}";
     char *created = esk_text_format("{\"name\":\"new\",\"partitions\":3,\"config\":%s}", config);
     expect("POST", "/topics", "{\"name\":\"new\",\"partitions\":3}", 201, created);
@@ -157,7 +157,7 @@ static void right_requests_are_answered(void **) {
            "\"cleanup_policy\":\"delete,compact\"}",
            200,
            "{\"retention_ms\":null,\"retention_bytes\":5,\"cleanup_policy\":\"compact,delete\","
-           "\"segment_bytes\":67108864,\"segment_ms\":3600000,"
+           "\"segment_bytes\":67108864,\"segment_ms\":604800000,"
            "\"tombstone_retention_ms\":86400000,"
            "\"partitioner\":\"fnv1a\"}");
     expect("DELETE", "/topics/orders", "", 200, "{}");

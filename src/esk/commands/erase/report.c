@@ -174,7 +174,7 @@ int eski_erase_print_plan(const struct eski_erase *erase) {
     } else {
         esk_buffer_append_text(out, "EXPIRES is the last record's timestamp plus retention_ms. "
                                     "Retention removes the record\n"
-                                    "with its whole segment, up to segment_ms (if unset, 7 days) "
+                                    "with its whole segment, up to segment_ms "
                                     "later, or sooner because of\nretention_bytes.\n");
     }
     return esk_session_flush(erase->session);

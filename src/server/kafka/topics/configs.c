@@ -47,6 +47,16 @@ struct eski_configs eski_topic_configs(struct esk_kafka_call *call,
     if (values->given & ESK_SETTING_BIT(ESK_SETTING_DEFAULT_RETENTION_MS)) {
         presets.of[ESK_SETTING_RETENTION_MS] = values->of[ESK_SETTING_DEFAULT_RETENTION_MS];
     }
+    /* The default of segment.ms depends on whether the topic is tiered. */
+    struct esk_topic_config unset;
+    struct esk_setting_values tiering = {0};
+    const enum esk_setting_id tiered = ESK_SETTING_TIERED;
+    esk_setting_give(
+        &tiering, tiered,
+        (values->given & ESK_SETTING_BIT(tiered) ? values : &defaults)->of[tiered].number);
+    esk_topic_config_init(&unset);
+    esk_topic_config_overlay(&unset, &tiering);
+    presets.of[ESK_SETTING_SEGMENT_MS].number = unset.segment_ms;
     struct esk_buffer scratch;
     esk_buffer_init(&scratch);
     ESK_KAFKA_NEW(call, configs.items, ESK_SETTING_COUNT);
