@@ -40,6 +40,7 @@ function unwrapped(letter) {
   };
 }
 
+/** @type {(letter: any) => string | undefined} */
 const groupOf = ({ headers }) => headers?.findLast(({ name }) => name === `${ESKER}group`)?.value;
 
 /** Returns {writer, topic, partition, group, record}, or null. A record that was sent back may keep

@@ -44,6 +44,7 @@ function conditionFields(label, submit) {
     isKey: () => kind.value.endsWith('key'),
     nodes: [field(title, text), field('Where', kind)],
     read: () => [kind.value, withoutSigns(text.value)],
+    /** @param {string[]} condition */
     show([name, value] = [kind.value, '']) {
       [kind.value, text.value] = [name, visible(value)];
       explain();
@@ -70,9 +71,10 @@ export function questionForm(ask, ...buttons) {
   });
 
   function addCondition() {
-    conditions.push(conditionFields('And find', submit));
-    further.append(...conditions.at(-1).nodes);
-    return conditions.at(-1);
+    const condition = conditionFields('And find', submit);
+    conditions.push(condition);
+    further.append(...condition.nodes);
+    return condition;
   }
 
   /** One of several keys is enough, whereas all other conditions must hold. */
@@ -96,7 +98,7 @@ export function questionForm(ask, ...buttons) {
       ask({ ...query, .../^\d*$/.test(start) && !isTimestamp(start) ? { offset: start }
         : { timestamp_ms: readMoment(start) } });
     } catch (error) {
-      from.setCustomValidity(error.message);
+      from.setCustomValidity(/** @type {Error} */ (error).message);
       from.reportValidity();
     }
   }

@@ -33,7 +33,7 @@ export async function effectOfSettings(name, edits, resets) {
   const beginsSealing = next.seal_expired && !old.seal_expired && uses(next, 'delete');
   if (isTighter('retention_ms', 'delete') || beginsSealing && next.retention_ms !== null) {
     const timestamp_ms = Math.max(0, Date.now() - Number(next.retention_ms));
-    const { records } = await measured(name, { timestamp_ms }).catch(() => ({}));
+    const records = (await measured(name, { timestamp_ms }).catch(() => null))?.records;
     const which = records ? `up to ${counted(records, 'record')}` : 'the records';
     if (records !== 0) {
       effects.push(`Retention will delete ${which} older than ${duration(next.retention_ms)}.`);
