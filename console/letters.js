@@ -69,9 +69,8 @@ export const isProgress = group => group.endsWith('.redrive');
 function isSettled(offset, { committed, metadata }) {
   const [kept, handled] = ['kept', 'handled'].map(word =>
     metadata?.match(`${word}( \\d+)+`)?.[0].match(/\d+/g).map(Number) ?? []);
-  let at = 0;
-  return offset < committed ? !kept.some(step => (at += step) === offset)
-    : handled.includes(offset);
+  for (let at = 1; at < kept.length; at++) kept[at] += kept[at - 1];
+  return offset < committed ? !kept.includes(offset) : handled.includes(offset);
 }
 
 /** Resolves to the places of those records of `topic` that are letters which no redrive will send

@@ -17,5 +17,6 @@ producer.flush()
 
 consumer = Consumer({**config, "group.id": "shop", "auto.offset.reset": "earliest"})
 consumer.subscribe(["teas"])
-print(AvroDeserializer(registry)(consumer.poll(30).value(), context))  # {'item': 'tea'}
+if (record := consumer.poll(30)) is not None:
+    print(AvroDeserializer(registry)(record.value(), context))  # {'item': 'tea'}
 consumer.close()

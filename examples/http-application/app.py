@@ -15,7 +15,7 @@ SERVER = os.environ.get("ESK_SERVER", "http://localhost:9000")
 HEADERS = {"X-Es-Key": os.environ.get("ESK_KEY", "none")}
 
 
-def call(path: str, body: object = None, method: str = "POST") -> Any:
+def call(path: str, body: Any = None, method: str = "POST") -> Any:
     # All attempts end within the ten minutes for which a topic remembers an idempotency key.
     for pause_s in 0, 1, 2, 4, 8, 15, 30, 30, 30:
         time.sleep(pause_s)

@@ -11,7 +11,8 @@ def test_an_order_arrives(esker: Broker) -> None:
     producer.flush()
     consumer = Consumer(settings | {"group.id": "billing", "auto.offset.reset": "earliest"})
     consumer.subscribe(["orders"])
-    assert consumer.poll(30).value() == b"book"
+    record = consumer.poll(30)
+    assert record is not None and record.value() == b"book"
     consumer.close()
 
 
