@@ -48,6 +48,8 @@ class Authority(Pair):
         template.write_text("\n".join([f'cn = "{name}"', f"serial = {number}", *lines]) + "\n")
         pair = Pair(self.folder / f"{name}-{number}.pem", self.folder / f"{name}-{number}.key")
         certtool("--generate-privkey", "--key-type", key_type, "--outfile", pair.key)
+        if "ca" in lines:  # certtool does not pad the key, and Python's cryptography refuses that.
+            pair.key.write_bytes(subprocess.check_output(["openssl", "pkey", "-in", pair.key]))
         signing = ["--generate-self-signed"] if issuer is None else [
             "--generate-certificate", "--load-ca-certificate", issuer.certificate,
             "--load-ca-privkey", issuer.key]
