@@ -211,7 +211,7 @@ static void machine_snapshot_sharing(
     }
     esk_keys_snapshot(&catalogue->keys, emit, context);
     esk_acls_snapshot(&catalogue->acls, emit, context);
-    if (keeps_former_names(catalogue)) {
+    if (catalogue->nodes.count == 0 || catalogue->nodes.level >= ESK_LEVEL_REMOVED_NAMES) {
         esk_removed_names_snapshot(&catalogue->acls, emit, context);
     }
     esk_tier_state_snapshot(&catalogue->tier_state, emit, context);

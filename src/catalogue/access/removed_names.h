@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Remembers the names of removed keys for which ALLOWs remain; see security/removed_users.h. The
  * marks follow from the entries about keys and ACLs. A snapshot stores them after its ACLs, as
- * key_former_names entries with the key id 0, which earlier releases ignore. */
+ * key_former_names entries with the key id 0, from ESK_LEVEL_REMOVED_NAMES on. */
 #pragma once
 
 #include "catalogue/access/acls.h"
