@@ -1,8 +1,23 @@
 # SPDX-License-Identifier: Apache-2.0
-"""During an outage of the object store, any leader releases the records that a restore finds."""
+"""Local files go only if their objects are readable, or if an outage has filled a disk."""
+from collections.abc import Callable
+
 import pytest
 
-from harness.bucket import Bucket, figures, fill, has_manifest, manifest_end, refusal, status, value
+from harness.broker import Broker
+from harness.bucket import (
+    Bucket,
+    figures,
+    fill,
+    has_manifest,
+    manifest_end,
+    objects,
+    refusal,
+    status,
+    value,
+)
+from harness.http import HttpClient
+from harness.losses import reasons
 from harness.small_disks import MIB, write, write_until
 from harness.waiting import until
 
@@ -29,6 +44,52 @@ def lower_local_retention(client):
     until(lambda: client.put("/topics/t/config", {"local_retention_bytes": 0}).status == 200)
 
 
+def run_retention(client: HttpClient) -> int:
+    """Returns the local start after a complete pass."""
+    assert client.post("/admin/run-retention").status == 200
+    return figures(client)["local_start_offset"]
+
+
+@pytest.mark.parametrize("fault", ["missing", "damaged", "refused"])
+def test_the_last_readable_copy_stays(bucket: Bucket, make_broker: Callable[..., Broker],
+                                      fault: str) -> None:
+    broker = make_broker(*bucket.options, "--tier-interval", "50ms")
+    client = broker.client()
+    client.create_topic("t", tiered=True, segment_bytes=4096)
+    for end in range(0, 16, 4):
+        fill(client, end, end + 4)
+        until(lambda end=end: end == 0 or has_manifest(bucket, end))
+    name = objects(client)[1]["object"]
+    intact = bucket.objects[name]
+    if fault == "missing":
+        del bucket.objects[name]
+    elif fault == "damaged":
+        bucket.objects[name] = bytes(len(intact))
+    else:
+        bucket.behave = lambda call: DENIED if call.name == name else bucket.honestly(call)
+    lower_local_retention(client)
+    assert run_retention(client) == 4
+    assert client.values("t") == [value(number) for number in range(16)]
+    until(lambda: "object_store_failing" in reasons(broker))
+    bucket.objects[name], bucket.behave = intact, bucket.honestly
+    until(lambda: figures(client)["local_start_offset"] == 12)
+    until(lambda: "object_store_failing" not in reasons(broker))
+
+
+@pytest.mark.root
+def test_a_full_broker_keeps_the_last_copy_of_a_missing_object(bucket: Bucket,
+                                                               uploaded: Broker) -> None:
+    for name in [name for name in bucket.objects if name.endswith(".records")]:
+        del bucket.objects[name]
+    client = uploaded.start().client()
+    lower_local_retention(client)
+    until(lambda: "local segments" in str(status(client).get("last_error")))
+    bucket.behave = lambda _: DENIED
+    until(lambda: "403" in str(status(client).get("last_error")))
+    write_until(client, "t", 507)
+    assert run_retention(client) == 0
+
+
 def test_a_new_leader_releases_exactly_what_the_stored_manifest_lists(bucket, make_cluster):
     cluster = make_cluster(3, *bucket.options, *OPTIONS)
     cluster[1].client().create_topic("t", tiered=True, segment_bytes=4096)
@@ -41,7 +102,6 @@ def test_a_new_leader_releases_exactly_what_the_stored_manifest_lists(bucket, ma
     refuse_manifests_beyond(bucket, 8)
     fill(client, 12, 20)
     until(lambda: figures(client)["cold_end_offset"] == 16)
-    bucket.behave = lambda _: DENIED
     first.kill9()
     client = cluster.leader("t").client()
     lower_local_retention(client)

@@ -31,7 +31,7 @@ static void on_checkpoint(struct esk_partition *partition) {
         /* The log start may already be past segments that were not checkpointed until now. */
         eski_log_start_applied(partition);
     }
-    eski_retention_on_checkpoint(partition);
+    eski_retention_resume(partition);
     eski_compaction_on_checkpoint(partition);
     const struct eski_cleaning *cleaning = partition->shard->cleaning;
     if (cleaning->tier_scheduler != nullptr) {

@@ -14,6 +14,13 @@ struct eski_passes {
     struct eski_pass *running;
 };
 
+/* The tier scheduler's answer to a request to release local segments (tier/release.c). */
+enum eski_release_verdict {
+    ESKI_RELEASE_NOW,   /* The caller releases them, although their objects cannot be read. */
+    ESKI_RELEASE_SOON,  /* The scheduler reads their objects, and then releases them. */
+    ESKI_RELEASE_LATER, /* The scheduler does so once the object store works again. */
+};
+
 /* The cleaning state of a shard. */
 struct eski_cleaning {
     struct eski_passes retention;
@@ -26,15 +33,20 @@ struct eski_cleaning {
     struct esk_tier_scheduler *tier_scheduler;
     void (*notify_tier_scheduler)(struct esk_tier_scheduler *tier_scheduler,
                                   struct esk_partition *partition);
+    enum eski_release_verdict (*request_release)(struct esk_tier_scheduler *tier_scheduler,
+                                                 struct esk_partition *partition);
 };
 
 extern const struct eski_cleaner eski_cleaner;
 struct eski_cleaning *eski_cleaning_create(void);
 void eski_cleaning_destroy(struct eski_cleaning *cleaning, struct esk_platform *platform);
 
-/* Resumes a retention pass that waits for this partition's checkpoint. Also called when the
- * partition is removed. */
-void eski_retention_on_checkpoint(struct esk_partition *partition);
+/* Resumes a retention pass that waits for this partition's checkpoint, or for the release of its
+ * local segments. Also called when the partition is removed. */
+void eski_retention_resume(struct esk_partition *partition);
+/* Returns the offset below which the files are beyond their local retention. It is at most the end
+ * of the records that an uploaded manifest lists. */
+uint64_t eski_local_retention_offset(const struct esk_partition *partition);
 /* Makes the compaction of a removed partition end soon. The caller retains the partition. */
 void eski_compaction_on_removal(struct esk_partition *partition);
 /* Replaces `count` segments in memory, starting at partition->segments[first], with a rewritten

@@ -37,7 +37,7 @@
 /* The state of the running retention pass. */
 struct eski_retention {
     struct eski_pass pass; /* With `everything`, expired segments are checkpointed first. */
-    struct esk_link waits; /* The partitions whose checkpoints the pass waits for. */
+    struct esk_link waits; /* The partitions whose checkpoints or releases the pass waits for. */
     /* The number of submitted entries, file deletions and checkpoints that the pass still waits
      * for. */
     size_t waiting;
@@ -295,15 +295,22 @@ static uint64_t wanted_start(const struct esk_partition *partition, int64_t now_
     return start;
 }
 
+/* Makes the pass wait for eski_retention_resume, and then check the partition again. */
+static void await_partition(struct eski_retention *retention, struct esk_partition *partition) {
+    if (!retention->is_late && esk_list_empty(&partition->retention_wait) &&
+        !eski_is_removed(partition) && !eski_cleaning_is_stopping(partition->shard)) {
+        esk_list_append(&retention->waits, &partition->retention_wait);
+        retention->waiting++;
+    }
+}
+
 /* Requests a checkpoint, after which the partition's sealed segments can be dropped. Either this
  * pass waits for the checkpoint, or the next pass uses it. */
 static void request_checkpoint(struct eski_retention *retention, struct esk_partition *partition,
                                bool waits) {
     eski_segment_writer_request_checkpoint(partition);
-    if (waits && !retention->is_late && esk_list_empty(&partition->retention_wait) &&
-        !eski_is_removed(partition) && !eski_cleaning_is_stopping(partition->shard)) {
-        esk_list_append(&retention->waits, &partition->retention_wait);
-        retention->waiting++;
+    if (waits) {
+        await_partition(retention, partition);
     }
 }
 
@@ -378,6 +385,25 @@ static bool would_drop_open_segment(const struct esk_partition *partition, int64
            (settings->seal_expired || now_ms - segment->begun_ms > expired_open_ms(settings));
 }
 
+/* Applies the local retention of a tiered partition, whose log will begin at `start`. */
+static void release_local_segments(struct eski_retention *retention,
+                                   struct esk_partition *partition, uint64_t start) {
+    const struct eski_cleaning *cleaning = partition->shard->cleaning;
+    struct esk_manifest_entry released = {.verb = ESK_MANIFEST_RELEASED,
+                                          .offset = eski_local_retention_offset(partition)};
+    if (released.offset <= start || released.offset <= eski_files_start(partition)) {
+        return;
+    }
+    enum eski_release_verdict verdict =
+        cleaning->request_release(cleaning->tier_scheduler, partition);
+    if (verdict == ESKI_RELEASE_NOW) {
+        esk_partition_submit_manifest_entry(partition, &released,
+                                            begin_entry(retention, partition, ESK_ENTRY_MANIFEST));
+    } else if (verdict == ESKI_RELEASE_SOON && retention->pass.everything) {
+        await_partition(retention, partition);
+    }
+}
+
 static void check_partition(struct eski_retention *retention, struct esk_partition *partition) {
     if (partition->machine != nullptr ||
         !(partition->settings.cleanup_policy & ESK_CLEANUP_DELETE)) {
@@ -410,15 +436,10 @@ static void check_partition(struct eski_retention *retention, struct esk_partiti
         eski_submit_internal(partition, ESK_ENTRY_LOG_START, eski_offset_payload(start),
                              begin_entry(retention, partition, ESK_ENTRY_LOG_START));
     }
-    struct esk_manifest_entry released = {.verb = ESK_MANIFEST_RELEASED,
-                                          .offset = eski_local_retention_offset(partition)};
-    if (released.offset > start && released.offset > eski_files_start(partition)) {
-        esk_partition_submit_manifest_entry(partition, &released,
-                                            begin_entry(retention, partition, ESK_ENTRY_MANIFEST));
-    }
+    release_local_segments(retention, partition, start);
 }
 
-void eski_retention_on_checkpoint(struct esk_partition *partition) {
+void eski_retention_resume(struct esk_partition *partition) {
     struct eski_retention *retention = running(partition->shard);
     if (esk_list_empty(&partition->retention_wait)) {
         return;

@@ -6,7 +6,7 @@
 #include "partition/cleaning/tier_retention_private.h"
 
 #include "base/mutation.h"
-#include "partition/log/raft/raft.h"
+#include "partition/cleaning/cleaning.h"
 
 #define AS_RETENTION (-2)
 #define LOCAL_MS_MAX 604800000 /* Seven days. */
@@ -68,25 +68,10 @@ uint64_t eski_remote_expired_bytes(const struct esk_partition *partition, uint64
     return bytes;
 }
 
-/* An outage keeps a starting node from checking its claim. It may run from an old backup, whose
- * objects are gone, so it keeps its files until a full disk stops the writes. */
-static bool may_rely_on_store(const struct esk_partition *partition) {
-    const struct esk_tier *tier = partition->shard->reads.tier;
-    bool is_outage = atomic_load(&tier->has_failed[ESK_TIER_DUTY_LIST_CLAIMS]) ||
-                     atomic_load(&tier->has_failed[ESK_TIER_DUTY_WRITE_CLAIM]);
-    enum esk_tier_claim_state claim_state = atomic_load(&tier->claim_state);
-    if (claim_state != ESK_TIER_UNCHECKED && claim_state != ESK_TIER_INQUIRING) {
-        return esk_tier_is_writable(tier);
-    }
-    return is_outage && (esk_counter_get(&partition->shard->metrics.is_full) != 0 ||
-                         eski_majority_lacks_room(partition));
-}
-
 uint64_t eski_local_retention_offset(const struct esk_partition *partition) {
     const struct esk_topic_config *settings = &partition->settings;
     const struct esk_manifest *manifest = eski_manifest_of(partition);
     if (manifest == nullptr || partition->shard->reads.tier == nullptr ||
-        !may_rely_on_store(partition) ||
         (!settings->tiered && settings->remote_log_delete_on_disable)) {
         return 0;
     }

@@ -11,9 +11,6 @@
 bool eski_remote_expire(const struct esk_partition *partition, uint64_t held, uint64_t *start);
 /* Advances *offset past the objects that are older than retention_ms, and returns their size. */
 uint64_t eski_remote_expired_bytes(const struct esk_partition *partition, uint64_t *offset);
-/* Returns the offset below which local retention allows files to be deleted. It is at most the end
- * of the records that an uploaded manifest lists. */
-uint64_t eski_local_retention_offset(const struct esk_partition *partition);
 
 /* Kafka's rule for retention by size: the oldest segment is deleted only if the segments after it,
  * of `rest_bytes`, still reach the limit. A negative limit means none. */

@@ -213,7 +213,7 @@ static void drop(struct esk_log_shard *shard, struct esk_partition *partition) {
     esk_deadlines_remove(&shard->segment_writer.oldest, &partition->flush.oldest);
     esk_list_remove(&partition->flush.full);
     esk_list_remove(&partition->flush.checkpoint_requests);
-    eski_retention_on_checkpoint(partition);
+    eski_retention_resume(partition);
     eski_compaction_on_removal(partition);
     /* No entry may follow the group's forget record in the journal. */
     eski_direct_writer_drain(partition);

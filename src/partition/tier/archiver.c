@@ -6,7 +6,6 @@
 
 #include "base/mutation.h"
 #include "observe/exposition.h"
-#include "partition/cleaning/cleaning.h"
 
 #include <stdlib.h>
 
@@ -41,17 +40,17 @@ static const struct {
     {eski_archiver_task_copy, true, true},         {eski_archiver_task_mirror, true, false},
     {eski_archiver_task_adopt, true, true},        {eski_archiver_task_mark, true, true},
     {eski_archiver_task_delete, true, true},       {eski_archiver_task_sweep, true, true},
-    {eski_archiver_task_check_store, false, true},
+    {eski_archiver_task_check_store, false, true}, {eski_archiver_task_release, true, true},
 };
 
-static struct esk_partition *partition_of(const struct eski_archiver *archiver) {
+struct esk_partition *eski_archiver_partition(const struct eski_archiver *archiver) {
     struct esk_partition *partition =
         esk_log_shard_find(archiver->tier_scheduler->shard, archiver->group_id);
     return partition != nullptr && eski_is_serving(partition) ? partition : nullptr;
 }
 
 static void begin_due_task(struct eski_archiver *archiver) {
-    struct esk_partition *partition = partition_of(archiver);
+    struct esk_partition *partition = eski_archiver_partition(archiver);
     if (partition == nullptr || esk_tier_is_closing(archiver->tier)) {
         return;
     }
@@ -129,7 +128,7 @@ static void end_step(struct eski_archiver *archiver, enum esk_err err) {
 static void complete_job(struct eski_job *base) {
     struct eski_archiver_job *job = ESK_CONTAINER(base, struct eski_archiver_job, base);
     struct eski_archiver *archiver = job->archiver;
-    struct esk_partition *partition = partition_of(archiver);
+    struct esk_partition *partition = eski_archiver_partition(archiver);
     enum esk_err err = job->err;
     if (err != ESK_OK && partition != nullptr) {
         esk_tier_report_failure(archiver->tier, &job->error);
@@ -266,6 +265,20 @@ static void checkpointed(struct esk_tier_scheduler *tier_scheduler,
     }
 }
 
+static enum eski_release_verdict request_release(struct esk_tier_scheduler *tier_scheduler,
+                                                 struct esk_partition *partition) {
+    struct eski_archiver *archiver =
+        esk_u64_map_get(&tier_scheduler->by_group, partition->group_id);
+    if (archiver == nullptr) {
+        return ESKI_RELEASE_LATER;
+    }
+    enum eski_release_verdict verdict = eski_archiver_request_release(archiver, partition);
+    if (verdict == ESKI_RELEASE_SOON) {
+        enqueue(archiver, 1);
+    }
+    return verdict;
+}
+
 static void drop_unpolled(struct esk_tier_scheduler *tier_scheduler) {
     for (struct esk_link *link = tier_scheduler->archivers.next;
          link != &tier_scheduler->archivers;) {
@@ -282,7 +295,7 @@ static void drop_unpolled(struct esk_tier_scheduler *tier_scheduler) {
             esk_manifest_items_fini(&archiver->mirrored);
             free(archiver->topic_name);
             free(archiver);
-        } else if (partition_of(archiver) == nullptr) {
+        } else if (eski_archiver_partition(archiver) == nullptr) {
             atomic_store(&archiver->is_removed, true);
         }
     }
@@ -325,6 +338,7 @@ esk_tier_scheduler_create(struct esk_log_shard *shard,
                     &tier_scheduler->pending_bytes);
     shard->cleaning->tier_scheduler = tier_scheduler;
     shard->cleaning->notify_tier_scheduler = checkpointed;
+    shard->cleaning->request_release = request_release;
     shard->reads.tier = options->tier;
     shard->reads.tier_cache = tier_scheduler->cache;
     return tier_scheduler;

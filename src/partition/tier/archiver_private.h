@@ -6,9 +6,10 @@
  * meanwhile. */
 #pragma once
 
+#include "partition/cleaning/cleaning.h"
 #include "partition/log/tier.h"
 
-#define ESKI_ARCHIVER_TASKS 9
+#define ESKI_ARCHIVER_TASKS 10
 
 struct eski_archiver;
 
@@ -65,6 +66,10 @@ struct eski_archiver {
     /* The manifest items of the manifest pages that have a copy in a local file. */
     struct esk_manifest_items mirrored;
     bool is_stored_manifest_safe; /* For stored_manifest.c: checked in this term. */
+    /* The state of release.c. */
+    bool wants_release, has_release_failed;
+    /* The object with the offset before this one was found missing or damaged; 0 if none was. */
+    uint64_t lost_end_offset;
     /* The state of deletions.c. */
     /* When a renewal of the cluster's claim on the object store was requested; 0 if none is
      * awaited. */
@@ -78,6 +83,8 @@ struct eski_archiver {
 
 /* --- archiver.c: a task lasts until all of its jobs and entries have completed --- */
 
+/* Returns nullptr if the partition was removed or does not serve. */
+struct esk_partition *eski_archiver_partition(const struct eski_archiver *archiver);
 /* Starts a job on `worker`, or on one of the uploader threads if `worker` is nullptr. */
 void eski_archiver_start_job(struct eski_archiver *archiver, struct eski_archiver_job *job,
                              struct esk_executor *worker);
@@ -95,6 +102,11 @@ eski_archiver_task eski_archiver_task_copy, eski_archiver_task_open_page,
     eski_archiver_task_mirror; /* manifest_sync.c */
 eski_archiver_task eski_archiver_task_adopt, eski_archiver_task_mark, eski_archiver_task_delete,
     eski_archiver_task_sweep; /* deletions.c */
+
+eski_archiver_task eski_archiver_task_release; /* release.c */
+/* Makes that task due, unless the verdict is ESKI_RELEASE_NOW. */
+enum eski_release_verdict eski_archiver_request_release(struct eski_archiver *archiver,
+                                                        const struct esk_partition *partition);
 
 eski_archiver_task eski_archiver_task_check_store; /* stored_manifest.c */
 /* Returns whether the other tasks that write must wait for that task. */
