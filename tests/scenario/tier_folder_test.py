@@ -3,11 +3,15 @@
 import contextlib
 import json
 import os
+import pathlib
 import random
+import re
 import shutil
+from collections.abc import Callable
 
 import pytest
 
+from harness.broker import Broker
 from harness.bucket import COLD, QUICK, figures, fill, freeze, objects, status, value
 from harness.es01 import Es01Client
 from harness.kafka import records_of
@@ -338,6 +342,36 @@ def test_an_old_rehearsal_is_adopted_only_by_force(start, broker, client, store,
     assert heir.client().post("/admin/tier/adopt?force=perhaps").status == 400
     assert (store / lost / "catalogue.a").exists()
     heir.esk("tier", "adopt", "--force")
+
+
+@pytest.mark.parametrize("change", ["nothing", "upload", "deletion"])
+def test_adopting_a_rehearsal_spares_its_original(start: Callable[..., Broker], broker: Broker,
+                                                  store: pathlib.Path, change: str) -> None:
+    broker.client().create_topic("t", **COLD)
+    freeze(broker.client(), 0, 8)
+    original = lose(broker, store)
+    rehearsal = start()
+    rehearsal.esk("tier", "restore")
+    if change == "deletion":
+        rehearsal.esk("topic", "delete", "t")
+        rehearsal.client().create_topic("trial", **COLD)
+        freeze(rehearsal.client(), 0, 8, "trial")
+    else:
+        freeze(broker.start().client(), 8, 16)
+        lose(broker, store)
+    if change == "upload":
+        freeze(rehearsal.client(), 100, 108)
+    rehearsed = lose(rehearsal, store)
+
+    heir = start()
+    choices = heir.esk("tier", "restore", check=False).stderr
+    assert re.findall(r"(\S+) \(copied \d+ s ago, an unadopted restore", choices) == [rehearsed]
+    heir.esk("tier", "restore", "--", rehearsed)
+    assert f"cluster {original} has uploaded" in heir.esk("tier", "adopt", check=False).stderr
+    heir = start()
+    heir.esk("tier", "restore", "--", original)
+    heir.esk("tier", "adopt")
+    assert heir.client().values("t") == [value(n) for n in range(4 if change == "deletion" else 12)]
 
 
 @pytest.mark.skipif(os.nice(0) > 10, reason="the broker is nicer already")

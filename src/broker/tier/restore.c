@@ -273,51 +273,63 @@ static enum esk_err restore_from_source(struct eski_restore *restore) {
                                        ESK_TIER_STATE_BORROWED, restore->error);
 }
 
-/* Checks that the source has no records that were not restored. A source without a catalogue copy
- * was already fenced by an adoption. */
-static enum esk_err compare_with_source(struct eski_restore *restore) {
-    enum esk_err err = eski_restore_read_source(restore);
-    if (err == ESK_ERR_NOT_FOUND) {
-        return ESK_OK;
-    }
-    return err ? err : eski_restore_check_manifests(restore);
+static void restore_init(struct eski_restore *restore, struct eski_tier_manager *tier_manager,
+                         struct esk_tier_operation *operation, size_t ancestor) {
+    *restore = (struct eski_restore){.tier_manager = tier_manager,
+                                     .operation = operation,
+                                     .error = &operation->error,
+                                     .catalogue_view = eski_tier_manager_view(tier_manager),
+                                     .ancestor = ancestor};
+    esk_catalogue_init(&restore->source, ESK_FIRST_OFFSET_GROUP);
+    esk_u64_map_init(&restore->topic_ids);
+    esk_u64_map_init(&restore->logs);
 }
 
-static enum esk_err run_steps(struct eski_tier_manager *tier_manager,
-                              struct esk_tier_operation *operation,
-                              enum esk_err (*steps)(struct eski_restore *restore)) {
-    struct eski_restore restore = {.tier_manager = tier_manager,
-                                   .operation = operation,
-                                   .error = &operation->error,
-                                   .catalogue_view = eski_tier_manager_view(tier_manager)};
-    esk_catalogue_init(&restore.source, ESK_FIRST_OFFSET_GROUP);
-    esk_u64_map_init(&restore.topic_ids);
-    esk_u64_map_init(&restore.logs);
-    enum esk_err err = steps(&restore);
+static void restore_fini(struct eski_restore *restore) {
     size_t position = 0;
-    for (void *log; esk_u64_map_next(&restore.logs, &position, nullptr, &log);) {
+    for (void *log; esk_u64_map_next(&restore->logs, &position, nullptr, &log);) {
         free(log);
     }
-    esk_u64_map_fini(&restore.logs);
-    esk_buffer_fini(&restore.commits);
-    esk_buffer_fini(&restore.partitions);
-    esk_u64_map_fini(&restore.topic_ids);
-    esk_catalogue_fini(&restore.source);
-    esk_tier_state_fini(&restore.lineage);
-    esk_buffer_fini(&restore.entries);
-    esk_buffer_fini(&restore.clusters);
-    eski_catalogue_view_fini(&restore.catalogue_view);
-    return err;
+    esk_u64_map_fini(&restore->logs);
+    esk_buffer_fini(&restore->commits);
+    esk_buffer_fini(&restore->partitions);
+    esk_u64_map_fini(&restore->topic_ids);
+    esk_catalogue_fini(&restore->source);
+    esk_tier_state_fini(&restore->lineage);
+    esk_buffer_fini(&restore->entries);
+    esk_buffer_fini(&restore->clusters);
+    eski_catalogue_view_fini(&restore->catalogue_view);
 }
 
 enum esk_err eski_tier_restore(struct eski_tier_manager *tier_manager,
                                struct esk_tier_operation *operation) {
-    enum esk_err err = run_steps(tier_manager, operation, restore_from_source);
+    struct eski_restore restore;
+    restore_init(&restore, tier_manager, operation, 1);
+    enum esk_err err = restore_from_source(&restore);
+    restore_fini(&restore);
     atomic_store(&tier_manager->restoring_partitions, 0);
     return err;
 }
 
+/* An adoption fences every ancestor. If the source is itself an unadopted restore, such as a
+ * rehearsal, the cluster before it still owns the objects and may have uploaded more. An ancestor
+ * without a catalogue copy was already fenced by an adoption. */
 enum esk_err eski_tier_check_restored(struct eski_tier_manager *tier_manager,
                                       struct esk_tier_operation *operation) {
-    return run_steps(tier_manager, operation, compare_with_source);
+    enum esk_err err = ESK_OK;
+    bool is_last = false;
+    for (size_t ancestor = 1; !is_last && err == ESK_OK; ancestor++) {
+        struct eski_restore restore;
+        restore_init(&restore, tier_manager, operation, ancestor);
+        is_last = ancestor + 1 >= eski_tier_state_cluster_count(&restore.catalogue_view.tier_state);
+        err = eski_restore_read_source(&restore);
+        if (err == ESK_OK) {
+            is_last |= restore.source.tier_state.phase == ESK_TIER_STATE_OWN;
+            err = eski_restore_check_manifests(&restore);
+        } else if (err == ESK_ERR_NOT_FOUND) {
+            err = ESK_OK;
+        }
+        restore_fini(&restore);
+    }
+    return err;
 }

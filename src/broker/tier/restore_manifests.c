@@ -74,53 +74,61 @@ enum esk_err eski_restore_count_unlisted(struct eski_restore *restore,
 
 /* --- Before a restore is adopted: checking that the source has uploaded nothing more --- */
 
-/* Sets *end to the end offset of the manifest that this partition was restored from. Leaves *end
- * unchanged if there was none. */
-static enum esk_err get_restored_end(struct eski_restore *restore, uint64_t group_id,
-                                     uint64_t *end) {
-    struct esk_uploaded_manifest copy = {0};
-    enum esk_err err = eski_restore_get_own_manifest(restore, group_id, &copy);
-    const struct esk_manifest *manifest = copy.manifest;
-    for (size_t i = 0; manifest != nullptr && i < manifest->items.count; i++) {
-        const struct esk_manifest_item *item = &manifest->items.at[i];
-        uint64_t resumed = manifest->restored_offset;
+/* Returns the end offset of the manifest that `own` was restored from, or 0 if there was none. */
+static uint64_t restored_end(const struct esk_manifest *own) {
+    uint64_t end = 0;
+    for (size_t i = 0; own != nullptr && i < own->items.count; i++) {
+        const struct esk_manifest_item *item = &own->items.at[i];
+        uint64_t resumed = own->restored_offset;
         if (item->end_offset <= resumed) {
-            *end = item->end_offset;
+            end = item->end_offset;
         } else if (item->name.base_offset < resumed) {
             /* The item is a manifest page that lists both restored and new objects. */
-            *end = resumed > ESK_RESTORE_GAP ? resumed - ESK_RESTORE_GAP : resumed;
+            end = resumed > ESK_RESTORE_GAP ? resumed - ESK_RESTORE_GAP : resumed;
         }
     }
-    esk_manifest_destroy(copy.manifest);
-    return err;
+    return end;
 }
 
-static enum esk_err check_manifest_beyond(struct eski_restore *restore, const struct esk_topic *old,
-                                          uint32_t partition, uint64_t end) {
-    struct esk_buffer bytes = {0};
-    struct esk_uploaded_manifest copy = {0};
-    enum esk_err err = eski_restore_get_manifest(
-        restore, &(struct esk_remote_owner){old->uuid, partition}, &bytes, &copy);
-    end = ESK_MAX(end, copy.start_offset);
-    if (err == ESK_OK && esk_manifest_item_at(copy.manifest, end) != nullptr) {
-        err = esk_fail(
-            restore->error, ESK_ERR_CONFLICT,
-            "the old cluster has uploaded records that this one lacks, such as %s/%" PRIu32
-            " from offset %" PRIu64 ". Restore anew into an empty broker, or give them up: "
-            "esk tier adopt --force",
-            old->name, partition, end);
+/* Returns the first offset of the source's `stored` manifest that `own` lacks, or UINT64_MAX. */
+static uint64_t first_lacking(const struct eski_restore *restore, const struct esk_manifest *own,
+                              const struct esk_uploaded_manifest *stored) {
+    uint64_t end = ESK_MAX(restored_end(own), stored->start_offset);
+    if (esk_manifest_item_at(stored->manifest, end) != nullptr) {
+        return end;
     }
-    esk_manifest_destroy(copy.manifest);
-    esk_buffer_fini(&bytes);
-    return err == ESK_ERR_NOT_FOUND ? ESK_OK : err;
+    /* An earlier ancestor's newer records lie in the gap before its successor's own uploads. */
+    const struct esk_manifest_item *item =
+        restore->ancestor > 1 ? esk_manifest_first_unknown(stored, own) : nullptr;
+    return item != nullptr ? ESK_MAX(item->name.base_offset, stored->start_offset) : UINT64_MAX;
 }
 
 static enum esk_err check_partition(struct eski_restore *restore,
                                     const struct eski_restored_partition *partition) {
-    uint64_t end = 0;
-    enum esk_err err =
-        partition->group_id != 0 ? get_restored_end(restore, partition->group_id, &end) : ESK_OK;
-    return err ? err : check_manifest_beyond(restore, partition->old, partition->number, end);
+    const struct esk_remote_owner owner = {partition->old->uuid, partition->number};
+    struct esk_uploaded_manifest own = {}, stored = {};
+    struct esk_buffer bytes = {};
+    enum esk_err err = partition->group_id != 0
+                           ? eski_restore_get_own_manifest(restore, partition->group_id, &own)
+                           : ESK_OK;
+    if (err != ESK_OK) {
+        return err;
+    }
+    err = eski_restore_get_manifest(restore, &owner, &bytes, &stored);
+    uint64_t offset = err == ESK_OK ? first_lacking(restore, own.manifest, &stored) : UINT64_MAX;
+    if (offset != UINT64_MAX) {
+        err = esk_fail(
+            restore->error, ESK_ERR_CONFLICT,
+            "cluster %s has uploaded records that this one lacks, such as %s/%" PRIu32
+            " from offset %" PRIu64 ". Restore that cluster into an empty broker, or "
+            "give them up: esk tier adopt --force",
+            esk_remote_cluster_path(eski_tier_state_cluster(&restore->lineage, 0), "").text,
+            partition->old->name, partition->number, offset);
+    }
+    esk_manifest_destroy(own.manifest);
+    esk_manifest_destroy(stored.manifest);
+    esk_buffer_fini(&bytes);
+    return err == ESK_ERR_NOT_FOUND ? ESK_OK : err;
 }
 
 static void add_partitions(struct eski_restore *restore, const struct esk_topic *old) {
@@ -128,8 +136,10 @@ static void add_partitions(struct eski_restore *restore, const struct esk_topic 
     bool is_here = eski_tier_manager_find_topic(restore->tier_manager, esk_slice_text(old->name),
                                                 &ours, restore->error) == ESK_OK &&
                    esk_tier_same_uuid(ours.uuid, old->uuid);
+    /* What a rehearsal has deleted still belongs to the cluster before it. */
     bool is_deleted =
-        !is_here && esk_tier_state_find(&restore->catalogue_view.tier_state, old->uuid) != nullptr;
+        !is_here && restore->ancestor == 1 &&
+        esk_tier_state_find(&restore->catalogue_view.tier_state, old->uuid) != nullptr;
     if (is_deleted || !eski_restore_has_manifests(restore, old)) {
         return;
     }

@@ -12,6 +12,9 @@ struct eski_restore {
     struct esk_tier_operation *operation; /* operation->cluster is the source. */
     struct esk_error *error;
     struct eski_catalogue_view catalogue_view;
+    /* The source's place in this cluster's lineage, once the restore has begun. It is 1, except
+     * while an adoption checks the clusters that the source was restored from. */
+    size_t ancestor;
     struct esk_buffer entries;   /* The downloaded copy of the source's catalogue. */
     struct esk_catalogue source; /* The catalogue built from `entries`. */
     /* Uses only `clusters`: the source cluster, and those of its ancestors (the clusters that it

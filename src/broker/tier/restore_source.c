@@ -18,6 +18,17 @@ static enum esk_err get_catalogue(struct eski_restore *restore, const char *clus
     return err;
 }
 
+static bool is_unadopted(const struct esk_buffer *entries) {
+    struct esk_catalogue stored;
+    struct esk_error error;
+    esk_catalogue_init(&stored, ESK_FIRST_OFFSET_GROUP);
+    bool is_borrowed =
+        eski_stored_catalogue_apply(&stored, esk_buffer_slice(entries), &error) == ESK_OK &&
+        stored.tier_state.phase != ESK_TIER_STATE_OWN;
+    esk_catalogue_fini(&stored);
+    return is_borrowed;
+}
+
 /* Downloads the catalogue copy of the cluster `wanted` or, if `wanted` is empty, of the only other
  * cluster that has a copy. */
 static enum esk_err choose_catalogue(struct eski_restore *restore, struct esk_slice wanted) {
@@ -33,9 +44,10 @@ static enum esk_err choose_catalogue(struct eski_restore *restore, struct esk_sl
             (wanted.size == 0 ||
              esk_slice_equal(wanted, esk_slice(name, ESK_UUID_TEXT_BYTES - 1))) &&
             (err = get_catalogue(restore, name)) == ESK_OK) {
-            esk_buffer_format(&found, "%s%.22s (copied %" PRId64 " s ago)", count++ ? ", " : "",
+            esk_buffer_format(&found, "%s%.22s (copied %" PRId64 " s ago%s)", count++ ? ", " : "",
                               name,
-                              (esk_tier_stamp_ms(tier) - restore->operation->copied_ms) / 1000);
+                              (esk_tier_stamp_ms(tier) - restore->operation->copied_ms) / 1000,
+                              is_unadopted(&restore->entries) ? ", an unadopted restore" : "");
         }
     }
     err = err == ESK_ERR_NOT_FOUND ? ESK_OK : err;
@@ -78,8 +90,9 @@ enum esk_err eski_restore_read_source(struct eski_restore *restore) {
     bool goes_on = tier_state->phase != ESK_TIER_STATE_OWN && restore->operation->name.size == 0;
     enum esk_err err =
         goes_on
-            ? get_catalogue(
-                  restore, esk_remote_cluster_path(eski_tier_state_cluster(tier_state, 1), "").text)
+            ? get_catalogue(restore, esk_remote_cluster_path(
+                                         eski_tier_state_cluster(tier_state, restore->ancestor), "")
+                                         .text)
             : choose_catalogue(restore, restore->operation->name);
     if (err == ESK_OK) {
         err = eski_stored_catalogue_apply(&restore->source, esk_buffer_slice(&restore->entries),

@@ -190,7 +190,8 @@ typedef enum esk_err eski_tier_work(struct eski_tier_manager *tier_manager,
                                     struct esk_tier_operation *operation);
 eski_tier_work eski_tier_status, eski_tier_list, eski_tier_check_store, eski_tier_restore;
 /* Checks a restore before this cluster adopts (takes ownership of) the source cluster's objects.
- * Returns ESK_ERR_CONFLICT if the source has uploaded more since the restore. */
+ * Returns ESK_ERR_CONFLICT if a cluster that the adoption fences has uploaded records that this
+ * one lacks. */
 eski_tier_work eski_tier_check_restored;
 /* Adds a fault to a verify if a restore would not find all the objects of the partition's manifest
  * `own` (restorable.c). */
