@@ -5,9 +5,11 @@ import socketserver
 import ssl
 import subprocess
 import threading
+from collections.abc import Callable
 
 import pytest
 
+from harness.broker import Broker
 from harness.bucket import COLD, QUICK, Bucket, freeze, status, value
 from harness.certificates import Authority
 from harness.waiting import attempts, until
@@ -54,6 +56,16 @@ def lose_a_cluster(start, bucket):
     cluster = status(broker.client())["cluster"]
     broker.kill9()
     return cluster
+
+
+def test_a_restore_ignores_foreign_names_that_xml_forbids(start: Callable[[], Broker],
+                                                          bucket: Bucket) -> None:
+    lose_a_cluster(start, bucket)
+    for name in "&#x1b;[D/a", "&#0;/a", "notes&#65535;/a", "notes\b/a":  # As stores list them.
+        bucket.objects[name] = b"foreign"
+    heir = start()
+    heir.esk("tier", "restore")
+    assert heir.client().values("t") == [value(number) for number in range(4)]
 
 
 def test_only_one_cluster_adopts_when_a_page_has_one_key(start, bucket):

@@ -273,8 +273,10 @@ static enum esk_err read_page(struct esk_slice elements, const struct eski_addre
 enum esk_err eski_listing_read(struct esk_slice body, const struct eski_address *address,
                                struct esk_store_call *call, struct eski_listing *listing,
                                struct esk_error *error) {
-    struct esk_buffer buffer = {0};
-    const char *fault = eski_xml_read(body, &buffer);
+    struct esk_buffer cleaned = {}, buffer = {};
+    eski_xml_blank_forbidden(body, &cleaned);
+    const char *fault = eski_xml_read(esk_buffer_slice(&cleaned), &buffer);
+    esk_buffer_fini(&cleaned);
     const struct esk_slice elements = esk_buffer_slice(&buffer);
     enum esk_err err =
         fault == nullptr &&

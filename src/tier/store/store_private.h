@@ -161,6 +161,9 @@ char *eski_s3_authorization(const struct eski_s3_request *request, const struct 
 /* Appends the name and the text of each element, in the order of their ends. Returns nullptr, or
  * why the body is not well-formed; the elements before that fault are appended all the same. */
 const char *eski_xml_read(struct esk_slice body, struct esk_buffer *elements);
+/* Copies a document, with a space for each character that XML 1.0 forbids. Stores list such
+ * characters if another program has put them in an object's name. */
+void eski_xml_blank_forbidden(struct esk_slice body, struct esk_buffer *cleaned);
 /* Returns the text of the next element with this name, and advances *elements past it. The result's
  * data is nullptr if there is none. */
 struct esk_slice eski_xml_next(struct esk_slice *elements, const char *name);

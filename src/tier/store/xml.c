@@ -4,8 +4,10 @@
 #include "tier/store/store_private.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 
 #include <expat.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #define DEPTH_MAX 32
@@ -52,6 +54,30 @@ static void on_doctype(void *context, const char *name, const char *system, cons
                        int has_subset) {
     (void)name, (void)system, (void)public, (void)has_subset;
     XML_StopParser(((struct reading *)context)->parser, XML_FALSE);
+}
+
+static bool is_forbidden(unsigned long code) {
+    return code < ' ' ? code != '\t' && code != '\n' && code != '\r'
+                      : code == 0xfffe || code == 0xffff;
+}
+
+/* Returns the size of the reference at `text` if it names a character that XML forbids, or 0. */
+static size_t forbidden_reference_size(struct esk_slice text) {
+    char copy[16] = "", *end;
+    if (text.size < 2 || memcmp(text.data, "&#", 2) != 0) {
+        return 0;
+    }
+    memcpy(copy, text.data, ESK_MIN(text.size, sizeof(copy) - 1));
+    const unsigned long code =
+        copy[2] == 'x' ? strtoul(copy + 3, &end, 16) : strtoul(copy + 2, &end, 10);
+    return *end == ';' && is_forbidden(code) ? (size_t)(end + 1 - copy) : 0;
+}
+
+void eski_xml_blank_forbidden(struct esk_slice body, struct esk_buffer *cleaned) {
+    for (size_t at = 0, size; at < body.size; at += ESK_MAX(size, 1)) {
+        size = forbidden_reference_size(esk_slice(body.data + at, body.size - at));
+        esk_buffer_u8(cleaned, size > 0 || is_forbidden(body.data[at]) ? ' ' : body.data[at]);
+    }
 }
 
 const char *eski_xml_read(struct esk_slice body, struct esk_buffer *elements) {
