@@ -86,10 +86,10 @@ def test_skipped_topics_come_first_and_prevent_the_promotion(scripted, broker, c
     scripted.logs["t"].stable = None
     for chosen in {}, {"topics": ["t", "__connect"]}:
         assert "'taken' is not copied" in client.post(f"{PATH}/promote", chosen).error
-    broker.esk("mirror", "config", "prod", "--exclude-topic", "taken", "--exclude-topic", "tmp-.*")
+    broker.esk("mirror", "config", "prod", "--exclude-topic", "taken")
     settings = client.get(PATH).json
     assert (settings["topics"], settings["exclude_topics"]) == (
-        [".*", "__con.*"], ["taken", "tmp-.*"])
+        [".*", "__con.*"], ["tmp-.*", "taken"])
     assert "would succeed" in broker.esk("mirror", "promote", "prod", "--dry-run").stdout
     assert [topic.get("mirrored") for topic in client.get("/topics?totals=1").json["topics"]] == [
         True, True, None]

@@ -104,5 +104,6 @@ def test_a_mirror_with_a_refused_pattern_copies_nothing_that_is_excluded(make_br
     source.client().produce("orders", "b")
     until(lambda: client.values("orders") == [*"ab"])
     assert client.get("/topics/secret").status == 404
-    assert client.put(mirrors.PATH, {"exclude_topics": ["s[a-z]+"]}).status == 200
+    change = {"exclude_topics": ["s[a-z]+"], "unexclude_topics": [r"s\pL{1,100}"]}
+    assert client.put(mirrors.PATH, change).status == 200
     assert mirrors.states(mirrors.catch_up(broker)) == {("orders", 0): "following"}

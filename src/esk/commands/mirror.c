@@ -46,6 +46,12 @@ static struct esk_buffer settings_body(const struct esk_arguments *arguments, bo
     write_patterns(&writer, "groups", esk_arguments_value(arguments, "group"));
     write_patterns(&writer, "exclude_topics", esk_arguments_value(arguments, "exclude-topic"));
     write_patterns(&writer, "exclude_groups", esk_arguments_value(arguments, "exclude-group"));
+    if (!is_creation) {
+        write_patterns(&writer, "unexclude_topics",
+                       esk_arguments_value(arguments, "unexclude-topic"));
+        write_patterns(&writer, "unexclude_groups",
+                       esk_arguments_value(arguments, "unexclude-group"));
+    }
     if (esk_arguments_given(arguments, "acls") ||
         (!is_creation && esk_arguments_given(arguments, "no-acls"))) {
         esk_json_write_key(&writer, "acls");

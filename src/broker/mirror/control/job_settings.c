@@ -51,8 +51,8 @@ static enum esk_err check_settings(struct eski_mirror_job *job, struct esk_error
     struct esk_arena *arena = &job->operation->arena;
     enum esk_err err = check_patterns("topics", given->topics, error);
     err = err ? err : check_patterns("groups", given->groups, error);
-    err = err ? err : check_patterns("exclude_topics", job->operation->excluded_topics, error);
-    err = err ? err : check_patterns("exclude_groups", job->operation->excluded_groups, error);
+    err = err ? err : check_patterns("exclude_topics", job->operation->excluded_topics.added, error);
+    err = err ? err : check_patterns("exclude_groups", job->operation->excluded_groups.added, error);
     if (err == ESK_OK && given->bootstrap_servers.data != nullptr) {
         err = esk_source_check_servers(esk_arena_text(arena, given->bootstrap_servers), error);
     }
@@ -70,20 +70,57 @@ static struct esk_slice given_or(struct esk_slice given, struct esk_slice old) {
     return given.data != nullptr ? given : old;
 }
 
-/* Builds a stored list from its including and excluding patterns, either of which may be given. */
-static struct esk_slice merge_patterns(struct esk_slice old, struct esk_slice included,
-                                       struct esk_slice excluded, struct esk_buffer *list) {
-    struct esk_slice rest = given_or(included, old), pattern;
-    list->size = 0;
+static bool has_pattern(struct esk_slice list, bool excludes, struct esk_slice wanted) {
+    for (struct esk_slice pattern; esk_mirror_patterns_next(&list, excludes, &pattern);) {
+        if (esk_slice_equal(pattern, wanted)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Adds the patterns that `list` lacks and that are not to be removed, and returns their number. */
+static size_t add_exclusions(struct esk_slice patterns, bool are_stored, struct esk_slice removed,
+                             struct esk_buffer *list) {
+    size_t count = 0;
+    for (struct esk_slice pattern; esk_mirror_patterns_next(&patterns, are_stored, &pattern);) {
+        if (!has_pattern(removed, false, pattern) &&
+            !has_pattern(esk_buffer_slice(list), true, pattern)) {
+            esk_buffer_format(list, "%c%.*s\n", ESK_MIRROR_EXCLUSION, (int)pattern.size,
+                              (const char *)pattern.data);
+            count++;
+        }
+    }
+    return count;
+}
+
+/* Builds a stored list. Including patterns replace the old ones. Exclusions accumulate, because a
+ * forgotten one would copy what must stay away. */
+static enum esk_err merge_patterns(struct esk_slice old, struct esk_slice included,
+                                   struct esk_mirror_exclusions exclusions, struct esk_buffer *list,
+                                   struct esk_error *error) {
+    struct esk_slice rest = exclusions.removed, pattern;
     while (esk_mirror_patterns_next(&rest, false, &pattern)) {
+        if (!has_pattern(old, true, pattern)) {
+            return esk_fail(error, ESK_ERR_INVALID,
+                            "the mirror has no exclusion '%.*s'; esk mirror config lists them",
+                            ESKI_NAME(pattern));
+        }
+    }
+    list->size = 0;
+    for (rest = given_or(included, old); esk_mirror_patterns_next(&rest, false, &pattern);) {
         esk_buffer_format(list, "%.*s\n", (int)pattern.size, (const char *)pattern.data);
     }
-    for (rest = given_or(excluded, old);
-         esk_mirror_patterns_next(&rest, excluded.data == nullptr, &pattern);) {
-        esk_buffer_format(list, "%c%.*s\n", ESK_MIRROR_EXCLUSION, (int)pattern.size,
-                          (const char *)pattern.data);
+    const bool removes_all = exclusions.added.data != nullptr && exclusions.added.size == 0;
+    size_t count = removes_all ? 0 : add_exclusions(old, true, exclusions.removed, list);
+    count += add_exclusions(exclusions.added, false, (struct esk_slice){}, list);
+    if (count > ESK_MIRROR_PATTERNS_MAX || list->size > UINT16_MAX) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "patterns and their exclusions must have less than 64 KiB together, and "
+                        "there may be %d exclusions; join some with |",
+                        ESK_MIRROR_PATTERNS_MAX);
     }
-    return esk_buffer_slice(list);
+    return ESK_OK;
 }
 
 static enum esk_err overlay(struct eski_mirror_job *job,
@@ -91,8 +128,15 @@ static enum esk_err overlay(struct eski_mirror_job *job,
                             struct esk_catalogue_change *entry, struct esk_error *error) {
     const struct esk_mirror_operation *operation = job->operation;
     const struct esk_catalogue_mirror_defined *given = &operation->settings;
-    const struct esk_slice topics =
-        merge_patterns(settings.topics, given->topics, operation->excluded_topics, &job->topics);
+    enum esk_err err = merge_patterns(settings.topics, given->topics, operation->excluded_topics,
+                                      &job->topics, error);
+    err = err ? err
+              : merge_patterns(settings.groups, given->groups, operation->excluded_groups,
+                               &job->groups, error);
+    if (err != ESK_OK) {
+        return err;
+    }
+    const struct esk_slice topics = esk_buffer_slice(&job->topics);
     if (topics.size > 0 && !esk_slice_equal(topics, settings.topics) && given->topics.size > 0) {
         settings.phase = ESK_MIRROR_FOLLOWING;
     }
@@ -100,14 +144,9 @@ static enum esk_err overlay(struct eski_mirror_job *job,
     settings.credentials = given_or(given->credentials, settings.credentials);
     settings.schema_registry = given_or(given->schema_registry, settings.schema_registry);
     settings.topics = topics;
-    settings.groups =
-        merge_patterns(settings.groups, given->groups, operation->excluded_groups, &job->groups);
+    settings.groups = esk_buffer_slice(&job->groups);
     settings.acls = operation->gives_acls ? given->acls : settings.acls;
     settings.bytes_per_sec = operation->gives_rate ? given->bytes_per_sec : settings.bytes_per_sec;
-    if (settings.topics.size > UINT16_MAX || settings.groups.size > UINT16_MAX) {
-        return esk_fail(error, ESK_ERR_INVALID,
-                        "patterns and their exclusions must have less than 64 KiB together");
-    }
     *entry = (struct esk_catalogue_change){.kind = ESK_CATALOGUE_MIRROR_DEFINED,
                                            .mirror_defined = settings};
     return ESK_OK;
@@ -326,7 +365,7 @@ void eski_mirror_delete(struct eski_mirror_job *job) {
         return;
     }
     /* With these settings, the mirror does not copy the deleted topics and ACLs again. */
-    job->operation->settings.topics = job->operation->excluded_topics = esk_slice_text("");
+    job->operation->settings.topics = job->operation->excluded_topics.added = esk_slice_text("");
     job->operation->gives_acls = true;
     job->change = (struct esk_change){
         .decide = decide_configuration, .done = patterns_cleared, .frees_room = true};

@@ -59,6 +59,12 @@ struct esk_mirror_cursor {
     uint32_t checksum; /* Identifies those `count` partitions. */
 };
 
+/* A change of a mirror's exclusions. The lists are like those in its settings. An `added` that is
+ * given but empty removes all exclusions. */
+struct esk_mirror_exclusions {
+    struct esk_slice added, removed;
+};
+
 /* The caller zeroes it, and calls esk_mirror_operation_fini after `done`. */
 struct esk_mirror_operation {
     enum esk_mirror_verb verb;
@@ -66,7 +72,7 @@ struct esk_mirror_operation {
      * given. On success, all verbs except delete return the mirror's settings here. */
     struct esk_catalogue_mirror_defined settings;
     bool gives_acls, gives_rate;
-    struct esk_slice excluded_topics, excluded_groups; /* Like the lists in `settings`. */
+    struct esk_mirror_exclusions excluded_topics, excluded_groups;
     /* The chosen topics, each followed by a newline; empty for all topics. */
     struct esk_slice topics;
     enum esk_mirror_offsets offsets;

@@ -106,10 +106,12 @@ static enum esk_err read_settings(struct esk_request *request, const struct esk_
     err = err ? err : read_text(request, body, "credentials", true, &to->credentials, error);
     err = err ? err : read_list(request, body, "topics", &to->topics, error);
     err = err ? err : read_list(request, body, "groups", &to->groups, error);
-    err =
-        err ? err : read_list(request, body, "exclude_topics", &operation->excluded_topics, error);
-    err =
-        err ? err : read_list(request, body, "exclude_groups", &operation->excluded_groups, error);
+    struct esk_mirror_exclusions *topics = &operation->excluded_topics;
+    struct esk_mirror_exclusions *groups = &operation->excluded_groups;
+    err = err ? err : read_list(request, body, "exclude_topics", &topics->added, error);
+    err = err ? err : read_list(request, body, "exclude_groups", &groups->added, error);
+    err = err ? err : read_list(request, body, "unexclude_topics", &topics->removed, error);
+    err = err ? err : read_list(request, body, "unexclude_groups", &groups->removed, error);
     operation->gives_acls = err == ESK_OK && esk_json_find(body, "acls", &value);
     if (operation->gives_acls && value.type != ESK_JSON_BOOL) {
         return esk_fail(error, ESK_ERR_INVALID, "acls must be true or false");
