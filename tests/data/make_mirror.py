@@ -18,7 +18,7 @@ from data.stored import ask
 from data.stored_mirror import SOURCE_HTTP, SOURCE_KAFKA, StoredMirror, start_source, start_standby
 from harness.access import Admin
 from harness.logins import set_password
-from harness.mirrors import Mirror
+from harness.mirrors import Mirror, allow_addresses
 from harness.transactions import Producer
 
 YEAR_MS = 365 * 86400 * 1000
@@ -68,6 +68,7 @@ def make(stored: StoredMirror, cluster: Any, folder: pathlib.Path) -> None:
     source.http.produce("moved", "from the source")
     write_source(source, 1)
     standby = Admin(start_standby(cluster.make_broker, folder, source.secret))
+    allow_addresses(folder / "credentials" / "reader", SOURCE_KAFKA, f"http://{SOURCE_HTTP}")
     standby.http.create_topic("local", key_schema_validation="id",
                               subject_name_strategy="record_name")
     mirror = Mirror(standby.http, SOURCE_KAFKA, credentials="reader", acls=True,

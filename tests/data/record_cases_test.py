@@ -225,6 +225,7 @@ def test_0_4_mirrored_grants(case, tmp_path):
     for topic in "orders", "ordersecret":
         source.http.create_topic(topic)
     (tmp_path / "reader").write_text("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"
+                                     f"bootstrap.servers={source.broker.door('kafka')}\n"
                                      f"sasl.username=x\nsasl.password={source.secret}\n")
     source.allow(source.add_user("app", "read:orders").key_id, "Describe", "topic", "o*")
     target = Admin(case.broker("--auth", "required", "--mirror-credentials", str(tmp_path)))

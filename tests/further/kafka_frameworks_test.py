@@ -234,6 +234,7 @@ def move_with_a_mirror(kafka, admin, folder):
         for topic, name, value in [("x.replica", "max.message.bytes", "3000000"),
                                    ("mm2-offsets.esker.internal", "cleanup.policy", "compact")]])
     (folder / "reader").write_text("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"
+                                   f"bootstrap.servers={kafka.address}\n"
                                    f"sasl.username=admin\nsasl.password={kafka.passwords['admin']}")
     for command in (f"create prod --from {kafka.address} --credentials reader --topic orders|x.*",
                     "status prod --wait", "verify prod", "promote prod"):

@@ -24,7 +24,7 @@ from harness.kafka_cluster import (
 from harness.kafka_errors import Errors
 from harness.logins import set_password
 from harness.members import commit, committed
-from harness.mirrors import Mirror, by_kind
+from harness.mirrors import Mirror, allow_addresses, by_kind
 from harness.waiting import attempts, until
 from interop.clients import JAVA, driver, jars
 from interop.trials import PARTITIONS, Member
@@ -157,6 +157,7 @@ def test_every_login_works_with_the_documented_rights(kafka, make_broker, tmp_pa
         kafka.produce(name, batch(name, "x" * 100000))
         commit_on(kafka, name, name, {0: 1})
         write_credentials(tmp_path / name, settings)
+        allow_addresses(tmp_path / name, kafka.servers(settings["security.protocol"]))
         mirrors[name] = Mirror(admin.http, kafka.servers(settings["security.protocol"]), name,
                                topics=[name], credentials=name, acls=name == "plain")
     mirrors["plain"].await_warning("user 'ann' has ACLs but cannot log in here")
@@ -187,6 +188,7 @@ def test_a_refused_connection_is_explained_without_secrets(kafka, make_broker, t
     for number, (listener, settings, words) in enumerate(cases):
         name = f"case{number}"
         write_credentials(tmp_path / name, settings)
+        allow_addresses(tmp_path / name, kafka.servers(listener))
         mirror = Mirror(broker.client(), kafka.servers(listener), name, credentials=name)
         assert PASSWORD not in str(mirror.await_warning(words))
     assert PASSWORD not in broker.log_text()

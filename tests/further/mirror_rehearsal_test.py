@@ -40,6 +40,7 @@ def provider(kafka, tmp_path):
         made.grant = {"access_token": f"{oidc.encode({'alg': 'none'})}."
                                       f"{oidc.encode(oidc.claims('mirror'))}."}
         write_credentials(tmp_path / "reader", {
+            "bootstrap.servers": kafka.servers("SASL_SSL"),
             "security.protocol": "SASL_SSL", "ssl.ca.location": kafka.authority.certificate,
             "sasl.mechanism": "OAUTHBEARER", "sasl.oauthbearer.token.endpoint.url": made.url,
             "sasl.oauthbearer.client.id": "mirror", "sasl.oauthbearer.client.secret": "secret"})

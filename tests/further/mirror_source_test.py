@@ -9,7 +9,7 @@ import pytest
 from harness.certificates import Authority
 from harness.kafka_errors import Errors
 from harness.members import Member, committed, settle
-from harness.mirrors import Mirror, verify
+from harness.mirrors import Mirror, allow_addresses, verify
 from harness.recovery import restored
 from harness.scripted_source import Log, ScriptedSource, message, stored
 from harness.waiting import TIMEOUT_S
@@ -296,6 +296,7 @@ def test_the_certificate_must_name_the_host(make_broker, tmp_path):
             (trust + any_host, None),
             ("enable.ssl.certificate.verification=false", None)):
         (tmp_path / "reader").write_text(login + lines)
+        allow_addresses(tmp_path / "reader", kafka, f"https://{http}")
         mirror = Mirror(client, kafka, credentials="reader", schema_registry=f"https://{http}")
         if words:
             mirror.await_warning(words)

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A mirror named prod, and a broker for it to follow."""
+import pathlib
+
 from harness.waiting import TIMEOUT_S, attempts, until
 
 PATH = "/admin/mirrors/prod"
@@ -61,6 +63,12 @@ def gauge(broker, name):
     prefix = f'esker_mirror_{name}{{mirror="prod"}} '
     lines = broker.client().get("/metrics").body.decode().splitlines()
     return next((float(line[len(prefix):]) for line in lines if line.startswith(prefix)), None)
+
+
+def allow_addresses(file: pathlib.Path, servers: str, *registries: str) -> None:
+    """Names the addresses in a credentials file, in place of those that it has named."""
+    with file.open("a") as lines:
+        lines.write(f"\nbootstrap.servers={servers}\nschema.registry.url={','.join(registries)}\n")
 
 
 class Mirror:

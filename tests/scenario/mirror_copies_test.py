@@ -6,7 +6,7 @@ import pytest
 
 from harness.access import Admin
 from harness.broker import BrokerFailed
-from harness.mirrors import Mirror, by_kind
+from harness.mirrors import Mirror, allow_addresses, by_kind
 
 
 @pytest.fixture
@@ -16,6 +16,7 @@ def source(make_broker, tmp_path):
     (tmp_path / "reader").write_text(
         "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\nsasl.username=bootstrap\n"
         f"sasl.password={admin.secret}\nbasic.auth.user.info=bootstrap:{admin.secret}\n")
+    allow_addresses(tmp_path / "reader", admin.broker.door("kafka"), admin.broker.url)
     return admin
 
 
@@ -148,13 +149,14 @@ def test_a_conflicting_id_prevents_the_promotion(source, target):
 
 
 @pytest.mark.parametrize("query, next_id", [("", 1002), ("?no_gap=true", 2)])
-def test_a_lost_registry_costs_no_schema(source, target, broker, query, next_id):
+def test_a_lost_registry_costs_no_schema(source, target, broker, tmp_path, query, next_id):
     register(source, "s", "S")
     mirror = mirror_of(source, target, schema_registry=source.broker.url)
     assert mirror.refresh() == []
     assert registry_of(target) == registry_of(source)
     for url, words in ((f"{broker.url}/elsewhere", "status 404"),
                        (broker.url, "has lost 1 of the 1 copied schemas")):
+        allow_addresses(tmp_path / "reader", source.broker.door("kafka"), url)
         mirror.change(schema_registry=url)
         mirror.await_warning(words)
     assert mirror.act(f"failover{query}").status == 200

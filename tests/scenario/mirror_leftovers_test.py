@@ -12,7 +12,7 @@ from data.stored_cases import unpack_case
 from harness.access import Admin
 from harness.kafka_errors import Errors
 from harness.members import Member, describe, settle
-from harness.mirrors import Mirror, by_kind
+from harness.mirrors import Mirror, allow_addresses, by_kind
 from harness.scripted_source import Log, ScriptedSource
 from harness.waiting import until
 
@@ -32,6 +32,7 @@ def test_the_grants_that_release_0_4_mirrored_are_removed(make_broker, data_root
     target = Admin(make_broker("--auth", "required", "--mirror-credentials", str(data_root),
                                data_dir=data_root / "data"), case["admin"])
     assert "allow app read topic orders*" in stored(target)
+    allow_addresses(data_root / "reader", source.door("kafka"))
     mirror = open_mirror(target.http, source)
     mirror.refresh()
     assert stored(target) == set()

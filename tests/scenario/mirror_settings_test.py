@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """A change of a mirror's settings exposes neither an excluded topic nor a secret."""
+import pathlib
 from collections.abc import Callable
 
+from harness.access import Admin
 from harness.broker import Broker
 from harness.mirrors import Mirror
 
@@ -28,3 +30,30 @@ def test_an_exclusion_stays_until_it_is_removed(make_broker: Callable[..., Broke
     assert configure("--unexclude-topic", "payroll", "--unexclude-group", "b") == (["logs"], ["a"])
     mirror.await_copy("payroll", [0])
     assert configure("--exclude-topic", "") == ([], ["a"])
+
+
+def test_a_secret_goes_only_to_named_or_stored_addresses(make_broker: Callable[..., Broker],
+                                                         tmp_path: pathlib.Path) -> None:
+    source, other = Admin(make_broker("--auth", "required")), make_broker()
+    source.http.create_topic("orders")
+    client = make_broker("--mirror-credentials", str(tmp_path)).client()
+    kafka, registry = source.broker.door("kafka"), source.broker.url
+    secrets = ("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username=bootstrap\n"
+               f"sasl.password={source.secret}\nbearer.auth.token={source.secret}\n")
+    (tmp_path / "reader").write_text(
+        f"{secrets}bootstrap.servers=SASL_PLAINTEXT://{kafka}\nschema.registry.url={registry}/\n")
+    (tmp_path / "second").write_text(secrets)
+    mirror = Mirror(client, kafka, credentials="reader", schema_registry=registry)
+    both = f"{kafka},{other.door('kafka')}"
+    for change, words in (({"bootstrap_servers": both}, "bootstrap.servers"),
+                          ({"schema_registry": other.url}, "schema.registry.url"),
+                          ({"schema_registry": f"{registry}/path"}, "schema.registry.url"),
+                          ({"credentials": "second"}, "bootstrap.servers"),
+                          ({"credentials": "absent"}, "absent")):
+        new = {"name": "new", "bootstrap_servers": kafka, "credentials": "reader"} | change
+        for answer in client.put(mirror.path, change), client.post("/admin/mirrors", new):
+            assert answer.status == 400 and words in answer.error
+
+    (tmp_path / "reader").write_text(f"{secrets}schema.registry.url={registry}/path\n")
+    mirror.await_copy("orders", [0])
+    mirror.change(bootstrap_servers=kafka, schema_registry=f"{registry}/path")

@@ -14,7 +14,7 @@ from harness.access import Admin
 from harness.certificates import Authority
 from harness.kafka import records_of
 from harness.members import Member, commit, committed, settle
-from harness.mirrors import PATH, Mirror, by_kind, catch_up, gauge, verify
+from harness.mirrors import PATH, Mirror, allow_addresses, by_kind, catch_up, gauge, verify
 from harness.scripted_source import APIS, Log, ScriptedSource, await_partition, stored
 from harness.waiting import TIMEOUT_S, until
 
@@ -202,6 +202,7 @@ def test_oauthbearer_logs_in_with_a_token_from_the_provider(make_broker, tmp_pat
             f"sasl.oauthbearer.token.endpoint.url={provider.url}\n"
             "sasl.oauthbearer.extensions=logicalCluster=a,identityPoolId=b\n")
         client = make_broker("--mirror-credentials", str(tmp_path)).client()
+        allow_addresses(tmp_path / "reader", source.broker.door("kafka"))
         mirror = Mirror(client, source.broker.door("kafka"), credentials="reader", groups=[])
         for provider.authorization, provider.grant, words in (
                 ("another", {}, "status 403"), (basic, {}, "no access_token"),
@@ -239,6 +240,7 @@ def test_oauthbearer_checks_the_provider_and_sends_its_extensions(make_broker, t
                 "sasl.oauthbearer.extensions=x=1,y=2\n")
         (tmp_path / "reader").write_text(text)
         client = make_broker("--mirror-credentials", str(tmp_path)).client()
+        allow_addresses(tmp_path / "reader", f"127.0.0.1:{source.port}")
         mirror = Mirror(client, f"127.0.0.1:{source.port}", credentials="reader")
         mirror.await_warning("https.ca.location")
         assert provider.forms == []

@@ -43,6 +43,8 @@ enum property {
     CERTIFICATE_CHECK,
     REGISTRY_LOGIN,
     REGISTRY_TOKEN,
+    SERVERS,
+    REGISTRY_URLS,
     PROPERTIES,
 };
 
@@ -69,6 +71,8 @@ static const char *const names[PROPERTIES + 1] = {
     [CERTIFICATE_CHECK] = "enable.ssl.certificate.verification",
     [REGISTRY_LOGIN] = "basic.auth.user.info",
     [REGISTRY_TOKEN] = "bearer.auth.token",
+    [SERVERS] = "bootstrap.servers",
+    [REGISTRY_URLS] = "url",
 };
 
 struct properties {
@@ -107,7 +111,7 @@ static enum esk_err read_property(const char *name, const char *value,
         }
         (is_registry ? properties->registry : properties->plain)[property] =
             *value ? value : nullptr;
-        properties->count++;
+        properties->count += property != SERVERS && property != REGISTRY_URLS;
     } else if (begins_with(name, "ssl.") || begins_with(name, "sasl.") ||
                begins_with(name, "security.")) {
         return esk_fail(error, ESK_ERR_INVALID, "%.60s is not supported; %s", name,
@@ -256,6 +260,8 @@ enum esk_err esk_source_credentials_parse(struct esk_slice text, const char *dir
     for (size_t i = 0; i < PROPERTIES; i++) {
         found.registry[i] = found.registry[i] != nullptr ? found.registry[i] : found.plain[i];
     }
+    credentials->servers = found.plain[SERVERS];
+    credentials->registry_urls = found.registry[REGISTRY_URLS];
     credentials->registry_login = found.registry[REGISTRY_LOGIN];
     credentials->registry_token = found.registry[REGISTRY_TOKEN];
     struct esk_arena *paths = &credentials->paths;

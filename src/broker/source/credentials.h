@@ -27,6 +27,9 @@ struct esk_source_credentials {
     const char *registry_login; /* USER:PASSWORD */
     const char *registry_token;
 
+    /* The addresses for which the secrets are meant, separated by commas or spaces. */
+    const char *servers, *registry_urls;
+
     struct esk_buffer text;
     struct esk_arena paths;
 };

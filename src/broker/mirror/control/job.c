@@ -37,6 +37,7 @@ void eski_mirror_job_end(struct eski_mirror_job *job, enum esk_err err,
     esk_buffer_fini(&job->topics);
     esk_buffer_fini(&job->groups);
     esk_buffer_fini(&job->acls);
+    esk_source_credentials_fini(&job->file);
     free(job);
     operation->done(operation, err);
 }

@@ -5,6 +5,7 @@
 #include "broker/metadata/catalogue_barrier.h"
 #include "broker/mirror/control/leader.h"
 #include "broker/mirror/control/table_private.h"
+#include "broker/source/credentials.h"
 
 struct eski_mirror_job {
     struct esk_broker_shard *shard;
@@ -21,6 +22,11 @@ struct eski_mirror_job {
     struct esk_rpc_round reports;
     struct esk_buffer topics, groups, acls; /* The lists of the entry that is being decided. */
     size_t acl_count;
+    /* The credentials file, which is read if a definition changes where its secrets go. */
+    const char *file_name;
+    struct esk_source_credentials file;
+    struct esk_error file_error;
+    struct esk_mail loading;
 };
 
 /* Completes the operation and frees the job. `error` is read unless `err` is ESK_OK. */

@@ -3,6 +3,7 @@
  * takes several entries; if it is interrupted, repeating it finishes it. */
 #include "broker/mirror/control/job_private.h"
 
+#include "broker/mirror/control/addresses.h"
 #include "broker/mirror/control/patterns.h"
 #include "broker/mirror/metadata/acl_names.h"
 #include "broker/source/source.h"
@@ -51,8 +52,10 @@ static enum esk_err check_settings(struct eski_mirror_job *job, struct esk_error
     struct esk_arena *arena = &job->operation->arena;
     enum esk_err err = check_patterns("topics", given->topics, error);
     err = err ? err : check_patterns("groups", given->groups, error);
-    err = err ? err : check_patterns("exclude_topics", job->operation->excluded_topics.added, error);
-    err = err ? err : check_patterns("exclude_groups", job->operation->excluded_groups.added, error);
+    err =
+        err ? err : check_patterns("exclude_topics", job->operation->excluded_topics.added, error);
+    err =
+        err ? err : check_patterns("exclude_groups", job->operation->excluded_groups.added, error);
     if (err == ESK_OK && given->bootstrap_servers.data != nullptr) {
         err = esk_source_check_servers(esk_arena_text(arena, given->bootstrap_servers), error);
     }
@@ -123,6 +126,28 @@ static enum esk_err merge_patterns(struct esk_slice old, struct esk_slice includ
     return ESK_OK;
 }
 
+static void overlay_addresses(const struct esk_catalogue_mirror_defined *given,
+                              struct esk_catalogue_mirror_defined *settings) {
+    settings->bootstrap_servers = given_or(given->bootstrap_servers, settings->bootstrap_servers);
+    settings->credentials = given_or(given->credentials, settings->credentials);
+    settings->schema_registry = given_or(given->schema_registry, settings->schema_registry);
+}
+
+static enum esk_err check_addresses(const struct eski_mirror_job *job,
+                                    const struct esk_catalogue_mirror_defined *old,
+                                    const struct esk_catalogue_mirror_defined *next,
+                                    struct esk_error *error) {
+    if (!esk_mirror_addresses_change(old, next)) {
+        return ESK_OK;
+    }
+    if (job->file_name == nullptr ||
+        !esk_slice_equal(next->credentials, esk_slice_text(job->file_name))) {
+        return esk_fail(error, ESK_ERR_UNAVAILABLE,
+                        "the mirror's credentials have changed meanwhile; try again");
+    }
+    return esk_mirror_addresses_check(old, next, &job->file, error);
+}
+
 static enum esk_err overlay(struct eski_mirror_job *job,
                             struct esk_catalogue_mirror_defined settings,
                             struct esk_catalogue_change *entry, struct esk_error *error) {
@@ -140,9 +165,11 @@ static enum esk_err overlay(struct eski_mirror_job *job,
     if (topics.size > 0 && !esk_slice_equal(topics, settings.topics) && given->topics.size > 0) {
         settings.phase = ESK_MIRROR_FOLLOWING;
     }
-    settings.bootstrap_servers = given_or(given->bootstrap_servers, settings.bootstrap_servers);
-    settings.credentials = given_or(given->credentials, settings.credentials);
-    settings.schema_registry = given_or(given->schema_registry, settings.schema_registry);
+    const struct esk_catalogue_mirror_defined old = settings;
+    overlay_addresses(given, &settings);
+    if (check_addresses(job, &old, &settings, error) != ESK_OK) {
+        return error->code;
+    }
     settings.topics = topics;
     settings.groups = esk_buffer_slice(&job->groups);
     settings.acls = operation->gives_acls ? given->acls : settings.acls;
@@ -187,6 +214,32 @@ static enum esk_err decide_configuration(struct esk_change *change,
     return overlay(job, mirror->settings, entry, error);
 }
 
+static void submit_definition(struct eski_mirror_job *job) {
+    /* A full disk must not prevent narrowing the patterns. */
+    job->change =
+        (struct esk_change){.decide = job->mirror_id == 0 ? decide_creation : decide_configuration,
+                            .done = end_with_change,
+                            .frees_room = job->mirror_id != 0};
+    esk_change_submit(job->shard, &job->change);
+}
+
+static void on_file_loaded(struct esk_mail *mail) {
+    struct eski_mirror_job *job = ESK_CONTAINER(mail, struct eski_mirror_job, loading);
+    if (job->file_error.code != ESK_OK) {
+        eski_mirror_job_end(job, job->file_error.code, &job->file_error);
+    } else {
+        submit_definition(job);
+    }
+}
+
+/* Runs on a helper thread. */
+static void load_file(struct esk_mail *mail) {
+    struct eski_mirror_job *job = ESK_CONTAINER(mail, struct eski_mirror_job, loading);
+    job->file_error.code = esk_source_credentials_load(&job->shard->broker->options, job->file_name,
+                                                       &job->file, &job->file_error);
+    eski_post(job->shard, mail, on_file_loaded);
+}
+
 void eski_mirror_define(struct eski_mirror_job *job) {
     struct esk_error error;
     enum esk_err err = check_settings(job, &error);
@@ -194,12 +247,19 @@ void eski_mirror_define(struct eski_mirror_job *job) {
         eski_mirror_job_end(job, err, &error);
         return;
     }
-    /* A full disk must not prevent narrowing the patterns. */
-    job->change =
-        (struct esk_change){.decide = job->mirror_id == 0 ? decide_creation : decide_configuration,
-                            .done = end_with_change,
-                            .frees_room = job->mirror_id != 0};
-    esk_change_submit(job->shard, &job->change);
+    const struct esk_mirror *mirror =
+        esk_mirrors_find_id(&job->shard->catalogue.mirrors, job->mirror_id);
+    const struct esk_catalogue_mirror_defined old =
+        mirror != nullptr ? mirror->settings : (struct esk_catalogue_mirror_defined){};
+    struct esk_catalogue_mirror_defined next = old;
+    overlay_addresses(&job->operation->settings, &next);
+    if (!esk_mirror_addresses_change(&old, &next)) {
+        submit_definition(job);
+        return;
+    }
+    job->file_name = esk_arena_text(&job->operation->arena, next.credentials);
+    job->loading.run = load_file;
+    esk_post(job->shard->broker->helpers, &job->loading);
 }
 
 /* --- Deleting --- */
