@@ -104,8 +104,8 @@ def restore(cluster, brokers, *options):
 
 
 def set_aside(broker):
-    """Returns the values in the segments of lost/, as the manual's command prints them."""
+    """Returns the values in the segments of lost/, including those of all transactions."""
     paths = sorted(broker.data_dir.glob("lost/*/*.segment"))
     lines = paths and broker.esk("admin", "read-segment", *map(str, paths), "--json",
-                                 check=False).stdout.splitlines()
+                                 "--isolation", "read_uncommitted", check=False).stdout.splitlines()
     return [json.loads(line)["value"] for line in lines]

@@ -3,6 +3,7 @@
  * that a node has set aside. */
 #include "esk/cli/nodes.h"
 #include "esk/commands/commands.h"
+#include "esk/commands/segment_transactions.h"
 #include "esk/output/listing.h"
 #include "esk/output/record_print.h"
 #include "esk/output/terminal.h"
@@ -18,6 +19,8 @@
 
 #define SEGMENT_HEADER_BYTES 4096 /* docs/internals/format-segment.md */
 #define SEGMENT_AT_GENERATION 16  /* The number of segments that have used the file (u64). */
+#define SEGMENT_AT_GROUP 24
+#define SEGMENT_AT_REVISION 44
 /* A journal's frames are described in docs/internals/format-journal.md. */
 #define FRAME_ALIGNMENT 4096
 #define FRAME_HEADER_BYTES 72
@@ -93,6 +96,42 @@ int esk_cluster_accept_loss(struct esk_session *session) {
 
 /* --- esk admin read-segment --- */
 
+struct reading {
+    struct esk_printer printer;
+    bool is_committed_only;
+    struct esk_segment_transactions transactions;
+    bool is_silent; /* This pass only finds the outcomes of transactions. */
+    uint32_t file_number;
+    bool is_damaged;
+    uint64_t aborted_count, undecided_count; /* The records that were left out. */
+};
+
+/* Returns whether a batch's records are printed, and counts them otherwise. */
+static bool is_shown(struct reading *reading, const struct esk_batch_header *header,
+                     enum esk_batch_outcome outcome) {
+    if (reading->is_silent || (header->attributes & ESK_BATCH_CONTROL) != 0) {
+        return false;
+    }
+    if (!reading->is_committed_only || outcome == ESK_BATCH_COMMITTED) {
+        return true;
+    }
+    *(outcome == ESK_BATCH_ABORTED ? &reading->aborted_count : &reading->undecided_count) +=
+        (uint32_t)header->record_count;
+    return false;
+}
+
+/* Compaction removes aborted records, and also the markers of the remaining ones. */
+static enum esk_batch_outcome outcome_at(struct reading *reading, struct esk_slice file, size_t at,
+                                         const struct esk_batch_header *header) {
+    if (esk_load_u32(file.data + SEGMENT_AT_REVISION) > 0) {
+        return ESK_BATCH_COMMITTED;
+    }
+    return esk_segment_transactions_take(&reading->transactions,
+                                         esk_load_u64(file.data + SEGMENT_AT_GROUP),
+                                         (uint64_t)reading->file_number << 40 | at, header,
+                                         esk_slice(file.data + at, header->size_bytes));
+}
+
 static bool print_records(struct esk_printer *printer, const struct esk_batch_header *header,
                           struct esk_slice records) {
     struct esk_record_iterator iterator = esk_record_iterator(records, header->record_count);
@@ -147,9 +186,9 @@ static bool may_be_zeroed(struct esk_slice file, size_t at) {
            file.size - at >= sizeof(zeros) && memcmp(file.data + at, zeros, sizeof(zeros)) == 0;
 }
 
-/* Prints a segment's intact batches up to the end mark, and reports the others in *is_damaged. */
-static int print_batches(struct esk_printer *printer, const char *path, struct esk_slice file,
-                         bool *is_damaged) {
+/* Prints a segment's intact batches up to the end mark, and reports the others. */
+static int print_batches(struct reading *reading, const char *path, struct esk_slice file) {
+    struct esk_printer *printer = &reading->printer;
     struct esk_buffer scratch = {0};
     int code = ESK_EXIT_DONE;
     struct esk_batch_header header;
@@ -162,7 +201,7 @@ static int print_batches(struct esk_printer *printer, const char *path, struct e
         if (is_end_mark && !may_be_zeroed(file, at)) {
             break;
         }
-        if (is_sound && (header.attributes & ESK_BATCH_CONTROL) == 0) {
+        if (is_sound && is_shown(reading, &header, outcome_at(reading, file, at, &header))) {
             is_sound =
                 esk_batch_records(esk_slice(file.data + at, header.size_bytes), &header,
                                   INFLATED_BYTES_MAX, &scratch, &records, nullptr) == ESK_OK &&
@@ -170,8 +209,8 @@ static int print_batches(struct esk_printer *printer, const char *path, struct e
         }
         code = esk_session_flush(printer->session);
         size_t next = is_intact ? at + header.size_bytes : pass_damage(file, at, next_offset);
-        if (!is_sound && !(is_end_mark && next == file.size)) {
-            *is_damaged = true;
+        if (!is_sound && !reading->is_silent && !(is_end_mark && next == file.size)) {
+            reading->is_damaged = true;
             (void)esk_print_error(ESK_EXIT_FAILED, "%s: the batch at byte %zu is damaged", path,
                                   at);
         }
@@ -183,8 +222,10 @@ static int print_batches(struct esk_printer *printer, const char *path, struct e
 }
 
 /* Prints each intact batch in a part of a journal. Its structure is ignored, because the file is
- * usually damaged. Batches of many partitions alternate, so their offsets have no order. */
-static int print_scattered_batches(struct esk_printer *printer, struct esk_slice file) {
+ * usually damaged. Batches of many partitions alternate, so their offsets have no order, and no
+ * marker can be matched with its records. */
+static int print_scattered_batches(struct reading *reading, struct esk_slice file) {
+    struct esk_printer *printer = &reading->printer;
     struct esk_buffer scratch = {0};
     int code = ESK_EXIT_DONE;
     for (size_t at = 0; code == ESK_EXIT_DONE && file.size - at >= ESK_BATCH_HEADER_BYTES;) {
@@ -195,7 +236,9 @@ static int print_scattered_batches(struct esk_printer *printer, struct esk_slice
             at++;
             continue;
         }
-        if ((header.attributes & ESK_BATCH_CONTROL) == 0 &&
+        const bool is_transactional = (header.attributes & ESK_BATCH_TRANSACTIONAL) != 0;
+        if (is_shown(reading, &header,
+                     is_transactional ? ESK_BATCH_UNDECIDED : ESK_BATCH_COMMITTED) &&
             esk_batch_records(esk_slice(file.data + at, header.size_bytes), &header,
                               INFLATED_BYTES_MAX, &scratch, &records, nullptr) == ESK_OK) {
             (void)print_records(printer, &header, records);
@@ -227,7 +270,7 @@ static size_t inflate_frame(const char *path, struct esk_slice file, size_t at,
     return used;
 }
 
-static int print_journal(struct esk_printer *printer, const char *path, struct esk_slice file) {
+static int print_journal(struct reading *reading, const char *path, struct esk_slice file) {
     struct esk_buffer content = {0};
     int code = ESK_EXIT_DONE;
     size_t printed = 0;
@@ -237,19 +280,19 @@ static int print_journal(struct esk_printer *printer, const char *path, struct e
         if (used == 0) {
             continue;
         }
-        code = print_scattered_batches(printer, esk_slice(file.data + printed, at - printed));
+        code = print_scattered_batches(reading, esk_slice(file.data + printed, at - printed));
         if (code == ESK_EXIT_DONE) {
-            code = print_scattered_batches(printer, esk_buffer_slice(&content));
+            code = print_scattered_batches(reading, esk_buffer_slice(&content));
         }
         printed = at + used;
     }
     esk_buffer_fini(&content);
     return code == ESK_EXIT_DONE ? print_scattered_batches(
-                                       printer, esk_slice(file.data + printed, file.size - printed))
+                                       reading, esk_slice(file.data + printed, file.size - printed))
                                  : code;
 }
 
-static int print_segment(struct esk_printer *printer, const char *path, bool *is_damaged) {
+static int print_segment(struct reading *reading, const char *path) {
     struct stat status;
     int descriptor = open(path, O_RDONLY | O_CLOEXEC);
     if (descriptor < 0) {
@@ -266,20 +309,44 @@ static int print_segment(struct esk_printer *printer, const char *path, bool *is
     }
     const struct esk_slice file = esk_slice(bytes, (size_t)status.st_size);
     const char *suffix = strrchr(path, '.');
-    int code = suffix != nullptr && strcmp(suffix, ".journal") == 0
-                   ? print_journal(printer, path, file)
-                   : print_batches(printer, path, file, is_damaged);
+    const bool is_journal = suffix != nullptr && strcmp(suffix, ".journal") == 0;
+    int code = !is_journal          ? print_batches(reading, path, file)
+               : reading->is_silent ? ESK_EXIT_DONE
+                                    : print_journal(reading, path, file);
     munmap(bytes, (size_t)status.st_size);
     return code;
 }
 
-int esk_admin_read_segment(struct esk_session *session) {
-    struct esk_printer printer;
-    bool is_damaged = false;
-    int code = esk_printer_init(&printer, session);
-    for (uint32_t i = 0; i < session->arguments->count && code == ESK_EXIT_DONE; i++) {
-        code = print_segment(&printer, session->arguments->arguments[i], &is_damaged);
+static int print_segments(struct reading *reading, const struct esk_arguments *arguments) {
+    int code = ESK_EXIT_DONE;
+    for (uint32_t i = 0; i < arguments->count && code == ESK_EXIT_DONE; i++) {
+        reading->file_number = i;
+        code = print_segment(reading, arguments->arguments[i]);
     }
-    esk_printer_fini(&printer);
-    return code == ESK_EXIT_DONE && is_damaged ? ESK_EXIT_FAILED : code;
+    esk_segment_transactions_rewind(&reading->transactions);
+    return code;
+}
+
+int esk_admin_read_segment(struct esk_session *session) {
+    const char *isolation = esk_arguments_value(session->arguments, "isolation")->text;
+    struct reading reading = {.is_committed_only = strcmp(isolation, "read_committed") == 0};
+    esk_segment_transactions_init(&reading.transactions);
+    int code = esk_printer_init(&reading.printer, session);
+    if (code == ESK_EXIT_DONE && reading.is_committed_only) {
+        reading.is_silent = true;
+        code = print_segments(&reading, session->arguments);
+        reading.is_silent = false;
+    }
+    code = code == ESK_EXIT_DONE ? print_segments(&reading, session->arguments) : code;
+    if (reading.aborted_count + reading.undecided_count > 0) {
+        (void)esk_print_error(ESK_EXIT_DONE,
+                              "records of transactions are left out: %" PRIu64
+                              " aborted, and %" PRIu64
+                              " whose outcome these files do not show; --isolation "
+                              "read_uncommitted prints them",
+                              reading.aborted_count, reading.undecided_count);
+    }
+    esk_segment_transactions_fini(&reading.transactions);
+    esk_printer_fini(&reading.printer);
+    return code == ESK_EXIT_DONE && reading.is_damaged ? ESK_EXIT_FAILED : code;
 }
