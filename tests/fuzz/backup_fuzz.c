@@ -36,9 +36,12 @@ static void read_archive(struct esk_slice bytes) {
     batches = (struct esk_batch_check){0};
 }
 
-/* Presents the input as the batches of a segment, and as its index. */
+/* Presents the input as the frames of a journal, the batches of a segment, and its index. */
 static void read_as_segment(struct esk_slice bytes) {
     const struct esk_archive_frame frames[] = {
+        {ESK_ARCHIVE_FILE, bytes.size + 9000,
+         esk_slice_text("journal/1-0/0000000000000001.journal")},
+        {ESK_ARCHIVE_DATA, 4096, bytes},
         {ESK_ARCHIVE_FILE, bytes.size, esk_slice_text("groups/1/00000000000000000000.index")},
         {ESK_ARCHIVE_DATA, 0, bytes},
         {ESK_ARCHIVE_FILE, bytes.size + 5000,

@@ -1,7 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """esk backup of nodes whose files were damaged while they ran."""
+import json
+import pathlib
+from collections.abc import Callable
+
 import pytest
 
+from harness.broker import Broker
 from harness.kafka_errors import Errors
 from harness.recovery import recover
 from harness.transactions import Producer
@@ -61,3 +66,18 @@ def test_a_damaged_batch_fails_the_backup_and_its_check(broker, data_root, numbe
     assert "damaged" in refusal_of(broker, file)
     assert "is partial" in broker.esk("backup", "--partial", file).stdout
     assert broker.esk("backup", "--check", file, check=False).returncode == 1
+
+
+@pytest.mark.parametrize("options", [(), ("--journal-compression", "on")])
+def test_the_check_finds_damage_at_the_end_of_an_active_segment(
+        make_broker: Callable[..., Broker], data_root: pathlib.Path,
+        options: tuple[str, ...]) -> None:
+    broker = make_broker(*options)
+    fill(broker.client())
+    broker.restart()
+    active = sorted(broker.data_dir.glob("groups/*/*.segment"))[1]
+    flip(active, 13)
+    broker.esk("backup", "--partial", data_root / "file")
+    checked = json.loads(broker.esk("backup", "--check", data_root / "file", "--json",
+                                    check=False).stdout)
+    assert checked["damaged_segments"] == [str(active.relative_to(broker.data_dir))]

@@ -9,6 +9,7 @@
 
 #define SEGMENT_HEADER_BYTES 4096
 #define OFFSET_DIGITS 20
+#define GROUP_DIGITS 16
 #define INDEX_AT_VERSION 8
 #define INDEX_AT_BYTES 40
 #define INDEX_AT_REVISION 60
@@ -101,6 +102,7 @@ static void end_file(struct esk_batch_check *check) {
     if (file->kind == ESKI_FILE_SEGMENT) {
         read_zeros(check, file->size);
     }
+    check->file.is_damaged |= file->batch_bytes < file->durable_bytes;
     if (file->is_damaged || is_cut_short(file, previous)) {
         esk_buffer_format(&check->damaged, "%s\n", file->path);
     } else if (is_cut_short(previous, file)) {
@@ -110,6 +112,18 @@ static void end_file(struct esk_batch_check *check) {
         check->previous = *file;
     }
     check->file = (struct eski_checked_file){0};
+}
+
+/* The checkpoint describes only a segment in the group's own folder, not one that is being copied.
+ */
+static uint64_t durable_bytes(const struct esk_batch_check *check, const char *name) {
+    const size_t folder_size = strlen("groups/") + GROUP_DIGITS + 1;
+    if ((size_t)(name - check->file.path) < folder_size ||
+        strncmp(name - folder_size, "groups/", strlen("groups/")) != 0) {
+        return 0;
+    }
+    const uint64_t group_id = strtoull(name - GROUP_DIGITS - 1, nullptr, 16);
+    return esk_archive_checkpoints_bytes(&check->checkpoints, group_id, check->next_offset);
 }
 
 static void begin_file(struct esk_batch_check *check, const struct esk_archive_frame *frame) {
@@ -129,9 +143,13 @@ static void begin_file(struct esk_batch_check *check, const struct esk_archive_f
     file->size = frame->number;
     check->head_size = 0;
     check->next_offset = strtoull(name, nullptr, 10);
+    if (file->kind == ESKI_FILE_SEGMENT && file->revision == 0) {
+        file->durable_bytes = durable_bytes(check, name);
+    }
 }
 
 void esk_batch_check_frame(struct esk_batch_check *check, const struct esk_archive_frame *frame) {
+    esk_archive_checkpoints_frame(&check->checkpoints, frame);
     if (frame->kind != ESK_ARCHIVE_DATA) {
         end_file(check);
     }
@@ -147,4 +165,5 @@ void esk_batch_check_frame(struct esk_batch_check *check, const struct esk_archi
 
 void esk_batch_check_fini(struct esk_batch_check *check) {
     esk_buffer_fini(&check->damaged);
+    esk_archive_checkpoints_fini(&check->checkpoints);
 }

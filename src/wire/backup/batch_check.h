@@ -3,12 +3,12 @@
  * checksums cover only what happened after the broker read its files.
  *
  * A segment's batches may be followed by stale bytes. A bad batch is therefore damage only if the
- * segment's index counts its bytes, or if an intact batch follows it. The functions do no I/O, and
- * keep no batch in memory. */
+ * segment's index or checkpoint counts its bytes, or if an intact batch follows it. The functions
+ * do no I/O, and keep no batch in memory. */
 #pragma once
 
 #include "model/record_batch.h"
-#include "wire/backup/archive.h"
+#include "wire/backup/checkpoints.h"
 
 /* A zeroed struct is ready for the first frame. */
 struct esk_batch_check {
@@ -20,9 +20,11 @@ struct esk_batch_check {
         size_t stem_size; /* The path up to the end of the base offset. */
         uint32_t revision;
         uint64_t size, position;
-        uint64_t batch_bytes; /* What an index states, or how far a segment is intact. */
+        uint64_t batch_bytes;   /* What an index states, or how far a segment is intact. */
+        uint64_t durable_bytes; /* What the journal states for an active segment, or 0. */
         bool has_bad_batch, is_damaged, is_finished;
     } file, previous; /* A segment and its index are neighbours, in either order. */
+    struct esk_archive_checkpoints checkpoints;
     uint8_t head[ESK_BATCH_HEADER_BYTES];
     size_t head_size;
     uint64_t left_bytes; /* Of the current batch, after its header. */
