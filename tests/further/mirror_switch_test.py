@@ -146,7 +146,7 @@ def test_the_first_key_claims_a_copied_group(source, make_broker):
 def test_a_returned_primary_takes_its_topics_back(source, broker, client):
     create(broker, source)
     catch_up(broker)
-    broker.esk("mirror", "failover", "prod")
+    broker.esk("mirror", "failover", "prod", "--force")
     source.client().produce("orders", "lost")
     offset = client.produce("orders", "new")[0]["offset"]
     commit(broker.kafka(), "billing", {0: offset})

@@ -169,7 +169,8 @@ def switch_to_mirror(run, log):
     action = run.random.choice(["promote", "failover"])
     # The readers abandon their share groups, in which finished jobs may follow a leased one.
     refusal = "finished jobs here" if action == "promote" else None
-    if run.standby.call("POST", f"{MIRROR}/{action}", {}, may_refuse=refusal) is None:
+    if run.standby.call("POST", f"{MIRROR}/{action}", {"force": action == "failover"},
+                        may_refuse=refusal) is None:
         run.standby.call("POST", f"{MIRROR}/promote", {"force": True})
     run.site.close()
     run.site, run.standby = run.standby, None

@@ -402,7 +402,7 @@ def test_a_rehearsal_touches_neither_its_original_nor_the_source_of_a_mirror(
     assert "is a rehearsal" in brokers[0].esk("tier", "claim", check=False).stderr
     fill(trial, 100, 108)
     brokers[0].esk("topic", "delete", "t")
-    brokers[0].esk("mirror", "failover", "prod", "--yes")
+    brokers[0].esk("mirror", "failover", "prod", "--yes", "--force")
     trial.produce("orders", "rehearsed")
 
     source.client().produce("orders", "f")

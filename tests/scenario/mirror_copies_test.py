@@ -159,7 +159,7 @@ def test_a_lost_registry_costs_no_schema(source, target, broker, tmp_path, query
         allow_addresses(tmp_path / "reader", source.broker.door("kafka"), url)
         mirror.change(schema_registry=url)
         mirror.await_warning(words)
-    assert mirror.act(f"failover{query}").status == 200
+    assert mirror.act(f"failover{query}", force=True).status == 200
     assert registry_of(target) == registry_of(source)
     assert register(target, "own", "O").json["id"] == next_id
 

@@ -11,7 +11,7 @@ from mirror_rights_test import readable, stored
 
 from harness.access import Admin
 from harness.kafka import batch
-from harness.mirrors import Mirror, by_kind, make_source
+from harness.mirrors import Mirror, allow_addresses, by_kind, make_source
 from harness.waiting import until
 
 source, target = mirror_copies_test.source, mirror_copies_test.target
@@ -125,7 +125,7 @@ def test_an_id_that_means_another_schema_here_blocks_only_its_topics(source, tar
         assert answer.status == 409 and words in answer.error, answer
     mirror.promote("orders", "plain", "names", "local")
     mirror.promote("forced", force=True)
-    assert mirror.act("failover").status == 200
+    assert mirror.act("failover", force=True).status == 200
 
 
 def test_a_queue_without_a_position_gets_its_settings(source, target):
@@ -184,13 +184,14 @@ def test_unreadable_denials_block_a_promotion_but_no_fail_over(source, target, t
     secret = source.add_user("mirror", "read:*").secret
     (tmp_path / "reader").write_text("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"
                                      f"sasl.username=mirror\nsasl.password={secret}\n")
+    allow_addresses(tmp_path / "reader", source.broker.door("kafka"))
     source.http.produce("orders", "a")
     mirror = follow(source, target)
     mirror.await_copy("orders", [1])
     assert "DENYs cannot be read" in mirror.act("promote").error
     assert any("no position yet cannot be listed" in text
                for text in mirror.promote(dry_run=True)["warnings"])
-    assert mirror.act("failover").status == 200
+    assert mirror.act("failover", force=True).status == 200
 
 
 def test_a_second_source_of_one_name_fails(broker, make_broker, make_cluster):

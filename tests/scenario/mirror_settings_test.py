@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A change of a mirror's settings exposes neither an excluded topic nor a secret."""
+"""An operator's slip exposes no excluded topic and no secret, and hides no silent source."""
 import pathlib
+import signal
 from collections.abc import Callable
 
 from harness.access import Admin
 from harness.broker import Broker
 from harness.mirrors import Mirror
+from harness.waiting import until
 
 
 def test_an_exclusion_stays_until_it_is_removed(make_broker: Callable[..., Broker]) -> None:
@@ -18,7 +20,7 @@ def test_an_exclusion_stays_until_it_is_removed(make_broker: Callable[..., Broke
     def configure(*options: str) -> tuple[list[str], list[str]]:
         target.esk("mirror", "config", "prod", *options)
         settings = client.get(mirror.path).json
-        return settings["exclude_topics"], settings["exclude_groups"]
+        return settings.get("exclude_topics", []), settings["exclude_groups"]
 
     for _ in range(2):
         assert configure("--exclude-topic", "logs", "--exclude-group", "b") == (
@@ -57,3 +59,22 @@ def test_a_secret_goes_only_to_named_or_stored_addresses(make_broker: Callable[.
     (tmp_path / "reader").write_text(f"{secrets}schema.registry.url={registry}/path\n")
     mirror.await_copy("orders", [0])
     mirror.change(bootstrap_servers=kafka, schema_registry=f"{registry}/path")
+
+
+def test_a_source_that_hangs_does_not_prevent_a_fail_over(
+        make_broker: Callable[..., Broker]) -> None:
+    source, target = make_broker(), make_broker()
+    source.client().create_topic("orders")
+    mirror = Mirror(target.client(), source.door("kafka"))
+    mirror.await_copy("orders", [0])
+    source.process.send_signal(signal.SIGSTOP)
+    try:
+        assert mirror.act("failover").status == 200
+    finally:
+        source.process.send_signal(signal.SIGCONT)
+
+
+def test_the_status_of_a_mirror_that_never_copied_is_a_failure(broker: Broker) -> None:
+    Mirror(broker.client(), broker.address)  # This is not a port for Kafka's clients.
+    until(lambda: "nothing is being copied" in broker.esk("mirror", "status", "prod",
+                                                          check=False).stderr)

@@ -61,7 +61,8 @@ def test_only_admins_use_mirrors_and_changes_are_audited(source, make_broker):
     for operation, *request in [
         ("create", "POST", "/admin/mirrors", body), (None, "GET", "/admin/mirrors"),
         (None, "GET", PATH), ("put", "PUT", PATH, {}), (None, "POST", f"{PATH}/verify", {}),
-        ("failover", "POST", f"{PATH}/failover", {}), ("promote", "POST", f"{PATH}/promote", {}),
+        ("failover", "POST", f"{PATH}/failover", {"force": True}),
+        ("promote", "POST", f"{PATH}/promote", {}),
         ("delete", "DELETE", PATH),
     ]:
         assert user.request(*request).status == 403
@@ -115,7 +116,7 @@ def test_topics_follow_the_source_s_effective_settings_and_partitions(source, br
         "retention_ms": 7777777, "min_insync_replicas": 3}.items()
     assert (client.values("orders"), client.values("orders", 1)) == (list("abcde"), ["f"])
 
-    assert client.post(f"{PATH}/failover", {"topics": ["orders"]}).status == 200
+    assert client.post(f"{PATH}/failover", {"topics": ["orders"], "force": True}).status == 200
     assert client.delete(PATH).status == 409
     broker.esk("mirror", "delete", "prod", "--delete-topics")
     broker.restart()
@@ -211,7 +212,11 @@ def test_a_fail_over_needs_no_source_and_leaves_a_gap(source, broker, client):
     commit(source.kafka(), "billing", {0: 3})
     create(broker, source)
     catch_up(broker)
+    broker.esk("mirror", "status", "prod")
+    assert "still answers" in broker.esk("mirror", "failover", "prod", check=False).stderr
+    assert not is_writable(client, "orders")
     source.stop()
+    until(lambda: "not being copied" in broker.esk("mirror", "status", "prod", check=False).stderr)
     broker.esk("mirror", "failover", "prod", "other", "--no-gap")
     assert client.produce("other", "new")[0]["offset"] == 0
     assert not is_writable(client, "orders")

@@ -9,7 +9,6 @@
 #include "esk/output/terminal.h"
 
 #include <inttypes.h>
-#include <stdcountof.h>
 #include <stdlib.h>
 
 #define POLL_MS 200
@@ -182,15 +181,36 @@ static int await_copy(struct esk_session *session, const char *path, struct esk_
     return code;
 }
 
-static int require_free_names(const struct esk_json_value *status) {
+static bool has_warning(const struct esk_json_value *status, const char *kind) {
     struct esk_json_iterator groups = esk_json_field_elements(status, "warning_groups");
     for (struct esk_json_value group; esk_json_next_element(&groups, &group);) {
-        if (esk_slice_equal(esk_json_field_text(&group, "kind"), esk_slice_text("name_taken"))) {
-            return esk_print_error(ESK_EXIT_FAILED,
-                                   "the copy lacks topics whose names are taken here");
+        if (esk_slice_equal(esk_json_field_text(&group, "kind"), esk_slice_text(kind))) {
+            return true;
         }
     }
-    return ESK_EXIT_DONE;
+    return false;
+}
+
+static int require_free_names(const struct esk_json_value *status) {
+    return has_warning(status, "name_taken")
+               ? esk_print_error(ESK_EXIT_FAILED,
+                                 "the copy lacks topics whose names are taken here")
+               : ESK_EXIT_DONE;
+}
+
+/* A mirror that has never reached its source has no partition that could show the error. */
+static int require_copying(const struct esk_json_value *status) {
+    struct esk_json_iterator rows = esk_json_field_elements(status, "partitions");
+    bool has_partitions = false;
+    for (struct esk_json_value row; esk_json_next_element(&rows, &row); has_partitions = true) {
+        if (has_state(&row, "following") && esk_json_field_text(&row, "error").size > 0) {
+            return esk_print_error(ESK_EXIT_FAILED,
+                                   "a partition is not being copied; the column ERROR says why");
+        }
+    }
+    return !has_partitions && has_warning(status, "error")
+               ? esk_print_error(ESK_EXIT_FAILED, "nothing is being copied; the warnings say why")
+               : ESK_EXIT_DONE;
 }
 
 int esk_mirror_status(struct esk_session *session) {
@@ -201,8 +221,9 @@ int esk_mirror_status(struct esk_session *session) {
                    : esk_session_get(session, path, &root);
     free(path);
     code = code ? code : print_status(session, &root);
-    return code || !esk_arguments_given(session->arguments, "wait") ? code
-                                                                    : require_free_names(&root);
+    return code                                              ? code
+           : esk_arguments_given(session->arguments, "wait") ? require_free_names(&root)
+                                                             : require_copying(&root);
 }
 
 /* Posts the command's topics and, unless it is empty, `text` as `field`. */
@@ -224,12 +245,13 @@ static int post_action(struct esk_session *session, struct esk_retry *retry, con
         esk_json_write_key(&writer, field);
         esk_json_write_string(&writer, text);
     }
-    static const char *const flags[][2] = {{"dry-run", "dry_run"}, {"force", "force"}};
-    for (size_t i = 0; strcmp(action, "/promote") == 0 && i < countof(flags); i++) {
-        if (esk_arguments_given(arguments, flags[i][0])) {
-            esk_json_write_key(&writer, flags[i][1]);
-            esk_json_write_bool(&writer, true);
-        }
+    if (strcmp(action, "/promote") == 0 && esk_arguments_given(arguments, "dry-run")) {
+        esk_json_write_key(&writer, "dry_run");
+        esk_json_write_bool(&writer, true);
+    }
+    if (strcmp(action, "/verify") != 0 && esk_arguments_given(arguments, "force")) {
+        esk_json_write_key(&writer, "force");
+        esk_json_write_bool(&writer, true);
     }
     esk_json_close_object(&writer);
     char *path = esk_path("/admin/mirrors/", arguments->arguments[0], action);
@@ -364,6 +386,6 @@ int esk_mirror_failover(struct esk_session *session) {
     const char *action =
         esk_arguments_given(session->arguments, "no-gap") ? "/failover?no_gap=true" : "/failover";
     int code = esk_confirm(session, "Records that are not copied yet will be missing here. "
-                                    "Make the topics writable without asking the source?");
+                                    "Make the topics writable as they are?");
     return code ? code : switch_topics(session, action, "");
 }

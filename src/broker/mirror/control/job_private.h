@@ -34,6 +34,8 @@ void eski_mirror_job_end(struct eski_mirror_job *job, enum esk_err err,
                          const struct esk_error *error);
 /* Lists the chosen topics in the job's table. On failure, ends the job and returns false. */
 bool eski_mirror_job_list(struct eski_mirror_job *job);
+/* Completes a fail-over with the mirror's status, once its partitions accept writes. */
+void eski_mirror_job_report(struct eski_mirror_job *job);
 
 void eski_mirror_define(struct eski_mirror_job *job);
 void eski_mirror_delete(struct eski_mirror_job *job);

@@ -182,24 +182,6 @@ void eski_mirror_promote(struct eski_mirror_job *job) {
     call_leader(job, ESK_MIRROR_REQUEST_PROMOTION);
 }
 
-static void failed_over(struct esk_change *change, enum esk_err err) {
-    struct eski_mirror_job *job = ESK_CONTAINER(change, struct eski_mirror_job, fail_over.change);
-    if (err != ESK_OK) {
-        eski_mirror_job_end(job, err, &change->error);
-    } else {
-        call_leader(job, ESK_MIRROR_REQUEST_REPORT);
-    }
-}
-
-void eski_mirror_fail_over(struct eski_mirror_job *job) {
-    if (eski_mirror_job_list(job)) {
-        job->fail_over = (struct eski_mirror_switch){.change.done = failed_over,
-                                                     .mirror_id = job->mirror_id,
-                                                     .phase = job->operation->has_no_gap
-                                                                  ? ESK_MIRROR_FAILED_OVER_NO_GAP
-                                                                  : ESK_MIRROR_FAILED_OVER,
-                                                     .is_whole = job->operation->topics.size == 0,
-                                                     .table = &job->table};
-        eski_mirror_switch_submit(&job->fail_over);
-    }
+void eski_mirror_job_report(struct eski_mirror_job *job) {
+    call_leader(job, ESK_MIRROR_REQUEST_REPORT);
 }

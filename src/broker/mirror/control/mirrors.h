@@ -77,7 +77,7 @@ struct esk_mirror_operation {
     struct esk_slice topics;
     enum esk_mirror_offsets offsets;
     bool has_no_gap, deletes_topics;
-    bool is_dry_run, is_forced;      /* For promote. */
+    bool is_dry_run, is_forced;      /* For promote; a fail-over can be forced too. */
     bool refreshes;                  /* For describe: a metadata round runs first. */
     struct esk_mirror_cursor cursor; /* Input and output of verify. */
     void (*done)(struct esk_mirror_operation *operation, enum esk_err err);

@@ -244,5 +244,6 @@ enum esk_err eski_mirror_failover_read(struct esk_request *request,
                                        const struct esk_json_value *body, struct esk_error *error) {
     enum esk_err err =
         read_target(request, "no_gap", &eski_mirror_operation(request)->has_no_gap, error);
+    err = err ? err : read_flag(body, "force", &eski_mirror_operation(request)->is_forced, error);
     return err ? err : read_action(request, body, nullptr, nullptr, error);
 }
