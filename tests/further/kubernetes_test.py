@@ -171,7 +171,7 @@ def test_an_application_logs_in_after_one_install(release):
 def test_pods_stop_one_at_a_time_unless_all_are_allowed_to(release):
     release.install()
     release.fill()
-    release.esk("cluster may-stop --wait")
+    release.esk("cluster may-stop 1 --wait")
     release.run("kubectl delete pod esker-1 esker-2 --wait=false")
     release.settle()
     events = re.findall(r'"event":"node-(dead|alive)"', release.run("kubectl logs esker-0"))

@@ -9,10 +9,12 @@ import secrets
 import ssl
 import subprocess
 import time
+from collections.abc import Callable
 
 from harness.broker import esk_binary
 from harness.certificates import Authority
 from harness.clock import set_clock
+from harness.cluster import Cluster
 from harness.maintenance import await_ready
 from harness.waiting import until
 
@@ -21,7 +23,7 @@ RESERVE = "/cluster/may-stop/reservation"
 
 def await_permission(*brokers):
     for broker in brokers:
-        broker.esk("cluster", "may-stop", "--wait")
+        broker.esk("cluster", "may-stop", str(broker.node), "--wait")
 
 
 def test_one_node_has_the_reservation_until_it_is_back(cluster):
@@ -43,6 +45,18 @@ def test_one_node_has_the_reservation_until_it_is_back(cluster):
     other.esk("cluster", "may-stop", "--reserve", "--max-wait=50s")  # This is below the bound.
     assert holder.client().post(RESERVE).status == 503
     assert other.esk("cluster", "may-stop", "1", "--reserve", check=False).returncode == 2
+
+
+def test_a_caller_that_waits_gets_the_reservation(cluster: Cluster) -> None:
+    await_permission(*cluster)
+    assert cluster[1].esk("cluster", "may-stop", "--wait").stdout == "the node may stop\n"
+    assert cluster[2].esk("cluster", "may-stop", "--max-wait=1ms", check=False).returncode == 1
+
+
+def test_a_caller_without_the_right_to_reserve_only_asks(
+        make_cluster: Callable[..., Cluster]) -> None:
+    for broker in make_cluster(3, "--auth=required"):
+        broker.esk("cluster", "may-stop", "--brief", "--max-wait=30s")
 
 
 def test_a_reservation_ends_after_a_minute(cluster, monkeypatch):

@@ -22,6 +22,7 @@ struct question {
     const char *yes, *no;
     bool awaits_start; /* --wait also waits for a node that has never responded. */
     bool ignores_unavoidable, reserves;
+    bool may_reserve;       /* A yes becomes a reservation, unless the caller lacks the right. */
     uint64_t node;          /* 0 for the node that responds. */
     const char *while_name; /* If not nullptr, a wait lasts only as long as this name in DNS. */
 };
@@ -72,7 +73,8 @@ static int ask_once(struct esk_session *session, const struct question *question
 
 /* Turns a yes into a reservation, or else into a no. A refused login thus ends the command only
  * when the node may stop, which matters to a hook whose exit code is ignored. */
-static int reserve(struct esk_session *session, struct answer *answer) {
+static int reserve(struct esk_session *session, const struct question *question,
+                   struct answer *answer) {
     bool was_sent;
     *answer = (struct answer){.may_change = true};
     /* The wait may have outlasted the cluster key's token, and the node would audit a refusal. */
@@ -83,6 +85,10 @@ static int reserve(struct esk_session *session, struct answer *answer) {
         answer->may_change = answer->err != ESK_ERR_FORBIDDEN;
         return ESK_EXIT_DONE;
     }
+    const int status = session->client.answer.status;
+    if (!question->reserves && (status == 200 || status == 401 || status == 403)) {
+        return ask_once(session, question, answer); /* Its response lists the partitions. */
+    }
     *answer = (struct answer){.is_yes = true};
     return esk_session_read(session, &session->client.answer, &answer->root);
 }
@@ -90,8 +96,9 @@ static int reserve(struct esk_session *session, struct answer *answer) {
 static int ask_and_reserve(struct esk_session *session, const struct question *question,
                            struct answer *answer) {
     int code = ask_once(session, question, answer);
-    return code == ESK_EXIT_DONE && answer->is_yes && question->reserves ? reserve(session, answer)
-                                                                         : code;
+    return code == ESK_EXIT_DONE && answer->is_yes && (question->reserves || question->may_reserve)
+               ? reserve(session, question, answer)
+               : code;
 }
 
 static void print_partitions(struct esk_buffer *out, const struct question *question,
@@ -211,6 +218,9 @@ int esk_cluster_may_stop(struct esk_session *session) {
                                     esk_arguments_given(arguments, "ignore-unavoidable")};
     int code = ESK_EXIT_DONE;
     if (arguments->count == 0) {
+        /* A caller that waits is about to stop the node. */
+        question.may_reserve =
+            esk_arguments_given(arguments, "wait") || esk_arguments_given(arguments, "max-wait");
         code = require_one_server(session);
     } else if (question.reserves || esk_arguments_given(arguments, "brief")) {
         code = esk_print_error(ESK_EXIT_USAGE, "--%s takes no NODE; name the node in --server",
