@@ -63,7 +63,7 @@ def header(families):
     for family in families:
         prefix = f"esk_{family['name']}"
         upper = f"ESK_{family['name'].upper()}"
-        out += [f"enum {prefix}_kind {{"]
+        out += [f"enum {prefix}_kind : uint8_t {{"]
         out += [f"    {upper}_{k['name'].upper()} = {k['kind']}," for k in family["entry_kind"]]
         out += ["};", f"extern const struct esk_kind_rules {prefix}_kinds[256];", ""]
         out += part_labels(family)
@@ -144,10 +144,10 @@ def source(families):
                 f"enum esk_err {prefix}_decode(struct esk_slice payload,",
                 f"    struct {prefix}_change *change, struct esk_error *error) {{",
                 "    struct esk_reader reader = esk_reader(payload);",
-                "    uint8_t kind = esk_read_u8(&reader);",
+                f"    enum {prefix}_kind kind = esk_read_u8(&reader);",
                 "    uint8_t version = esk_read_u8(&reader);",
                 "    bool known = false;",
-                f"    change->kind = (enum {prefix}_kind)kind;",
+                "    change->kind = kind;",
                 "    switch (kind) {"]
         for kind in family["entry_kind"]:
             out += decode_case(family, kind)

@@ -23,10 +23,12 @@ enum esk_setting_id {{
 {ids}    ESK_SETTING_COUNT,
 }};
 
+enum esk_mirror_phase : uint8_t; /* Defined in model/topic_config.h. */
+
 /* The settings that have an effect. Plain data. */
 struct esk_topic_config {{
     uint64_t given; /* ESK_SETTING_BIT of those that were set; the others have their default */
-{fields}    uint8_t mirror_phase; /* enum esk_mirror_phase, which the catalogue sets */
+{fields}    enum esk_mirror_phase mirror_phase; /* which the catalogue sets */
     bool adopts_partitioner; /* as in struct esk_setting_values */
 }};
 """

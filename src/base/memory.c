@@ -54,6 +54,10 @@ void *esk_realloc(void *old, size_t size) {
     return memory;
 }
 
+void esk_pointer_free(const void *address) {
+    free(*(void *const *)address);
+}
+
 void esk_memory_trim(void) {
     malloc_trim(0);
 }

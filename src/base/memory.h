@@ -29,6 +29,16 @@ char *esk_text_copy(const char *text); /* The caller frees the result with free(
 [[gnu::format(printf, 1, 2)]]
 char *esk_text_format(const char *format, ...);
 
+/* These prefixes of a local's declaration release the local when its scope ends, after the
+ * function's result is computed. Locals are released in reverse order. Initialize the local in its
+ * declaration, and never jump past that with goto, case or longjmp (as cmocka's assertions do).
+ *
+ *     ESK_CLEANUP(esk_buffer_fini) struct esk_buffer text = {0};
+ *     ESK_CLEANUP_FREE char *path = esk_text_format("%s/lock", folder); */
+#define ESK_CLEANUP(release) [[gnu::cleanup(release)]]
+#define ESK_CLEANUP_FREE ESK_CLEANUP(esk_pointer_free)
+void esk_pointer_free(const void *address); /* Frees the pointer that is stored at `address`. */
+
 #define ESK_ARENA_ALIGNMENT ((size_t)16)
 /* Under the address sanitizer, a poisoned gap of its own size follows each allocation in an arena.
  * The gaps do not count as the arena's bytes, so limits are the same in every build. */

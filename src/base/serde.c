@@ -29,6 +29,11 @@ uint64_t esk_serde_number(struct esk_serde *serde, uint64_t value) {
     return value;
 }
 
+uint8_t esk_serde_byte(struct esk_serde *serde) {
+    const uint64_t number = read_number(&serde->in);
+    return esk_serde_require(serde, number <= UINT8_MAX) ? (uint8_t)number : 0;
+}
+
 void esk_serde_view(struct esk_serde *serde, struct esk_slice *bytes) {
     if (esk_serde_is_decoding(serde)) {
         uint64_t size = read_number(&serde->in);

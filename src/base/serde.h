@@ -26,10 +26,15 @@ bool esk_serde_require(struct esk_serde *serde, bool holds);
 
 /* When encoding, writes and returns `value`. When decoding, returns the decoded number. */
 uint64_t esk_serde_number(struct esk_serde *serde, uint64_t value);
+/* Decodes a number, and fails if it exceeds 255. */
+uint8_t esk_serde_byte(struct esk_serde *serde);
 /* Encodes or decodes a field of any integer, bool or enum type. Encoding does not modify the
- * field. */
+ * field. For a uint8_t or an enum of that type, decoding fails if the number does not fit, because
+ * its lowest byte could pass for a valid kind. */
 #define ESK_SERDE(serde, field)                                                                    \
-    (esk_serde_is_decoding(serde) ? (void)((field) = (typeof(field))esk_serde_number(serde, 0))    \
+    (esk_serde_is_decoding(serde) ? (void)((field) = (typeof(field))_Generic((field),              \
+                                               uint8_t: esk_serde_byte(serde),                     \
+                                               default: esk_serde_number(serde, 0)))               \
                                   : (void)esk_serde_number(serde, (uint64_t)(field)))
 
 /* Encodes or decodes bytes. Decoding copies them to the arena. A nullptr slice decodes as nullptr.

@@ -3,6 +3,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 
 #include <cmocka.h>
 
@@ -63,11 +64,27 @@ static void bounds_counts_and_codes(void **) {
     assert_true(serde.in.failed);
 }
 
+static void a_kind_that_does_not_fit_its_type_fails_to_decode(void **) {
+    enum shape : uint8_t { CIRCLE = 1 } shape = 0;
+    const int64_t numbers[] = {CIRCLE, UINT8_MAX, 256 + CIRCLE, CIRCLE - 256};
+    for (size_t i = 0; i < countof(numbers); i++) {
+        struct esk_buffer out = {0};
+        esk_buffer_varint(&out, numbers[i]);
+        struct esk_serde serde = {.in = esk_reader(esk_buffer_slice(&out))};
+        ESK_SERDE(&serde, shape);
+        const bool fits = numbers[i] == (uint8_t)numbers[i];
+        assert_int_equal(serde.in.failed, !fits);
+        assert_int_equal(shape, fits ? numbers[i] : 0);
+        esk_buffer_fini(&out);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(encodes_to_fixed_bytes),
         cmocka_unit_test(truncated_input_fails_to_decode),
         cmocka_unit_test(bounds_counts_and_codes),
+        cmocka_unit_test(a_kind_that_does_not_fit_its_type_fails_to_decode),
     };
     return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

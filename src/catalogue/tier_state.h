@@ -9,7 +9,7 @@
 #include "model/uuid.h"
 
 /* The values of this enum and the next are stored on disk. */
-enum esk_tier_phase {
+enum esk_tier_phase : uint8_t {
     ESK_TIER_STATE_OWN,
     /* A restore from the second uuid in `clusters` is running. Topics are hidden and cannot be
      * created. */
@@ -19,7 +19,7 @@ enum esk_tier_phase {
     ESK_TIER_STATE_BORROWED,
 };
 
-enum esk_tier_topic_stage {
+enum esk_tier_topic_stage : uint8_t {
     ESK_TIERED_TOPIC_NONE, /* Removes the row. */
     /* An uploaded catalogue copy lists the topic, so the topic's segments may be uploaded. */
     ESK_TIERED_TOPIC_LISTED,

@@ -51,7 +51,8 @@ struct esk_consumer {
 
 /* Returns a query with the member's group, id, generation and topics. The opcode determines which
  * fields are encoded. */
-struct esk_es01_query eski_consumer_query(const struct esk_consumer *consumer, uint8_t opcode);
+struct esk_es01_query eski_consumer_query(const struct esk_consumer *consumer,
+                                          enum esk_es01_opcode opcode);
 /* Returns ESK_CLIENT_OK in place of the error for a deleted topic, as long as the member has other
  * topics. The next heartbeat, which is then due, takes that topic out of the subscription. */
 enum esk_client_code eski_consumer_excuse(struct esk_consumer *consumer, enum esk_client_code code);

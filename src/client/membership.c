@@ -20,7 +20,8 @@
 #define LEAVE_MS 1000
 #define NOT_FOUND_PAUSE_MS 20 /* The nodes do not all learn of a deletion at once. */
 
-struct esk_es01_query eski_consumer_query(const struct esk_consumer *consumer, uint8_t opcode) {
+struct esk_es01_query eski_consumer_query(const struct esk_consumer *consumer,
+                                          enum esk_es01_opcode opcode) {
     struct esk_es01_query query = {
         .opcode = opcode,
         .topic_count = consumer->topic_count,

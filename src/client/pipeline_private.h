@@ -32,7 +32,7 @@ struct eski_slot {
     struct esk_link link;
     uint32_t index;
     uint16_t generation; /* Counts the slot's reuses, so that a stale response is recognised. */
-    uint8_t opcode;
+    enum esk_es01_opcode opcode;
     bool is_sent;
     bool is_sequenced; /* A produce with sequence numbers, so the broker deduplicates a retry. */
     /* The connection was lost before the response, so the broker may have executed the request. */

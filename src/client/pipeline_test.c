@@ -230,8 +230,8 @@ static void sequences_of_the_program_are_sent_again(void **) {
 /* --- invalid responses --- */
 
 struct odd {
-    uint8_t opcode;  /* The response's opcode. */
-    uint32_t id_xor; /* XORed into the response's request id. */
+    enum esk_es01_opcode opcode; /* The response's opcode. */
+    uint32_t id_xor;             /* XORed into the response's request id. */
     const void *payload;
     size_t size;
 };

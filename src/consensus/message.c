@@ -33,7 +33,7 @@ static uint64_t read_between(struct esk_reader *reader, uint64_t least, uint64_t
 }
 
 void esk_raft_message_read(struct esk_reader *reader, struct esk_raft_message *message) {
-    uint8_t kind = esk_read_u8(reader);
+    enum esk_raft_kind kind = esk_read_u8(reader);
     uint8_t flags = esk_read_u8(reader);
     reader->failed |= kind < ESK_RAFT_APPEND || kind > ESK_RAFT_TIMEOUT_NOW;
     reader->failed |= flags > (REJECTS | TAKES_OVER);

@@ -5,16 +5,17 @@
 
 #include "model/raft_group_state.h"
 
-enum esk_raft_kind { /* These values are sent between nodes; never reuse a number. */
-                     ESK_RAFT_APPEND = 1,
-                     ESK_RAFT_APPEND_RESPONSE = 2,
-                     ESK_RAFT_HEARTBEAT = 3,
-                     ESK_RAFT_HEARTBEAT_RESPONSE = 4,
-                     ESK_RAFT_PRE_VOTE = 5,
-                     ESK_RAFT_PRE_VOTE_RESPONSE = 6,
-                     ESK_RAFT_VOTE = 7,
-                     ESK_RAFT_VOTE_RESPONSE = 8,
-                     ESK_RAFT_TIMEOUT_NOW = 9,
+/* These values are sent between nodes; never reuse a number. */
+enum esk_raft_kind : uint8_t {
+    ESK_RAFT_APPEND = 1,
+    ESK_RAFT_APPEND_RESPONSE = 2,
+    ESK_RAFT_HEARTBEAT = 3,
+    ESK_RAFT_HEARTBEAT_RESPONSE = 4,
+    ESK_RAFT_PRE_VOTE = 5,
+    ESK_RAFT_PRE_VOTE_RESPONSE = 6,
+    ESK_RAFT_VOTE = 7,
+    ESK_RAFT_VOTE_RESPONSE = 8,
+    ESK_RAFT_TIMEOUT_NOW = 9,
 };
 
 /* A Raft message. An append carries the entries index + 1 to index + count, inclusive. The sender
@@ -31,7 +32,7 @@ struct esk_raft_message {
     /* The log index of the newest configuration that the sender has made durable. */
     uint64_t configuration_index;
     uint32_t count;
-    uint8_t kind;
+    enum esk_raft_kind kind;
     bool rejects;
     bool takes_over; /* Marks a vote request that results from a leadership transfer. */
 };

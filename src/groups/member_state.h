@@ -12,7 +12,7 @@
 #include "groups/partition_set.h"
 
 /* The protocol that a member uses. The values of all enums in this file are stored on disk. */
-enum esk_group_protocol {
+enum esk_group_protocol : uint8_t {
     ESK_GROUP_PROTOCOL_HTTP,
     ESK_GROUP_PROTOCOL_CLASSIC,
     ESK_GROUP_PROTOCOL_CONSUMER,
@@ -66,7 +66,7 @@ struct esk_member_state {
 };
 
 /* The reason why a streams group has no tasks. The values are Kafka's status codes (KIP-1071). */
-enum esk_streams_status {
+enum esk_streams_status : uint8_t {
     ESK_STREAMS_STATUS_NONE = 0,
     ESK_STREAMS_STATUS_SOURCE_TOPICS = 1,
     ESK_STREAMS_STATUS_PARTITION_COUNTS = 2,

@@ -3,6 +3,7 @@
  * supplies a key or an address: `jwk`, `jku` and `x5u` are ignored. */
 #include "identity/key_set.h"
 
+#include "base/counted_by.h"
 #include "base/hash.h"
 #include "identity/json_private.h"
 
@@ -33,7 +34,7 @@ struct key {
 struct esk_key_set {
     struct cjose cjose;
     size_t count;
-    struct key keys[];
+    struct key keys[] ESK_COUNTED_BY(count);
 };
 
 /* The library stays loaded until the process ends. */
@@ -133,9 +134,9 @@ static struct esk_key_set *import_keys(const struct cjose *cjose,
         cjose_jwk_t *jwk =
             kind && is_for_signatures(&key) ? import_key(cjose, &key, kind, &signer) : nullptr;
         if (jwk != nullptr) {
-            set->keys[set->count++] =
-                (struct key){jwk, signer, kind, eski_json_member_copy(&key, "kid"),
-                             eski_json_member_copy(&key, "alg")};
+            const size_t index = set->count++;
+            set->keys[index] = (struct key){jwk, signer, kind, eski_json_member_copy(&key, "kid"),
+                                            eski_json_member_copy(&key, "alg")};
         }
     }
     return set;

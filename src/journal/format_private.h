@@ -66,7 +66,11 @@ enum esk_err eski_frame_decompress(const uint8_t *frame, struct eski_frame_heade
                                    struct esk_buffer *output, struct esk_error *error);
 
 /* The kind of a decoded record. On disk, each esk_state_part has its own kind number. */
-enum eski_record_kind { ESKI_RECORD_ENTRY = 1, ESKI_RECORD_STATE = 2, ESKI_RECORD_FORGET = 3 };
+enum eski_record_kind : uint8_t {
+    ESKI_RECORD_ENTRY = 1,
+    ESKI_RECORD_STATE = 2,
+    ESKI_RECORD_FORGET = 3
+};
 
 struct eski_record {
     enum eski_record_kind kind;

@@ -97,7 +97,7 @@ enum esk_err esk_journal_open(const struct esk_journal_options *options,
 
 /* Selects what an append stores of a group's state. A partial state takes effect only for a group
  * that already has a whole state. */
-enum esk_state_part {
+enum esk_state_part : uint8_t {
     ESK_STATE_WHOLE,
     ESK_STATE_CONSENSUS, /* The term, vote, commit index and configuration. */
     /* The checkpoint and the reading of the partition's clock. */
@@ -116,8 +116,8 @@ struct esk_journal_append {
     const struct esk_raft_group_state *state;
     /* With an entry: raises the stored commit index, at most to entry.index - 1. */
     uint64_t commit_index;
-    uint32_t records; /* The record count, for metrics and flush_every_records. */
-    uint8_t part;     /* An enum esk_state_part: what to store of `state`. */
+    uint32_t records;         /* The record count, for metrics and flush_every_records. */
+    enum esk_state_part part; /* What to store of `state`. */
     bool strict; /* Delays `persisted` until the append is durable, whatever the flush setting. */
     /* `persisted` is called when the append is written as the flush policy requires, so consensus
      * may count it. `durable` follows when this and all earlier appends are on the device. Each is

@@ -26,8 +26,8 @@ size_t eski_state_record_size(const struct esk_raft_group_state *state, enum esk
            (has_checkpoint(part) ? 104 : 0);
 }
 
-static void record_header_encode(uint8_t *at, size_t size, unsigned kind, uint8_t entry_kind,
-                                 uint64_t group_id) {
+static void record_header_encode(uint8_t *at, size_t size, unsigned kind,
+                                 enum esk_entry_kind entry_kind, uint64_t group_id) {
     esk_store_u32(at, (uint32_t)size);
     at[4] = (uint8_t)kind;
     at[5] = entry_kind;
@@ -163,7 +163,7 @@ enum esk_err eski_record_decode(struct esk_reader *reader, struct eski_record *r
                                 struct esk_error *error) {
     uint32_t size = esk_read_u32(reader);
     uint8_t kind = esk_read_u8(reader);
-    uint8_t entry_kind = esk_read_u8(reader);
+    enum esk_entry_kind entry_kind = esk_read_u8(reader);
     uint16_t uncommitted = esk_read_u16(reader);
     record->entry = (struct esk_entry){.index = 0};
     record->group_id = esk_read_u64(reader);

@@ -4,6 +4,7 @@
 #include "model/aborted.h"
 
 #include "base/assert.h"
+#include "base/counted_by.h"
 #include "base/min_max.h"
 
 #include <stdlib.h>
@@ -11,7 +12,7 @@
 struct eski_aborted_store {
     atomic_uint references;
     size_t used, capacity;
-    struct esk_aborted_range ranges[];
+    struct esk_aborted_range ranges[] ESK_COUNTED_BY(capacity);
 };
 
 void esk_aborted_fini(struct esk_aborted *aborted) {

@@ -6,7 +6,7 @@
 #include "base/error.h"
 #include "base/memory.h"
 
-enum esk_codec {
+enum esk_codec : uint8_t {
     ESK_CODEC_NONE = 0,
     ESK_CODEC_GZIP = 1,   /* One or more gzip members (RFC 1952). */
     ESK_CODEC_SNAPPY = 2, /* A raw block, or blocks in snappy-java's ("xerial") framing. */

@@ -7,7 +7,7 @@
 #include "base/bytes.h"
 #include "model/limits.h"
 
-enum esk_entry_kind {
+enum esk_entry_kind : uint8_t {
     /* The empty entry with which a leader begins its term (Raft paper, 5.4.2). */
     ESK_ENTRY_TERM = 1,
     ESK_ENTRY_BATCH = 2, /* One RecordBatch v2, with its base offset and leader epoch filled in. */
@@ -45,19 +45,19 @@ enum esk_entry_kind {
 };
 
 /* Returns whether the payload begins with a RecordBatch for the partition's log. */
-static inline bool esk_entry_has_batch(uint8_t kind) {
+static inline bool esk_entry_has_batch(enum esk_entry_kind kind) {
     return kind == ESK_ENTRY_BATCH || kind == ESK_ENTRY_PRODUCER ||
            kind == ESK_ENTRY_IDEMPOTENT_BATCH || kind == ESK_ENTRY_MIRRORED_BATCH ||
            kind == ESK_ENTRY_KEYED_BATCH;
 }
 
-static inline uint32_t esk_entry_bytes_max(uint8_t kind) {
+static inline uint32_t esk_entry_bytes_max(enum esk_entry_kind kind) {
     return esk_entry_has_batch(kind) ? ESK_BATCH_ENTRY_BYTES_MAX : ESK_ENTRY_BYTES_MAX;
 }
 
 struct esk_entry {
-    uint64_t index; /* The Raft log index, counted from 1 without gaps. */
-    uint64_t term;  /* The term of the leader that created the entry; at least 1. */
-    uint8_t kind;   /* An enum esk_entry_kind. An unknown kind is refused with ESK_ERR_VERSION. */
+    uint64_t index;           /* The Raft log index, counted from 1 without gaps. */
+    uint64_t term;            /* The term of the leader that created the entry; at least 1. */
+    enum esk_entry_kind kind; /* An unknown kind is refused with ESK_ERR_VERSION. */
     struct esk_slice payload;
 };

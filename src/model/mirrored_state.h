@@ -13,7 +13,7 @@
 #define ESK_MIRRORED_FAILURE_BYTES 256
 
 /* The numbers are stored. A stage changes only to a higher one. */
-enum esk_mirrored_stage {
+enum esk_mirrored_stage : uint8_t {
     ESK_MIRRORED_FOLLOWING = 1,
     ESK_MIRRORED_FAILED,
     ESK_MIRRORED_ENDING, /* Abort markers and the gap of a fail-over are being written. */
@@ -21,7 +21,7 @@ enum esk_mirrored_stage {
 };
 
 /* What a batch means for consumers with read_committed. The numbers are stored. */
-enum esk_mirrored_role {
+enum esk_mirrored_role : uint8_t {
     ESK_MIRRORED_PLAIN,
     ESK_MIRRORED_ABORTED,
     ESK_MIRRORED_ABORT_MARKER,

@@ -6,7 +6,7 @@
 
 #include "base/bytes.h"
 
-enum esk_partitioner {
+enum esk_partitioner : uint8_t {
     /* Sarama's default: the absolute value of the remainder of the hash as an int32. */
     ESK_PARTITIONER_FNV1A = 0,
     ESK_PARTITIONER_MURMUR2 = 1, /* The default of Kafka's Java client. */

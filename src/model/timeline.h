@@ -62,7 +62,7 @@ struct esk_backlog {
     int64_t retention_ms, retention_bytes; /* Negative if the partition has no such limit. */
     double produced_per_s;
     uint32_t count;
-    struct esk_timeline_span spans[];
+    struct esk_timeline_span spans[] ESK_COUNTED_BY(count);
 };
 
 /* Returns a backlog with the spans that end above `offset`. The caller frees it with free(). */

@@ -19,7 +19,7 @@ enum esk_cleanup_policy {
 
 /* A mirrored topic follows its source until it takes one of the later phases, which is final. The
  * numbers are stored. */
-enum esk_mirror_phase {
+enum esk_mirror_phase : uint8_t {
     ESK_MIRROR_NONE,
     ESK_MIRROR_FOLLOWING,
     ESK_MIRROR_PROMOTED,

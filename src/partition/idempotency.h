@@ -17,7 +17,7 @@
 #define ESK_KEY_TRAILER_KEY_BYTES 20
 
 /* These values are sent between nodes. */
-enum esk_keyed_state {
+enum esk_keyed_state : uint8_t {
     ESK_KEYED_WITHOUT_KEY,
     ESK_KEYED_NEW,
     ESK_KEYED_REPEATED,  /* An earlier record of the same request has the key. */
@@ -29,7 +29,7 @@ struct esk_keyed_record {
     uint64_t offset;   /* Output for a duplicate: the offset of its original. */
     uint32_t record;   /* The record's index in the request. */
     uint32_t original; /* For ESK_KEYED_REPEATED, the earlier record's index in `items`. */
-    uint8_t state;     /* An enum esk_keyed_state. */
+    enum esk_keyed_state state;
 };
 
 static inline bool esk_keyed_record_is_in_batch(const struct esk_keyed_record *item) {

@@ -46,7 +46,7 @@ struct esk_state_machine_ops {
 };
 struct esk_state_machine {
     const struct esk_state_machine_ops *ops;
-    uint8_t entry_kind; /* The kind of the entries in its snapshots. */
+    enum esk_entry_kind entry_kind; /* The kind of the entries in its snapshots. */
 };
 
 struct esk_partition_spec {
@@ -89,7 +89,7 @@ void esk_partition_configure(struct esk_partition *partition,
 struct esk_submit {
     struct esk_link link;
     struct esk_partition *partition;
-    uint8_t kind;
+    enum esk_entry_kind kind;
     bool strict;     /* The entry is durable before `done`, whatever the flush setting. */
     bool frees_room; /* The entry deletes data, and is therefore accepted on a full disk. */
     /* With the topic's write_caching, `done` may precede the commit (write_caching.h), unless

@@ -5,7 +5,7 @@
 
 #include "partition/partition.h"
 
-enum esk_search_kind {
+enum esk_search_kind : uint8_t {
     ESK_SEARCH_TIME, /* The first record whose timestamp is at least `value`, which is 0 or more. */
     ESK_SEARCH_LARGEST_TIME, /* The first record with the largest timestamp. */
     /* The end of leader epoch `value`: the first retained offset of a later epoch. A value of -1

@@ -300,7 +300,7 @@ struct esk_slice esk_queue_window_reason(const struct esk_queue_window *window, 
     return window->runs[at].reason;
 }
 
-static void acknowledge_run(struct esk_queue_run *run, uint8_t outcome,
+static void acknowledge_run(struct esk_queue_run *run, enum esk_ack_type outcome,
                             const struct esk_queue_acquisition *acquisition) {
     run->former_holder = 0;
     if (outcome == ESK_ACK_TYPE_RENEW) {
@@ -328,7 +328,8 @@ static void acknowledge_run(struct esk_queue_run *run, uint8_t outcome,
 }
 
 /* Only its committed dead letter finishes an archiving record. */
-bool eski_run_is_acknowledged(const struct esk_queue_run *run, uint64_t holder, uint8_t outcome) {
+bool eski_run_is_acknowledged(const struct esk_queue_run *run, uint64_t holder,
+                              enum esk_ack_type outcome) {
     if (outcome == ESK_ACK_TYPE_ARCHIVED || esk_queue_run_is_archiving(run)) {
         return outcome == ESK_ACK_TYPE_ARCHIVED && esk_queue_run_is_archiving(run);
     }

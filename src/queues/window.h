@@ -53,7 +53,7 @@ static inline uint64_t esk_holder_gateway_bit(uint64_t holder) {
 
 /* These values are sent between nodes. ACCEPT to RENEW have the numbers of Kafka's acknowledge
  * types. */
-enum esk_ack_type {
+enum esk_ack_type : uint8_t {
     ESK_ACK_TYPE_NONE,
     ESK_ACK_TYPE_ACCEPT,
     ESK_ACK_TYPE_RELEASE,
@@ -76,7 +76,7 @@ struct esk_queue_range {
     uint64_t first;
     uint64_t end;       /* Exclusive. */
     uint8_t deliveries; /* In an acquired range: the delivery count, including this delivery. */
-    uint8_t outcome;    /* In an acknowledged range: an enum esk_ack_type. */
+    enum esk_ack_type outcome; /* Only in an acknowledged range. */
     /* When the records are due: since 1970 with ESK_ACK_TYPE_PARK, and from now on with
      * ESK_ACK_TYPE_NOT_DUE. */
     int64_t time_ms;

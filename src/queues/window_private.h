@@ -16,4 +16,5 @@ bool eski_window_reach_run(struct esk_queue_window *window, size_t at, size_t *b
 size_t eski_window_split_at(struct esk_queue_window *window, uint64_t offset);
 void eski_window_insert_run(struct esk_queue_window *window, size_t at, struct esk_queue_run run);
 /* Returns whether an acknowledgement applies to the run. */
-bool eski_run_is_acknowledged(const struct esk_queue_run *run, uint64_t holder, uint8_t outcome);
+bool eski_run_is_acknowledged(const struct esk_queue_run *run, uint64_t holder,
+                              enum esk_ack_type outcome);

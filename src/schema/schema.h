@@ -10,7 +10,7 @@
 #include "base/memory.h"
 
 /* These values are stored on disk as one byte. */
-enum esk_schema_type {
+enum esk_schema_type : uint8_t {
     ESK_SCHEMA_JSON = 1,
     ESK_SCHEMA_AVRO = 2,
     ESK_SCHEMA_PROTOBUF = 3,

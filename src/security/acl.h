@@ -9,7 +9,7 @@
 
 #define ESK_ACL_ANY 1 /* In a filter, this value of each enum matches all values. */
 
-enum esk_acl_resource {
+enum esk_acl_resource : int8_t {
     ESK_RESOURCE_TOPIC = 2,
     ESK_RESOURCE_GROUP,
     ESK_RESOURCE_CLUSTER,
@@ -19,13 +19,13 @@ enum esk_acl_resource {
     ESK_RESOURCE_SUBJECT, /* A schema subject. Kafka lacks this type, so its APIs never show it. */
 };
 
-enum esk_acl_pattern {
+enum esk_acl_pattern : int8_t {
     ESK_PATTERN_MATCH = 2, /* Only in a filter: selects the ACLs that apply to a name. */
     ESK_PATTERN_LITERAL,
     ESK_PATTERN_PREFIXED,
 };
 
-enum esk_acl_operation {
+enum esk_acl_operation : int8_t {
     ESK_ACL_NONE = 0, /* No ACL has this operation, and only an admin key may perform it. */
     ESK_ACL_ALL = 2,
     ESK_ACL_READ,
@@ -43,7 +43,7 @@ enum esk_acl_operation {
     ESK_ACL_TWO_PHASE_COMMIT,
 };
 
-enum esk_acl_permission { ESK_ACL_DENY = 2, ESK_ACL_ALLOW };
+enum esk_acl_permission : int8_t { ESK_ACL_DENY = 2, ESK_ACL_ALLOW };
 
 #define ESK_CLUSTER_RESOURCE_NAME "kafka-cluster"
 #define ESK_USER_PREFIX "User:"

@@ -6,6 +6,7 @@
 #include "security/acl_table.h"
 
 #include "base/assert.h"
+#include "base/counted_by.h"
 #include "base/map.h"
 #include "identity/user_groups.h"
 #include "security/removed_users.h"
@@ -35,7 +36,7 @@ struct stored_acl {
 /* The ACLs of one resource pattern. */
 struct bucket {
     size_t count;
-    struct stored_acl *acls[];
+    struct stored_acl *acls[] ESK_COUNTED_BY(count);
 };
 
 struct prefix_size {
@@ -121,17 +122,17 @@ static void update_user(struct user *user, enum place place, struct stored_acl *
     }
     if (adds) {
         bucket = esk_realloc(bucket, sizeof *bucket + (count + 1) * sizeof(struct stored_acl *));
+        bucket->count = count + 1;
         bucket->acls[count] = stored;
         stored->places[place] = count;
-        bucket->count = count + 1;
         esk_map_put(map, acl->name, bucket);
         return;
     }
     ESK_ASSERT(bucket != nullptr);
     size_t at = stored->places[place];
-    bucket->acls[at] = bucket->acls[--bucket->count];
+    bucket->acls[at] = bucket->acls[count - 1];
     bucket->acls[at]->places[place] = at;
-    if (bucket->count == 0) {
+    if (--bucket->count == 0) {
         free(esk_map_remove(map, acl->name));
     }
 }
@@ -211,11 +212,12 @@ struct esk_acl_snapshot *esk_acl_table_snapshot(struct esk_acl_table *table) {
     if (table->snapshot == nullptr) {
         struct esk_acl_snapshot *made = esk_alloc_zeroed(
             1, sizeof *made + table->contents.all.count * sizeof(struct esk_acl *));
+        made->count = table->contents.all.count;
         void *value;
-        for (size_t at = 0; esk_map_next(&table->contents.all, &at, nullptr, &value);) {
+        for (size_t at = 0, i = 0; esk_map_next(&table->contents.all, &at, nullptr, &value); i++) {
             struct stored_acl *stored = value;
             atomic_fetch_add(&stored->references, 1);
-            made->acls[made->count++] = &stored->acl;
+            made->acls[i] = &stored->acl;
         }
         made->references = 1;
         table->snapshot = made;

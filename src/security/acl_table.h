@@ -7,6 +7,7 @@
  * has a table of its own. */
 #pragma once
 
+#include "base/counted_by.h"
 #include "security/acl.h"
 
 #include <stdatomic.h>
@@ -32,7 +33,7 @@ const struct esk_acl *esk_acl_table_next(const struct esk_acl_table *table, size
 struct esk_acl_snapshot {
     atomic_size_t references;
     size_t count;
-    const struct esk_acl *acls[];
+    const struct esk_acl *acls[] ESK_COUNTED_BY(count);
 };
 /* Returns a snapshot, which is shared until the table changes. Its ACLs are not copied. */
 struct esk_acl_snapshot *esk_acl_table_snapshot(struct esk_acl_table *table);

@@ -7,7 +7,7 @@
 #include "base/error.h"
 
 /* Each action includes the actions listed before it. */
-enum esk_action {
+enum esk_action : uint8_t {
     ESK_ACTION_READ,
     ESK_ACTION_WRITE,
     ESK_ACTION_ADMIN, /* Applies to everything, so its prefix must be "*". */

@@ -11,7 +11,7 @@
 #define ESK_CLIENT_ADDRESS_BYTES 16
 
 /* The values are part of stored owner ids, and must not change. */
-enum esk_principal_source {
+enum esk_principal_source : uint8_t {
     ESK_PRINCIPAL_ANONYMOUS = 0, /* The client did not authenticate. */
     ESK_PRINCIPAL_KEY = 1,
     ESK_PRINCIPAL_CERTIFICATE = 2,

@@ -70,7 +70,7 @@ struct esk_manifest {
 
 /* The operations of manifest entries, with the members that each uses. The values are stored on
  * disk and must never be reused. */
-enum esk_manifest_op {
+enum esk_manifest_op : uint8_t {
     /* Starts the uploads `names` of the partition `owner`; earlier unfinished uploads become
      * orphans. Raises the remote offset to `offset`, which is at most the log start. */
     ESK_MANIFEST_BEGIN = 1,

@@ -95,7 +95,7 @@ static void store_idle(struct esk_transaction_table *ids, struct esk_slice id,
     struct esk_buffer packed = {0};
     esk_buffer_uvarint(&packed, state->owner);
     esk_buffer_uvarint(&packed, state->serial);
-    esk_buffer_u8(&packed, (uint8_t)state->phase);
+    esk_buffer_u8(&packed, state->phase);
     pack_producer(&packed, state->producer, 0);
     pack_producer(&packed, state->previous, state->producer.id);
     pack_producer(&packed, state->marked, state->producer.id);

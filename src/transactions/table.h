@@ -12,7 +12,7 @@
 #define ESK_TRANSACTIONAL_ID_BYTES_MAX 1024
 
 /* These values are stored on disk. */
-enum esk_transaction_phase {
+enum esk_transaction_phase : uint8_t {
     ESK_TRANSACTION_EMPTY, /* The producer has not begun a transaction yet. */
     ESK_TRANSACTION_ONGOING,
     /* The commit is decided and final, but some partitions may still lack their markers. */

@@ -28,7 +28,7 @@ static void write_stats(struct esk_writer *writer, const struct esk_heartbeat_st
 size_t eski_node_frame_encode(const struct eski_node_frame *frame,
                               uint8_t head[ESKI_FRAME_HEAD_BYTES_MAX]) {
     struct esk_writer writer = esk_writer(head, ESKI_FRAME_HEAD_BYTES_MAX);
-    esk_write_u8(&writer, (uint8_t)frame->type);
+    esk_write_u8(&writer, frame->type);
     esk_write_u8(&writer, FRAME_VERSION);
     switch (frame->type) {
     case ESKI_FRAME_HELLO:
@@ -48,7 +48,7 @@ size_t eski_node_frame_encode(const struct eski_node_frame *frame,
         esk_write_u32(&writer, frame->relay.port);
         break;
     case ESKI_FRAME_REFUSAL:
-        esk_write_u8(&writer, (uint8_t)frame->refusal);
+        esk_write_u8(&writer, frame->refusal);
         break;
     case ESKI_FRAME_HEARTBEAT:
         if (frame->wants_padding) {
@@ -64,7 +64,7 @@ size_t eski_node_frame_encode(const struct eski_node_frame *frame,
         esk_write_u32(&writer, frame->level);
         break;
     case ESKI_FRAME_MESSAGE:
-        esk_write_u8(&writer, (uint8_t)frame->message.kind);
+        esk_write_u8(&writer, frame->message.kind);
         esk_write_u64(&writer, frame->message.group_id);
         break;
     }
@@ -121,7 +121,7 @@ static void read_up_to_level(struct esk_reader rest, struct eski_node_frame *fra
 
 bool eski_node_frame_decode(struct esk_slice bytes, struct eski_node_frame *frame) {
     struct esk_reader reader = esk_reader(bytes);
-    frame->type = (enum eski_frame_type)esk_read_u8(&reader);
+    frame->type = esk_read_u8(&reader);
     if (esk_read_u8(&reader) != FRAME_VERSION) {
         return false;
     }
@@ -134,7 +134,7 @@ bool eski_node_frame_decode(struct esk_slice bytes, struct eski_node_frame *fram
         read_relay_request(&reader, &frame->relay);
         break;
     case ESKI_FRAME_REFUSAL:
-        frame->refusal = (enum eski_refusal)esk_read_u8(&reader);
+        frame->refusal = esk_read_u8(&reader);
         break;
     case ESKI_FRAME_HEARTBEAT:
         frame->wants_padding = esk_reader_left(&reader) > 0 && esk_read_u8(&reader) == 1;
@@ -147,7 +147,7 @@ bool eski_node_frame_decode(struct esk_slice bytes, struct eski_node_frame *fram
         read_up_to_level(reader, frame);
         break;
     case ESKI_FRAME_MESSAGE:
-        frame->message.kind = (enum esk_delivery_kind)esk_read_u8(&reader);
+        frame->message.kind = esk_read_u8(&reader);
         frame->message.group_id = esk_read_u64(&reader);
         frame->message.body = esk_read_bytes(&reader, esk_reader_left(&reader));
         break;

@@ -9,7 +9,7 @@
 #define ESKI_HEARTBEAT_STREAM UINT32_MAX
 #define ESKI_PROBE_STREAM (UINT32_MAX - 1)
 
-enum eski_frame_type {
+enum eski_frame_type : uint8_t {
     ESKI_FRAME_HELLO = 1, /* The first frame on each channel. */
     ESKI_FRAME_REFUSAL = 2,
     ESKI_FRAME_HEARTBEAT = 3,
@@ -20,7 +20,7 @@ enum eski_frame_type {
     ESKI_FRAME_PONG = 10,
 };
 
-enum eski_refusal {
+enum eski_refusal : uint8_t {
     ESKI_REFUSED_CLUSTER = 1,   /* The receiver belongs to another cluster. */
     ESKI_REFUSED_NODE = 2,      /* The receiver is not the intended node. */
     ESKI_REFUSED_REMOVED = 3,   /* The sender is no longer a member. */

@@ -4,7 +4,7 @@
  * reached that level. */
 #pragma once
 
-enum esk_delivery_kind {
+enum esk_delivery_kind : uint8_t {
     /* A message between the replicas of a Raft group, such as a Raft message. */
     ESK_DELIVERY_REPLICA = 1,
     /* Announces the Raft groups that the sender leads, or no longer leads. */

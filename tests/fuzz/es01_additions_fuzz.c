@@ -9,7 +9,7 @@
 
 #include <stdlib.h>
 
-static void try_query(uint8_t opcode, struct esk_slice payload) {
+static void try_query(enum esk_es01_opcode opcode, struct esk_slice payload) {
     struct esk_es01_query query;
     struct esk_buffer again;
     if (esk_es01_query_parse(opcode, payload, &query, nullptr) != ESK_OK) {

@@ -15,7 +15,7 @@ struct journal_model_entry {
     uint64_t index, term;
     uint64_t payload; /* The unique seed of the payload's bytes. */
     uint32_t size;
-    uint8_t kind;
+    enum esk_entry_kind kind;
 };
 
 struct journal_model_group {

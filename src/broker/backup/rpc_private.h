@@ -21,7 +21,7 @@
  * transaction decisions, and takes and fetches a snapshot. */
 
 /* These values are part of the protocol between nodes. */
-enum eski_cut_step {
+enum eski_cut_step : uint8_t {
     /* Finds the leader, which responds after a read barrier. If a majority of replicas is down, any
      * remaining replica responds without is_current. */
     ESKI_CUT_LOCATE,
@@ -54,7 +54,7 @@ void eski_snapshots_drop(struct esk_broker_shard *shard);
 /* --- The RPC that streams one node's files for a backup, served by its shard 0 (part_rpc.c) --- */
 
 /* These values are part of the protocol between nodes. */
-enum eski_part_step {
+enum eski_part_step : uint8_t {
     /* Freezes the node's journals and the files of `replicas` in a copy-on-write image. The
      * broker's writes continue. */
     ESKI_PART_OPEN,

@@ -9,6 +9,7 @@
  * postpones those offsets until all partitions have been read down to their start. */
 #pragma once
 
+#include "base/counted_by.h"
 #include "base/list.h"
 #include "broker/browse/browse.h"
 #include "model/offset_gaps.h"
@@ -23,7 +24,7 @@ struct eski_match {
     int64_t timestamp_ms;
     uint64_t record_bytes;
     size_t size;
-    uint8_t rendered[];
+    uint8_t rendered[] ESK_COUNTED_BY(size);
 };
 
 struct eski_partition_cursor {

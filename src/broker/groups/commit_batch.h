@@ -10,7 +10,7 @@
 #define ESK_COMMIT_BATCH_MAX 200000
 
 /* Determines who may make the change and how it can fail. */
-enum esk_commit_rule {
+enum esk_commit_rule : uint8_t {
     /* Any caller may commit, and the batch is atomic. Fails with ESK_ERR_CONFLICT if the group has
      * classic members. If the batch names a member, it fails with ESK_ERR_NOT_HELD rather than
      * lower the offset of a partition that this member does not have. */

@@ -40,6 +40,7 @@
  * reverts to a classic group, in JOINING, once only reconciled classic members remain. */
 #pragma once
 
+#include "base/counted_by.h"
 #include "base/time_units.h"
 #include "broker/core/coordinator_term.h"
 #include "broker/groups/coordinator_parts_private.h"
@@ -118,7 +119,7 @@ struct eski_consumer_group {
     uint64_t former_topics[ESKI_FORMER_TOPICS_MAX], former_reader;
     size_t former_topic_count;
     size_t name_size;
-    uint8_t name[];
+    uint8_t name[] ESK_COUNTED_BY(name_size);
 };
 
 struct eski_group_coordinator {

@@ -17,7 +17,7 @@ struct esk_member_partition {
     uint32_t partition;
 };
 
-enum esk_member_status {
+enum esk_member_status : uint8_t {
     ESK_MEMBER_OK,
     ESK_MEMBER_REBALANCE_REQUIRED,
     ESK_MEMBER_UNKNOWN,

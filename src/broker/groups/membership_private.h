@@ -48,7 +48,7 @@ void eski_owner_assignment_start(struct esk_broker_shard *home,
 
 /* --- Member jobs: the changes that wait in a group's queue --- */
 
-enum eski_member_action {
+enum eski_member_action : uint8_t {
     ESKI_JOIN,
     ESKI_LEAVE,
     ESKI_HEARTBEAT,

@@ -10,7 +10,7 @@
 
 struct esk_caller;
 
-enum esk_group_kind {
+enum esk_group_kind : uint8_t {
     ESK_GROUP_NO_MEMBERS,
     ESK_GROUP_CLASSIC,         /* The group leader computes the assignment. */
     ESK_GROUP_SERVER_ASSIGNED, /* The broker computes the assignment. */
@@ -18,7 +18,7 @@ enum esk_group_kind {
 };
 
 /* The group type that Kafka's tools show. An empty group keeps the type of its last members. */
-enum esk_group_type {
+enum esk_group_type : uint8_t {
     ESK_GROUP_TYPE_CLASSIC,
     ESK_GROUP_TYPE_CONSUMER,
     ESK_GROUP_TYPE_STREAMS,

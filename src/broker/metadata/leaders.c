@@ -2,6 +2,7 @@
 /* Sends, receives and stores leader announcements; see leaders_private.h. */
 #include "broker/metadata/leaders_private.h"
 
+#include "base/counted_by.h"
 #include "broker/core/visits_private.h"
 
 #include <stdlib.h>
@@ -127,7 +128,7 @@ struct announcement {
     uint32_t node;
     uint64_t start;
     size_t size;
-    uint8_t bytes[];
+    uint8_t bytes[] ESK_COUNTED_BY(size);
 };
 
 static enum eski_visited record_all(struct eski_visits *visits, struct esk_broker_shard *shard) {

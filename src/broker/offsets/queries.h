@@ -12,7 +12,7 @@ struct esk_backlog;
 struct esk_broker_shard;
 struct esk_rpc;
 
-enum esk_offset_kind {
+enum esk_offset_kind : uint8_t {
     ESK_OFFSET_START,
     /* The log end. If the client holds an offset, `value` names it. Bounds that end below `value`
      * are confirmed first (model/offset_range.h). */

@@ -35,7 +35,7 @@ struct esk_produce_header {
     struct esk_slice value; /* nullptr data means a null value. */
 };
 /* How an empty value is stored. */
-enum esk_empty_value {
+enum esk_empty_value : uint8_t {
     ESK_EMPTY_BY_POLICY, /* As null if the record has a key and the topic is compacted. */
     ESK_EMPTY_AS_EMPTY,
     ESK_EMPTY_AS_VALUE, /* As empty, and compaction never takes it for a tombstone. */
@@ -52,7 +52,7 @@ struct esk_produce_record {
     int64_t sequence;     /* At least 0 with a producer_id; otherwise ESK_SEQUENCE_NONE. */
     int64_t timestamp_ms; /* 0 to ESK_PRODUCE_TIMESTAMP_MS_MAX */
     bool has_timestamp;   /* If false, the record gets the time at which the broker received it. */
-    uint8_t empty_value;  /* An enum esk_empty_value. */
+    enum esk_empty_value empty_value;
     /* Outputs: */
     bool duplicate;
     uint32_t written_partition;

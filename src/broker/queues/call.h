@@ -14,7 +14,7 @@
 
 /* These values are sent between nodes. Only the first three actions and ESK_QUEUE_ACK_AND_ACQUIRE
  * create a missing group. */
-enum esk_queue_action {
+enum esk_queue_action : uint8_t {
     ESK_QUEUE_CREATE,
     ESK_QUEUE_ACQUIRE,
     /* Resets the group's windows, so that delivery restarts at `offset`, inclusive. Fails with

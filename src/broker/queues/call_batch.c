@@ -406,7 +406,7 @@ static bool refuses_delay(const struct call_batch *call_batch, struct esk_queue_
     for (size_t i = 0; i < call->item_count; i++) {
         const struct esk_queue_item *item = &call->items[i];
         for (uint32_t r = 0; r < item->range_count; r++) {
-            const uint8_t outcome = item->ranges[r].outcome;
+            const enum esk_ack_type outcome = item->ranges[r].outcome;
             if ((outcome == ESK_ACK_TYPE_RELEASE || outcome == ESK_ACK_TYPE_POSTPONE) &&
                 is_too_long(call_batch, item->topic, item->delay, &call->request.error)) {
                 return true;

@@ -26,8 +26,8 @@ static void append_range(struct esk_buffer *ranges, struct esk_queue_range range
 /* Moves the cursor to `end` (exclusive), and appends the acquired ranges that it passes to `passed`
  * unless that is nullptr. Returns the delivery count of the last acquired offset that it passed, or
  * 0 if there was none. */
-static uint8_t advance_cursor(struct eski_delivery *delivery, uint64_t end, uint8_t outcome,
-                              struct esk_buffer *passed) {
+static uint8_t advance_cursor(struct eski_delivery *delivery, uint64_t end,
+                              enum esk_ack_type outcome, struct esk_buffer *passed) {
     const struct esk_queue_item *item = &delivery->items[delivery->item];
     uint8_t deliveries = 0;
     while (delivery->range < item->range_count) {

@@ -4,6 +4,7 @@
  * first result is kept.
  *
  * Each shard caches its compiled schemas, and drops the cache when the registry changes. */
+#include "base/counted_by.h"
 #include "broker/registry/codecs_private.h"
 
 #include <stdio.h>
@@ -24,7 +25,7 @@ struct eski_shared_schema {
     struct esk_arena names;
     struct esk_block *text;
     size_t import_count;
-    struct esk_schema_reference imports[];
+    struct esk_schema_reference imports[] ESK_COUNTED_BY(import_count);
 };
 
 static struct esk_block *block_of(struct esk_slice text) {

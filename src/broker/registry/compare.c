@@ -57,7 +57,7 @@ static bool is_of_its_size(const struct esk_schema_operation *operation,
            (one <= SIZE_FACTOR * (other + 64) && other <= SIZE_FACTOR * (one + 64));
 }
 
-static bool is_transitive(uint8_t level) {
+static bool is_transitive(enum esk_schema_level level) {
     return level == ESK_SCHEMA_LEVEL_BACKWARD_TRANSITIVE ||
            level == ESK_SCHEMA_LEVEL_FORWARD_TRANSITIVE ||
            level == ESK_SCHEMA_LEVEL_FULL_TRANSITIVE;
@@ -406,7 +406,7 @@ static enum esk_err check_forward(struct esk_schema_operation *operation,
 static enum esk_err check_compatibility(struct esk_schema_operation *operation,
                                         const struct eski_schema_candidate *older) {
     const struct eski_schema_work *work = operation->work;
-    uint8_t level = work->settings.level;
+    enum esk_schema_level level = work->settings.level;
     struct esk_schema_source newer = {operation->text, work->references, work->reference_count};
     enum esk_err err = ESK_OK;
     if (level == ESK_SCHEMA_LEVEL_NONE) {

@@ -11,7 +11,8 @@
 
 struct diagnostics_rpc {
     struct esk_rpc rpc;
-    uint8_t action, level;
+    enum esk_diagnostics_action action;
+    uint8_t level;
     struct esk_slice report;
     /* The state of the serving node: */
     struct esk_metrics_scrape scrape;

@@ -14,7 +14,7 @@ struct esk_node_reporter {
 };
 
 /* Nodes send these values to each other. */
-enum esk_diagnostics_action {
+enum esk_diagnostics_action : uint8_t {
     ESK_DIAGNOSTICS_GET_LEVEL,
     ESK_DIAGNOSTICS_SET_LEVEL,
     ESK_DIAGNOSTICS_REPORT,

@@ -23,7 +23,7 @@
 
 /* These numbers are sent between nodes, so they are never changed or reused. Each number has a row
  * in lifecycle/rpc_kinds.c. */
-enum esk_rpc_number {
+enum esk_rpc_number : uint8_t {
     ESK_RPC_PRODUCE = 1,
     ESK_RPC_CONSUME,
     ESK_RPC_OFFSETS,
@@ -80,7 +80,7 @@ struct esk_rpc;
 struct esk_partition;
 
 struct esk_rpc_kind {
-    uint8_t number;
+    enum esk_rpc_number number;
     size_t size; /* The size of the struct that begins with the struct esk_rpc. */
     /* Serving twice is harmless, so the RPC is retried after an unknown outcome. */
     bool is_idempotent;

@@ -11,8 +11,8 @@
 #include "broker/rpc/rpc.h"
 #include "transport/transport.h"
 
-enum eski_rpc_message { ESKI_RPC_REQUEST = 1, ESKI_RPC_EXPEDITE, ESKI_RPC_RESPONSE };
-enum eski_rpc_target {
+enum eski_rpc_message : uint8_t { ESKI_RPC_REQUEST = 1, ESKI_RPC_EXPEDITE, ESKI_RPC_RESPONSE };
+enum eski_rpc_target : uint8_t {
     ESKI_RPC_TO_LEADER,
     ESKI_RPC_TO_REPLICA,
     ESKI_RPC_TO_NODE,

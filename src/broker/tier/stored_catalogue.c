@@ -3,6 +3,7 @@
  * only these may upload. The node that uploads the copy knows them, and the others download it. */
 #include "broker/tier/tier_manager_private.h"
 
+#include "base/counted_by.h"
 #include "base/hash.h"
 #include "base/time_units.h"
 
@@ -15,7 +16,7 @@ struct listed_topic {
 
 struct eski_listed {
     size_t count;
-    struct listed_topic topics[]; /* Sorted by uuid. */
+    struct listed_topic topics[] ESK_COUNTED_BY(count); /* Sorted by uuid. */
 };
 
 static int compare_uuids(const void *a, const void *b) {
@@ -33,8 +34,8 @@ struct eski_listed *eski_listed_collect(const struct esk_catalogue *catalogue) {
         const struct esk_topic *topic = value;
         if (topic->config.tiered ||
             esk_tier_state_find(&catalogue->tier_state, topic->uuid) != nullptr) {
-            listed->topics[listed->count++] =
-                (struct listed_topic){topic->uuid, topic->groups.count};
+            const size_t index = listed->count++;
+            listed->topics[index] = (struct listed_topic){topic->uuid, topic->groups.count};
         }
     }
     qsort(listed->topics, listed->count, sizeof(*listed->topics), compare_uuids);

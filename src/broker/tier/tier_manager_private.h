@@ -93,7 +93,7 @@ static inline size_t eski_tier_state_cluster_count(const struct esk_tier_state *
 
 /* --- The tier manager's RPC to a Raft group's leader (rpc.c) --- */
 
-enum eski_tier_rpc_type {
+enum eski_tier_rpc_type : uint8_t {
     ESKI_TIER_RPC_STATS,    /* Returns a topic partition's tier statistics. */
     ESKI_TIER_RPC_MANIFEST, /* Returns a topic partition's encoded manifest in `answer`. */
     ESKI_TIER_RPC_SUBMIT,   /* Submits the manifest entry in `bytes`. */

@@ -166,7 +166,7 @@ struct esk_catalogue_change esk_keys_edit_change(const struct esk_key_descriptio
     (void)esk_buffer_grow(room, 1);
     for (uint32_t i = 0; i < description->grant_count; i++) {
         const struct esk_grant *grant = &description->grants[i];
-        esk_buffer_u8(room, (uint8_t)grant->action);
+        esk_buffer_u8(room, grant->action);
         esk_buffer_u16(room, (uint16_t)grant->prefix.size);
         esk_buffer_append(room, grant->prefix.data, grant->prefix.size);
     }
@@ -227,10 +227,10 @@ static bool read_grants(struct esk_slice bytes, struct esk_grant grants[ESK_KEY_
     struct esk_reader reader = esk_reader(bytes);
     uint32_t count = 0;
     while (esk_reader_left(&reader) > 0 && count < ESK_KEY_GRANTS_MAX) {
-        uint8_t action = esk_read_u8(&reader);
+        enum esk_action action = esk_read_u8(&reader);
         struct esk_grant *grant = &grants[count++];
         grant->prefix = esk_read_bytes(&reader, esk_read_u16(&reader));
-        grant->action = (enum esk_action)action;
+        grant->action = action;
         if (reader.failed || action > ESK_ACTION_ADMIN ||
             esk_grant_check(grant, nullptr) != ESK_OK) {
             return false;

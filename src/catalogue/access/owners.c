@@ -2,6 +2,7 @@
 /* Applies and snapshots the owners of consumer groups; see owners.h. */
 #include "catalogue/access/owners.h"
 
+#include "base/counted_by.h"
 #include "base/map_scan.h"
 #include "model/names.h"
 
@@ -11,7 +12,7 @@ struct row {
     uint64_t owner;
     uint32_t name_size;
     bool is_adopted;
-    uint8_t name[];
+    uint8_t name[] ESK_COUNTED_BY(name_size);
 };
 
 void esk_owners_init(struct esk_owners *owners) {

@@ -66,7 +66,7 @@ static enum esk_err fail_inconsistent(struct esk_error *error, const char *what)
     return esk_fail(error, ESK_ERR_CORRUPT, "the catalogue entry of a mirror %s", what);
 }
 
-static bool is_phase(uint8_t phase) {
+static bool is_phase(enum esk_mirror_phase phase) {
     return phase >= ESK_MIRROR_FOLLOWING && phase <= ESK_MIRROR_FAILED_OVER_NO_GAP;
 }
 

@@ -132,7 +132,7 @@ static enum esk_err apply_described(struct esk_nodes *nodes,
     }
     *node = (struct esk_node){
         .id = entry->node,
-        .state = (enum esk_node_state)entry->state,
+        .state = entry->state,
         .level = entry->level,
         .token = entry->token,
         .name = known != nullptr ? known->name : nullptr,

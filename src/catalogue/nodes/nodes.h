@@ -9,7 +9,7 @@
 #define ESK_FIRST_NODE 1
 
 /* The values are stored on disk. */
-enum esk_node_state {
+enum esk_node_state : uint8_t {
     ESK_NODE_JOINING = 0, /* The node has an id, but has not served yet. */
     ESK_NODE_ACTIVE = 1,
     /* The node's replicas move to other nodes, except those that no other node can take. */

@@ -11,7 +11,7 @@ enum { FACTOR_SHIFT = 4, FACTOR_MASK = 7 }; /* The replication factor shares the
 enum { VOTES = 1, ADDING = 2, LEAVING = 4, KEEPS_LOG = 8 };
 enum { HAS_HISTORY = 128, WAS_RESTARTED = 64, HAS_GAP = 32 }; /* The first replica's flags. */
 
-const char *esk_move_reason_name(uint8_t reason) {
+const char *esk_move_reason_name(enum esk_move_reason reason) {
     static const char *const names[] = {
         [ESK_MOVE_REQUESTED] = "requested", [ESK_MOVE_REPLICA_COUNT] = "replica_count",
         [ESK_MOVE_DRAIN] = "drain",         [ESK_MOVE_REMOVAL] = "removal",
@@ -102,7 +102,7 @@ void esk_placement_explain(struct esk_placement *next, const struct esk_nodes *n
     }
     const struct esk_placement before = *next;
     bool remembers = reason == ESK_MOVE_DISK_USE || reason == ESK_MOVE_BALANCE;
-    next->reason = (uint8_t)reason;
+    next->reason = reason;
     next->former_count = 0;
     for (uint32_t i = 0; remembers && i < nodes->count; i++) {
         uint32_t node = nodes->all[i].id;
@@ -242,7 +242,8 @@ bool esk_placement_read(struct esk_reader *reader, struct esk_placement *placeme
             node, serial, flags & VOTES, flags & ADDING, flags & LEAVING, flags & KEEPS_LOG};
     }
     placement->origin = has_origin ? read_origin(reader) : (struct esk_move_origin){0};
-    placement->reason = placement->former_count = 0;
+    placement->reason = ESK_MOVE_UNEXPLAINED;
+    placement->former_count = 0;
     if (has_history) {
         read_history(reader, placement);
     }

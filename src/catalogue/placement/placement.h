@@ -34,7 +34,7 @@ struct esk_move_origin {
 };
 
 /* Why a group moves. The values are stored on disk. */
-enum esk_move_reason {
+enum esk_move_reason : uint8_t {
     ESK_MOVE_UNEXPLAINED = 0, /* The group is not moving, or began to before release 0.5. */
     ESK_MOVE_REQUESTED = 1,
     ESK_MOVE_REPLICA_COUNT = 2, /* The group needs another number of replicas. */
@@ -47,7 +47,7 @@ enum esk_move_reason {
     ESK_MOVE_BALANCE = 9, /* The nodes' numbers of replicas differ. */
 };
 /* Returns nullptr for ESK_MOVE_UNEXPLAINED and for an unknown value. */
-const char *esk_move_reason_name(uint8_t reason);
+const char *esk_move_reason_name(enum esk_move_reason reason);
 
 struct esk_placement {
     uint64_t group_id;
@@ -73,7 +73,8 @@ struct esk_placement {
     struct esk_move_origin origin;
     /* The former nodes are those from which
      * the group was moved for disk use or for balance. It never returns to them for balance. */
-    uint8_t reason, former_count;
+    enum esk_move_reason reason;
+    uint8_t former_count;
     uint32_t former_nodes[ESK_NODES_MAX];
     uint32_t count;
     struct esk_placed_replica replicas[ESK_NODES_MAX]; /* The first is the preferred leader. */

@@ -302,7 +302,7 @@ static enum esk_err check_version(const struct esk_schemas *schemas,
     if (entry->version == 0 || esk_subject_version(subject, entry->version, true) != nullptr) {
         return fail_inconsistent(error, "its version is there already", entry->id);
     }
-    if (esk_schema_type_name((enum esk_schema_type)entry->type) == nullptr) {
+    if (esk_schema_type_name(entry->type) == nullptr) {
         return esk_fail(error, ESK_ERR_VERSION, "schema id %u is of the unknown kind %u", entry->id,
                         entry->type);
     }
@@ -343,7 +343,7 @@ static enum esk_err apply_version(struct esk_schemas *schemas,
     *schema = (struct esk_schema){
         .id = entry->id,
         .version = entry->version,
-        .type = (enum esk_schema_type)entry->type,
+        .type = entry->type,
         .fingerprint = entry->form == schemas->form ? entry->fingerprint : 0,
         .subject = make_subject(schemas, entry->subject),
         .text = shared != nullptr ? esk_block_retain(shared) : esk_block_copy(entry->text),

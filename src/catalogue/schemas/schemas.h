@@ -24,7 +24,7 @@
 #define ESK_RECOVERY_SCHEMA_ID_GAP 1000
 
 /* Compatibility levels. The values are stored on disk, and 0 means unset. */
-enum esk_schema_level {
+enum esk_schema_level : uint8_t {
     ESK_SCHEMA_LEVEL_NONE = 1,
     ESK_SCHEMA_LEVEL_BACKWARD,
     ESK_SCHEMA_LEVEL_BACKWARD_TRANSITIVE,
@@ -35,26 +35,27 @@ enum esk_schema_level {
 };
 #define ESK_SCHEMA_LEVELS (ESK_SCHEMA_LEVEL_FULL_TRANSITIVE + 1)
 extern const char *const esk_schema_level_names[ESK_SCHEMA_LEVELS];
-enum esk_schema_mode {
+enum esk_schema_mode : uint8_t {
     ESK_SCHEMA_MODE_READWRITE = 1,
     ESK_SCHEMA_MODE_READONLY,
     ESK_SCHEMA_MODE_READONLY_OVERRIDE,
     ESK_SCHEMA_MODE_IMPORT, /* Requests supply ids and versions. */
 };
-static inline bool esk_schema_mode_is_read_only(uint8_t mode) {
+static inline bool esk_schema_mode_is_read_only(enum esk_schema_mode mode) {
     return mode == ESK_SCHEMA_MODE_READONLY || mode == ESK_SCHEMA_MODE_READONLY_OVERRIDE;
 }
-enum esk_schema_normalize { ESK_SCHEMA_NORMALIZE_FALSE = 1, ESK_SCHEMA_NORMALIZE_TRUE };
+enum esk_schema_normalize : uint8_t { ESK_SCHEMA_NORMALIZE_FALSE = 1, ESK_SCHEMA_NORMALIZE_TRUE };
 struct esk_schema_settings {
-    uint8_t level;     /* An enum esk_schema_level, or 0 if unset. */
-    uint8_t mode;      /* An enum esk_schema_mode, or 0 if unset. */
-    uint8_t normalize; /* An enum esk_schema_normalize, or 0 if unset. */
+    enum esk_schema_level level;         /* 0 if unset. */
+    enum esk_schema_mode mode;           /* 0 if unset. */
+    enum esk_schema_normalize normalize; /* 0 if unset. */
     /* The subject that this subject stands for, or empty. It is never inherited, and is borrowed
      * until the settings change. */
     struct esk_slice alias;
 };
 static inline bool esk_schema_settings_are_set(struct esk_schema_settings settings) {
-    return (settings.level | settings.mode | settings.normalize) != 0 || settings.alias.size > 0;
+    return settings.level != 0 || settings.mode != 0 || settings.normalize != 0 ||
+           settings.alias.size > 0;
 }
 /* Returns the entry that replaces the settings of a subject, or of the registry if it is empty. */
 struct esk_catalogue_change esk_schema_settings_entry(struct esk_slice subject,

@@ -12,7 +12,7 @@
 #include <cmocka.h>
 
 static enum esk_err add_linked(struct esk_schemas *schemas, uint32_t id, const char *subject,
-                               uint32_t version, uint8_t type, const char *text,
+                               uint32_t version, enum esk_schema_type type, const char *text,
                                struct esk_slice links) {
     const struct esk_catalogue_change change = {
         .kind = ESK_CATALOGUE_SCHEMA_VERSION,
@@ -33,7 +33,7 @@ static enum esk_err add_linked(struct esk_schemas *schemas, uint32_t id, const c
 }
 
 static enum esk_err add(struct esk_schemas *schemas, uint32_t id, const char *subject,
-                        uint32_t version, uint8_t type, const char *text) {
+                        uint32_t version, enum esk_schema_type type, const char *text) {
     return add_linked(schemas, id, subject, version, type, text, esk_slice("", 0));
 }
 
@@ -155,7 +155,8 @@ static void assert_same(const struct esk_schemas *one, const struct esk_schemas 
     assert_ptr_equal(b, &other->versions);
 }
 
-static void set_level(struct esk_schemas *schemas, const char *subject, uint8_t level) {
+static void set_level(struct esk_schemas *schemas, const char *subject,
+                      enum esk_schema_level level) {
     const struct esk_catalogue_change change = {
         .kind = ESK_CATALOGUE_SCHEMA_SETTINGS,
         .schema_settings = {.level = level, .subject = esk_slice_text(subject)},

@@ -59,7 +59,7 @@ static enum esk_err fail_inconsistent(struct esk_error *error, const char *what,
 }
 
 static void resolve_config(struct esk_topic *topic, struct esk_slice defaults) {
-    uint8_t mirror_phase = topic->config.mirror_phase;
+    enum esk_mirror_phase mirror_phase = topic->config.mirror_phase;
     esk_topic_config_resolve(&topic->config, defaults, esk_topic_stored_settings(topic));
     topic->config.mirror_phase = mirror_phase;
 }

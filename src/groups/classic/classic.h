@@ -19,7 +19,7 @@
 #define ESK_CLASSIC_BYTES_MAX (15u << 20)
 #define ESK_CLASSIC_NEVER UINT64_MAX
 
-enum esk_group_phase {
+enum esk_group_phase : uint8_t {
     ESK_GROUP_EMPTY,
     ESK_GROUP_JOINING, /* Waits for the members to rejoin (Kafka's PreparingRebalance). */
     /* Waits for the leader's assignment and then for it to be durable (CompletingRebalance). */

@@ -4,6 +4,7 @@
  * kept separately from the groups, so they survive if their group expires meanwhile. */
 #pragma once
 
+#include "base/counted_by.h"
 #include "groups/offsets/commits.h"
 #include "model/entries.h"
 #include "model/participants.h"
@@ -20,7 +21,7 @@ struct esk_staged_commits {
     bool is_in_order;
     struct esk_commits commits;
     size_t group_size;
-    uint8_t group[];
+    uint8_t group[] ESK_COUNTED_BY(group_size);
 };
 
 struct esk_staged {

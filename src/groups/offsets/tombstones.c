@@ -12,7 +12,7 @@ struct tombstone {
     struct esk_link link;
     struct esk_block *topic_name; /* nullptr while the topic exists. */
     size_t key_size;
-    uint8_t key[];
+    uint8_t key[] ESK_COUNTED_BY(key_size);
 };
 
 static struct tombstone *tombstone_of(struct esk_link *link) {

@@ -12,7 +12,7 @@
 #define ESK_TOPOLOGY_TASKS_MAX 100000
 
 /* These values are stored on disk. */
-enum esk_topology_role {
+enum esk_topology_role : uint8_t {
     ESK_ROLE_TASKS,
     ESK_ROLE_SOURCE,
     ESK_ROLE_REPARTITION_SOURCE,

@@ -10,6 +10,7 @@
  */
 #include "partition/erasure.h"
 
+#include "base/counted_by.h"
 #include "base/hash.h"
 #include "base/min_max.h"
 #include "base/time_units.h"
@@ -242,7 +243,7 @@ struct search {
     enum esk_remaining_file found;
     char *path;
     size_t count;
-    struct esk_erased_partition partitions[];
+    struct esk_erased_partition partitions[] ESK_COUNTED_BY(count);
 };
 
 static void search_files(struct eski_job *job) {
@@ -283,7 +284,8 @@ static void start_search(const struct call *call, struct erasure *erasure) {
             continue;
         }
         const struct esk_partition *partition = find_replica(call, i);
-        struct esk_erased_partition *erased = &search->partitions[search->count++];
+        const size_t index = search->count++;
+        struct esk_erased_partition *erased = &search->partitions[index];
         erased->group_id = esk_partition_group(groups, i);
         erased->end_offset = call->scope->offsets[i];
         if (partition == nullptr) {

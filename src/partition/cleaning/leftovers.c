@@ -5,6 +5,7 @@
  * only on the same thread as the job. */
 #include "partition/cleaning/leftovers_private.h"
 
+#include "base/counted_by.h"
 #include "partition/cleaning/pass_private.h"
 #include "storage/space/leftovers.h"
 
@@ -16,7 +17,7 @@ struct retry {
     uint64_t end_offset; /* The files from this base offset on stay. */
     struct esk_error error;
     size_t segment_count;
-    struct esk_segment_file segments[];
+    struct esk_segment_file segments[] ESK_COUNTED_BY(segment_count);
 };
 
 static struct esk_leftovers *leftovers_of(const struct esk_log_shard *shard) {

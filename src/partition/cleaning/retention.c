@@ -328,7 +328,7 @@ static void entry_done(struct esk_submit *submit, enum esk_err err) {
 }
 
 static struct esk_submit *begin_entry(struct eski_retention *retention,
-                                      struct esk_partition *partition, uint8_t kind) {
+                                      struct esk_partition *partition, enum esk_entry_kind kind) {
     struct entry *entry = esk_alloc_zeroed(1, sizeof(*entry));
     entry->retention = retention;
     entry->submit.partition = partition;

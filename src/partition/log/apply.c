@@ -236,7 +236,7 @@ static enum esk_err apply_configuration(struct esk_partition *partition,
 
 /* Returns whether this partition supports the entry kind. An unknown kind comes from a newer
  * version. */
-static bool fits(const struct esk_partition *partition, uint8_t kind) {
+static bool fits(const struct esk_partition *partition, enum esk_entry_kind kind) {
     switch (kind) {
     case ESK_ENTRY_TERM:
     case ESK_ENTRY_CONFIGURATION:

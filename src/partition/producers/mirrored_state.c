@@ -54,7 +54,7 @@ void eski_mirrored_trailer_write(struct esk_mirrored_batch batch, int64_t comple
 }
 
 static void apply_role(struct eski_producers *producers, const struct esk_batch_header *header,
-                       uint8_t role) {
+                       enum esk_mirrored_role role) {
     struct eski_mirrored *copy = producers->copy;
     uint64_t id = (uint64_t)header->producer_id, offset = (uint64_t)header->base_offset;
     const struct esk_participant *open = esk_participants_find_open(&copy->aborting, id);
@@ -83,7 +83,7 @@ enum esk_err eski_mirrored_apply_batch(struct eski_producers *producers,
     struct esk_batch_header header = {0};
     const struct esk_slice batch = esk_read_bytes(&reader, batch_bytes);
     uint8_t version = esk_read_u8(&reader);
-    uint8_t role = esk_read_u8(&reader);
+    enum esk_mirrored_role role = esk_read_u8(&reader);
     int32_t source_epoch = esk_read_i32(&reader);
     int64_t complete_ms = esk_read_i64(&reader);
     reader.failed |= role > ESK_MIRRORED_ABORT_MARKER || batch.size < ESK_BATCH_HEADER_BYTES ||
@@ -115,7 +115,7 @@ enum esk_err eski_mirrored_apply_batch(struct eski_producers *producers,
 
 static void write_state(const struct esk_mirrored_state *state, struct esk_buffer *buffer) {
     esk_buffer_u8(buffer, VERSION);
-    esk_buffer_u8(buffer, (uint8_t)state->stage);
+    esk_buffer_u8(buffer, state->stage);
     esk_buffer_u8(buffer, state->has_started);
     esk_buffer_u64(buffer, state->end_offset);
     esk_buffer_u64(buffer, state->resume_offset);
@@ -135,7 +135,7 @@ static void write_state(const struct esk_mirrored_state *state, struct esk_buffe
 static uint8_t read_state(struct esk_reader *reader, struct esk_mirrored_state *state) {
     static_assert(sizeof(state->failure) == UINT8_MAX + 1, "one byte holds the text's size");
     uint8_t version = esk_read_u8(reader);
-    *state = (struct esk_mirrored_state){.stage = (enum esk_mirrored_stage)esk_read_u8(reader)};
+    *state = (struct esk_mirrored_state){.stage = esk_read_u8(reader)};
     state->has_started = esk_read_u8(reader) != 0;
     state->end_offset = esk_read_u64(reader);
     state->resume_offset = esk_read_u64(reader);

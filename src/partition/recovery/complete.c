@@ -11,8 +11,8 @@
 
 #define TRAILER_ROOM_BYTES 64
 
-static enum esk_err replay_next(struct esk_partition *partition, uint8_t kind, int32_t epoch,
-                                struct esk_slice payload, struct esk_error *error) {
+static enum esk_err replay_next(struct esk_partition *partition, enum esk_entry_kind kind,
+                                int32_t epoch, struct esk_slice payload, struct esk_error *error) {
     const struct esk_entry entry = {
         .index = partition->durable_index + 1,
         .term = ESK_MAX(partition->durable_term, (uint64_t)ESK_MAX(epoch, 1)),
@@ -22,8 +22,8 @@ static enum esk_err replay_next(struct esk_partition *partition, uint8_t kind, i
     return eski_replay_entry(partition->shard, partition->group_id, &entry, error);
 }
 
-static enum esk_err replay_offset(struct esk_partition *partition, uint8_t kind, uint64_t offset,
-                                  struct esk_error *error) {
+static enum esk_err replay_offset(struct esk_partition *partition, enum esk_entry_kind kind,
+                                  uint64_t offset, struct esk_error *error) {
     uint8_t payload[8];
     esk_store_u64(payload, offset);
     return replay_next(partition, kind, 0, esk_slice(payload, sizeof(payload)), error);
@@ -60,7 +60,8 @@ static enum esk_err replay_batch(struct esk_partition *partition, struct esk_blo
             derive_trailer(partition, header, esk_slice(batch->data, size));
         size += eski_producer_state_trailer_write(batch, &trailer);
     }
-    uint8_t kind = header->producer_id >= 0 ? ESK_ENTRY_IDEMPOTENT_BATCH : ESK_ENTRY_BATCH;
+    enum esk_entry_kind kind =
+        header->producer_id >= 0 ? ESK_ENTRY_IDEMPOTENT_BATCH : ESK_ENTRY_BATCH;
     return err == ESK_OK ? replay_next(partition, kind, header->leader_epoch,
                                        esk_slice(batch->data, size), error)
                          : err;

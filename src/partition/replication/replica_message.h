@@ -8,7 +8,7 @@
 #include "storage/segment/segment.h"
 
 /* These values are sent between nodes; never reuse a number. */
-enum eski_replica_message_kind {
+enum eski_replica_message_kind : uint8_t {
     ESKI_REPLICA_RAFT = 1,
     /* Asks the receiver to send a heartbeat if it is the leader. */
     ESKI_REPLICA_LEADER_QUERY = 2,
@@ -58,7 +58,7 @@ enum eski_leader_load {
 };
 
 struct eski_replica_message {
-    uint8_t kind;
+    enum eski_replica_message_kind kind;
     struct esk_raft_message raft; /* Kinds other than RAFT use only from, to and term. */
     /* RAFT from a leader, and OFFER: the leader will not send entries up to and including this
      * index. */

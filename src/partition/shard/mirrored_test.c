@@ -134,7 +134,7 @@ static void fetch_with_fault(void) {
     }
 }
 
-static void set_phase(uint8_t phase) {
+static void set_phase(enum esk_mirror_phase phase) {
     for (uint32_t node = 1; node <= NODES; node++) {
         on_node(node)->membership.settings.mirror_phase = phase;
         records_at(node)->settings.mirror_phase = phase;

@@ -17,8 +17,8 @@
 /* ES01 does not say how long a throttled client must wait, so this least Retry-After is assumed. */
 #define THROTTLED_MS 1000
 
-static void count_error(struct eski_es01_client *client, uint8_t opcode, enum esk_err err,
-                        const char *text) {
+static void count_error(struct eski_es01_client *client, enum esk_es01_opcode opcode,
+                        enum esk_err err, const char *text) {
     struct esk_clients_error error = esk_clients_error_of(err, eski_es01_call(opcode)->name, text);
     struct esk_topic_view view;
     error.topic = client->subject.topic;
@@ -40,8 +40,8 @@ static void count_error(struct eski_es01_client *client, uint8_t opcode, enum es
     }
 }
 
-void eski_es01_record_refusal(struct eski_es01_client *client, uint8_t opcode, enum esk_err err,
-                              const char *text) {
+void eski_es01_record_refusal(struct eski_es01_client *client, enum esk_es01_opcode opcode,
+                              enum esk_err err, const char *text) {
     struct eski_es01_shard *shard = client->shard;
     const struct esk_refusal refusal = {err,
                                         text,
@@ -58,7 +58,7 @@ void eski_es01_record_refusal(struct eski_es01_client *client, uint8_t opcode, e
     }
 }
 
-void eski_es01_count(struct eski_es01_shard *shard, uint8_t opcode, bool is_error,
+void eski_es01_count(struct eski_es01_shard *shard, enum esk_es01_opcode opcode, bool is_error,
                      uint64_t started_ns) {
     uint32_t call = eski_es01_call_number(opcode);
     esk_counter_add(&shard->requests[call], 1);
@@ -166,7 +166,7 @@ void eski_es01_answers_write(struct eski_es01_client *client) {
 
 /* --- Responses to frames that have no request struct --- */
 
-void eski_es01_answer(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
+void eski_es01_answer(struct eski_es01_client *client, uint32_t id, enum esk_es01_opcode opcode,
                       struct esk_slice payload, bool is_compressed, uint64_t started_ns) {
     if (client->is_closed) {
         return;
@@ -212,8 +212,8 @@ static const char *visible(struct eski_es01_shard *shard, enum esk_err *err, con
     return internal;
 }
 
-void eski_es01_answer_error(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
-                            enum esk_err err, const char *text) {
+void eski_es01_answer_error(struct eski_es01_client *client, uint32_t id,
+                            enum esk_es01_opcode opcode, enum esk_err err, const char *text) {
     if (client->is_closed) {
         client->subject = (struct eski_es01_subject){0};
         return;

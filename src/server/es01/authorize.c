@@ -29,7 +29,8 @@ static struct eski_es01_access *access_of(struct eski_es01_client *client) {
     return client->access;
 }
 
-static const struct esk_need *need_of(struct eski_es01_client *client, uint8_t opcode) {
+static const struct esk_need *need_of(struct eski_es01_client *client,
+                                      enum esk_es01_opcode opcode) {
     const struct esk_need **need = &access_of(client)->needs[eski_es01_call_number(opcode)];
     if (*need == nullptr) {
         *need = esk_need_find(ESK_NEED_ES01, eski_es01_call(opcode)->name);
@@ -46,7 +47,7 @@ static bool set_name(struct name *name, struct esk_slice text) {
     return name->size == text.size;
 }
 
-enum esk_err eski_es01_authorise(struct eski_es01_client *client, uint8_t opcode,
+enum esk_err eski_es01_authorise(struct eski_es01_client *client, enum esk_es01_opcode opcode,
                                  struct esk_slice topic, struct esk_error *error) {
     if (esk_caller_is_revoked(&client->caller)) {
         return esk_caller_ended_error(&client->caller, error);
@@ -72,8 +73,9 @@ enum esk_err eski_es01_authorise(struct eski_es01_client *client, uint8_t opcode
     return ESK_OK;
 }
 
-struct esk_group_access eski_es01_group_access(struct eski_es01_client *client, uint8_t opcode,
-                                               struct esk_slice group, struct esk_error *error) {
+struct esk_group_access eski_es01_group_access(struct eski_es01_client *client,
+                                               enum esk_es01_opcode opcode, struct esk_slice group,
+                                               struct esk_error *error) {
     const struct esk_group_access access = esk_broker_group_access(
         client->shard->broker, &client->caller, need_of(client, opcode)->group, group, error);
     if (access.is_refused) {
@@ -82,7 +84,7 @@ struct esk_group_access eski_es01_group_access(struct eski_es01_client *client, 
     return access;
 }
 
-void eski_es01_audit_refusal(struct eski_es01_client *client, uint8_t opcode) {
+void eski_es01_audit_refusal(struct eski_es01_client *client, enum esk_es01_opcode opcode) {
     struct eski_es01_shard *shard = client->shard;
     struct name *refused = &access_of(client)->refused;
     const struct esk_audit_line line = {

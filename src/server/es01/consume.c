@@ -158,7 +158,7 @@ static void admit(struct eski_es01_request *request) {
     start_consume(request);
 }
 
-static void begin_consume(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
+static void begin_consume(struct eski_es01_client *client, uint32_t id, enum esk_es01_opcode opcode,
                           struct esk_slice payload) {
     struct esk_es01_consume parsed;
     struct esk_error error;
@@ -197,7 +197,7 @@ static void begin_consume(struct eski_es01_client *client, uint32_t id, uint8_t 
     admit(request);
 }
 
-void eski_es01_consume(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
+void eski_es01_consume(struct eski_es01_client *client, uint32_t id, enum esk_es01_opcode opcode,
                        struct esk_slice payload, struct eski_es01_request *request) {
     begin_consume(client, id, opcode, payload);
     if (request) {

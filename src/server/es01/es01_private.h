@@ -16,11 +16,12 @@
 
 /* --- calls.c --- */
 
-typedef void eski_es01_run(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
-                           struct esk_slice payload, struct eski_es01_request *request);
+typedef void eski_es01_run(struct eski_es01_client *client, uint32_t id,
+                           enum esk_es01_opcode opcode, struct esk_slice payload,
+                           struct eski_es01_request *request);
 struct eski_es01_query;
 struct eski_es01_call {
-    uint8_t opcode;
+    enum esk_es01_opcode opcode;
     const char *name; /* The label in metrics. */
     bool has_topic;   /* The payload begins with a topic, which is authorized. */
     /* Handles a complete, authorised frame; nullptr for an unknown opcode. The payload is inflated,
@@ -36,14 +37,14 @@ struct eski_es01_call {
 /* The handlers, indexed by eski_es01_call_number. The last row is for unknown opcodes and for input
  * that is not a frame. */
 extern const struct eski_es01_call eski_es01_calls[ESKI_ES01_CALL_COUNT];
-static inline uint32_t eski_es01_call_number(uint8_t opcode) {
+static inline uint32_t eski_es01_call_number(enum esk_es01_opcode opcode) {
     if (opcode >= ESK_ES01_PRODUCE && opcode <= ESK_ES01_PING) {
         return opcode - ESK_ES01_PRODUCE;
     }
     bool is_addition = opcode >= ESK_ES01_APPEND && opcode <= ESK_ES01_ACK;
     return is_addition ? ESK_ES01_PING + (opcode - ESK_ES01_APPEND) : ESKI_ES01_CALL_COUNT - 1;
 }
-static inline const struct eski_es01_call *eski_es01_call(uint8_t opcode) {
+static inline const struct eski_es01_call *eski_es01_call(enum esk_es01_opcode opcode) {
     return &eski_es01_calls[eski_es01_call_number(opcode)];
 }
 
@@ -51,7 +52,7 @@ static inline const struct eski_es01_call *eski_es01_call(uint8_t opcode) {
 
 /* Creates a request, which counts as in flight until it is destroyed. */
 struct eski_es01_request *eski_es01_request_create(struct eski_es01_client *client, uint32_t id,
-                                                   uint8_t opcode);
+                                                   enum esk_es01_opcode opcode);
 void eski_es01_request_destroy(struct eski_es01_request *request);
 /* Charges `bytes` more to the request memory budget. Returns false if that exceeds the budget. Any
  * thread may call it. */
@@ -99,9 +100,9 @@ enum eski_es01_inflated {
 /* Inflates a complete frame's payload. The topic, if the opcode has one, is inflated and authorised
  * before the rest. *payload is advanced to the bytes not inflated yet. On refusal, *error has the
  * reason and *is_malformed says whether the connection must close. */
-enum eski_es01_inflated eski_es01_inflate(struct eski_es01_client *client, uint8_t opcode,
-                                          struct esk_slice *payload, bool *is_malformed,
-                                          struct esk_error *error);
+enum eski_es01_inflated eski_es01_inflate(struct eski_es01_client *client,
+                                          enum esk_es01_opcode opcode, struct esk_slice *payload,
+                                          bool *is_malformed, struct esk_error *error);
 /* Moves the shard's inflater and its output so far to the request, after
  * ESKI_ES01_INFLATED_PART. */
 void eski_es01_inflate_hand_off(struct eski_es01_request *request);
@@ -170,10 +171,10 @@ void eski_es01_consume_waiting(struct eski_es01_client *client);
 /* Responds to a frame that has no request; the caller maintains in_flight. `opcode` is that of the
  * client's frame. With is_compressed the payload is sent unchanged, even to a client that uses
  * gzip. */
-void eski_es01_answer(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
+void eski_es01_answer(struct eski_es01_client *client, uint32_t id, enum esk_es01_opcode opcode,
                       struct esk_slice payload, bool is_compressed, uint64_t started_ns);
-void eski_es01_answer_error(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
-                            enum esk_err err, const char *text);
+void eski_es01_answer_error(struct eski_es01_client *client, uint32_t id,
+                            enum esk_es01_opcode opcode, enum esk_err err, const char *text);
 /* Queues a request's response; request->answer and answer_bytes must be set. The request is
  * destroyed now or after the response is written. */
 void eski_es01_respond(struct eski_es01_request *request);
@@ -183,10 +184,10 @@ void eski_es01_fail(struct eski_es01_request *request, enum esk_err err, const c
 /* Writes queued responses while the connection's output has room. */
 void eski_es01_answers_write(struct eski_es01_client *client);
 /* Counts and logs the error for operators, if it is a refusal. */
-void eski_es01_record_refusal(struct eski_es01_client *client, uint8_t opcode, enum esk_err err,
-                              const char *text);
+void eski_es01_record_refusal(struct eski_es01_client *client, enum esk_es01_opcode opcode,
+                              enum esk_err err, const char *text);
 /* Counts a response in the metrics. */
-void eski_es01_count(struct eski_es01_shard *shard, uint8_t opcode, bool is_error,
+void eski_es01_count(struct eski_es01_shard *shard, enum esk_es01_opcode opcode, bool is_error,
                      uint64_t started_ns);
 
 /* --- encode.c --- */

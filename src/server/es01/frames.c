@@ -23,7 +23,7 @@ void eski_es01_frames_end(struct eski_es01_client *client, uint32_t id, enum esk
 }
 
 /* Responds to a frame with an error, and destroys `request` unless it is nullptr. */
-static void refuse_frame(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
+static void refuse_frame(struct eski_es01_client *client, uint32_t id, enum esk_es01_opcode opcode,
                          struct eski_es01_request *request, bool is_malformed, enum esk_err err,
                          const char *text) {
     client->is_ending |= is_malformed;
@@ -37,9 +37,9 @@ static void refuse_frame(struct eski_es01_client *client, uint32_t id, uint8_t o
 
 /* Passes a compressed frame that is too large to inflate in the loop to its run_compressed handler.
  * Its last rest_bytes are not inflated yet. */
-static void continue_compressed(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
-                                struct esk_slice payload, size_t rest_bytes,
-                                struct eski_es01_request *request) {
+static void continue_compressed(struct eski_es01_client *client, uint32_t id,
+                                enum esk_es01_opcode opcode, struct esk_slice payload,
+                                size_t rest_bytes, struct eski_es01_request *request) {
     if (!request) {
         request = eski_es01_request_create(client, id, opcode);
         request->payload_bytes = (uint32_t)payload.size;
@@ -51,7 +51,7 @@ static void continue_compressed(struct eski_es01_client *client, uint32_t id, ui
 }
 
 /* Authorises a frame that is not compressed. */
-static enum esk_err check_topic(struct eski_es01_client *client, uint8_t opcode,
+static enum esk_err check_topic(struct eski_es01_client *client, enum esk_es01_opcode opcode,
                                 struct esk_slice payload, bool *is_malformed,
                                 struct esk_error *error) {
     struct esk_slice topic = esk_slice(nullptr, 0);
@@ -62,7 +62,7 @@ static enum esk_err check_topic(struct eski_es01_client *client, uint8_t opcode,
     return eski_es01_authorise(client, opcode, topic, error);
 }
 
-static void whole(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
+static void whole(struct eski_es01_client *client, uint32_t id, enum esk_es01_opcode opcode,
                   struct esk_slice payload, struct eski_es01_request *request) {
     const struct eski_es01_call *call = eski_es01_call(opcode);
     struct esk_error error;

@@ -61,9 +61,9 @@ enum esk_err eski_es01_peek_topic(struct eski_es01_client *client, struct esk_sl
     return inflate_topic(client->shard, &beginning, topic, &ended, error);
 }
 
-enum eski_es01_inflated eski_es01_inflate(struct eski_es01_client *client, uint8_t opcode,
-                                          struct esk_slice *payload, bool *is_malformed,
-                                          struct esk_error *error) {
+enum eski_es01_inflated eski_es01_inflate(struct eski_es01_client *client,
+                                          enum esk_es01_opcode opcode, struct esk_slice *payload,
+                                          bool *is_malformed, struct esk_error *error) {
     struct eski_es01_shard *shard = client->shard;
     struct esk_slice topic;
     bool ended;

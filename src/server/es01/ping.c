@@ -33,7 +33,7 @@ void eski_es01_ping_compressed(struct eski_es01_request *request) {
     eski_es01_request_to_helper(request, on_helper);
 }
 
-void eski_es01_ping(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
+void eski_es01_ping(struct eski_es01_client *client, uint32_t id, enum esk_es01_opcode opcode,
                     struct esk_slice payload, struct eski_es01_request *request) {
     if (request) {
         echo(request);

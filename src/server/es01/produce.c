@@ -387,7 +387,7 @@ void eski_es01_produce_compressed(struct eski_es01_request *request) {
     prepare_on_helper(request);
 }
 
-void eski_es01_produce(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
+void eski_es01_produce(struct eski_es01_client *client, uint32_t id, enum esk_es01_opcode opcode,
                        struct esk_slice payload, struct eski_es01_request *request) {
     struct esk_es01_produce head;
     struct esk_reader records;

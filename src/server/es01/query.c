@@ -58,7 +58,7 @@ static enum esk_err check_query(struct eski_es01_client *client,
     return err ? err : check_rows(parsed, error);
 }
 
-void eski_es01_query(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
+void eski_es01_query(struct eski_es01_client *client, uint32_t id, enum esk_es01_opcode opcode,
                      struct esk_slice payload, struct eski_es01_request *request) {
     if (!request) {
         request = eski_es01_request_create(client, id, opcode);

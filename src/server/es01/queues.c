@@ -141,7 +141,7 @@ static void on_acknowledged(struct esk_rpc *rpc, enum esk_err err) {
 
 static enum esk_err check_ack(const struct eski_es01_query *query, struct esk_error *error) {
     const struct esk_es01_query *parsed = &query->parsed;
-    const uint8_t action = parsed->action;
+    const enum esk_es01_action action = parsed->action;
     const char *fault = nullptr;
     if (parsed->lease == 0 || (parsed->lease & ESK_HOLDER_IS_SESSION)) {
         fault = "lease must be a value from the response to a take request";

@@ -25,7 +25,7 @@ enum esk_err eski_es01_out_of_range(const char *name, int64_t low, int64_t high,
 }
 
 struct eski_es01_request *eski_es01_request_create(struct eski_es01_client *client, uint32_t id,
-                                                   uint8_t opcode) {
+                                                   enum esk_es01_opcode opcode) {
     struct eski_es01_shard *shard = client->shard;
     struct eski_es01_request *request = shard->pool;
     if (request) {

@@ -59,7 +59,7 @@ struct eski_es01_request {
     struct eski_es01_client *client;
     struct esk_mail mail;
     uint32_t id;
-    uint8_t opcode;
+    enum esk_es01_opcode opcode;
     enum eski_es01_state state;
     bool is_queued;     /* The request is in client->produces. */
     bool is_authorised; /* The early check of the incomplete frame's topic is done. */
@@ -82,7 +82,7 @@ struct eski_es01_request {
 
     /* The following members hold the response. */
     enum eski_es01_answer answer;
-    uint8_t answer_opcode;
+    enum esk_es01_opcode answer_opcode;
     bool is_compressed; /* The payload is sent unchanged, without further compression. */
     bool is_head_sent;
     bool has_borrowed_output; /* The output queue refers to the consume's memory. */

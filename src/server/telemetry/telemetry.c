@@ -3,6 +3,7 @@
  * metric family and of its client. A scrape therefore only copies lines. */
 #include "server/telemetry/telemetry.h"
 
+#include "base/counted_by.h"
 #include "base/deadlines.h"
 #include "base/list.h"
 #include "base/map.h"
@@ -33,7 +34,7 @@ struct series {
     bool is_counter;
     size_t name_size;
     size_t size;
-    uint8_t line[];
+    uint8_t line[] ESK_COUNTED_BY(size);
 };
 
 struct instance {

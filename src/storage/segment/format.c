@@ -82,7 +82,7 @@ void eski_segment_header_encode(uint8_t bytes[ESK_SEGMENT_HEADER_BYTES],
     esk_store_u64(bytes + 16, header->generation);
     esk_store_u64(bytes + 24, header->group_id);
     esk_store_u64(bytes + 32, header->base_offset);
-    esk_store_u32(bytes + 40, (uint32_t)header->use);
+    esk_store_u32(bytes + 40, header->use);
     esk_store_u32(bytes + 44, header->revision);
     prefix_encode(
         bytes, segment_magic, version_of(header->revision),
@@ -107,7 +107,7 @@ enum esk_err eski_segment_header_parse(const uint8_t *bytes, const char *path,
         .generation = esk_load_u64(bytes + 16),
         .group_id = esk_load_u64(bytes + 24),
         .base_offset = esk_load_u64(bytes + 32),
-        .use = (enum eski_use)use,
+        .use = use,
         .revision = esk_load_u32(bytes + 44),
     };
     return revision_check(slice, header->revision, path, error);

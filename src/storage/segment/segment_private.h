@@ -75,7 +75,7 @@ void eski_readahead_adopt(const struct esk_segment *segment, const struct esk_fi
 #define ESKI_SNAPSHOT_FILE_BYTES_MAX (1u << 30) /* Far above any state kept in memory. */
 #define ESKI_END_MARK_BYTES 12 /* A base offset (8) and a batch length (4), both 0. */
 
-enum eski_use {
+enum eski_use : uint32_t {
     ESKI_USE_SEGMENT = 1,
     ESKI_USE_POOLED = 2, /* The bytes after the header are garbage. */
 };

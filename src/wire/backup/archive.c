@@ -131,7 +131,7 @@ static void count_frame(struct esk_archive_reader *reader, const struct esk_arch
 static enum esk_err take_frame(struct esk_archive_reader *reader, struct esk_error *error) {
     const uint8_t *at = reader->pending.data;
     const struct esk_archive_frame frame = {
-        .kind = (enum esk_archive_kind)esk_load_u32(at + AT_KIND),
+        .kind = esk_load_u32(at + AT_KIND),
         .number = esk_load_u64(at + AT_NUMBER),
         .bytes = esk_slice(at + HEAD_BYTES, reader->pending.size - HEAD_BYTES),
     };

@@ -17,7 +17,7 @@
 /* In version 2, all other names are in this folder. In version 1, none is. */
 #define ESK_ARCHIVE_PARTS_FOLDER "restore.parts"
 
-enum esk_archive_kind {
+enum esk_archive_kind : uint32_t {
     /* `number` is the approximate total size of all files in bytes; `bytes` holds the backup's time
      * in milliseconds as a u64. */
     ESK_ARCHIVE_BEGIN = 1,

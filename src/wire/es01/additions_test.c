@@ -7,7 +7,7 @@
 
 #include <stdcountof.h>
 
-static void check_query(const char *name, uint8_t opcode) {
+static void check_query(const char *name, enum esk_es01_opcode opcode) {
     const struct esk_es01_query query = {
         .opcode = opcode,
         .topics = {esk_slice_text("orders"), esk_slice_text("t")},

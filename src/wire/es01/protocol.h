@@ -20,14 +20,14 @@
 #define ESK_ES01_FEATURE_GZIP 0x1u
 #define ESK_ES01_FEATURES ESK_ES01_FEATURE_GZIP /* The mask of all defined features. */
 
-enum esk_es01_status {
+enum esk_es01_status : uint8_t {
     ESK_ES01_STATUS_OK = 0,
     ESK_ES01_STATUS_BAD_MAGIC = 1,
     ESK_ES01_STATUS_AUTH_FAILED = 2,
     ESK_ES01_STATUS_AUTH_REQUIRED = 3,
 };
 
-enum esk_es01_opcode {
+enum esk_es01_opcode : uint8_t {
     ESK_ES01_PRODUCE = 0x01,
     ESK_ES01_CONSUME = 0x02,
     ESK_ES01_PING = 0x03,
@@ -57,18 +57,18 @@ enum esk_es01_opcode {
     ESK_ES01_ERROR = 0xFF, /* The payload is UTF-8 text. */
 };
 
-static inline bool esk_es01_writes_headers(uint8_t opcode) {
+static inline bool esk_es01_writes_headers(enum esk_es01_opcode opcode) {
     return opcode == ESK_ES01_APPEND || opcode == ESK_ES01_CONDITIONAL_APPEND ||
            opcode == ESK_ES01_WRITE;
 }
-static inline bool esk_es01_writes_records(uint8_t opcode) {
+static inline bool esk_es01_writes_records(enum esk_es01_opcode opcode) {
     return opcode == ESK_ES01_PRODUCE || esk_es01_writes_headers(opcode);
 }
-static inline bool esk_es01_is_query(uint8_t opcode) {
+static inline bool esk_es01_is_query(enum esk_es01_opcode opcode) {
     return (opcode >= ESK_ES01_DESCRIBE && opcode <= ESK_ES01_LEAVE) ||
            (opcode >= ESK_ES01_LAYOUT && opcode <= ESK_ES01_ACK);
 }
-static inline bool esk_es01_reads_records(uint8_t opcode) {
+static inline bool esk_es01_reads_records(enum esk_es01_opcode opcode) {
     return opcode == ESK_ES01_CONSUME || opcode == ESK_ES01_FETCH;
 }
 
@@ -108,8 +108,8 @@ size_t esk_es01_hello_write(const struct esk_es01_hello *hello,
 /* --- handshake: the broker's part --- */
 
 struct esk_es01_welcome {
-    uint8_t status;    /* An enum esk_es01_status, or a value from a later protocol version. */
-    uint32_t features; /* The requested features that the broker accepted. */
+    enum esk_es01_status status; /* May be a value from a later protocol version. */
+    uint32_t features;           /* The requested features that the broker accepted. */
     struct esk_slice message;
 };
 
@@ -126,7 +126,7 @@ size_t esk_es01_welcome_write(const struct esk_es01_welcome *welcome, uint8_t *o
 struct esk_es01_frame {
     uint32_t length; /* The number of bytes after this field: 5 plus the payload size. */
     uint32_t request_id;
-    uint8_t opcode;
+    enum esk_es01_opcode opcode;
 };
 
 static inline size_t esk_es01_payload_bytes(const struct esk_es01_frame *frame) {
@@ -142,7 +142,7 @@ enum esk_err esk_es01_frame_parse(struct esk_slice bytes, uint64_t length_max,
 
 /* Writes a frame header of ESK_ES01_FRAME_HEAD_BYTES bytes. */
 static inline void esk_es01_frame_write(uint8_t *out, size_t payload_bytes, uint32_t request_id,
-                                        uint8_t opcode) {
+                                        enum esk_es01_opcode opcode) {
     esk_store_u32(out, (uint32_t)(payload_bytes + ESK_ES01_LENGTH_MIN));
     esk_store_u32(out + 4, request_id);
     out[8] = opcode;

@@ -56,7 +56,7 @@ static const struct {
                       0},
 };
 
-static unsigned parts_of(uint8_t opcode) {
+static unsigned parts_of(enum esk_es01_opcode opcode) {
     uint8_t request = opcode & 0x7f;
     ESK_ASSERT(esk_es01_is_query(request));
     return opcode == request ? forms[request].query : forms[request].reply;
@@ -74,7 +74,7 @@ static struct esk_slice read_text(struct esk_reader *r) {
     return esk_read_bytes(r, esk_read_u16(r));
 }
 
-enum esk_err esk_es01_query_parse(uint8_t opcode, struct esk_slice payload,
+enum esk_err esk_es01_query_parse(enum esk_es01_opcode opcode, struct esk_slice payload,
                                   struct esk_es01_query *query, struct esk_error *error) {
     unsigned parts = parts_of(opcode);
     struct esk_reader r = esk_reader(payload);
@@ -210,7 +210,8 @@ void esk_es01_query_write(const struct esk_es01_query *query, struct esk_buffer 
     }
 }
 
-void esk_es01_row_write(uint8_t opcode, const struct esk_es01_row *row, struct esk_buffer *out) {
+void esk_es01_row_write(enum esk_es01_opcode opcode, const struct esk_es01_row *row,
+                        struct esk_buffer *out) {
     unsigned parts = parts_of(opcode);
     if (parts & ROW_TOPIC) {
         esk_buffer_u16(out, row->topic);

@@ -15,14 +15,14 @@
     (ESK_MEMBER_TOPICS_MAX * (2 + ESK_TOPIC_NAME_BYTES_MAX) + 2 * (2 + ESK_ID_BYTES_MAX) + 6 +     \
      ESK_ES01_WATCHED_MAX * 22)
 
-enum esk_es01_member_status {
+enum esk_es01_member_status : uint8_t {
     ESK_ES01_MEMBER_OK = 0,
     ESK_ES01_MEMBER_REBALANCE_REQUIRED = 1,
     ESK_ES01_MEMBER_UNKNOWN = 2,
     ESK_ES01_MEMBER_HANDOVER = 3, /* Only in the reply to a sync. */
 };
 
-enum esk_es01_action {
+enum esk_es01_action : uint8_t {
     ESK_ES01_ACCEPT = 1,
     ESK_ES01_RELEASE = 2,
     ESK_ES01_REJECT = 3,
@@ -34,7 +34,7 @@ enum esk_es01_action {
 /* A query or a reply. Fields that the opcode does not use are zero. Slices point into the
  * payload. */
 struct esk_es01_query {
-    uint8_t opcode; /* Has 0x80 set in a reply. */
+    enum esk_es01_opcode opcode; /* Has 0x80 set in a reply. */
     struct esk_slice topics[ESK_MEMBER_TOPICS_MAX];
     uint32_t topic_count;
     struct esk_slice group;
@@ -47,7 +47,7 @@ struct esk_es01_query {
      * session timeout. */
     uint32_t duration_ms;
     uint32_t max_records, max_bytes;
-    uint8_t action; /* enum esk_es01_action */
+    enum esk_es01_action action;
     uint32_t delay_ms;
     struct esk_slice text; /* A client's name, or the reason in an ack. */
     struct esk_slice software;
@@ -55,7 +55,7 @@ struct esk_es01_query {
     uint32_t partition;
     uint64_t offset;
     uint8_t partitioner; /* An enum esk_partitioner, or one of a later release. */
-    uint8_t status;      /* enum esk_es01_member_status */
+    enum esk_es01_member_status status;
     uint32_t row_count;
     const uint8_t *rows; /* The encoded rows; set by esk_es01_query_parse. */
 };
@@ -71,7 +71,7 @@ struct esk_es01_row {
 /* Parses a payload. `opcode` must belong to a query or a reply. Returns ESK_ERR_INVALID unless the
  * payload has exactly that opcode's layout, and ESK_ERR_TOO_LARGE for more than
  * ESK_MEMBER_TOPICS_MAX topics. */
-enum esk_err esk_es01_query_parse(uint8_t opcode, struct esk_slice payload,
+enum esk_err esk_es01_query_parse(enum esk_es01_opcode opcode, struct esk_slice payload,
                                   struct esk_es01_query *query, struct esk_error *error);
 /* Returns a row of a parsed query. `number` must be below row_count. */
 struct esk_es01_row esk_es01_query_row(const struct esk_es01_query *query, uint32_t number);
@@ -79,4 +79,5 @@ struct esk_es01_row esk_es01_query_row(const struct esk_es01_query *query, uint3
 /* Appends the header fields. The caller must then append row_count rows. Strings must not exceed
  * 65,535 bytes. */
 void esk_es01_query_write(const struct esk_es01_query *query, struct esk_buffer *out);
-void esk_es01_row_write(uint8_t opcode, const struct esk_es01_row *row, struct esk_buffer *out);
+void esk_es01_row_write(enum esk_es01_opcode opcode, const struct esk_es01_row *row,
+                        struct esk_buffer *out);

@@ -110,7 +110,8 @@ bool fake_frame(int fd, struct esk_es01_frame *head, struct esk_buffer *frame) {
     return fake_read(fd, at, size);
 }
 
-bool fake_answer(int fd, uint32_t request_id, uint8_t opcode, struct esk_slice payload) {
+bool fake_answer(int fd, uint32_t request_id, enum esk_es01_opcode opcode,
+                 struct esk_slice payload) {
     struct esk_buffer out;
     esk_buffer_init(&out);
     uint8_t *at = esk_buffer_grow(&out, ESK_ES01_FRAME_HEAD_BYTES + payload.size);

@@ -41,7 +41,8 @@ static inline struct esk_slice fake_payload(const struct esk_buffer *frame) {
                      frame->size - ESK_ES01_FRAME_HEAD_BYTES);
 }
 
-bool fake_answer(int fd, uint32_t request_id, uint8_t opcode, struct esk_slice payload);
+bool fake_answer(int fd, uint32_t request_id, enum esk_es01_opcode opcode,
+                 struct esk_slice payload);
 bool fake_error(int fd, uint32_t request_id, const char *text);
 
 /* Sends a successful response. Produced records get offsets 0, 1, ... in partition 0. A consume

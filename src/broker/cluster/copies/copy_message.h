@@ -11,7 +11,7 @@
 
 #define ESKI_COPY_READ_BYTES_MAX (4u << 20)
 
-enum eski_copy_verb {
+enum eski_copy_verb : uint8_t {
     ESKI_COPY_DESCRIBE = 0,  /* Asks for the address that the responder advertises. */
     ESKI_COPY_INVENTORY = 1, /* Asks for the encoded inventory (inventory.h). */
     ESKI_COPY_READ = 2, /* Asks for bytes of the inventory's files, without the trailing zeros. */
@@ -36,7 +36,7 @@ struct eski_copy_request {
     bool is_renamed; /* The stored members have shown the sender that only its address is new. */
 };
 
-enum eski_copy_role {
+enum eski_copy_role : uint8_t {
     ESKI_COPY_EMPTY = 0,   /* The responder has no data, and waits to join a cluster. */
     ESKI_COPY_WAITING = 1, /* It has data, and takes no part in a cluster yet. */
     ESKI_COPY_MEMBER = 2,  /* It runs as a node of `cluster`. */

@@ -15,7 +15,7 @@ struct esk_platform;
 
 /* A node's progress in a restore or rehearsal. One node, the collector, fetches the best replicas
  * from the others, the donors. The values are stored on disk, and sent between nodes. */
-enum eski_restore_stage {
+enum eski_restore_stage : uint8_t {
     ESKI_RESTORE_NONE = 0,
     ESKI_RESTORE_COLLECTING = 1, /* The collector has begun to replace its own replicas. */
     ESKI_RESTORE_COLLECTED = 2,  /* It has all files, and turns them into a single broker's. */

@@ -8,7 +8,7 @@
 
 /* What the first listed node asks of a node that is empty too; see founding.h. A member of a
  * cluster ignores the step, and admits the sender. The values are sent between nodes. */
-enum eski_founding_step {
+enum eski_founding_step : uint8_t {
     ESKI_FOUNDING_NONE = 0,
     ESKI_FOUNDING_PROBE = 1,   /* Would the receiver promise? The receiver stores nothing. */
     ESKI_FOUNDING_PROMISE = 2, /* The receiver is to promise itself to the id `promised`. */

@@ -4,7 +4,7 @@
 
 #include "broker/rpc/rpc.h"
 
-enum esk_mirrored_group_outcome {
+enum esk_mirrored_group_outcome : uint8_t {
     ESK_MIRRORED_GROUP_EQUAL,
     ESK_MIRRORED_GROUP_DIFFERS,    /* A client has committed another offset here. */
     ESK_MIRRORED_GROUP_OTHER_KIND, /* It is a share group on only one side. */

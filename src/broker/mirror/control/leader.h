@@ -26,7 +26,7 @@ void esk_mirror_control_each(struct esk_broker_shard *shard0,
 /* How long the leader may take to serve a call. */
 #define ESK_MIRROR_CONTROL_WAIT_MS 14000
 
-enum esk_mirror_request {
+enum esk_mirror_request : uint8_t {
     ESK_MIRROR_REQUEST_REPORT,
     ESK_MIRROR_REQUEST_ROUND, /* Fails if the source's metadata cannot be read. */
     ESK_MIRROR_REQUEST_PROMOTION,

@@ -19,7 +19,7 @@ enum esk_mirror_verb {
 };
 
 /* What a promotion does with local commits that differ from the source's. */
-enum esk_mirror_offsets {
+enum esk_mirror_offsets : uint8_t {
     ESK_MIRROR_OFFSETS_REFUSE,
     ESK_MIRROR_OFFSETS_SOURCE,
     ESK_MIRROR_OFFSETS_LOCAL,

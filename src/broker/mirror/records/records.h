@@ -18,7 +18,7 @@ void esk_mirror_records_fini(struct esk_broker_shard *shard);
 
 /* --- RPCs to a partition's leader. They need no arena. --- */
 
-enum esk_mirror_partition_state {
+enum esk_mirror_partition_state : uint8_t {
     ESK_MIRROR_PARTITION_FOLLOWING,
     ESK_MIRROR_PARTITION_FAILED,
     ESK_MIRROR_PARTITION_PROMOTED, /* The partition accepts writes. */

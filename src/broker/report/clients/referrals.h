@@ -29,7 +29,7 @@ struct esk_client_hashes {
 struct esk_client_hashes esk_client_hashes_of(const struct esk_referred_client *client);
 
 /* Nodes send these numbers to each other. A higher one is a better reason to go to the node. */
-enum esk_referral_kind {
+enum esk_referral_kind : uint8_t {
     ESK_REFERRAL_BROKER = 0, /* The client has asked for metadata without naming a topic. */
     ESK_REFERRAL_LEADER = 1,
     ESK_REFERRAL_COORDINATOR = 2,

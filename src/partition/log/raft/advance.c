@@ -126,7 +126,7 @@ static void take_update(struct esk_partition *partition, struct esk_link *arrive
 
 /* --- Applying committed entries --- */
 
-static bool needs_stored_commit(const struct esk_partition *partition, uint8_t kind) {
+static bool needs_stored_commit(const struct esk_partition *partition, enum esk_entry_kind kind) {
     if (kind == ESK_ENTRY_TERM || kind == ESK_ENTRY_CONFIGURATION ||
         ESK_MUTATED(ACTS_BEFORE_COMMIT_STORED)) {
         return false;

@@ -10,7 +10,7 @@
 
 #include <stdlib.h>
 
-struct eski_pending_entry *eski_pending_create(struct esk_partition *partition, uint8_t kind,
+struct eski_pending_entry *eski_pending_create(struct esk_partition *partition, enum esk_entry_kind kind,
                                                struct esk_block *block) {
     /* Unlike malloc, calloc does not use the thread cache. */
     struct eski_pending_entry *pending = esk_alloc(sizeof(*pending));

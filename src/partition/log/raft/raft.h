@@ -17,8 +17,8 @@ static inline bool eski_awaits_snapshot(const struct esk_partition *partition) {
 
 /* --- pending_entry.c: entries that have an index but are not yet applied --- */
 
-struct eski_pending_entry *eski_pending_create(struct esk_partition *partition, uint8_t kind,
-                                               struct esk_block *block);
+struct eski_pending_entry *eski_pending_create(struct esk_partition *partition,
+                                               enum esk_entry_kind kind, struct esk_block *block);
 /* Copies an entry from the journal or from another replica. Returns nullptr if the entry's kind
  * requires a batch and the batch is invalid. */
 struct eski_pending_entry *eski_pending_copy(struct esk_partition *partition,

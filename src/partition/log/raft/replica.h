@@ -24,7 +24,7 @@ struct eski_backlog_entry {
     uint64_t term;
     uint64_t position; /* The sum of the sizes of the preceding entries. */
     uint32_t size; /* The payload's size, which exceeds the block's size if there is a trailer. */
-    uint8_t kind;
+    enum esk_entry_kind kind;
     bool is_proposed; /* By this node. See write/proposals.c. */
 };
 

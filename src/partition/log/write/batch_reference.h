@@ -6,11 +6,12 @@
 
 #include "base/error.h"
 #include "base/memory.h"
+#include "model/entry.h"
 
 struct eski_batch_reference {
-    uint8_t kind;            /* The kind of the original entry. */
-    uint64_t segment_offset; /* The base offset of the segment. */
-    uint64_t position;       /* The byte position of the batch in the segment. */
+    enum esk_entry_kind kind; /* The kind of the original entry. */
+    uint64_t segment_offset;  /* The base offset of the segment. */
+    uint64_t position;        /* The byte position of the batch in the segment. */
     /* A copy of the batch's bytes in the last, partly filled disk block of the direct write. The
      * next write to the file rewrites that block and may tear it. */
     struct esk_slice edge;

@@ -247,7 +247,7 @@ static bool must_overdraw(const struct eski_pending_entry *pending) {
 
 enum esk_err eski_admit_arrived(const struct eski_pending_entry *pending) {
     struct esk_partition *partition = pending->partition;
-    uint8_t kind = pending->entry.entry.kind;
+    enum esk_entry_kind kind = pending->entry.entry.kind;
     bool may_free_room =
         pending->batch_bytes == 0 && (partition->machine == nullptr || partition->applies_durably ||
                                       kind == ESK_ENTRY_CONFIGURATION);

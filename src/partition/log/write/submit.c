@@ -45,16 +45,16 @@ void eski_append_pending(struct eski_pending_entry *pending, size_t trailer) {
     eski_pending_store(pending);
 }
 
-void eski_append_internal(struct esk_partition *partition, uint8_t kind, struct esk_block *block,
-                          struct esk_submit *submit) {
+void eski_append_internal(struct esk_partition *partition, enum esk_entry_kind kind,
+                          struct esk_block *block, struct esk_submit *submit) {
     struct eski_pending_entry *pending = eski_pending_create(partition, kind, block);
     pending->append.strict = kind != ESK_ENTRY_SEGMENT_ROLL;
     pending->submit = submit;
     eski_append_pending(pending, 0);
 }
 
-void eski_submit_internal(struct esk_partition *partition, uint8_t kind, struct esk_block *block,
-                          struct esk_submit *submit) {
+void eski_submit_internal(struct esk_partition *partition, enum esk_entry_kind kind,
+                          struct esk_block *block, struct esk_submit *submit) {
     if (submit != nullptr) {
         submit->partition = partition;
     }
@@ -204,7 +204,7 @@ void eski_submit_now(struct esk_submit *submit) {
     if (submit->keeps_empty_values) {
         submit_keep_empty_values(partition);
     }
-    uint8_t kind = trailer_bytes > 0 ? ESK_ENTRY_IDEMPOTENT_BATCH : submit->kind;
+    enum esk_entry_kind kind = trailer_bytes > 0 ? ESK_ENTRY_IDEMPOTENT_BATCH : submit->kind;
     if (kind == ESK_ENTRY_MIRRORED_BATCH) {
         trailer_bytes = ESK_MIRRORED_TRAILER_BYTES;
         roll_if_wide(partition, submit);

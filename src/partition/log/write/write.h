@@ -51,11 +51,11 @@ void eski_append_pending(struct eski_pending_entry *pending, size_t trailer);
 /* Appends an entry that the broker itself generates, bypassing admission. Takes `block`, and calls
  * submit->done unless `submit` is nullptr. All kinds except a segment roll are strict, because they
  * cause files to be deleted or are included in snapshots. */
-void eski_submit_internal(struct esk_partition *partition, uint8_t kind, struct esk_block *block,
-                          struct esk_submit *submit);
+void eski_submit_internal(struct esk_partition *partition, enum esk_entry_kind kind,
+                          struct esk_block *block, struct esk_submit *submit);
 /* Does the same without checks, for an elected replica whose Raft group accepts entries. */
-void eski_append_internal(struct esk_partition *partition, uint8_t kind, struct esk_block *block,
-                          struct esk_submit *submit);
+void eski_append_internal(struct esk_partition *partition, enum esk_entry_kind kind,
+                          struct esk_block *block, struct esk_submit *submit);
 /* Returns the payload of a segment roll or log start entry: the offset as a u64. */
 struct esk_block *eski_offset_payload(uint64_t offset);
 /* Submits a segment roll. Calls submit->done unless `submit` is nullptr. */
