@@ -24,12 +24,9 @@ void esk_atlas_headers(const struct esk_atlas_page *page, char text[48]) {
 }
 
 static size_t smallest_bytes(const struct esk_kafka_message *message, int16_t version) {
-    struct esk_buffer buffer;
-    esk_buffer_init(&buffer);
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer buffer = {0};
     esk_atlas_smallest(message, version, &buffer);
-    size_t size = buffer.size;
-    esk_buffer_fini(&buffer);
-    return size;
+    return buffer.size;
 }
 
 void esk_atlas_facts(const struct esk_atlas_page *page, struct esk_atlas_sink *sink) {

@@ -182,14 +182,11 @@ uint64_t eski_image_prepare(const char *data_folder, const struct esk_backup_sco
 
 enum esk_err eski_image_link(const struct eski_image *image, struct eski_image_entry *entry,
                              struct esk_error *error) {
-    char *path = esk_text_format("%s/%s", image->data_folder, entry->name);
-    char *link_path = eski_image_path(image, entry, "");
+    ESK_CLEANUP_FREE char *path = esk_text_format("%s/%s", image->data_folder, entry->name);
+    ESK_CLEANUP_FREE char *link_path = eski_image_path(image, entry, "");
     const struct esk_path_at from = esk_path_at(path), to = esk_path_at(link_path);
     entry->is_linked = linkat(from.folder, from.name, to.folder, to.name, AT_SYMLINK_FOLLOW) == 0;
-    enum esk_err err = entry->is_linked ? ESK_OK : refuse_link(errno, entry->name, error);
-    free(link_path);
-    free(path);
-    return err;
+    return entry->is_linked ? ESK_OK : refuse_link(errno, entry->name, error);
 }
 
 static int compare_inodes(const void *a, const void *b) {

@@ -259,10 +259,7 @@ void esk_catalogue_init(struct esk_catalogue *catalogue, uint64_t first_topic_gr
 }
 
 struct esk_block *esk_catalogue_payload(const struct esk_catalogue_change *change) {
-    struct esk_buffer payload;
-    esk_buffer_init(&payload);
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer payload = {0};
     esk_catalogue_encode(&payload, change);
-    struct esk_block *block = esk_block_copy(esk_buffer_slice(&payload));
-    esk_buffer_fini(&payload);
-    return block;
+    return esk_block_copy(esk_buffer_slice(&payload));
 }

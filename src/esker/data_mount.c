@@ -27,12 +27,10 @@ static char *find_file(void) {
 
 /* Returns the file's text, or "" if it cannot be read. The caller frees it. */
 static char *load(struct esk_platform *platform, const char *file) {
-    uint8_t *bytes = nullptr;
+    ESK_CLEANUP_FREE uint8_t *bytes = nullptr;
     size_t size = 0;
     (void)!esk_file_load(platform, file, FILE_BYTES_MAX, &bytes, &size, nullptr);
-    char *text = esk_text_format("%.*s", (int)size, size > 0 ? (const char *)bytes : "");
-    free(bytes);
-    return text;
+    return esk_text_format("%.*s", (int)size, size > 0 ? (const char *)bytes : "");
 }
 
 /* Returns whether both paths exist, on different devices. */
@@ -42,10 +40,8 @@ static bool are_apart(const char *one, const char *other) {
 }
 
 static bool is_mount_point(const char *path) {
-    char *parent = esk_folder_of(path);
-    bool is_one = are_apart(path, parent);
-    free(parent);
-    return is_one;
+    ESK_CLEANUP_FREE char *parent = esk_folder_of(path);
+    return are_apart(path, parent);
 }
 
 static bool is_within(const char *path, const char *top) {
@@ -55,13 +51,10 @@ static bool is_within(const char *path, const char *top) {
 
 /* Without its file system, the folder may be missing, or be a link to nothing. */
 static bool needs_mount(const char *data_folder, const char *mount, const char *last_folder) {
-    char *real = realpath(data_folder, nullptr);
-    bool needs = real != nullptr
-                     ? is_within(real, mount)
-                     : is_within(data_folder, mount) ||
-                           (last_folder != nullptr && strcmp(data_folder, last_folder) == 0);
-    free(real);
-    return needs;
+    ESK_CLEANUP_FREE char *real = realpath(data_folder, nullptr);
+    return real != nullptr ? is_within(real, mount)
+                           : is_within(data_folder, mount) ||
+                                 (last_folder != nullptr && strcmp(data_folder, last_folder) == 0);
 }
 
 enum esk_err esk_data_mount_check(struct esk_platform *platform, const char *data_folder,

@@ -17,10 +17,8 @@ static bool is_any_address(const char *address) {
 }
 
 bool esk_node_has_data(const char *folder) {
-    char *meta = esk_text_format("%s/esker.meta", folder);
-    bool is_there = access(meta, F_OK) == 0;
-    free(meta);
-    return is_there;
+    ESK_CLEANUP_FREE char *meta = esk_text_format("%s/esker.meta", folder);
+    return access(meta, F_OK) == 0;
 }
 
 static enum esk_err check_survivor(const struct esk_option_value *values, struct esk_error *error) {

@@ -84,7 +84,7 @@ enum esk_err esk_ready_file_write(const char *path, char *const addresses[ESK_PR
     if (path == nullptr) {
         return ESK_OK;
     }
-    struct esk_buffer json = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer json = {0};
     struct esk_json_writer writer = esk_json_writer(&json);
     esk_json_open_object(&writer);
     for (unsigned protocol = ESK_PROTOCOL_COUNT; protocol-- > 0;) {
@@ -96,9 +96,7 @@ enum esk_err esk_ready_file_write(const char *path, char *const addresses[ESK_PR
         }
     }
     esk_json_close_object(&writer);
-    enum esk_err err = strcmp(path, "-") != 0             ? replace(path, &json, error)
-                       : write_line(STDOUT_FILENO, &json) ? ESK_OK
-                                                          : fail(path, error);
-    esk_buffer_fini(&json);
-    return err;
+    return strcmp(path, "-") != 0             ? replace(path, &json, error)
+           : write_line(STDOUT_FILENO, &json) ? ESK_OK
+                                              : fail(path, error);
 }

@@ -44,7 +44,7 @@ static bool has_only_base64url(struct esk_slice token) {
 /* Decodes and parses the part before the next dot, and removes it from *rest. */
 static bool take_object(struct esk_slice *rest, struct esk_json_document *document,
                         struct esk_json_value *object) {
-    struct esk_buffer text = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer text = {0};
     for (; *rest->data != '.'; rest->data++, rest->size--) {
         esk_buffer_u8(&text, *rest->data == '-' ? '+' : *rest->data == '_' ? '/' : *rest->data);
     }
@@ -52,12 +52,9 @@ static bool take_object(struct esk_slice *rest, struct esk_json_document *docume
     while (text.size % 4 != 0) {
         esk_buffer_u8(&text, '=');
     }
-    bool is_object = text.size > 0 &&
-                     esk_base64_decode(esk_buffer_slice(&text), text.data, &text.size) &&
-                     eski_json_parse(document, &text, object, nullptr) == ESK_OK &&
-                     object->type == ESK_JSON_OBJECT;
-    esk_buffer_fini(&text);
-    return is_object;
+    return text.size > 0 && esk_base64_decode(esk_buffer_slice(&text), text.data, &text.size) &&
+           eski_json_parse(document, &text, object, nullptr) == ESK_OK &&
+           object->type == ESK_JSON_OBJECT;
 }
 
 static enum esk_err read_header(const struct esk_json_value *header, struct esk_jwt *jwt,

@@ -174,11 +174,9 @@ static char *replace(const pcre2_code *pattern, const char *text, const char *re
 
 /* Only a rule with a fixed name, such as RULE:^$/mesh/, can give one to an empty subject. */
 static bool names_empty_subject(const struct rule *rule) {
-    char *name =
+    ESK_CLEANUP_FREE char *name =
         rule->pattern != nullptr ? replace(rule->pattern, "", rule->replacement, 0) : nullptr;
-    bool has_name = name != nullptr && *name != '\0';
-    free(name);
-    return has_name;
+    return name != nullptr && *name != '\0';
 }
 
 char *esk_user_rules_apply(const struct esk_user_rules *rules, const char *subject,

@@ -53,16 +53,12 @@ static char *evidence_path(const char *folder) {
 }
 
 bool esk_journal_has_stopped_cleanly(struct esk_platform *platform, const char *folder) {
-    char *path = evidence_path(folder);
+    ESK_CLEANUP_FREE char *path = evidence_path(folder);
     struct eski_evidence evidence;
-    uint8_t *bytes = nullptr;
+    ESK_CLEANUP_FREE uint8_t *bytes = nullptr;
     size_t size = 0;
-    bool is_clean =
-        esk_file_load(platform, path, ESKI_BLOCK_BYTES, &bytes, &size, nullptr) == ESK_OK &&
-        eski_evidence_decode(esk_slice(bytes, size), &evidence) && evidence.generation == 0;
-    free(bytes);
-    free(path);
-    return is_clean;
+    return esk_file_load(platform, path, ESKI_BLOCK_BYTES, &bytes, &size, nullptr) == ESK_OK &&
+           eski_evidence_decode(esk_slice(bytes, size), &evidence) && evidence.generation == 0;
 }
 
 /* --- Checking a recovered journal against the evidence --- */

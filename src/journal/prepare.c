@@ -54,23 +54,16 @@ enum esk_err eski_folder_sync(struct esk_platform *platform, const char *folder,
 
 enum esk_err eski_names_sync(struct esk_platform *platform, const char *folder,
                              struct esk_error *error) {
-    char *parent = esk_folder_of(folder);
+    ESK_CLEANUP_FREE char *parent = esk_folder_of(folder);
     enum esk_err err = eski_folder_sync(platform, parent, error);
-    if (err == ESK_OK) {
-        err = eski_folder_sync(platform, folder, error);
-    }
-    free(parent);
-    return err;
+    return err != ESK_OK ? err : eski_folder_sync(platform, folder, error);
 }
 
 static enum esk_err rename_to_spare(struct esk_platform *platform, const char *folder,
                                     uint64_t number, struct esk_error *error) {
-    char *from = eski_path(folder, number, "journal");
-    char *to = eski_path(folder, number, "spare");
-    enum esk_err err = esk_path_rename(platform, from, to, error);
-    free(from);
-    free(to);
-    return err;
+    ESK_CLEANUP_FREE char *from = eski_path(folder, number, "journal");
+    ESK_CLEANUP_FREE char *to = eski_path(folder, number, "spare");
+    return esk_path_rename(platform, from, to, error);
 }
 
 enum esk_err eski_to_spare(struct esk_platform *platform, const char *folder, uint64_t number,
@@ -145,13 +138,9 @@ void eski_discard_run(struct esk_journal *journal, uint64_t number) {
 /* Removes a file that could not be renamed because the disk is full, which also frees space. */
 static enum esk_err remove_instead(struct esk_journal *journal, uint64_t number,
                                    struct esk_error *error) {
-    char *path = eski_path(journal->folder, number, "journal");
+    ESK_CLEANUP_FREE char *path = eski_path(journal->folder, number, "journal");
     enum esk_err err = esk_path_remove(journal->options.platform, path, error);
-    if (err == ESK_OK) {
-        err = final_error(sync_names(journal, error));
-    }
-    free(path);
-    return err;
+    return err != ESK_OK ? err : final_error(sync_names(journal, error));
 }
 
 /* Overwrites the frames that earlier uses left after the file's last frame, if they are few. A

@@ -55,11 +55,9 @@ static enum esk_err begin_reuse(struct esk_journal_recovery *recovery, struct es
 
 static enum esk_err write_zeros(struct esk_file *file, uint64_t position, uint64_t size,
                                 struct esk_error *error) {
-    uint8_t *zeros = esk_alloc_zeroed(1, size);
+    ESK_CLEANUP_FREE uint8_t *zeros = esk_alloc_zeroed(1, size);
     const struct esk_slice slice = esk_slice(zeros, size);
-    enum esk_err err = esk_file_write(file, &slice, 1, position, error);
-    free(zeros);
-    return err;
+    return esk_file_write(file, &slice, 1, position, error);
 }
 
 /* Allocates the first `bytes` of ESKI_NEXT_NAME. The bytes that a reused file has need no call. */

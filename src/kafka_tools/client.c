@@ -201,11 +201,10 @@ static void log_in(struct node *node, struct esk_status *status) {
         return;
     }
     esk_client_check(status);
-    struct esk_buffer message = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer message = {0};
     if (strcmp(login.mechanism, "PLAIN") == 0) {
         esk_buffer_format(&message, "%c%s%c%s", 0, login.user, 0, login.password);
         (void)authenticate(node, &message, status);
-        esk_buffer_fini(&message);
         return;
     }
     struct esk_scram_client scram = {
@@ -226,7 +225,6 @@ static void log_in(struct node *node, struct esk_status *status) {
         esk_tool_fail("%s:%s: %s", node->link.host, node->link.port, error.text);
     }
     esk_scram_client_fini(&scram);
-    esk_buffer_fini(&message);
 }
 
 const void *esk_client_call(int32_t id, enum esk_tool_api api, const void *request,

@@ -170,13 +170,11 @@ struct esk_status esk_offsets_commit(const char *group, int32_t generation, cons
 
 /* Later versions only append fields, so version 0 serves for both directions. */
 struct esk_slice esk_consumer_protocol_encode(const char *name, const void *body) {
-    struct esk_buffer bytes = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer bytes = {0};
     esk_buffer_u16(&bytes, 0);
     ESK_ASSERT(esk_kafka_encode(esk_kafka_layout_of(esk_kafka_message_named(name, 0), 0), body,
                                 &bytes, nullptr) == ESK_OK);
-    const struct esk_slice copy = esk_arena_copy(esk_tool_arena, esk_buffer_slice(&bytes));
-    esk_buffer_fini(&bytes);
-    return copy;
+    return esk_arena_copy(esk_tool_arena, esk_buffer_slice(&bytes));
 }
 
 const void *esk_consumer_protocol_decode(const char *name, struct esk_slice bytes) {

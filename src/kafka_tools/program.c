@@ -122,11 +122,9 @@ int esk_tool_compare_texts(const void *one, const void *other) {
 }
 
 const char *esk_tool_join(const int32_t *numbers, int32_t count) {
-    struct esk_buffer list = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer list = {0};
     for (int32_t i = 0; i < count; i++) {
         esk_buffer_format(&list, "%s%d", i > 0 ? "," : "", numbers[i]);
     }
-    const char *text = esk_tool_text(esk_buffer_slice(&list));
-    esk_buffer_fini(&list);
-    return text;
+    return esk_tool_text(esk_buffer_slice(&list));
 }

@@ -195,37 +195,32 @@ enum esk_err esk_file_write_some(struct esk_file *file, const struct esk_slice *
     return file->ops->write(file, slices, count, position, written, error);
 }
 
+static void close_local(struct esk_file **file) {
+    esk_file_close(*file);
+}
+
 enum esk_err esk_file_load(struct esk_platform *platform, const char *path, size_t limit_bytes,
                            uint8_t **bytes, size_t *size, struct esk_error *error) {
-    struct esk_file *file = nullptr;
+    ESK_CLEANUP(close_local) struct esk_file *file = nullptr;
+    uint64_t file_size = 0;
     enum esk_err err = esk_file_open(platform, path, ESK_FILE_READ, &file, error);
-    if (err != ESK_OK) {
+    if (err != ESK_OK || (err = esk_file_size(file, &file_size, error)) != ESK_OK) {
         return err;
     }
-    uint8_t *memory = nullptr;
-    uint64_t file_size = 0;
-    err = esk_file_size(file, &file_size, error);
-    if (err != ESK_OK) {
-        goto out;
-    }
     if (file_size > limit_bytes) {
-        err = esk_fail(error, ESK_ERR_TOO_LARGE, "%s: %llu bytes, more than the %zu allowed", path,
-                       (unsigned long long)file_size, limit_bytes);
-        goto out;
+        return esk_fail(error, ESK_ERR_TOO_LARGE, "%s: %llu bytes, more than the %zu allowed", path,
+                        (unsigned long long)file_size, limit_bytes);
     }
-    memory = esk_alloc_uninitialized((size_t)file_size);
+    uint8_t *memory = esk_alloc_uninitialized((size_t)file_size);
     err = esk_file_read_exactly(file, memory, (size_t)file_size, 0, error);
     if (err != ESK_OK) {
+        free(memory);
         esk_wrap(error, "%s", path);
-        goto out;
+        return err;
     }
     *bytes = memory;
     *size = (size_t)file_size;
-    memory = nullptr;
-out:
-    free(memory);
-    esk_file_close(file);
-    return err;
+    return ESK_OK;
 }
 
 static size_t without_slashes(const char *path, size_t size) {

@@ -30,11 +30,9 @@ static bool visit_file(const struct search *search, struct esk_file *file) {
         return false;
     }
     size_t size = (size_t)header.size_bytes + FURTHER_BYTES;
-    uint8_t *bytes = esk_alloc_uninitialized(size);
-    bool is_done = esk_file_read(file, bytes, size, at, 0, &size, nullptr) == ESK_OK &&
-                   search->visit(search->context, esk_slice(bytes, size));
-    free(bytes);
-    return is_done;
+    ESK_CLEANUP_FREE uint8_t *bytes = esk_alloc_uninitialized(size);
+    return esk_file_read(file, bytes, size, at, 0, &size, nullptr) == ESK_OK &&
+           search->visit(search->context, esk_slice(bytes, size));
 }
 
 static enum esk_err visit_folder(void *context, const char *name, bool is_folder) {

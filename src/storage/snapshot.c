@@ -61,11 +61,9 @@ enum esk_err esk_snapshot_load(const struct esk_storage *storage, uint64_t group
 
 static enum esk_err list(const struct esk_storage *storage, uint64_t group_id, uint64_t **indexes,
                          size_t *count, struct esk_error *error) {
-    char *folder = eski_raft_group_path(storage, group_id);
-    enum esk_err err = eski_folder_numbers(storage->platform, folder, 10, ESKI_SNAPSHOT_SUFFIX,
-                                           false, indexes, count, nullptr, nullptr, error);
-    free(folder);
-    return err;
+    ESK_CLEANUP_FREE char *folder = eski_raft_group_path(storage, group_id);
+    return eski_folder_numbers(storage->platform, folder, 10, ESKI_SNAPSHOT_SUFFIX, false, indexes,
+                               count, nullptr, nullptr, error);
 }
 
 enum esk_err esk_snapshot_newest(const struct esk_storage *storage, uint64_t group_id,

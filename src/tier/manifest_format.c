@@ -57,11 +57,9 @@ static bool serde_entry(struct esk_serde *serde, struct esk_manifest_entry *entr
 }
 
 struct esk_block *esk_manifest_entry_encode(struct esk_manifest_entry *entry) {
-    struct esk_buffer bytes = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer bytes = {0};
     serde_entry(&(struct esk_serde){.out = &bytes}, entry);
-    struct esk_block *block = esk_block_copy(esk_buffer_slice(&bytes));
-    esk_buffer_fini(&bytes);
-    return block;
+    return esk_block_copy(esk_buffer_slice(&bytes));
 }
 
 enum esk_err esk_manifest_entry_decode(struct esk_slice bytes, struct esk_manifest_entry *entry,

@@ -259,16 +259,12 @@ char *esk_manifest_page_file(const struct esk_remote_location *location, uint64_
 static bool load_local_page(const struct esk_remote_location *location,
                             const struct esk_manifest_item *head,
                             struct esk_manifest_items *objects) {
-    char *file = esk_manifest_page_file(location, head->name.id);
-    uint8_t *bytes = nullptr;
+    ESK_CLEANUP_FREE char *file = esk_manifest_page_file(location, head->name.id);
+    ESK_CLEANUP_FREE uint8_t *bytes = nullptr;
     size_t size;
-    bool is_loaded =
-        esk_file_load(location->storage->platform, file, PAGE_BYTES_MAX, &bytes, &size, nullptr) ==
-            ESK_OK &&
-        esk_manifest_page_decode(esk_slice(bytes, size), head, objects, nullptr) == ESK_OK;
-    free(bytes);
-    free(file);
-    return is_loaded;
+    return esk_file_load(location->storage->platform, file, PAGE_BYTES_MAX, &bytes, &size,
+                         nullptr) == ESK_OK &&
+           esk_manifest_page_decode(esk_slice(bytes, size), head, objects, nullptr) == ESK_OK;
 }
 
 enum esk_err esk_remote_get_page(const struct esk_remote_location *location,
@@ -302,8 +298,6 @@ enum esk_err esk_remote_verify(const struct esk_remote_location *location,
         return compare_whole(location->tier, esk_remote_path(&location->owner, &item->name).text,
                              item->size, item->checksum, error);
     }
-    struct esk_buffer index = {0};
-    enum esk_err err = esk_remote_get_index(location, item, &index, error);
-    esk_buffer_fini(&index);
-    return err;
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer index = {0};
+    return esk_remote_get_index(location, item, &index, error);
 }

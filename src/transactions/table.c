@@ -273,11 +273,9 @@ static void encode_change(struct esk_slice id, const struct esk_transaction *nex
 
 struct esk_block *esk_transaction_table_payload(struct esk_slice id,
                                                 const struct esk_transaction *next) {
-    struct esk_buffer payload = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer payload = {0};
     encode_change(id, next, &payload);
-    struct esk_block *block = esk_block_copy(esk_buffer_slice(&payload));
-    esk_buffer_fini(&payload);
-    return block;
+    return esk_block_copy(esk_buffer_slice(&payload));
 }
 
 static int compare_ids(const void *a, const void *b) {

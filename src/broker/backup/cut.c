@@ -310,13 +310,11 @@ enum esk_err eski_cut_refuse_part(const struct eski_cut_job *cut, size_t index,
                                   const struct esk_error *cause, struct esk_error *error) {
     const struct esk_buffer *bytes = &cut->parts[index].replicas;
     const struct eski_part_replica *replicas = (const void *)bytes->data;
-    struct esk_buffer lines = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer lines = {0};
     for (size_t i = 0; i < bytes->size / sizeof(*replicas); i++) {
         eski_missing_add(&lines, &cut->home->catalogue, replicas[i].group_id);
     }
-    enum esk_err err = eski_missing_interrupt(&lines, cause->text, error);
-    esk_buffer_fini(&lines);
-    return err;
+    return eski_missing_interrupt(&lines, cause->text, error);
 }
 
 static bool prepare_own_part(struct esk_rpc_round *round, size_t index, struct esk_rpc *rpc) {

@@ -65,15 +65,12 @@ static bool is_meta_damaged(const struct esk_broker *broker, enum esk_err err) {
     if (err != ESK_ERR_VERSION) {
         return err == ESK_ERR_CORRUPT || err == ESK_ERR_NOT_FOUND || err == ESK_ERR_TOO_LARGE;
     }
-    char *path = esk_text_format("%s/esker.meta", broker->data_folder);
-    uint8_t *bytes = nullptr;
+    ESK_CLEANUP_FREE char *path = esk_text_format("%s/esker.meta", broker->data_folder);
+    ESK_CLEANUP_FREE uint8_t *bytes = nullptr;
     size_t size = 0;
-    bool is_damaged = esk_file_load(broker->options.platform, path, META_BYTES_MAX, &bytes, &size,
-                                    nullptr) == ESK_OK &&
-                      size > 4 && esk_load_u32(bytes + size - 4) != esk_crc32c(0, bytes, size - 4);
-    free(bytes);
-    free(path);
-    return is_damaged;
+    return esk_file_load(broker->options.platform, path, META_BYTES_MAX, &bytes, &size, nullptr) ==
+               ESK_OK &&
+           size > 4 && esk_load_u32(bytes + size - 4) != esk_crc32c(0, bytes, size - 4);
 }
 
 enum esk_err eski_layout_load_or_restore(struct esk_broker *broker, struct eski_layout *layout,

@@ -130,11 +130,8 @@ enum esk_err eski_layout_store(struct esk_platform *platform, const char *folder
         esk_write_u32(&writer, layout->is_refounding);
     }
     esk_write_u32(&writer, esk_crc32c(0, bytes, esk_writer_size(&writer)));
-    char *path = esk_text_format("%s/esker.meta", folder);
-    enum esk_err err =
-        esk_file_store(platform, path, esk_slice(bytes, esk_writer_size(&writer)), error);
-    free(path);
-    return err;
+    ESK_CLEANUP_FREE char *path = esk_text_format("%s/esker.meta", folder);
+    return esk_file_store(platform, path, esk_slice(bytes, esk_writer_size(&writer)), error);
 }
 
 char *eski_layout_journal(const char *folder, uint64_t layout, uint32_t shard) {
@@ -232,10 +229,8 @@ struct cleaning {
 static enum esk_err remove_file(void *context, const char *name, bool is_folder) {
     const struct cleaning *cleaning = context;
     (void)is_folder;
-    char *path = esk_text_format("%s/%s", cleaning->inner, name);
-    enum esk_err err = esk_path_remove(cleaning->platform, path, cleaning->error);
-    free(path);
-    return err;
+    ESK_CLEANUP_FREE char *path = esk_text_format("%s/%s", cleaning->inner, name);
+    return esk_path_remove(cleaning->platform, path, cleaning->error);
 }
 
 static enum esk_err clean_one(void *context, const char *name, bool is_folder) {
@@ -259,15 +254,11 @@ static enum esk_err clean_one(void *context, const char *name, bool is_folder) {
 
 enum esk_err eski_layout_clean(struct esk_platform *platform, const char *folder, uint64_t layout,
                                struct esk_error *error) {
-    char *journals = esk_text_format("%s/journal", folder);
+    ESK_CLEANUP_FREE char *journals = esk_text_format("%s/journal", folder);
     struct cleaning cleaning = {platform, journals, layout, nullptr, error};
     enum esk_err err = esk_folder_make(platform, journals, error);
     if (err == ESK_OK) {
         err = esk_folder_sync(platform, folder, error);
     }
-    if (err == ESK_OK) {
-        err = esk_folder_list(platform, journals, clean_one, &cleaning, error);
-    }
-    free(journals);
-    return err;
+    return err != ESK_OK ? err : esk_folder_list(platform, journals, clean_one, &cleaning, error);
 }

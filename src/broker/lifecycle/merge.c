@@ -61,11 +61,8 @@ bool eski_merge_is_due(const struct esk_broker *broker, struct eski_layout *own)
     if (eski_layout_load(platform, broker->data_folder, own, &(struct esk_error){0}) != ESK_OK) {
         *own = (struct eski_layout){0};
     }
-    char *folder = parts_folder(broker, own);
-    bool is_due =
-        esk_folder_list(platform, folder, ignore_name, nullptr, nullptr) != ESK_ERR_NOT_FOUND;
-    free(folder);
-    return is_due;
+    ESK_CLEANUP_FREE char *folder = parts_folder(broker, own);
+    return esk_folder_list(platform, folder, ignore_name, nullptr, nullptr) != ESK_ERR_NOT_FOUND;
 }
 
 /* --- Recovering each node's part of the backup --- */
@@ -188,12 +185,11 @@ static enum esk_err keep_replica(struct merge *merge, const struct part *part,
         }
         return ESK_OK;
     }
-    char *from = esk_text_format("%s/%016" PRIx64, part->groups_folder, state->group_id);
-    char *to = esk_text_format("%s/%016" PRIx64, broker->groups_folder, state->group_id);
-    enum esk_err err = esk_path_rename(broker->options.platform, from, to, merge->error);
-    free(from);
-    free(to);
-    return err;
+    ESK_CLEANUP_FREE char *from =
+        esk_text_format("%s/%016" PRIx64, part->groups_folder, state->group_id);
+    ESK_CLEANUP_FREE char *to =
+        esk_text_format("%s/%016" PRIx64, broker->groups_folder, state->group_id);
+    return esk_path_rename(broker->options.platform, from, to, merge->error);
 }
 
 /* Recovers and checkpoints those Raft groups at the indexes [first, end) of part->group_ids that

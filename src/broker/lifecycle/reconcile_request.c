@@ -29,18 +29,14 @@ static enum esk_err add_name(struct esk_broker *broker, const char *name, struct
 
 enum esk_err eski_reconcile_record_lost(struct esk_broker *broker, uint64_t group_id,
                                         struct esk_error *error) {
-    char *name = esk_text_format(LOST "%016" PRIx64, group_id);
-    enum esk_err err = add_name(broker, name, error);
-    free(name);
-    return err;
+    ESK_CLEANUP_FREE char *name = esk_text_format(LOST "%016" PRIx64, group_id);
+    return add_name(broker, name, error);
 }
 
 enum esk_err eski_reconcile_record_completed(struct esk_broker *broker, uint64_t group_id,
                                              struct esk_error *error) {
-    char *name = esk_text_format(COMPLETED "%016" PRIx64, group_id);
-    enum esk_err err = add_name(broker, name, error);
-    free(name);
-    return err;
+    ESK_CLEANUP_FREE char *name = esk_text_format(COMPLETED "%016" PRIx64, group_id);
+    return add_name(broker, name, error);
 }
 
 enum esk_err eski_reconcile_request(struct esk_broker *broker, struct esk_error *error) {
@@ -82,12 +78,9 @@ static enum esk_err read_name(void *context, const char *name, bool is_folder) {
 
 enum esk_err eski_reconcile_request_read(struct eski_reconciliation *work,
                                          struct esk_error *error) {
-    char *folder = esk_text_format(FOLDER, work->broker->data_folder);
+    ESK_CLEANUP_FREE char *folder = esk_text_format(FOLDER, work->broker->data_folder);
     work->has_gap = true;
-    enum esk_err err =
-        esk_folder_list(work->broker->options.platform, folder, read_name, work, error);
-    free(folder);
-    return err;
+    return esk_folder_list(work->broker->options.platform, folder, read_name, work, error);
 }
 
 struct removal {

@@ -93,23 +93,20 @@ static enum esk_key_routing sample_batch(const struct esk_broker_shard *shard,
                                          struct esk_slice batch) {
     struct esk_slice records =
         esk_slice(batch.data + ESK_BATCH_HEADER_BYTES, batch.size - ESK_BATCH_HEADER_BYTES);
-    struct esk_buffer inflated = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer inflated = {0};
     if (esk_load_u16(batch.data + ESK_BATCH_AT_ATTRIBUTES) & ESK_BATCH_CODEC_MASK) {
         const unsigned now_s = (unsigned)(esk_loop_now_ns(shard->loop) / ESK_NS_PER_S);
         struct esk_error ignored;
         if (topic->partition_count == 1 ||
             atomic_exchange(&topic->cursor->key_samples.inflated_s, now_s) == now_s ||
             esk_batch_inflate(batch, SAMPLE_BYTES_MAX, &inflated, &ignored) != ESK_OK) {
-            esk_buffer_fini(&inflated);
             return ESK_KEYS_NOT_SAMPLED;
         }
         records = esk_buffer_slice(&inflated);
     }
-    const enum esk_key_routing routing = esk_key_routing_sample(
-        records, (int32_t)esk_load_u32(batch.data + ESK_BATCH_AT_RECORD_COUNT),
-        topic->config.partitioner, partition, topic->partition_count);
-    esk_buffer_fini(&inflated);
-    return routing;
+    return esk_key_routing_sample(records,
+                                  (int32_t)esk_load_u32(batch.data + ESK_BATCH_AT_RECORD_COUNT),
+                                  topic->config.partitioner, partition, topic->partition_count);
 }
 
 void esk_split_keys_sample(struct esk_broker_shard *shard, uint64_t group_id, uint32_t partition,

@@ -49,10 +49,8 @@ static void measured(struct esk_mail *mail) {
 }
 
 static uint64_t bytes_of(const struct esk_broker *broker, const char *name) {
-    char *path = esk_text_format("%s/%s", broker->data_folder, name);
-    uint64_t bytes = broker->options.probe->path_bytes(path);
-    free(path);
-    return bytes;
+    ESK_CLEANUP_FREE char *path = esk_text_format("%s/%s", broker->data_folder, name);
+    return broker->options.probe->path_bytes(path);
 }
 
 static void measure(struct esk_mail *mail) {

@@ -286,13 +286,10 @@ enum esk_err eski_topics_apply(struct esk_catalogue *catalogue,
         change->kind != ESK_CATALOGUE_TOPIC_CONFIGURED) {
         return apply_current(catalogue, change, cursor, error);
     }
-    struct esk_buffer settings;
-    esk_buffer_init(&settings);
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer settings = {0};
     const struct esk_catalogue_change current =
         eski_topic_entry_upgrade(catalogue, change, &settings);
-    enum esk_err err = apply_current(catalogue, &current, cursor, error);
-    esk_buffer_fini(&settings);
-    return err;
+    return apply_current(catalogue, &current, cursor, error);
 }
 
 uint64_t esk_topic_fingerprint(uint64_t id, uint32_t partition_count) {

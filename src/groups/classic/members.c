@@ -9,12 +9,9 @@
 #include <stdlib.h>
 
 struct esk_block *eski_classic_pack(const struct esk_classic_member_metadata *about) {
-    struct esk_buffer bytes;
-    esk_buffer_init(&bytes);
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer bytes = {0};
     esk_classic_metadata_write_member(&bytes, about);
-    struct esk_block *block = esk_block_copy(esk_buffer_slice(&bytes));
-    esk_buffer_fini(&bytes);
-    return block;
+    return esk_block_copy(esk_buffer_slice(&bytes));
 }
 
 size_t eski_classic_cost(const struct esk_block *bytes) {

@@ -257,7 +257,7 @@ static size_t write_batch(const struct esk_commit_log *log, size_t at, size_t by
 struct esk_block *esk_commit_log_read(const struct esk_commit_log *log, uint64_t offset,
                                       size_t bytes_max) {
     ESK_ASSERT(offset < log->end_offset);
-    struct esk_buffer out = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer out = {0};
     for (size_t at = find_slot(log, offset); at < slot_count(log);) {
         const struct record *record = slots_of(log)[at].record;
         if (record == nullptr) {
@@ -269,9 +269,7 @@ struct esk_block *esk_commit_log_read(const struct esk_commit_log *log, uint64_t
             break;
         }
     }
-    struct esk_block *block = esk_block_copy(esk_buffer_slice(&out));
-    esk_buffer_fini(&out);
-    return block;
+    return esk_block_copy(esk_buffer_slice(&out));
 }
 
 bool esk_commit_log_find_time(const struct esk_commit_log *log, int64_t *time_ms,

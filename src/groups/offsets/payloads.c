@@ -5,37 +5,29 @@
 #include "groups/member_state.h"
 
 static struct esk_block *payload_of(const struct esk_offsets_change *change) {
-    struct esk_buffer payload;
-    esk_buffer_init(&payload);
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer payload = {0};
     esk_offsets_encode(&payload, change);
-    struct esk_block *block = esk_block_copy(esk_buffer_slice(&payload));
-    esk_buffer_fini(&payload);
-    return block;
+    return esk_block_copy(esk_buffer_slice(&payload));
 }
 
 struct esk_block *esk_offsets_commit_payload(struct esk_slice group,
                                              const struct esk_committed *changes, size_t count) {
-    struct esk_buffer bytes;
-    esk_buffer_init(&bytes);
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer bytes = {0};
     esk_commits_encode(changes, count, &bytes);
-    struct esk_block *block = payload_of(&(struct esk_offsets_change){
+    return payload_of(&(struct esk_offsets_change){
         .kind = ESK_OFFSETS_OFFSETS_COMMITTED,
         .offsets_committed = {group, esk_buffer_slice(&bytes)},
     });
-    esk_buffer_fini(&bytes);
-    return block;
 }
 
 struct esk_block *esk_offsets_override_payload(struct esk_slice group,
                                                const struct esk_committed *changes, size_t count) {
-    struct esk_buffer bytes = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer bytes = {0};
     esk_commits_encode(changes, count, &bytes);
-    struct esk_block *block = payload_of(&(struct esk_offsets_change){
+    return payload_of(&(struct esk_offsets_change){
         .kind = ESK_OFFSETS_OFFSETS_OVERRIDDEN,
         .offsets_overridden = {group, esk_buffer_slice(&bytes)},
     });
-    esk_buffer_fini(&bytes);
-    return block;
 }
 
 struct esk_block *esk_offsets_topic_started_payload(struct esk_slice group, bool is_queue,
@@ -77,15 +69,12 @@ struct esk_block *esk_offsets_named_drop_payload(uint64_t topic, struct esk_slic
 
 struct esk_block *esk_offsets_assign_payload(struct esk_slice group, uint64_t generation,
                                              const struct esk_membership *membership) {
-    struct esk_buffer bytes;
-    esk_buffer_init(&bytes);
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer bytes = {0};
     esk_membership_encode(membership, &bytes);
-    struct esk_block *block = payload_of(&(struct esk_offsets_change){
+    return payload_of(&(struct esk_offsets_change){
         .kind = ESK_OFFSETS_GROUP_ASSIGNED,
         .group_assigned = {generation, group, esk_buffer_slice(&bytes)},
     });
-    esk_buffer_fini(&bytes);
-    return block;
 }
 
 struct esk_block *esk_offsets_server_assigned_payload(struct esk_slice group, uint64_t generation,
@@ -94,13 +83,13 @@ struct esk_block *esk_offsets_server_assigned_payload(struct esk_slice group, ui
                                                       const struct esk_membership *before,
                                                       bool is_new_generation) {
     const struct esk_block *group_metadata = membership->group_metadata;
-    struct esk_buffer target = {0};
-    struct esk_buffer member_states = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer target = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer member_states = {0};
     if (is_new_generation) {
         esk_membership_encode(membership, &target);
     }
     esk_member_states_encode(membership, before, &member_states);
-    struct esk_block *block = payload_of(&(struct esk_offsets_change){
+    return payload_of(&(struct esk_offsets_change){
         .kind = ESK_OFFSETS_SERVED_CHANGED,
         .served_changed = {generation, time_ms, group, esk_buffer_slice(&target),
                            esk_slice(group_metadata->data, group_metadata == before->group_metadata
@@ -108,9 +97,6 @@ struct esk_block *esk_offsets_server_assigned_payload(struct esk_slice group, ui
                                                                : group_metadata->size),
                            esk_buffer_slice(&member_states)},
     });
-    esk_buffer_fini(&target);
-    esk_buffer_fini(&member_states);
-    return block;
 }
 
 struct esk_block *esk_offsets_delete_payload(struct esk_slice group) {
@@ -129,17 +115,14 @@ struct esk_block *esk_offsets_purge_payload(struct esk_slice group) {
 
 struct esk_block *esk_offsets_reset_payload(uint64_t topic, const uint64_t *starts,
                                             uint32_t count) {
-    struct esk_buffer bytes;
-    esk_buffer_init(&bytes);
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer bytes = {0};
     for (uint32_t i = 0; i < count; i++) {
         esk_buffer_u64(&bytes, starts[i]);
     }
-    struct esk_block *block = payload_of(&(struct esk_offsets_change){
+    return payload_of(&(struct esk_offsets_change){
         .kind = ESK_OFFSETS_COMMITS_RESET,
         .commits_reset = {topic, esk_buffer_slice(&bytes)},
     });
-    esk_buffer_fini(&bytes);
-    return block;
 }
 
 struct esk_block *esk_offsets_expiry_started_payload(int64_t time_ms) {
@@ -151,12 +134,10 @@ struct esk_block *esk_offsets_expiry_started_payload(int64_t time_ms) {
 
 struct esk_block *esk_offsets_expired_payload(struct esk_slice group,
                                               const struct esk_committed *commits, size_t count) {
-    struct esk_buffer bytes = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer bytes = {0};
     esk_commits_encode(commits, count, &bytes);
-    struct esk_block *block = payload_of(&(struct esk_offsets_change){
+    return payload_of(&(struct esk_offsets_change){
         .kind = ESK_OFFSETS_OFFSETS_EXPIRED,
         .offsets_expired = {group, esk_buffer_slice(&bytes)},
     });
-    esk_buffer_fini(&bytes);
-    return block;
 }

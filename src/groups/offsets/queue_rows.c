@@ -126,11 +126,9 @@ void esk_queue_rows_forget(struct esk_commits *windows, const struct esk_committ
 }
 
 static struct esk_block *payload_of(struct esk_offsets_change change) {
-    struct esk_buffer payload = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer payload = {0};
     esk_offsets_encode(&payload, &change);
-    struct esk_block *block = esk_block_copy(esk_buffer_slice(&payload));
-    esk_buffer_fini(&payload);
-    return block;
+    return esk_block_copy(esk_buffer_slice(&payload));
 }
 
 struct esk_block *esk_queue_rows_payload(struct esk_slice group, struct esk_slice rows) {

@@ -153,13 +153,11 @@ void esk_schedule_rows_apply(struct esk_consumer_group_state *group,
 
 struct esk_block *esk_queue_schedules_payload(struct esk_slice group, struct esk_slice patches,
                                               struct esk_slice totals, struct esk_slice schedules) {
-    struct esk_buffer payload = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer payload = {0};
     esk_offsets_encode(&payload, &(struct esk_offsets_change){
                                      .kind = ESK_OFFSETS_QUEUE_SCHEDULED,
                                      .queue_scheduled = {group, patches, totals, schedules}});
-    struct esk_block *block = esk_block_copy(esk_buffer_slice(&payload));
-    esk_buffer_fini(&payload);
-    return block;
+    return esk_block_copy(esk_buffer_slice(&payload));
 }
 
 /* --- Snapshots --- */

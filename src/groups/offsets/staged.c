@@ -199,17 +199,15 @@ void esk_staged_drop_partitions(struct esk_staged *staged, struct esk_slice grou
 }
 
 static struct esk_block *encode_change(const struct esk_offsets_change *change) {
-    struct esk_buffer payload = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer payload = {0};
     esk_offsets_encode(&payload, change);
-    struct esk_block *block = esk_block_copy(esk_buffer_slice(&payload));
-    esk_buffer_fini(&payload);
-    return block;
+    return esk_block_copy(esk_buffer_slice(&payload));
 }
 
 struct esk_block *esk_staged_payload(uint64_t producer_id, uint64_t serial, struct esk_slice group,
                                      const struct esk_committed *changes, size_t count,
                                      bool is_in_order) {
-    struct esk_buffer bytes = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer bytes = {0};
     esk_commits_encode(changes, count, &bytes);
     const struct esk_offsets_change plain = {
         .kind = ESK_OFFSETS_OFFSETS_STAGED,
@@ -219,9 +217,7 @@ struct esk_block *esk_staged_payload(uint64_t producer_id, uint64_t serial, stru
         .kind = ESK_OFFSETS_OFFSETS_STAGED_IN_ORDER,
         .offsets_staged_in_order = {producer_id, serial, group, esk_buffer_slice(&bytes)},
     };
-    struct esk_block *block = encode_change(is_in_order ? &in_order : &plain);
-    esk_buffer_fini(&bytes);
-    return block;
+    return encode_change(is_in_order ? &in_order : &plain);
 }
 
 struct esk_block *esk_staged_marker_payload(const struct esk_marker *marker, int64_t time_ms) {

@@ -213,7 +213,7 @@ static void print_offsets(const char *name, const struct esk_described_group *gr
 
 /* Returns TOPIC:0,1;OTHER:2. */
 static const char *list_assignment(struct esk_partitions list) {
-    struct esk_buffer out = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer out = {0};
     ESK_EACH(each, list) {
         if (each > list.items && strcmp(each[-1].topic, each->topic) == 0) {
             esk_buffer_format(&out, ",%d", each->index);
@@ -222,9 +222,7 @@ static const char *list_assignment(struct esk_partitions list) {
                               each->index);
         }
     }
-    const char *text = list.count > 0 ? esk_tool_text(esk_buffer_slice(&out)) : "-";
-    esk_buffer_fini(&out);
-    return text;
+    return list.count > 0 ? esk_tool_text(esk_buffer_slice(&out)) : "-";
 }
 
 static void print_members(const char *name, const struct esk_described_group *group,

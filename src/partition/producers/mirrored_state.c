@@ -157,11 +157,9 @@ static uint8_t read_state(struct esk_reader *reader, struct esk_mirrored_state *
 }
 
 struct esk_block *eski_mirrored_state_payload(const struct esk_mirrored_state *state) {
-    struct esk_buffer buffer = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer buffer = {0};
     write_state(state, &buffer);
-    struct esk_block *block = esk_block_copy(esk_buffer_slice(&buffer));
-    esk_buffer_fini(&buffer);
-    return block;
+    return esk_block_copy(esk_buffer_slice(&buffer));
 }
 
 enum esk_err eski_mirrored_apply_state(struct eski_producers *producers,

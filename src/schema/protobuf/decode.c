@@ -124,15 +124,13 @@ static bool put_singular(const struct decoder *decoder, const struct eski_proto_
     if (found.count < 2 || !is_message(field)) {
         return put_value(decoder, field, last_of(found), false);
     }
-    struct esk_buffer merged = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer merged = {0};
     for (size_t i = 0; i < found.count; i++) {
         eski_append(&merged, found.items[i].bytes);
     }
     /* Nested merges copy the same bytes again, so the copies count as much work. */
-    bool fits = eski_spend(decoder->conversion, 4 * merged.size) &&
-                put_message(decoder, field->type, esk_buffer_slice(&merged));
-    esk_buffer_fini(&merged);
-    return fits;
+    return eski_spend(decoder->conversion, 4 * merged.size) &&
+           put_message(decoder, field->type, esk_buffer_slice(&merged));
 }
 
 static bool put_repeated(const struct decoder *decoder, const struct eski_proto_member *field,
@@ -271,7 +269,7 @@ static bool put_duration(struct eski_conversion *conversion, int64_t seconds, in
 }
 
 static bool put_field_mask(struct eski_conversion *conversion, struct occurrences paths) {
-    struct esk_buffer text = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer text = {0};
     for (size_t p = 0; p < paths.count; p++) {
         struct esk_slice path = paths.items[p].bytes;
         esk_buffer_append_text(&text, p > 0 ? "," : "");
@@ -282,9 +280,7 @@ static bool put_field_mask(struct eski_conversion *conversion, struct occurrence
             esk_buffer_u8(&text, (uint8_t)(path.data[i] - (is_joint ? 'a' - 'A' : 0)));
         }
     }
-    bool fits = eski_put_string(conversion, esk_buffer_slice(&text));
-    esk_buffer_fini(&text);
-    return fits;
+    return eski_put_string(conversion, esk_buffer_slice(&text));
 }
 
 static bool put_any(const struct decoder *decoder, struct esk_slice url, struct esk_slice bytes) {

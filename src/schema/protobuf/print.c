@@ -47,11 +47,9 @@ static void close_block(struct printer *printer) {
 
 static bool has_symbol(const struct printer *printer, struct esk_slice scope,
                        struct esk_slice name) {
-    char *full_name =
+    ESK_CLEANUP_FREE char *full_name =
         esk_text_format("%.*s%s%.*s", TEXT(scope), scope.size > 0 ? "." : "", TEXT(name));
-    bool is_there = esk_map_get(&printer->set->symbols, esk_slice_text(full_name)) != nullptr;
-    free(full_name);
-    return is_there;
+    return esk_map_get(&printer->set->symbols, esk_slice_text(full_name)) != nullptr;
 }
 
 /* Returns whether `name`, written in `scope`, resolves in the enclosing scope whose name has

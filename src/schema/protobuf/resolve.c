@@ -394,13 +394,10 @@ enum esk_err eski_proto_resolve_all(struct eski_proto_set *set) {
 
 const struct eski_proto_field *eski_proto_extension(const struct eski_proto_set *set,
                                                     struct esk_slice full_name, uint32_t number) {
-    struct esk_buffer key;
-    esk_buffer_init(&key);
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer key = {0};
     esk_buffer_u32(&key, number);
     eski_append(&key, full_name);
-    const struct eski_proto_field *found = esk_map_get(&set->extensions, esk_buffer_slice(&key));
-    esk_buffer_fini(&key);
-    return found;
+    return esk_map_get(&set->extensions, esk_buffer_slice(&key));
 }
 
 const struct eski_proto_field *eski_proto_extension_called(const struct eski_proto_set *set,

@@ -55,7 +55,7 @@ static struct eski_proto_member *add_member(struct eski_proto_table *table, stru
 static struct esk_slice json_name_of(struct eski_proto_tables *tables,
                                      const struct eski_proto_field *field) {
     struct esk_slice given = eski_proto_option(field->options, "json_name");
-    struct esk_buffer name = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer name = {0};
     if (given.size >= 2) {
         eski_proto_unescape(&name, esk_slice(given.data + 1, given.size - 2));
     }
@@ -69,10 +69,7 @@ static struct esk_slice json_name_of(struct eski_proto_tables *tables,
     /* "@type" and "[extension]" are keys with a meaning of their own. */
     bool is_usable = name.size > 0 && name.data[0] != '@' && name.data[0] != '[' &&
                      esk_utf8_valid(esk_buffer_slice(&name));
-    struct esk_slice kept =
-        is_usable ? esk_arena_copy(&tables->names, esk_buffer_slice(&name)) : field->name;
-    esk_buffer_fini(&name);
-    return kept;
+    return is_usable ? esk_arena_copy(&tables->names, esk_buffer_slice(&name)) : field->name;
 }
 
 static bool is_packed(const struct eski_proto_file *file, const struct eski_proto_field *field) {

@@ -22,10 +22,8 @@ static uint32_t version_of(size_t size) {
 }
 
 static char *cleaned_path(const struct esk_storage *storage, uint64_t group_id) {
-    char *folder = eski_raft_group_path(storage, group_id);
-    char *path = esk_text_format("%s/%s", folder, ESKI_CLEANED_NAME);
-    free(folder);
-    return path;
+    ESK_CLEANUP_FREE char *folder = eski_raft_group_path(storage, group_id);
+    return esk_text_format("%s/%s", folder, ESKI_CLEANED_NAME);
 }
 
 enum esk_err esk_cleaned_store(const struct esk_storage *storage, uint64_t group_id,
@@ -43,10 +41,8 @@ enum esk_err esk_cleaned_store(const struct esk_storage *storage, uint64_t group
     esk_store_u64(bytes + 24, offset);
     esk_store_u32(bytes + 12, esk_crc32c(0, bytes + ESKI_PREFIX_BYTES, size - ESKI_PREFIX_BYTES));
     const struct esk_slice slice = esk_slice(bytes, size);
-    char *path = cleaned_path(storage, group_id);
-    enum esk_err err = eski_file_replace(storage, group_id, path, &slice, 1, error);
-    free(path);
-    return err;
+    ESK_CLEANUP_FREE char *path = cleaned_path(storage, group_id);
+    return eski_file_replace(storage, group_id, path, &slice, 1, error);
 }
 
 enum esk_err esk_cleaned_load(const struct esk_storage *storage, uint64_t group_id,

@@ -130,10 +130,8 @@ void esk_active_index_parse(struct esk_slice bytes, uint64_t group_id, uint64_t 
 /* --- Writing and loading the file --- */
 
 static char *active_index_path(const struct esk_storage *storage, uint64_t group_id) {
-    char *folder = eski_raft_group_path(storage, group_id);
-    char *path = esk_text_format("%s/active-index", folder);
-    free(folder);
-    return path;
+    ESK_CLEANUP_FREE char *folder = eski_raft_group_path(storage, group_id);
+    return esk_text_format("%s/active-index", folder);
 }
 
 void esk_active_index_remove(const struct esk_storage *storage, uint64_t group_id) {

@@ -44,18 +44,13 @@ enum esk_err esk_segment_seal(const struct esk_storage *storage, uint64_t group_
         ESK_ASSERT(last->offset_delta < summary->end_offset - summary->base_offset);
         ESK_ASSERT(last->position < summary->bytes);
     }
-    struct esk_buffer bytes;
-    esk_buffer_init(&bytes);
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer bytes = {0};
     eski_index_encode(&bytes, group_id, summary, index);
     struct esk_slice slice = esk_buffer_slice(&bytes);
-    char *path = eski_file_path(storage, group_id, summary->base_offset, ESKI_INDEX_SUFFIX);
+    ESK_CLEANUP_FREE char *path =
+        eski_file_path(storage, group_id, summary->base_offset, ESKI_INDEX_SUFFIX);
     enum esk_err err = eski_file_replace(storage, group_id, path, &slice, 1, error);
-    if (err == ESK_OK) {
-        err = eski_segment_trim(segment, summary->bytes, error);
-    }
-    free(path);
-    esk_buffer_fini(&bytes);
-    return err;
+    return err != ESK_OK ? err : eski_segment_trim(segment, summary->bytes, error);
 }
 
 enum esk_err eski_index_load(const struct esk_storage *storage, uint64_t group_id,

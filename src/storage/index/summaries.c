@@ -92,10 +92,8 @@ const struct esk_segment_summary *esk_summaries_find(const struct esk_summaries 
 /* --- Storing, loading and removing the file --- */
 
 static char *summaries_path(const struct esk_storage *storage, uint64_t group_id) {
-    char *folder = eski_raft_group_path(storage, group_id);
-    char *path = esk_text_format("%s/summaries", folder);
-    free(folder);
-    return path;
+    ESK_CLEANUP_FREE char *folder = eski_raft_group_path(storage, group_id);
+    return esk_text_format("%s/summaries", folder);
 }
 
 static enum esk_err skip_sync(struct esk_file *file, const char *path, struct esk_error *error) {

@@ -9,10 +9,8 @@
 #define FILE_BYTES_MAX 4096 /* A full timeline has at most 3,400 bytes. */
 
 static char *timeline_path(const struct esk_storage *storage, uint64_t group_id) {
-    char *folder = eski_raft_group_path(storage, group_id);
-    char *path = esk_text_format("%s/timeline", folder);
-    free(folder);
-    return path;
+    ESK_CLEANUP_FREE char *folder = eski_raft_group_path(storage, group_id);
+    return esk_text_format("%s/timeline", folder);
 }
 
 static enum esk_err skip_sync(struct esk_file *file, const char *path, struct esk_error *error) {

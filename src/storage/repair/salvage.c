@@ -68,24 +68,20 @@ enum esk_err esk_segment_set_aside(const struct esk_storage *storage, uint64_t g
                                    const struct esk_segment_file *file, int64_t time_ms,
                                    struct esk_error *error) {
     struct esk_platform *platform = storage->platform;
-    char *path = eski_segment_path(storage, group_id, file->base_offset, file->revision);
-    char *data = esk_folder_of(storage->folder);
-    char *lost = esk_text_format("%s/lost", data);
-    char *folder = esk_text_format("%s/%016" PRIx64 "-%" PRId64, lost, group_id, time_ms);
-    char *target = esk_text_format("%s%s", folder, strrchr(path, '/'));
+    ESK_CLEANUP_FREE char *path =
+        eski_segment_path(storage, group_id, file->base_offset, file->revision);
+    ESK_CLEANUP_FREE char *data = esk_folder_of(storage->folder);
+    ESK_CLEANUP_FREE char *lost = esk_text_format("%s/lost", data);
+    ESK_CLEANUP_FREE char *folder =
+        esk_text_format("%s/%016" PRIx64 "-%" PRId64, lost, group_id, time_ms);
+    ESK_CLEANUP_FREE char *target = esk_text_format("%s%s", folder, strrchr(path, '/'));
     enum esk_err err = esk_folder_make(platform, lost, error);
     err = err == ESK_OK ? esk_folder_make(platform, folder, error) : err;
     err = err == ESK_OK ? eski_storage_folder_sync(platform, data, error) : err;
     err = err == ESK_OK ? eski_storage_folder_sync(platform, lost, error) : err;
     err = err == ESK_OK ? esk_path_rename(platform, path, target, error) : err;
     err = err == ESK_OK ? eski_storage_folder_sync(platform, folder, error) : err;
-    if (err == ESK_OK) {
-        err = esk_segment_remove(storage, group_id, file->base_offset, file->revision, error);
-    }
-    free(target);
-    free(folder);
-    free(lost);
-    free(data);
-    free(path);
-    return err;
+    return err != ESK_OK
+               ? err
+               : esk_segment_remove(storage, group_id, file->base_offset, file->revision, error);
 }

@@ -77,15 +77,12 @@ static enum esk_err set_aside(const struct esk_storage *storage, const char *dat
 
 enum esk_err eski_unopenable_set_aside(const struct esk_storage *storage, uint64_t group_id,
                                        const char *path, struct esk_error *error) {
-    char *data = esk_folder_of(storage->folder);
-    char *label = esk_text_format("%016" PRIx64, group_id);
+    ESK_CLEANUP_FREE char *data = esk_folder_of(storage->folder);
+    ESK_CLEANUP_FREE char *label = esk_text_format("%016" PRIx64, group_id);
     struct esk_error cause;
-    enum esk_err err = eski_is_unopenable(storage, path, &cause)
-                           ? set_aside(storage, data, label, path, &cause, error)
-                           : ESK_OK;
-    free(label);
-    free(data);
-    return err;
+    return eski_is_unopenable(storage, path, &cause)
+               ? set_aside(storage, data, label, path, &cause, error)
+               : ESK_OK;
 }
 
 enum esk_err esk_unopenable_file_set_aside(struct esk_platform *platform, const struct esk_log *log,
@@ -102,10 +99,8 @@ enum esk_err esk_unopenable_file_set_aside(struct esk_platform *platform, const 
 static enum esk_err set_numbered_aside(const struct esk_storage *storage, uint64_t group_id,
                                        uint64_t number, const char *suffix,
                                        struct esk_error *error) {
-    char *path = eski_file_path(storage, group_id, number, suffix);
-    enum esk_err err = eski_unopenable_set_aside(storage, group_id, path, error);
-    free(path);
-    return err;
+    ESK_CLEANUP_FREE char *path = eski_file_path(storage, group_id, number, suffix);
+    return eski_unopenable_set_aside(storage, group_id, path, error);
 }
 
 enum esk_err eski_unopenable_index_set_aside(const struct esk_storage *storage, uint64_t group_id,

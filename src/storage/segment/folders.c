@@ -16,10 +16,8 @@ struct sweep {
 };
 
 static enum esk_err remove_named(const struct sweep *sweep, const char *name) {
-    char *path = esk_text_format("%s/%s", sweep->folder, name);
-    enum esk_err err = eski_storage_path_remove(sweep->storage->platform, path, sweep->error);
-    free(path);
-    return err;
+    ESK_CLEANUP_FREE char *path = esk_text_format("%s/%s", sweep->folder, name);
+    return eski_storage_path_remove(sweep->storage->platform, path, sweep->error);
 }
 
 static bool is_temporary(const char *name) {

@@ -48,10 +48,8 @@ static char *find_entry(const struct esk_storage *storage, char *folder,
 
 static char *find_in_data_folder(const struct esk_storage *storage, const char *name,
                                  const char *part) {
-    char *data = esk_folder_of(storage->folder);
-    char *found = find_entry(storage, esk_text_format("%s/%s", data, name), contains, part);
-    free(data);
-    return found;
+    ESK_CLEANUP_FREE char *data = esk_folder_of(storage->folder);
+    return find_entry(storage, esk_text_format("%s/%s", data, name), contains, part);
 }
 
 static char *find_replaced_segment(const struct esk_storage *storage,

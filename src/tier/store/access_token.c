@@ -13,14 +13,11 @@
 
 bool eski_json_parse(struct esk_slice text, struct esk_json_document **document,
                      struct esk_json_value *root) {
-    struct esk_buffer padded = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer padded = {0};
     *document = esk_json_document_create();
     esk_buffer_append(&padded, text.data, text.size);
     memset(esk_buffer_grow(&padded, ESK_JSON_PADDING), 0, ESK_JSON_PADDING);
-    bool is_json =
-        esk_json_document_parse(*document, esk_buffer_slice(&padded), root, nullptr) == ESK_OK;
-    esk_buffer_fini(&padded);
-    return is_json;
+    return esk_json_document_parse(*document, esk_buffer_slice(&padded), root, nullptr) == ESK_OK;
 }
 
 struct esk_slice eski_json_string(const struct esk_json_value *object, const char *name) {

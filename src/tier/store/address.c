@@ -35,13 +35,10 @@ bool eski_url_has_host(const char *url, const char *host) {
 static bool is_below_localhost(const char *url) {
     static const char suffix[] = ".localhost";
     const char *host = eski_url_host(url);
-    char *name = esk_text_format("%.*s", (int)strspn(host, NAME_LETTERS), host);
+    ESK_CLEANUP_FREE char *name = esk_text_format("%.*s", (int)strspn(host, NAME_LETTERS), host);
     size_t length = strlen(name);
-    bool is_below = length > strlen(suffix) &&
-                    strcmp(name + length - strlen(suffix), suffix) == 0 &&
-                    eski_url_has_host(url, name);
-    free(name);
-    return is_below;
+    return length > strlen(suffix) && strcmp(name + length - strlen(suffix), suffix) == 0 &&
+           eski_url_has_host(url, name);
 }
 
 bool eski_url_is_loopback(const char *url) {

@@ -46,10 +46,8 @@ static enum esk_err go_on_if(const struct visit *visit, bool is_wanted) {
 /* --- PUT --- */
 
 static enum esk_err sync_parent(const struct visit *visit, const char *path) {
-    char *parent = esk_folder_of(path);
-    enum esk_err err = esk_folder_sync(visit->platform, parent, visit->error);
-    free(parent);
-    return err;
+    ESK_CLEANUP_FREE char *parent = esk_folder_of(path);
+    return esk_folder_sync(visit->platform, parent, visit->error);
 }
 
 /* Durably creates the object's parent folders, starting with the store's root. */
@@ -203,17 +201,15 @@ static enum esk_err check_mounted(const struct visit *visit) {
         return ESK_OK;
     }
     bool has_claim = false;
-    char *path = esk_text_format("%s/%.*s" ESK_STORE_CLAIMS, visit->folder->root,
-                                 (int)strcspn(name, "/"), name);
+    ESK_CLEANUP_FREE char *path = esk_text_format("%s/%.*s" ESK_STORE_CLAIMS, visit->folder->root,
+                                                  (int)strcspn(name, "/"), name);
     (void)esk_folder_list(visit->platform, path, record_claim, &has_claim, nullptr);
-    enum esk_err err =
-        has_claim ? ESK_OK
-                  : esk_fail(visit->error, ESK_ERR_UNAVAILABLE,
-                             "no claim in %s: is the folder mounted? A new broker needs a few "
-                             "seconds to write its claim, and esk tier status shows why it cannot",
-                             path);
-    free(path);
-    return err;
+    return has_claim
+               ? ESK_OK
+               : esk_fail(visit->error, ESK_ERR_UNAVAILABLE,
+                          "no claim in %s: is the folder mounted? A new broker needs a few "
+                          "seconds to write its claim, and esk tier status shows why it cannot",
+                          path);
 }
 
 static enum esk_err run_visit(struct visit *visit) {

@@ -171,12 +171,10 @@ char *eski_google_metadata_url(void) {
 
 static enum esk_err fetch_from_metadata(struct eski_credentials *credentials,
                                         struct eski_keys *keys, struct esk_error *error) {
-    char *url = eski_google_metadata_url();
+    ESK_CLEANUP_FREE char *url = eski_google_metadata_url();
     const struct eski_provider_request request = {
         .method = "GET", .url = url, .header = "Metadata-Flavor: Google"};
-    enum esk_err err = eski_access_token_fetch(credentials, &request, keys, error);
-    free(url);
-    return err;
+    return eski_access_token_fetch(credentials, &request, keys, error);
 }
 
 enum esk_err eski_google_choose_provider(struct eski_credentials *credentials,

@@ -71,15 +71,12 @@ enum esk_err eski_keys_from_xml(struct esk_slice text, struct eski_keys *keys,
                                 struct esk_error *error) {
     static const char *const tags[FIELD_COUNT] = {"AccessKeyId", "SecretAccessKey", "SessionToken",
                                                   "Expiration"};
-    struct esk_buffer elements = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer elements = {0};
     struct esk_slice fields[FIELD_COUNT];
     const char *fault = eski_xml_read(text, &elements);
     for (size_t i = 0; i < FIELD_COUNT; i++) {
         fields[i] = eski_xml_first(esk_buffer_slice(&elements), tags[i]);
     }
-    enum esk_err err = fault == nullptr
-                           ? set_fields(fields, keys, error)
-                           : esk_fail(error, ESK_ERR_INVALID, "the answer is not XML: %s", fault);
-    esk_buffer_fini(&elements);
-    return err;
+    return fault == nullptr ? set_fields(fields, keys, error)
+                            : esk_fail(error, ESK_ERR_INVALID, "the answer is not XML: %s", fault);
 }

@@ -110,11 +110,10 @@ static enum esk_err call_metadata_service(struct eski_credentials *credentials,
                                                                     : "http://169.254.169.254";
     }
     size_t size = strlen(endpoint);
-    char *url = esk_text_format("%.*s%s", (int)size - (endpoint[size - 1] == '/'), endpoint, path);
+    ESK_CLEANUP_FREE char *url =
+        esk_text_format("%.*s%s", (int)size - (endpoint[size - 1] == '/'), endpoint, path);
     request.url = url;
-    enum esk_err err = eski_provider_send(credentials, &request, answer, error);
-    free(url);
-    return err;
+    return eski_provider_send(credentials, &request, answer, error);
 }
 
 /* Fetches the instance role's keys with three requests: for a session token, the role's name and

@@ -347,10 +347,8 @@ bool esk_json_is_out_of_range(struct esk_slice number) {
     if (exponent < 200 && number.size - exponent <= 3) { /* The value is below 10^299. */
         return false;
     }
-    char *text = esk_alloc(number.size + 1);
+    ESK_CLEANUP_FREE char *text = esk_alloc(number.size + 1);
     memcpy(text, number.data, number.size);
     text[number.size] = '\0';
-    bool is_infinite = isinf(strtod(text, nullptr));
-    free(text);
-    return is_infinite;
+    return isinf(strtod(text, nullptr));
 }

@@ -133,12 +133,11 @@ static enum esk_err check_members(struct eski_collector *collector) {
 }
 
 static enum esk_err remove_old_parts(struct eski_collector *collector) {
-    char *folder = collector->is_resumed ? esk_text_format(ESKI_COLLECTED_PARTS_FOLDER "/%" PRIu64,
-                                                           collector->declaring->layout.layout)
-                                         : esk_text_copy(ESKI_COLLECTED_PARTS_FOLDER);
-    enum esk_err err = eski_declaring_remove_folder(collector->declaring, folder, collector->error);
-    free(folder);
-    return err;
+    ESK_CLEANUP_FREE char *folder = collector->is_resumed
+                                        ? esk_text_format(ESKI_COLLECTED_PARTS_FOLDER "/%" PRIu64,
+                                                          collector->declaring->layout.layout)
+                                        : esk_text_copy(ESKI_COLLECTED_PARTS_FOLDER);
+    return eski_declaring_remove_folder(collector->declaring, folder, collector->error);
 }
 
 static bool is_held(const struct eski_collector *collector, uint64_t group_id) {

@@ -93,10 +93,8 @@ static enum esk_err add_file(void *context, const char *name, bool is_folder) {
     if (is_folder || name[0] == '.' || strstr(name, ".spare") != nullptr) {
         return ESK_OK;
     }
-    char *path = esk_text_format("%s/%s", listing->listed_folder, name);
-    enum esk_err err = add_path(listing, path);
-    free(path);
-    return err;
+    ESK_CLEANUP_FREE char *path = esk_text_format("%s/%s", listing->listed_folder, name);
+    return add_path(listing, path);
 }
 
 static enum esk_err add_files_in(struct listing *listing, const char *path) {
@@ -107,7 +105,8 @@ static enum esk_err add_files_in(struct listing *listing, const char *path) {
 
 static enum esk_err add_journal(struct listing *listing, uint32_t shard) {
     const struct eski_declaring *declaring = listing->declaring;
-    char *path = eski_layout_journal(declaring->folder, declaring->layout.layout, shard);
+    ESK_CLEANUP_FREE char *path =
+        eski_layout_journal(declaring->folder, declaring->layout.layout, shard);
     const struct esk_journal_options options = {
         .platform = declaring->platform, .folder = path, .shard = shard};
     struct esk_journal_recovery *recovery;
@@ -120,11 +119,7 @@ static enum esk_err add_journal(struct listing *listing, uint32_t shard) {
         esk_journal_recovery_destroy(recovery);
     }
     listing->declaring->has_damaged_journal = err == ESK_ERR_CORRUPT;
-    if (err == ESK_OK) {
-        err = add_files_in(listing, path);
-    }
-    free(path);
-    return err;
+    return err != ESK_OK ? err : add_files_in(listing, path);
 }
 
 /* Adds a replica's folder, or the one in which it receives a snapshot. */
@@ -133,11 +128,9 @@ static enum esk_err add_group_folder(void *context, const char *name, bool is_fo
     if (!is_folder || strspn(name, "0123456789abcdef") != GROUP_ID_DIGITS) {
         return ESK_OK;
     }
-    char *path = esk_text_format("%s/groups/%s", listing->declaring->folder, name);
+    ESK_CLEANUP_FREE char *path = esk_text_format("%s/groups/%s", listing->declaring->folder, name);
     listing->listed_group = strtoull(name, nullptr, 16);
-    enum esk_err err = add_files_in(listing, path);
-    free(path);
-    return err;
+    return add_files_in(listing, path);
 }
 
 /* Encodes the inventory, and decodes it into the arena, as the collector will. */

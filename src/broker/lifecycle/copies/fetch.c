@@ -124,14 +124,13 @@ static enum esk_err fetch_file(struct eski_collector *collector, struct eski_sou
                                size_t index, const char *part) {
     const struct eski_declaring *declaring = collector->declaring;
     const struct eski_volume_file *row = &source->inventory.files[index];
-    char *path = esk_text_format(
+    ESK_CLEANUP_FREE char *path = esk_text_format(
         "%s/%s", row->group_id == ESKI_INVENTORY_ALL_GROUPS ? part : declaring->folder, row->path);
     if (collector->is_cleared && is_fetched(declaring->platform, path)) {
         esk_progress_advance(row->size);
-        free(path);
         return ESK_OK;
     }
-    char *temporary = esk_text_format("%s.fetched" ESK_FILE_TEMP_SUFFIX, path);
+    ESK_CLEANUP_FREE char *temporary = esk_text_format("%s.fetched" ESK_FILE_TEMP_SUFFIX, path);
     struct esk_file *file = nullptr;
     enum esk_err err = eski_collector_make_folders(collector, path);
     if (err == ESK_OK) {
@@ -140,12 +139,8 @@ static enum esk_err fetch_file(struct eski_collector *collector, struct eski_sou
     }
     err = err == ESK_OK ? fill_file(collector, source, index, file) : err;
     esk_file_close(file);
-    if (err == ESK_OK) {
-        err = esk_path_rename(declaring->platform, temporary, path, collector->error);
-    }
-    free(temporary);
-    free(path);
-    return err;
+    return err != ESK_OK ? err
+                         : esk_path_rename(declaring->platform, temporary, path, collector->error);
 }
 
 char *eski_part_folder(const struct eski_collector *collector, const struct eski_source *source) {

@@ -14,10 +14,8 @@ static bool has_stopped_cleanly(struct esk_platform *platform, const char *folde
     if (eski_layout_load(platform, folder, &layout, &(struct esk_error){0}) != ESK_OK) {
         return false;
     }
-    char *journal = eski_layout_journal(folder, layout.layout, 0);
-    bool is_clean = esk_journal_has_stopped_cleanly(platform, journal);
-    free(journal);
-    return is_clean;
+    ESK_CLEANUP_FREE char *journal = eski_layout_journal(folder, layout.layout, 0);
+    return esk_journal_has_stopped_cleanly(platform, journal);
 }
 
 void eski_last_stop_record(const struct esk_broker_options *options) {

@@ -85,22 +85,19 @@ enum esk_err eski_volume_read(const struct eski_declaring *declaring,
                               const struct esk_run *part, struct esk_buffer *out,
                               struct esk_error *error) {
     uint32_t shard = (uint32_t)(group_id % declaring->layout.journal_count);
-    char *folder = eski_layout_journal(declaring->folder, declaring->layout.layout, shard);
+    ESK_CLEANUP_FREE char *folder =
+        eski_layout_journal(declaring->folder, declaring->layout.layout, shard);
     const struct esk_journal_options journal = {
         .platform = declaring->platform, .folder = folder, .shard = shard};
-    enum esk_err err = esk_run_read(&journal, storage, group_id, part, out, error);
-    free(folder);
-    return err;
+    return esk_run_read(&journal, storage, group_id, part, out, error);
 }
 
 /* --- The list of the records that were not taken over --- */
 
 enum esk_err eski_uncollected_store(const struct eski_declaring *declaring, struct esk_slice bytes,
                                     struct esk_error *error) {
-    char *path = esk_text_format(UNCOLLECTED, declaring->folder);
-    enum esk_err err = esk_file_store(declaring->platform, path, bytes, error);
-    free(path);
-    return err;
+    ESK_CLEANUP_FREE char *path = esk_text_format(UNCOLLECTED, declaring->folder);
+    return esk_file_store(declaring->platform, path, bytes, error);
 }
 
 enum esk_err eski_uncollected_remove(const struct eski_declaring *declaring,
@@ -193,15 +190,12 @@ static enum esk_err move_segment(const struct setting_aside *work, uint64_t grou
 
 static enum esk_err copy_from_journal(const struct setting_aside *work, uint64_t group_id,
                                       const struct esk_run *run, const char *folder) {
-    struct esk_buffer batches = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer batches = {0};
     enum esk_err err =
         eski_volume_read(work->declaring, &work->storage, group_id, run, &batches, work->error);
-    if (err == ESK_OK) {
-        err = esk_batches_store(work->storage.platform, folder, group_id,
-                                esk_buffer_slice(&batches), work->error);
-    }
-    esk_buffer_fini(&batches);
-    return err;
+    return err != ESK_OK ? err
+                         : esk_batches_store(work->storage.platform, folder, group_id,
+                                             esk_buffer_slice(&batches), work->error);
 }
 
 static enum esk_err set_run_aside(const struct setting_aside *work, uint64_t group_id,

@@ -92,15 +92,13 @@ static enum esk_err execute_snapshot(struct eski_tail_flush *flush) {
     }
     /* If an older snapshot cannot be removed, the next checkpoint tries again. */
     (void)esk_snapshot_prune(flush->storage, flush->group_id, flush->kept_snapshots, nullptr);
-    struct esk_buffer whole = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer whole = {0};
     if (flush->shared_blocks.size > 0) {
         eski_tail_flush_fill_in(flush, &whole);
     }
-    enum esk_err err = esk_snapshot_store(
-        flush->storage, flush->group_id, flush->snapshot_index, flush->term,
-        esk_buffer_slice(whole.size > 0 ? &whole : &flush->snapshot), &flush->error);
-    esk_buffer_fini(&whole);
-    return err;
+    return esk_snapshot_store(flush->storage, flush->group_id, flush->snapshot_index, flush->term,
+                              esk_buffer_slice(whole.size > 0 ? &whole : &flush->snapshot),
+                              &flush->error);
 }
 
 static bool makes_names_durable(const struct eski_tail_flush *flush) {

@@ -10,8 +10,8 @@
 
 #include <stdlib.h>
 
-struct eski_pending_entry *eski_pending_create(struct esk_partition *partition, enum esk_entry_kind kind,
-                                               struct esk_block *block) {
+struct eski_pending_entry *eski_pending_create(struct esk_partition *partition,
+                                               enum esk_entry_kind kind, struct esk_block *block) {
     /* Unlike malloc, calloc does not use the thread cache. */
     struct eski_pending_entry *pending = esk_alloc(sizeof(*pending));
     *pending = (struct eski_pending_entry){
@@ -194,10 +194,8 @@ struct esk_entry *eski_pending_entries(const struct esk_partition *partition, si
 
 bool eski_pending_relocate(struct esk_partition *partition) {
     size_t count;
-    struct esk_entry *entries = eski_pending_entries(partition, &count);
+    ESK_CLEANUP_FREE struct esk_entry *entries = eski_pending_entries(partition, &count);
     eski_direct_writer_drain(partition);
-    bool fits = count == 0 || esk_journal_relocate(partition->shard->journal, partition->group_id,
-                                                   entries, count);
-    free(entries);
-    return fits;
+    return count == 0 ||
+           esk_journal_relocate(partition->shard->journal, partition->group_id, entries, count);
 }

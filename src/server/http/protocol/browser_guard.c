@@ -250,14 +250,12 @@ static void on_looked_up(struct esk_mail *mail) {
 
 static bool is_in_hosts(const struct esk_http_options *options, struct esk_slice host) {
     struct esk_http_authority at;
-    uint8_t *file = nullptr;
+    ESK_CLEANUP_FREE uint8_t *file = nullptr;
     size_t size = 0;
-    bool is_loopback = esk_http_authority_read(host, &at) &&
-                       esk_file_load(options->platform, options->hosts_path, HOSTS_BYTES_MAX, &file,
-                                     &size, nullptr) == ESK_OK &&
-                       eski_hosts_is_loopback(esk_slice(file, size), at.name);
-    free(file);
-    return is_loopback;
+    return esk_http_authority_read(host, &at) &&
+           esk_file_load(options->platform, options->hosts_path, HOSTS_BYTES_MAX, &file, &size,
+                         nullptr) == ESK_OK &&
+           eski_hosts_is_loopback(esk_slice(file, size), at.name);
 }
 
 static void look_up(struct esk_mail *mail) {

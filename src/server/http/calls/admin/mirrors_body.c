@@ -50,19 +50,17 @@ static enum esk_err read_list(struct esk_request *request, const struct esk_json
     if (value.type != ESK_JSON_ARRAY) {
         return esk_fail(error, ESK_ERR_INVALID, "%s must be an array of strings", name);
     }
-    struct esk_buffer lines = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer lines = {0};
     struct esk_json_iterator items = esk_json_each(&value);
     for (struct esk_slice item; esk_json_next_element(&items, &value);) {
         if (read_ascii("each item", &value, &item, error) != ESK_OK) {
             esk_wrap(error, "%s", name);
-            esk_buffer_fini(&lines);
             return ESK_ERR_INVALID;
         }
         esk_buffer_append(&lines, item.data, item.size);
         esk_buffer_u8(&lines, '\n');
     }
     *list = esk_slice(esk_arena_text(&request->arena, esk_buffer_slice(&lines)), lines.size);
-    esk_buffer_fini(&lines);
     return list->data != nullptr ? ESK_OK : esk_request_out_of_memory(error);
 }
 
