@@ -68,7 +68,8 @@ function(esk_generated_sources)
     file(GLOB scripts CONFIGURE_DEPENDS tools/generate*.py tools/kafka_*.py)
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${scripts})
     execute_process(COMMAND ${driver} --list OUTPUT_VARIABLE outputs COMMAND_ERROR_IS_FATAL ANY)
-    string(REGEX MATCHALL "[^\n]+\\.(c|h|inc)\n" outputs "${outputs}")
+    # Ninja must know each output that the compiler reads, also those that it embeds.
+    string(REGEX MATCHALL "[^\n]+\\.(c|h|inc|css|html|js|json)\n" outputs "${outputs}")
     list(TRANSFORM outputs STRIP)
     foreach(output ${outputs})
         if(output MATCHES "^(.+)/[^/]+\\.c$")
@@ -78,8 +79,7 @@ function(esk_generated_sources)
     endforeach()
     list(TRANSFORM outputs PREPEND ${ESK_GENERATED}/)
     file(GLOB inputs CONFIGURE_DEPENDS VERSION tools/*.py definitions/*.toml definitions/*/*.toml
-        definitions/kafka/*/*.json console/* src/atlas/web/* src/server/kafka/apis.c
-        src/server/es01/calls.c)
+        definitions/kafka/*/*.json console/* src/server/kafka/apis.c src/server/es01/calls.c)
     add_custom_command(OUTPUT generated.stamp BYPRODUCTS ${outputs} DEPENDS ${inputs}
         COMMAND ${driver} --out ${ESK_GENERATED}
         COMMAND ${CMAKE_COMMAND} -E touch generated.stamp VERBATIM)

@@ -114,6 +114,9 @@ def check_c(path, text, sizes):
         found.append((first, sizes.problem(f"{path}:{name}", length, FUNCTION_LINES_MAX)))
         if library and not static and not PUBLIC_NAME.fullmatch(name):
             found.append((first, f"{name} is neither static nor named esk_ or eski_"))
+    if "\n#embed " in text and "__TIME__" not in text:
+        found.append((0, "ccache 4.7 overlooks changes to an embedded file: turn off its direct "
+                         "mode with the word __TIME__ in a comment"))
     if path.endswith("_test.c") and "cmocka_unit_test" not in text:
         found.append((0, "a _test.c file has no test"))
     if path.endswith(".c") and not test and "cmocka_unit_test" in text:

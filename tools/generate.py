@@ -11,8 +11,7 @@ import importlib
 import pathlib
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
-GENERATORS = ["kafka_assets", "kafka_generate",
-              *sorted(path.stem for path in ROOT.glob("tools/generate_*.py"))]
+GENERATORS = ["kafka_generate", *sorted(path.stem for path in ROOT.glob("tools/generate_*.py"))]
 COMMITTED = ("docs/", "monitoring/", "packaging/", "src/")  # The other outputs are only built.
 
 

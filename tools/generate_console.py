@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Makes the rows of the table of files in server/http/calls/admin/console.c from console/.
+"""Copies the files of console/ without their comments, and makes the rows that embed the copies in
+server/http/calls/admin/console.c.
 
 One more module, setting_table.js, is made of definitions/topic_settings.toml.
 """
@@ -12,14 +13,14 @@ TYPES = {".html": "text/html", ".css": "text/css", ".js": "text/javascript"}
 SETTING_FIELDS = ("name", "type", "choices", "unlimited", "fixed", "shown", "about")
 
 
-def literal(line: bytes) -> str:
-    plain = set(range(32, 127)) - set(b'"\\?')
-    return '"' + "".join(chr(byte) if byte in plain else f"\\{byte:03o}" for byte in line) + '"\n'
+def embed(path: str) -> str:
+    """Returns the C lines that embed an output. The path is relative to the file that has them."""
+    return f'/* The word __TIME__ makes ccache notice a change. */\n#embed "{path}"\n'
 
 
 def row(name: str, content: bytes) -> str:
-    text = "".join(map(literal, content.splitlines(keepends=True)))
-    return f'{{"{name}", "{TYPES[pathlib.Path(name).suffix]}; charset=utf-8",\n{text}}},\n'
+    return (f'{{"{name}", "{TYPES[pathlib.Path(name).suffix]}; charset=utf-8", {len(content)}, '
+            f'(const uint8_t[]){{\n{embed(name)}}}}},\n')
 
 
 def setting_table(definitions: str) -> bytes:
@@ -46,4 +47,6 @@ def generate(root: pathlib.Path) -> dict[str, str]:
              for path in sorted((root / "console").iterdir()) if path.suffix in TYPES}
     settings = (root / "definitions/topic_settings.toml").read_text("utf-8")
     files["setting_table.js"] = setting_table(settings)
-    return {"server/http/calls/console_files.inc": "".join(row(*file) for file in files.items())}
+    return {"server/http/calls/console/files.inc": "".join(row(*file) for file in files.items()),
+            **{f"server/http/calls/console/{name}": content.decode()
+               for name, content in files.items()}}

@@ -10,7 +10,7 @@ import pathlib
 import re
 import tomllib
 
-from generate_console import literal
+from generate_console import embed
 from openapi_pages import pages
 from openapi_types import (
     REFERENCE,
@@ -217,6 +217,5 @@ def generate(root: pathlib.Path) -> dict[str, str]:
     definitions = load_folder(root)
     version = (root / "VERSION").read_text("utf-8").strip()
     text = json.dumps(describe(version, routes, settings, definitions), separators=(",", ":"))
-    lines = (literal(text[at:at + 1000].encode("ascii")) for at in range(0, len(text), 1000))
-    return {"server/http/calls/openapi.inc": "".join(lines), "openapi.json": text + "\n",
-            **pages(routes, definitions)}
+    return {"server/http/calls/openapi.inc": embed("../../../openapi.json"),
+            "openapi.json": text + "\n", **pages(routes, definitions)}

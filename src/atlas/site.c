@@ -4,13 +4,22 @@
 #include "atlas/site.h"
 #include "atlas/site_private.h"
 
-#include "atlas/assets.inc"
-
 #include <errno.h>
 #include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+
+/* The word __TIME__ turns off ccache's direct mode, which overlooks changes to embedded files. */
+static const unsigned char atlas_css[] = {
+#embed "web/atlas.css"
+};
+static const unsigned char atlas_js[] = {
+#embed "web/atlas.js"
+};
+static const unsigned char decode_js[] = {
+#embed "web/decode.js"
+};
 
 enum esk_err eski_site_write(const char *directory, const char *name,
                              const struct esk_atlas_sink *sink, struct esk_error *error) {

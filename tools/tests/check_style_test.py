@@ -66,6 +66,7 @@ def test_a_good_file_passes_and_its_functions_are_seen():
     ("src/base/a.c", C + "\tint x;\n", "a tab"),
     ("src/base/a.c", C + "int x; \n", "white space"),
     ("src/base/a.c", C + "int x;", "no newline"),
+    ("src/base/a.c", C + 'char x[] = {\n#embed "x"\n};\n', "ccache"),
     ("src/base/a.c", C + "/* TO" + "DO: more */\n", "unfinished"),
     ("docs/a.md", "see /wo" + "rk/main\n", "stands alone"),
     ("docs/a.md", "see ../sha" + "red/spec\n", "stands alone"),

@@ -17,9 +17,10 @@
 static const struct console_file {
     const char *name;
     const char *content_type;
-    const char *text;
+    size_t size;
+    const uint8_t *bytes;
 } files[] = {
-#include "server/http/calls/console_files.inc"
+#include "server/http/calls/console/files.inc"
 };
 
 /* Responds with an embedded file. It is marked no-cache, so that a browser never mixes modules of
@@ -28,7 +29,7 @@ static void respond_file(struct esk_request *request, struct esk_slice name) {
     for (const struct console_file *file = files; file < files + countof(files); file++) {
         if (esk_slice_equal(name, esk_slice_text(file->name))) {
             (void)esk_respond_begin(request);
-            esk_buffer_append_text(&request->text, file->text);
+            esk_buffer_append(&request->text, file->bytes, file->size);
             request->response.content_type = file->content_type;
             request->response.more = strcmp(file->name, OIDC_WORKER) == 0
                                          ? OIDC_WORKER_POLICY NOT_CACHED

@@ -2,10 +2,12 @@
 /* Serves the OpenAPI description, which the build generates from the tables in definitions/. */
 #include "server/http/calls/calls_private.h"
 
-static const char description[] =
 #include "base/min_max.h"
+
+/* The last byte is a newline, which is not served. */
+static const uint8_t description[] = {
 #include "server/http/calls/openapi.inc"
-    ;
+};
 
 static bool fill_description(struct esk_request *request, struct esk_buffer *out) {
     size_t left = sizeof description - 1 - request->position;
