@@ -162,9 +162,8 @@ struct totals {
 };
 
 static enum esk_err add_api(void *context, const struct esk_kafka_message *request,
-                            const struct esk_kafka_message *response, struct esk_error *error) {
+                            const struct esk_kafka_message *response, struct esk_error *) {
     struct totals *t = context;
-    (void)error;
     assert_non_null(response);
     assert_true(request->api_key >= t->last_key);
     t->last_key = request->api_key;

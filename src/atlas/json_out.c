@@ -230,12 +230,9 @@ struct check {
     bool tags_repeated;
 };
 
-static void count_warning(void *context, const struct esk_kafka_scan_node *parent,
-                          const struct esk_kafka_field *field, size_t position, const char *text) {
+static void count_warning(void *context, const struct esk_kafka_scan_node *,
+                          const struct esk_kafka_field *, size_t, const char *text) {
     struct check *check = context;
-    (void)parent;
-    (void)field;
-    (void)position;
     check->warnings++;
     check->tags_repeated |= strncmp(text, "a tag that", 10) == 0 || strncmp(text, "tags ", 5) == 0;
 }

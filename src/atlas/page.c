@@ -94,10 +94,8 @@ void esk_atlas_layout_text(struct esk_slice bytes, struct esk_atlas_sink *sink) 
 }
 
 static enum esk_err list_row_json(void *context, const struct esk_kafka_message *request,
-                                  const struct esk_kafka_message *response,
-                                  struct esk_error *error) {
+                                  const struct esk_kafka_message *response, struct esk_error *) {
     struct esk_atlas_sink *sink = context;
-    (void)error;
     esk_atlas_json_open(sink, '{');
     esk_atlas_json_key(sink, "api_key");
     esk_atlas_json_int(sink, request->api_key);
@@ -129,10 +127,8 @@ static enum esk_err list_row_json(void *context, const struct esk_kafka_message 
 }
 
 static enum esk_err list_row_text(void *context, const struct esk_kafka_message *request,
-                                  const struct esk_kafka_message *response,
-                                  struct esk_error *error) {
+                                  const struct esk_kafka_message *response, struct esk_error *) {
     struct esk_atlas_sink *sink = context;
-    (void)error;
     char requests[16];
     char responses[16];
     esk_atlas_versions(request, requests);

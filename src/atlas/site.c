@@ -106,12 +106,11 @@ struct index {
 };
 
 static enum esk_err index_row(void *context, const struct esk_kafka_message *request,
-                              const struct esk_kafka_message *response, struct esk_error *error) {
+                              const struct esk_kafka_message *response, struct esk_error *) {
     struct esk_atlas_sink *sink = ((struct index *)context)->sink;
     char file[96];
     char requests[16];
     char responses[16];
-    (void)error;
     eski_site_file_name(request, file);
     esk_atlas_versions(request, requests);
     esk_atlas_versions(response, responses);
@@ -200,10 +199,9 @@ struct wanted {
 };
 
 static enum esk_err put_wanted(void *context, const struct esk_kafka_message *request,
-                               const struct esk_kafka_message *response, struct esk_error *error) {
+                               const struct esk_kafka_message *response, struct esk_error *) {
     struct wanted *wanted = context;
     char file[96];
-    (void)error;
     eski_site_file_name(request, file);
     if (!wanted->found && esk_slice_equal(wanted->name, esk_slice_text(file))) {
         wanted->found = true;

@@ -30,9 +30,8 @@ static void post_back(struct esk_executor *to, struct esk_mail *mail) {
 }
 
 static enum esk_err unpack(struct esk_archive_reader *reader, const struct esk_archive_frame *frame,
-                           struct esk_error *error) {
+                           struct esk_error *) {
     size_t file = reader->file_count - 1;
-    (void)error;
     if (frame->kind == ESK_ARCHIVE_FILE) {
         assert_true(file < FILES && esk_slice_equal(frame->bytes, esk_slice_text(names[file])));
         assert_int_equal(frame->number, sizes[file]);

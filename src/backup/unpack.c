@@ -119,14 +119,13 @@ static enum esk_err unpack_all(struct unpacking *unpacking, int fd) {
     return err ? err : esk_archive_finish(&unpacking->reader, error);
 }
 
-static enum esk_err move_up(void *context, const char *name, bool is_folder) {
+static enum esk_err move_up(void *context, const char *name, bool) {
     const struct unpacking *unpacking = context;
     char *from = esk_text_format("%s/%s", unpacking->stage, name);
     char *to = esk_text_format("%s/%s", unpacking->data_folder, name);
     enum esk_err err = strcmp(name, ESK_ARCHIVE_MISSING_FILE) == 0
                            ? esk_path_remove(unpacking->platform, from, unpacking->error)
                            : esk_path_rename(unpacking->platform, from, to, unpacking->error);
-    (void)is_folder;
     free(from);
     free(to);
     return err;

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-static void an_address_is_split_at_its_port(void **state) {
+static void an_address_is_split_at_its_port(void **) {
     static const struct {
         const char *text, *host;
         int32_t port;
@@ -26,7 +26,6 @@ static void an_address_is_split_at_its_port(void **state) {
         {"a:4294967297", "a", ESK_ADDRESS_NO_PORT, false},
         {"a:+1", "a", ESK_ADDRESS_NO_PORT, false},
     };
-    (void)state;
     for (size_t i = 0; i < countof(cases); i++) {
         const struct esk_address address = esk_address_of(cases[i].text);
         if (!esk_slice_equal(address.host, esk_slice_text(cases[i].host)) ||

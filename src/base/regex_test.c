@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-static void whole_names_match(void **state) {
+static void whole_names_match(void **) {
     static const char *const cases[][3] = {
         /* Each row has a pattern, a name that matches, and a name that does not. */
         {"orders", "orders", "orders2"},
@@ -34,7 +34,6 @@ static void whole_names_match(void **state) {
         {"((a*)*)*b|a+", "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", "ac"},
         {"((a*)*)*b", "aab", "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"},
     };
-    (void)state;
     for (size_t i = 0; i < countof(cases); i++) {
         struct esk_regex *regex = nullptr;
         if (esk_regex_compile(esk_slice_text(cases[i][0]), &regex, nullptr) != ESK_OK ||
@@ -46,14 +45,13 @@ static void whole_names_match(void **state) {
     }
 }
 
-static void syntax_errors_are_described(void **state) {
+static void syntax_errors_are_described(void **) {
     static const char *const cases[][2] = {
         {"*", "repetition"}, {"a++", "repetition"}, {"(a", "missing )"},
         {"a)", ")"},         {"[a", "missing ]"},   {"a\\", "trailing"},
         {"[b-a]", "b-a"},    {"a{2,1}", "{2,1}"},   {"(a)\\1", "escape"},
         {"(?!a)", "(?!"},    {"a{1001}", "{1001}"}, {"\\pL{999}", "too large"},
     };
-    (void)state;
     for (size_t i = 0; i < countof(cases); i++) {
         struct esk_regex *regex;
         struct esk_error error;
@@ -63,10 +61,9 @@ static void syntax_errors_are_described(void **state) {
     }
 }
 
-static void costly_unicode_classes_are_counted(void **state) {
+static void costly_unicode_classes_are_counted(void **) {
     char text[256] = "\\pN";
     struct esk_regex *regex;
-    (void)state;
     for (int count = 1; count <= ESK_REGEX_UNICODE_CLASSES_MAX; count++) {
         assert_int_equal(esk_regex_compile(esk_slice_text(text), &regex, nullptr), ESK_OK);
         esk_regex_destroy(regex);

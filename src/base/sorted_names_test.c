@@ -11,12 +11,11 @@
 
 #define NAMES 3000
 
-static void names_stay_in_order_through_additions_and_removals(void **state) {
+static void names_stay_in_order_through_additions_and_removals(void **) {
     static char texts[NAMES][8];
     static bool is_present[NAMES];
     struct esk_sorted_names names = {0};
     uint64_t random = 1;
-    (void)state;
     assert_int_equal(esk_sorted_names_after(&names, ""), 0);
     for (unsigned i = 0; i < NAMES; i++) {
         snprintf(texts[i], sizeof(texts[i]), "n%04u", i);

@@ -80,9 +80,8 @@ static void check_snapshot(const struct esk_producers *producers) {
     esk_buffer_fini(&second);
 }
 
-static void ids_come_from_blocks_and_never_twice(void **state) {
+static void ids_come_from_blocks_and_never_twice(void **) {
     struct esk_producers producers;
-    (void)state;
     esk_producers_init(&producers);
     /* There is no block yet. */
     assert_int_equal(create(&producers, 1000, 0, "early"), ESK_ERR_CORRUPT);
@@ -111,9 +110,8 @@ static void ids_come_from_blocks_and_never_twice(void **state) {
     esk_producers_fini(&producers);
 }
 
-static void owners_are_counted(void **state) {
+static void owners_are_counted(void **) {
     struct esk_producers producers;
-    (void)state;
     esk_producers_init(&producers);
     assert_int_equal(block(&producers, 1000, 1), ESK_OK);
     assert_int_equal(create(&producers, 1000, 0, "a"), ESK_OK);
@@ -134,9 +132,8 @@ static void owners_are_counted(void **state) {
     esk_producers_fini(&producers);
 }
 
-static void the_longest_unused_comes_first(void **state) {
+static void the_longest_unused_comes_first(void **) {
     struct esk_producers producers;
-    (void)state;
     esk_producers_init(&producers);
     assert_int_equal(block(&producers, 1000, 1), ESK_OK);
     assert_int_equal(create(&producers, 1000, 7, "a"), ESK_OK);

@@ -57,11 +57,10 @@ static void produce_consume_and_ping_are_answered(void **) {
 }
 
 /* Sends the response one byte at a time, each in its own TCP segment. */
-static bool take_in_pieces(struct fake_broker *broker, int fd, const struct esk_es01_frame *head,
+static bool take_in_pieces(struct fake_broker *, int fd, const struct esk_es01_frame *head,
                            const struct esk_buffer *frame) {
     int pair[2];
     uint8_t byte;
-    (void)broker;
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, pair), 0);
     bool goes_on = fake_answer_well(pair[1], head, frame);
     close(pair[1]);
@@ -92,13 +91,11 @@ static void answers_may_come_in_pieces(void **) {
     fake_broker_stop(&broker);
 }
 
-static void serve_refusal(struct fake_broker *broker, int fd, unsigned number) {
+static void serve_refusal(struct fake_broker *, int fd, unsigned) {
     uint8_t hello[ESK_ES01_HELLO_HEAD_BYTES + 3];
     uint8_t out[64];
     struct esk_es01_welcome welcome = {.status = ESK_ES01_STATUS_AUTH_FAILED,
                                        .message = esk_slice_text("unknown key")};
-    (void)broker;
-    (void)number;
     if (fake_read(fd, hello, sizeof(hello))) {
         (void)fake_write(fd, out, esk_es01_welcome_write(&welcome, out));
     }

@@ -332,9 +332,8 @@ static void a_broker_that_is_cut_off_is_left_for_the_next(void **) {
 
 /* The first attempt's outcome is unknown, and its retry finds another record under its sequence. */
 static bool refuse_retry(struct fake_broker *broker, int fd, const struct esk_es01_frame *head,
-                         const struct esk_buffer *frame) {
+                         const struct esk_buffer *) {
     unsigned *attempts = broker->context;
-    (void)frame;
     return fake_error(fd, head->request_id,
                       (*attempts)++ == 0 ? "outcome unknown: the leader was lost"
                                          : "sequence too low: this record was not stored");

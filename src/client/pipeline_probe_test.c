@@ -95,18 +95,16 @@ static void serve_two_hellos(struct fake_broker *broker, int fd, unsigned number
     }
 }
 
-static void a_silent_server_is_left_and_only_safe_requests_are_repeated(void **state) {
+static void a_silent_server_is_left_and_only_safe_requests_are_repeated(void **) {
     struct fixture fixture;
-    (void)state;
     start(&fixture, serve_nothing, fake_serve_well);
     take_steps(&fixture, 3);
     assert_int_equal(esk_pipeline_flush(fixture.pipeline, 60000), ESK_CLIENT_OK);
     finish(&fixture, ESK_CLIENT_OK, ESK_CLIENT_LOST);
 }
 
-static void a_server_that_answers_pings_keeps_its_requests(void **state) {
+static void a_server_that_answers_pings_keeps_its_requests(void **) {
     struct fixture fixture;
-    (void)state;
     start(&fixture, serve_pings, fake_serve_well);
     for (int i = 0; i < 4; i++) {
         take_steps(&fixture, 1);
@@ -115,18 +113,16 @@ static void a_server_that_answers_pings_keeps_its_requests(void **state) {
     finish(&fixture, NO_ANSWER, NO_ANSWER);
 }
 
-static void a_server_that_answers_only_a_new_connection_keeps_its_requests(void **state) {
+static void a_server_that_answers_only_a_new_connection_keeps_its_requests(void **) {
     struct fixture fixture;
-    (void)state;
     start(&fixture, serve_two_hellos, fake_serve_well);
     take_steps(&fixture, 2);
     await_sign_of_life(&fixture);
     finish(&fixture, NO_ANSWER, NO_ANSWER);
 }
 
-static void a_silent_server_is_kept_while_all_are_silent(void **state) {
+static void a_silent_server_is_kept_while_all_are_silent(void **) {
     struct fixture fixture;
-    (void)state;
     start(&fixture, serve_nothing, nullptr);
     take_steps(&fixture, 6);
     finish(&fixture, NO_ANSWER, NO_ANSWER);

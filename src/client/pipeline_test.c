@@ -139,11 +139,10 @@ static void closing_fails_the_requests_in_flight(void **) {
 }
 
 /* Reads three frames and responds only to the first. */
-static bool take_one_of_three(struct fake_broker *broker, int fd, const struct esk_es01_frame *head,
+static bool take_one_of_three(struct fake_broker *, int fd, const struct esk_es01_frame *head,
                               const struct esk_buffer *frame) {
     struct esk_es01_frame more;
     struct esk_buffer rest;
-    (void)broker;
     esk_buffer_init(&rest);
     if (fake_answer_well(fd, head, frame) && fake_frame(fd, &more, &rest)) {
         (void)fake_frame(fd, &more, &rest);
@@ -237,9 +236,8 @@ struct odd {
 };
 
 static bool take_odd(struct fake_broker *broker, int fd, const struct esk_es01_frame *head,
-                     const struct esk_buffer *frame) {
+                     const struct esk_buffer *) {
     const struct odd *odd = broker->context;
-    (void)frame;
     return fake_answer(fd, head->request_id ^ odd->id_xor, odd->opcode,
                        esk_slice(odd->payload, odd->size));
 }
@@ -286,11 +284,9 @@ static void invalid_responses_close_the_connection(void **) {
     }
 }
 
-static void serve_long(struct fake_broker *broker, int fd, unsigned number) {
+static void serve_long(struct fake_broker *, int fd, unsigned) {
     static const uint8_t head[9] = {0x7f, 0xff, 0xff, 0xff, 0, 1, 0, 0, ESK_ES01_CONSUMED};
     uint8_t byte;
-    (void)broker;
-    (void)number;
     if (fake_welcome(fd, 0) && fake_read(fd, &byte, 1) && fake_write(fd, head, sizeof(head))) {
         while (fake_read(fd, &byte, 1)) {
         }
@@ -329,13 +325,11 @@ static bool unpack(struct esk_buffer *frame) {
 }
 
 /* Decompresses each request and compresses the response from fake_answer_well. */
-static void serve_gzip(struct fake_broker *broker, int fd, unsigned number) {
+static void serve_gzip(struct fake_broker *, int fd, unsigned) {
     struct esk_es01_frame head;
     struct esk_buffer frame;
     struct esk_buffer compressed;
     struct esk_es01_deflater *deflater = esk_es01_deflater_create();
-    (void)broker;
-    (void)number;
     esk_buffer_init(&frame);
     esk_buffer_init(&compressed);
     bool goes_on = fake_welcome(fd, ESK_ES01_FEATURE_GZIP);

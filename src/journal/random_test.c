@@ -92,11 +92,9 @@ static void random_step(void) {
     }
 }
 
-static enum esk_err check_entry(void *context, uint64_t group_id, const struct esk_entry *entry,
-                                struct esk_error *error) {
+static enum esk_err check_entry(void *, uint64_t group_id, const struct esk_entry *entry,
+                                struct esk_error *) {
     struct model *model = &models[group_id];
-    (void)context;
-    (void)error;
     assert_true(entry->index <= model->last_index);
     assert_int_equal(entry->term, model->terms[entry->index]);
     model->applied_index = entry->index; /* Tracks the last entry that recovery replayed. */

@@ -12,7 +12,7 @@
 #define FIXED ESK_REMEDY_LIST_CRASHED_NODES
 #define OPEN ESK_REMEDY_WITHHOLD_INSTANCE_ID
 
-static void a_remedy_applies_unless_the_version_is_known_to_be_fixed(void **state) {
+static void a_remedy_applies_unless_the_version_is_known_to_be_fixed(void **) {
     static const struct esk_client_remedy table[] = {
         {FIXED, "librdkafka", {"rdkafka", "confluent-kafka"}, "2.17.1"},
         {OPEN, "kgo", {0}, ""},
@@ -39,7 +39,6 @@ static void a_remedy_applies_unless_the_version_is_known_to_be_fixed(void **stat
         {"kgo-fork", "1.0.0", 0},
         {"", "", 0},
     };
-    (void)state;
     for (size_t i = 0; i < countof(cases); i++) {
         assert_int_equal(esk_client_remedies_select(table, cases[i].name, cases[i].version),
                          cases[i].flags);

@@ -122,7 +122,7 @@ static void fill(struct replica *replica, uint64_t holders, uint64_t length) {
     esk_queue_window_fini(&window);
 }
 
-static void an_operation_on_a_full_window_decodes_a_few_blocks(void **state) {
+static void an_operation_on_a_full_window_decodes_a_few_blocks(void **) {
     static const struct esk_queue_range ranges[] = {
         {5000, 5001, .outcome = ESK_ACK_TYPE_ACCEPT},
         {0, INT64_MAX, .outcome = ESK_ACK_TYPE_RELEASE}, /* Releases the whole lease. */
@@ -133,7 +133,6 @@ static void an_operation_on_a_full_window_decodes_a_few_blocks(void **state) {
     static const uint64_t holders[] = {5002, 7002, 20000, 20000, 2};
     struct replica replica = {.uses_index = true};
     struct esk_buffer seen = {0};
-    (void)state;
     fill(&replica, ESK_QUEUE_PENDING_MAX, 1);
     for (size_t i = 0; i < countof(ranges); i++) {
         perform(&replica,
@@ -205,11 +204,10 @@ static void an_indexed_window_behaves_like_a_decoded_one(void **) {
     }
 }
 
-static void unchanged_blocks_count_towards_the_limit_of_records(void **state) {
+static void unchanged_blocks_count_towards_the_limit_of_records(void **) {
     struct replica replica = {.uses_index = true};
     struct esk_buffer longer = {0}, index = {0};
     size_t decoded_count;
-    (void)state;
     fill(&replica, 100, ESK_QUEUE_TRACKED_MAX / 100);
     const struct esk_queue_encoded old = encoded_of(&replica);
     esk_buffer_append(&longer, old.bytes.data, old.bytes.size);

@@ -183,12 +183,11 @@ static void acknowledge_all(struct esk_queue_window *window, const struct esk_qu
     esk_queue_window_normalize(window, rules);
 }
 
-static void the_back_off_grows_to_its_maximum_after_releases_and_expiries(void **state) {
+static void the_back_off_grows_to_its_maximum_after_releases_and_expiries(void **) {
     static const uint64_t delays_ms[] = {100, 150, 225, 300, 300};
     struct esk_queue_limits rules = {
         .now_ms = 1, .pending_max = 1, .deliveries_max = 100, .backoff = {100, 1500, 300, 0}};
     struct esk_queue_window window = {0};
-    (void)state;
     assert_int_equal(take(&window, &rules, 1), 1);
     for (size_t i = 0; i < countof(delays_ms); i++) {
         if (i % 2 == 0) {
@@ -204,13 +203,12 @@ static void the_back_off_grows_to_its_maximum_after_releases_and_expiries(void *
     esk_queue_window_fini(&window);
 }
 
-static void without_a_limit_pauses_begin_after_five_deliveries_and_the_count_stops(void **state) {
+static void without_a_limit_pauses_begin_after_five_deliveries_and_the_count_stops(void **) {
     struct esk_queue_limits rules = {.now_ms = 1,
                                      .pending_max = 1,
                                      .deliveries_max = ESK_QUEUE_UNLIMITED,
                                      .backoff = {1000, 2000, 300000, 4}};
     struct esk_queue_window window = {0};
-    (void)state;
     for (int failures = 1; failures <= 300; failures++) {
         const uint64_t pause_ms = failures < 5    ? 0
                                   : failures < 14 ? 1000u << (failures - 5)
@@ -243,12 +241,11 @@ static void a_lapsed_run_stores_its_former_holder(void **) {
     esk_buffer_fini(&bytes);
 }
 
-static void only_its_dead_letter_finishes_an_archiving_record(void **state) {
+static void only_its_dead_letter_finishes_an_archiving_record(void **) {
     const struct esk_queue_limits rules = {
         .now_ms = 1, .pending_max = 3, .deliveries_max = 1, .has_dead_letters = true};
     struct esk_queue_window window = {0};
     struct esk_buffer ranges = {0};
-    (void)state;
     assert_int_equal(take(&window, &rules, 1), 1);
     acknowledge_all(&window, &rules, 2, ESK_ACK_TYPE_REJECT);
     assert_int_equal(take(&window, &rules, 9), 2);

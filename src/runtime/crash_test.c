@@ -87,7 +87,7 @@ static int status_after(void *fault(void *context), void (*reporter)(const struc
     return status;
 }
 
-static void faults_are_reported_and_still_dump_core(void **state) {
+static void faults_are_reported_and_still_dump_core(void **) {
     static const struct {
         void *(*fault)(void *context);
         void (*reporter)(const struct esk_crash *crash);
@@ -99,7 +99,6 @@ static void faults_are_reported_and_still_dump_core(void **state) {
         {call_abort, report, "SIGABRT faulty  libc"},
         {write_badly, report_and_block, "SIGSEGV"},
     };
-    (void)state;
     if (ESK_IS_SANITIZED) {
         skip();
     }
@@ -115,9 +114,8 @@ static void faults_are_reported_and_still_dump_core(void **state) {
     }
 }
 
-static void a_sanitizer_keeps_its_handler(void **state) {
+static void a_sanitizer_keeps_its_handler(void **) {
     struct sigaction before, after;
-    (void)state;
     sigaction(SIGSEGV, nullptr, &before);
     esk_crash_install(report);
     sigaction(SIGSEGV, &before, &after);

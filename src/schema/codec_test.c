@@ -92,7 +92,7 @@ static void check_all(const struct example *examples, size_t count) {
 }
 #define CHECK_ALL(examples) check_all(examples, countof(examples))
 
-static void avro_is_plain_and_exact(void **state) {
+static void avro_is_plain_and_exact(void **) {
     static const struct example examples[] = {
         {AVRO, BOTH, "'long'", "-9223372036854775808", "ffffffffffffffffff01", nullptr},
         {AVRO, BOTH, "'float'", "0.1", "cdcccc3d", nullptr},
@@ -127,11 +127,10 @@ static void avro_is_plain_and_exact(void **state) {
         {AVRO, VALIDATE, "['null','int']", "", "04", "the index is 2"},
         {AVRO, VALIDATE, "'string'", "", "02ff", "not UTF-8"},
     };
-    (void)state;
     CHECK_ALL(examples);
 }
 
-static void protobuf_has_the_standard_mapping(void **state) {
+static void protobuf_has_the_standard_mapping(void **) {
     static const struct example examples[] = {
         {PROTO, BOTH, PROTO3("sint64 a_b = 1; repeated int32 c = 2;"), "{'aB':'-1','c':[1,2]}",
          "00080112020102", nullptr},
@@ -160,11 +159,10 @@ static void protobuf_has_the_standard_mapping(void **state) {
         {PROTO, BOTH, KNOWN("any", "Any"), "{'a':{'@type':'/X','@value':'AQ=='}}",
          "000a070a022f58120101", nullptr},
     };
-    (void)state;
     CHECK_ALL(examples);
 }
 
-static void json_schema_names_the_field_and_the_reason(void **state) {
+static void json_schema_names_the_field_and_the_reason(void **) {
     static const struct example examples[] = {
         {JSON, BOTH, "{'multipleOf':0.01}", "19.99", "", nullptr},
         {JSON, BOTH, "{'type':'integer'}", "123456789012345678901234567890", "", nullptr},
@@ -181,13 +179,12 @@ static void json_schema_names_the_field_and_the_reason(void **state) {
          "{'a':1,'b':1}", "", "field 'b': is not allowed"},
         {JSON, VALIDATE, "{'$ref':'other.json'}", "1", "", "which is not registered"},
     };
-    (void)state;
     CHECK_ALL(examples);
 }
 
 #define TEN(text) text text text text text text text text text text
 
-static void hostile_schemas_and_records_end_at_a_limit(void **state) {
+static void hostile_schemas_and_records_end_at_a_limit(void **) {
     static const struct example examples[] = {
         {AVRO, DECODE, "{'type':'array','items':'null'}", "", "feffffffffffffff7f",
          "more output than is allowed"},
@@ -202,7 +199,6 @@ static void hostile_schemas_and_records_end_at_a_limit(void **state) {
          "more processing than is allowed"},
         {JSON, VALIDATE, "{'pattern':'('}", "'a'", "", "is invalid"},
     };
-    (void)state;
     CHECK_ALL(examples);
 }
 
@@ -226,7 +222,7 @@ static const char *repeated(struct esk_arena *arena, const char *before, const c
     return copy;
 }
 
-static void work_that_grows_with_the_schema_is_counted(void **state) {
+static void work_that_grows_with_the_schema_is_counted(void **) {
     struct esk_arena arena;
     esk_arena_init(&arena, 0);
     const char *large_class = repeated(&arena, "{'pattern':'[a", "\\\\u#", 4000, "]*[yz]'}");
@@ -245,7 +241,6 @@ static void work_that_grows_with_the_schema_is_counted(void **state) {
     };
     const struct example cheap = {
         JSON, VALIDATE, large_class, repeated(&arena, "'", "a", 50000, "z'"), "", nullptr};
-    (void)state;
     for (size_t i = 0; i < countof(examples); i++) {
         assert_true(check_action(&examples[i], VALIDATE) > 1000000);
     }

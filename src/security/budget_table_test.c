@@ -15,9 +15,8 @@ static uint64_t wait_ms(struct esk_budget_table *table, uint64_t id, uint64_t ra
     return esk_budget_table_charge(table, id, rate, bytes, now_ns) / ESK_NS_PER_MS;
 }
 
-static void each_id_has_its_own_bucket_and_a_new_rate_refills_it(void **state) {
+static void each_id_has_its_own_bucket_and_a_new_rate_refills_it(void **) {
     struct esk_budget_table *table = esk_budget_table_create();
-    (void)state;
     assert_int_equal(wait_ms(table, 1, 1000, 900, START_NS), 0);
     assert_int_equal(wait_ms(table, 1, 1000, 600, START_NS), 500);
     assert_int_equal(wait_ms(table, 2, 1000, 900, START_NS), 0);
@@ -25,10 +24,9 @@ static void each_id_has_its_own_bucket_and_a_new_rate_refills_it(void **state) {
     esk_budget_table_destroy(table);
 }
 
-static void refilled_buckets_are_dropped_and_debts_are_kept(void **state) {
+static void refilled_buckets_are_dropped_and_debts_are_kept(void **) {
     struct esk_budget_table *table = esk_budget_table_create();
     uint64_t now_ns = START_NS;
-    (void)state;
     assert_int_equal(wait_ms(table, 1, 1000, 201000, now_ns), 200000);
     for (uint64_t id = 2; id < 10002; id++) {
         now_ns += 10 * ESK_NS_PER_MS;
@@ -45,9 +43,8 @@ static uint64_t window_wait_ms(struct esk_budget_table *table, uint64_t bytes, u
            ESK_NS_PER_MS;
 }
 
-static void a_burst_is_forgotten_after_the_window(void **state) {
+static void a_burst_is_forgotten_after_the_window(void **) {
     struct esk_budget_table *table = esk_budget_table_create();
-    (void)state;
     assert_int_equal(window_wait_ms(table, 201000, 0), 200000);
     assert_int_equal(window_wait_ms(table, 3000, 10000), 193000);
     assert_int_equal(window_wait_ms(table, 0, 11000), 2000);
@@ -67,11 +64,10 @@ static void senders_that_serve_their_waits_keep_to_the_rate(void **) {
     }
 }
 
-static void a_hold_is_refused_in_debt_and_can_be_put_back(void **state) {
+static void a_hold_is_refused_in_debt_and_can_be_put_back(void **) {
     struct esk_budget_table *table = esk_budget_table_create();
     struct esk_budget_hold first = {.id = 1, .rate = 1000, .bytes = 3000}, second = first;
     uint64_t wait_ns;
-    (void)state;
     assert_true(esk_budget_table_exchange(table, nullptr, &first, 0, START_NS, &wait_ns));
     assert_false(esk_budget_table_exchange(table, nullptr, &second, 0, START_NS, &wait_ns));
     assert_int_equal(wait_ns / ESK_NS_PER_MS, 2000);

@@ -34,9 +34,8 @@ static struct {
     uint64_t now_ns;
 } world;
 
-static void post_mail(struct esk_executor *to, struct esk_mail *mail) {
+static void post_mail(struct esk_executor *, struct esk_mail *mail) {
     struct esk_mail **end = &world.mails;
-    (void)to;
     while (*end != nullptr) {
         end = &(*end)->next;
     }
@@ -234,9 +233,8 @@ static void an_old_write_stalls_a_node(void **) {
     assert_int_equal(after_ack(5, 0), ESK_NODE_ALIVE);
 }
 
-static void a_new_start_gets_a_new_channel(void **state) {
+static void a_new_start_gets_a_new_channel(void **) {
     const struct fake_channel *old = world.data;
-    (void)state;
     after_ack(6, 0);
     assert_int_equal(esk_transport_status(world.transport, 2).start, 6);
     assert_true(old->is_closed);
@@ -248,13 +246,12 @@ static void a_full_queue_refuses(void **) {
     assert_false(can_send());
 }
 
-static void only_members_of_this_cluster_are_heard(void **state) {
+static void only_members_of_this_cluster_are_heard(void **) {
     static const uint32_t cases[][4] = {/* Columns: cluster, sender, receiver, refusal. */
                                         {8, 2, 1, ESKI_REFUSED_CLUSTER},
                                         {7, 2, 9, ESKI_REFUSED_NODE},
                                         {7, 3, 1, ESKI_REFUSED_REMOVED},
                                         {7, 2, 1, 0}};
-    (void)state;
     for (size_t i = 0; i < 4; i++) {
         struct fake_channel *inbound = (struct fake_channel *)dial(nullptr, nullptr, nullptr);
         const struct eski_hello hello = {esk_uuid(7, cases[i][0]),
@@ -319,7 +316,7 @@ static void a_node_of_a_release_before_the_previous_one_is_refused(void **) {
     assert_false(esk_transport_status(world.transport, 2).is_outdated);
 }
 
-static void a_node_that_sends_acks_but_no_heartbeats_is_dead(void **state) {
+static void a_node_that_sends_acks_but_no_heartbeats_is_dead(void **) {
     struct fake_channel *inbound = (struct fake_channel *)dial(nullptr, nullptr, nullptr);
     const struct eski_hello hello = {.uuid = esk_uuid(7, 7),
                                      .sender = 2,
@@ -327,7 +324,6 @@ static void a_node_that_sends_acks_but_no_heartbeats_is_dead(void **state) {
                                      .stream = ESKI_HEARTBEAT_STREAM,
                                      .start = 5,
                                      .address = esk_slice_text("two:1")};
-    (void)state;
     for (unsigned ms = 0; ms < ESK_ONE_WAY_MS; ms += ESK_HEARTBEAT_MS) {
         after_ms(ESK_HEARTBEAT_MS);
         assert_int_equal(after_ack(5, 0), ESK_NODE_ALIVE);
@@ -348,9 +344,8 @@ static struct fake_channel *heartbeat_from(uint64_t start, const char *address) 
     return inbound;
 }
 
-static void a_second_run_is_refused_if_the_first_answers_on_a_new_channel(void **state) {
+static void a_second_run_is_refused_if_the_first_answers_on_a_new_channel(void **) {
     const struct fake_channel *old = world.heartbeats, *copy = heartbeat_from(6, "copy:1");
-    (void)state;
     assert_true(old->is_closed);
     assert_int_equal(copy->last.type, 0);
     assert_int_equal(after_ack(5, 0), ESK_NODE_ALIVE);
@@ -358,18 +353,16 @@ static void a_second_run_is_refused_if_the_first_answers_on_a_new_channel(void *
     assert_string_equal(eski_peer_info_find(world.transport, 2)->address, "two:1");
 }
 
-static void a_restart_at_the_same_address_is_admitted_after_its_ack(void **state) {
+static void a_restart_at_the_same_address_is_admitted_after_its_ack(void **) {
     const struct fake_channel *first = heartbeat_from(6, "two:1");
-    (void)state;
     assert_int_equal(after_ack(6, 0), ESK_NODE_ALIVE);
     assert_true(first->is_closed);
     assert_int_equal(first->last.type, 0);
     assert_int_equal(heartbeat_from(6, "two:1")->last.type, ESKI_FRAME_HEARTBEAT_ACK);
 }
 
-static void a_new_address_is_admitted_once_the_old_run_is_dead(void **state) {
+static void a_new_address_is_admitted_once_the_old_run_is_dead(void **) {
     const struct fake_channel *first = heartbeat_from(6, "new:1");
-    (void)state;
     assert_int_equal(after_end(ESK_CHANNEL_REFUSED), ESK_NODE_DEAD);
     assert_true(first->is_closed);
     assert_int_equal(heartbeat_from(6, "new:1")->last.type, ESKI_FRAME_HEARTBEAT_ACK);

@@ -72,10 +72,9 @@ static void fuzz_frame(const uint8_t *bytes, size_t size) {
 }
 
 static enum esk_err visit(void *context, uint64_t group_id, const struct esk_entry *entry,
-                          struct esk_error *error) {
+                          struct esk_error *) {
     const struct esk_journal_recovery *recovery = context;
     const struct esk_raft_group_state *state = esk_journal_recovery_find(recovery, group_id);
-    (void)error;
     ESK_ASSERT(!state || entry->index > state->checkpoint.applied_index);
     return ESK_OK;
 }

@@ -18,10 +18,9 @@
 #define VALUE_CHARS 48
 #define HEX_BYTES_MAX 4096
 
-static void on_message(void *context, const struct esk_atlas_input *input) {
+static void on_message(void *, const struct esk_atlas_input *input) {
     struct esk_atlas_sink sink;
     struct esk_atlas_problem problem;
-    (void)context;
     esk_atlas_sink_init(&sink, nullptr);
     bool good = esk_atlas_tree(input, VALUE_CHARS, &sink, &problem);
     ESK_ASSERT(good || problem.offset <= input->bytes.size);

@@ -283,9 +283,8 @@ static enum esk_err file_sync(struct esk_file *base, struct esk_error *error) {
 
 /* --- other file operations --- */
 
-static enum esk_err file_truncate(struct esk_file *base, uint64_t size, struct esk_error *error) {
+static enum esk_err file_truncate(struct esk_file *base, uint64_t size, struct esk_error *) {
     struct sim_file *file = of(base);
-    (void)error;
     simi_begin(file->world, "truncate", file->path, size, 0);
     sim_inode_truncate(&file->world->disk, file->inode, size);
     return ESK_OK;

@@ -28,10 +28,9 @@ static bool has_unrecorded_use(const struct esk_key *key) {
 }
 
 static enum esk_err decide_uses(struct esk_change *change, const struct esk_catalogue *catalogue,
-                                struct esk_catalogue_change *entry, struct esk_error *error) {
+                                struct esk_catalogue_change *entry, struct esk_error *) {
     struct esk_buffer *uses = &ESK_CONTAINER(change, struct eski_key_monitor, change)->uses;
     void *value;
-    (void)error;
     uses->size = 0;
     for (size_t position = 0;
          esk_u64_map_next(&catalogue->keys.by_id, &position, nullptr, &value);) {

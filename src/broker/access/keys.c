@@ -163,12 +163,10 @@ void eski_key_creation_prepare(struct esk_broker_shard *shard, struct esk_key_cr
 
 /* Replaces create_decide when the fields are invalid, so that the change fails with the validation
  * error. */
-static enum esk_err refuse_decide(struct esk_change *change, const struct esk_catalogue *catalogue,
-                                  struct esk_catalogue_change *entry, struct esk_error *error) {
+static enum esk_err refuse_decide(struct esk_change *change, const struct esk_catalogue *,
+                                  struct esk_catalogue_change *, struct esk_error *error) {
     const struct esk_key_creation *creation =
         ESK_CONTAINER(change, struct esk_key_creation, change);
-    (void)catalogue;
-    (void)entry;
     return esk_key_creation_check(creation, error);
 }
 

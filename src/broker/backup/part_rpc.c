@@ -144,11 +144,10 @@ static enum esk_err check_step(const struct esk_broker_shard *shard0, struct esk
     return ESK_OK;
 }
 
-static void serve_part(struct esk_rpc *rpc, struct esk_partition *partition) {
+static void serve_part(struct esk_rpc *rpc, struct esk_partition *) {
     struct eski_part_rpc *call = (struct eski_part_rpc *)rpc;
     struct esk_broker_shard *shard0 = rpc->server;
     enum esk_err err = check_step(shard0, call);
-    (void)partition;
     if (err == ESK_OK && call->step == ESKI_PART_CHECK) {
         eski_part_check(call);
         return;

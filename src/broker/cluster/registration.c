@@ -175,14 +175,10 @@ static bool needs_entry(const struct eski_registration *registration) {
            needs_security(registration) || needs_version(registration);
 }
 
-static enum esk_err decide_maintenance(struct esk_change *change,
-                                       const struct esk_catalogue *catalogue,
-                                       struct esk_catalogue_change *entry,
-                                       struct esk_error *error) {
+static enum esk_err decide_maintenance(struct esk_change *change, const struct esk_catalogue *,
+                                       struct esk_catalogue_change *entry, struct esk_error *) {
     struct eski_registration *registration =
         ESK_CONTAINER(change, struct eski_registration, change);
-    (void)catalogue;
-    (void)error;
     if (eski_dead_nodes_next_entry(registration->shard0, entry) ||
         eski_stop_reservation_next_entry(registration->shard0, entry)) {
         return ESK_OK;

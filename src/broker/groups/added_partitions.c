@@ -40,9 +40,8 @@ uint32_t eski_first_added_partition(const struct esk_consumer_group_state *state
 }
 
 /* If the entry fails, so does the commit that follows it. */
-static void on_count_stored(struct esk_submit *submit, enum esk_err err) {
+static void on_count_stored(struct esk_submit *submit, enum esk_err) {
     struct count_entry *entry = ESK_CONTAINER(submit, struct count_entry, submit);
-    (void)err;
     eski_operation_end(entry->shard);
     free(entry);
 }

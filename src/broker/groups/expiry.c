@@ -209,9 +209,8 @@ static bool begins_retention(const struct sweep *sweep, const struct esk_committ
     return topic != nullptr && !esk_topic_is_following(topic);
 }
 
-static void removed(struct esk_submit *submit, enum esk_err err) {
+static void removed(struct esk_submit *submit, enum esk_err) {
     struct removal *removal = ESK_CONTAINER(submit, struct removal, submit);
-    (void)err;
     eski_operation_end(removal->group->coordinator->shard);
     removal->group->commits_out--;
     /* A former owner's commit waits for all of its group's entries (commit_batch.c). */

@@ -307,11 +307,10 @@ static bool prepare_listing(struct esk_rpc_round *round, size_t index, struct es
     return own->err == ESK_OK;
 }
 
-static void collect_listing(struct esk_rpc_round *round, size_t index, struct esk_rpc *rpc,
+static void collect_listing(struct esk_rpc_round *round, size_t, struct esk_rpc *rpc,
                             enum esk_err err) {
     struct listing_round *own = ESK_CONTAINER(round, struct listing_round, round);
     const struct esk_group_listing *part = listing_of(rpc);
-    (void)index;
     own->err = err;
     own->asked->error = rpc->error;
     for (size_t i = 0; err == ESK_OK && i < part->count; i++) {

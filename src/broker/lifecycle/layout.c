@@ -46,9 +46,8 @@ enum esk_err eski_layout_lock(struct esk_platform *platform, const char *folder,
 }
 
 /* Records that a Raft group's folder exists, which proves that a broker has served from here. */
-static enum esk_err visit_group(void *context, const char *name, bool is_folder) {
+static enum esk_err visit_group(void *context, const char *, bool is_folder) {
     bool *found = context;
-    (void)name;
     *found |= is_folder;
     return ESK_OK;
 }
@@ -226,9 +225,8 @@ struct cleaning {
     struct esk_error *error;
 };
 
-static enum esk_err remove_file(void *context, const char *name, bool is_folder) {
+static enum esk_err remove_file(void *context, const char *name, bool) {
     const struct cleaning *cleaning = context;
-    (void)is_folder;
     ESK_CLEANUP_FREE char *path = esk_text_format("%s/%s", cleaning->inner, name);
     return esk_path_remove(cleaning->platform, path, cleaning->error);
 }

@@ -253,11 +253,10 @@ struct id_skip {
 };
 
 static enum esk_err decide_skip(struct esk_change *change, const struct esk_catalogue *catalogue,
-                                struct esk_catalogue_change *entry, struct esk_error *error) {
+                                struct esk_catalogue_change *entry, struct esk_error *) {
     const struct esk_producers *producers = &catalogue->producers;
     uint64_t schema_id = (uint64_t)catalogue->schemas.next_id + ESK_RECOVERY_SCHEMA_ID_GAP;
     uint64_t producer_id = producers->next_block + ESK_RECOVERY_PRODUCER_ID_GAP;
-    (void)error;
     if (!ESK_CONTAINER(change, struct id_skip, change)->is_for_schemas) {
         *entry =
             (struct esk_catalogue_change){.kind = ESK_CATALOGUE_PRODUCER_IDS,

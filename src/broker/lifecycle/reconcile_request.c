@@ -63,9 +63,8 @@ bool eski_reconcile_is_requested(const struct esk_broker *broker) {
     return err != ESK_ERR_NOT_FOUND;
 }
 
-static enum esk_err read_name(void *context, const char *name, bool is_folder) {
+static enum esk_err read_name(void *context, const char *name, bool) {
     struct eski_reconciliation *work = context;
-    (void)is_folder;
     if (strcmp(name, NO_GAP) == 0) {
         work->has_gap = false;
     } else if (strncmp(name, LOST, strlen(LOST)) == 0) {
@@ -89,11 +88,10 @@ struct removal {
     struct esk_error *error;
 };
 
-static enum esk_err remove_name(void *context, const char *name, bool is_folder) {
+static enum esk_err remove_name(void *context, const char *name, bool) {
     const struct removal *removal = context;
     char *path = esk_text_format("%s/%s", removal->folder, name);
     enum esk_err err = esk_path_remove(removal->platform, path, removal->error);
-    (void)is_folder;
     free(path);
     return err;
 }

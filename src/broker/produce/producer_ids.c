@@ -7,10 +7,9 @@
 #include "broker/core/broker_private.h"
 
 static enum esk_err decide_ids(struct esk_change *change, const struct esk_catalogue *catalogue,
-                               struct esk_catalogue_change *entry, struct esk_error *error) {
+                               struct esk_catalogue_change *entry, struct esk_error *) {
     struct esk_producer_ids *ids = ESK_CONTAINER(change, struct esk_producer_ids, change);
     struct esk_producers *producers = &ids->shard->broker->shards[0].catalogue.producers;
-    (void)error;
     if (!ids->is_block && producers->spare_id < producers->spare_end) {
         ids->first = producers->spare_id++;
         return ESK_OK;

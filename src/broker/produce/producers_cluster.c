@@ -57,9 +57,8 @@ static void node_listed(struct esk_producer_list *list, enum esk_err err) {
     esk_rpc_respond(&own->rpc, err);
 }
 
-static void serve_list(struct esk_rpc *rpc, struct esk_partition *none) {
+static void serve_list(struct esk_rpc *rpc, struct esk_partition *) {
     struct esk_producer_list *list = &ESK_CONTAINER(rpc, struct list_rpc, rpc)->list;
-    (void)none;
     list->done = node_listed;
     eski_producers_list_here(rpc->server, list);
 }

@@ -77,13 +77,12 @@ static void forget_next(struct round *round);
 
 static enum esk_err decide_forgotten(struct esk_change *change,
                                      const struct esk_catalogue *catalogue,
-                                     struct esk_catalogue_change *entry, struct esk_error *error) {
+                                     struct esk_catalogue_change *entry, struct esk_error *) {
     struct round *round = ESK_CONTAINER(change, struct round, change);
     const struct esk_broker *broker = round->shard0->broker;
     int64_t oldest_ms = eski_producers_time_ms(broker) - (int64_t)broker->options.producer_idle_ms -
                         eski_producer_report_interval_ms(broker);
     const struct esk_link *head = &catalogue->producers.recent;
-    (void)error;
     round->count = 0;
     for (const struct esk_link *link = head->next; link != head && round->count < IDS_MAX;
          link = link->next) {
@@ -131,10 +130,9 @@ static void forget_next(struct round *round) {
 /* --- Recording the producers' last uses in the catalogue --- */
 
 static enum esk_err decide_used(struct esk_change *change, const struct esk_catalogue *catalogue,
-                                struct esk_catalogue_change *entry, struct esk_error *error) {
+                                struct esk_catalogue_change *entry, struct esk_error *) {
     struct round *round = ESK_CONTAINER(change, struct round, change);
     size_t kept = 0;
-    (void)error;
     for (size_t i = 0; i < round->count; i++) {
         if (esk_producer_by_id(&catalogue->producers, round->ids[i]) != nullptr) {
             round->ids[kept++] = round->ids[i];

@@ -235,11 +235,10 @@ static void append_positions(const struct esk_fetch_reader *reader, struct esk_b
     }
 }
 
-static void serve(struct esk_rpc *rpc, struct esk_partition *partition) {
+static void serve(struct esk_rpc *rpc, struct esk_partition *) {
     struct shard_rpc *call = ESK_CONTAINER(rpc, struct shard_rpc, rpc);
     struct esk_buffer found = {0};
     void *value;
-    (void)partition;
     const struct esk_fetch_position *ended = rpc->server->ended_positions;
     for (size_t i = 0; ended != nullptr && i < ENDED_SLOTS; i++) {
         if (ended[i].ended_count > 0 && is_wanted(call, ended[i].reader)) {

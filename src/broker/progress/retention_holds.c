@@ -194,11 +194,10 @@ static bool prepare_rpc(struct esk_rpc_round *round, size_t index, struct esk_rp
     return true;
 }
 
-static void collect_jobs(struct esk_rpc_round *round, size_t index, struct esk_rpc *rpc,
+static void collect_jobs(struct esk_rpc_round *round, size_t, struct esk_rpc *rpc,
                          enum esk_err err) {
     struct search *search = ESK_CONTAINER(round, struct search, round);
     struct holds_rpc *call = call_of(rpc);
-    (void)index;
     search->lacks_response |= err != ESK_OK;
     for (size_t i = 0; err == ESK_OK && i < call->job_count; i++) {
         if (call->jobs[i].offset < search->places[i].hold->offset) {

@@ -21,9 +21,8 @@ struct count_entry {
 };
 
 /* Ignores a failed write, after which the estimated count is used. */
-static void on_count_stored(struct esk_submit *submit, enum esk_err err) {
+static void on_count_stored(struct esk_submit *submit, enum esk_err) {
     struct count_entry *entry = ESK_CONTAINER(submit, struct count_entry, submit);
-    (void)err;
     eski_operation_end(entry->shard);
     free(entry);
 }

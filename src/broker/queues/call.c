@@ -134,9 +134,8 @@ static void on_op_done(struct esk_group_request *request, enum esk_err err) {
     esk_rpc_respond(&call->rpc, err);
 }
 
-static void serve_call(struct esk_rpc *rpc, struct esk_partition *partition) {
+static void serve_call(struct esk_rpc *rpc, struct esk_partition *) {
     struct esk_queue_call *call = ESK_CONTAINER(rpc, struct esk_queue_call, rpc);
-    (void)partition;
     eski_queue_gateway_mark(call);
     call->request.done = on_op_done;
     eski_queue_call_here(rpc->server, call);

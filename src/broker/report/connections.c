@@ -101,12 +101,11 @@ static bool matches(const struct esk_connection_query *query,
     return true;
 }
 
-static void serve_rows(struct esk_rpc *rpc, struct esk_partition *partition) {
+static void serve_rows(struct esk_rpc *rpc, struct esk_partition *) {
     struct shard_rpc *call = (struct shard_rpc *)rpc;
     struct esk_connection_source *source = rpc->server->connection_source;
     struct esk_arena scratch = {0};
     struct esk_buffer all = {0};
-    (void)partition;
     if (source != nullptr) {
         source->list(source, &scratch, &all);
     }

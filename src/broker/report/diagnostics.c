@@ -57,10 +57,9 @@ static void on_scraped(struct esk_metrics_scrape *scrape) {
     esk_offload_run(call->rpc.server, &call->offload, scrape->text.size / SAMPLE_BYTES);
 }
 
-static void serve(struct esk_rpc *rpc, struct esk_partition *partition) {
+static void serve(struct esk_rpc *rpc, struct esk_partition *) {
     struct diagnostics_rpc *call = (struct diagnostics_rpc *)rpc;
     const struct esk_broker *broker = rpc->server->broker;
-    (void)partition;
     if (broker->options.reporter == nullptr || !esk_broker_ready(broker)) {
         esk_rpc_respond(rpc, ESK_ERR_UNAVAILABLE);
     } else if (call->action == ESK_DIAGNOSTICS_REPORT) {

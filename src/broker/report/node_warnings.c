@@ -93,9 +93,8 @@ static void on_checked(struct eski_node_checks *checks) {
     esk_rpc_respond(&call->rpc, ESK_OK);
 }
 
-static void serve(struct esk_rpc *rpc, struct esk_partition *partition) {
+static void serve(struct esk_rpc *rpc, struct esk_partition *) {
     struct node_rpc *call = call_of(rpc);
-    (void)partition;
     if (rpc->server->index != 0) {
         esk_rpc_respond(rpc, ESK_ERR_INVALID);
         return;
@@ -172,12 +171,11 @@ static void take_disk_remedy(struct esk_health_query *query, struct esk_slice re
     esk_buffer_append(&cases->worst->remedy, remedy.data, remedy.size);
 }
 
-static void collect_warnings(struct esk_rpc_round *round, size_t index, struct esk_rpc *rpc,
+static void collect_warnings(struct esk_rpc_round *round, size_t, struct esk_rpc *rpc,
                              enum esk_err err) {
     struct job *job = ESK_CONTAINER(round, struct job, round);
     struct esk_problems *problems = &job->checks->query->problems;
     const struct node_rpc *call = call_of(rpc);
-    (void)index;
     if (err != ESK_OK) {
         return;
     }

@@ -74,10 +74,9 @@ void eski_catalogue_view_fini(struct eski_catalogue_view *catalogue_view) {
 /* Commits the row only if it still applies, since the topic may have changed after the view was
  * taken. */
 static enum esk_err decide_row(void *context, const struct esk_catalogue *catalogue,
-                               struct esk_catalogue_change *entry, struct esk_error *error) {
+                               struct esk_catalogue_change *entry, struct esk_error *) {
     const struct esk_tier_topic *row = context;
     const struct esk_topic *topic = esk_catalogue_find_uuid(catalogue, row->uuid.bytes);
-    (void)error;
     if (topic == nullptr || (row->stage == ESK_TIERED_TOPIC_NONE && !topic->config.tiered) ||
         (row->stage == ESK_TIERED_TOPIC_LISTED &&
          !(topic->config.cleanup_policy & ESK_CLEANUP_COMPACT))) {
@@ -93,9 +92,8 @@ enum esk_err eski_tier_manager_set_row(struct eski_tier_manager *tier_manager,
 }
 
 static enum esk_err decide_phase(void *context, const struct esk_catalogue *catalogue,
-                                 struct esk_catalogue_change *entry, struct esk_error *error) {
+                                 struct esk_catalogue_change *entry, struct esk_error *) {
     const enum esk_tier_phase *from_and_to = context;
-    (void)error;
     if (catalogue->tier_state.phase == from_and_to[0]) {
         *entry = (struct esk_catalogue_change){
             .kind = ESK_CATALOGUE_TIER_STATE,

@@ -88,10 +88,9 @@ static void keep_listed(struct claiming *claiming, const struct esk_buffer *list
 /* Builds the catalogue's new list of claims. A takeover adds the foreign claims too, so that other
  * nodes do not report them as rivals before they are deleted. */
 static enum esk_err decide_claims(void *context, const struct esk_catalogue *catalogue,
-                                  struct esk_catalogue_change *entry, struct esk_error *error) {
+                                  struct esk_catalogue_change *entry, struct esk_error *) {
     struct claiming *claiming = context;
     const struct esk_buffer *known = &catalogue->tier_state.claims;
-    (void)error;
     claiming->rival = claiming->takes ? 0 : first_unknown(&claiming->listing.claims, known);
     claiming->entry.size = 0;
     esk_buffer_u64(&claiming->entry, claiming->claim);
@@ -106,10 +105,9 @@ static enum esk_err decide_claims(void *context, const struct esk_catalogue *cat
 }
 
 static enum esk_err decide_first(void *context, const struct esk_catalogue *catalogue,
-                                 struct esk_catalogue_change *entry, struct esk_error *error) {
+                                 struct esk_catalogue_change *entry, struct esk_error *) {
     struct esk_buffer *clusters = &((struct claiming *)context)->entry;
     const struct esk_tier_state *tier_state = &catalogue->tier_state;
-    (void)error;
     if (tier_state->clusters.size == 0 ||
         !esk_tier_same_uuid(eski_tier_state_cluster(tier_state, 0), catalogue->uuid)) {
         clusters->size = 0;

@@ -117,10 +117,9 @@ static void submit_next(struct job *job) {
 
 static enum esk_err decide_placement(struct esk_change *change,
                                      const struct esk_catalogue *catalogue,
-                                     struct esk_catalogue_change *entry, struct esk_error *error) {
+                                     struct esk_catalogue_change *, struct esk_error *error) {
     const struct job *job = ESK_CONTAINER(change, struct job, change);
     const struct esk_placement old = esk_catalogue_placement(catalogue, job->group_id);
-    (void)entry;
     if (old.count == 0 || old.serial != job->check.placement_serial) {
         return esk_fail(error, ESK_ERR_UNAVAILABLE,
                         "the partition's replicas have changed meanwhile; try again");

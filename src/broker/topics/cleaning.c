@@ -152,10 +152,9 @@ static bool prepare_pass(struct esk_rpc_round *nodes, size_t index, struct esk_r
     return esk_rpc_round_each_node(nodes, index, rpc);
 }
 
-static void collect_sums(struct esk_rpc_round *nodes, size_t index, struct esk_rpc *rpc,
+static void collect_sums(struct esk_rpc_round *nodes, size_t, struct esk_rpc *rpc,
                          enum esk_err err) {
     struct esk_cleaning *sums = ESK_CONTAINER(nodes, struct cluster_pass, nodes)->cleaning;
-    (void)index;
     if (err == ESK_OK) {
         sums->segments += pass_of(rpc)->cleaning.segments;
         sums->records_removed += pass_of(rpc)->cleaning.records_removed;

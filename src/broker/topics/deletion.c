@@ -92,9 +92,8 @@ static void retry_later(struct cleanup *cleanup, uint64_t delay_ms) {
 }
 
 static enum esk_err decide_gone(struct esk_change *change, const struct esk_catalogue *catalogue,
-                                struct esk_catalogue_change *entry, struct esk_error *error) {
+                                struct esk_catalogue_change *entry, struct esk_error *) {
     uint64_t topic = ESK_CONTAINER(change, struct cleanup, change)->topic;
-    (void)error;
     if (!esk_change_claim(change, ESK_CLAIM_DELETED_TOPIC, esk_slice(&topic, sizeof topic))) {
         return ESK_ERR_AGAIN;
     }

@@ -139,10 +139,9 @@ static void respond(struct eski_visits *visits) {
     esk_rpc_respond(&erasure->rpc, ESK_OK);
 }
 
-static void serve_erasure(struct esk_rpc *rpc, struct esk_partition *none) {
+static void serve_erasure(struct esk_rpc *rpc, struct esk_partition *) {
     struct esk_topic_groups *groups = &erasure_of(rpc)->scope.groups;
     const struct esk_topic *topic = esk_catalogue_topic_of(&rpc->server->catalogue, groups->first);
-    (void)none;
     if (topic == nullptr || topic->groups.first != groups->first ||
         topic->groups.count < groups->count) {
         esk_rpc_respond(rpc, ESK_ERR_NOT_FOUND);
@@ -173,7 +172,7 @@ static bool prepare_node(struct esk_rpc_round *nodes, size_t index, struct esk_r
     return esk_rpc_round_each_node(nodes, index, rpc);
 }
 
-static void collect_node(struct esk_rpc_round *nodes, size_t index, struct esk_rpc *rpc,
+static void collect_node(struct esk_rpc_round *nodes, size_t, struct esk_rpc *rpc,
                          enum esk_err err) {
     static const struct esk_erasure_wait down = {
         .reason = "node_down",
@@ -181,7 +180,6 @@ static void collect_node(struct esk_rpc_round *nodes, size_t index, struct esk_r
             "the node does not respond; start it, or remove it from the cluster and wipe its disk",
         .is_blocked = true};
     struct esk_erasure *erasure = ESK_CONTAINER(nodes, struct esk_erasure, nodes);
-    (void)index;
     if (err != ESK_OK) {
         erasure->waits(erasure, rpc->node, &down);
     }

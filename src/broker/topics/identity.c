@@ -23,11 +23,10 @@ const char *esk_broker_cluster_id(const struct esk_broker_shard *shard) {
 
 static enum esk_err decide_identity(struct esk_change *change,
                                     const struct esk_catalogue *catalogue,
-                                    struct esk_catalogue_change *entry, struct esk_error *error) {
+                                    struct esk_catalogue_change *entry, struct esk_error *) {
     const struct esk_broker_shard *shard0 =
         ESK_CONTAINER(change, struct identification, change)->shard0;
     const struct esk_broker *broker = shard0->broker;
-    (void)error;
     if (broker->is_refounding) {
         struct esk_uuid uuid = eski_uuid_generate(shard0);
         *entry = (struct esk_catalogue_change){
@@ -45,9 +44,8 @@ static enum esk_err decide_identity(struct esk_change *change,
 
 /* Continues the start even if the disk is full, so that space can be freed. The entry is written
  * once there is room. */
-static void identified(struct esk_change *change, enum esk_err err) {
+static void identified(struct esk_change *change, enum esk_err) {
     struct identification *identification = ESK_CONTAINER(change, struct identification, change);
-    (void)err;
     identification->done(identification->shard0);
     free(identification);
 }

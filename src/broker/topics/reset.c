@@ -73,10 +73,9 @@ static bool prepare_part(struct esk_rpc_round *round, size_t index, struct esk_r
     return true;
 }
 
-static void collect_part(struct esk_rpc_round *round, size_t index, struct esk_rpc *rpc,
+static void collect_part(struct esk_rpc_round *round, size_t, struct esk_rpc *rpc,
                          enum esk_err err) {
     struct esk_offset_reset *reset = ESK_CONTAINER(round, struct reset_job, round)->reset;
-    (void)index;
     reset->groups += part_of(rpc)->groups;
     if (err != ESK_OK) {
         reset->error = rpc->error;

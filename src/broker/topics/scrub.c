@@ -104,10 +104,9 @@ static bool prepare_node(struct esk_rpc_round *nodes, size_t index, struct esk_r
     return esk_rpc_round_each_node(nodes, index, rpc);
 }
 
-static void collect_node(struct esk_rpc_round *nodes, size_t index, struct esk_rpc *rpc,
+static void collect_node(struct esk_rpc_round *nodes, size_t, struct esk_rpc *rpc,
                          enum esk_err err) {
     struct esk_scrub *scrub = ESK_CONTAINER(nodes, struct cluster_scrub, nodes)->scrub;
-    (void)index;
     if (err == ESK_OK) {
         add_totals(&scrub->totals, &ESK_CONTAINER(rpc, struct scrub_rpc, rpc)->totals);
         scrub->nodes_checked++;

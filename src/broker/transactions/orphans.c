@@ -260,12 +260,11 @@ static bool address_coordinator(struct esk_rpc_round *round, size_t index, struc
     return true;
 }
 
-static void record_known(struct esk_rpc_round *round, size_t index, struct esk_rpc *rpc,
+static void record_known(struct esk_rpc_round *round, size_t, struct esk_rpc *rpc,
                          enum esk_err err) {
     struct eski_orphans *orphans = ESK_CONTAINER(round, struct eski_orphans, round);
     const struct eski_known_rpc *call = (struct eski_known_rpc *)rpc;
     struct eski_suspect *first = orphans->suspects, *end = first + orphans->count;
-    (void)index;
     orphans->is_incomplete |= err != ESK_OK;
     for (size_t i = 0; err == ESK_OK && i < call->count; i++) {
         const struct eski_suspect key = {

@@ -95,10 +95,9 @@ static void serde_orphans(struct esk_serde *serde, struct esk_rpc *rpc) {
     }
 }
 
-static void serve_orphans(struct esk_rpc *rpc, struct esk_partition *partition) {
+static void serve_orphans(struct esk_rpc *rpc, struct esk_partition *) {
     struct listing_rpc *call = (struct listing_rpc *)rpc;
     struct esk_buffer found = {0};
-    (void)partition;
     eski_orphans_collect(rpc->server, &found);
     call->shard_count = rpc->server->broker->journal_count;
     call->count = found.size / sizeof(*call->orphans);

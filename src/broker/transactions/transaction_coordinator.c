@@ -55,10 +55,9 @@ static enum esk_err check_request(struct esk_transaction_request *request) {
     return err;
 }
 
-static void queue_request(struct esk_rpc *rpc, struct esk_partition *partition) {
+static void queue_request(struct esk_rpc *rpc, struct esk_partition *) {
     struct esk_transaction_request *request = (struct esk_transaction_request *)rpc;
     enum esk_err err = check_request(request);
-    (void)partition;
     if (err != ESK_OK || request->only_checks_offsets) {
         esk_rpc_respond(rpc, err != ESK_OK ? err : eski_overdue_offsets_check(request));
         return;

@@ -108,9 +108,8 @@ static void examine(struct esk_timer *timer) {
     esk_timer_start(shard->loop, timer, probe->deadline_ns);
 }
 
-static void serve_probe(struct esk_rpc *rpc, struct esk_partition *partition) {
+static void serve_probe(struct esk_rpc *rpc, struct esk_partition *) {
     struct eski_probe *probe = probe_of(rpc);
-    (void)partition;
     probe->owner_count = rpc->server->broker->journal_count;
     probe->partitions = esk_alloc_uninitialized((probe->count + 1) * sizeof *probe->partitions);
     probe->deadline_ns = esk_loop_now_ns(rpc->server->loop) + rpc->wait_ms * ESK_NS_PER_MS;

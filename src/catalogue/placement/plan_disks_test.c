@@ -236,13 +236,12 @@ static void a_node_gives_up_the_fewest_bytes(void **) {
     assert_int_equal(world.moved_bytes, 9 * PERCENT);
 }
 
-static void a_partition_returns_to_a_node_only_if_that_is_needed(void **state) {
+static void a_partition_returns_to_a_node_only_if_that_is_needed(void **) {
     /* Other files on node 4, and whether its partition of 6 % then goes back to node 1. */
     static const struct {
         uint64_t percent;
         bool returns;
     } cases[] = {{77, true}, {85, false}, {93, true}};
-    (void)state;
     for (size_t i = 0; i < countof(cases); i++) {
         begin_anew();
         fill_three("aaa");
@@ -320,9 +319,8 @@ static void a_drain_may_take_a_node_above_the_threshold(void **) {
     assert_true(world.moves[ESK_MOVE_DRAIN] >= 4);
 }
 
-static void the_history_has_its_golden_bytes(void **state) {
+static void the_history_has_its_golden_bytes(void **) {
     static const uint8_t golden[] = {4, 1, 2, 2, 2, 1, 128 | 3, 1, 0, 5, ESK_MOVE_DISK_USE, 1, 1};
-    (void)state;
     add_nodes("aa");
     const struct esk_placement first = placement_of(4);
     struct esk_placement away = esk_placement_begin_move(&first, (uint32_t[]){2}, 1, 1), read;
@@ -357,9 +355,8 @@ static void generate_cluster(void) {
 }
 
 /* `accept` checks each move. Those for racks take part, but may return a replica to a node. */
-static void plans_end_and_move_no_replica_back(void **state) {
+static void plans_end_and_move_no_replica_back(void **) {
     uint32_t relieving = 0, balancing = 0;
-    (void)state;
     for (uint64_t seed = 1201; seed <= 1500; seed++) {
         begin_anew();
         world.dice = seed;

@@ -90,10 +90,9 @@ static uint64_t same_size(struct esk_plan *, uint64_t group_id) {
     return group_id >= FIRST ? GROUP_BYTES : 0;
 }
 
-static bool settle_at_once(struct esk_plan *plan, const struct esk_placement *old,
+static bool settle_at_once(struct esk_plan *, const struct esk_placement *old,
                            const struct esk_placement *next) {
     const struct esk_placement settled = esk_placement_complete_move(next);
-    (void)plan;
     world.copies += old->group_id >= FIRST ? next->count - old->count : 0;
     esk_placement_write(&settled, &world.placements);
     return true;
@@ -194,9 +193,8 @@ static void a_move_has_its_golden_bytes_and_a_return_gets_a_new_id(void **state)
     assert_int_equal(esk_placement_begin_move(&there, (uint32_t[]){1}, 1, 1).replicas[0].serial, 3);
 }
 
-static void replicas_follow_the_number_of_nodes(void **state) {
+static void replicas_follow_the_number_of_nodes(void **) {
     static const uint32_t votes[] = {1, 1, 3, 3, 3, 3}, internal_votes[] = {1, 1, 3, 3, 5, 5};
-    (void)state;
     for (uint32_t nodes = 1; nodes <= 6; nodes++) {
         add_nodes("a");
         add_topic(1, -1);

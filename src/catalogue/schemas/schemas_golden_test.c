@@ -58,11 +58,10 @@ static void check(const char *name, uint8_t bytes[PAYLOAD_BYTES_MAX],
     esk_buffer_fini(&again);
 }
 
-static void a_version_has_its_golden_bytes(void **state) {
+static void a_version_has_its_golden_bytes(void **) {
     uint8_t bytes[PAYLOAD_BYTES_MAX];
     struct esk_catalogue_change change;
     struct esk_schema_link link;
-    (void)state;
     check("schema_version", bytes, &change);
     const struct esk_catalogue_schema_version *version = &change.schema_version;
     assert_int_equal(change.kind, ESK_CATALOGUE_SCHEMA_VERSION);
@@ -81,10 +80,9 @@ static void a_version_has_its_golden_bytes(void **state) {
     assert_false(esk_schema_link_next(&links, &link));
 }
 
-static void deletions_and_settings_have_their_golden_bytes(void **state) {
+static void deletions_and_settings_have_their_golden_bytes(void **) {
     uint8_t bytes[PAYLOAD_BYTES_MAX];
     struct esk_catalogue_change change;
-    (void)state;
     check("schema_deleted", bytes, &change);
     assert_int_equal(change.schema_deleted.version, 2);
     assert_int_equal(change.schema_deleted.permanent, 1);

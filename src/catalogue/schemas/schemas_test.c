@@ -67,9 +67,8 @@ static const struct esk_schema *find(const struct esk_schemas *schemas, const ch
                                false);
 }
 
-static void found_by_id_and_by_subject(void **state) {
+static void found_by_id_and_by_subject(void **) {
     struct esk_schemas schemas;
-    (void)state;
     fill(&schemas);
     assert_null(esk_schemas_find(&schemas, 0));
     assert_null(esk_schemas_find(&schemas, 4));
@@ -88,9 +87,8 @@ static void found_by_id_and_by_subject(void **state) {
     esk_schemas_fini(&schemas);
 }
 
-static void what_does_not_fit_is_refused(void **state) {
+static void what_does_not_fit_is_refused(void **) {
     struct esk_schemas schemas;
-    (void)state;
     fill(&schemas);
     assert_int_equal(add(&schemas, 0, "a", 2, ESK_SCHEMA_JSON, "{}"), ESK_ERR_CORRUPT);
     assert_int_equal(add(&schemas, 3, "a", 2, ESK_SCHEMA_JSON, "{}"), ESK_ERR_CORRUPT);
@@ -105,10 +103,9 @@ static void what_does_not_fit_is_refused(void **state) {
     esk_schemas_fini(&schemas);
 }
 
-static void an_entry_of_the_first_kind_is_a_version_without_references(void **state) {
+static void an_entry_of_the_first_kind_is_a_version_without_references(void **) {
     struct esk_schemas schemas;
     struct esk_error error;
-    (void)state;
     esk_schemas_init(&schemas);
     const struct esk_catalogue_change change = {
         .kind = ESK_CATALOGUE_SCHEMA_REGISTERED,
@@ -165,10 +162,9 @@ static void set_level(struct esk_schemas *schemas, const char *subject,
     assert_int_equal(esk_schemas_apply(schemas, &change, &error), ESK_OK);
 }
 
-static void imported_ids_and_versions_come_in_any_order(void **state) {
+static void imported_ids_and_versions_come_in_any_order(void **) {
     struct esk_schemas schemas;
     struct esk_schemas again;
-    (void)state;
     esk_schemas_init(&schemas);
     assert_int_equal(add(&schemas, 2000000000, "a", 9, ESK_SCHEMA_AVRO, "\"int\""), ESK_OK);
     assert_int_equal(add(&schemas, 500, "a", 3, ESK_SCHEMA_AVRO, "\"long\""), ESK_OK);
@@ -190,11 +186,10 @@ static void imported_ids_and_versions_come_in_any_order(void **state) {
     esk_schemas_fini(&again);
 }
 
-static void a_snapshot_makes_the_same_state(void **state) {
+static void a_snapshot_makes_the_same_state(void **) {
     struct esk_schemas schemas;
     struct esk_schemas again;
     struct esk_buffer links;
-    (void)state;
     fill(&schemas);
     esk_buffer_init(&links);
     esk_schema_link_append(&links,
@@ -233,9 +228,8 @@ static void a_snapshot_makes_the_same_state(void **state) {
     esk_schemas_fini(&again);
 }
 
-static void what_is_read_stays_until_nobody_reads(void **state) {
+static void what_is_read_stays_until_nobody_reads(void **) {
     struct esk_schemas schemas;
-    (void)state;
     fill(&schemas);
     const struct esk_schema *schema = find(&schemas, "a", 1);
     schemas.readers.count++;
@@ -253,13 +247,12 @@ static void what_is_read_stays_until_nobody_reads(void **state) {
     esk_schemas_fini(&schemas);
 }
 
-static void references_come_before_what_refers_to_them(void **state) {
+static void references_come_before_what_refers_to_them(void **) {
     struct esk_schemas schemas;
     struct esk_buffer links;
     struct esk_schema_reference *references;
     struct esk_error error;
     size_t count;
-    (void)state;
     esk_schemas_init(&schemas);
     esk_buffer_init(&links);
     assert_int_equal(add(&schemas, 1, "a", 1, ESK_SCHEMA_JSON, "1"), ESK_OK);
@@ -290,13 +283,12 @@ static void references_come_before_what_refers_to_them(void **state) {
     esk_schemas_fini(&schemas);
 }
 
-static void a_chain_of_references_is_bounded(void **state) {
+static void a_chain_of_references_is_bounded(void **) {
     struct esk_schemas schemas;
     struct esk_buffer links;
     struct esk_schema_reference *references;
     struct esk_error error;
     size_t count;
-    (void)state;
     esk_schemas_init(&schemas);
     esk_buffer_init(&links);
     for (uint32_t i = 1; i <= ESK_SCHEMA_REFERENCES_MAX + 1; i++) {
@@ -321,9 +313,8 @@ static void a_chain_of_references_is_bounded(void **state) {
     esk_schemas_fini(&schemas);
 }
 
-static void all_texts_together_are_bounded(void **state) {
+static void all_texts_together_are_bounded(void **) {
     struct esk_schemas schemas;
-    (void)state;
     esk_schemas_init(&schemas);
     char *text = esk_alloc_zeroed(1, ESK_SCHEMA_BYTES_MAX + 1);
     memset(text, 'x', ESK_SCHEMA_BYTES_MAX);

@@ -30,9 +30,8 @@ struct checker {
 };
 
 static enum esk_err read_frame(struct esk_archive_reader *reader,
-                               const struct esk_archive_frame *frame, struct esk_error *error) {
+                               const struct esk_archive_frame *frame, struct esk_error *) {
     struct checker *checker = ESK_CONTAINER(reader, struct checker, reader);
-    (void)error;
     esk_batch_check_frame(&checker->batches, frame);
     if (frame->kind != ESK_ARCHIVE_DATA) {
         checker->is_in_missing =

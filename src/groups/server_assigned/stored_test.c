@@ -10,11 +10,10 @@
 
 #include <cmocka.h>
 
-static void the_golden_entry_is_read_and_written(void **state) {
+static void the_golden_entry_is_read_and_written(void **) {
     uint8_t bytes[256];
     struct esk_offsets offsets;
     FILE *file = fopen("tests/golden/served-changed-v1.bin", "rb");
-    (void)state;
     assert_non_null(file);
     const struct esk_entry entry = {.kind = ESK_ENTRY_OFFSETS,
                                     .payload = {bytes, fread(bytes, 1, sizeof(bytes), file)}};

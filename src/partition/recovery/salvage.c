@@ -174,10 +174,8 @@ static enum esk_err pad_segments(const struct esk_partition *partition,
 
 /* --- Deriving a Raft group's state from its files, without the journal --- */
 
-static void note_epoch(void *context, const struct esk_batch_header *header,
-                       struct esk_slice batch) {
+static void note_epoch(void *context, const struct esk_batch_header *header, struct esk_slice) {
     struct esk_segment_end *end = context;
-    (void)batch;
     end->leader_epoch = (uint64_t)ESK_MAX(header->leader_epoch, 0);
 }
 

@@ -250,10 +250,9 @@ static void run_seed(uint64_t seed) {
     stop_nodes(nullptr);
 }
 
-static void faults_neither_repeat_nor_skip_a_batch(void **state) {
+static void faults_neither_repeat_nor_skip_a_batch(void **) {
     const char *count = getenv("ESKER_SEEDS");
     unsigned chunks = 0;
-    (void)state;
     for (uint64_t seed = 1; seed <= (count != nullptr ? strtoull(count, nullptr, 10) : SEEDS);
          seed++) {
         print_message("seed %llu\n", (unsigned long long)seed);

@@ -115,9 +115,8 @@ static void begin_paging(struct eski_archiver *archiver, const struct esk_manife
     eski_archiver_start_job(archiver, &paging->job, nullptr);
 }
 
-static void end_paging(struct eski_archiver_job *job, struct esk_partition *partition) {
+static void end_paging(struct eski_archiver_job *job, struct esk_partition *) {
     struct paging *paging = (struct paging *)job;
-    (void)partition;
     esk_manifest_items_fini(&paging->objects);
     esk_buffer_fini(&paging->fetched);
     free(paging);

@@ -306,11 +306,10 @@ static bool encode(const void *state, struct eski_conversion *conversion,
            append_compact(conversion, conversion->json);
 }
 
-static struct esk_slice record_name(const void *state, const struct esk_schema_frame *frame,
+static struct esk_slice record_name(const void *state, const struct esk_schema_frame *,
                                     uint64_t *steps) {
     const struct esk_json_value *root = &((const struct eski_json_graph *)state)->schema.root;
     struct esk_json_value title;
-    (void)frame;
     *steps += esk_json_count(root);
     return esk_json_find(root, "title", &title) && title.type == ESK_JSON_STRING ? title.string
                                                                                  : esk_slice("", 0);

@@ -89,10 +89,9 @@ static enum esk_err check_space(const struct target *target, const struct esk_se
                : err;
 }
 
-static enum esk_err remove_copy(void *context, const char *name, bool is_folder) {
+static enum esk_err remove_copy(void *context, const char *name, bool) {
     const struct target *target = context;
     char *path = esk_text_format("%s/%s", target->folder, name);
-    (void)is_folder;
     (void)esk_path_remove(target->storage->platform, path, nullptr);
     free(path);
     return ESK_OK;

@@ -25,9 +25,8 @@ static bool is_equal(const char *name, const char *part) {
     return strcmp(name, part) == 0;
 }
 
-static enum esk_err match_name(void *context, const char *name, bool is_folder) {
+static enum esk_err match_name(void *context, const char *name, bool) {
     struct name_search *search = context;
-    (void)is_folder;
     if (search->found == nullptr && search->matches(name, search->part)) {
         search->found = esk_text_format("%s/%s", search->folder, name);
     }

@@ -84,9 +84,8 @@ struct listed_folder {
 };
 
 /* Ignores errors, so that one file does not keep the others. The folder's removal fails then. */
-static enum esk_err remove_entry(void *context, const char *name, bool is_folder) {
+static enum esk_err remove_entry(void *context, const char *name, bool) {
     const struct listed_folder *folder = context;
-    (void)is_folder;
     char *path = esk_text_format("%s/%s", folder->path, name);
     (void)esk_path_remove(folder->platform, path, nullptr);
     free(path);

@@ -42,10 +42,9 @@ static enum esk_err set_sas(const char *sas, struct eski_keys *keys, struct esk_
     return eski_credential_copy(esk_slice_text(sas), SAS, keys->token, sizeof(keys->token), error);
 }
 
-static enum esk_err fetch_from_environment(struct eski_credentials *credentials,
-                                           struct eski_keys *keys, struct esk_error *error) {
+static enum esk_err fetch_from_environment(struct eski_credentials *, struct eski_keys *keys,
+                                           struct esk_error *error) {
     const char *key = eski_variable(KEY, nullptr), *sas = eski_variable(SAS, nullptr);
-    (void)credentials;
     if (key == nullptr && sas == nullptr) {
         return esk_fail(
             error, ESK_ERR_INVALID,

@@ -32,12 +32,11 @@ static enum esk_err set_keys(struct eski_keys *keys, const char *const *values,
     return eski_keys_set(keys, slices, error);
 }
 
-static enum esk_err fetch_from_environment(struct eski_credentials *credentials,
-                                           struct eski_keys *keys, struct esk_error *error) {
+static enum esk_err fetch_from_environment(struct eski_credentials *, struct eski_keys *keys,
+                                           struct esk_error *error) {
     const char *const values[] = {eski_variable("AWS_ACCESS_KEY_ID", nullptr),
                                   eski_variable("AWS_SECRET_ACCESS_KEY", nullptr),
                                   eski_variable("AWS_SESSION_TOKEN", nullptr)};
-    (void)credentials;
     if (missing_keys(values) != nullptr) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "%s needed in the environment, or in the file of --tier-keys. No profile, "

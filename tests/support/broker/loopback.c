@@ -60,9 +60,8 @@ static int64_t log_time_ms(void *) {
     return 0;
 }
 
-static void check_log_line(void *context, enum esk_log_level level, const char *line, size_t size) {
+static void check_log_line(void *, enum esk_log_level level, const char *line, size_t size) {
     struct esk_json_fault fault;
-    (void)context;
     if (level == ESK_LOG_ERROR) {
         fwrite(line, 1, size, stderr);
     }
@@ -83,9 +82,8 @@ static void write_file(char path[PATH_BYTES], const char *name, const char *text
 }
 
 /* Each reading advances this clock by a second. Otherwise nearly all logins would be throttled. */
-static uint64_t fast_clock_ns(struct esk_platform *platform) {
+static uint64_t fast_clock_ns(struct esk_platform *) {
     static atomic_uint_fast64_t seconds;
-    (void)platform;
     return ++seconds * ESK_NS_PER_S;
 }
 

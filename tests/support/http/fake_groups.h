@@ -84,9 +84,8 @@ void esk_group_listing_fini(struct esk_group_listing *) {
 }
 
 /* Share groups have no settings and no records. */
-const struct esk_group_settings *esk_broker_group_settings(const struct esk_broker_shard *shard) {
+const struct esk_group_settings *esk_broker_group_settings(const struct esk_broker_shard *) {
     static const struct esk_group_settings none;
-    (void)shard;
     return &none;
 }
 static inline void group_request_done(void *context, enum esk_err err) {

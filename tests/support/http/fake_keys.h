@@ -72,9 +72,8 @@ void esk_broker_key_edit(struct esk_broker_shard *shard, struct esk_key_editing 
     answer_later(shard, editing, ESK_OK, key_edited);
 }
 
-const struct esk_client_quotas *esk_broker_client_quotas(const struct esk_broker_shard *shard) {
+const struct esk_client_quotas *esk_broker_client_quotas(const struct esk_broker_shard *) {
     static const struct esk_client_quotas none;
-    (void)shard;
     return &none;
 }
 bool esk_broker_quota_is_of_key(const struct esk_broker_shard *shard,

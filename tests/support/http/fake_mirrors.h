@@ -4,9 +4,8 @@
 
 #include "broker/mirror/control/mirrors.h"
 
-const struct esk_mirrors *esk_broker_mirrors(const struct esk_broker_shard *shard) {
+const struct esk_mirrors *esk_broker_mirrors(const struct esk_broker_shard *) {
     static const struct esk_mirrors none;
-    (void)shard;
     return &none;
 }
 void esk_broker_mirror(struct esk_broker_shard *, struct esk_mirror_operation *operation) {

@@ -10,10 +10,9 @@
 /* Larger than one response piece, and every byte needs escaping. */
 #define FAKE_SCHEMA_BYTES (1u << 20)
 
-bool esk_broker_schema_find(const struct esk_broker_shard *shard, uint32_t id,
+bool esk_broker_schema_find(const struct esk_broker_shard *, uint32_t id,
                             struct esk_schema_view *view) {
     static uint8_t text[FAKE_SCHEMA_BYTES];
-    (void)shard;
     memset(text, '"', sizeof text);
     *view = (struct esk_schema_view){.id = id,
                                      .version = 1,
@@ -94,9 +93,8 @@ void esk_broker_schema_check(struct esk_broker_shard *shard,
     schema_operation(shard, operation);
 }
 
-static inline void raft_done(void *context, enum esk_err err) {
+static inline void raft_done(void *context, enum esk_err) {
     struct esk_raft_listing *listing = context;
-    (void)err;
     listing->done(listing);
 }
 void esk_broker_list_raft_groups(struct esk_broker_shard *shard, struct esk_raft_listing *listing) {

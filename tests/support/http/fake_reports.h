@@ -31,9 +31,8 @@ void esk_broker_set_connection_source(struct esk_broker_shard *shard,
                                       struct esk_connection_source *source) {
     (void)shard, (void)source;
 }
-static inline void connections_listed(void *context, enum esk_err err) {
+static inline void connections_listed(void *context, enum esk_err) {
     struct esk_connection_listing *listing = context;
-    (void)err;
     listing->done(listing);
 }
 void esk_broker_list_connections(struct esk_broker_shard *shard,
@@ -44,18 +43,16 @@ void esk_broker_list_connections(struct esk_broker_shard *shard,
 uint64_t esk_broker_client_table_bytes(const struct esk_broker_shard *) {
     return 1 << 20;
 }
-static inline void clients_listed(void *context, enum esk_err err) {
+static inline void clients_listed(void *context, enum esk_err) {
     struct esk_clients_listing *listing = context;
-    (void)err;
     listing->done(listing);
 }
 void esk_broker_list_clients(struct esk_broker_shard *shard, struct esk_clients_listing *listing) {
     answer_later(shard, listing, ESK_OK, clients_listed);
 }
 
-static inline void diagnostics_done(void *context, enum esk_err err) {
+static inline void diagnostics_done(void *context, enum esk_err) {
     struct esk_diagnostics_query *query = context;
-    (void)err;
     query->done(query);
 }
 void esk_broker_query_diagnostics(struct esk_broker_shard *shard,
@@ -73,9 +70,8 @@ void esk_broker_collect_node_stats(struct esk_broker_shard *shard,
     answer_later(shard, node_stats, ESK_OK, node_stats_done);
 }
 
-static inline void cleaning_done(void *context, enum esk_err err) {
+static inline void cleaning_done(void *context, enum esk_err) {
     struct esk_cleaning *cleaning = context;
-    (void)err;
     cleaning->done(cleaning);
 }
 void esk_broker_run_retention(struct esk_broker_shard *shard, struct esk_cleaning *cleaning) {
@@ -144,9 +140,8 @@ void esk_broker_overview(const struct esk_broker_shard *, struct esk_cluster_ove
 static inline void health_done(void *context, enum esk_err) {
     ((struct esk_health_query *)context)->done(context);
 }
-const struct esk_silences *esk_broker_silences(const struct esk_broker_shard *shard) {
+const struct esk_silences *esk_broker_silences(const struct esk_broker_shard *) {
     static const struct esk_silences none;
-    (void)shard;
     return &none;
 }
 static inline void silence_changed(void *context, enum esk_err err) {
@@ -165,9 +160,8 @@ struct esk_raft_group_overview esk_broker_raft_group_overview(const struct esk_b
     return (struct esk_raft_group_overview){.group_id = group_id};
 }
 
-static inline void orphans_listed(void *context, enum esk_err err) {
+static inline void orphans_listed(void *context, enum esk_err) {
     struct esk_orphan_listing *listing = context;
-    (void)err;
     listing->done(listing);
 }
 void esk_broker_list_orphans(struct esk_broker_shard *shard, struct esk_orphan_listing *listing) {
@@ -181,9 +175,8 @@ const char *esk_broker_orphan_topic(const struct esk_broker_shard *shard, uint64
     return nullptr;
 }
 
-uint32_t esk_broker_moves_due(const struct esk_broker_shard *shard, uint32_t *held_back) {
+uint32_t esk_broker_moves_due(const struct esk_broker_shard *, uint32_t *held_back) {
     *held_back = 0;
-    (void)shard;
     return 0;
 }
 static inline void node_change_done(void *context, enum esk_err err) {

@@ -111,9 +111,8 @@ enum esk_err try_recover(struct fixture *f) {
 }
 
 static enum esk_err on_replayed(void *context, uint64_t group_id, const struct esk_entry *entry,
-                                struct esk_error *error) {
+                                struct esk_error *) {
     struct fixture *f = context;
-    (void)error;
     esk_buffer_format(&f->replayed, "%" PRIu64 "/%" PRIu64 ":%.*s ", group_id, entry->index,
                       entry->payload.size < 40 ? (int)entry->payload.size : 40,
                       (const char *)entry->payload.data);

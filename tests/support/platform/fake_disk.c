@@ -247,11 +247,9 @@ static enum esk_err fake_rename(struct esk_platform *platform, const char *from,
     return fake_done(disk, ESK_OK);
 }
 
-static enum esk_err fake_space(struct esk_platform *platform, const char *path,
-                               uint64_t *free_bytes, uint64_t *total_bytes,
-                               struct esk_error *error) {
+static enum esk_err fake_space(struct esk_platform *platform, const char *, uint64_t *free_bytes,
+                               uint64_t *total_bytes, struct esk_error *error) {
     struct fake_disk *disk = (struct fake_disk *)platform;
-    (void)path;
     enum esk_err err = fake_step(disk, FAKE_OTHER, error);
     if (err != ESK_OK) {
         return err;
@@ -265,9 +263,8 @@ static int64_t fixed_wall_ms(struct esk_platform *) {
     return FAKE_WALL_MS;
 }
 
-static void fake_pause(struct esk_platform *platform, uint64_t ns) {
+static void fake_pause(struct esk_platform *platform, uint64_t) {
     struct fake_disk *disk = (struct fake_disk *)platform;
-    (void)ns;
     pthread_mutex_lock(&disk->lock);
     disk->pauses++;
     pthread_mutex_unlock(&disk->lock);

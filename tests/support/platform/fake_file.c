@@ -205,9 +205,8 @@ static void fake_close(struct esk_file *file) {
     free(f);
 }
 
-static enum esk_err fake_drop_cache(struct esk_file *file, struct esk_error *error) {
+static enum esk_err fake_drop_cache(struct esk_file *file, struct esk_error *) {
     struct fake_file *f = (struct fake_file *)file;
-    (void)error;
     pthread_mutex_lock(&f->disk->lock);
     if (f->disk->tracks_device) {
         fake_revert(f->disk, f->node);

@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-static void the_file_has_its_golden_bytes(void **state) {
+static void the_file_has_its_golden_bytes(void **) {
     struct eski_declarations declarations = {.stage = ESKI_RESTORE_FOUNDING,
                                              .inventories_crc = 7,
                                              .is_rehearsal = true,
@@ -20,7 +20,6 @@ static void the_file_has_its_golden_bytes(void **state) {
                                              .moved = {{2, "b:9003"}}};
     struct esk_buffer written = {0};
     uint8_t stored[64];
-    (void)state;
     FILE *golden = fopen("tests/golden/declarations-v1.bin", "rb");
     assert_non_null(golden);
     size_t size = fread(stored, 1, sizeof(stored), golden);
@@ -42,13 +41,12 @@ static void the_file_has_its_golden_bytes(void **state) {
     esk_buffer_fini(&written);
 }
 
-static void the_uncollected_records_have_their_golden_bytes(void **state) {
+static void the_uncollected_records_have_their_golden_bytes(void **) {
     struct eski_record_range ranges[] = {{17, 5, 9}, {18, 0, UINT64_C(1) << 33}};
     struct eski_uncollected uncollected = {1000, ranges, 2};
     struct esk_buffer written = {0};
     struct esk_arena arena;
     uint8_t stored[64];
-    (void)state;
     FILE *golden = fopen("tests/golden/uncollected-v1.bin", "rb");
     assert_non_null(golden);
     size_t size = fread(stored, 1, sizeof(stored), golden);
@@ -69,7 +67,7 @@ static void the_uncollected_records_have_their_golden_bytes(void **state) {
     esk_buffer_fini(&written);
 }
 
-static void a_later_term_beats_a_longer_log(void **state) {
+static void a_later_term_beats_a_longer_log(void **) {
     static const struct eski_volume_replica best_first[] = {
         {.last_term = 3, .last_index = 6, .is_lost = true},
         {.last_term = 3, .last_index = 5},
@@ -77,7 +75,6 @@ static void a_later_term_beats_a_longer_log(void **state) {
         {.last_term = 2, .last_index = 9},
         {.last_term = 4, .last_index = 9, .awaits_snapshot = true}};
     const size_t count = countof(best_first);
-    (void)state;
     for (size_t i = 0; i < count; i++) {
         for (size_t j = 0; j < count; j++) {
             assert_int_equal(eski_volume_replica_is_better(&best_first[i], &best_first[j]), i < j);
@@ -85,10 +82,9 @@ static void a_later_term_beats_a_longer_log(void **state) {
     }
 }
 
-static void salvaged_replicas_count_only_as_a_majority_with_more_entries(void **state) {
+static void salvaged_replicas_count_only_as_a_majority_with_more_entries(void **) {
     const struct eski_volume_replica salvaged = {.last_term = 4, .last_index = 9, .voter_count = 3};
     struct eski_volume_replica intact = {.last_term = 3, .last_index = 8};
-    (void)state;
     assert_false(eski_salvaged_replica_is_needed(&salvaged, 1, &intact));
     assert_true(eski_salvaged_replica_is_needed(&salvaged, 2, &intact));
     intact.last_index = 9;

@@ -36,9 +36,8 @@ static void a_loop_that_hangs_is_stalled_in_the_end(void **) {
     assert_int_equal(reported_ms(10000, 50, 20000), 10000);
 }
 
-static void an_earlier_write_does_not_count_for_the_next(void **state) {
+static void an_earlier_write_does_not_count_for_the_next(void **) {
     const struct eski_disk_wait wait = {.write_ns = WRITE_NS, .counted_ns = 5000 * ESK_NS_PER_MS};
-    (void)state;
     assert_int_equal(eski_disk_wait_ns(&wait, 0, 2 * WRITE_NS), 0);
     assert_true(eski_disk_wait_ns(&wait, WRITE_NS + 5000 * ESK_NS_PER_MS, 2 * WRITE_NS) <
                 ESK_STALL_MS * ESK_NS_PER_MS);

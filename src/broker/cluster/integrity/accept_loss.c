@@ -33,11 +33,10 @@ static void serde_inspection(struct esk_serde *serde, struct esk_rpc *rpc) {
     ESK_SERDE(serde, inspection->replica.end);
 }
 
-static void serve_inspection(struct esk_rpc *rpc, struct esk_partition *unused) {
+static void serve_inspection(struct esk_rpc *rpc, struct esk_partition *) {
     struct inspection *inspection = ESK_CONTAINER(rpc, struct inspection, rpc);
     const struct esk_partition *partition =
         esk_log_shard_find(rpc->server->owned->log, rpc->group_id);
-    (void)unused;
     if (partition != nullptr) {
         const struct esk_configuration members =
             esk_raft_group_configuration(esk_partition_raft_group(partition));
@@ -89,10 +88,9 @@ static void finish(struct job *job, enum esk_err err) {
 
 static enum esk_err decide_survivor(struct esk_change *change,
                                     const struct esk_catalogue *catalogue,
-                                    struct esk_catalogue_change *entry, struct esk_error *error) {
+                                    struct esk_catalogue_change *, struct esk_error *error) {
     const struct job *job = ESK_CONTAINER(change, struct job, change);
     const struct esk_placement old = esk_catalogue_placement(catalogue, job->placement.group_id);
-    (void)entry;
     if (old.count == 0 || old.serial != job->placement.serial) {
         return esk_fail(error, ESK_ERR_UNAVAILABLE,
                         "the partition's replicas have changed meanwhile; try again");

@@ -29,11 +29,10 @@ static void serde_answer(struct esk_serde *serde, struct esk_rpc *rpc) {
  * successor. The node never adopts an existing replica id, because it may have voted with that
  * id. */
 static enum esk_err decide_renewal(struct esk_change *change, const struct esk_catalogue *catalogue,
-                                   struct esk_catalogue_change *entry, struct esk_error *error) {
+                                   struct esk_catalogue_change *, struct esk_error *error) {
     struct eski_renewal *renewal = ESK_CONTAINER(change, struct eski_renewal, change);
     const struct esk_placement old = esk_catalogue_placement(catalogue, ESK_CATALOGUE_GROUP);
     const struct esk_placed_replica *placed = esk_placement_on(&old, renewal->node);
-    (void)entry;
     if (placed == nullptr) {
         return esk_fail(error, ESK_ERR_NOT_FOUND, "node %u has no replica of the catalogue",
                         renewal->node);
@@ -55,9 +54,8 @@ static void renewal_decided(struct esk_change *change, enum esk_err err) {
     esk_rpc_respond(&renewal->rpc, err);
 }
 
-static void serve_renewal(struct esk_rpc *rpc, struct esk_partition *partition) {
+static void serve_renewal(struct esk_rpc *rpc, struct esk_partition *) {
     struct eski_renewal *renewal = ESK_CONTAINER(rpc, struct eski_renewal, rpc);
-    (void)partition;
     if (rpc->server->index != 0 || rpc->server->stopping) {
         esk_rpc_respond(rpc, ESK_ERR_NOT_LEADER);
         return;

@@ -70,9 +70,8 @@ static void only_a_listed_node_with_the_same_list_promises(void **) {
     assert_true(agrees(ESKI_FOUNDING_PROMISE, 8));
 }
 
-static void the_founder_keeps_its_id_across_a_restart(void **state) {
+static void the_founder_keeps_its_id_across_a_restart(void **) {
     struct esk_error error;
-    (void)state;
     start("a:1", LIST);
     assert_int_equal(eski_founding_step(&world.founding), ESKI_FOUNDING_PROBE);
     assert_int_equal(eski_founding_begin(&world.founding, &error), ESK_OK);
@@ -90,11 +89,10 @@ static void a_node_that_promised_to_another_founder_never_founds(void **) {
     assert_int_equal(eski_founding_step(&world.founding), ESKI_FOUNDING_NONE);
 }
 
-static void the_file_has_its_golden_bytes(void **state) {
+static void the_file_has_its_golden_bytes(void **) {
     struct eski_cluster_file file;
     struct esk_buffer written = {0};
     uint8_t stored[64];
-    (void)state;
     FILE *golden = fopen("tests/golden/cluster-file-v1.bin", "rb");
     assert_non_null(golden);
     size_t size = fread(stored, 1, sizeof(stored), golden);

@@ -38,9 +38,8 @@ static void an_earlier_attempt_is_removed(void **state) {
     assert_int_equal(entry.node_described.state, ESK_NODE_REMOVING);
 }
 
-static void a_node_newer_than_the_join_request_stays(void **state) {
+static void a_node_newer_than_the_join_request_stays(void **) {
     struct esk_catalogue_change entry = {0};
-    (void)state;
     assert_int_equal(decide(0, &entry), ESK_ERR_UNAVAILABLE);
     assert_int_equal(decide(2, &entry), ESK_ERR_UNAVAILABLE);
     assert_int_equal(entry.kind, 0);

@@ -95,11 +95,9 @@ void eski_leader_reconciler_mark_all(struct esk_broker_shard *shard) {
 /* --- Reporting completed moves and lost replicas to the catalogue --- */
 
 static enum esk_err decide_reports(struct esk_change *change, const struct esk_catalogue *catalogue,
-                                   struct esk_catalogue_change *entry, struct esk_error *error) {
+                                   struct esk_catalogue_change *, struct esk_error *) {
     const struct eski_leader_reconciler *leader_reconciler =
         ESK_CONTAINER(change, struct eski_leader_reconciler, change);
-    (void)entry;
-    (void)error;
     for (size_t i = 0; i < leader_reconciler->report_count; i++) {
         const struct report *report = &leader_reconciler->reports[i];
         const struct esk_placement old = esk_catalogue_placement(catalogue, report->group_id);

@@ -29,9 +29,8 @@ struct listing {
 };
 
 static enum esk_err note_entry(void *by_group, uint64_t group_id, const struct esk_entry *entry,
-                               struct esk_error *error) {
+                               struct esk_error *) {
     struct eski_volume_replica *replica = esk_u64_map_get(by_group, group_id);
-    (void)error;
     if (replica != nullptr && entry->index > replica->last_index) {
         replica->last_term = entry->term;
         replica->last_index = entry->index;

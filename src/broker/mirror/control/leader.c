@@ -279,12 +279,11 @@ static struct esk_mirror_control_call *call_of(struct esk_rpc *rpc) {
     return ESK_CONTAINER(rpc, struct esk_mirror_control_call, rpc);
 }
 
-static void serve(struct esk_rpc *rpc, struct esk_partition *partition) {
+static void serve(struct esk_rpc *rpc, struct esk_partition *) {
     struct esk_mirror_control_call *call = call_of(rpc);
     struct esk_broker_shard *shard = rpc->server;
     const struct esk_mirror *mirror =
         esk_mirrors_find_id(&shard->catalogue.mirrors, call->mirror_id);
-    (void)partition;
     if (mirror == nullptr || shard->stopping || shard->index != 0) {
         esk_rpc_respond(rpc, mirror ? ESK_ERR_NOT_LEADER : eski_mirror_deleted(&rpc->error));
         return;

@@ -38,9 +38,8 @@ static void list_group(void *context, const struct esk_consumer_group_state *gro
     }
 }
 
-static void serve(struct esk_rpc *rpc, struct esk_partition *partition) {
+static void serve(struct esk_rpc *rpc, struct esk_partition *) {
     struct listing listing = {.call = call_of(rpc)};
-    (void)partition;
     esk_offsets_each(rpc->server->owned->offsets[rpc->group_id - ESK_FIRST_OFFSET_GROUP],
                      list_group, &listing);
     call_of(rpc)->names = esk_arena_copy(rpc->arena, esk_buffer_slice(&listing.names));

@@ -108,11 +108,10 @@ struct ending {
 };
 
 static enum esk_err decide_ending(struct esk_change *change, const struct esk_catalogue *catalogue,
-                                  struct esk_catalogue_change *entry, struct esk_error *error) {
+                                  struct esk_catalogue_change *entry, struct esk_error *) {
     const struct eski_round *round = ESK_CONTAINER(change, struct ending, change)->round;
     const struct esk_mirror *mirror =
         esk_mirrors_find_id(&catalogue->mirrors, round->step.mirror_id);
-    (void)error;
     if (mirror != nullptr && mirror->payload == round->mirror.payload &&
         esk_mirror_is_switched(mirror)) {
         *entry = (struct esk_catalogue_change){.kind = ESK_CATALOGUE_MIRROR_SWITCHED,

@@ -26,11 +26,10 @@ static bool is_needed(const struct esk_mirror_step *step, const struct esk_catal
 }
 
 static enum esk_err decide(struct esk_change *change, const struct esk_catalogue *catalogue,
-                           struct esk_catalogue_change *entry, struct esk_error *error) {
+                           struct esk_catalogue_change *entry, struct esk_error *) {
     const struct esk_mirror_step *step = ESK_CONTAINER(change, struct reservation, change)->step;
     const char *cluster_id = esk_broker_cluster_id(step->shard);
     const uint32_t choice = (uint32_t)(esk_hash64(cluster_id, strlen(cluster_id)) % CHOICES);
-    (void)error;
     if (is_needed(step, catalogue)) {
         *entry = (struct esk_catalogue_change){
             .kind = ESK_CATALOGUE_SCHEMA_NEXT_ID,

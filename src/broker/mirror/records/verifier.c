@@ -390,9 +390,8 @@ static struct eski_verifier *choose_verifier(struct eski_mirror_records *records
     return *best;
 }
 
-static void serve_verify(struct esk_rpc *rpc, struct esk_partition *partition) {
+static void serve_verify(struct esk_rpc *rpc, struct esk_partition *) {
     struct eski_verifier *verifier = choose_verifier(eski_records_of(rpc->server));
-    (void)partition;
     if (verifier->queued_count++ == 0) {
         eski_post(rpc->server, &verifier->mail, begin_attempt);
     }

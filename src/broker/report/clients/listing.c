@@ -56,10 +56,9 @@ static void report_referrals(struct shard_rpc *call) {
     call->report.node = esk_broker_node(shard);
 }
 
-static void serve(struct esk_rpc *rpc, struct esk_partition *partition) {
+static void serve(struct esk_rpc *rpc, struct esk_partition *) {
     struct shard_rpc *call = (struct shard_rpc *)rpc;
     const struct esk_connection_source *source = rpc->server->connection_source;
-    (void)partition;
     call->shard_count = rpc->server->broker->shard_count;
     if (source != nullptr) {
         call->clients = esk_clients_table_read(source->clients, &call->query,

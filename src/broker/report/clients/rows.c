@@ -163,10 +163,9 @@ static void add_amount(struct esk_clients_amount *sum, struct esk_clients_amount
     sum->recent += more.recent;
 }
 
-static void add_topic(void *item, const void *other, struct esk_arena *scratch) {
+static void add_topic(void *item, const void *other, struct esk_arena *) {
     struct esk_clients_topic_row *sum = item;
     const struct esk_clients_topic_row *more = other;
-    (void)scratch;
     for (unsigned f = 0; f < ESK_CLIENTS_FLOW_COUNT; f++) {
         add_amount(&sum->flows[f], more->flows[f]);
     }

@@ -25,10 +25,9 @@ static uint64_t now_ns(struct esk_loop *) {
     return world.now_ns;
 }
 
-struct esk_loop *esk_broker_shard_loop(const struct esk_broker_shard *shard) {
+struct esk_loop *esk_broker_shard_loop(const struct esk_broker_shard *) {
     static const struct esk_loop_ops ops = {.now_ns = now_ns};
     static struct esk_loop loop = {.ops = &ops};
-    (void)shard;
     return &loop;
 }
 

@@ -160,9 +160,8 @@ struct release {
 };
 
 /* Frees the release request. Errors are ignored, because acquisition locks expire anyway. */
-static void on_released(struct esk_rpc *rpc, enum esk_err err) {
+static void on_released(struct esk_rpc *rpc, enum esk_err) {
     struct release *release = ESK_CONTAINER(rpc, struct release, call.rpc);
-    (void)err;
     esk_arena_fini(&release->arena);
     free(release);
 }

@@ -58,11 +58,10 @@ static bool describe_group(struct esk_kafka_read *read) {
     return true;
 }
 
-static void answer_groups(struct esk_kafka_call *call, const void *groups, int32_t count) {
+static void answer_groups(struct esk_kafka_call *call, const void *groups, int32_t) {
     const struct descriptions *descriptions = call->state;
     struct esk_buffer shown = descriptions->shown; /* Copied because responding frees the state. */
     struct esk_server_assigned_operation *operations = (void *)shown.data;
-    (void)count;
     descriptions->ops->answer(call, groups);
     for (size_t i = 0; i < shown.size / sizeof(*operations); i++) {
         esk_server_assigned_operation_fini(&operations[i]);

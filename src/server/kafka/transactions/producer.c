@@ -131,11 +131,10 @@ static transaction_result begin_addition(struct esk_kafka_call *call,
     return (transaction_result){asked->transactional_id, {topics, asked->topics.count}, nullptr};
 }
 
-static void add_on(struct esk_kafka_call *call, const struct esk_transaction_request *result,
+static void add_on(struct esk_kafka_call *call, const struct esk_transaction_request *,
                    int16_t code) {
     struct addition *addition = call->state;
     struct esk_kafka_add_partitions_to_txn_response response = {0};
-    (void)result;
     fill_results(call, code);
     while (addition->begun < addition->asked_count) {
         const asked_transaction *asked = &addition->asked[addition->begun];

@@ -61,7 +61,7 @@ static enum esk_err read_groups(struct esk_request *request, struct esk_slice li
     return is_valid ? ESK_OK : esk_fail(error, ESK_ERR_INVALID, "groups has a control character");
 }
 
-enum esk_err eski_acl_check_read(struct esk_request *request, const struct esk_json_value *body,
+enum esk_err eski_acl_check_read(struct esk_request *request, const struct esk_json_value *,
                                  struct esk_error *error) {
     enum { USER, OPERATION, RESOURCE, NAME, HOST, GROUPS, COUNT };
     struct check_call *call = esk_request_call(request, sizeof *call);
@@ -72,7 +72,6 @@ enum esk_err eski_acl_check_read(struct esk_request *request, const struct esk_j
     };
     int operation = 0;
     int resource = 0;
-    (void)body;
     enum esk_err err = esk_query_read(request, query, COUNT, error);
     for (size_t i = 0; err == ESK_OK && i <= RESOURCE; i++) {
         err = query[i].is_given ? ESK_OK : esk_body_missing(query[i].name, error);

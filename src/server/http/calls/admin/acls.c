@@ -229,12 +229,11 @@ enum esk_err eski_acl_delete_read(struct esk_request *request, const struct esk_
     return read_array(request, body, "filters", FILTERS_MAX, parse_deletion, error);
 }
 
-enum esk_err eski_acl_list_read(struct esk_request *request, const struct esk_json_value *body,
+enum esk_err eski_acl_list_read(struct esk_request *request, const struct esk_json_value *,
                                 struct esk_error *error) {
     struct acl_call *call = esk_request_call(request, sizeof *call);
     struct esk_query_parameter query[MEMBER_COUNT];
     struct esk_slice texts[MEMBER_COUNT];
-    (void)body;
     call->given.items = esk_arena_alloc(&request->arena, sizeof *call->given.items);
     if (call->given.items == nullptr) {
         return esk_request_out_of_memory(error);

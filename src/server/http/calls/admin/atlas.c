@@ -51,10 +51,9 @@ void eski_atlas_root_run(struct esk_request *request) {
     esk_respond(request, 308);
 }
 
-enum esk_err eski_atlas_page_read(struct esk_request *request, const struct esk_json_value *body,
+enum esk_err eski_atlas_page_read(struct esk_request *request, const struct esk_json_value *,
                                   struct esk_error *error) {
     struct esk_slice *page = &request->parameters[0];
-    (void)body;
     return esk_http_percent_decode(*page, &request->arena, page)
                ? ESK_OK
                : esk_fail(error, ESK_ERR_INVALID,
@@ -230,10 +229,9 @@ static void on_message(void *context, const struct esk_atlas_input *input) {
     esk_atlas_sink_fini(&sink);
 }
 
-static void on_note(void *context, const char *text, bool problem) {
+static void on_note(void *context, const char *text, bool) {
     struct output *output = context;
     struct esk_json_writer notes = esk_json_writer(&output->notes);
-    (void)problem;
     if (output->notes.size < ANSWER_BYTES_MAX) {
         notes.comma = output->notes.size > 0;
         esk_json_write_text(&notes, text);

@@ -75,13 +75,12 @@ static void on_read(void *context) {
     }
 }
 
-enum esk_err eski_backup_read(struct esk_request *request, const struct esk_json_value *body,
+enum esk_err eski_backup_read(struct esk_request *request, const struct esk_json_value *,
                               struct esk_error *error) {
     struct backup_call *call = esk_request_call(request, sizeof *call);
     struct esk_query_parameter partial = {
         .name = "partial", .is_text = true, .text = esk_slice_text("false")};
     enum esk_err err = esk_query_read(request, &partial, 1, error);
-    (void)body;
     call->is_partial = esk_slice_equal(partial.text, esk_slice_text("true"));
     return err || call->is_partial || esk_slice_equal(partial.text, esk_slice_text("false"))
                ? err

@@ -165,7 +165,7 @@ static void free_rows(struct esk_request *request) {
     esk_buffer_fini(&call->words);
 }
 
-enum esk_err eski_client_list_read(struct esk_request *request, const struct esk_json_value *body,
+enum esk_err eski_client_list_read(struct esk_request *request, const struct esk_json_value *,
                                    struct esk_error *error) {
     struct clients_call *call = esk_request_call(request, sizeof *call);
     struct esk_clients_query *query = &call->listing.query;
@@ -181,7 +181,6 @@ enum esk_err eski_client_list_read(struct esk_request *request, const struct esk
                    .high = ESK_CLIENTS_ROWS_MAX,
                    .number = LIMIT_DEFAULT},
     };
-    (void)body;
     enum esk_err err = esk_query_read(request, given, PARAMETER_COUNT, error);
     for (unsigned f = 0; f < ESK_CLIENTS_FILTER_COUNT; f++) {
         query->filters[f] = given[f].text;

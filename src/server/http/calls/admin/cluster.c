@@ -214,11 +214,10 @@ struct overview_call {
     struct esk_node_disks disks;
 };
 
-enum esk_err eski_cluster_read(struct esk_request *request, const struct esk_json_value *body,
+enum esk_err eski_cluster_read(struct esk_request *request, const struct esk_json_value *,
                                struct esk_error *error) {
     struct overview_call *call = esk_request_call(request, sizeof *call);
     struct esk_query_parameter disks = {.name = "disks", .high = 1};
-    (void)body;
     enum esk_err err = esk_query_read(request, &disks, 1, error);
     call->has_disks = disks.number == 1;
     return err;
@@ -280,11 +279,10 @@ struct node_call {
     struct esk_node_change operation;
 };
 
-enum esk_err eski_node_read(struct esk_request *request, const struct esk_json_value *body,
+enum esk_err eski_node_read(struct esk_request *request, const struct esk_json_value *,
                             struct esk_error *error) {
     struct node_call *call = esk_request_call(request, sizeof *call);
     struct esk_query_parameter node = {.name = "node", .low = 1, .high = INT32_MAX};
-    (void)body;
     enum esk_err err = esk_parameter_read(&node, request->parameters[0], error);
     call->operation.node = (uint32_t)node.number;
     return err;

@@ -121,11 +121,10 @@ void eski_write_health(struct esk_json_writer *writer, struct esk_health_query *
     esk_json_close_object(writer);
 }
 
-enum esk_err eski_cluster_health_read(struct esk_request *request,
-                                      const struct esk_json_value *body, struct esk_error *error) {
+enum esk_err eski_cluster_health_read(struct esk_request *request, const struct esk_json_value *,
+                                      struct esk_error *error) {
     struct health_call *call = esk_request_call(request, sizeof *call);
     struct esk_query_parameter require = {.name = "require", .is_text = true};
-    (void)body;
     enum esk_err err = esk_query_read(request, &require, 1, error);
     if (err != ESK_OK) {
         return err;

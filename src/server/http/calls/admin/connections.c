@@ -80,13 +80,12 @@ static void free_rows(struct esk_request *request) {
     esk_arena_fini(&call->listing.arena);
 }
 
-enum esk_err eski_connection_list_read(struct esk_request *request,
-                                       const struct esk_json_value *body, struct esk_error *error) {
+enum esk_err eski_connection_list_read(struct esk_request *request, const struct esk_json_value *,
+                                       struct esk_error *error) {
     struct connections_call *call = esk_request_call(request, sizeof *call);
     struct esk_query_parameter parameters[ESK_CONNECTION_TEXT_COUNT + 1] = {
         [ESK_CONNECTION_TEXT_COUNT] = {
             .name = "limit", .low = 1, .high = ESK_CONNECTION_ROWS_MAX, .number = LIMIT_DEFAULT}};
-    (void)body;
     for (unsigned t = 0; t < ESK_CONNECTION_TEXT_COUNT; t++) {
         parameters[t] = (struct esk_query_parameter){.name = text_names[t], .is_text = true};
     }

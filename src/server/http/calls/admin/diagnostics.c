@@ -16,10 +16,9 @@ static struct esk_diagnostics_query *query_of(struct esk_request *request) {
     return &call->query;
 }
 
-enum esk_err eski_diagnostics_read(struct esk_request *request, const struct esk_json_value *body,
+enum esk_err eski_diagnostics_read(struct esk_request *request, const struct esk_json_value *,
                                    struct esk_error *error) {
     struct esk_query_parameter node = {.name = "node", .low = 1, .high = INT32_MAX};
-    (void)body;
     enum esk_err err = esk_query_read(request, &node, 1, error);
     query_of(request)->node = (uint32_t)node.number;
     return err;

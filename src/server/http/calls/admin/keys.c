@@ -438,10 +438,9 @@ struct whoami_call {
     struct esk_query_parameter topic;
 };
 
-enum esk_err eski_whoami_read(struct esk_request *request, const struct esk_json_value *body,
+enum esk_err eski_whoami_read(struct esk_request *request, const struct esk_json_value *,
                               struct esk_error *error) {
     struct whoami_call *call = esk_request_call(request, sizeof *call);
-    (void)body;
     call->topic = (struct esk_query_parameter){.name = "topic", .is_text = true};
     return esk_query_read(request, &call->topic, 1, error);
 }

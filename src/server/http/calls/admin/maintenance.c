@@ -177,11 +177,9 @@ void eski_stop_override_run(struct esk_request *request) {
 }
 
 enum esk_err eski_may_stop_partitions_read(struct esk_request *request,
-                                           const struct esk_json_value *body,
-                                           struct esk_error *error) {
+                                           const struct esk_json_value *, struct esk_error *error) {
     struct stop_call *call = esk_request_call(request, sizeof *call);
     struct esk_query_parameter node = {.name = "node", .low = 1, .high = INT32_MAX};
-    (void)body;
     enum esk_err err = esk_query_read(request, &node, 1, error);
     call->check.node = (uint32_t)node.number;
     return err;

@@ -81,13 +81,12 @@ static void counted(struct esk_topic_stats *topic_stats) {
     esk_broker_collect_node_stats(call->request->broker, &call->node_stats);
 }
 
-enum esk_err eski_status_read(struct esk_request *request, const struct esk_json_value *body,
+enum esk_err eski_status_read(struct esk_request *request, const struct esk_json_value *,
                               struct esk_error *error) {
     struct status_call *call = esk_request_call(request, sizeof *call);
     struct esk_query_parameter given[] = {{.name = "stuck_after_ms", .high = INT64_MAX},
                                           {.name = "topic", .is_text = true},
                                           {.name = "address", .is_text = true}};
-    (void)body;
     enum esk_err err = esk_query_read(request, given, 3, error);
     call->health_query.stuck_after_ms = request->caller.admin ? (uint64_t)given[0].number : 0;
     call->health_query.problems.only_topic = given[1].text;

@@ -188,7 +188,7 @@ static enum esk_err read_flag(const struct esk_query_parameter *flag, bool *is_s
                : esk_fail(error, ESK_ERR_INVALID, "%s must be true or false", flag->name);
 }
 
-enum esk_err eski_tiered_read(struct esk_request *request, const struct esk_json_value *body,
+enum esk_err eski_tiered_read(struct esk_request *request, const struct esk_json_value *,
                               struct esk_error *error) {
     enum { OFFSET, LIMIT, QUICK, COUNT };
     struct esk_query_parameter query[COUNT] = {
@@ -199,7 +199,6 @@ enum esk_err eski_tiered_read(struct esk_request *request, const struct esk_json
     struct esk_query_parameter partition = {.name = "partition", .high = INT32_MAX};
     struct esk_tier_operation *operation = operation_of(request);
     struct esk_slice text = {0};
-    (void)body;
     enum esk_err err = esk_request_topic(request, error);
     if (err == ESK_OK && !esk_http_percent_decode(request->parameters[1], &request->arena, &text)) {
         return esk_fail(error, ESK_ERR_INVALID,
@@ -217,12 +216,11 @@ enum esk_err eski_tiered_read(struct esk_request *request, const struct esk_json
     return err;
 }
 
-enum esk_err eski_tier_adopt_read(struct esk_request *request, const struct esk_json_value *body,
+enum esk_err eski_tier_adopt_read(struct esk_request *request, const struct esk_json_value *,
                                   struct esk_error *error) {
     struct esk_query_parameter force = {
         .name = "force", .is_text = true, .text = esk_slice_text("false")};
     enum esk_err err = esk_query_read(request, &force, 1, error);
-    (void)body;
     return err ? err : read_flag(&force, &operation_of(request)->is_forced, error);
 }
 

@@ -153,14 +153,12 @@ static void free_views(struct esk_request *request) {
     esk_arena_fini(&call->arena);
 }
 
-enum esk_err eski_transaction_list_read(struct esk_request *request,
-                                        const struct esk_json_value *body,
+enum esk_err eski_transaction_list_read(struct esk_request *request, const struct esk_json_value *,
                                         struct esk_error *error) {
     struct transactions_call *call = esk_request_call(request, sizeof *call);
     struct esk_query_parameter state = {
         .name = "state", .is_text = true, .text = esk_slice_text("open")};
     enum esk_err err = esk_query_read(request, &state, 1, error);
-    (void)body;
     call->listing.only_open = esk_slice_equal(state.text, esk_slice_text("open"));
     if (err == ESK_OK && !call->listing.only_open &&
         !esk_slice_equal(state.text, esk_slice_text("all"))) {
@@ -177,11 +175,9 @@ void eski_transaction_list_run(struct esk_request *request) {
     esk_broker_transaction_list(request->broker, &call->listing);
 }
 
-enum esk_err eski_transactional_id_read(struct esk_request *request,
-                                        const struct esk_json_value *body,
+enum esk_err eski_transactional_id_read(struct esk_request *request, const struct esk_json_value *,
                                         struct esk_error *error) {
     struct esk_slice *id = &request->parameters[0];
-    (void)body;
     if (!esk_http_percent_decode(*id, &request->arena, id)) {
         return esk_fail(
             error, ESK_ERR_INVALID,

@@ -148,12 +148,11 @@ static void listed(struct esk_group_totals *totals, enum esk_err err) {
     esk_broker_review_groups(call->request->broker, review);
 }
 
-enum esk_err eski_group_list_read(struct esk_request *request, const struct esk_json_value *body,
+enum esk_err eski_group_list_read(struct esk_request *request, const struct esk_json_value *,
                                   struct esk_error *error) {
     struct list_call *call = esk_request_call(request, sizeof *call);
     struct esk_query_parameter given[] = {{.name = "totals", .high = 1},
                                           {.name = "stuck_after_ms", .low = 1, .high = INT64_MAX}};
-    (void)body;
     enum esk_err err = esk_query_read(request, given, 2, error);
     call->totals.with_lags = given[0].number == 1 || given[1].is_given;
     call->totals.with_signs = given[1].is_given;
@@ -360,11 +359,10 @@ static void described(struct esk_group_progress *progress, enum esk_err err) {
     esk_broker_review_groups(request->broker, &call->review);
 }
 
-enum esk_err eski_group_describe_read(struct esk_request *request,
-                                      const struct esk_json_value *body, struct esk_error *error) {
+enum esk_err eski_group_describe_read(struct esk_request *request, const struct esk_json_value *,
+                                      struct esk_error *error) {
     struct group_call *call = esk_request_call(request, sizeof *call);
     struct esk_query_parameter stuck = {.name = "stuck_after_ms", .low = 1, .high = INT64_MAX};
-    (void)body;
     enum esk_err err = esk_request_group(request, error);
     err = err ? err : esk_query_read(request, &stuck, 1, error);
     call->stuck_after_ms = stuck.is_given ? (uint64_t)stuck.number : ESK_STUCK_AFTER_MS_USUAL;

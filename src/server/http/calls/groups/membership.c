@@ -214,11 +214,9 @@ void eski_group_leave_run(struct esk_request *request) {
     start(request, esk_broker_group_leave, emptied);
 }
 
-enum esk_err eski_group_assignment_read(struct esk_request *request,
-                                        const struct esk_json_value *body,
+enum esk_err eski_group_assignment_read(struct esk_request *request, const struct esk_json_value *,
                                         struct esk_error *error) {
     struct member_call *call = esk_request_call(request, sizeof *call);
-    (void)body;
     struct esk_query_parameter parameters[] = {{.name = "member_id", .is_text = true}};
     enum esk_err err = esk_request_group(request, error);
     err = err ? err : esk_query_read(request, parameters, 1, error);

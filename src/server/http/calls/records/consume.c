@@ -181,10 +181,9 @@ static void start_consume(struct esk_request *request) {
 
 /* --- Consuming from a given offset --- */
 
-enum esk_err eski_consume_read(struct esk_request *request, const struct esk_json_value *body,
+enum esk_err eski_consume_read(struct esk_request *request, const struct esk_json_value *,
                                struct esk_error *error) {
     struct consume_call *call = esk_request_call(request, sizeof *call);
-    (void)body;
     struct esk_query_parameter given[PARAMETER_COUNT];
     enum esk_err err = esk_request_topic(request, error);
     if (err == ESK_OK) {
@@ -207,10 +206,9 @@ void eski_consume_run(struct esk_request *request) {
 
 /* --- Consuming from a group's committed offset --- */
 
-enum esk_err eski_group_consume_read(struct esk_request *request, const struct esk_json_value *body,
+enum esk_err eski_group_consume_read(struct esk_request *request, const struct esk_json_value *,
                                      struct esk_error *error) {
     struct consume_call *call = esk_request_call(request, sizeof *call);
-    (void)body;
     struct esk_query_parameter given[PARAMETER_COUNT];
     enum esk_err err = esk_request_group(request, error);
     if (err == ESK_OK) {

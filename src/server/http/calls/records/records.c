@@ -138,12 +138,11 @@ void eski_records_more_run(struct esk_request *request) {
 
 /* --- The raw value of one record --- */
 
-enum esk_err eski_record_value_read(struct esk_request *request, const struct esk_json_value *body,
+enum esk_err eski_record_value_read(struct esk_request *request, const struct esk_json_value *,
                                     struct esk_error *error) {
     struct records_call *call = esk_request_call(request, sizeof *call);
     struct esk_query_parameter partition = {.name = "partition", .high = INT32_MAX};
     struct esk_query_parameter offset = {.name = "offset", .high = INT64_MAX};
-    (void)body;
     enum esk_err err = esk_request_topic(request, error);
     if (err == ESK_OK) {
         err = esk_parameter_read(&partition, request->parameters[1], error);

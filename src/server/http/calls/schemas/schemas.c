@@ -255,10 +255,9 @@ bool eski_schema_number(struct esk_slice text, uint32_t *number) {
     return text.size > 0 && value > 0 && value <= INT32_MAX;
 }
 
-enum esk_err eski_schema_id_read(struct esk_request *request, const struct esk_json_value *body,
+enum esk_err eski_schema_id_read(struct esk_request *request, const struct esk_json_value *,
                                  struct esk_error *error) {
     struct eski_schema_call *call = esk_request_call(request, sizeof *call);
-    (void)body;
     return eski_schema_number(request->parameters[0], &call->number)
                ? ESK_OK
                : esk_fail(error, ESK_ERR_INVALID, "id must be an integer from 1 to %d", INT32_MAX);

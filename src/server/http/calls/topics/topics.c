@@ -355,11 +355,10 @@ static void configured(struct esk_topic_operation *operation, enum esk_err err) 
     respond_config(request, &operation->resolved);
 }
 
-enum esk_err eski_config_reset_read(struct esk_request *request, const struct esk_json_value *body,
+enum esk_err eski_config_reset_read(struct esk_request *request, const struct esk_json_value *,
                                     struct esk_error *error) {
     struct change_call *call = esk_request_call(request, sizeof *call);
     enum esk_setting_id id;
-    (void)body;
     if (!esk_setting_find(request->parameters[1], &id)) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "there is no such setting; give a name such as retention_ms");

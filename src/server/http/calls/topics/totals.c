@@ -90,11 +90,10 @@ static void write_totals(const struct esk_caller *caller, struct esk_json_writer
 
 /* --- Listing topics with their totals --- */
 
-enum esk_err eski_topic_list_read(struct esk_request *request, const struct esk_json_value *body,
+enum esk_err eski_topic_list_read(struct esk_request *request, const struct esk_json_value *,
                                   struct esk_error *error) {
     struct totals_call *call = esk_request_call(request, sizeof *call);
     struct esk_query_parameter totals = {.name = "totals", .high = 1};
-    (void)body;
     enum esk_err err = esk_query_read(request, &totals, 1, error);
     call->has_totals = totals.number == 1;
     return err;
@@ -149,7 +148,7 @@ static enum esk_err read_sort(struct totals_call *call, struct esk_slice text,
                     "the largest first");
 }
 
-enum esk_err eski_partitions_read(struct esk_request *request, const struct esk_json_value *body,
+enum esk_err eski_partitions_read(struct esk_request *request, const struct esk_json_value *,
                                   struct esk_error *error) {
     struct totals_call *call = esk_request_call(request, sizeof *call);
     struct esk_query_parameter given[] = {
@@ -157,7 +156,6 @@ enum esk_err eski_partitions_read(struct esk_request *request, const struct esk_
         {.name = "count", .high = INT32_MAX, .number = PARTITIONS_DEFAULT},
         {.name = "sort", .is_text = true, .text = esk_slice_text("partition")},
     };
-    (void)body;
     enum esk_err err = esk_request_topic(request, error);
     if (err == ESK_OK) {
         err = esk_query_read(request, given, 3, error);
