@@ -105,7 +105,7 @@ def test_google_s_checksum_saves_reading_an_upload_back(start, make_store):
     client.create_topic("t", **COLD)
     freeze(client, 0, 8)
     assert [(method, bool(part)) for method, name, part in store.calls if ".records" in name] == [
-        ("PUT", False), ("GET", True)]
+        ("PUT", False), ("GET", True), ("GET", True)]  # The index is read again before the release.
 
 
 @pytest.mark.parametrize("text", [
