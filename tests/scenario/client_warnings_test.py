@@ -190,7 +190,7 @@ def test_the_remedies_lead_a_client_through_its_tls_settings(secured, version):
     assert "tls-client-ca" in remedy("sent no client certificate")
     wrong, right = secured.authority.expired_server(), secured.authority.client()
     context.load_cert_chain(wrong.certificate, wrong.key)
-    assert "tls-client-ca" in remedy("did not pass verification")
+    assert "Renew the client's certificate" in remedy("did not pass verification")
     context.load_cert_chain(right.certificate, right.key)
     assert secured.is_served(context)
     until(lambda: not warnings(client))

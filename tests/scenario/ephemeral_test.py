@@ -120,7 +120,7 @@ def test_if_not_exists_accepts_only_an_existing_topic(make_broker):
     broker = make_broker("--memory", "32MiB")
     create = "topic", "create", "--if-not-exists"
     assert "created" in broker.esk(*create, "a", "-p", "2100").stdout
-    assert broker.esk(*create, "a", "-p", "2").stdout == "a exists already\n"
+    assert broker.esk(*create, "a", "-p", "2100").stdout == "a exists already\n"
     assert json.loads(broker.esk(*create, "a", "--json").stdout)["name"] == "a"
     assert "409" in broker.esk(*create, "b", "-p", "10000", check=False).stderr
     assert broker.esk("topic", "create", "a", check=False).returncode == 1

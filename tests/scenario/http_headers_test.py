@@ -33,7 +33,8 @@ def test_what_is_polled_is_not_stored(broker):
 
 @pytest.mark.parametrize("line, status", [
     ("GET http://broker.example/healthz", 200), ("GET https://broker.example/healthz", 200),
-    ("GET HTTP://broker.example:9000/healthz?a=b", 200), ("GET http://broker.example?a=b", 404),
+    ("GET HTTP://localhost:9000/healthz?a=b", 200), ("GET http://broker.example?a=b", 404),
+    ("GET http://broker.example:9000/healthz", 403),
     ("GET http://broker.example", 404), ("OPTIONS *", 204), ("GET *", 400),
 ])
 def test_targets_in_every_form(broker, line, status):

@@ -15,6 +15,7 @@ import pytest
 from harness.http import HttpClient
 from harness.installed import PACKAGE, user_environment
 from harness.ports import require_ipv6
+from harness.processes import pidfd_open
 from harness.waiting import TIMEOUT_S, until
 
 
@@ -93,7 +94,7 @@ def test_nothing_survives_a_killed_test_process(data_root, nodes, kill):
     with subprocess.Popen([sys.executable, "-c", TEST_PROCESS.format(nodes)], stdin=subprocess.PIPE,
                           stdout=subprocess.PIPE, env=user_environment(data_root),
                           start_new_session=True) as process:
-        brokers = [os.pidfd_open(int(pid)) for pid in process.stdout.readline().split()]
+        brokers = [pidfd_open(int(pid)) for pid in process.stdout.readline().split()]
         assert len(brokers) == (nodes or 1)
         assert os.listdir(data_root)
         kill(process.pid, signal.SIGKILL)

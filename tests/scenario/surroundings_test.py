@@ -14,6 +14,7 @@ import pytest
 from harness import HttpClient
 from harness.broker import TIMEOUT_S, esk_binary, esker_binary
 from harness.ports import reserved_address
+from harness.processes import pidfd_open
 
 
 class Quiet:
@@ -28,7 +29,7 @@ class Quiet:
         self._wait()
 
     def _wait(self):
-        ended = os.pidfd_open(self.process.pid)
+        ended = pidfd_open(self.process.pid)
         deadline = time.monotonic() + TIMEOUT_S
         try:
             while time.monotonic() < deadline:

@@ -46,7 +46,7 @@ def test_an_upload_is_read_back_and_a_read_takes_two_requests(bucket, client, ha
     bucket.has_checksums = has_checksums
     freeze(client, 0, 8)
     assert [(method, bool(part)) for method, name, part in bucket.calls if ".records" in name] == [
-        ("PUT", False), ("GET", has_checksums)]
+        ("PUT", False), ("GET", has_checksums), ("GET", True)]  # The last precedes the release.
     bucket.calls.clear()
     assert client.values("t") == client.values("t") == [value(n) for n in range(8)]
     assert bucket.count("GET", ".records") == 2

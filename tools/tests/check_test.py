@@ -94,9 +94,8 @@ def test_the_output_of_a_failed_simulation_with_new_seeds_is_kept(tmp_path, monk
 
 
 def test_lint_fails_without_its_pinned_tools(tmp_path, monkeypatch):
-    monkeypatch.setattr(lint, "TOOLS", tmp_path / "bin")
-    monkeypatch.setattr(sys, "executable", "false")
-    with pytest.raises(subprocess.CalledProcessError):
+    monkeypatch.setattr(lint, "TOOLS", tmp_path)
+    with pytest.raises(FileNotFoundError, match="ruff"):
         lint.main()
 
 
