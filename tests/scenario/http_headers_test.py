@@ -39,7 +39,7 @@ def test_what_is_polled_is_not_stored(broker):
 ])
 def test_targets_in_every_form(broker, line, status):
     with broker.raw() as raw:
-        for _ in range(2 if status != 400 else 1):
+        for _ in range(1 if status in (400, 403) else 2):
             raw.send(f"{line} HTTP/1.1\r\nHost: a\r\n\r\n")
             got, headers, _ = raw.read_answer()
             assert got == status
