@@ -73,6 +73,8 @@ def tidy(entry: dict[str, str], inputs: dict[str, list[str]], settings: list[str
     words = shlex.split(entry["command"])
     flags = [word for before, word in zip(["", *words], words, strict=False)
              if word.startswith(("-D", "-I", "-std", "-isystem")) or before == "-isystem"]
+    # CMake leaves out a standard that is the default of GCC, but clang has another default.
+    flags.insert(0, "-std=gnu++23" if entry["file"].endswith(".cc") else "-std=gnu23")
     files = [entry["file"], *inputs[words[words.index("-o") + 1]]]
     mark = CACHE / "clang-tidy" / key_of([*settings, entry["file"], *flags], files)
     if not mark.exists():
