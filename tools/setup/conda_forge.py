@@ -20,4 +20,6 @@ if __name__ == "__main__":
     try:
         asyncio.run(install(sys.argv[1], pathlib.Path(sys.argv[2]), sys.argv[3:]))
     except Exception as error:  # noqa: BLE001, because the library's errors have no common class.
-        sys.exit(str(error))
+        print(error, file=sys.stderr)
+        os._exit(1)
+    os._exit(0)  # The library's threads can crash while the interpreter shuts down.

@@ -147,9 +147,9 @@ def provide_tools(wanted: list[Tool], tools: pathlib.Path) -> None:
                     try:
                         install(tool, tools, pathlib.Path(scratch))
                     except (subprocess.CalledProcessError, OSError) as error:
-                        cause = f" ({error})" if isinstance(error, OSError) else ""
-                        sys.exit(f"{tool} could not be installed from {source}{cause}. Check the "
-                                 "network and the free space, or put that release on the PATH.")
+                        cause = error if isinstance(error, OSError) else f"exit {error.returncode}"
+                        sys.exit(f"{tool} could not be installed from {source} ({cause}). Check "
+                                 "the network and the free space, or put that release on the PATH.")
 
 
 def provide_environment(python: Tool, groups: list[str]) -> None:
