@@ -26,6 +26,12 @@ esk_participants_find_open(const struct esk_participants *participants, uint64_t
     return row != nullptr && row->is_open ? row : nullptr;
 }
 
+bool esk_participants_lack_marker(const struct esk_participants *participants, uint64_t producer_id,
+                                  uint64_t serial) {
+    const struct esk_participant *open = esk_participants_find_open(participants, producer_id);
+    return open != nullptr && !open->is_rebuilt && open->serial < serial;
+}
+
 bool esk_participants_have_ended(const struct esk_participants *participants, uint64_t producer_id,
                                  uint64_t serial) {
     const struct esk_participant *row = esk_u64_map_get(&participants->by_id, producer_id);

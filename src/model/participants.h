@@ -21,6 +21,8 @@ struct esk_participant {
     /* Whether the transaction ended in a commit. Only offset partitions set this. */
     bool has_committed;
     int16_t epoch;
+    /* The open transaction was found in the segments after damage, so `serial` is not its own. */
+    bool is_rebuilt;
     uint64_t first_offset; /* The transaction's first offset; valid while it is open. */
     int64_t changed_ms;    /* When the transaction was opened or ended. */
 };
@@ -43,6 +45,9 @@ void esk_participants_fini(struct esk_participants *participants);
  */
 const struct esk_participant *
 esk_participants_find_open(const struct esk_participants *participants, uint64_t producer_id);
+/* Returns whether a transaction before `serial` is still open, because its marker was lost. */
+bool esk_participants_lack_marker(const struct esk_participants *participants, uint64_t producer_id,
+                                  uint64_t serial);
 bool esk_participants_have_ended(const struct esk_participants *participants, uint64_t producer_id,
                                  uint64_t serial);
 /* Stores a copy of `row` as the producer's state, at the end of the open or ended list. Also

@@ -6,10 +6,10 @@
  * Decisions are stored at the coordinators before markers are written, as in normal operation. */
 #include "broker/lifecycle/reconcile_private.h"
 
+#include "broker/transactions/marker_search.h"
 #include "partition/transactions.h"
 #include "transactions/transitions.h"
 
-#include <stdcountof.h>
 #include <stdlib.h>
 
 struct transaction_key {
@@ -178,21 +178,6 @@ static struct open_transaction *record_ended(struct resolution *resolution,
     return open != nullptr && !open->is_decided ? open : nullptr;
 }
 
-/* Returns whether the partition may have expired the transaction's producer since the transaction
- * was opened. Half the expiry time is used, because each partition has its own clock. */
-static bool may_have_forgotten(const struct esk_participants *participants,
-                               const struct open_transaction *open) {
-    const struct esk_link *lists[] = {&participants->open, &participants->ended};
-    for (size_t i = 0; i < countof(lists) && open->opened_ms > 0; i++) {
-        const struct esk_participant *newest = (const void *)lists[i]->previous;
-        if (!esk_list_empty(lists[i]) &&
-            newest->changed_ms - open->opened_ms > ESK_PARTICIPANT_IDLE_MS / 2) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Searches the logs for markers of earlier transactions, since a partition's state records only the
  * last transaction of each producer. */
 static void search_earlier_markers(struct eski_reconciliation *work,
@@ -204,7 +189,9 @@ static void search_earlier_markers(struct eski_reconciliation *work,
         const struct esk_participants *participants = esk_partition_participants(partition);
         const struct esk_participant *row =
             esk_u64_map_get(&participants->by_id, wanted.producer_id);
-        if (row != nullptr ? row->serial > wanted.serial : may_have_forgotten(participants, open)) {
+        if (row != nullptr ? row->serial > wanted.serial
+                           : open->opened_ms > 0 &&
+                                 esk_marker_may_be_forgotten(participants, open->opened_ms)) {
             eski_step_search_marker(
                 work, esk_partition_group_id(partition), &wanted,
                 row != nullptr ? row->first_offset : work->logs[i].log.end_offset, &open->commits);

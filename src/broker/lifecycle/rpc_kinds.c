@@ -88,4 +88,5 @@ const struct esk_rpc_kind *const eski_rpc_kinds[ESK_RPC_NUMBER_LIMIT] = {
     [ESK_RPC_BACKUP_PART] = &eski_backup_part_rpc,
     [ESK_RPC_TRANSACTIONS_KNOWN] = &eski_transactions_known_rpc,
     [ESK_RPC_ORPHANS] = &eski_orphan_listing_rpc,
+    [ESK_RPC_TRANSACTION_OUTCOME] = &eski_transaction_outcome_rpc,
 };

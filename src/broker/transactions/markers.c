@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes transaction markers. An RPC round sends a marker to every partition of a transaction, and
- * continues when some fail, so that only the consumers of the failed partitions have to wait. */
+ * continues when some fail, so that only the consumers of the failed partitions have to wait.
+ *
+ * An applied marker ends whatever its producer has open. If a partition has lost the marker of an
+ * earlier transaction, its leader therefore refuses later ones until orphans.c has replaced it. */
 #include "broker/transactions/transaction_coordinator_private.h"
 
 #include "broker/core/coordinator_term.h"
@@ -26,8 +29,24 @@ static void on_marker_written(struct esk_submit *submit, enum esk_err err) {
     esk_rpc_respond(&ESK_CONTAINER(submit, struct esk_marker_request, submit)->rpc, err);
 }
 
+static bool has_earlier_stage(const struct esk_staged *staged, const struct esk_marker *marker) {
+    for (struct esk_link *link = staged->stages.next; link != &staged->stages; link = link->next) {
+        const struct esk_staged_commits *stage =
+            ESK_CONTAINER(link, struct esk_staged_commits, link);
+        if (stage->producer_id == marker->producer_id && stage->serial < marker->serial) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void mark_offsets(struct esk_marker_request *request, uint32_t partition) {
     struct esk_broker_shard *shard = request->rpc.server;
+    if (!request->is_for_orphan &&
+        has_earlier_stage(&shard->owned->offsets[partition]->staged, &request->marker)) {
+        esk_rpc_respond(&request->rpc, ESK_ERR_TRANSACTION_BUSY);
+        return;
+    }
     request->submit = (struct esk_submit){
         .kind = ESK_ENTRY_OFFSETS,
         .strict = true,
@@ -48,6 +67,10 @@ static void mark_records(struct esk_marker_request *request, struct esk_partitio
             return;
         }
         marker.serial = open->serial;
+    } else if (esk_participants_lack_marker(esk_partition_participants(partition),
+                                            marker.producer_id, marker.serial)) {
+        esk_rpc_respond(&request->rpc, ESK_ERR_TRANSACTION_BUSY);
+        return;
     }
     request->submit.done = on_marker_written;
     esk_partition_write_marker(partition, &marker, &request->submit);

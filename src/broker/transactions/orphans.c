@@ -48,9 +48,12 @@ static int compare_suspects(const void *a, const void *b) {
                                         ((const struct eski_suspect *)b)->orphan.group_id);
 }
 
+static uint64_t watched_ms(const struct eski_orphans *orphans, const struct eski_suspect *suspect) {
+    return (esk_loop_now_ns(orphans->shard->loop) - suspect->seen_ns) / ESK_NS_PER_MS;
+}
+
 static uint64_t age_now_ms(const struct eski_orphans *orphans, const struct eski_suspect *suspect) {
-    return suspect->orphan.age_ms +
-           (esk_loop_now_ns(orphans->shard->loop) - suspect->seen_ns) / ESK_NS_PER_MS;
+    return suspect->orphan.age_ms + watched_ms(orphans, suspect);
 }
 
 /* --- Finding the open transactions in this shard's partitions --- */
@@ -62,16 +65,17 @@ static const struct esk_link *stages_of(const struct esk_broker_shard *shard, ui
                : nullptr;
 }
 
-static void add_suspect(const struct eski_orphans *orphans, struct esk_orphan open,
+static void add_suspect(const struct eski_orphans *orphans, struct esk_orphan open, bool is_rebuilt,
                         struct esk_buffer *found) {
-    struct eski_suspect suspect = {open, esk_loop_now_ns(orphans->shard->loop), false, false};
+    struct eski_suspect suspect = {
+        .orphan = open, .seen_ns = esk_loop_now_ns(orphans->shard->loop), .is_rebuilt = is_rebuilt};
     const struct eski_suspect *earlier = orphans->count == 0
                                              ? nullptr
                                              : bsearch(&suspect, orphans->suspects, orphans->count,
                                                        sizeof(suspect), compare_suspects);
     if (earlier != nullptr) {
         suspect = *earlier;
-        suspect.is_known = false;
+        suspect.is_known = suspect.is_superseded = false;
     }
     esk_buffer_append(found, &suspect, sizeof(suspect));
 }
@@ -86,7 +90,7 @@ static void add_suspects_of(const struct eski_orphans *orphans,
                 ESK_CONTAINER(link, struct esk_staged_commits, link);
             add_suspect(orphans,
                         (struct esk_orphan){group_id, stage->producer_id, stage->serial, 0, 0},
-                        found);
+                        false, found);
         }
         return;
     }
@@ -95,7 +99,7 @@ static void add_suspects_of(const struct eski_orphans *orphans,
         add_suspect(orphans,
                     (struct esk_orphan){group_id, row->producer_id, row->serial, row->epoch,
                                         age_ms > 0 ? (uint64_t)age_ms : 0},
-                    found);
+                    row->is_rebuilt, found);
     }
 }
 
@@ -159,7 +163,7 @@ void eski_orphans_collect(const struct esk_broker_shard *shard, struct esk_buffe
     }
 }
 
-/* --- Deciding which transactions are orphans, and aborting them --- */
+/* --- Deciding which transactions are orphans, and ending them --- */
 
 const char *esk_broker_orphan_topic(const struct esk_broker_shard *shard, uint64_t group_id,
                                     uint32_t *partition) {
@@ -183,30 +187,89 @@ static void log_orphan(const struct esk_broker_shard *shard, const char *event, 
     }
 }
 
-struct orphan_abort {
+struct orphan_marker {
     struct esk_marker_request request;
     const struct esk_broker_shard *shard;
+    enum esk_marker_outcome outcome;
 };
 
-/* Handles the result of an abort marker. After a failure, the next check tries again. */
-static void on_orphan_aborted(struct esk_rpc *rpc, enum esk_err err) {
-    struct orphan_abort *aborting = ESK_CONTAINER(rpc, struct orphan_abort, request.rpc);
-    if (err == ESK_OK) {
-        log_orphan(aborting->shard, "orphan-aborted",
-                   "a transaction without a coordinator is older than --max-transaction-timeout, "
-                   "and is aborted",
-                   rpc->group_id, aborting->request.marker.producer_id);
+/* After a failure, the next check tries again. */
+static void on_orphan_marked(struct esk_rpc *rpc, enum esk_err err) {
+    struct orphan_marker *marking = ESK_CONTAINER(rpc, struct orphan_marker, request.rpc);
+    const uint64_t producer_id = marking->request.marker.producer_id;
+    if (err == ESK_OK && marking->outcome == ESK_MARKER_COMMITS) {
+        log_orphan(marking->shard, "transaction-recovered",
+                   "a transaction lacked its marker, and is committed as it was elsewhere",
+                   rpc->group_id, producer_id);
+    } else if (err == ESK_OK) {
+        log_orphan(marking->shard, "orphan-aborted",
+                   marking->outcome == ESK_MARKER_ABORTS
+                       ? "a transaction without a coordinator is aborted as it was elsewhere"
+                       : "a transaction without a coordinator is aborted; its outcome is unknown",
+                   rpc->group_id, producer_id);
     }
-    free(aborting);
+    free(marking);
 }
 
-static void abort_orphan(struct esk_broker_shard *shard, const struct esk_orphan *orphan) {
-    struct orphan_abort *aborting = esk_alloc(sizeof(*aborting));
-    *aborting = (struct orphan_abort){
-        .request = {.rpc = {.group_id = orphan->group_id, .done = on_orphan_aborted},
-                    .marker = {orphan->producer_id, orphan->serial, orphan->epoch, false}},
-        .shard = shard};
-    esk_broker_write_marker(shard, &aborting->request);
+static void end_if_due(const struct eski_orphans *orphans, const struct eski_suspect *suspect) {
+    const struct esk_orphan *orphan = &suspect->orphan;
+    const uint64_t timeout_ms = orphans->shard->broker->options.transaction_timeout_ms_max;
+    const bool is_due = suspect->is_searched || suspect->is_rebuilt
+                            ? suspect->outcome != ESK_MARKER_UNKNOWN || suspect->is_superseded ||
+                                  age_now_ms(orphans, suspect) > timeout_ms
+                            : watched_ms(orphans, suspect) > timeout_ms;
+    if (!is_due) {
+        return;
+    }
+    struct orphan_marker *marking = esk_alloc(sizeof(*marking));
+    *marking = (struct orphan_marker){
+        .request = {.rpc = {.group_id = orphan->group_id, .done = on_orphan_marked},
+                    .marker = {orphan->producer_id, orphan->serial, orphan->epoch,
+                               suspect->outcome == ESK_MARKER_COMMITS}},
+        .shard = orphans->shard,
+        .outcome = suspect->outcome};
+    esk_broker_write_marker(orphans->shard, &marking->request);
+}
+
+static void on_outcome_queried(struct eski_outcome_query *query);
+
+/* Goes through the orphans, and then schedules the next check. One query serves all partitions of a
+ * transaction. */
+static void end_orphans(struct eski_orphans *orphans) {
+    for (; orphans->next_suspect < orphans->count && !orphans->shard->stopping;
+         orphans->next_suspect++) {
+        const struct eski_suspect *suspect = &orphans->suspects[orphans->next_suspect];
+        if (!suspect->is_orphan || (orphans->is_incomplete && !suspect->is_superseded)) {
+            continue;
+        }
+        if (!suspect->is_searched && !suspect->is_rebuilt) {
+            orphans->query =
+                (struct eski_outcome_query){.orphan = suspect->orphan, .done = on_outcome_queried};
+            orphans->query.orphan.age_ms = age_now_ms(orphans, suspect);
+            eski_outcome_query_start(orphans->shard, &orphans->query);
+            return;
+        }
+        end_if_due(orphans, suspect);
+    }
+    wait_for_check(orphans);
+}
+
+static void on_outcome_queried(struct eski_outcome_query *query) {
+    struct eski_orphans *orphans = ESK_CONTAINER(query, struct eski_orphans, query);
+    const struct eski_suspect *first = &orphans->suspects[orphans->next_suspect];
+    for (; orphans->next_suspect < orphans->count && !orphans->shard->stopping &&
+           compare_transactions(&orphans->suspects[orphans->next_suspect], first) == 0;
+         orphans->next_suspect++) {
+        struct eski_suspect *suspect = &orphans->suspects[orphans->next_suspect];
+        if (suspect->is_orphan && !suspect->is_rebuilt && !suspect->is_searched) {
+            suspect->outcome = query->outcome;
+            suspect->is_searched = !query->is_incomplete || query->outcome != ESK_MARKER_UNKNOWN;
+        }
+        if (suspect->is_orphan) {
+            end_if_due(orphans, suspect);
+        }
+    }
+    end_orphans(orphans);
 }
 
 /* Logs an overdue transaction that could not be verified. Logs only once until a check completes
@@ -215,7 +278,7 @@ static void report_incomplete(struct eski_orphans *orphans) {
     const struct esk_broker_shard *shard = orphans->shard;
     for (size_t i = 0; i < orphans->count && !orphans->has_reported && !shard->stopping; i++) {
         const struct eski_suspect *suspect = &orphans->suspects[i];
-        if (!suspect->is_known &&
+        if (!suspect->is_known && !suspect->is_superseded &&
             age_now_ms(orphans, suspect) > shard->broker->options.transaction_timeout_ms_max) {
             orphans->has_reported = true;
             log_orphan(
@@ -230,8 +293,11 @@ static void report_incomplete(struct eski_orphans *orphans) {
 static void classify_suspects(struct esk_rpc_round *round) {
     struct eski_orphans *orphans = ESK_CONTAINER(round, struct eski_orphans, round);
     struct esk_broker_shard *shard = orphans->shard;
-    for (size_t i = 0; i < orphans->count && !orphans->is_incomplete && !shard->stopping; i++) {
+    for (size_t i = 0; i < orphans->count && !shard->stopping; i++) {
         struct eski_suspect *suspect = &orphans->suspects[i];
+        if (orphans->is_incomplete && !suspect->is_superseded) {
+            continue;
+        }
         bool was_orphan = suspect->is_orphan;
         suspect->is_orphan = !suspect->is_known && is_still_open(shard, &suspect->orphan);
         if (suspect->is_orphan && !was_orphan) {
@@ -239,17 +305,14 @@ static void classify_suspects(struct esk_rpc_round *round) {
                        "no coordinator knows a transaction that is open in this partition",
                        suspect->orphan.group_id, suspect->orphan.producer_id);
         }
-        if (suspect->is_orphan &&
-            age_now_ms(orphans, suspect) > shard->broker->options.transaction_timeout_ms_max) {
-            abort_orphan(shard, &suspect->orphan);
-        }
     }
     orphans->has_reported &= orphans->is_incomplete;
     if (orphans->is_incomplete) {
         report_incomplete(orphans);
     }
     esk_arena_reset(&orphans->arena);
-    wait_for_check(orphans);
+    orphans->next_suspect = 0;
+    end_orphans(orphans);
 }
 
 /* --- Querying the coordinators for their open transactions --- */
@@ -258,6 +321,11 @@ static bool address_coordinator(struct esk_rpc_round *round, size_t index, struc
     rpc->group_id = ESK_FIRST_OFFSET_GROUP + index;
     rpc->arena = &ESK_CONTAINER(round, struct eski_orphans, round)->arena;
     return true;
+}
+
+static int compare_producers(const void *a, const void *b) {
+    return compare_numbers(((const struct eski_suspect *)a)->orphan.producer_id,
+                           ((const struct eski_suspect *)b)->orphan.producer_id);
 }
 
 static void record_known(struct esk_rpc_round *round, size_t, struct esk_rpc *rpc,
@@ -270,12 +338,13 @@ static void record_known(struct esk_rpc_round *round, size_t, struct esk_rpc *rp
         const struct eski_suspect key = {
             .orphan = {.producer_id = call->known[i].producer_id, .serial = call->known[i].serial}};
         struct eski_suspect *at =
-            bsearch(&key, first, orphans->count, sizeof(key), compare_transactions);
-        while (at != nullptr && at > first && compare_transactions(at - 1, &key) == 0) {
+            bsearch(&key, first, orphans->count, sizeof(key), compare_producers);
+        while (at != nullptr && at > first && compare_producers(at - 1, &key) == 0) {
             at--;
         }
-        for (; at != nullptr && at < end && compare_transactions(at, &key) == 0; at++) {
-            at->is_known = true;
+        for (; at != nullptr && at < end && compare_producers(at, &key) == 0; at++) {
+            at->is_known |= at->orphan.serial == key.orphan.serial;
+            at->is_superseded |= at->orphan.serial < key.orphan.serial && !at->is_rebuilt;
         }
     }
 }

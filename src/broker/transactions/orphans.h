@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Detects and aborts orphans (Kafka's hanging transactions): transactions that are open in a
+/* Detects and ends orphans (Kafka's hanging transactions): transactions that are open in a
  * partition but unknown to every coordinator. Nothing else would end them, so they would block
- * read_committed consumers forever. They are left by the recoveries of earlier releases, and by
- * offset partitions that have lost entries.
+ * read_committed consumers forever. They are left by partitions that have lost a marker, by
+ * offset partitions that have lost entries, and by the recoveries of earlier releases.
  *
  * Each shard regularly compares the open transactions of the partitions that it leads with those of
  * all coordinators. A transaction is an orphan only if no offset partition lists it after a read
- * barrier. An orphan is aborted once it is older than --max-transaction-timeout. */
+ * barrier, or if its coordinator lists a later transaction of its producer.
+ *
+ * An orphan ends as its coordinator or another partition remembers. If none does, it is aborted
+ * once it is older than --max-transaction-timeout, or as soon as its producer's next transaction
+ * waits for it. A partition that cannot be asked delays that by at most the same timeout. */
 #pragma once
 
 #include "broker/rpc/rpc.h"

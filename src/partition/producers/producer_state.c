@@ -165,9 +165,11 @@ enum eski_batch_verdict eski_producer_state_admit(struct eski_producers *produce
     if (verification_guard.serial == 0 && has_other_owner(producers, id, submit->owner)) {
         return ESKI_BATCH_OTHER_OWNER;
     }
-    if (eski_transactions_check(&producers->transactions, id, verification_guard.serial) !=
-        ESK_OK) {
-        return ESKI_BATCH_OUTSIDE_TRANSACTION;
+    enum esk_err err =
+        eski_transactions_check(&producers->transactions, id, verification_guard.serial);
+    if (err != ESK_OK) {
+        return err == ESK_ERR_TRANSACTION_BUSY ? ESKI_BATCH_AWAITS_MARKER
+                                               : ESKI_BATCH_OUTSIDE_TRANSACTION;
     }
     if (header->base_sequence < 0 || skips_first_batch(producers, header, verification_guard)) {
         return ESKI_BATCH_OUT_OF_ORDER;
@@ -204,6 +206,8 @@ enum esk_err eski_batch_verdict_err(enum eski_batch_verdict verdict) {
         return ESK_ERR_FORBIDDEN;
     case ESKI_BATCH_OUTSIDE_TRANSACTION:
         return ESK_ERR_TRANSACTION_STATE;
+    case ESKI_BATCH_AWAITS_MARKER:
+        return ESK_ERR_TRANSACTION_BUSY;
     case ESKI_BATCH_SEQUENCE_REUSED:
         return ESK_ERR_PRODUCER_UNKNOWN;
     case ESKI_BATCH_NO_MEMORY:

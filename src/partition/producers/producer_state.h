@@ -73,6 +73,7 @@ enum eski_batch_verdict {
     ESKI_BATCH_SEQUENCE_REUSED, /* An earlier transaction has used the batch's sequence. */
     ESKI_BATCH_NO_MEMORY,
     ESKI_BATCH_OVERTAKES, /* The producer's first batch was refused, and must be written first. */
+    ESKI_BATCH_AWAITS_MARKER, /* The producer's earlier transaction must be ended first. */
 };
 /* Validates the epoch, sequence, owner and transaction of a batch that would be written at
  * *base_offset. An accepted batch counts as in flight from now on. For a duplicate, sets

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #define VERSION 1
+#define OPEN_AND_REBUILT 2 /* A value of a row's last byte, which is otherwise a boolean. */
 #define SKIPPED UINT64_MAX /* The offset of a marker that was not written. */
 
 struct marker_in_flight {
@@ -56,6 +57,11 @@ enum esk_err eski_transactions_check(const struct eski_transactions *transaction
         return esk_participants_find_open(participants, producer_id) == nullptr
                    ? ESK_OK
                    : ESK_ERR_TRANSACTION_STATE;
+    }
+    /* The batch would join the earlier transaction, since a producer has only one open here. */
+    if (esk_participants_lack_marker(participants, producer_id, serial) &&
+        closing_serial(transactions, producer_id) == 0) {
+        return ESK_ERR_TRANSACTION_BUSY;
     }
     bool is_late = serial <= closing_serial(transactions, producer_id) ||
                    esk_participants_have_ended(participants, producer_id, serial);
@@ -142,7 +148,8 @@ static void encode_participants(const struct esk_link *list, struct esk_buffer *
         esk_buffer_u64(buffer, row->first_offset);
         esk_buffer_u64(buffer, (uint64_t)row->changed_ms);
         esk_buffer_u16(buffer, (uint16_t)row->epoch);
-        esk_buffer_u8(buffer, row->is_open && !ESK_MUTATED(OPEN_NOT_IN_SNAPSHOT));
+        bool is_open = row->is_open && !ESK_MUTATED(OPEN_NOT_IN_SNAPSHOT);
+        esk_buffer_u8(buffer, row->is_rebuilt ? OPEN_AND_REBUILT : is_open);
     }
 }
 
@@ -178,7 +185,9 @@ static void decode_participant(struct esk_reader *reader, struct esk_participant
     row.first_offset = esk_read_u64(reader);
     row.changed_ms = esk_read_i64(reader);
     row.epoch = esk_read_i16(reader);
-    row.is_open = esk_read_u8(reader) != 0;
+    const uint8_t openness = esk_read_u8(reader);
+    row.is_open = openness != 0;
+    row.is_rebuilt = openness == OPEN_AND_REBUILT;
     esk_participants_put(participants, &row);
 }
 

@@ -25,7 +25,8 @@ uint64_t eski_transactions_stable_offset(const struct eski_transactions *transac
                                          uint64_t end_offset);
 
 /* Checks a batch of records. Returns ESK_ERR_TRANSACTION_STATE if its transaction has ended, or if
- * it is not transactional (serial is 0) while its producer has an open transaction. */
+ * it is not transactional (serial is 0) while its producer has an open transaction. Returns
+ * ESK_ERR_TRANSACTION_BUSY while an earlier transaction of its producer lacks its marker. */
 enum esk_err eski_transactions_check(const struct eski_transactions *transactions,
                                      uint64_t producer_id, uint64_t serial);
 enum eski_marker_verdict { ESKI_MARKER_NEW, ESKI_MARKER_IN_FLIGHT, ESKI_MARKER_APPLIED };

@@ -71,6 +71,31 @@ static void a_marker_shuts_batches_out_before_it_is_applied(void **) {
     eski_transactions_fini(&transactions);
 }
 
+static void a_batch_waits_for_a_lost_marker_unless_the_serial_is_unknown(void **) {
+    for (int is_rebuilt = 0; is_rebuilt <= 1; is_rebuilt++) {
+        struct eski_transactions stored, loaded;
+        struct esk_buffer bytes = {};
+        eski_transactions_init(&stored);
+        eski_transactions_init(&loaded);
+        stored.index = 1;
+        const struct esk_participant open = {
+            .producer_id = 7, .serial = 1, .is_open = true, .is_rebuilt = is_rebuilt};
+        esk_participants_put(&stored.participants, &open);
+        eski_transactions_encode(&stored, &bytes);
+        assert_int_equal(
+            eski_transactions_decode(&loaded, esk_slice(bytes.data + 4, bytes.size - 4), nullptr),
+            ESK_OK);
+        assert_int_equal(eski_transactions_check(&loaded, 7, 1), ESK_OK);
+        assert_int_equal(eski_transactions_check(&loaded, 7, 2),
+                         is_rebuilt ? ESK_OK : ESK_ERR_TRANSACTION_BUSY);
+        assert_int_equal(eski_transactions_close(&loaded, 7, 1, &(uint64_t){0}), ESKI_MARKER_NEW);
+        assert_int_equal(eski_transactions_check(&loaded, 7, 2), ESK_OK);
+        esk_buffer_fini(&bytes);
+        eski_transactions_fini(&stored);
+        eski_transactions_fini(&loaded);
+    }
+}
+
 static void ended_transactions_expire_and_open_ones_stay(void **) {
     struct eski_transactions transactions;
     eski_transactions_init(&transactions);
@@ -125,6 +150,7 @@ int main(void) {
         cmocka_unit_test(aborted_ranges_count_as_memory_until_trimmed),
         cmocka_unit_test(a_snapshot_has_the_golden_bytes_and_is_read_back),
         cmocka_unit_test(a_marker_shuts_batches_out_before_it_is_applied),
+        cmocka_unit_test(a_batch_waits_for_a_lost_marker_unless_the_serial_is_unknown),
         cmocka_unit_test(ended_transactions_expire_and_open_ones_stay),
     };
     return cmocka_run_group_tests(tests, nullptr, nullptr);

@@ -46,6 +46,11 @@ static void take_transactional(struct scan *scan, const struct esk_batch_header 
     producers->transactions.index = 0; /* All batches count as part of the checkpoint's entry. */
     eski_transactions_apply(&producers->transactions, header, &trailer,
                             scan->partition->applied_index);
+    struct esk_participant *row =
+        esk_u64_map_get(&producers->transactions.participants.by_id, (uint64_t)header->producer_id);
+    if (row != nullptr && row->is_open && row->first_offset == (uint64_t)header->base_offset) {
+        row->is_rebuilt = true;
+    }
 }
 
 static void take_sequence(struct scan *scan, const struct esk_batch_header *header) {

@@ -26,7 +26,8 @@ int16_t eski_kafka_open_topic(struct esk_kafka_call *call, struct esk_slice name
  * partition in this version, because clients treat other errors as fatal. */
 int16_t eski_kafka_partition_code(struct esk_kafka_call *call, enum esk_err err) {
     int16_t code = esk_kafka_fail(call, err, nullptr);
-    if (err == ESK_ERR_CORRUPT || err == ESK_ERR_VERSION || err == ESK_ERR_LIMIT) {
+    if (err == ESK_ERR_CORRUPT || err == ESK_ERR_VERSION || err == ESK_ERR_LIMIT ||
+        err == ESK_ERR_TRANSACTION_BUSY) {
         code = ESK_KAFKA_ERR_KAFKA_STORAGE_ERROR;
     }
     if (err == ESK_ERR_UNAVAILABLE ||
