@@ -30,8 +30,8 @@ function csvFormat(textOf, mark = '') {
   return {
     extension: 'csv',
     head: () => mark + rowOf([`time (${zone})`, ...FIELDS, 'headers']),
-    line: record => rowOf([moment(record.timestamp_ms), ...FIELDS.map(name => record[name]),
-      stringify(record.headers)]),
+    line: record => rowOf([moment(record.timestamp_ms),
+      ...FIELDS.map(name => partOf(record, name).data), stringify(record.headers)]),
   };
 }
 

@@ -74,8 +74,9 @@ export function busyForm({ fields, sender, submit, below, ...handlers }) {
 const inFormWords = text => text
   .replace(/^acls\[(\d+)]\.topic_prefix/, (_, index) => `The prefix of grant ${+index + 1}`)
   .replace(/^(acls|records)\[0](\.|:? )/, '')
-  .replace(/\b(produce|consume)_bytes_per_sec\b/g, 'the $1 quota')
-  .replace(/\b(resource|pattern|client)_(name|type|id)\b/g, '$1 $2');
+  .replace(/with `esk acl remove`.*/, 'on the page ACLs, or choose another name')
+  .replace(/(?<![\w'".])(produce|consume)_bytes_per_sec\b/g, 'the $1 quota')
+  .replace(/(?<![\w'".])(resource|pattern|client)_(name|type|id)\b/g, '$1 $2');
 
 /** Names what a successful change has left open. */
 function showCaveats({ warning: text, missing_nodes: nodes }, warnsItself) {
@@ -139,10 +140,13 @@ export function actionForm({ fields, label, kind = 'primary', request, check, ef
   }
 
   async function submit(values) {
+    const content = () => form.isConnected && stringify([...new FormData(form)]);
+    const submitted = content();
     await check?.(values);
     const isSeen = consequence.hasChildNodes() && choiceOf(values) === explained;
     await opening;
     if (effect && !isSeen && await explain(values)) return;
+    if (content() !== submitted) throw new Error('Nothing was sent, because the form was changed.');
     const answers = [];
     let isBegun = false;
     for (const each of requestsOf(values)) {
@@ -173,18 +177,23 @@ export function actionDialog(title, action) {
   }));
 }
 
-/** For what cannot be undone: asks for the name. Without `request`, it deletes `path`. */
-export function removalDialog({ label, name, warning: text, fields, path, check, ...action }) {
+/** For what cannot be undone: asks for the name. Without `request`, it deletes `path`.
+ * `idOf(name)` resolves to a value that changes when the object is created again. */
+export function removalDialog({ label, name, warning: text, fields, path, idOf, ...action }) {
+  const identify = () => idOf?.(name).then(stringify, () => null);
+  const shownId = identify();
   actionDialog(`${label} ${name}`, {
     fields: [h('p', text), fields,
       field(['Type ', h('code', name), ' to confirm'], input('name'))],
     label,
     kind: 'danger',
     request: () => ({ method: 'DELETE', path }),
-    check(values) {
+    async check(values) {
       const [typed, shown] = [values.name, name].map(each => each.replace(/\s+/g, ' ').trim());
       if (typed !== shown) throw new Error('The name does not match.');
-      return check?.();
+      if (await shownId !== await identify()) {
+        throw new Error(`Nothing was deleted, because ${name} has changed. Open the dialog again.`);
+      }
     },
     ...action,
   });

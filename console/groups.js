@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // #/groups and #/groups/G: consumer groups and their lag.
-import { isAdmin, isReachable, path } from './api.js';
+import { call, isAdmin, isReachable, path } from './api.js';
 import { refusedClients } from './clients.js';
 import { h, update } from './dom.js';
 import { count, duration, partitionName, ranges, rate } from './format.js';
@@ -29,7 +29,7 @@ const STEADY_SHARE = 0.2; // Rates that differ by less count as equal.
 const COMMIT_PAUSE_MS = 60000; // A younger lag may only be waiting for the next commit.
 const lags = new Trends(13); // a minute of polls
 
-export const withTrends = groups => groups.map(group => isProgress(group.group)
+export const withTrends = groups => groups.map(group => isProgress(group)
   ? { ...group, lag: null, lag_ms: null }
   : { ...group, trend: group.lag === null ? null : lags.note(group.group, group.lag) });
 
@@ -49,7 +49,7 @@ const hasCommitBeyondEnd = ({ partitions }) => partitions?.some(row => row.lag <
 function trendOf(group) {
   const { lag, lag_ms, trend, unavailable_partitions, produced_per_s, consumed_per_s } = group;
   if (unavailable_partitions) return badge('warn', `${count(unavailable_partitions)} unreadable`);
-  if (lag === null) return soft(isProgress(group.group) ? '–' : 'no topics');
+  if (lag === null) return soft(isProgress(group) ? '–' : 'no topics');
   if (hasCommitBeyondEnd(group)) return soft('unknown');
   if (lag === 0) return group.has_warnings ? soft('–') : badge('good', 'no lag');
   if (consumed_per_s == null) return soft('measuring…');
@@ -94,8 +94,8 @@ const stateOf = ({ state, problems }) => problems ? badge('warn', `${state}, wit
 
 export const groupColumns = {
   name: { title: 'Group', kind: 'main', sort: 'group',
-    cell: ({ group }) => [link(path`/groups/${group}`, legible(group)),
-      isProgress(group) && [' ', badge('plain', 'progress of redrives')]] },
+    cell: row => [link(path`/groups/${row.group}`, legible(row.group)),
+      isProgress(row) && [' ', badge('plain', 'progress of redrives')]] },
   lag: { title: 'Lag', kind: 'number', sort: 'lag', width: 9, cell: lagOf },
   trend: { title: 'Trend', kind: 'bare', width: 11, cell: trendOf },
   age: { title: 'Age', kind: 'number', sort: 'lag_ms', width: 8, cell: ageOf },
@@ -160,7 +160,7 @@ export function groupPage(page) {
       h('p.empty', 'A browser cannot put this group name in a URL. Use esk group instead.')];
   }
   const request = { path: path`/groups/${page.name}`, query: STATUS.query };
-  const danger = isProgress(page.name) && PROGRESS_WARNING;
+  let danger;
   const notices = h('div.warnings');
   const summary = h('div.card');
   const actions = h('div.row');
@@ -181,6 +181,9 @@ export function groupPage(page) {
     warning: danger ||
       'The committed offsets are deleted permanently, so consumers lose their positions.',
     path: request.path,
+    // A queue's position moves while its workers run.
+    idOf: () => call(request).then(({ kind, partitions }) =>
+      [kind, partitions.map(row => [row.topic, kind === 'share' || row.committed])]),
     success: `${page.name} is deleted.`,
     done: () => page.go('/groups'),
   });
@@ -201,6 +204,7 @@ export function groupPage(page) {
 
   function show(answer) {
     const [group] = withTrends([answer]);
+    danger = isProgress(group) && PROGRESS_WARNING;
     const topics = [...new Set(group.partitions.filter(row => row.committed !== null)
       .map(row => row.topic))];
     update(notices, danger && warning(danger), group.problems?.map(problemNotice),

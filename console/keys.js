@@ -35,6 +35,7 @@ function createDialog(old, changed) {
   const quota = name =>
     input(name, { value: old?.[`${name}_bytes_per_sec`], placeholder: 'not set' });
   function expiryOf(text) {
+    if (text.trim() === 'never') return null;
     const ms = text.trim() ? readSpan(text) : old?.expires_ms && old.expires_ms - old.created_ms;
     if (ms === null) throw new Error(`“${text}” is not a duration with a unit, such as 90d.`);
     return ms === undefined ? ms : Date.now() + Number(ms);
@@ -61,11 +62,11 @@ function createDialog(old, changed) {
     } }),
     warnsItself: true,
     ifInDoubt: 'If the list of keys has the new key, revoke it, because its secret is lost.',
-    done({ name, secret, warning }) {
+    done({ key_id, name, secret, warning }) {
       changed();
       dialog(`The secret of ${name}`, h('div.stack',
         warning && h('p.notice.warn', `Warning: ${warning}.`),
-        h('p', 'The secret is shown only once.'),
+        h('p', `The key’s id is ${key_id}. The secret is shown only once.`),
         h('pre.listing', secret), copyButton('Copy secret', () => secret)));
     },
   });
@@ -128,7 +129,7 @@ function keyDialog(key, changed) {
       [isExpired(key) ? 'Expired' : 'Expires']:
         key.expires_ms && `${second(key.expires_ms)} (${zone})`,
       'Quotas, of which the most specific applies': quotas }),
-    h('div.row', writeButton('Replace…', instead(() => createDialog(key, changed))),
+    h('div.row', !isUser(key) && writeButton('Replace…', instead(() => createDialog(key, changed))),
       writeButton('Set password…', instead(() => passwordDialog(key, changed))),
       writeButton(isUser(key) ? 'Delete…' : 'Revoke…', instead(revoke), 'danger'))));
 }

@@ -120,7 +120,7 @@ export const overviewPage = page => [
       columns: [groupColumns.name, groupColumns.lag, groupColumns.trend],
       keyOf: group => group.group,
       rowsOf: ({ groups }) =>
-        sorted(withTrends(groups.filter(each => !isProgress(each.group))), '-lag'),
+        sorted(withTrends(groups.filter(each => !isProgress(each))), '-lag'),
       empty: noGroups,
     })),
   isAdmin() && historyPanel(page),

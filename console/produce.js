@@ -85,6 +85,8 @@ function partEditor(label, stored, control, { schema, decoded } = {}) {
         ? `The original ${size(stored.size)} are sent unless you type here`
         : form.value in schemas ? 'JSON' : '';
     }
+    if (form.value === 'null') control.value = '';
+    else if (isEdited) control.value = data;
     messageField.hidden = !(form.value in schemas && (newest?.type === 'protobuf' || own?.message));
     const fault = newest && !(form.value in schemas) && form.value !== 'null'
       ? 'is not encoded with' : isOriginal() && own.violation && 'does not fit';
@@ -188,7 +190,8 @@ export async function produceDialog(shownTopic, produced, stored, decoded) {
   const readHeaders = () => [...headers.read().filter(Boolean),
     ...failureChoice.value === 'keep' ? failure.map(each => headerEditor(each).read()) : [],
   ].sort((a, b) => placeOf(a) - placeOf(b));
-  const letterChoice = select('letter', [['handled', 'Leave it out'], ['kept', 'Send it too']]);
+  const letterChoice = select('letter',
+    [['handled', 'Leave it out'], ['kept', 'Send it too (it stays unmarked)']]);
   const letterField =
     origin?.group && field('A redrive, when it reaches this letter', letterChoice);
   const isHandled = () =>
@@ -233,8 +236,7 @@ export async function produceDialog(shownTopic, produced, stored, decoded) {
   async function check(values) {
     await retarget();
     if (seen !== look()) {
-      throw new Error(`Nothing was sent yet, because the schemas of ${name()} have changed this ` +
-        'form. Check it, and send again.');
+      throw new Error(`Nothing was sent yet: the schemas of ${name()} have changed this form.`);
     }
     bodyFor(values, true);
   }

@@ -60,10 +60,11 @@ export async function redriveDialog(group, from, sent) {
     const total = await finish({ ...options, dry_run: true }, answer);
     // A preview that was cut short has not counted all that a redrive would send.
     const isIdle = !total.sent && total.unsent.every(row => row.outcome === 'kept');
-    fill(step, total.error || isIdle ? reportOf(total) : actionForm({
+    fill(step, total.error || isIdle && !total.other_groups ? reportOf(total) : actionForm({
       fields: [...reportOf(total), total.sent > 0 && warning(
         `Every group that reads the jobs’ topic (${total.topics.join(', ')}) sees them again.`)],
-      label: total.sent ? `Send ${counted(total.sent, 'job')}` : 'Give up these letters',
+      label: total.sent ? `Send ${counted(total.sent, 'job')}`
+        : isIdle ? 'Update the count' : 'Give up these letters',
       request: () => requestOf(options),
       done: report,
     }));

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // #/schemas and #/schemas/S: versions, and what changed between two of them.
-import { isAdmin, path } from './api.js';
+import { call, isAdmin, path } from './api.js';
 import { listing } from './bytes.js';
 import { compatibilityPanel } from './compatibility.js';
 import { difference } from './diff.js';
@@ -102,6 +102,7 @@ export function subjectPage(page) {
     name: page.name,
     warning: 'All versions of the subject are soft-deleted.',
     path: subject,
+    idOf: () => call(versionRequest('latest')),
     done: () => page.go('/schemas'),
   });
 

@@ -113,20 +113,13 @@ async function idOf(name) {
 }
 
 export function deletionDialog({ name, go }) {
-  const identify = () => idOf(name).catch(() => null);
-  const shown = identify();
   removalDialog({
     label: 'Delete topic',
     name,
     warning: 'The topic’s records and its committed offsets are deleted permanently.',
     effect: () => effectOfDeletion(name)
       .catch(error => `What the topic holds is unknown: ${error.message}`),
-    async check() {
-      if (await shown !== await identify()) {
-        throw new Error('Nothing was deleted, because this may no longer be the topic that the ' +
-          'dialog has shown. Open the dialog again.');
-      }
-    },
+    idOf,
     path: path`/topics/${name}`,
     success: `${name} is deleted.`,
     done: () => go('/topics'),

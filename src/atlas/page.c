@@ -59,11 +59,12 @@ void esk_atlas_introduction(const struct esk_kafka_message *message, int16_t ver
                          "arrays are empty, every array has one element, and records are one empty "
                          "batch of 61 bytes. ");
     esk_atlas_format(sink,
-                     flexible ? "Version %d is flexible: each struct ends in a uvarint that counts "
-                                "its tagged fields, and the lengths of strings and arrays are "
-                                "uvarints of length plus one. "
-                              : "Version %d is not flexible: lengths of strings are int16, those "
-                                "of arrays and bytes int32, and there are no tagged fields. ",
+                     flexible
+                         ? "Version %d is flexible: each struct ends in a uvarint that counts "
+                           "its tagged fields, and the lengths of the body's strings and arrays "
+                           "are uvarints of length plus one. "
+                         : "Version %d is not flexible: lengths of strings are int16, those "
+                           "of arrays and bytes int32, and there are no tagged fields. ",
                      version);
     esk_atlas_text(sink, "Sizes include the int32 in front that holds the size of the rest.\n");
 }
