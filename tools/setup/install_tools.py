@@ -27,6 +27,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 MACHINE = platform.machine()
 RUSTUP = f"https://static.rust-lang.org/rustup/dist/{MACHINE}-unknown-linux-gnu/rustup-init"
+AUTHORITIES = pathlib.Path("/etc/ssl/certs/ca-certificates.crt")
 PIP = ["-m", "pip", "install", "--quiet", "--disable-pip-version-check"]
 
 
@@ -77,6 +78,10 @@ def install_from_conda_forge(tool: Tool, folder: pathlib.Path, scratch: pathlib.
     subdir = "linux-64" if MACHINE == "x86_64" else f"linux-{MACHINE}"
     run(python, "-B", HERE / "conda_forge.py", folder, scratch,
         *(f"{package.format(platform=subdir)}={tool.version}" for package in tool.packages))
+    # conda-forge's OpenSSL has its own authorities, which lack those of a company's proxy.
+    if (own := folder / "ssl/cert.pem").exists() and AUTHORITIES.exists():
+        own.unlink()
+        own.symlink_to(AUTHORITIES)
 
 
 def install_from_rustup(tool: Tool, folder: pathlib.Path, scratch: pathlib.Path) -> None:
