@@ -1,20 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
 """POST /admin/reset-offsets takes effect for running members, whose commits cannot undo it."""
+import struct
+import threading
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
+import es01_members_test as es01
 import pytest
 
-from harness import Answer, HttpClient, served
+from harness import Answer, HttpClient, queues, served
 from harness.broker import Broker
+from harness.es01 import Es01Error
 from harness.kafka_errors import Errors
 from harness.members import Member, commit, committed, settle
+from harness.transactions import Producer, stable_offset_of
+from harness.waiting import until
 
 AT_START = {("orders", 0): 0, ("orders", 1): 0}
 
 
 @pytest.fixture
 def broker(make_broker: Any) -> Broker:
-    started = make_broker("--group-initial-delay", "0ms")
+    started = make_broker("--group-initial-delay", "0ms", "--bind-binary", "127.0.0.1:0")
     started.client().create_topic("orders", 2)
     started.client().create_topic("other")
     return started
@@ -71,6 +78,85 @@ def test_the_page_that_an_http_member_has_in_work_is_not_committed(broker: Broke
     assert committed(broker.kafka(), "g") == AT_START
     assert commit_over_http(client, **join(client)) == commit_over_http(client) == 200
     assert commit_over_http(client, **member) == 409
+
+
+def test_a_streams_member_must_start_again(broker: Broker) -> None:
+    served.configure(broker.kafka(), "g", streams_initial_rebalance_delay_ms=0)
+    topology = {"Subtopologies": [{"SubtopologyId": "0", "SourceTopics": ["orders"]}]}
+    [member] = served.settle(served.StreamsMember(broker.kafka(), Topology=topology))
+    assert member.commit(0) == Errors.NONE
+    assert reset(broker.client()).json["groups"] == 1
+    assert member.commit(0) == member.beat() == Errors.UNKNOWN_MEMBER_ID
+    assert committed(broker.kafka(), "g") == AT_START
+
+
+def test_an_es01_member_must_start_again(broker: Broker) -> None:
+    broker.client().create_topic("t")
+    member = es01.Member(broker)
+    row = struct.pack(">IHIQQ", 1, 0, 0, 7, 0)
+    member.call(es01.MEMBER_COMMIT, row)
+    assert reset(broker.client(), "t").json["groups"] == 1
+    with pytest.raises(Es01Error, match="an admin reset"):
+        member.call(es01.MEMBER_COMMIT, row)
+    assert committed(broker.kafka(), "g") == {("t", 0): 0}
+    es01.Member(broker).call(es01.MEMBER_COMMIT, row)
+    assert committed(broker.kafka(), "g") == {("t", 0): 7}
+
+
+@pytest.mark.parametrize("earlier", [None, "orders", "other"])
+def test_an_open_transaction_does_not_undo_the_reset(broker: Broker, earlier: str | None) -> None:
+    if earlier:
+        assert commit_over_http(broker.client(), topic=earlier) == 200
+    producer = Producer(broker.kafka())
+    assert producer.send_offset("g", "orders", 9) == Errors.NONE
+    assert producer.send_offset("g", "other", 9) == Errors.NONE
+    assert reset(broker.client()).json["groups"] == 1
+    assert producer.end(True) == Errors.NONE
+    until(lambda: stable_offset_of(broker.kafka(), "g", "other") == (Errors.NONE, 9))
+    assert stable_offset_of(broker.kafka(), "g", "orders") == (Errors.NONE, 0)
+
+
+def test_a_lease_from_before_the_reset_finishes_no_job(broker: Broker) -> None:
+    client = broker.client()
+    client.create_topic("jobs")
+    client.produce("jobs", "a", "b", "c")
+    assert queues.ack(client, queues.take(client, 1)).status == 200
+    leased, sharer = queues.take(client, 1), queues.Sharer(broker, "m")
+    assert sharer.fetch(1) == [(2, 2, 1)]
+    assert reset(client, "jobs").json["groups"] == 1
+    assert queues.ack(client, leased, "accept", 0).status == 409
+    assert sharer.acknowledge((2, 2, queues.ACCEPT)) == Errors.INVALID_RECORD_STATE
+    assert queues.seen(queues.take(client)) == [("a", 1), ("b", 1), ("c", 1)]
+
+
+def test_busy_workers_start_again(broker: Broker) -> None:
+    client = broker.client()
+    client.create_topic("jobs")
+    for _ in range(5):
+        client.produce("jobs", *["job"] * 1000)
+    offsets: list[int] = []
+    stopping = threading.Event()
+
+    def work(worker: HttpClient) -> None:
+        while not stopping.is_set():
+            taken = worker.post("/groups/workers/take", {"topic": "jobs", "max_records": 1})
+            if taken.status == 200 and taken.json["records"]:
+                offsets.append(taken.json["records"][0]["offset"])
+                queues.ack(worker, taken.json)
+
+    with ThreadPoolExecutor() as pool:
+        workers = [pool.submit(work, broker.client()) for _ in range(8)]
+        try:
+            for _ in range(20):
+                until(lambda: len(offsets) > 40)
+                offsets.clear()
+                assert reset(client, "jobs").status == 200
+                before = len(offsets)
+                until(lambda: 0 in offsets, f"the first job after {before} others")
+        finally:
+            stopping.set()
+    for each in workers:
+        each.result()
 
 
 def test_a_group_of_other_clients_is_named(broker: Broker) -> None:

@@ -3,6 +3,8 @@
  * memory, and its next commit would undo the reset. The members of a group that reads the topic are
  * therefore dismissed. They are fenced in the loop iteration that submits the reset, so every
  * commit that they made precedes the reset in the log, and every new assignment follows it.
+ * A queue's call batches are computed from the applied state, so none runs while the reset is in
+ * flight.
  *
  * The callbacks stand for this sequential code:
  *
@@ -16,6 +18,7 @@
 
 #include "broker/groups/dismissal_private.h"
 #include "broker/rpc/rpc.h"
+#include "broker/watches/log_watch.h"
 #include "groups/consumer_protocol.h"
 
 #include <stdlib.h>
@@ -29,6 +32,7 @@ struct reset_job {
     struct esk_timer timer;
     uint64_t deadline_ms;
     size_t entries_out;
+    struct esk_buffer paused_queues; /* An array of struct eski_consumer_group *. */
     enum esk_err err; /* That of a failed entry, or of a group that cannot be reset. */
     bool must_wait;
 };
@@ -118,10 +122,21 @@ static void dismiss_latecomers(void *context, const struct esk_consumer_group_st
     }
 }
 
+static void resume_queues(struct reset_job *job) {
+    struct eski_consumer_group **groups = (void *)job->paused_queues.data;
+    for (size_t i = 0; i < job->paused_queues.size / sizeof(*groups); i++) {
+        groups[i]->commits_out--;
+        esk_log_watches_on_queue_change(job->shard, eski_consumer_group_name(groups[i]));
+        eski_consumer_group_release_if_idle(groups[i]);
+    }
+    esk_buffer_fini(&job->paused_queues);
+}
+
 static void end_entry(struct reset_job *job) {
     if (--job->entries_out > 0) {
         return;
     }
+    resume_queues(job);
     if (job->err != ESK_OK && job->err != ESK_ERR_CONFLICT) {
         finish(job, job->err);
     } else if (!finish_if_deposed(job)) {
@@ -153,12 +168,15 @@ static void submit_entry(struct reset_job *job, struct esk_block *payload) {
 
 /* Commits the start of every partition. Without a commit, a returning Kafka consumer would begin at
  * the log's end. The entry also drops the offsets that an open transaction has staged. */
-static void commit_starts(struct reset_job *job, const struct esk_consumer_group_state *state) {
+static void commit_starts(struct reset_job *job, struct esk_slice group) {
     const struct esk_topic_reset *reset = job->reset;
+    const struct esk_consumer_group_state *state =
+        esk_offsets_group(job->shard->owned->offsets[job->partition], group);
     const int64_t now_ms = esk_coordinator_term_time_ms(job->shard, job->partition);
     struct esk_committed *commits = esk_alloc(reset->start_count * sizeof(*commits));
     for (uint32_t p = 0; p < reset->start_count; p++) {
-        const struct esk_committed *old = esk_commits_find(&state->commits, reset->topic, p);
+        const struct esk_committed *old =
+            state != nullptr ? esk_commits_find(&state->commits, reset->topic, p) : nullptr;
         bool is_own = old != nullptr && esk_committed_origin(old) == ESK_COMMIT_BY_CLIENT;
         commits[p] =
             (struct esk_committed){.topic = reset->topic,
@@ -168,8 +186,7 @@ static void commit_starts(struct reset_job *job, const struct esk_consumer_group
                                    .time_ms = now_ms,
                                    .retention_ms = is_own ? old->retention_ms : ESK_COMMIT_EXPIRES};
     }
-    submit_entry(job, esk_offsets_override_payload(esk_consumer_group_name(state), commits,
-                                                   reset->start_count));
+    submit_entry(job, esk_offsets_override_payload(group, commits, reset->start_count));
     free(commits);
 }
 
@@ -197,10 +214,38 @@ static void reset_group(void *context, const struct esk_consumer_group_state *st
     } else if (is_running) {
         eski_members_dismiss(group);
     }
-    if (is_running ||
-        (has_commits && eski_can_purge_staged(job->shard, esk_consumer_group_name(state)))) {
-        commit_starts(job, state);
+    if (is_running) {
+        commit_starts(job, esk_consumer_group_name(state));
+    } else if (has_commits && state->is_queue) {
+        group =
+            eski_consumer_group_obtain(job->shard, esk_consumer_group_name(state), job->partition);
+        group->commits_out++;
+        esk_buffer_append(&job->paused_queues, &group, sizeof(struct eski_consumer_group *));
     }
+}
+
+/* A group may have no other offsets than those that an open transaction has staged. */
+static void reset_staged_groups(struct reset_job *job) {
+    const struct esk_offsets *offsets = job->shard->owned->offsets[job->partition];
+    const struct esk_link *stages = &offsets->staged.stages;
+    struct esk_map seen = {0};
+    for (struct esk_link *link = stages->next; link != stages; link = link->next) {
+        const struct esk_staged_commits *stage =
+            ESK_CONTAINER(link, struct esk_staged_commits, link);
+        const struct esk_slice name = esk_slice(stage->group, stage->group_size);
+        const size_t at = esk_commits_position(&stage->commits, job->reset->topic, 0);
+        if (at == stage->commits.count || stage->commits.items[at].topic != job->reset->topic ||
+            esk_map_put(&seen, name, job) != nullptr) {
+            continue;
+        }
+        const struct esk_consumer_group_state *state = esk_offsets_group(offsets, name);
+        if (state == nullptr || !subscribes(job, group_of(job, state))) {
+            job->reset->groups +=
+                state == nullptr || !esk_consumer_group_reads(state, job->reset->topic);
+            commit_starts(job, name);
+        }
+    }
+    esk_map_fini(&seen);
 }
 
 static void check_conversion(void *context, const struct esk_consumer_group_state *state) {
@@ -226,6 +271,7 @@ static void begin(struct esk_timer *timer) {
         return;
     }
     job->entries_out = 1;
+    reset_staged_groups(job);
     visit_groups(job, reset_group);
     if (reset->groups > 0 || job->err != ESK_OK) {
         submit_entry(job,
