@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/min_max.h"
+#include "security/key_grants.h"
 #include "security/usage.h"
 
 #include <stdlib.h>
@@ -85,6 +86,10 @@ const struct esk_grant *esk_key_find_grant(const struct esk_key *key, enum esk_a
         }
     }
     return nullptr;
+}
+
+bool esk_key_has_grants(const struct esk_key *key) {
+    return atomic_load(&key->grant_set)->count > 0;
 }
 
 bool esk_key_can_update(const struct esk_key *key, const struct esk_key_description *description) {

@@ -168,7 +168,7 @@ def test_write_is_checked_when_the_topic_is_set_and_for_each_letter(make_broker)
 
     def create_key(action, **more):
         return admin.post("/admin/keys", {"name": "k", **more, "acls": [
-            {"action": "read", "topic_prefix": "jobs"},
+            {"action": action, "topic_prefix": "jobs"},
             {"action": action, "topic_prefix": "dlq"}]}).json
 
     writer = create_key("write")

@@ -42,6 +42,7 @@ def worker(admin):
     enable(admin.http)
     user = admin.add_user("worker", "write:*")
     admin.allow("worker", "Read", "topic", "*")
+    admin.allow("worker", "Read", "group", "workers")
     ack(user.http, take(user.http), "reject")
     wait_for_dead(user.http, 1)
     return user.http

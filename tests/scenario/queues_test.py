@@ -243,7 +243,7 @@ def test_grants_and_owners(make_broker):
     broker.admin().create_topic("jobs")
     broker.admin().produce("jobs", "a")
     owner, other, blind = (broker.client(key=broker.admin().post("/admin/keys", {
-        "name": "k", "acls": [{"action": "read", "topic_prefix": prefix}]}).json["secret"])
+        "name": "k", "acls": [{"action": "write", "topic_prefix": prefix}]}).json["secret"])
         for prefix in ("jobs", "jobs", "else"))
     assert blind.post("/groups/workers/take", {"topic": "jobs"}).status == 403
     taken = take(owner)

@@ -188,7 +188,7 @@ def test_the_rate_is_kept_over_all_connections_and_doors(make_broker, direction)
                 else:
                     client.consume("t", partition, 0, max_records=1)
             except Es01Error as error:
-                assert "over the key's quota" in error.text
+                assert "over the user's quota" in error.text
                 return False
             return True
         return attempt

@@ -262,6 +262,7 @@ def test_a_set_up_needs_the_rights_of_its_steps(make_broker):
 
     assert admin.http.put(QUEUE, {"topic": "jobs"}).status == 200
     worker.http.produce("jobs", "a")
+    admin.allow("worker", "Read", "group", "workers")
     assert ack(worker.http, take(worker.http), "reject").status == 200
     dead_letters.wait_for_dead(admin.http, 1)
     answer = worker.http.post("/groups/workers/redrive", {})

@@ -194,7 +194,7 @@ def test_a_grant_on_a_topic_covers_its_schemas(make_broker):
                      "/config/none"]:
             answer = client.get(path, headers=headers)
             assert (answer.status, answer.error) == (
-                403, "the key has no grant to read this subject"), path
+                403, "the user has no grant or ACL to read this subject"), path
         for path in ["/schemas/", "/schemas/ids/"]:  # 3 is there, and 4 is not
             for number in (3, 4):
                 answer = client.get(f"{path}{number}", headers=headers)
@@ -522,7 +522,7 @@ def test_a_reference_is_readable_with_what_refers_to_it(make_broker):
                  "/schemas/ids/1"):
         assert client.get(path, headers=reader).status == 200, path
     refused(client.get("/subjects/secret/versions/1", headers=reader), 403, 403,
-            "the key has no grant to read this subject")
+            "the user has no grant or ACL to read this subject")
     assert client.get("/schemas/ids/4", headers=reader).status == 404
     assert client.get("/subjects", headers=reader).json == ["orders-value"]
 

@@ -3,6 +3,7 @@
  * needs the owners of groups is in group_access.c. */
 #include "broker/access/authorizer.h"
 #include "catalogue/mirrors/mirrored_metadata.h"
+#include "security/key_grants.h"
 
 #include <stdcountof.h>
 #include <stdio.h>
@@ -193,8 +194,12 @@ enum esk_err esk_rule_refuse(enum esk_rule rule, const struct esk_caller *caller
     const char *noun = resource == ESK_RESOURCE_TRANSACTIONAL_ID
                            ? "transactional id"
                            : esk_acl_value_name(ESK_ACL_FIELD_RESOURCE, (int)resource);
+    /* A user who logs in with a password is stored as a key without grants. */
+    const bool has_grants = caller->key != nullptr && esk_key_has_grants(caller->key);
     if (operation == ESK_ACL_NONE) {
-        return esk_fail(error, err, "the key needs admin on *");
+        return esk_fail(error, err, "%s",
+                        has_grants ? "the key needs admin on *"
+                                   : "only an admin may do this; log in as one");
     }
     if (rule == ESK_RULE_DENY) {
         return esk_fail(error, err, "an ACL denies the operation %s on this %s", verb, noun);
@@ -204,14 +209,14 @@ enum esk_err esk_rule_refuse(enum esk_rule rule, const struct esk_caller *caller
     }
     if (rule == ESK_RULE_ACLS_ONLY) {
         return esk_fail(error, err,
-                        "the %s has been used through an ACL, so the key needs an ACL that allows "
+                        "the %s has been used through an ACL, so the user needs an ACL that allows "
                         "the operation %s",
                         noun, verb);
     }
     if (rule == ESK_RULE_OTHER_OWNER || rule == ESK_RULE_OWNERSHIP) {
-        return esk_fail(error, err, "the %s belongs to another key", noun);
+        return esk_fail(error, err, "the %s belongs to another key or user", noun);
     }
-    if (caller->key == nullptr) {
+    if (!has_grants) {
         return esk_fail(error, err, "no ACL allows the operation %s on this %s%s", verb, noun,
                         caller->has_taken_name
                             ? "; ACLs for the token's name allow only the key or user that has the "

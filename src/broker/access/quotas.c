@@ -52,7 +52,7 @@ static enum esk_err throttle(struct esk_usage *usage, const char *field, uint64_
     count(&usage->throttled, 1);
     esk_limit_refuse(ESK_LIMIT_KEY_QUOTA);
     return esk_fail(error, ESK_ERR_THROTTLED,
-                    "over the key's quota, %s of %" PRIu64 "; try again in %" PRIu32 " s", field,
+                    "over the user's quota, %s of %" PRIu64 "; try again in %" PRIu32 " s", field,
                     rate, *retry_after_s);
 }
 
@@ -68,7 +68,7 @@ enum esk_err esk_quota_take_produce(const struct esk_caller *caller, uint64_t by
     if (rate != 0 && bytes > rate) {
         return esk_fail(error, ESK_ERR_TOO_LARGE,
                         "the request's records have %" PRIu64
-                        " bytes, but the key's quota produce_bytes_per_sec allows only %" PRIu64
+                        " bytes, but the user's quota produce_bytes_per_sec allows only %" PRIu64
                         " at once; send smaller requests",
                         bytes, rate);
     }

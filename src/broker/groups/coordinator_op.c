@@ -2,6 +2,7 @@
 /* Sends a coordinator op, and admits it in the coordinator's shard. */
 #include "broker/groups/coordinator_op_private.h"
 
+#include "broker/groups/queue_rights.h"
 #include "model/names.h"
 
 #include <stdlib.h>
@@ -202,6 +203,11 @@ bool eski_coordinator_op_ensure_owner(struct eski_coordinator_op *op) {
     if (eski_consumer_group_ownership(op->coordinator, request->group, request->owner,
                                       request->admin) == ESKI_OWNED &&
         !creates_without_claim(op)) {
+        return true;
+    }
+    /* Any row would shut the other keys out of a prepared queue that is open to all. */
+    if (esk_queue_is_open(op->coordinator, request->group) &&
+        esk_queue_is_prepared(op->coordinator, request->group)) {
         return true;
     }
     eski_coordinator_op_assign_owner(op);

@@ -185,7 +185,7 @@ enum esk_err eski_member_report(struct eski_consumer_group *group, struct eski_m
     }
     if (!esk_group_member_fits(member->owner, job->owner)) {
         return esk_fail(&job->error, ESK_ERR_FORBIDDEN,
-                        "member_id: the member belongs to another key");
+                        "member_id: the member belongs to another key or user");
     }
     const struct esk_consumer_group_state *state = eski_consumer_group_get_state(group);
     job->generation = state->generation;

@@ -3,7 +3,8 @@
  * off or was restored from tiered storage. The first key to use such a group becomes its owner, so
  * the key must be allowed to read every topic that the group reads. No key can claim a group that
  * may have been used through an ACL. Somebody else has built such a group's state, so the key may
- * neither seek nor delete the group, before or after its claim.
+ * neither seek nor delete the group, before or after its claim. A queue is never claimed
+ * (queue_rights.h).
  *
  * A request names the owner and not the key. While a key is being rotated, the old key and its
  * replacement have the same owner and share their groups, so both need the grants. A request does
@@ -11,6 +12,7 @@
 #include "broker/groups/coordinator_private.h"
 
 #include "broker/access/authorizer.h"
+#include "broker/groups/queue_rights.h"
 #include "queues/members.h"
 
 /* Adds a topic name to `names`, a map that is used as a set. */
@@ -104,8 +106,18 @@ uint64_t eski_consumer_group_next_owner(const struct esk_broker_shard *coordinat
         return ESK_OWNER_AWAITED;
     }
     bool is_of_acls = esk_keys_is_keyless_owner(&coordinator->catalogue.keys, owner) ||
-                      may_be_used_through_acl(coordinator, group);
+                      may_be_used_through_acl(coordinator, group) ||
+                      esk_queue_is_prepared(coordinator, group);
     return is_of_acls ? ESK_OWNER_ACLS : owner;
+}
+
+static enum esk_err refuse_foreign(const struct esk_broker_shard *coordinator,
+                                   struct esk_slice group, struct esk_error *error) {
+    const enum esk_err err = eski_foreign_group_error(group, error);
+    if (eski_is_queue(esk_offsets_group(offsets_of(coordinator, group), group), nullptr)) {
+        esk_queue_advise_worker(nullptr, group, error);
+    }
+    return err;
 }
 
 enum esk_err eski_consumer_group_authorize(const struct esk_broker_shard *coordinator,
@@ -118,13 +130,20 @@ enum esk_err eski_consumer_group_authorize(const struct esk_broker_shard *coordi
             error, ESK_ERR_FORBIDDEN,
             "the ACLs do not allow this use of the group; ask an admin for an ACL on the group");
     }
-    if (ownership != ESKI_UNOWNED || admin) {
-        return ownership == ESKI_FOREIGN ? eski_foreign_group_error(group, error) : ESK_OK;
+    if (ownership == ESKI_FOREIGN) {
+        return refuse_foreign(coordinator, group, error);
+    }
+    if (ownership == ESKI_OWNED || admin) {
+        return ESK_OK;
+    }
+    if (esk_queue_is_prepared(coordinator, group)) {
+        return esk_queue_is_open(coordinator, group) ? ESK_OK
+                                                     : esk_queue_refuse_claim(group, error);
     }
     if (may_be_used_through_acl(coordinator, group)) {
         return esk_fail(error, ESK_ERR_FORBIDDEN,
-                        "group '%.*s' has no owner, and an ACL lets another user use it; the key "
-                        "needs an ACL too",
+                        "group '%.*s' has no owner, and an ACL lets another user use it; you "
+                        "need an ACL too",
                         (int)group.size, (const char *)group.data);
     }
     static const struct esk_commits none;
@@ -138,12 +157,11 @@ enum esk_err eski_consumer_group_authorize(const struct esk_broker_shard *coordi
     bool is_allowed = names.count == 0 || owner_reads_all(&coordinator->catalogue, owner, &names);
     esk_commits_fini(&staged);
     esk_map_fini(&names);
-    return is_allowed
-               ? ESK_OK
-               : esk_fail(error, ESK_ERR_FORBIDDEN,
-                          "group '%.*s' has no owner; to use it, the key needs read on every "
-                          "topic that the group has commits for or subscribes to",
-                          (int)group.size, (const char *)group.data);
+    return is_allowed ? ESK_OK
+                      : esk_fail(error, ESK_ERR_FORBIDDEN,
+                                 "group '%.*s' has no owner; to use it, you need read on every "
+                                 "topic that the group has commits for or subscribes to",
+                                 (int)group.size, (const char *)group.data);
 }
 
 bool eski_consumer_group_has_state(const struct esk_broker_shard *coordinator,
@@ -161,10 +179,9 @@ enum esk_err eski_consumer_group_authorize_control(const struct esk_broker_shard
     const bool is_own = esk_owners_find(owners, group) == owner
                             ? !esk_owners_is_adopted(owners, group)
                             : !eski_consumer_group_has_state(coordinator, group);
-    return admin || is_own
-               ? ESK_OK
-               : esk_fail(error, ESK_ERR_FORBIDDEN,
-                          "this key did not create the group '%.*s'; to move or delete its "
-                          "offsets, use an admin key, or ask for an ACL on the group",
-                          (int)group.size, (const char *)group.data);
+    return admin || is_own ? ESK_OK
+                           : esk_fail(error, ESK_ERR_FORBIDDEN,
+                                      "you did not create the group '%.*s'; to move or delete its "
+                                      "offsets, use an admin key, or ask for an ACL on the group",
+                                      (int)group.size, (const char *)group.data);
 }

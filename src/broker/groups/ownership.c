@@ -31,7 +31,7 @@ enum eski_ownership eski_consumer_group_ownership(const struct esk_broker_shard 
 }
 
 enum esk_err eski_foreign_group_error(struct esk_slice group, struct esk_error *error) {
-    return esk_fail(error, ESK_ERR_FORBIDDEN, "group '%.*s' belongs to another key",
+    return esk_fail(error, ESK_ERR_FORBIDDEN, "group '%.*s' belongs to another key or user",
                     group.size > ESK_ID_BYTES_MAX ? ESK_ID_BYTES_MAX : (int)group.size,
                     (const char *)group.data);
 }

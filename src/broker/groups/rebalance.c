@@ -326,7 +326,8 @@ static enum esk_err explain_edit(const struct esk_group_edit *edit, struct eski_
                         "member_id: no such member of the group; join without one to get a new id");
     }
     if (edit->err == ESK_ERR_FORBIDDEN) {
-        return esk_fail(&job->error, edit->err, "member_id: the member belongs to another key");
+        return esk_fail(&job->error, edit->err,
+                        "member_id: the member belongs to another key or user");
     }
     if (edit->err == ESK_ERR_GROUP_FULL) {
         return esk_fail(

@@ -7,6 +7,7 @@
 #include "broker/access/stored_caller.h"
 #include "broker/groups/membership_private.h"
 #include "broker/metadata/change_batch.h"
+#include "catalogue/settings/queue_settings.h"
 #include "model/names.h"
 #include "observe/limits.h"
 
@@ -164,6 +165,18 @@ static enum esk_err merge_settings(struct settings_job *job,
     return ESK_OK;
 }
 
+/* An owner that has adopted a group counts as its creator only for a consumer group's settings. */
+static bool is_creator(const struct esk_catalogue *catalogue,
+                       const struct esk_consumer_group_configuration *asked) {
+    const struct esk_slice group = asked->request.group;
+    bool is_of_queue = esk_queue_has_settings(&catalogue->group_settings, group);
+    for (enum esk_group_setting_id id = 0; id < ESK_GROUP_SETTING_COUNT; id++) {
+        is_of_queue |= asked->values[id].data != nullptr && esk_setting_is_of_queues(id);
+    }
+    return esk_owners_find(&catalogue->owners, group) == asked->request.owner &&
+           !(is_of_queue && esk_owners_is_adopted(&catalogue->owners, group));
+}
+
 static enum esk_err decide_settings(struct esk_change *change,
                                     const struct esk_catalogue *catalogue,
                                     struct esk_catalogue_change *entry, struct esk_error *error) {
@@ -175,9 +188,10 @@ static enum esk_err decide_settings(struct esk_change *change,
     if (!esk_change_claim(change, ESK_CLAIM_GROUP, request->group)) {
         return ESK_ERR_AGAIN;
     }
-    if (!request->admin && esk_owners_find(&catalogue->owners, request->group) != request->owner) {
+    if (!request->admin && !is_creator(catalogue, job->configuration)) {
         return esk_fail(error, ESK_ERR_FORBIDDEN,
-                        "only an admin or the key that a group belongs to can change its settings");
+                        "changing a group's settings needs its creator, an admin, or an ACL that "
+                        "allows AlterConfigs on the group");
     }
     if (job->refusal.code != ESK_OK) {
         *error = job->refusal;

@@ -14,7 +14,7 @@
 #define REPORT_FRACTION 168
 
 static enum esk_err fail_not_owner(struct esk_slice name, struct esk_error *error) {
-    return esk_fail(error, ESK_ERR_FORBIDDEN, "producer_id '%.*s' belongs to another key",
+    return esk_fail(error, ESK_ERR_FORBIDDEN, "producer_id '%.*s' belongs to another key or user",
                     (int)name.size, (const char *)name.data);
 }
 
@@ -64,7 +64,7 @@ static enum esk_err check_count(const struct esk_producers *producers, uint64_t 
     }
     esk_limit_refuse(ESK_LIMIT_PRODUCER_IDS_PER_KEY);
     return esk_fail(error, ESK_ERR_FORBIDDEN,
-                    "this key has %d producer ids; unused ones are forgotten after 7 days; reuse "
+                    "this user has %d producer ids; unused ones are forgotten after 7 days; reuse "
                     "ids, or let an admin remove some with esk producer forget",
                     ESK_PRODUCERS_PER_OWNER);
 }

@@ -8,6 +8,7 @@
 #include "broker/queues/scheduler_private.h"
 
 #include "broker/core/coordinator_term.h"
+#include "broker/groups/queue_rights.h"
 #include "broker/watches/log_watch.h"
 #include "model/limits.h"
 
@@ -93,12 +94,28 @@ static void run_batches(struct eski_queue *queue) {
     }
 }
 
+/* ESK_QUEUE_CREATE names no topic, so its sender has checked the caller's right. */
+static enum esk_err check_creation(struct eski_coordinator_op *op,
+                                   const struct esk_queue_call *call) {
+    enum esk_err err = ESK_OK;
+    if (call->action != ESK_QUEUE_CREATE) {
+        err = esk_queue_check_creation(op->coordinator, op->request,
+                                       call->item_count > 0 ? call->items[0].topic : 0);
+    }
+    for (size_t i = 1; i < call->item_count && err == ESK_OK; i++) {
+        if (call->items[i].topic != call->items[i - 1].topic) {
+            err = esk_queue_check_creation(op->coordinator, op->request, call->items[i].topic);
+        }
+    }
+    return err ? err : eski_queue_check_room(op->coordinator, &op->request->error);
+}
+
 void eski_queue_enqueue(struct eski_coordinator_op *op) {
     const struct esk_queue_call *call = ESK_CONTAINER(op->request, struct esk_queue_call, request);
     bool creates = call->action <= ESK_QUEUE_MOVE || call->action == ESK_QUEUE_ACK_AND_ACQUIRE;
     enum esk_err err = eski_queue_check(op);
     if (err == ESK_ERR_NOT_FOUND && creates) {
-        err = eski_queue_check_room(op->coordinator, &op->request->error);
+        err = check_creation(op, call);
     }
     if (err == ESK_OK && call->action == ESK_QUEUE_SCAN) {
         const struct eski_consumer_group *group =

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements `esk queue create`, `describe`, `config`, `take` and `ack`. */
 #include "esk/commands/commands.h"
+#include "esk/commands/queue_workers.h"
 #include "esk/output/listing.h"
 
 #include <inttypes.h>
@@ -26,7 +27,7 @@ static void write_option(struct esk_json_writer *writer, const struct esk_sessio
     }
 }
 
-int esk_queue_create(struct esk_session *session) {
+static int set_up(struct esk_session *session) {
     struct esk_buffer body = {0};
     struct esk_json_writer writer = esk_json_writer(&body);
     struct esk_json_value root;
@@ -47,6 +48,15 @@ int esk_queue_create(struct esk_session *session) {
                       esk_json_field_number(&root, "retry_ms") / 60000, (int)letters.size,
                       (const char *)letters.data);
     return esk_session_flush(session);
+}
+
+int esk_queue_create(struct esk_session *session) {
+    struct esk_buffer acls = {0};
+    int code = esk_queue_workers_plan(session, &acls);
+    code = code ? code : set_up(session);
+    code = code ? code : esk_queue_workers_allow(session, esk_buffer_slice(&acls));
+    esk_buffer_fini(&acls);
+    return code;
 }
 
 int esk_queue_describe(struct esk_session *session) {

@@ -3,6 +3,7 @@
  * fields), and the response. */
 #include "server/es01/query_private.h"
 
+#include "broker/groups/queue_rights.h"
 #include "model/names.h"
 #include "server/connection/description.h"
 
@@ -54,6 +55,9 @@ static enum esk_err check_query(struct eski_es01_client *client,
     if (err == ESK_OK && parsed->group.data &&
         eski_es01_group_access(client, parsed->opcode, parsed->group, error).is_refused) {
         err = ESK_ERR_FORBIDDEN;
+        if (parsed->opcode == ESK_ES01_TAKE) {
+            esk_queue_advise_worker(&client->caller, parsed->group, error);
+        }
     }
     return err ? err : check_rows(parsed, error);
 }

@@ -2,7 +2,7 @@
 /* The operations that return a mirror's status: list, describe, promote and fail-over. The warnings
  * come from the catalogue's leader, and the rest from the partitions' leaders. A switch completes
  * when all its partitions accept writes. */
-#include "broker/mirror/control/job_private.h"
+#include "broker/mirror/control/job_queues_private.h"
 
 #include "base/min_max.h"
 #include "base/time_units.h"
@@ -71,6 +71,11 @@ static void return_status(struct eski_mirror_table *table) {
     eski_mirror_job_end(job, ESK_OK, nullptr);
 }
 
+static void end_switch(struct eski_mirror_table *table) {
+    eski_mirror_name_refused_queues(ESK_CONTAINER(table, struct eski_mirror_job, table),
+                                    return_status);
+}
+
 static void check_writable(struct eski_mirror_table *table) {
     struct eski_mirror_job *job = ESK_CONTAINER(table, struct eski_mirror_job, table);
     const struct esk_mirror_partition *awaited = nullptr;
@@ -81,7 +86,7 @@ static void check_writable(struct eski_mirror_table *table) {
     }
     uint64_t now_ns = esk_loop_now_ns(job->shard->loop);
     if (awaited == nullptr) {
-        return_status(table);
+        end_switch(table);
     } else if (now_ns < job->started_ns + SWITCH_TIMEOUT_MS * ESK_NS_PER_MS &&
                !job->shard->stopping) {
         esk_timer_start(job->shard->loop, &job->timer,
@@ -99,8 +104,10 @@ static void check_writable(struct eski_mirror_table *table) {
 
 static void query_leaders(struct esk_timer *timer) {
     struct eski_mirror_job *job = ESK_CONTAINER(timer, struct eski_mirror_job, timer);
-    bool switches = job->operation->verb != ESK_MIRROR_DESCRIBE && !job->operation->is_dry_run;
-    eski_mirror_table_query(&job->table, switches ? check_writable : return_status);
+    const struct esk_mirror_operation *operation = job->operation;
+    eski_mirror_table_query(&job->table, operation->verb == ESK_MIRROR_DESCRIBE ? return_status
+                                         : operation->is_dry_run                ? end_switch
+                                                                                : check_writable);
 }
 
 static void leader_responded(struct esk_rpc *rpc, enum esk_err err) {

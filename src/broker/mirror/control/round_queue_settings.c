@@ -7,6 +7,7 @@
 
 #include "broker/access/stored_caller.h"
 #include "broker/groups/settings.h"
+#include "catalogue/settings/queue_settings.h"
 #include "model/names.h"
 
 #define PAGE_GROUPS 50
@@ -27,12 +28,6 @@ struct change {
     struct esk_consumer_group_configuration configuration;
     struct eski_round *round;
 };
-
-static bool is_of_queues(enum esk_group_setting_id id) {
-    const char *name = esk_group_setting_rows[id].name;
-    return strncmp(name, "share.", strlen("share.")) == 0 ||
-           strncmp(name, "errors.", strlen("errors.")) == 0;
-}
 
 static void configured(struct esk_group_request *request, enum esk_err err) {
     struct eski_round *round = ESK_CONTAINER(request, struct change, configuration.request)->round;
@@ -77,7 +72,7 @@ static void copy_settings(struct eski_round *round, struct esk_slice group,
         const enum esk_group_setting_id id = esk_group_setting_find(config->name);
         if (config->config_source == DYNAMIC_GROUP_CONFIG && id < ESK_GROUP_SETTING_COUNT) {
             wanted->values[id] = config->value;
-            has_settings |= is_of_queues(id);
+            has_settings |= esk_setting_is_of_queues(id);
         }
     }
     if (esk_map_get(&round->committing_groups, group) == nullptr && !has_settings) {
@@ -85,8 +80,8 @@ static void copy_settings(struct eski_round *round, struct esk_slice group,
     }
     for (enum esk_group_setting_id id = 0; id < ESK_GROUP_SETTING_COUNT; id++) {
         struct esk_slice *value = &wanted->values[id];
-        wanted->is_named[id] =
-            is_of_queues(id) && !esk_slice_equal(esk_group_setting_text(local, group, id), *value);
+        wanted->is_named[id] = esk_setting_is_of_queues(id) &&
+                               !esk_slice_equal(esk_group_setting_text(local, group, id), *value);
         differs |= wanted->is_named[id];
         if (wanted->is_named[id]) { /* The response is released before the change is decided. */
             *value =

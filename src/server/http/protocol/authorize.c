@@ -4,6 +4,7 @@
  * after the body has been parsed. */
 #include "server/http/protocol/access_private.h"
 
+#include "broker/groups/queue_rights.h"
 #include "wire/http/target.h"
 
 static const struct esk_need *need_of(const struct esk_request *request) {
@@ -65,7 +66,7 @@ static enum esk_err check_route(const struct esk_request *request, struct esk_er
         return esk_caller_may_read_subject(&request->caller, request->topic)
                    ? ESK_OK
                    : esk_fail(error, ESK_ERR_FORBIDDEN,
-                              "the key has no grant to read this subject");
+                              "the user has no grant or ACL to read this subject");
     }
     return esk_need_check_topic(need, &request->caller, request->topic, error);
 }
@@ -76,6 +77,9 @@ static enum esk_err check_group(struct esk_request *request, struct esk_error *e
     }
     request->group_access = esk_broker_group_access(request->broker, &request->caller,
                                                     need_of(request)->group, request->group, error);
+    if (request->group_access.is_refused && request->route->operation == ESK_OPERATION_TAKE) {
+        esk_queue_advise_worker(&request->caller, request->group, error);
+    }
     return request->group_access.is_refused ? ESK_ERR_FORBIDDEN : ESK_OK;
 }
 
@@ -128,7 +132,7 @@ enum esk_err esk_request_authorize_again(struct esk_request *request, struct esk
     if (err == ESK_OK && request->group.data != nullptr &&
         esk_broker_authorize(request->broker, &request->caller, need_of(request)->group,
                              ESK_RESOURCE_GROUP, request->group, nullptr) == ESK_RULE_OTHER_OWNER) {
-        err = esk_fail(error, ESK_ERR_FORBIDDEN, "the group belongs to another key");
+        err = esk_fail(error, ESK_ERR_FORBIDDEN, "the group belongs to another key or user");
     }
     if (err == ESK_OK) {
         request->acl_version = version;

@@ -23,7 +23,8 @@ eski_kafka_group_request(struct esk_kafka_call *call, struct esk_slice group,
 struct esk_group_request eski_kafka_group_read(const struct esk_kafka_read *read,
                                                void (*done)(struct esk_group_request *request,
                                                             enum esk_err err));
-#define ESKI_GROUP_REFUSED "the group belongs to another key, or the ACLs do not allow its use"
+#define ESKI_GROUP_REFUSED                                                                         \
+    "the group belongs to another key or user, or the ACLs do not allow its use"
 /* Returns the Kafka error for the result of a group operation, and counts a failure in the metrics.
  * `error` may be nullptr. */
 int16_t eski_kafka_group_code(struct esk_kafka_call *call, enum esk_err err,

@@ -135,7 +135,7 @@ static void log_refused_producer(struct esk_kafka_call *call) {
 static void explain_error(const struct eski_batch_validation *validation, enum esk_err err) {
     if (err == ESK_ERR_FORBIDDEN) {
         validation->result->error_message =
-            esk_slice_text("this producer id belongs to another key");
+            esk_slice_text("this producer id belongs to another key or user");
     } else if (err == ESK_ERR_PRODUCER_UNKNOWN) {
         /* Clients react to this error by aborting and raising their epoch. */
         validation->result->error_code = ESK_KAFKA_ERR_UNKNOWN_PRODUCER_ID;

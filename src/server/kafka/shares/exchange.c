@@ -206,8 +206,9 @@ static enum esk_err check_exchange(const struct eski_share_exchange *exchange,
         return ESK_ERR_INVALID;
     }
     if (esk_broker_group_is_foreign(exchange->call->broker, &exchange->queue_call.request)) {
-        return esk_fail(error, ESK_ERR_FORBIDDEN,
-                        "the group belongs to another key, or the ACLs do not allow its use");
+        return esk_fail(
+            error, ESK_ERR_FORBIDDEN,
+            "the group belongs to another key or user, or the ACLs do not allow its use");
     }
     if (exchange->member.size == 0) {
         return esk_fail(error, ESK_ERR_INVALID,

@@ -3,6 +3,7 @@
  * its subscribed topics. */
 #include "server/kafka/shares/exchange_private.h"
 
+#include "broker/groups/queue_rights.h"
 #include "broker/queues/membership.h"
 #include "broker/topics/topics.h"
 #include "model/limits.h"
@@ -71,6 +72,9 @@ static void on_heartbeat_done(struct esk_group_request *group_request, enum esk_
 
 static void on_created(struct esk_rpc *rpc, enum esk_err err) {
     struct heartbeat_call *heartbeat_call = ESK_CONTAINER(rpc, struct heartbeat_call, creation.rpc);
+    if (err == ESK_ERR_NOT_FOUND && heartbeat_call->creation.action == ESK_QUEUE_DESCRIBE) {
+        err = esk_queue_refuse_creation(heartbeat_call->creation.request.group, &rpc->error);
+    }
     if (err != ESK_OK) {
         refuse_heartbeat(heartbeat_call->call,
                          eski_kafka_group_code(heartbeat_call->call, err, &rpc->error),
@@ -127,25 +131,37 @@ static void sort_out_topics(struct esk_kafka_call *call, struct esk_queue_member
     }
 }
 
+/* Applies the rule of esk_queue_check_creation to topics that need not exist yet. */
+static bool may_create(const struct esk_kafka_call *call, const struct esk_group_request *group) {
+    const struct esk_kafka_share_group_heartbeat_request *request = call->request;
+    bool writes_all = true;
+    for (int32_t t = 0; t < request->subscribed_topic_names.count; t++) {
+        writes_all &= esk_caller_may(call->caller, ESK_ACTION_WRITE,
+                                     request->subscribed_topic_names.items[t]);
+    }
+    return writes_all || group->admin || esk_queue_is_open(call->broker, group->group);
+}
+
 void esk_kafka_share_group_heartbeat(struct esk_kafka_call *call) {
     const struct esk_kafka_share_group_heartbeat_request *request = call->request;
     struct esk_error error;
+    const struct esk_group_request group =
+        eski_kafka_group_request(call, request->group_id, on_heartbeat_done);
+    /* As in Kafka, a refused group is reported before any other error. */
+    if (esk_broker_group_is_foreign(call->broker, &group)) {
+        esk_error_set(&error, ESK_ERR_FORBIDDEN, ESKI_GROUP_REFUSED);
+        esk_queue_advise_worker(call->caller, group.group, &error);
+        refuse_heartbeat(call, eski_kafka_group_code(call, error.code, &error), &error);
+        return;
+    }
     if (check_heartbeat(call, &error) != ESK_OK) {
-        /* As in Kafka, a refused group is reported before any other error. */
-        const struct esk_group_request group =
-            eski_kafka_group_request(call, request->group_id, nullptr);
-        if (esk_broker_group_is_foreign(call->broker, &group)) {
-            esk_error_set(&error, ESK_ERR_FORBIDDEN, ESKI_GROUP_REFUSED);
-            refuse_heartbeat(call, eski_kafka_group_code(call, error.code, &error), &error);
-        } else {
-            refuse_heartbeat(call, esk_kafka_fail(call, error.code, error.text), &error);
-        }
+        refuse_heartbeat(call, esk_kafka_fail(call, error.code, error.text), &error);
         return;
     }
     struct heartbeat_call *heartbeat_call = esk_kafka_alloc(call, 1, sizeof *heartbeat_call);
     heartbeat_call->call = call;
     heartbeat_call->heartbeat = (struct esk_queue_heartbeat){
-        .request = eski_kafka_group_request(call, request->group_id, on_heartbeat_done),
+        .request = group,
         .member = {request->member_id, request->rack_id, call->client_id,
                    esk_slice_text(call->session->client_host),
                    request->subscribed_topic_names.items, request->subscribed_topic_names.count,
@@ -159,10 +175,10 @@ void esk_kafka_share_group_heartbeat(struct esk_kafka_call *call) {
         esk_broker_queue_heartbeat(call->broker, &heartbeat_call->heartbeat);
         return;
     }
-    heartbeat_call->creation =
-        (struct esk_queue_call){.rpc = {.arena = &call->arena, .done = on_created},
-                                .request = heartbeat_call->heartbeat.request,
-                                .action = ESK_QUEUE_CREATE};
+    heartbeat_call->creation = (struct esk_queue_call){
+        .rpc = {.arena = &call->arena, .done = on_created},
+        .request = group,
+        .action = may_create(call, &group) ? ESK_QUEUE_CREATE : ESK_QUEUE_DESCRIBE};
     esk_broker_queue_call(call->broker, &heartbeat_call->creation);
 }
 

@@ -2,9 +2,11 @@
 /* The route that asks the authorizer about another user, and reports the rule that decides. */
 #include "server/http/calls/admin/acls_private.h"
 
+#include "broker/groups/settings.h"
 #include "broker/groups/views.h"
 #include "broker/offsets/offsets_view.h"
 #include "broker/registry/schemas.h"
+#include "catalogue/settings/queue_settings.h"
 #include "identity/user_groups.h"
 
 struct check_call {
@@ -27,12 +29,13 @@ static const struct {
 } rules[] = {
     [ESK_RULE_NONE] = {"none", "No ACL or grant permits the operation."},
     [ESK_RULE_DENY] = {"deny", "An ACL denies the operation."},
-    [ESK_RULE_OTHER_OWNER] = {"other_owner", "The group belongs to another key."},
+    [ESK_RULE_OTHER_OWNER] = {"other_owner", "The group belongs to another key or user."},
     [ESK_RULE_RESERVED] = {"reserved", "An ACL gives the group to another user or host."},
     [ESK_RULE_ACLS_ONLY] = {"acls_only",
                             "The group has been used through an ACL, so no key can claim it."},
-    [ESK_RULE_UNCLAIMABLE] = {"unclaimable", "The group has no owner, but an ACL lets another user "
-                                             "use it, or the key may not read all of its topics."},
+    [ESK_RULE_UNCLAIMABLE] = {"unclaimable", "The group has no owner, but it is a queue, or an ACL "
+                                             "lets another user use it, or the key may not read "
+                                             "all of its topics."},
     [ESK_RULE_OWNERSHIP] = {"ownership", "The group has no owner, so the key can claim it."},
     [ESK_RULE_ADMIN] = {"admin", "An admin key may do everything."},
     [ESK_RULE_ALLOW] = {"allow", "An ACL allows the operation."},
@@ -141,6 +144,11 @@ static enum esk_rule decide(struct check_call *call) {
     }
     if (call->resource == ESK_RESOURCE_GROUP && call->operation == ESK_ACL_DELETE &&
         (rule == ESK_RULE_OWNER || rule == ESK_RULE_OWNERSHIP) &&
+        !esk_broker_may_control_group(broker, user, call->operation, call->name)) {
+        return ESK_RULE_NONE;
+    }
+    if (rule == ESK_RULE_OWNER && call->operation == ESK_ACL_ALTER_CONFIGS &&
+        esk_queue_has_settings(esk_broker_group_settings(broker), call->name) &&
         !esk_broker_may_control_group(broker, user, call->operation, call->name)) {
         return ESK_RULE_NONE;
     }

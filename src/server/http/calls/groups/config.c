@@ -18,7 +18,8 @@ void eski_group_config_run(struct esk_request *request) {
     const struct esk_group_settings *settings = esk_broker_group_settings(request->broker);
     uint64_t owner = esk_broker_group_owner(request->broker, request->parameters[0]);
     if (owner != 0 && !request->group_access.admin && owner != request->group_access.owner) {
-        esk_respond_error_text(request, ESK_ERR_FORBIDDEN, "the group belongs to another key");
+        esk_respond_error_text(request, ESK_ERR_FORBIDDEN,
+                               "the group belongs to another key or user");
         return;
     }
     struct esk_json_writer writer = esk_respond_begin(request);

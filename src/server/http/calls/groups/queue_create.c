@@ -58,7 +58,7 @@ static int64_t setting_of(const struct esk_request *request, enum esk_group_sett
                              id);
 }
 
-/* An admin does not become the owner, so that the workers' key can. */
+/* An admin does not become the owner: the queue is prepared (broker/groups/queue_rights.h). */
 static struct esk_group_request group_request_of(const struct esk_request *request) {
     const struct esk_group_access *access = &request->group_access;
     return (struct esk_group_request){request->parameters[0], access->admin ? 0 : access->owner,

@@ -57,7 +57,7 @@ bool eski_subject_unalias(struct esk_request *request) {
 bool eski_subject_admit(struct esk_request *request, bool may_read) {
     if (!may_read) {
         esk_respond_error_text(request, ESK_ERR_FORBIDDEN,
-                               "the key has no grant to read this subject");
+                               "the user has no grant or ACL to read this subject");
     }
     return may_read;
 }

@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Who may use a queue. A worker's acknowledgement removes a job for all other workers, so the right
+ * to read a topic never makes a key the owner of a queue:
+ *
+ *   - A key creates a queue only if it may write to the queue's topic.
+ *   - A queue that has no owner is *prepared*: by an admin, a mirror or a restore, or while
+ *     authentication was off. Nobody claims it, and its workers need an ACL. A name that has only
+ *     the settings of a queue is prepared too.
+ *
+ * Every coordinator op passes eski_consumer_group_authorize, which applies the second rule, so a
+ * new request needs no check of its own. No function blocks. */
+#pragma once
+
+#include "broker/access/authorizer.h"
+#include "broker/groups/request.h"
+#include "catalogue/settings/queue_settings.h"
+
+#include <stdio.h>
+
+#define ESK_WORKER_COMMAND "`esk queue create GROUP TOPIC --worker NAME`"
+
+/* Call this and esk_queue_check_creation in the loop of the group's coordinator. */
+bool esk_queue_is_prepared(const struct esk_broker_shard *coordinator, struct esk_slice group);
+/* Returns whether --allow-without-acl lets everybody use the group. */
+bool esk_queue_is_open(const struct esk_broker_shard *shard, struct esk_slice group);
+/* Checks that the request may create its queue with jobs from the topic that has this id. Returns
+ * ESK_OK, ESK_ERR_FORBIDDEN, or ESK_ERR_UNAVAILABLE if this shard does not know the topic yet. */
+enum esk_err esk_queue_check_creation(const struct esk_broker_shard *coordinator,
+                                      struct esk_group_request *request, uint64_t topic_id);
+
+/* These fill in the error for a key that may not create the queue, or not use a prepared queue, and
+ * return ESK_ERR_FORBIDDEN. */
+enum esk_err esk_queue_refuse_creation(struct esk_slice group, struct esk_error *error);
+enum esk_err esk_queue_refuse_claim(struct esk_slice group, struct esk_error *error);
+/* Adds the remedy to the error with which a worker was refused the group, unless a DENY matches.
+ * `caller` may be nullptr. */
+static inline void esk_queue_advise_worker(const struct esk_caller *caller, struct esk_slice group,
+                                           struct esk_error *error) {
+    if (caller == nullptr ||
+        !esk_caller_is_denied(caller, ESK_ACL_READ, ESK_RESOURCE_GROUP, group)) {
+        const size_t size = strlen(error->text);
+        (void)snprintf(error->text + size, sizeof error->text - size,
+                       "; to become a worker, ask an admin to run " ESK_WORKER_COMMAND);
+    }
+}
