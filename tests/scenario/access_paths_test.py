@@ -123,7 +123,7 @@ def test_if_not_exists_warns_of_an_expired_key(broker, client):
     until(lambda: client.post("/admin/keys", {
         **key, "expires_ms": int(time.time() * 1000) + 300}).status == 201)
     until(lambda: "warning" in client.post("/admin/keys", {**key, "if_not_exists": True}).json)
-    assert "has expired" in broker.esk("user", "create", "svc", "--if-not-exists", stdin="x").stderr
+    assert "has expired" in broker.esk("key", "create", "svc", "--if-not-exists").stderr
 
 
 def test_esk_refuses_a_principal_that_matches_nobody(broker, client):

@@ -107,7 +107,7 @@ def test_a_second_key_with_a_name_gets_a_warning_or_is_not_created(broker, clien
     assert not create("--replaces", key_id).stderr
     second = create()
     assert "neither key" in second.stderr and "neither key" in json.loads(second.stdout)["warning"]
-    for name, said in [("ann", "ann created"), ("ann", "ann exists"), ("svc", "svc exists")]:
+    for name, said in [("ann", "ann created"), ("ann", "ann exists")]:
         assert said in broker.esk("user", "create", name, "--if-not-exists", stdin="x").stdout
     assert broker.esk("user", "create", "ann", stdin="x", check=False).returncode == 1
 

@@ -2,13 +2,14 @@
 """A new key changes nothing for the clients that run, and gets no right that nobody gave it."""
 
 import json
+import pathlib
 import time
 from collections.abc import Callable
 from typing import Any
 
 import pytest
 
-from harness import logins
+from harness import logins, oidc
 from harness.access import Admin, User
 from harness.broker import Broker
 from harness.kafka_errors import Errors
@@ -100,3 +101,71 @@ def test_a_removed_name_gives_its_acls_only_on_request(admin: Admin) -> None:
     esk(admin, "user", "create", "ann", "--inherit-acls", stdin="chosen")
     ann = logins.logged_in(admin.broker.kafka(), "chosen", "ann")
     assert ann.fetch("pay")["ErrorCode"] == Errors.NONE
+
+
+def test_a_key_takes_the_rights_of_an_oidc_user_only_on_request(
+        make_broker: Callable[..., Broker], tmp_path: pathlib.Path) -> None:
+    (tmp_path / "keys").write_text(json.dumps({"keys": [oidc.public_jwk("first")]}))
+    admin = Admin(make_broker(*oidc.options(tmp_path / "keys"), "--super-users", "User:root"))
+    admin.http.create_topic("pay")
+    admin.allow("ann", "Read", "topic", "pay")
+
+    def status_of_token() -> int:
+        return admin.broker.client(key=oidc.token("ann")).get("/topics/pay").status
+
+    for name in "ann", "root":
+        for path, more in ("/admin/keys", {}), ("/admin/users", {"password": "chosen"}):
+            refused = admin.http.post(path, {"name": name, **more})
+            assert refused.status == 409 and "OIDC user" in refused.error
+    assert status_of_token() == 200
+    create(admin, "bob")
+    key_id = create(admin, "ann", inherit_acls=True)["key_id"]
+    assert status_of_token() == 403
+    create(admin, "ann", replaces=key_id)
+
+
+def test_if_not_exists_fails_only_where_a_given_option_differs(admin: Admin) -> None:
+    same = "--allow read:pay --allow write:log --produce-rate 1KiB --expires 90d"
+
+    def create_again(options: str) -> tuple[int, str]:
+        done = esk(admin, "key", "create", "svc", "--if-not-exists", *options.split(), check=False)
+        return done.returncode, done.stderr
+
+    assert create_again(same) == create_again(same) == (0, "")
+    code, said = create_again("--produce-rate 1KiB")
+    assert code == 0 and "further grant read:pay" in said and "it expires 90d " in said
+    other = create(admin, "other")["key_id"]
+    for options, difference in {"--allow read:pay": "further grant write:log",
+                                f"{same} --allow read:x": "lacks the grant read:x",
+                                "--produce-rate 2KiB": "its --produce-rate is 1024",
+                                "--consume-rate 2KiB": "no --consume-rate",
+                                "--expires 30d": "it expires", "--expires never": "it expires",
+                                f"--replaces {other}": "not replace"}.items():
+        code, said = create_again(options)
+        assert code == 1 and difference in said, options
+
+
+def test_if_not_exists_fails_for_another_password(admin: Admin) -> None:
+    def create_again(password: str) -> Any:
+        return esk(admin, "user", "create", "ann", "--if-not-exists", stdin=password, check=False)
+
+    assert create_again("chosen").returncode == create_again("chosen").returncode == 0
+    refused = create_again("other")
+    assert refused.returncode == 1 and "does not have this password" in refused.stderr
+    logins.logged_in(admin.broker.kafka(), "chosen", "ann")
+    operator = admin.add_user("operator")
+    admin.allow("operator", "Alter")
+    admin.add_user("boss", "admin:*")
+    asked = operator.http.post("/admin/users",
+                               {"name": "boss", "password": "x", "if_not_exists": True})
+    assert asked.status == 200 and "password_matches" not in asked.json
+
+
+def test_a_password_user_is_not_told_about_a_key(admin: Admin,
+                                                 monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("ESK_PASSWORD", "chosen")
+    admin.http.post("/admin/users", {"name": "ann", "password": "chosen"})
+    for command in "topic describe pay", "topic create other", "key list":
+        refused = admin.broker.esk("--login", "ann", *command.split(), check=False)
+        assert refused.returncode == 1 and "403" in refused.stderr, refused.stderr
+        assert "the key" not in refused.stderr

@@ -5,6 +5,29 @@
 #include "broker/access/keys_private.h"
 #include "security/removed_users.h"
 
+/* A shared or taken name matches no ALLOW, and no super user except through "*". */
+static bool has_rights(const struct esk_acl_table *acls, const char *super_users,
+                       struct esk_slice name) {
+    return esk_acl_table_allows_user(acls, name) ||
+           (esk_super_users_have(super_users, name) &&
+            !esk_super_users_have(super_users, esk_slice("", 0)));
+}
+
+enum esk_err esk_namesakes_check_token(const struct esk_broker_shard *shard, struct esk_slice name,
+                                       struct esk_error *error) {
+    const struct esk_broker_options *options = &shard->broker->options;
+    struct esk_caller token = eski_caller_without_key(shard, ESK_PRINCIPAL_TOKEN, name);
+    const bool loses_rights = !options->has_user_prefix && !token.has_taken_name &&
+                              has_rights(token.acls, options->super_users, name);
+    esk_caller_release(&token);
+    return !loses_rights
+               ? ESK_OK
+               : esk_fail(error, ESK_ERR_CONFLICT,
+                          "ACLs or --super-users give rights to this name, which an OIDC user with "
+                          "the name would lose; choose another name, or take those rights with "
+                          "inherit_acls (--inherit-acls)");
+}
+
 enum esk_err esk_namesakes_check(const struct esk_catalogue *catalogue, const char *super_users,
                                  const struct esk_key_description *key, bool inherits_acls,
                                  struct esk_error *error) {
@@ -18,11 +41,8 @@ enum esk_err esk_namesakes_check(const struct esk_catalogue *catalogue, const ch
                               "something; remove them with `esk acl remove`, choose another name, "
                               "or ask for those rights with inherit_acls (--inherit-acls)");
     }
-    /* A shared name matches no ALLOW, and no super user except through "*". */
-    const bool has_rights = esk_acl_table_allows_user(acls, key->name) ||
-                            (esk_super_users_have(super_users, key->name) &&
-                             !esk_super_users_have(super_users, esk_slice("", 0)));
-    if (!has_rights || namesake->shares_name || namesake->about.owner == key->owner) {
+    if (!has_rights(acls, super_users, key->name) || namesake->shares_name ||
+        namesake->about.owner == key->owner) {
         return ESK_OK;
     }
     char id[ESK_KEY_ID_BYTES];

@@ -15,6 +15,10 @@ struct esk_catalogue;
 enum esk_err esk_namesakes_check(const struct esk_catalogue *catalogue, const char *super_users,
                                  const struct esk_key_description *key, bool inherits_acls,
                                  struct esk_error *error);
+/* Returns ESK_ERR_CONFLICT if a first key with this name would take the ALLOWs or the super user's
+ * rights from the OIDC tokens that have the name. Call it only if OIDC is configured. */
+enum esk_err esk_namesakes_check_token(const struct esk_broker_shard *shard, struct esk_slice name,
+                                       struct esk_error *error);
 
 #define ESK_ANY_SCRAM_HASH ESK_SCRAM_HASHES
 /* Returns the key whose verifier a login as `user` is checked against, or nullptr if no key has

@@ -3,11 +3,11 @@
 #include "esk/cli/cluster_key_file.h"
 #include "esk/cli/timestamp.h"
 #include "esk/commands/commands.h"
+#include "esk/commands/existing_key.h"
 #include "esk/output/listing.h"
 #include "esk/output/terminal.h"
 #include "security/cluster_key/rescue.h"
 
-#include <ctype.h>
 #include <stdlib.h>
 
 /* Writes an ACL rule given as ACTION:PREFIX, such as write:orders. */
@@ -39,24 +39,20 @@ static void write_rate(struct esk_json_writer *writer, const struct esk_argument
 }
 
 static int write_expiry(struct esk_json_writer *writer, const char *text) {
-    int64_t now_ms = esk_now_ms(), expires_ms = 0;
-    uint64_t duration_ms;
-    if (strcmp(text, "never") == 0) {
-        esk_json_write_key(writer, "expires_ms");
-        esk_json_write_null(writer);
-        return ESK_EXIT_DONE;
-    }
-    if (esk_number_read(text, ESK_TOOL_DURATION, &duration_ms) &&
-        isalpha((unsigned char)text[strlen(text) - 1]) && duration_ms <= INT64_MAX / 2) {
-        expires_ms = now_ms + (int64_t)duration_ms;
-    } else if (!esk_timestamp_read(text, now_ms, &expires_ms) || expires_ms <= now_ms) {
+    int64_t ms;
+    bool is_duration;
+    if (!esk_key_expiry_read(text, &ms, &is_duration)) {
         return esk_print_error(ESK_EXIT_USAGE,
                                "--expires '%s': expected a duration such as 90d, or a time in the "
                                "future such as 2030-12-24T08:00Z, or never",
                                text);
     }
     esk_json_write_key(writer, "expires_ms");
-    esk_json_write_int64(writer, expires_ms);
+    if (is_duration || ms != 0) {
+        esk_json_write_int64(writer, is_duration ? esk_now_ms() + ms : ms);
+    } else {
+        esk_json_write_null(writer);
+    }
     return ESK_EXIT_DONE;
 }
 
@@ -114,6 +110,13 @@ int esk_key_post(struct esk_session *session, const char *path, struct esk_slice
         esk_print_error(ESK_EXIT_DONE, "warning: %.*s", (int)warning.size,
                         (const char *)warning.data);
     }
+    const struct esk_json_value matches = esk_listing_find(&root, "password_matches");
+    if (matches.type == ESK_JSON_BOOL && !matches.boolean) {
+        return esk_print_error(ESK_EXIT_FAILED,
+                               "%s exists already, and was not changed; it does not have this "
+                               "password, which esk user password sets",
+                               session->arguments->arguments[0]);
+    }
     if (session->is_json) {
         return esk_session_print_answer(session);
     }
@@ -135,6 +138,9 @@ int esk_api_key_create(struct esk_session *session) {
     int code = write_body(session->arguments, &body);
     if (code == ESK_EXIT_DONE) {
         code = esk_key_post(session, "/admin/keys", esk_buffer_slice(&body));
+    }
+    if (code == ESK_EXIT_DONE && session->client.answer.status == 200) {
+        code = esk_existing_key_compare(session);
     }
     esk_buffer_fini(&body);
     return code;

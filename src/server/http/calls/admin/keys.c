@@ -2,6 +2,7 @@
 /* The routes that create, list and revoke API keys, and that describe the caller. */
 #include "server/http/calls/admin/keys_private.h"
 
+#include "broker/access/namesakes.h"
 #include "identity/user_groups.h"
 #include "observe/limits.h"
 #include "wire/http/target.h"
@@ -199,7 +200,8 @@ static void wipe(struct esk_request *request) {
     }
 }
 
-void eski_respond_existing(struct esk_request *request, uint64_t key_id) {
+void eski_respond_existing(struct esk_request *request, uint64_t key_id,
+                           const bool *password_matches) {
     char id[ESK_KEY_ID_BYTES];
     struct esk_key *key;
     esk_key_id_format(key_id, id);
@@ -214,6 +216,10 @@ void eski_respond_existing(struct esk_request *request, uint64_t key_id) {
     write_id(&writer, "key_id", key_id);
     esk_json_write_key(&writer, "name");
     esk_json_write_string(&writer, request->target);
+    if (password_matches != nullptr) {
+        esk_json_write_key(&writer, "password_matches");
+        esk_json_write_bool(&writer, *password_matches);
+    }
     eski_write_warning(&writer, request);
     esk_json_close_object(&writer);
     esk_respond(request, 200);
@@ -247,7 +253,7 @@ static void warn_of_namesake(struct esk_request *request, const struct esk_key_c
 static void created(struct esk_key_creation *creation, enum esk_err err) {
     struct esk_request *request = ESK_CONTAINER(creation, struct create_call, creation)->request;
     if (err == ESK_ERR_CONFLICT && creation->needs_new_name && creation->namesake_id != 0) {
-        eski_respond_existing(request, creation->namesake_id);
+        eski_respond_existing(request, creation->namesake_id, nullptr);
         return;
     }
     if (err) {
@@ -283,11 +289,23 @@ static void created(struct esk_key_creation *creation, enum esk_err err) {
     esk_respond(request, 201);
 }
 
+bool eski_admit_key_name(struct esk_request *request, bool inherits_acls) {
+    struct esk_error error;
+    if (inherits_acls || esk_request_options(request)->oidc == nullptr ||
+        esk_namesakes_check_token(request->broker, request->target, &error) == ESK_OK) {
+        return true;
+    }
+    esk_respond_error(request, error.code, &error);
+    return false;
+}
+
 void eski_key_create_run(struct esk_request *request) {
     struct create_call *call = esk_request_call(request, sizeof *call);
     request->target = call->creation.name;
     call->creation.done = created;
-    esk_broker_key_create(request->broker, &call->creation);
+    if (eski_admit_key_name(request, call->creation.inherits_acls)) {
+        esk_broker_key_create(request->broker, &call->creation);
+    }
 }
 
 /* --- Listing API keys --- */

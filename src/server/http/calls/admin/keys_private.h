@@ -9,8 +9,13 @@ void eski_write_quota(struct esk_json_writer *writer, const char *name, uint64_t
 /* Reads an optional boolean field, such as `if_not_exists`. */
 enum esk_err eski_read_key_flag(const struct esk_json_value *body, const char *name, bool *is_set,
                                 struct esk_error *error);
-/* Responds with 200 and the id of the key that has the name in request->target. */
-void eski_respond_existing(struct esk_request *request, uint64_t key_id);
+/* Responds with 200 and the id of the key that has the name in request->target.
+ * `password_matches` is nullptr unless a password was compared. */
+void eski_respond_existing(struct esk_request *request, uint64_t key_id,
+                           const bool *password_matches);
+/* Returns false, after responding, if a new key with the name in request->target would take that
+ * name's rights from an OIDC user. */
+bool eski_admit_key_name(struct esk_request *request, bool inherits_acls);
 /* Warns if HTTP Basic cannot carry the name of a new key or user. */
 void eski_warn_of_login_name(struct esk_request *request, struct esk_slice name);
 /* Writes the request's warning, if it has one, as the member `warning`. */

@@ -4,6 +4,7 @@
 #include "server/http/calls/admin/keys_private.h"
 
 #include "broker/access/key_edit.h"
+#include "broker/access/namesakes.h"
 #include "wire/http/target.h"
 
 #define PASSWORD_BYTES_MAX 1024
@@ -21,6 +22,9 @@ struct password_call {
     struct esk_slice password;
     bool accepts_existing, inherits_acls;
     struct esk_scram_verifier verifiers[ESK_SCRAM_HASHES];
+    /* With if_not_exists, the password is compared with that of the user who has the name. */
+    bool compares, is_password;
+    struct esk_scram_verifier existing[ESK_SCRAM_HASHES];
     struct esk_key_edit edit;
     struct esk_key_editing editing;
     struct esk_mail mail;
@@ -82,7 +86,8 @@ static void on_edited(struct esk_key_editing *editing, enum esk_err err) {
     const struct password_call *call = ESK_CONTAINER(editing, struct password_call, editing);
     struct esk_request *request = call->request;
     if (err == ESK_ERR_CONFLICT && call->accepts_existing && editing->existing_id != 0) {
-        eski_respond_existing(request, editing->existing_id);
+        eski_respond_existing(request, editing->existing_id,
+                              call->compares ? &call->is_password : nullptr);
         return;
     }
     if (err != ESK_OK || editing->edit->kind != ESK_KEY_CREATE_USER) {
@@ -109,6 +114,10 @@ static void hash_on_helper(struct esk_mail *mail) {
     struct password_call *call = ESK_CONTAINER(mail, struct password_call, mail);
     esk_scram_from_password(esk_request_options(call->request)->platform, call->password,
                             call->verifiers);
+    for (unsigned hash = 0; call->compares && hash < ESK_SCRAM_HASHES; hash++) {
+        call->is_password =
+            call->is_password || esk_scram_is_password(hash, &call->existing[hash], call->password);
+    }
     mail->run = on_hashed;
     esk_post(&esk_broker_shard_loop(call->request->broker)->executor, mail);
 }
@@ -126,8 +135,25 @@ static void store_password(struct esk_request *request, enum esk_key_edit_kind k
     esk_request_to_helper(request, ESK_WORK_ADMIN, &call->mail);
 }
 
+/* Only a caller who could set the password learns whether it matches. */
+static void note_existing_password(struct esk_request *request) {
+    struct password_call *call = esk_request_call(request, sizeof *call);
+    const struct esk_key *key =
+        esk_namesakes_find_login(request->broker, request->target, ESK_ANY_SCRAM_HASH);
+    call->compares = key != nullptr && (request->caller.admin || !key->admin);
+    if (call->compares) {
+        memcpy(call->existing, key->about.verifiers, sizeof call->existing);
+    }
+}
+
 void eski_user_create_run(struct esk_request *request) {
-    store_password(request, ESK_KEY_CREATE_USER);
+    const struct password_call *call = esk_request_call(request, sizeof *call);
+    if (call->accepts_existing) {
+        note_existing_password(request);
+    }
+    if (eski_admit_key_name(request, call->inherits_acls)) {
+        store_password(request, ESK_KEY_CREATE_USER);
+    }
 }
 
 void eski_password_put_run(struct esk_request *request) {
