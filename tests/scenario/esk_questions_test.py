@@ -41,10 +41,22 @@ def test_commands_that_remove_names_ask(esk: str) -> None:
     for command, question in {"topic delete a b": "Delete the topics a, b with all records?",
                               "key revoke k_1": "Revoke the key?",
                               "user delete ann": "Delete the user ann?",
+                              "acl remove --allow-principal User:ann --topic t":
+                                  "Remove the matching ACLs?",
+                              "mirror delete prod": "Delete the mirror prod?",
+                              "quota delete --user ann": "Delete the quotas?",
+                              "silence delete s": "Delete the silence s?",
                               "txn abort x": "Abort the transaction x?",
                               "producer forget p": "Forget the producer p?"}.items():
         code, screen = run_at_terminal(f"{esk} {command}", b"\n")
         assert code == 1 and f"{question} [y/N]" in screen and "nothing was changed" in screen
+
+
+@pytest.mark.parametrize("option", ["--yes", "--force"])
+def test_an_option_confirms_the_removal_of_acls(esk: str, option: str) -> None:
+    acl = "--allow-principal User:ann --topic t"
+    code, screen = run_at_terminal(f"{esk} acl add {acl} && {esk} acl remove {acl} {option}", b"")
+    assert code == 0 and "[y/N]" not in screen and "nothing was removed" not in screen
 
 
 def test_a_background_job_needs_yes(broker: Broker, esk: str) -> None:

@@ -3,6 +3,7 @@
  * what they mean in kafka-acls.sh. The broker validates operations, principals and hosts. */
 #include "esk/commands/commands.h"
 #include "esk/output/listing.h"
+#include "esk/output/terminal.h"
 #include "model/names.h"
 #include "wire/json/members.h"
 
@@ -307,6 +308,10 @@ static int change(struct esk_session *session, bool removes) {
     }
     if (!removes && check_names(session->arguments) != ESK_EXIT_DONE) {
         return ESK_EXIT_USAGE;
+    }
+    if (removes && !esk_arguments_given(session->arguments, "force") &&
+        esk_confirm(session, "Remove the matching ACLs?") != ESK_EXIT_DONE) {
+        return ESK_EXIT_FAILED;
     }
     struct esk_buffer body = {0};
     struct esk_json_value root;

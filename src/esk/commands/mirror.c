@@ -129,8 +129,8 @@ int esk_mirror_config(struct esk_session *session) {
 int esk_mirror_delete(struct esk_session *session) {
     const char *name = session->arguments->arguments[0];
     bool deletes_topics = esk_arguments_given(session->arguments, "delete-topics");
-    int code = deletes_topics ? esk_confirm(session, "Delete the mirror and its unpromoted topics?")
-                              : ESK_EXIT_DONE;
+    int code = esk_confirm_names(session, "Delete the mirror",
+                                 deletes_topics ? " and its unpromoted topics" : "");
     char *path = esk_path("/admin/mirrors/", name, deletes_topics ? "?delete_topics=true" : "");
     struct esk_json_value root, acl;
     code = code ? code : esk_session_call(session, "DELETE", path, esk_slice(nullptr, 0), &root);

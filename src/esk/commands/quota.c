@@ -2,6 +2,7 @@
 /* Implements `esk quota list`, `set` and `delete`. */
 #include "esk/commands/commands.h"
 #include "esk/output/listing.h"
+#include "esk/output/terminal.h"
 
 struct member {
     const char *option, *name;
@@ -68,6 +69,9 @@ static struct esk_slice try_to_list(struct esk_session *session) {
 int esk_quota_delete(struct esk_session *session) {
     if (require_either(session->arguments, parts)) {
         return ESK_EXIT_USAGE;
+    }
+    if (esk_confirm(session, "Delete the quotas?") != ESK_EXIT_DONE) {
+        return ESK_EXIT_FAILED;
     }
     struct esk_arena arena = {0};
     const struct esk_slice before = esk_arena_copy(&arena, try_to_list(session));

@@ -2,6 +2,7 @@
 /* Implements `esk silence list`, `set` and `delete`. */
 #include "esk/commands/commands.h"
 #include "esk/output/listing.h"
+#include "esk/output/terminal.h"
 
 #include <stdcountof.h>
 #include <stdlib.h>
@@ -40,5 +41,6 @@ int esk_silence_set(struct esk_session *session) {
 }
 
 int esk_silence_delete(struct esk_session *session) {
-    return esk_listing_delete_each(session, "/admin/silences/", "deleted");
+    const int code = esk_confirm_names(session, "Delete the silence", "");
+    return code ? code : esk_listing_delete_each(session, "/admin/silences/", "deleted");
 }
