@@ -46,6 +46,7 @@ for group in "$@"; do
         ;;
     test)
         wanted="$wanted libcmocka-dev curl procps util-linux gnutls-bin kcat openssl iproute2"
+        wanted="$wanted libatomic1" # pkg-config lists it for a static GnuTLS.
         ;;
     package)
         wanted="$wanted dpkg-dev patchelf git $image_tools"
