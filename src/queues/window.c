@@ -177,6 +177,7 @@ static bool continues_run(const struct esk_queue_run *before, const struct esk_q
     return before->end == run->first && before->holder == run->holder &&
            before->until_ms == run->until_ms && before->deliveries == run->deliveries &&
            before->former_holder == run->former_holder &&
+           before->is_postponed == run->is_postponed &&
            esk_slice_equal(before->reason, run->reason);
 }
 
@@ -303,6 +304,7 @@ struct esk_slice esk_queue_window_reason(const struct esk_queue_window *window, 
 static void acknowledge_run(struct esk_queue_run *run, enum esk_ack_type outcome,
                             const struct esk_queue_acquisition *acquisition) {
     run->former_holder = 0;
+    run->is_postponed = outcome == ESK_ACK_TYPE_POSTPONE;
     if (outcome == ESK_ACK_TYPE_RENEW) {
         const bool extends = acquisition->only_extends && run->holder != 0;
         run->holder = acquisition->holder; /* The gateway may have changed. */
@@ -337,6 +339,25 @@ bool eski_run_is_acknowledged(const struct esk_queue_run *run, uint64_t holder,
            (is_held_by(run, holder) || (outcome == ESK_ACK_TYPE_GAP && run->holder == 0));
 }
 
+void eski_window_pass_to(struct esk_queue_window *window, uint64_t end) {
+    struct esk_schedule_edit *schedule = &window->schedule;
+    const uint64_t first = window->next_offset;
+    end = ESK_MAX(end, first);
+    while (schedule->next.cancelled_count > 0) {
+        const uint64_t base = esk_chunk_base(end);
+        const uint64_t others = ~esk_schedule_edit_get(schedule, base).cancelled &
+                                esk_chunk_bits(base, end, UINT64_MAX);
+        if (others != 0) {
+            end = base + (uint64_t)__builtin_ctzll(others);
+            break;
+        }
+        end = base + ESK_CHUNK_OFFSETS;
+    }
+    window->is_changed |= end > first;
+    window->next_offset = end;
+    esk_schedule_edit_clear_cancelled(schedule, first, end);
+}
+
 uint64_t esk_queue_window_acknowledge(struct esk_queue_window *window,
                                       const struct esk_queue_acquisition *acquisition,
                                       struct esk_queue_range range) {
@@ -358,6 +379,7 @@ uint64_t esk_queue_window_acknowledge(struct esk_queue_window *window,
                     range.outcome == ESK_ACK_TYPE_ACCEPT ? (uint32_t)(run->end - run->first) : 0;
             }
             acknowledge_run(run, range.outcome, acquisition);
+            window->has_postponed |= run->is_postponed;
             count += run->end - run->first;
             window->is_changed = true;
         } else if (range.outcome == ESK_ACK_TYPE_UNSENT && run->deliveries != DONE &&
@@ -369,8 +391,7 @@ uint64_t esk_queue_window_acknowledge(struct esk_queue_window *window,
         }
     }
     if (is_absent && range.first <= window->next_offset && window->next_offset < range.end) {
-        window->next_offset = range.end;
-        window->is_changed = true;
+        eski_window_pass_to(window, range.end);
     }
     window->dead += range.outcome == ESK_ACK_TYPE_ARCHIVED ? count : 0;
     return count;
@@ -378,12 +399,15 @@ uint64_t esk_queue_window_acknowledge(struct esk_queue_window *window,
 
 void esk_queue_window_drop_removed(struct esk_queue_window *window, uint64_t holder, uint64_t first,
                                    uint64_t end) {
-    uint64_t next_offset = window->next_offset;
+    const uint64_t next_offset = window->next_offset;
+    const uint64_t cancelled_count = window->schedule.next.cancelled_count;
     uint64_t count = esk_queue_window_acknowledge(
         window, &(struct esk_queue_acquisition){.holder = holder},
         (struct esk_queue_range){first, end, .outcome = ESK_ACK_TYPE_GAP});
     count += esk_schedule_edit_drop(&window->schedule, end, next_offset);
-    window->removed += count + esk_offset_distance_estimate(next_offset, window->next_offset);
+    count += esk_offset_distance_estimate(next_offset, window->next_offset);
+    window->removed +=
+        count - ESK_MIN(count, cancelled_count - window->schedule.next.cancelled_count);
 }
 
 uint32_t esk_queue_window_find_failing(struct esk_queue_window *window, uint64_t *offset) {

@@ -12,7 +12,7 @@
  *                --> [delayed] --> available -+
  *
  * A delayed job goes from new or held into the schedule (schedule.h) without a delivery being
- * counted, and returns as available when it is due.
+ * counted, and returns as available when it is due. So does a postponed job, if there is room.
  *
  * In a group with a dead-letter topic, a record is archiving until its dead letter has committed.
  *
@@ -107,6 +107,7 @@ struct esk_queue_run {
     struct esk_slice reason;
     /* The holder whose lock has ended, or 0. It may still acknowledge the records. */
     uint64_t former_holder;
+    bool is_postponed; /* Since the window was decoded. */
 };
 
 static inline bool esk_queue_run_is_archiving(const struct esk_queue_run *run) {
@@ -141,6 +142,8 @@ struct esk_queue_limits {
     uint32_t delayed_max; /* The delayed records that do not count towards pending_max. */
     struct esk_queue_backoff backoff;
     bool has_dead_letters;
+    bool is_ordered;         /* Only the first unfinished job is delivered. See acquisition.c. */
+    int64_t wall_ms;         /* The time by which the jobs in a schedule become due. */
     uint64_t ended_gateways; /* A bit set. The locks that were taken through these have ended. */
 };
 
@@ -164,9 +167,10 @@ struct esk_queue_window {
     size_t decoded_count; /* The number of runs decoded so far. */
     struct esk_schedule_edit schedule;
     /* What has happened since the window was decoded: */
-    bool is_changed;
+    bool is_changed, is_restarted;
     uint32_t accepted_suspects; /* See acquisition.c. */
     bool has_failed_suspects;
+    bool has_postponed;
     uint64_t given_up; /* Records that reached the delivery limit. */
     uint64_t first_given_up;
     uint64_t dead;    /* Records that finished without success. */
@@ -192,11 +196,15 @@ struct esk_slice esk_queue_window_reason(const struct esk_queue_window *window, 
 void esk_queue_window_normalize(struct esk_queue_window *window,
                                 const struct esk_queue_limits *rules);
 
-/* Whose turn it is in a window with stubborn records. See acquisition.c. */
+/* Whose turn it is in a window with stubborn or postponed records. See acquisition.c. */
 struct esk_queue_turn {
     uint64_t retry_offset; /* The stubborn records below it have had their turn. */
     bool is_for_others;    /* The last acquisition was a lone stubborn record. */
+    bool is_for_new;       /* The last acquisition began with a job that had returned. */
+    uint8_t rounds_left;   /* The rounds that end before all jobs go by their offsets again. */
+    uint64_t round_first, round_end; /* These offsets have yet to get their turn in this round. */
 };
+void esk_queue_turn_note_postponement(struct esk_queue_turn *turn);
 
 /* The state of one worker's (lock holder's) acquisition of records, which may span the windows of
  * several partitions. */
@@ -231,27 +239,6 @@ bool esk_queue_window_holds(struct esk_queue_window *window, uint64_t holder, ui
 uint64_t esk_queue_window_acknowledge(struct esk_queue_window *window,
                                       const struct esk_queue_acquisition *acquisition,
                                       struct esk_queue_range range);
-
-/* Applies a range of ESK_ACK_TYPE_PARK to the holder's records, to records without a holder, and to
- * those from next_offset on. */
-void esk_queue_window_park(struct esk_queue_window *window, uint64_t holder,
-                           struct esk_queue_range range);
-
-/* The result of reading the offsets [first, end) of a partition. A search looks for new delayed
- * jobs, and a review checks parked ones. */
-struct esk_queue_scan {
-    uint64_t topic;
-    uint32_t partition;
-    bool is_review;
-    bool starts_topic; /* Reads nothing, but starts the group in a topic that it has awaited. */
-    uint64_t first, end;
-    uint64_t due_offset; /* Of the first record that is due, or else `end`. */
-    uint64_t log_start;
-    struct esk_queue_chunk *found; /* Ascending. The jobs that are not due are `parked`. */
-    size_t found_count;
-};
-void esk_queue_window_apply_scan(struct esk_queue_window *window,
-                                 const struct esk_queue_scan *scan);
 
 /* Returns the number of records that have reached ESK_QUEUE_FAILING_DELIVERIES and will be tried
  * again, and sets *offset to the first of them. */

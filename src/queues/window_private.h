@@ -18,3 +18,5 @@ void eski_window_insert_run(struct esk_queue_window *window, size_t at, struct e
 /* Returns whether an acknowledgement applies to the run. */
 bool eski_run_is_acknowledged(const struct esk_queue_run *run, uint64_t holder,
                               enum esk_ack_type outcome);
+/* Moves next_offset to `end`, if that is higher, and then past the cancelled jobs that follow. */
+void eski_window_pass_to(struct esk_queue_window *window, uint64_t end);

@@ -221,6 +221,11 @@ void esk_broker_group_configure(struct esk_broker_shard *shard,
     struct settings_job *job = esk_alloc_zeroed(1, sizeof(*job));
     job->configuration = configuration;
     job->refusal.code = check_dead_letters(shard, job, &job->refusal);
+    if (job->refusal.code == ESK_OK && configuration->is_named[ESK_GROUP_SHARE_ORDERED] &&
+        configuration->values[ESK_GROUP_SHARE_ORDERED].data != nullptr) {
+        job->refusal.code = esk_require_level(shard->broker, ESK_LEVEL_ORDERED_QUEUES,
+                                              "share.ordered", ESK_ERR_INVALID, &job->refusal);
+    }
     job->change =
         (struct esk_change){.decide = decide_settings, .done = settings_changed, .may_batch = true};
     esk_change_submit(shard, &job->change);

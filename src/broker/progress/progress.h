@@ -95,7 +95,9 @@ struct esk_group_seek {
     /* Outputs: */
     struct esk_commit_item *moves; /* Each has topic, partition, previous and offset set. */
     size_t move_count;
-    bool is_created;  /* The group did not exist. */
+    bool is_created; /* The group did not exist. */
+    /* A queue will deliver every job from the new offsets on. ESK_SEEK_MOVES does not set this. */
+    bool repeats_jobs;
     bool lacks_group; /* ESK_ERR_NOT_FOUND is about the group. */
     struct esk_arena arena;
     struct esk_error error;

@@ -90,6 +90,8 @@ static void on_bounds(struct esk_offset_queries *queries) {
             .previous = commit == nullptr ? ESK_NO_COMMIT : commit->offset,
             .offset = target_in(seek, found),
         };
+        seek->repeats_jobs |= job->description.view.kind == ESK_GROUP_SHARE &&
+                              target_in(seek, found) < found->high_watermark;
     }
     move(job);
 }

@@ -140,6 +140,8 @@ void eski_queue_call_here(struct esk_broker_shard *shard, struct esk_queue_call 
     struct eski_queue_op *queue_op = esk_alloc_zeroed(1, sizeof *queue_op);
     queue_op->op.request = &call->request;
     queue_op->op.run = eski_queue_enqueue;
+    queue_op->op.needs_read_barrier =
+        call->action == ESK_QUEUE_FIND_JOB || call->action == ESK_QUEUE_CANCEL_JOB;
     eski_coordinator_op_send(shard, &queue_op->op);
 }
 
@@ -151,7 +153,7 @@ static void on_op_done(struct esk_group_request *request, enum esk_err err) {
     esk_rpc_respond(&call->rpc, err);
 }
 
-static void serve_call(struct esk_rpc *rpc, struct esk_partition *) {
+void eski_queue_call_serve(struct esk_rpc *rpc, struct esk_partition *) {
     struct esk_queue_call *call = ESK_CONTAINER(rpc, struct esk_queue_call, rpc);
     eski_queue_gateway_mark(call);
     call->request.done = on_op_done;
@@ -236,6 +238,17 @@ static void serde_request(struct esk_serde *serde, struct esk_rpc *rpc) {
     }
 }
 
+/* These counts end a response, and only if one of them is not 0. */
+static void serde_cancelled(struct esk_serde *serde, struct esk_queue_call *call) {
+    bool is_sent = esk_serde_is_decoding(serde) && esk_reader_left(&serde->in) > 0;
+    for (size_t i = 0; i < call->item_count && !esk_serde_is_decoding(serde); i++) {
+        is_sent |= call->items[i].cancelled > 0;
+    }
+    for (size_t i = 0; i < call->item_count && is_sent; i++) {
+        ESK_SERDE(serde, call->items[i].cancelled);
+    }
+}
+
 static void serde_answer(struct esk_serde *serde, struct esk_rpc *rpc) {
     struct esk_queue_call *call = ESK_CONTAINER(rpc, struct esk_queue_call, rpc);
     ESK_SERDE(serde, call->acknowledged);
@@ -266,6 +279,9 @@ static void serde_answer(struct esk_serde *serde, struct esk_rpc *rpc) {
     if (call->kafka_defaults != 0) {
         ESK_SERDE(serde, call->has_old_defaults);
     }
+    if (call->action == ESK_QUEUE_DESCRIBE || call->action == ESK_QUEUE_COUNT) {
+        serde_cancelled(serde, call);
+    }
 }
 
 const struct esk_rpc_kind esk_queue_rpc = {
@@ -273,7 +289,7 @@ const struct esk_rpc_kind esk_queue_rpc = {
     .size = sizeof(struct esk_queue_call),
     .request = serde_request,
     .answer = serde_answer,
-    .serve = serve_call,
+    .serve = eski_queue_call_serve,
 };
 
 void esk_broker_queue_call(struct esk_broker_shard *shard, struct esk_queue_call *call) {

@@ -6,7 +6,7 @@
 
 #include "broker/groups/request.h"
 #include "broker/rpc/rpc.h"
-#include "queues/window.h"
+#include "queues/job.h"
 
 #define ESK_QUEUE_NO_OFFSET UINT64_MAX
 /* A flag in the lock_ms of a renewal that must not shorten a lock. A lock_ms of 0 implies it. */
@@ -39,6 +39,9 @@ enum esk_queue_action : uint8_t {
     ESK_QUEUE_LIST_ARCHIVING, /* Fills the only item from the next partition with such records. */
     ESK_QUEUE_ARCHIVE,        /* Finishes the archiving records in the item's ranges. */
     ESK_QUEUE_SCAN,           /* Applies `scans`. */
+    /* These have an RPC of their own (job.c), and concern job_offset in the only item. */
+    ESK_QUEUE_FIND_JOB,
+    ESK_QUEUE_CANCEL_JOB, /* Changes nothing if the job is running or finished. */
 };
 
 /* The settings for which a Kafka consumer relies on the default (rules.c). */
@@ -72,10 +75,13 @@ struct esk_queue_item {
     uint64_t start_offset;
     uint64_t next_offset;
     uint64_t pending; /* The unfinished records below next_offset. An acquire omits delayed jobs. */
+    uint64_t cancelled; /* The cancelled jobs from next_offset on. An acquire omits them too. */
     /* Outputs of ESK_QUEUE_COUNT. `delayed` includes jobs from next_offset on. */
     struct esk_queue_counts counts;
     uint64_t dead, removed;
 };
+
+struct esk_queue_scan;
 
 struct esk_queue_call {
     /* The caller sets `arena` and `done`, and reads the error's text from here. */
@@ -100,7 +106,9 @@ struct esk_queue_call {
     bool has_old_defaults; /* Output, if kafka_defaults is set: Kafka's own defaults were used. */
     const struct esk_queue_scan *scans; /* For ESK_QUEUE_SCAN. */
     size_t scan_count;
-    uint64_t acknowledged; /* Output: the number of records acknowledged. */
+    uint64_t job_offset;
+    struct esk_job_status job; /* Output: that job's status before the call. */
+    uint64_t acknowledged;     /* Output: the number of records acknowledged. */
     /* Outputs of ESK_QUEUE_COUNT, which are empty if there is no such topic or no error: */
     struct esk_slice dead_letter_topic, dead_letter_error;
 };
@@ -110,6 +118,7 @@ struct esk_queue_call {
 void esk_broker_queue_call(struct esk_broker_shard *shard, struct esk_queue_call *call);
 extern const struct esk_rpc_kind esk_queue_rpc;
 extern const struct esk_rpc_kind esk_delay_refusal_rpc;
+extern const struct esk_rpc_kind esk_job_rpc;
 
 struct esk_caller;
 struct esk_partition_signs;

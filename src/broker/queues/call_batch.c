@@ -13,6 +13,7 @@
 #include "groups/offsets/awaited_topics.h"
 #include "groups/offsets/notes.h"
 #include "groups/offsets/queue_rows.h"
+#include "observe/limits.h"
 #include "queues/index.h"
 
 #include <inttypes.h>
@@ -30,7 +31,7 @@ struct open_window {
     struct esk_committed row; /* Identifies the window's topic and partition. */
     struct esk_queue_window window;
     bool exists;
-    bool is_only_scanned; /* No call of this batch but a scan has named the window. */
+    bool is_only_scanned; /* No worker of this batch has named the window. */
 };
 
 struct call_batch {
@@ -46,7 +47,7 @@ struct call_batch {
     bool wakes_workers;          /* A changed window has available jobs, or was restarted. */
     struct esk_buffer totals;    /* The entry's rows of dead and removed records. */
     struct esk_buffer schedules; /* The entry's rows of delayed jobs. */
-    bool is_scanning;            /* The current call is ESK_QUEUE_SCAN. */
+    bool is_scanning;            /* The current call is a scan, or concerns one job. */
 };
 
 /* Returns the partition's window, decoding it on first use, or nullptr if the partition does not
@@ -87,7 +88,8 @@ static void restart_window(struct open_window *open, uint64_t offset) {
     const struct esk_queue_window counted = {
         .schedule = {.is_changed = has_schedule, .is_reset = has_schedule},
         .dead = open->window.dead,
-        .removed = open->window.removed};
+        .removed = open->window.removed,
+        .is_restarted = true};
     esk_queue_window_fini(&open->window);
     open->window = counted;
     open->exists = offset <= INT64_MAX;
@@ -151,6 +153,9 @@ static void note_changes(const struct call_batch *call_batch, const struct open_
     if (note == nullptr) {
         return;
     }
+    if (window->has_postponed) {
+        esk_queue_turn_note_postponement(&note->turn);
+    }
     note->has_delays =
         counts.delayed + window->schedule.next.parked_count + window->schedule.next.due_count > 0 ||
         (note->has_delays && esk_queue_counts_sum(counts) > 0);
@@ -181,6 +186,7 @@ static void add_delayed_jobs(const struct esk_queue_window *window, struct esk_q
         item->start_offset =
             ESK_MIN(item->start_offset, esk_queue_schedule_first(schedule->stored));
     }
+    item->cancelled = schedule->next.cancelled_count;
     item->counts.available += (uint32_t)schedule->next.due_count;
     item->counts.delayed += (uint32_t)schedule->next.parked_count;
     item->pending += schedule->next.due_count + schedule->next.parked_count -
@@ -274,7 +280,7 @@ static void apply_old_defaults(const struct call_batch *call_batch, struct esk_q
 
 /* Acquires records from one window, with what its note knows of the earlier acquisitions. */
 static void acquire_from(const struct call_batch *call_batch, struct open_window *open,
-                         const struct esk_queue_limits *rules, const struct esk_queue_item *item,
+                         const struct esk_queue_limits *rules, struct esk_queue_item *item,
                          struct esk_queue_acquisition *acquisition, struct esk_buffer *ranges) {
     struct esk_partition_note none = {0}, *note = note_of(call_batch, open);
     note = note != nullptr ? note : &none;
@@ -282,9 +288,13 @@ static void acquire_from(const struct call_batch *call_batch, struct open_window
                                          ? 0
                                          : note->accepted_suspects + open->window.accepted_suspects;
     acquisition->turn = note->turn;
-    esk_queue_window_acquire(&open->window, rules, item->log_start, item->log_end, acquisition,
-                             ranges);
+    const uint64_t end = eski_schedule_limit_end(call_batch->shard, &open->window, item->log_end);
+    esk_queue_window_acquire(&open->window, rules, item->log_start, end, acquisition, ranges);
     note->turn = acquisition->turn;
+    if (end < item->log_end && ranges->size == 0 && acquisition->records_left > 0) {
+        esk_limit_refuse(ESK_LIMIT_DELAYED_JOB_MEMORY);
+        item->err = ESK_ERR_UNAVAILABLE;
+    }
 }
 
 /* Acquires records for the call. When group memory is exhausted, in-flight records are still
@@ -540,15 +550,31 @@ static void apply_scans(struct call_batch *call_batch, const struct esk_queue_ca
         call_batch->work += 1 + scan->found_count;
         if (scan->starts_topic) {
             start_topic(call_batch, scan->topic);
-        } else if (open != nullptr && open->exists) {
-            esk_queue_window_apply_scan(&open->window, scan);
+        } else if (open != nullptr && open->exists &&
+                   !eski_scan_must_pause(call_batch->shard, open->window.schedule.stored, scan)) {
+            esk_queue_window_apply_scan(&open->window, &call_batch->rules, scan);
+            if (scan->ends_catching_up && call_batch->state != nullptr) {
+                note_of(call_batch, open)->has_caught_up = true;
+            }
         }
     }
 }
 
+static enum esk_err serve_job(struct call_batch *call_batch, struct esk_queue_call *call) {
+    struct open_window *open = open_item(call_batch, call->items);
+    if (open != nullptr && !open->exists && call->action == ESK_QUEUE_CANCEL_JOB &&
+        call_batch->state != nullptr &&
+        esk_consumer_group_reads(call_batch->state, open->row.topic)) {
+        open->is_only_scanned = false;
+        start_window(call_batch, open, call->items);
+    }
+    return eski_queue_serve_job(call_batch->shard, call_batch->state, &call_batch->rules,
+                                open != nullptr && open->exists ? &open->window : nullptr, call);
+}
+
 static enum esk_err serve_action(struct call_batch *call_batch, struct esk_queue_call *call) {
     call_batch->work += call->item_count;
-    call_batch->is_scanning = call->action == ESK_QUEUE_SCAN;
+    call_batch->is_scanning = call->action >= ESK_QUEUE_SCAN;
     switch (call->action) {
     case ESK_QUEUE_CREATE:
         return ESK_OK;
@@ -572,6 +598,9 @@ static enum esk_err serve_action(struct call_batch *call_batch, struct esk_queue
     case ESK_QUEUE_SCAN:
         apply_scans(call_batch, call);
         return ESK_OK;
+    case ESK_QUEUE_FIND_JOB:
+    case ESK_QUEUE_CANCEL_JOB:
+        return serve_job(call_batch, call);
     case ESK_QUEUE_MOVE:
     case ESK_QUEUE_FORGET:
         return move_windows(call_batch, call);
@@ -634,6 +663,8 @@ static void write_row(struct call_batch *call_batch, struct open_window *open,
                       struct esk_buffer *rows) {
     const int64_t now_ms = (int64_t)call_batch->rules.now_ms;
     esk_queue_window_normalize(&open->window, &call_batch->rules);
+    eski_schedule_prepare(call_batch->shard, call_batch->state, &call_batch->rules,
+                          open->exists ? note_of(call_batch, open) : nullptr, &open->window);
     if (open->window.is_changed) {
         encode_window(call_batch, open, rows);
     }

@@ -74,6 +74,15 @@ void eski_queue_enqueue(struct eski_coordinator_op *op);
 /* Serves a call in this shard's coordinator, and never forwards it to a later one (call.c). The
  * caller sets request.done. */
 void eski_queue_call_here(struct esk_broker_shard *shard, struct esk_queue_call *call);
+/* Implements `serve` for an RPC whose struct begins with a struct esk_queue_call. */
+void eski_queue_call_serve(struct esk_rpc *rpc, struct esk_partition *partition);
+
+/* Finds or cancels the call's job in its window, which is nullptr if the group has not started in
+ * the partition (job.c). `state` may be nullptr. */
+enum esk_err eski_queue_serve_job(const struct esk_broker_shard *shard,
+                                  const struct esk_consumer_group_state *state,
+                                  const struct esk_queue_limits *rules,
+                                  struct esk_queue_window *window, struct esk_queue_call *call);
 
 struct esk_queue_take;
 /* Gives a take the defaults of a group without has_safe_defaults (rules.c). */

@@ -7,6 +7,7 @@
  * defaults it relies on. */
 #include "broker/queues/queue_private.h"
 
+#include "broker/core/delays.h"
 #include "broker/groups/settings.h"
 #include "broker/queues/take.h"
 
@@ -42,8 +43,14 @@ struct esk_queue_limits eski_queue_rules(const struct esk_broker_shard *shard,
                         setting_of(shard, group, ESK_GROUP_SHARE_RETRY_BACKOFF_FACTOR),
                     .max_ms = setting_of(shard, group, ESK_GROUP_SHARE_RETRY_BACKOFF_MAX_MS)},
         .has_dead_letters = esk_broker_dead_letter_topic(shard, group).size > 0,
+        .is_ordered = setting_of(shard, group, ESK_GROUP_SHARE_ORDERED) != 0,
+        .wall_ms = esk_delays_now_ms(shard),
         .ended_gateways = eski_queue_gateways_ended(shard),
     };
+    if (rules.is_ordered) {
+        rules.pending_max = 1;
+        rules.delayed_max = 0;
+    }
     if (rules.has_dead_letters || is_chosen(shard, group, ESK_GROUP_SHARE_DELIVERY_COUNT_LIMIT)) {
         return rules;
     }

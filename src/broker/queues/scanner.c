@@ -12,6 +12,10 @@
 #define READ_BYTES_MAX (1u << 20)
 #define READ_RECORDS_MAX 8192
 #define RUN_NS (50 * ESK_NS_PER_MS) /* After this time, the findings are handed over. */
+/* So are those of a search with this many chunks, which bounds how far it can pass a limit. */
+#define FOUND_CHUNKS_MAX 256
+/* A review keeps the jobs' times if it has read this much for each chunk. */
+#define COSTLY_CHUNK_BYTES 16384
 
 static struct esk_queue_scan *current_scan(const struct eski_scanner *scanner) {
     return (struct esk_queue_scan *)(void *)scanner->scans.data + scanner->next;
@@ -43,12 +47,17 @@ static enum esk_err examine_records(struct eski_scanner *scanner) {
     enum esk_err err;
     bool has_record;
     scan->log_start = scanner->consume.start_offset;
+    scanner->read_bytes += ESK_MAX(scanner->consume.stored_bytes, scanner->consume.inflated_bytes);
     esk_consume_walk_begin(&walk, &scanner->consume);
     while ((err = esk_consume_walk_next(&walk, &has_record, &scanner->consume.error)) == ESK_OK &&
            has_record && walk.record_offset < scan->end) {
         const int64_t due_ms = esk_record_deliver_at_ms(walk.record);
         if (due_ms > now_ms) {
             add_found(&scanner->found, walk.record_offset, due_ms);
+            if (scanner->keeps_times) {
+                const struct esk_job_time time = {walk.record_offset, due_ms};
+                esk_buffer_append(&scanner->times, &time, sizeof time);
+            }
         } else {
             scan->due_offset = ESK_MIN(scan->due_offset, walk.record_offset);
         }
@@ -64,6 +73,7 @@ static void end_scan(struct eski_scanner *scanner) {
     if (scanner->cursor < scan->end) {
         scanner->is_cut_short |= scanner->cursor > scan->first;
         scanner->has_failed |= scanner->cursor == scan->first;
+        scan->ends_catching_up = false;
     }
     scan->end = scanner->cursor;
     scan->due_offset = ESK_MIN(scan->due_offset, scan->end);
@@ -72,6 +82,13 @@ static void end_scan(struct eski_scanner *scanner) {
         scan->found = memcpy(esk_arena_alloc(&scanner->arena, scanner->found.size),
                              scanner->found.data, scanner->found.size);
     }
+    const uint64_t chunk_count = (scan->end - scan->first) / ESK_CHUNK_OFFSETS + 1;
+    if (scanner->times.size > 0 && scanner->read_bytes / chunk_count >= COSTLY_CHUNK_BYTES) {
+        scan->time_count = scanner->times.size / sizeof *scan->times;
+        scan->times = memcpy(esk_arena_alloc(&scanner->arena, scanner->times.size),
+                             scanner->times.data, scanner->times.size);
+    }
+    esk_buffer_fini(&scanner->times);
     esk_buffer_fini(&scanner->found);
     scanner->next++;
 }
@@ -107,9 +124,11 @@ static void on_read(struct esk_consume *consume, enum esk_err err) {
     struct eski_scanner *scanner = ESK_CONTAINER(consume, struct eski_scanner, consume);
     const struct esk_queue_scan *scan = current_scan(scanner);
     const uint64_t before = scanner->cursor;
-    const bool goes_on = err == ESK_OK && consume->topic_id == scan->topic &&
-                         examine_records(scanner) == ESK_OK && scanner->cursor > before &&
-                         scanner->cursor < scan->end && (scan->is_review || has_time(scanner));
+    const bool goes_on =
+        err == ESK_OK && consume->topic_id == scan->topic && examine_records(scanner) == ESK_OK &&
+        scanner->cursor > before && scanner->cursor < scan->end &&
+        (scan->is_review ||
+         (has_time(scanner) && scanner->found.size / sizeof *scan->found < FOUND_CHUNKS_MAX));
     esk_consume_fini(consume);
     if (!goes_on || !read_on(scanner)) {
         end_scan(scanner);
@@ -121,9 +140,10 @@ static void begin_scans(struct eski_scanner *scanner) {
     while (scanner->next < scanner->scans.size / sizeof(struct esk_queue_scan) &&
            has_time(scanner)) {
         struct esk_queue_scan *scan = current_scan(scanner);
-        scanner->cursor = scan->first;
+        scanner->cursor = scan->needs_no_read ? scan->end : scan->first;
+        scanner->read_bytes = 0;
         scan->due_offset = scan->end;
-        if (scan->first < scan->end && read_on(scanner)) {
+        if (scanner->cursor < scan->end && read_on(scanner)) {
             return;
         }
         end_scan(scanner);

@@ -11,6 +11,7 @@
 #include "broker/offsets/queries.h"
 #include "broker/queues/queue_private.h"
 #include "groups/offsets/awaited_topics.h"
+#include "groups/offsets/notes.h"
 
 #include <stdlib.h>
 
@@ -165,22 +166,36 @@ static const struct esk_consumer_group_state *begin_round(struct scan_loop *scan
 
 /* --- Planning reviews --- */
 
+/* Returns the review of one chunk, which reads the parked jobs whose times the schedule lacks. */
+static struct esk_queue_scan review_of(const struct esk_stored_schedule *stored,
+                                       const struct esk_queue_chunk *chunk) {
+    const uint64_t untimed =
+        chunk->parked & ~esk_queue_schedule_timed(&stored->schedule, chunk->base);
+    const uint64_t bits = untimed != 0 ? untimed : chunk->parked;
+    return (struct esk_queue_scan){stored->topic,
+                                   stored->partition,
+                                   .is_review = true,
+                                   .first = chunk->base + (uint64_t)__builtin_ctzll(bits),
+                                   .end = chunk->base + ESK_CHUNK_OFFSETS -
+                                          (uint64_t)__builtin_clzll(bits),
+                                   .needs_no_read = untimed == 0};
+}
+
 static void plan_reviews(struct scan_loop *scan_loop, struct esk_stored_schedule *stored,
                          int64_t now_ms) {
-    struct esk_buffer chunks = {0};
-    struct esk_queue_scan scan = {stored->topic, stored->partition, .is_review = true};
+    struct esk_buffer chunks = {0}, *scans = &scan_loop->scanner.scans;
     esk_queue_schedule_list_reviews(&stored->schedule, now_ms, REVIEWED_CHUNKS_MAX, &chunks);
-    const size_t count = chunks.size / sizeof(struct esk_queue_chunk);
-    for (size_t i = 0; i < count; i++) {
-        const struct esk_queue_chunk *chunk = (struct esk_queue_chunk *)(void *)chunks.data + i;
-        if (scan.end == 0) {
-            scan.first = chunk->base + (uint64_t)__builtin_ctzll(chunk->parked);
-        }
-        scan.end = chunk->base + ESK_CHUNK_OFFSETS - (uint64_t)__builtin_clzll(chunk->parked);
-        if (i + 1 == count || chunk[1].base != chunk->base + ESK_CHUNK_OFFSETS ||
-            scan.end - scan.first >= REVIEWED_OFFSETS_MAX) {
-            esk_buffer_append(&scan_loop->scanner.scans, &scan, sizeof scan);
-            scan.end = 0;
+    const struct esk_queue_chunk *all = (const void *)chunks.data;
+    for (size_t i = 0; i < chunks.size / sizeof *all; i++) {
+        const struct esk_queue_scan scan = review_of(stored, &all[i]);
+        struct esk_queue_scan *last =
+            i > 0 ? (void *)(scans->data + scans->size - sizeof scan) : nullptr;
+        if (last != nullptr && all[i].base == all[i - 1].base + ESK_CHUNK_OFFSETS &&
+            last->needs_no_read == scan.needs_no_read &&
+            last->end - last->first < REVIEWED_OFFSETS_MAX) {
+            last->end = scan.end;
+        } else {
+            esk_buffer_append(scans, &scan, sizeof scan);
         }
     }
     scan_loop->is_behind |= stored->schedule.review_index > 0;
@@ -198,6 +213,8 @@ static void begin_review(struct esk_timer *timer) {
         plan_reviews(scan_loop, &state->schedules.items[i], now_ms);
     }
     scan_loop->scanner.shows_uncommitted = true; /* Whatever was parked must be found again. */
+    scan_loop->scanner.keeps_times = scan_loop->scanner.scans.size > 0 &&
+                                     eski_schedules_may_keep_times(scan_loop->scanner.shard);
     scan_on(scan_loop);
 }
 
@@ -227,7 +244,8 @@ static void plan_search(struct scheduler *scheduler, const struct esk_consumer_g
     const struct esk_committed *commit = esk_commits_find(&state->commits, topic, ends->partition);
     const struct esk_stored_schedule *stored =
         esk_stored_schedules_find(&state->schedules, topic, ends->partition);
-    struct esk_queue_scan scan = {topic, ends->partition, .log_start = ends->start_offset};
+    struct esk_queue_scan scan = {topic, ends->partition, .log_start = ends->start_offset,
+                                  .ends_catching_up = true};
     scan.end = ESK_MIN(ends->offset,
                        scanner->shows_uncommitted ? ends->high_watermark : ends->stable_offset);
     if (ends->err != ESK_OK || commit == nullptr) {
@@ -236,10 +254,20 @@ static void plan_search(struct scheduler *scheduler, const struct esk_consumer_g
     scan.first = commit->offset < scan.end ? search_start(scheduler, state, topic, ends->partition)
                                            : scan.end;
     scan.first = ESK_MIN(ESK_MAX(scan.first, scan.log_start), scan.end);
-    /* A scan of no offsets still drops the jobs that a trim has removed. */
+    const struct esk_queue_schedule *schedule = stored != nullptr ? &stored->schedule : nullptr;
+    if (eski_scan_must_pause(scheduler->shard, schedule, &scan)) {
+        scan.end = scan.first;
+        scan.ends_catching_up = false;
+    }
+    /* A scan of no offsets still drops the jobs that a trim has removed, or ends the catching up.
+     */
     if (scan.first < scan.end ||
-        (stored != nullptr && esk_queue_schedule_first(&stored->schedule) < scan.log_start)) {
+        (schedule != nullptr && (esk_queue_schedule_first(schedule) < scan.log_start ||
+                                 (schedule->is_catching_up && scan.ends_catching_up)))) {
         esk_buffer_append(&scanner->scans, &scan, sizeof scan);
+    } else if (scan.ends_catching_up) {
+        esk_partition_note_obtain((struct esk_consumer_group_state *)state, topic, ends->partition)
+            ->has_caught_up = true;
     }
 }
 

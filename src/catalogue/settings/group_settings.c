@@ -99,6 +99,8 @@ const struct esk_group_setting_row esk_group_setting_rows[ESK_GROUP_SETTING_COUN
     [ESK_GROUP_SHARE_RETRY_BACKOFF_MAX_MS] = {"share.retry.backoff.max.ms", ESK_GROUP_SETTING_INT,
                                               "3600000", 1, WEEK_MS,
                                               "The longest delay after a failed delivery."},
+    [ESK_GROUP_SHARE_ORDERED] = {"share.ordered", ESK_GROUP_SETTING_FLAG, "false", 0, 0,
+                                 "Whether a partition has only one unfinished job at a time."},
 };
 
 enum esk_group_setting_id esk_group_setting_find(struct esk_slice name) {

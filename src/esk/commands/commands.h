@@ -28,6 +28,8 @@ esk_command_function esk_queue_describe;
 esk_command_function esk_queue_config;
 esk_command_function esk_queue_take;
 esk_command_function esk_queue_ack;
+esk_command_function esk_queue_job;
+esk_command_function esk_queue_cancel;
 esk_command_function esk_queue_redrive;
 esk_command_function esk_cluster_key;
 esk_command_function esk_cluster_nodes;

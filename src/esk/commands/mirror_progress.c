@@ -385,7 +385,9 @@ int esk_mirror_promote(struct esk_session *session) {
 int esk_mirror_failover(struct esk_session *session) {
     const char *action =
         esk_arguments_given(session->arguments, "no-gap") ? "/failover?no_gap=true" : "/failover";
-    int code = esk_confirm(session, "Records that are not copied yet will be missing here. "
-                                    "Make the topics writable as they are?");
+    int code =
+        esk_confirm(session, "Records that are not copied yet will be missing here, and queues may "
+                             "run finished or cancelled jobs. "
+                             "Make the topics writable as they are?");
     return code ? code : switch_topics(session, action, "");
 }

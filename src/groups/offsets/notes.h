@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a group's coordinator has observed in each of the group's partitions. Notes are neither
- * replicated nor stored, and nothing but reports, rates and the choice of batches depends on them.
- * They belong to the offset partition's event loop. */
+ * replicated nor stored, and nothing but reports, rates, limits and the choice of batches depends
+ * on them. They belong to the offset partition's event loop. */
 #pragma once
 
 #include "groups/offsets/offsets.h"
@@ -25,6 +25,7 @@ struct esk_partition_note {
     /* See struct esk_queue_acquisition. */
     uint32_t accepted_suspects;
     struct esk_queue_turn turn;
+    bool has_caught_up; /* A search for delayed jobs has reached the log's end since a seek. */
     /* Delayed jobs have been seen since the share group last had no unfinished job. */
     bool has_delays;
     /* Workers have yet to take due_count of the jobs that were available at counted_ms. Those that

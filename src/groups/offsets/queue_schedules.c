@@ -8,7 +8,9 @@
 
 #include <stdlib.h>
 
-#define SNAPSHOT_CHUNKS_MAX 32768 /* The most in one payload, which then has about 1 MiB. */
+#define SNAPSHOT_PAYLOAD_BYTES (1u << 20)
+/* The flags in a row's time field. */
+enum { ROW_RESETS = 1, ROW_IS_CATCHING_UP = 2 };
 
 void esk_stored_schedules_fini(struct esk_stored_schedules *schedules) {
     for (size_t i = 0; i < schedules->count; i++) {
@@ -21,7 +23,7 @@ void esk_stored_schedules_fini(struct esk_stored_schedules *schedules) {
 size_t esk_stored_schedules_bytes(const struct esk_stored_schedules *schedules) {
     size_t bytes = schedules->count * sizeof *schedules->items;
     for (size_t i = 0; i < schedules->count; i++) {
-        bytes += schedules->items[i].schedule.capacity * sizeof(struct esk_queue_chunk);
+        bytes += esk_queue_schedule_bytes(&schedules->items[i].schedule);
     }
     return bytes;
 }
@@ -86,20 +88,22 @@ uint64_t esk_stored_schedules_move(struct esk_stored_schedules *schedules, uint6
 
 /* --- Rows --- */
 
-static void encode_row(struct esk_committed row, const struct esk_queue_chunk *chunks, size_t count,
-                       struct esk_buffer *out) {
-    struct esk_buffer bytes = {0};
-    esk_queue_chunks_encode(chunks, count, &bytes);
-    row.metadata = esk_buffer_slice(&bytes);
-    esk_queue_row_encode(&row, out);
-    esk_buffer_fini(&bytes);
+static struct esk_committed row_of(uint64_t topic, uint32_t partition,
+                                   const struct esk_queue_schedule *schedule,
+                                   const struct esk_buffer *chunks) {
+    return (struct esk_committed){topic, partition, .offset = schedule->scanned_offset,
+                                  .time_ms = schedule->is_catching_up ? ROW_IS_CATCHING_UP : 0,
+                                  .metadata = esk_buffer_slice(chunks)};
 }
 
 void esk_schedule_row_encode(uint64_t topic, uint32_t partition,
                              const struct esk_schedule_edit *edit, struct esk_buffer *out) {
-    encode_row((struct esk_committed){topic, partition, .offset = edit->next.scanned_offset,
-                                      .time_ms = edit->is_reset},
-               edit->next.chunks, edit->next.count, out);
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer chunks = {0};
+    const bool skips_empty = false;
+    esk_queue_schedule_encode(&edit->next, skips_empty, SIZE_MAX, &(size_t){0}, &chunks);
+    struct esk_committed row = row_of(topic, partition, &edit->next, &chunks);
+    row.time_ms |= edit->is_reset ? ROW_RESETS : 0;
+    esk_queue_row_encode(&row, out);
 }
 
 enum esk_err esk_schedule_rows_decode(struct esk_slice bytes, struct esk_buffer *rows,
@@ -141,10 +145,11 @@ void esk_schedule_rows_apply(struct esk_consumer_group_state *group,
             &group->commits
                  .items[esk_commits_position(&group->commits, row->topic, row->partition)];
         struct esk_stored_schedule *item = obtain_schedule(&group->schedules, commit);
-        if (row->time_ms != 0) {
+        if (row->time_ms & ROW_RESETS) {
             esk_queue_schedule_fini(&item->schedule);
         }
         item->schedule.scanned_offset = row->offset;
+        item->schedule.is_catching_up = (row->time_ms & ROW_IS_CATCHING_UP) != 0;
         (void)esk_queue_schedule_apply(&item->schedule, row->metadata); /* It is validated. */
         commit->offset = esk_stored_schedules_move(&group->schedules, row->topic, row->partition,
                                                    item->window_start);
@@ -171,28 +176,21 @@ static void emit_and_release(struct esk_block *block,
 /* Empty chunks are left out, so that equal states give equal bytes. */
 static void emit_schedule(struct esk_slice group, const struct esk_stored_schedule *item,
                           void (*emit)(void *context, struct esk_slice payload), void *context) {
-    const struct esk_queue_schedule *schedule = &item->schedule;
     const struct esk_slice none = esk_slice("", 0);
-    struct esk_queue_chunk *part =
-        esk_alloc((ESK_MIN(schedule->count, (size_t)SNAPSHOT_CHUNKS_MAX) + 1) * sizeof *part);
-    struct esk_buffer row = {0};
-    for (size_t at = 0, count; row.size == 0 || at < schedule->count;) {
-        for (count = 0; at < schedule->count && count < SNAPSHOT_CHUNKS_MAX; at++) {
-            part[count] = schedule->chunks[at];
-            count += (part[count].parked | part[count].due) != 0;
-        }
-        if (row.size > 0 && count == 0) {
-            break;
-        }
-        row.size = 0;
-        encode_row((struct esk_committed){item->topic, item->partition,
-                                          .offset = schedule->scanned_offset},
-                   part, count, &row);
-        emit_and_release(esk_queue_schedules_payload(group, none, none, esk_buffer_slice(&row)),
+    const bool skips_empty = true;
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer chunks = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer bytes = {0};
+    size_t at = 0;
+    do {
+        chunks.size = bytes.size = 0;
+        esk_queue_schedule_encode(&item->schedule, skips_empty, SNAPSHOT_PAYLOAD_BYTES, &at,
+                                  &chunks);
+        const struct esk_committed row =
+            row_of(item->topic, item->partition, &item->schedule, &chunks);
+        esk_queue_row_encode(&row, &bytes);
+        emit_and_release(esk_queue_schedules_payload(group, none, none, esk_buffer_slice(&bytes)),
                          emit, context);
-    }
-    esk_buffer_fini(&row);
-    free(part);
+    } while (at < item->schedule.count);
 }
 
 void esk_stored_schedules_snapshot(const struct esk_consumer_group_state *group,

@@ -7,6 +7,7 @@
 #include "broker/groups/membership.h"
 #include "broker/groups/settings.h"
 #include "broker/progress/progress.h"
+#include "broker/queues/job.h"
 #include "broker/queues/redrive_backlog.h"
 #include "broker/queues/take.h"
 #include "broker/report/groups/review.h"
@@ -142,6 +143,13 @@ static inline void queue_call_done(void *context, enum esk_err err) {
 }
 void esk_broker_queue_call(struct esk_broker_shard *shard, struct esk_queue_call *call) {
     answer_later(shard, &call->rpc, ESK_OK, queue_call_done);
+}
+static inline void job_done(void *context, enum esk_err err) {
+    struct esk_group_request *request = context;
+    request->done(request, err);
+}
+void esk_broker_job(struct esk_broker_shard *shard, struct esk_job_request *request) {
+    answer_later(shard, &request->request, ESK_OK, job_done);
 }
 
 static inline void reset_done(void *context, enum esk_err err) {

@@ -46,6 +46,7 @@ static response_partition fill_window(const struct esk_queue_item *item,
     } else if (item->start_offset != ESK_QUEUE_NO_OFFSET) {
         uint64_t next = ESK_MAX(item->next_offset, end->start_offset);
         uint64_t unread = esk_offset_distance(&end->gaps, next, end->high_watermark);
+        unread -= ESK_MIN(unread, item->cancelled);
         reported.start_offset = (int64_t)item->start_offset;
         reported.leader_epoch = end->err == ESK_OK ? end->leader_epoch : -1;
         reported.lag = end->err == ESK_OK ? (int64_t)(unread + item->pending) : -1;

@@ -170,12 +170,9 @@ void eski_group_edits_submit(struct eski_topic_series *series, bool resets_other
     struct esk_consumer_group_configuration *configuration =
         &series->item->group_edits->configuration;
     for (size_t id = 0; id < ESK_GROUP_SETTING_COUNT; id++) {
-        /* A tool for Kafka does not know Esker's retry delays, without which a job uses up its
-         * deliveries at once. */
-        bool is_eskers_own = id == ESK_GROUP_SHARE_RETRY_BACKOFF_MS ||
-                             id == ESK_GROUP_SHARE_RETRY_BACKOFF_FACTOR ||
-                             id == ESK_GROUP_SHARE_RETRY_BACKOFF_MAX_MS;
-        configuration->is_named[id] |= resets_others && !is_eskers_own;
+        /* A tool for Kafka does not know Esker's own settings, such as the retry delays, without
+         * which a job uses up its deliveries at once. */
+        configuration->is_named[id] |= resets_others && id < ESK_GROUP_KAFKA_SETTING_COUNT;
     }
     esk_broker_group_configure(series->call->broker, configuration);
 }

@@ -27,8 +27,8 @@ static void count_row(const struct describe_call *call, size_t index, uint64_t *
     uint64_t next = ESK_MAX(item->next_offset, row->start_offset);
     const uint64_t undelivered = esk_offset_distance(&row->gaps, next, row->high_watermark);
     const uint64_t delayed_ahead = esk_queue_counts_sum(item->counts) - item->pending;
-    const uint64_t waiting =
-        item->counts.available + undelivered - ESK_MIN(undelivered, delayed_ahead);
+    const uint64_t waiting = item->counts.available + undelivered -
+                             ESK_MIN(undelivered, delayed_ahead + item->cancelled);
     counts[WAITING] += ESK_MIN(waiting, (uint64_t)ESK_MAX(row->lag.records, 0)); /* No markers. */
     counts[IN_FLIGHT] += item->counts.held;
     counts[DELAYED] += item->counts.delayed;

@@ -253,6 +253,10 @@ static void moved(struct esk_group_seek *seek, enum esk_err err) {
         for (size_t i = 0; i < seek->move_count; i++) {
             eski_note_unconfirmed(request, seek->moves[i].topic, seek->moves[i].partition);
         }
+        if (seek->repeats_jobs) {
+            esk_request_warn(request, "the seek makes the queue deliver every job from the new "
+                                      "offsets on, even a finished or cancelled one");
+        }
         esk_respond_fill(request, fill_moves);
     }
 }
