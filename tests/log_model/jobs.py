@@ -54,10 +54,12 @@ class Job:
     latest_ms: int = 0
     was_due: bool = False
     offset: int | None = None
-    # "pending", "aborted", "accepted", "rejected" or "dead". An "unsure" job may be pending.
+    # "pending", "aborted", "accepted", "rejected", "cancelled" or "dead". An "unsure" job may be
+    # pending.
     state: str = "unsure"
     may_be_rejected: bool = False
     attempts: int = 0
+    was_delivered: bool = False
     lease: object = None  # That of its last delivery, until its worker has responded.
     resumes_ms: float = 0  # The end of a delay that a worker has given, by Clocks.elapsed_ms.
     is_resting: bool = False  # It may wait for a long delay or back-off, which a downtime ends.
@@ -71,6 +73,8 @@ class Queue:
         self.paths = paths
         self.jobs = {}
         self.lost_takes = 0  # Each may have cost any job an attempt.
+        self.is_ordered = False
+        self.may_have_lost_lease = False  # It lasts until a downtime.
 
     def add(self, partition, **fields):
         name = f"job-{len(self.jobs)}"
@@ -95,11 +99,49 @@ class Queue:
     def note_downtime(self, ends_rests):
         self.clocks.downtimes += 1
         self.clocks.former.clear()
+        self.may_have_lost_lease &= not ends_rests
         for job in self.jobs.values():
             job.is_resting &= not ends_rests
 
     def attempts_max(self, job):
         return job.attempts + self.lost_takes - job.lost_takes
+
+    def is_unfinished(self, job):
+        """Returns False if the job may be finished."""
+        return job.state == "pending" and not (self.limit and self.attempts_max(job) >= self.limit)
+
+    def check_order(self, job, offset):
+        for other in self.jobs.values():
+            if other is not job and other.partition == job.partition and self.is_unfinished(other):
+                is_earlier = other.offset is not None and other.offset < offset
+                assert not other.was_delivered, f"{job} came before {other} had finished"
+                assert other.earliest_ms or not is_earlier, f"{job} has overtaken {other}"
+        self.paths["ordered_retries"] += job.was_delivered
+
+    def check_status(self, job, status):
+        self.note_due_jobs([job])
+        if job.state not in ("pending", "unsure"):
+            assert status["state"] == "finished", f"{job} is {status}"
+        elif self.is_unfinished(job):
+            assert status["state"] != "finished", f"{job} is {status}"
+            assert status["attempts"] <= self.attempts_max(job), f"{job} is {status}"
+            if not job.was_due:
+                assert job.earliest_ms - SLACK_MS <= (status["next_attempt_ms"] or 0) <= (
+                    job.latest_ms + SLACK_MS), f"{job} is {status}"
+        self.paths[f"found_{status['state']}"] += 1
+
+    def note_cancellation(self, job, status):
+        """`status` is that of the HTTP response, or None if the outcome is unknown."""
+        self.note_due_jobs([job])
+        is_running = job.lease and job.lease.is_exclusive()
+        if status == 200:
+            assert job.state in ("pending", "unsure") and not is_running, f"{job} was cancelled"
+            job.state = "cancelled"
+            self.paths["cancellations"] += 1
+        elif status == 409:
+            assert job.was_due or not self.is_unfinished(job), f"{job} could not be cancelled"
+        elif job.state == "pending" and not is_running:
+            job.state = "unsure"
 
     def deliver(self, value, offset, count, lease):
         job = self.find(value)
@@ -109,7 +151,10 @@ class Queue:
         assert job.was_due, f"{job} came early, at {self.clocks.highest_ms()}"
         assert job.resumes_ms <= self.clocks.elapsed_ms() + SLACK_MS, f"{job} came back early"
         assert not (job.lease and job.lease.is_exclusive()), f"two workers hold {job}"
+        if self.is_ordered:
+            self.check_order(job, offset)
         job.attempts += 1
+        job.was_delivered = True
         assert count <= self.attempts_max(job), f"{job} has the delivery count {count}"
         job.state, job.offset, job.lease, job.may_be_rejected = "pending", offset, lease, False
         job.is_resting = self.attempts_max(job) > self.quick_attempts
@@ -122,6 +167,9 @@ class Queue:
         job.lease = None
         job.may_be_rejected |= action == "reject"
         job.is_resting |= delay_ms > SHORT_MS
+        if action == "postpone":  # The job waits by the system clocks, which may disagree.
+            job.latest_ms = max(job.latest_ms, self.clocks.highest_ms() + delay_ms)
+            resumes_ms -= self.clocks.highest_ms() - self.clocks.lowest_ms()
         if is_sure:
             job.resumes_ms = resumes_ms
             job.attempts -= action == "postpone"
@@ -132,7 +180,7 @@ class Queue:
     def note_letter(self, value):
         assert value, "a job was deleted before its dead letter got a copy of it"
         job = self.find(value)
-        assert job.state not in ("accepted", "aborted"), f"{job} has a dead letter"
+        assert job.state not in ("accepted", "aborted", "cancelled"), f"{job} has a dead letter"
         assert job.may_be_rejected or self.attempts_max(job) >= self.limit, (
             f"{job} has a dead letter before its limit")
         self.paths["dead_letters"] += job.state != "dead"
@@ -141,6 +189,8 @@ class Queue:
     def overdue(self):
         """Returns the jobs that a worker must get now, and those that lack their dead letters."""
         now_ms = self.clocks.lowest_ms()
-        return [job for job in self.in_state("pending")
-                if job.latest_ms <= now_ms and not job.is_resting and not job.is_poison] + (
+        held_up = {job.partition for job in self.in_state("pending", "unsure") if self.is_ordered
+                   and (job.is_resting or job.is_poison or self.may_have_lost_lease)}
+        return [job for job in self.in_state("pending") if job.partition not in held_up
+                and job.latest_ms <= now_ms and not job.is_resting and not job.is_poison] + (
                     self.in_state("rejected") if self.limit else [])

@@ -53,6 +53,7 @@ class QueueRun:
         self.brokers = self.cluster.nodes
         self.clocks = Clocks()
         self.queue = Queue(self.clocks, *ORIGINS[self.origin], paths)
+        self.queue.is_ordered = seed % 10 < 2
         self.busy = []  # The workers that have yet to respond.
         self.next_letter = 0
 
@@ -112,6 +113,50 @@ class QueueRun:
 
     def abandon_jobs(self):
         self.hire(self.random.choice([1, 100]), is_brief=True).abandon()
+
+    # --- Single jobs ---
+
+    def some_jobs(self):
+        """Returns a few jobs, most of them unfinished, with their paths."""
+        jobs = [*self.queue.in_state("pending")[-200:] * 3, *list(self.queue.jobs.values())[-100:]]
+        return [(job, f"/groups/workers/jobs/jobs/{job.partition}/{job.offset}")
+                for job in self.random.choices(jobs, k=6) if job.offset is not None]
+
+    def find_jobs(self):
+        for job, path in self.some_jobs():
+            if answer := workers.request(self, "GET", path):
+                self.queue.check_status(job, answer.json)
+
+    def cancel_jobs(self):
+        for job, path in self.some_jobs():
+            answer = workers.request(self, "DELETE", path, None, (200, 409))
+            self.note(f"cancelling {job.name}: {answer and answer.status}")
+            self.queue.note_cancellation(job, answer and answer.status)
+
+    def postpone_all_jobs(self):
+        """Every due job must come, although each returns at once."""
+        while self.busy:
+            self.respond()
+        missing = {job.name for job in self.queue.overdue() if job.state == "pending"}
+        if self.queue.is_ordered or not 0 < len(missing) < 300:
+            return
+        for _ in attempts(lambda jobs=missing: f"the turn of {jobs}"):
+            worker = workers.HttpWorker(self, 5)
+            missing -= {job.name for job in worker.jobs}
+            worker.respond(lambda _: ("postpone", 1))
+            self.read_letters()
+            missing &= {job.name for job in self.queue.overdue()}
+            if not missing:
+                break
+        self.paths["rounds_of_postponements"] += 1
+
+    def use_single_jobs(self, step):
+        self.random = random.Random(f"{self.seed}/{step}/jobs")
+        [operation] = self.random.choices(
+            [None, self.find_jobs, self.cancel_jobs, self.postpone_all_jobs], [20, 5, 3, 1])
+        if operation:
+            self.note(f"--- {step}: {operation.__name__}")
+            operation()
 
     # --- Clocks and failures ---
 
@@ -269,6 +314,8 @@ class QueueRun:
             self.call("PUT", "/groups/workers/queue", {"topic": "jobs"})
         elif self.origin == "dead letters":
             dead_letters.enable(broker.client())
+        if self.queue.is_ordered:
+            self.call("PUT", "/groups/workers/config", {"share.ordered": "true"})
         self.cluster.settle()
         self.produce(3, [0])
         self.await_due_jobs()
@@ -277,13 +324,16 @@ class QueueRun:
             self.call("PUT", "/topics/jobs/config", {"default_retention_ms": 0})
 
     def run(self):
-        self.note(f"{self.nodes} nodes, {self.partitions} partitions, by {self.origin}")
+        self.note(f"{self.nodes} nodes, {self.partitions} partitions, by {self.origin}"
+                  + ", ordered" * self.queue.is_ordered)
         self.set_up()
         for step in range(STEPS):
+            self.use_single_jobs(step)
             # A step has its own generator, so that timing does not change the later steps.
             self.random = random.Random(f"{self.seed}/{step}")
             [operation] = self.random.choices([*self.operations], [*self.operations.values()])
-            operation = self.flood if step == self.flood_step else operation
+            if step == self.flood_step and not self.queue.is_ordered:
+                operation = self.flood
             self.note(f"--- {step}: {operation.__name__}")
             operation()
         self.note("--- the last checks")

@@ -119,6 +119,7 @@ class HttpWorker:
                      for each in (answer.json["records"] if answer else [])]
 
     def leave_all_leased(self):
+        self.queue.may_have_lost_lease = True
         for job in self.queue.jobs.values():
             job.is_resting = True
 
