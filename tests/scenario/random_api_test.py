@@ -27,6 +27,7 @@ class Walk:
     """One random walk; each method named do_… is an operation."""
 
     def __init__(self, broker, seed):
+        self.resets, self.resets_before_restart = set(), set()
         self.broker = broker
         self.client = broker.client()
         self.random = random.Random(seed)
@@ -224,6 +225,9 @@ class Walk:
                                   {"topic": name, "partition": place, "offset": offset})
         if topic is None or place >= len(topic.partitions):
             assert answer.status == 404, answer
+        elif answer.status == 409:
+            # A new coordinator cannot know that the members have learnt of the reset.
+            assert (group, name) in self.resets_before_restart, answer
         else:
             assert answer.status == 200 and answer.json == {}, answer
             self.model.committed(group, name, place, offset)
@@ -251,6 +255,7 @@ class Walk:
             return
         for group, members in self.model.members.items():
             if any(name in topics for topics in members.values()):
+                self.resets.add((group, name))
                 for place in range(len(self.model.topics[name].partitions)):
                     self.model.committed(group, name, place, 0)
                 while members:
@@ -348,6 +353,7 @@ class Walk:
         assert answer.status == 400 and answer.error, answer
 
     def do_restart(self):
+        self.resets_before_restart = set(self.resets)
         if self.random.random() < 0.5:
             self.broker.restart()
         else:

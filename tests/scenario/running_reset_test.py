@@ -80,6 +80,32 @@ def test_the_page_that_an_http_member_has_in_work_is_not_committed(broker: Broke
     assert commit_over_http(client, **member) == 409
 
 
+def test_the_next_coordinator_refuses_the_removed_members_too(make_broker: Any) -> None:
+    broker = make_broker("--coord-member-timeout", "10m")
+    broker.client().create_topic("orders", 2)
+    removed = join(broker.client())
+    assert reset(broker.client()).json["groups"] == 1
+    for offset in 1, 2:
+        broker.kill9()
+        client = broker.start().client()
+        assert commit_over_http(client, **removed) == commit_over_http(client) == 409
+        successor = join(client)
+        assert commit_over_http(client, **successor, offset=offset) == 200
+        assert client.post("/groups/g/leave", {"member_id": successor["member_id"]}).status == 200
+    assert committed(broker.kafka(), "g") == {("orders", 0): 2, ("orders", 1): 0}
+
+
+def test_the_next_coordinator_accepts_a_nameless_commit_in_the_end(make_broker: Any) -> None:
+    broker = make_broker("--coord-member-timeout", "1s")
+    broker.client().create_topic("orders", 2)
+    removed = join(broker.client())
+    until(lambda: join(broker.client()) and reset(broker.client()).json["groups"] == 1)
+    broker.kill9()
+    client = broker.start().client()
+    assert commit_over_http(client, **removed) == 409
+    until(lambda: commit_over_http(client) == 200)
+
+
 def test_a_streams_member_must_start_again(broker: Broker) -> None:
     served.configure(broker.kafka(), "g", streams_initial_rebalance_delay_ms=0)
     topology = {"Subtopologies": [{"SubtopologyId": "0", "SourceTopics": ["orders"]}]}
@@ -166,6 +192,19 @@ def test_a_group_of_other_clients_is_named(broker: Broker) -> None:
     assert refused.status == 409 and "group 'workers'" in refused.error
     assert member.heartbeat() == Errors.NONE
     assert committed(broker.kafka(), "g") == {("orders", 0): 0}
+
+
+def test_a_surviving_node_refuses_the_removed_members_too(make_cluster: Any) -> None:
+    cluster = make_cluster(3)
+    cluster[1].client().create_topic("orders", 2)
+    removed = join(cluster[1].client())
+    assert reset(cluster[1].client()).json["groups"] == 1
+    node_id = cluster[1].kafka().call("FindCoordinator", 3, Key="g")["NodeId"]
+    cluster[node_id].stop()
+    client = cluster[node_id % 3 + 1].client()
+    until(lambda: client.get("/groups/g/offsets").status == 200)
+    assert commit_over_http(client, **removed) == 409
+    assert client.get("/groups/g/offsets").json["offsets"] == {"orders": {"0": 0, "1": 0}}
 
 
 def test_every_node_resets_a_running_group(make_cluster: Any) -> None:

@@ -211,7 +211,10 @@ static enum esk_err plan_item(struct plan *plan, struct esk_commit_item *item,
             "the commit of %s/%u has changed since the preview; preview the change again",
             topic->name, item->partition);
     }
-    if (check_former_owner(plan, topic, item, old, error) != ESK_OK) {
+    if ((plan->batch->rule == ESK_COMMIT_PLAIN &&
+         eski_dismissal_check_mark(plan->shard, plan->state, old, plan->batch->member.id, error) !=
+             ESK_OK) ||
+        check_former_owner(plan, topic, item, old, error) != ESK_OK) {
         return ESK_ERR_NOT_HELD;
     }
     size_t bytes = sizeof(*old) + item->metadata.size;
@@ -323,6 +326,11 @@ static struct esk_block *make_payload(struct plan *plan, int64_t time_ms) {
         commit.topic = changes[i].topic;
         commit.time_ms = time_ms;
         commit.retention_ms = plan->batch->retention_ms;
+        if (plan->batch->rule == ESK_COMMIT_PLAIN && plan->batch->member.id.size > 0 &&
+            plan->state != nullptr) {
+            commit.metadata = eski_dismissal_keep_mark(
+                esk_commits_find(&plan->state->commits, commit.topic, commit.partition), time_ms);
+        }
         kept -= kept > 0 && esk_committed_compare(&commits[kept - 1], &commit) == 0;
         commits[kept++] = commit;
     }

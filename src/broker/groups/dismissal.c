@@ -4,13 +4,24 @@
  * Kafka's protocol refuses the commits of a removed member. HTTP and ES01 accept them, so the
  * coordinator remembers the dismissed ids for the rest of its term. A commit over HTTP need not
  * name its member. Such commits are refused until each dismissed member has learnt of its removal,
- * or would have expired. */
+ * or would have expired.
+ *
+ * A later coordinator knows none of this, so the reset's commits have its time as their metadata,
+ * called a mark. Members' commits pass the mark on for a day. Where that coordinator finds a mark,
+ * it refuses every id that is not a member's, and refuses commits without an id until the dismissed
+ * members would have expired. */
 #include "broker/groups/dismissal_private.h"
 
 #include "broker/groups/server_assigned_private.h"
 #include "model/limits.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
+
+#define MARK_PREFIX "esker-reset-ms="
+#define MARK_DIGITS_MAX 18
+#define MARK_KEPT_MS (INT64_C(24) * 3600 * 1000)
 
 struct eski_dismissals {
     struct esk_u64_map ids;     /* The dismissed HTTP and ES01 members. */
@@ -81,6 +92,13 @@ void eski_dismissal_note_call(struct eski_consumer_group *group, uint64_t member
     }
 }
 
+static enum esk_err refuse_commit(struct esk_error *error) {
+    return esk_fail(error, ESK_ERR_NOT_HELD,
+                    ESKI_DISMISSAL_REASON
+                    ", which this commit could undo; join again, read from "
+                    "the committed offsets, and commit with the new member_id");
+}
+
 enum esk_err eski_dismissal_check_commit(const struct eski_consumer_group *group,
                                          struct esk_slice member_id, struct esk_error *error) {
     const struct eski_dismissals *dismissals = group != nullptr ? group->dismissals : nullptr;
@@ -92,9 +110,62 @@ enum esk_err eski_dismissal_check_commit(const struct eski_consumer_group *group
             ? esk_u64_map_get(&dismissals->ids, eski_member_id_parse(member_id)) != nullptr
             : dismissals->unaware.count > 0 &&
                   eski_now_ms(group->coordinator->shard) < dismissals->expired_ms;
-    return is_stale ? esk_fail(error, ESK_ERR_NOT_HELD,
-                               ESKI_DISMISSAL_REASON
-                               ", which this commit could undo; join again, read from the "
-                               "committed offsets, and commit with the new member_id")
-                    : ESK_OK;
+    return is_stale ? refuse_commit(error) : ESK_OK;
+}
+
+/* --- Marks, which outlast the coordinator --- */
+
+struct esk_slice eski_dismissal_make_mark(const struct eski_consumer_group *group, int64_t now_ms,
+                                          char text[ESKI_MARK_BYTES]) {
+    if (group == nullptr || group->dismissals == nullptr ||
+        !esk_broker_has_level(group->coordinator->shard->broker, ESK_LEVEL_RESET_MARKS)) {
+        return esk_slice(nullptr, 0);
+    }
+    (void)snprintf(text, ESKI_MARK_BYTES, MARK_PREFIX "%" PRId64, now_ms);
+    return esk_slice_text(text);
+}
+
+/* Returns whether the commit has a mark that is younger than age_ms. */
+static bool is_marked(const struct esk_committed *commit, int64_t now_ms, int64_t age_ms) {
+    const size_t start = strlen(MARK_PREFIX);
+    if (commit == nullptr || commit->metadata.size <= start ||
+        commit->metadata.size > start + MARK_DIGITS_MAX ||
+        memcmp(commit->metadata.data, MARK_PREFIX, start) != 0) {
+        return false;
+    }
+    int64_t reset_ms = 0;
+    for (size_t i = start; i < commit->metadata.size; i++) {
+        const uint8_t digit = commit->metadata.data[i];
+        if (digit < '0' || digit > '9') {
+            return false;
+        }
+        reset_ms = 10 * reset_ms + (digit - '0');
+    }
+    return reset_ms <= now_ms && now_ms - reset_ms < age_ms;
+}
+
+struct esk_slice eski_dismissal_keep_mark(const struct esk_committed *old, int64_t now_ms) {
+    return is_marked(old, now_ms, MARK_KEPT_MS) ? old->metadata : esk_slice(nullptr, 0);
+}
+
+enum esk_err eski_dismissal_check_mark(struct esk_broker_shard *shard,
+                                       const struct esk_consumer_group_state *state,
+                                       const struct esk_committed *old, struct esk_slice member_id,
+                                       struct esk_error *error) {
+    if (old == nullptr || old->metadata.size == 0) {
+        return ESK_OK;
+    }
+    const struct esk_slice name = esk_consumer_group_name(state);
+    const struct eski_consumer_group *group = eski_consumer_group_find(shard, name);
+    if (group != nullptr && group->dismissals != nullptr) {
+        return ESK_OK;
+    }
+    const int64_t now_ms = esk_coordinator_term_time_ms(
+        shard, esk_offsets_partition(name, shard->broker->options.offset_partitions));
+    const bool is_stale =
+        member_id.size > 0
+            ? is_marked(old, now_ms, MARK_KEPT_MS) &&
+                  eski_member_with_id(state, eski_member_id_parse(member_id)) == nullptr
+            : is_marked(old, now_ms, (int64_t)shard->broker->options.member_timeout_ms);
+    return is_stale ? refuse_commit(error) : ESK_OK;
 }

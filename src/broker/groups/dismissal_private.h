@@ -21,3 +21,16 @@ void eski_dismissal_note_call(struct eski_consumer_group *group, uint64_t member
 enum esk_err eski_dismissal_check_commit(const struct eski_consumer_group *group,
                                          struct esk_slice member_id, struct esk_error *error);
 void eski_dismissals_destroy(struct eski_dismissals *dismissals);
+
+#define ESKI_MARK_BYTES 40
+/* Returns the metadata for the commits of a reset, in `text`. It is empty unless the group has lost
+ * HTTP or ES01 members to a reset. `group` may be nullptr. Times are the offset partition's. */
+struct esk_slice eski_dismissal_make_mark(const struct eski_consumer_group *group, int64_t now_ms,
+                                          char text[ESKI_MARK_BYTES]);
+/* Returns the metadata for the commit with which a member replaces `old`, which may be nullptr. */
+struct esk_slice eski_dismissal_keep_mark(const struct esk_committed *old, int64_t now_ms);
+/* Works like eski_dismissal_check_commit for a reset that an earlier coordinator has made. */
+enum esk_err eski_dismissal_check_mark(struct esk_broker_shard *shard,
+                                       const struct esk_consumer_group_state *state,
+                                       const struct esk_committed *old, struct esk_slice member_id,
+                                       struct esk_error *error);

@@ -173,6 +173,9 @@ static void commit_starts(struct reset_job *job, struct esk_slice group) {
     const struct esk_consumer_group_state *state =
         esk_offsets_group(job->shard->owned->offsets[job->partition], group);
     const int64_t now_ms = esk_coordinator_term_time_ms(job->shard, job->partition);
+    char text[ESKI_MARK_BYTES];
+    const struct esk_slice mark =
+        eski_dismissal_make_mark(eski_consumer_group_find(job->shard, group), now_ms, text);
     struct esk_committed *commits = esk_alloc(reset->start_count * sizeof(*commits));
     for (uint32_t p = 0; p < reset->start_count; p++) {
         const struct esk_committed *old =
@@ -184,6 +187,7 @@ static void commit_starts(struct reset_job *job, struct esk_slice group) {
                                    .leader_epoch = -1,
                                    .offset = reset->starts[p],
                                    .time_ms = now_ms,
+                                   .metadata = mark,
                                    .retention_ms = is_own ? old->retention_ms : ESK_COMMIT_EXPIRES};
     }
     submit_entry(job, esk_offsets_override_payload(group, commits, reset->start_count));
