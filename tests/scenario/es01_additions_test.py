@@ -208,7 +208,7 @@ def test_what_is_wrong_is_named_and_the_connection_goes_on(door):
         (JOIN, topics(*["t"] * 101) + text("g") + text(""), "at most 100 topics"),
         (JOIN, topics("t", "x") + text("g") + text(""), "not found"),
         (LEAVE, text("g") + text(""), "not found"),
-        (0x32, b"", "unknown opcode"),
+        (0x7F, b"", "unknown opcode"),
     ]:
         assert words in door.error(opcode, payload)
     assert door.values("t") == []

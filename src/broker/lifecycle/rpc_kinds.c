@@ -70,6 +70,7 @@ const struct esk_rpc_kind *const eski_rpc_kinds[ESK_RPC_NUMBER_LIMIT] = {
     [ESK_RPC_TRANSACTION_MARKER] = &eski_transaction_marker_rpc,
     [ESK_RPC_TRANSACTION_LISTING] = &eski_transaction_listing_rpc,
     [ESK_RPC_SHARES] = &esk_queue_rpc,
+    [ESK_RPC_LEASE_ACKS] = &esk_lease_acks_rpc,
     [ESK_RPC_DELAY_REFUSAL] = &esk_delay_refusal_rpc,
     [ESK_RPC_JOB] = &esk_job_rpc,
     [ESK_RPC_REDRIVE_LOCK] = &esk_redrive_lock_rpc,

@@ -189,8 +189,8 @@ static void serde_failure(struct esk_serde *serde, const struct esk_queue_call *
     }
 }
 
-static void serde_request(struct esk_serde *serde, struct esk_rpc *rpc) {
-    struct esk_queue_call *call = ESK_CONTAINER(rpc, struct esk_queue_call, rpc);
+/* The fields that do not depend on where the message ends. */
+static void serde_call(struct esk_serde *serde, struct esk_queue_call *call) {
     esk_serde_bytes(serde, &call->request.group);
     ESK_SERDE(serde, call->request.owner);
     ESK_SERDE(serde, call->request.admin);
@@ -228,6 +228,11 @@ static void serde_request(struct esk_serde *serde, struct esk_rpc *rpc) {
             serde_ranges(serde, &call->acks[i]);
         }
     }
+}
+
+static void serde_request(struct esk_serde *serde, struct esk_rpc *rpc) {
+    struct esk_queue_call *call = ESK_CONTAINER(rpc, struct esk_queue_call, rpc);
+    serde_call(serde, call);
     if (esk_serde_is_decoding(serde) ? esk_reader_left(&serde->in) > 0
                                      : call->kafka_defaults != 0) {
         ESK_SERDE(serde, call->kafka_defaults);
@@ -292,10 +297,53 @@ const struct esk_rpc_kind esk_queue_rpc = {
     .serve = eski_queue_call_serve,
 };
 
+/* --- The RPC of a call that carries the acknowledgements of leases --- */
+
+static void serde_carrier(struct esk_serde *serde, struct esk_rpc *rpc) {
+    struct esk_queue_call *call = ESK_CONTAINER(rpc, struct esk_queue_call, rpc);
+    ESK_SERDE_ARRAY(serde, call->lease_acks, call->lease_ack_count);
+    if (!esk_serde_require(serde, call->lease_ack_count <= ESK_LEASE_ACKS_MAX)) {
+        call->lease_ack_count = 0; /* A malformed request gets a response too. */
+    }
+    for (size_t i = 0; i < call->lease_ack_count; i++) {
+        if (esk_serde_is_decoding(serde)) {
+            call->lease_acks[i] = esk_serde_allocate(serde, 1, sizeof *call);
+        }
+        serde_call(serde, call->lease_acks[i]);
+        const enum esk_queue_action action = call->lease_acks[i]->action;
+        esk_serde_require(serde, action == ESK_QUEUE_ACK_ALL || action == ESK_QUEUE_ACK_DELAYED ||
+                                     action == ESK_QUEUE_ACK_EXPLAINED);
+    }
+    serde_request(serde, rpc);
+}
+
+static void serde_carrier_answer(struct esk_serde *serde, struct esk_rpc *rpc) {
+    const struct esk_queue_call *call = ESK_CONTAINER(rpc, struct esk_queue_call, rpc);
+    for (size_t i = 0; i < call->lease_ack_count; i++) {
+        struct esk_error *error = &call->lease_acks[i]->rpc.error;
+        struct esk_slice text = esk_slice_text(error->text);
+        esk_serde_err(serde, &error->code);
+        esk_serde_view(serde, &text);
+        if (esk_serde_is_decoding(serde) && text.size > 0) {
+            esk_error_set(error, error->code, "%.*s", (int)text.size, (const char *)text.data);
+        }
+        serde_answer(serde, &call->lease_acks[i]->rpc);
+    }
+    serde_answer(serde, rpc);
+}
+
+const struct esk_rpc_kind esk_lease_acks_rpc = {
+    .number = ESK_RPC_LEASE_ACKS,
+    .size = sizeof(struct esk_queue_call),
+    .request = serde_carrier,
+    .answer = serde_carrier_answer,
+    .serve = eski_queue_call_serve,
+};
+
 void esk_broker_queue_call(struct esk_broker_shard *shard, struct esk_queue_call *call) {
     ESK_ASSERT(call->action <= ESK_QUEUE_ACK_AND_ACQUIRE);
     call->rpc = (struct esk_rpc){
-        .kind = &esk_queue_rpc,
+        .kind = call->lease_ack_count > 0 ? &esk_lease_acks_rpc : &esk_queue_rpc,
         .group_id =
             ESK_FIRST_OFFSET_GROUP +
             esk_offsets_partition(call->request.group, shard->broker->options.offset_partitions),

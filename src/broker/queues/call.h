@@ -9,6 +9,7 @@
 #include "queues/job.h"
 
 #define ESK_QUEUE_NO_OFFSET UINT64_MAX
+#define ESK_LEASE_ACKS_MAX 1000 /* The most acknowledgements in one take. */
 /* A flag in the lock_ms of a renewal that must not shorten a lock. A lock_ms of 0 implies it. */
 #define ESK_QUEUE_LOCK_AT_LEAST (UINT32_C(1) << 31)
 
@@ -101,6 +102,9 @@ struct esk_queue_call {
     size_t item_count;
     struct esk_queue_item *acks; /* For ESK_QUEUE_ACK_AND_ACQUIRE. */
     size_t ack_count;
+    /* Calls that are served first, in the same log entry (lease_acks.h). */
+    struct esk_queue_call **lease_acks;
+    size_t lease_ack_count;
     /* For an acquire: a set of ESK_QUEUE_DEFAULT_*. */
     uint8_t kafka_defaults;
     bool has_old_defaults; /* Output, if kafka_defaults is set: Kafka's own defaults were used. */
@@ -117,6 +121,7 @@ struct esk_queue_call {
  * does not exist. */
 void esk_broker_queue_call(struct esk_broker_shard *shard, struct esk_queue_call *call);
 extern const struct esk_rpc_kind esk_queue_rpc;
+extern const struct esk_rpc_kind esk_lease_acks_rpc;
 extern const struct esk_rpc_kind esk_delay_refusal_rpc;
 extern const struct esk_rpc_kind esk_job_rpc;
 

@@ -509,8 +509,8 @@ static enum esk_err acknowledge_records(struct call_batch *call_batch,
         }
         acknowledge_rest(open, call, &acquisition);
     }
-    for (size_t i = 0; call->item_count == 0 && call_batch->state != nullptr &&
-                       i < call_batch->state->windows.count;
+    for (size_t i = 0; call->item_count == 0 && call->rest != ESK_ACK_TYPE_NONE &&
+                       call_batch->state != nullptr && i < call_batch->state->windows.count;
          i++) {
         const struct esk_committed *row = &call_batch->state->windows.items[i];
         acknowledge_rest(window_of(call_batch, row->topic, row->partition), call, &acquisition);
@@ -611,6 +611,17 @@ static enum esk_err serve_action(struct call_batch *call_batch, struct esk_queue
     default:
         return acknowledge_records(call_batch, call);
     }
+}
+
+static enum esk_err serve_call(struct call_batch *call_batch, struct esk_queue_call *call) {
+    for (size_t i = 0; i < call->lease_ack_count; i++) {
+        struct esk_queue_call *ack = call->lease_acks[i];
+        ack->rpc.error.code = serve_action(call_batch, ack);
+        if (ack->rpc.error.code != ESK_OK) {
+            esk_error_set(&ack->rpc.error, ack->rpc.error.code, "%s", ack->request.error.text);
+        }
+    }
+    return serve_action(call_batch, call);
 }
 
 /* --- Building the log entry that stores the changed windows --- */
@@ -735,7 +746,7 @@ struct esk_block *eski_queue_run_batch(struct eski_queue *queue) {
         struct eski_queue_op *queue_op = ESK_CONTAINER(link, struct eski_queue_op, link);
         esk_list_remove(link);
         esk_list_append(&queue->in_batch, link);
-        queue_op->outcome = serve_action(
+        queue_op->outcome = serve_call(
             &call_batch, ESK_CONTAINER(queue_op->op.request, struct esk_queue_call, request));
     }
     struct esk_buffer rows = {0};

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A take runs in rounds: it queries the logs' end offsets, acquires offsets, reads them, and sends
  * corrections for what it did not deliver. Offsets are locked before they are read, so two takes
- * never read the same records. The first round also carries the acknowledgements of a poll.
+ * never read the same records. The first round also carries the worker's acknowledgements.
  *
  * Between rounds, the take waits at a log watch, which it shares with the shard's other workers of
  * the same queue and partitions. The watch wakes only as many of them as there are new jobs, so a
@@ -258,6 +258,9 @@ static void end_acks(struct take_job *job, enum esk_err err) {
         for (size_t i = 0; i < job->take->ack_count; i++) {
             job->take->acks[i].err = err;
         }
+        if (job->take->lease_acks != nullptr) {
+            esk_lease_acks_fail(job->take->lease_acks, err, &job->call.rpc.error);
+        }
     }
 }
 
@@ -341,7 +344,8 @@ static void on_ends_known(struct esk_offset_queries *ends) {
     job->call = (struct esk_queue_call){
         .rpc = {.arena = &job->arena, .done = on_acquired},
         .request = take->request,
-        .action = job->has_acks ? ESK_QUEUE_ACK_AND_ACQUIRE : ESK_QUEUE_ACQUIRE,
+        .action =
+            job->has_acks && take->ack_count > 0 ? ESK_QUEUE_ACK_AND_ACQUIRE : ESK_QUEUE_ACQUIRE,
         .acks = take->acks,
         .ack_count = take->ack_count,
         .holder = take->holder,
@@ -353,6 +357,10 @@ static void on_ends_known(struct esk_offset_queries *ends) {
         .items = allocate_items(job, sizeof *job->call.items),
         .item_count = take->count,
     };
+    if (job->has_acks && take->lease_acks != nullptr) {
+        job->call.lease_acks = take->lease_acks->calls;
+        job->call.lease_ack_count = take->lease_acks->count;
+    }
     for (size_t i = 0; i < take->count; i++) {
         job->call.items[i] = item_to_acquire(job, i);
     }
@@ -395,7 +403,8 @@ static bool may_combine_acks(const struct take_job *job) {
             return false;
         }
     }
-    return true;
+    return job->take->lease_acks == nullptr ||
+           esk_lease_acks_fit_one_call(job->shard, job->take->lease_acks);
 }
 
 static void on_acknowledged(struct esk_rpc *rpc, enum esk_err err) {
@@ -404,7 +413,19 @@ static void on_acknowledged(struct esk_rpc *rpc, enum esk_err err) {
     on_pause_over(&job->pause);
 }
 
+static void on_leases_acknowledged(struct esk_lease_acks *acks) {
+    struct take_job *job = acks->context;
+    on_acknowledged(&job->call.rpc, ESK_OK);
+}
+
 static void acknowledge_separately(struct take_job *job) {
+    struct esk_lease_acks *lease_acks = job->take->lease_acks;
+    if (lease_acks != nullptr) {
+        lease_acks->done = on_leases_acknowledged;
+        lease_acks->context = job;
+        esk_broker_acknowledge_leases(job->shard, lease_acks);
+        return;
+    }
     job->call = (struct esk_queue_call){
         .rpc = {.arena = &job->arena, .done = on_acknowledged},
         .request = job->take->request,
@@ -433,7 +454,7 @@ void esk_broker_queue_take(struct esk_broker_shard *shard, struct esk_queue_take
     eski_operation_begin(shard);
     take->memory.memory = shard->broker->read_memory;
     esk_request_memory_count(shard, ESK_BUDGET_FETCHES, take->count * ITEM_BYTES);
-    job->has_acks = take->ack_count > 0;
+    job->has_acks = take->ack_count > 0 || take->lease_acks != nullptr;
     if (job->has_acks && !may_combine_acks(job)) {
         acknowledge_separately(job);
     } else {

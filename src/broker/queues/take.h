@@ -5,7 +5,7 @@
 #pragma once
 
 #include "broker/consume/walk.h"
-#include "broker/queues/call.h"
+#include "broker/queues/lease_acks.h"
 
 struct esk_queue_take_item {
     struct esk_slice topic;
@@ -43,6 +43,9 @@ struct esk_queue_take {
      * gets its result in `err`, even if the take fails or is expedited. */
     struct esk_queue_item *acks;
     size_t ack_count;
+    /* Takes the place of `acks` for a worker with leases, and may be nullptr. The take sets its
+     * `done` and `context`. */
+    struct esk_lease_acks *lease_acks;
     /* Output, freed by esk_queue_take_fini. After an error, neither the records nor the holder may
      * be passed to the client. */
     struct esk_buffer records;

@@ -313,6 +313,22 @@ void eski_es01_respond_text(struct eski_es01_request *request, bool is_compresse
     eski_es01_respond(request);
 }
 
+void eski_es01_write_result(struct eski_es01_request *request, struct esk_slice group,
+                            enum esk_err err, const char *text) {
+    char internal[40];
+    uint8_t bytes[ESK_ES01_ERROR_BYTES_MAX];
+    size_t size = 0;
+    if (err != ESK_OK) {
+        text = visible(request->shard, &err, text, internal);
+        request->client->subject =
+            (struct eski_es01_subject){.topic = eski_es01_topic(request), .group = group};
+        eski_es01_record_refusal(request->client, request->opcode, err, text);
+        size = esk_es01_error_write(err, text, bytes);
+    }
+    esk_buffer_u16(&request->text, (uint16_t)size);
+    esk_buffer_append(&request->text, bytes, size);
+}
+
 void eski_es01_fail(struct eski_es01_request *request, enum esk_err err, const char *text) {
     ESK_ASSERT(err != ESK_OK);
     char internal[40];

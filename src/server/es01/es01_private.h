@@ -41,7 +41,7 @@ static inline uint32_t eski_es01_call_number(enum esk_es01_opcode opcode) {
     if (opcode >= ESK_ES01_PRODUCE && opcode <= ESK_ES01_PING) {
         return opcode - ESK_ES01_PRODUCE;
     }
-    bool is_addition = opcode >= ESK_ES01_APPEND && opcode <= ESK_ES01_ACK;
+    bool is_addition = opcode >= ESK_ES01_APPEND && opcode <= ESK_ES01_ACK_AND_TAKE;
     return is_addition ? ESK_ES01_PING + (opcode - ESK_ES01_APPEND) : ESKI_ES01_CALL_COUNT - 1;
 }
 static inline const struct eski_es01_call *eski_es01_call(enum esk_es01_opcode opcode) {
@@ -181,6 +181,10 @@ void eski_es01_respond(struct eski_es01_request *request);
 /* Like eski_es01_respond, with request->text as the payload. */
 void eski_es01_respond_text(struct eski_es01_request *request, bool is_compressed);
 void eski_es01_fail(struct eski_es01_request *request, enum esk_err err, const char *text);
+/* Appends the text of an error frame to request->text as a string, for one part of a request that
+ * goes on. The string is empty if `err` is ESK_OK. */
+void eski_es01_write_result(struct eski_es01_request *request, struct esk_slice group,
+                            enum esk_err err, const char *text);
 /* Writes queued responses while the connection's output has room. */
 void eski_es01_answers_write(struct eski_es01_client *client);
 /* Counts and logs the error for operators, if it is a refusal. */

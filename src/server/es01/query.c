@@ -13,7 +13,7 @@
 static_assert(ESK_ES01_QUERY_BYTES_MAX < ESKI_ES01_INFLATE_BYTES_MAX,
               "no query goes to the helper to be inflated");
 
-static enum esk_err check_rows(const struct esk_es01_query *parsed, struct esk_error *error) {
+enum esk_err eski_es01_check_rows(const struct esk_es01_query *parsed, struct esk_error *error) {
     const bool has_rows = parsed->opcode == ESK_ES01_WATCH ||
                           parsed->opcode == ESK_ES01_MEMBER_COMMIT ||
                           parsed->opcode == ESK_ES01_ACK;
@@ -55,11 +55,11 @@ static enum esk_err check_query(struct eski_es01_client *client,
     if (err == ESK_OK && parsed->group.data &&
         eski_es01_group_access(client, parsed->opcode, parsed->group, error).is_refused) {
         err = ESK_ERR_FORBIDDEN;
-        if (parsed->opcode == ESK_ES01_TAKE) {
+        if (parsed->opcode == ESK_ES01_TAKE || parsed->opcode == ESK_ES01_ACK_AND_TAKE) {
             esk_queue_advise_worker(&client->caller, parsed->group, error);
         }
     }
-    return err ? err : check_rows(parsed, error);
+    return err ? err : eski_es01_check_rows(parsed, error);
 }
 
 void eski_es01_query(struct eski_es01_client *client, uint32_t id, enum esk_es01_opcode opcode,
@@ -146,7 +146,8 @@ void eski_es01_query_end(struct eski_es01_query *query, enum esk_err err,
                          const struct esk_error *error) {
     struct eski_es01_request *request = query->request;
     bool is_large = request->text.size > ESKI_ES01_SMALL_BYTES;
-    bool is_covered = request->opcode == ESK_ES01_TAKE; /* Its jobs have read memory. */
+    /* Jobs have read memory, and the errors of acknowledgements are smaller than their calls. */
+    bool is_covered = request->opcode == ESK_ES01_TAKE || request->opcode == ESK_ES01_ACK_AND_TAKE;
     if (err == ESK_OK && is_large && !is_covered &&
         !eski_es01_request_charge(request, request->text.size)) {
         esk_buffer_fini(&request->text);

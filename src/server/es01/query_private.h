@@ -26,6 +26,7 @@ struct eski_es01_query {
             struct esk_queue_take take;
             struct eski_es01_waiter waiter;
             uint32_t job_count;
+            struct esk_queue_call *acks; /* One for each of parsed.ack_count. */
         };
     };
 };
@@ -45,6 +46,7 @@ void *eski_es01_query_allocate(struct eski_es01_query *query, size_t count, size
 /* Finds the query's first topic, or ends the query and returns false. */
 bool eski_es01_query_topic(struct eski_es01_query *query, struct esk_topic_view *topic);
 struct esk_group_request eski_es01_query_group(const struct eski_es01_query *query);
+enum esk_err eski_es01_check_rows(const struct esk_es01_query *parsed, struct esk_error *error);
 void eski_es01_name(struct eski_es01_query *query);
 
 /* queues.c */

@@ -30,6 +30,8 @@ static void check_query(const char *name, enum esk_es01_opcode opcode) {
         .offset = 256,
         .partitioner = 1,
         .status = ESK_ES01_MEMBER_UNKNOWN,
+        .ack_count = 1,
+        .acks = esk_slice(golden("ack").data + 11, golden("ack").size - 11),
         .row_count = 1,
     };
     struct esk_buffer out;
@@ -69,6 +71,7 @@ static void queries_have_their_bytes_and_no_other_length(void **) {
     check_query("name", ESK_ES01_NAME);
     check_query("take", ESK_ES01_TAKE);
     check_query("ack", ESK_ES01_ACK);
+    check_query("ack_and_take", ESK_ES01_ACK_AND_TAKE);
 }
 
 static void check_headers(struct esk_slice bytes) {

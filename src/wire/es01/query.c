@@ -28,6 +28,8 @@ enum part {
     TEXT = 1 << 19,
     SOFTWARE = 1 << 20,
     PARTITION_COUNT = 1 << 21,
+    ACKS = 1 << 22,
+    ONE_ACK = LEASE | LEASE_MS | ACTION | TEXT | ROW_PARTITION | ROW_OFFSET,
 };
 
 static const struct {
@@ -52,8 +54,9 @@ static const struct {
     [ESK_ES01_NAME] = {TEXT | SOFTWARE, 0},
     /* The jobs follow these fields of the reply. */
     [ESK_ES01_TAKE] = {TOPIC | GROUP | LEASE_MS | DURATION | LIMITS, LEASE | LEASE_MS},
-    [ESK_ES01_ACK] = {TOPIC | GROUP | LEASE | LEASE_MS | ACTION | TEXT | ROW_PARTITION | ROW_OFFSET,
-                      0},
+    [ESK_ES01_ACK] = {TOPIC | GROUP | ONE_ACK, 0},
+    /* The jobs and the errors follow these fields of the reply. */
+    [ESK_ES01_ACK_AND_TAKE] = {TOPIC | GROUP | LEASE_MS | LIMITS | ACKS, LEASE | LEASE_MS},
 };
 
 static unsigned parts_of(enum esk_es01_opcode opcode) {
@@ -74,6 +77,35 @@ static struct esk_slice read_text(struct esk_reader *r) {
     return esk_read_bytes(r, esk_read_u16(r));
 }
 
+/* Reads the fields from the group to the rows. */
+static void read_fields(unsigned parts, struct esk_reader *r, struct esk_es01_query *query) {
+    query->group = parts & GROUP ? read_text(r) : esk_slice(nullptr, 0);
+    query->member_id = parts & MEMBER ? read_text(r) : esk_slice(nullptr, 0);
+    query->generation = parts & GENERATION ? esk_read_u64(r) : 0;
+    query->released_generation = parts & RELEASED ? esk_read_u64(r) : 0;
+    query->lease = parts & LEASE ? esk_read_u64(r) : 0;
+    query->lease_ms = parts & LEASE_MS ? esk_read_u32(r) : 0;
+    query->duration_ms = parts & DURATION ? esk_read_u32(r) : 0;
+    query->max_records = parts & LIMITS ? esk_read_u32(r) : 0;
+    query->max_bytes = parts & LIMITS ? esk_read_u32(r) : 0;
+    query->action = parts & ACTION ? esk_read_u8(r) : 0;
+    query->delay_ms = parts & ACTION ? esk_read_u32(r) : 0;
+    query->text = parts & TEXT ? read_text(r) : esk_slice(nullptr, 0);
+    query->software = parts & SOFTWARE ? read_text(r) : esk_slice(nullptr, 0);
+    query->partition = parts & PLACE ? esk_read_u32(r) : 0;
+    query->offset = parts & PLACE ? esk_read_u64(r) : 0;
+    query->partitioner = parts & PARTITIONER ? esk_read_u8(r) : 0;
+    query->status = parts & STATUS ? esk_read_u8(r) : 0;
+    query->partition_count = parts & PARTITION_COUNT ? esk_read_u32(r) : 0;
+    query->row_count = row_bytes(parts) ? esk_read_u32(r) : 0;
+    query->rows = esk_read_bytes(r, (uint64_t)query->row_count * row_bytes(parts)).data;
+}
+
+void esk_es01_ack_read(struct esk_reader *acks, struct esk_es01_query *ack) {
+    *ack = (struct esk_es01_query){.opcode = ESK_ES01_ACK, .topic_count = 1};
+    read_fields(ONE_ACK, acks, ack);
+}
+
 enum esk_err esk_es01_query_parse(enum esk_es01_opcode opcode, struct esk_slice payload,
                                   struct esk_es01_query *query, struct esk_error *error) {
     unsigned parts = parts_of(opcode);
@@ -90,27 +122,16 @@ enum esk_err esk_es01_query_parse(enum esk_es01_opcode opcode, struct esk_slice 
     for (uint32_t i = 0; i < more; i++) {
         query->topics[query->topic_count++] = read_text(&r);
     }
-    query->group = parts & GROUP ? read_text(&r) : esk_slice(nullptr, 0);
-    query->member_id = parts & MEMBER ? read_text(&r) : esk_slice(nullptr, 0);
-    query->generation = parts & GENERATION ? esk_read_u64(&r) : 0;
-    query->released_generation = parts & RELEASED ? esk_read_u64(&r) : 0;
-    query->lease = parts & LEASE ? esk_read_u64(&r) : 0;
-    query->lease_ms = parts & LEASE_MS ? esk_read_u32(&r) : 0;
-    query->duration_ms = parts & DURATION ? esk_read_u32(&r) : 0;
-    query->max_records = parts & LIMITS ? esk_read_u32(&r) : 0;
-    query->max_bytes = parts & LIMITS ? esk_read_u32(&r) : 0;
-    query->action = parts & ACTION ? esk_read_u8(&r) : 0;
-    query->delay_ms = parts & ACTION ? esk_read_u32(&r) : 0;
-    query->text = parts & TEXT ? read_text(&r) : esk_slice(nullptr, 0);
-    query->software = parts & SOFTWARE ? read_text(&r) : esk_slice(nullptr, 0);
-    query->partition = parts & PLACE ? esk_read_u32(&r) : 0;
-    query->offset = parts & PLACE ? esk_read_u64(&r) : 0;
-    query->partitioner = parts & PARTITIONER ? esk_read_u8(&r) : 0;
-    query->status = parts & STATUS ? esk_read_u8(&r) : 0;
-    query->partition_count = parts & PARTITION_COUNT ? esk_read_u32(&r) : 0;
-    query->row_count = row_bytes(parts) ? esk_read_u32(&r) : 0;
-    query->rows = r.at;
-    if (r.failed || esk_reader_left(&r) != (uint64_t)query->row_count * row_bytes(parts)) {
+    read_fields(parts, &r, query);
+    if (parts & ACKS) {
+        query->ack_count = esk_read_u32(&r);
+        query->acks = esk_slice(r.at, esk_reader_left(&r));
+        for (uint32_t i = 0; i < query->ack_count && !r.failed; i++) {
+            struct esk_es01_query ack;
+            esk_es01_ack_read(&r, &ack);
+        }
+    }
+    if (r.failed || esk_reader_left(&r) > 0) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "the lengths do not fit the payload of opcode 0x%02x", opcode);
     }
@@ -207,6 +228,10 @@ void esk_es01_query_write(const struct esk_es01_query *query, struct esk_buffer 
     }
     if (row_bytes(parts)) {
         esk_buffer_u32(out, query->row_count);
+    }
+    if (parts & ACKS) {
+        esk_buffer_u32(out, query->ack_count);
+        esk_buffer_append(out, query->acks.data, query->acks.size);
     }
 }
 

@@ -15,6 +15,8 @@
     (ESK_MEMBER_TOPICS_MAX * (2 + ESK_TOPIC_NAME_BYTES_MAX) + 2 * (2 + ESK_ID_BYTES_MAX) + 6 +     \
      ESK_ES01_WATCHED_MAX * 22)
 
+#define ESK_ES01_ACKS_BYTES_MAX 32768 /* Of the acknowledgements in one take. */
+
 enum esk_es01_member_status : uint8_t {
     ESK_ES01_MEMBER_OK = 0,
     ESK_ES01_MEMBER_REBALANCE_REQUIRED = 1,
@@ -56,6 +58,8 @@ struct esk_es01_query {
     uint64_t offset;
     uint8_t partitioner; /* An enum esk_partitioner, or one of a later release. */
     enum esk_es01_member_status status;
+    uint32_t ack_count;
+    struct esk_slice acks; /* Encoded; see esk_es01_ack_read. */
     uint32_t row_count;
     const uint8_t *rows; /* The encoded rows; set by esk_es01_query_parse. */
 };
@@ -75,6 +79,9 @@ enum esk_err esk_es01_query_parse(enum esk_es01_opcode opcode, struct esk_slice 
                                   struct esk_es01_query *query, struct esk_error *error);
 /* Returns a row of a parsed query. `number` must be below row_count. */
 struct esk_es01_row esk_es01_query_row(const struct esk_es01_query *query, uint32_t number);
+
+/* Reads the next of a parsed query's `acks`, which is an ack without its topic and group. */
+void esk_es01_ack_read(struct esk_reader *acks, struct esk_es01_query *ack);
 
 /* Appends the header fields. The caller must then append row_count rows. Strings must not exceed
  * 65,535 bytes. */

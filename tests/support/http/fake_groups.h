@@ -152,6 +152,14 @@ void esk_broker_job(struct esk_broker_shard *shard, struct esk_job_request *requ
     answer_later(shard, &request->request, ESK_OK, job_done);
 }
 
+static inline void lease_acks_done(void *context, enum esk_err) {
+    struct esk_lease_acks *acks = context;
+    acks->done(acks);
+}
+void esk_broker_acknowledge_leases(struct esk_broker_shard *shard, struct esk_lease_acks *acks) {
+    answer_later(shard, acks, ESK_OK, lease_acks_done);
+}
+
 static inline void reset_done(void *context, enum esk_err err) {
     struct esk_offset_reset *reset = context;
     reset->done(reset, err);

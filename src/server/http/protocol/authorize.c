@@ -146,10 +146,15 @@ enum esk_err eski_access_authorize_run(struct esk_request *request, struct esk_e
     return err ? err : check_group(request, error);
 }
 
+enum esk_err esk_request_check_topic(struct esk_request *request, struct esk_slice topic,
+                                     struct esk_error *error) {
+    request->topic = topic;
+    return esk_need_check_topic(need_of(request), &request->caller, topic, error);
+}
+
 bool esk_request_authorize(struct esk_request *request, struct esk_slice topic) {
     struct esk_error error;
-    request->topic = topic;
-    enum esk_err err = esk_need_check_topic(need_of(request), &request->caller, topic, &error);
+    enum esk_err err = esk_request_check_topic(request, topic, &error);
     if (err) {
         esk_respond_error(request, err, &error);
     }

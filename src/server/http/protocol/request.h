@@ -47,6 +47,8 @@ struct esk_request_pace {
     uint64_t bytes; /* The body bytes that had been received at since_ns. */
 };
 
+struct esk_json_writer;
+
 struct esk_request {
     struct esk_request *next;      /* In the shard's pool. */
     struct eski_http_shard *shard; /* Private to the protocol layer. */
@@ -131,6 +133,8 @@ struct esk_request {
     /* The next two members add to an error response; see esk_error_write_code. */
     bool is_written_in_part;
     const char *error_resource;
+    /* Adds the handler's own members to an error response; may be nullptr. */
+    void (*add_to_error)(struct esk_request *request, struct esk_json_writer *writer);
     bool is_head_sent;
     bool is_sent; /* The whole response is in the output queue. */
     esk_request_fill fill;
@@ -169,6 +173,9 @@ static inline void *esk_request_call(struct esk_request *request, size_t size) {
 /* Checks the operation that the route needs on a topic that is not in the path. The name must stay
  * valid as long as the request. On failure, responds with an error and returns false. */
 bool esk_request_authorize(struct esk_request *request, struct esk_slice topic);
+/* Works like esk_request_authorize, but returns the error instead of responding. */
+enum esk_err esk_request_check_topic(struct esk_request *request, struct esk_slice topic,
+                                     struct esk_error *error);
 /* Checks the operation that the route needs on a subject. Returns ESK_OK or ESK_ERR_FORBIDDEN. */
 enum esk_err esk_request_check_subject(const struct esk_request *request, struct esk_slice subject,
                                        struct esk_error *error);

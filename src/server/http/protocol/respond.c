@@ -145,10 +145,10 @@ static void write_if_known(struct esk_json_writer *writer, const char *name, int
     }
 }
 
-static void fail(struct esk_request *request, enum esk_err err, const char *text) {
-    char visible[40];
-    int status = esk_err_http_status(err);
-    if (status == 500) {
+/* Counts and logs an error for operators, and returns its message for the client. */
+static const char *record_error(struct esk_request *request, enum esk_err err, const char *text,
+                                char visible[40]) {
+    if (esk_err_http_status(err) == 500) {
         esk_request_log_internal(request, err, text, visible);
         text = visible;
     }
@@ -165,6 +165,21 @@ static void fail(struct esk_request *request, enum esk_err err, const char *text
                        esk_loop_now_ns(esk_broker_shard_loop(request->broker)),
                        request->shard->http->options.log);
     esk_request_count_error(request, err, refusal.text);
+    return refusal.text;
+}
+
+void esk_error_write_part(struct esk_json_writer *writer, struct esk_request *request,
+                          const struct esk_error *error) {
+    char visible[40];
+    esk_json_add_text(writer, "error", record_error(request, error->code, error->text, visible));
+    esk_error_write_code(writer, request, error->code);
+}
+
+static void fail(struct esk_request *request, enum esk_err err, const char *text) {
+    char visible[40];
+    int status = esk_err_http_status(err);
+    enum esk_operation operation = request->route ? request->route->operation : ESK_OPERATION_NONE;
+    text = record_error(request, err, text, visible);
     /* A fill function may report the error, in which case the response restarts. */
     ESK_ASSERT(!request->is_head_sent);
     request->state = ESK_REQUEST_RUNNING;
@@ -172,10 +187,12 @@ static void fail(struct esk_request *request, enum esk_err err, const char *text
     request->response.content_type = JSON;
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
-    text = text && *text ? text : esk_err_meaning(err);
     if (!esk_registry_limits_fields(request)) {
         esk_json_add_text(&writer, "error", text);
         esk_error_write_code(&writer, request, err);
+    }
+    if (request->add_to_error != nullptr) {
+        request->add_to_error(request, &writer);
     }
     if (operation == ESK_OPERATION_PRODUCE || operation == ESK_OPERATION_APPEND) {
         const struct esk_refused_record record = esk_refused_record_of(text);

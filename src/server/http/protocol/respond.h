@@ -21,6 +21,10 @@ void esk_respond_error_text(struct esk_request *request, enum esk_err err, const
  * request->error_resource is set, `resource`. esk_respond_error does so by itself. */
 void esk_error_write_code(struct esk_json_writer *writer, const struct esk_request *request,
                           enum esk_err err);
+/* Writes the members of an error response for one part of a request that goes on, and counts the
+ * error as esk_respond_error would. */
+void esk_error_write_part(struct esk_json_writer *writer, struct esk_request *request,
+                          const struct esk_error *error);
 /* Logs an internal error under a new id, and writes the message for the client to `visible`. */
 void esk_request_log_internal(struct esk_request *request, enum esk_err err, const char *text,
                               char visible[40]);

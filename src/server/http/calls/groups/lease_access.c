@@ -10,7 +10,6 @@ static bool may_read(const struct eski_lease_access *access, const char *topic) 
 
 static enum esk_err limit_to_readable(struct eski_lease_access *access, struct esk_error *error) {
     const struct esk_group_view *view = &access->description.view;
-    struct esk_queue_call *call = access->call;
     struct esk_buffer items = {0};
     for (uint32_t t = 0; t < view->topic_count; t++) {
         struct esk_topic_view topic;
@@ -28,32 +27,30 @@ static enum esk_err limit_to_readable(struct eski_lease_access *access, struct e
     if (items.size == 0) {
         return eski_lease_refuse(error);
     }
-    call->item_count = items.size / sizeof *call->items;
-    call->items =
-        esk_arena_alloc_array(&access->request->arena, call->item_count, sizeof *call->items);
-    if (call->items != nullptr) {
-        memcpy(call->items, items.data, items.size);
+    access->item_count = items.size / sizeof *access->items;
+    access->items = esk_arena_alloc(&access->request->arena, items.size);
+    if (access->items != nullptr) {
+        memcpy(access->items, items.data, items.size);
     }
     esk_buffer_fini(&items);
-    return call->items != nullptr ? ESK_OK : esk_request_out_of_memory(error);
+    return access->items != nullptr ? ESK_OK : esk_request_out_of_memory(error);
 }
 
 static void on_described(struct esk_group_request *asked, enum esk_err err) {
     struct eski_lease_access *access =
         ESK_CONTAINER(asked, struct eski_lease_access, description.request);
     const struct esk_group_view *view = &access->description.view;
+    bool is_limited = false;
     for (uint32_t t = 0; err == ESK_OK && t < view->topic_count; t++) {
-        access->is_limited |= !may_read(access, view->topics[t]);
+        is_limited |= !may_read(access, view->topics[t]);
     }
-    if (access->is_limited) {
+    if (is_limited) {
         err = limit_to_readable(access, &asked->error);
     }
     esk_arena_fini(&access->description.arena);
-    if (err != ESK_OK) {
-        esk_respond_error(access->request, err, &asked->error);
-    } else {
-        esk_broker_queue_call(access->request->broker, access->call);
-    }
+    access->error = asked->error;
+    access->error.code = err;
+    access->done(access);
 }
 
 enum esk_err eski_lease_refuse(struct esk_error *error) {
@@ -61,10 +58,11 @@ enum esk_err eski_lease_refuse(struct esk_error *error) {
                     "the lease holds no records of a topic that the user may read");
 }
 
-void eski_lease_authorize_and_call(struct eski_lease_access *access, struct esk_request *request,
-                                   struct esk_queue_call *call) {
-    *access = (struct eski_lease_access){
-        request, call, .description = {.request = call->request, .scope.topics = true}};
-    access->description.request.done = on_described;
+void eski_lease_access_load(struct eski_lease_access *access) {
+    const struct esk_request *request = access->request;
+    access->description = (struct esk_group_description){
+        .request = {request->parameters[0], request->group_access.owner,
+                    request->group_access.admin, .done = on_described},
+        .scope.topics = true};
     esk_broker_group_describe(request->broker, &access->description);
 }

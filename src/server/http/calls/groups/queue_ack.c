@@ -1,17 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* POST /groups/:group/ack accepts, releases, rejects, renews or postpones all or some of a lease's
- * records.
+ * records. The field `ack` of a take has any number of such parts.
  *
  * The callbacks stand for this sequential code:
  *
  *   read the lease and the actions                        // eski_ack_read
- *   check the rights, and await the coordinator's commit  // eski_ack_run, on_acknowledged
- *   send the number of acknowledged records               // respond_count
+ *   check the topics and the rights                       // eski_acks_check, on_access_known
+ *   await the coordinator's commit                        // on_checked
+ *   send the number of acknowledged records               // on_acknowledged
  */
 #include "server/http/calls/groups/queue_private.h"
 
 #include "broker/queues/call.h"
 #include "model/names.h"
+#include "server/http/calls/route_table.h"
 
 #include <stdlib.h>
 
@@ -26,17 +28,16 @@ struct named_record {
 
 struct ack_call {
     struct esk_request *request;
-    struct esk_queue_call queue_call;
+    struct esk_queue_call queue_call; /* rpc.error is the result, also of a failed check. */
     struct named_record *records; /* Parallel to queue_call.items; nullptr for the whole lease. */
     uint32_t taken_ms;            /* The duration that the lease names, or 0. */
     bool has_delay, has_reason, has_cut_reason;
     bool renews;
     bool has_taken_records; /* The records are those of a take's response. */
-    struct eski_lease_access access;
 };
 
-static void read_lease(struct ack_call *call, struct eski_body_reader *reader) {
-    struct esk_slice text = eski_body_reader_text(reader, "lease");
+static void read_lease(struct ack_call *call, struct eski_body_reader *reader,
+                       struct esk_slice text) {
     char digits[LEASE_DIGITS + sizeof "_3600000"] = "";
     if (reader->err != ESK_OK) {
         return;
@@ -213,15 +214,14 @@ static enum esk_err check_duration(const struct ack_call *call, struct esk_error
                           "leave lease_ms out");
 }
 
-enum esk_err eski_ack_read(struct esk_request *request, const struct esk_json_value *body,
-                           struct esk_error *error) {
-    struct ack_call *call = esk_request_call(request, sizeof *call);
-    struct eski_body_reader reader = {request, body, error, esk_request_group(request, error)};
+static enum esk_err read_ack(struct ack_call *call, const struct esk_json_value *body,
+                             struct esk_error *error) {
+    struct eski_body_reader reader = {call->request, body, error, ESK_OK};
     struct esk_json_value list;
     /* The response of a take that found nothing has no lease. */
     if (esk_body_find(body, "lease", &list) || !esk_body_find(body, "records", &list) ||
         list.type != ESK_JSON_ARRAY || esk_json_count(&list) > 0) {
-        read_lease(call, &reader);
+        read_lease(call, &reader, eski_body_reader_text(&reader, "lease"));
     }
     call->queue_call.lock_ms = (uint32_t)eski_body_reader_number(
         &reader, "lease_ms", ESK_LEASE_MS_MIN, ESK_LEASE_MS_MAX, 0);
@@ -237,71 +237,215 @@ enum esk_err eski_ack_read(struct esk_request *request, const struct esk_json_va
     return reader.err ? reader.err : check_duration(call, error);
 }
 
-static void respond_count(struct esk_request *request, uint64_t acknowledged) {
-    struct esk_json_writer writer = esk_respond_begin(request);
-    esk_json_open_object(&writer);
-    esk_json_add_uint64(&writer, "acknowledged", acknowledged);
-    esk_json_close_object(&writer);
-    esk_respond(request, 200);
+static enum esk_err allocate_parts(struct eski_acks *acks, size_t count, struct esk_error *error) {
+    struct esk_request *request = acks->request;
+    if (count == 0) {
+        return ESK_OK;
+    }
+    if (count > 1 && !esk_request_try_charge(request, count * sizeof *acks->parts)) {
+        return esk_request_out_of_memory(error);
+    }
+    acks->parts = esk_arena_alloc_array(&request->arena, count, sizeof *acks->parts);
+    acks->allowed.calls =
+        esk_arena_alloc_array(&request->arena, count, sizeof(struct esk_queue_call *));
+    if (acks->parts == nullptr || acks->allowed.calls == nullptr) {
+        return esk_request_out_of_memory(error);
+    }
+    for (; acks->count < count; acks->count++) {
+        acks->parts[acks->count].request = request;
+    }
+    return ESK_OK;
 }
 
-static void on_acknowledged(struct esk_rpc *rpc, enum esk_err err) {
-    struct ack_call *call = ESK_CONTAINER(rpc, struct ack_call, queue_call.rpc);
-    if (err == ESK_OK && call->access.is_limited && call->queue_call.acknowledged == 0) {
-        err = eski_lease_refuse(&rpc->error);
+/* Applies the rules that the protocol layer applies to the body of an ack. */
+static enum esk_err check_names(const struct esk_request *request,
+                                const struct esk_json_value *part, struct esk_error *error) {
+    const struct esk_route *route = esk_http_routes;
+    while (route->operation != ESK_OPERATION_ACK) {
+        route++;
     }
-    if (err == ESK_OK && call->records == nullptr && call->queue_call.acknowledged == 0) {
-        err = esk_fail(&rpc->error, ESK_ERR_NOT_HELD,
-                       "the lease holds no records: other workers have taken them, or they were "
-                       "acknowledged or given up");
+    struct esk_json_iterator fields = esk_json_each(part);
+    struct esk_slice name;
+    struct esk_json_value value;
+    while (esk_json_next_field(&fields, &name, &value)) {
+        if (value.type != ESK_JSON_NULL && !esk_name_is_among(name, route->fields) &&
+            !esk_name_is_among(name, route->returned) && !esk_request_names_member(request, name)) {
+            return esk_name_refuse("field", "", name, route->fields, error);
+        }
     }
-    if (err != ESK_OK) {
-        esk_respond_error(call->request, err, &rpc->error);
-        return;
-    }
-    respond_count(call->request, call->queue_call.acknowledged);
+    return ESK_OK;
 }
 
-void eski_ack_run(struct esk_request *request) {
-    struct ack_call *call = esk_request_call(request, sizeof *call);
+enum esk_err eski_acks_read(struct eski_acks *acks, const struct esk_json_value *value,
+                            struct esk_error *error) {
+    const bool is_lease = value->type == ESK_JSON_STRING;
+    if (!is_lease &&
+        (value->type != ESK_JSON_ARRAY || esk_json_count(value) > ESK_LEASE_ACKS_MAX)) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "ack must be a lease, or an array of at most %d objects",
+                        ESK_LEASE_ACKS_MAX);
+    }
+    if (allocate_parts(acks, is_lease ? 1 : esk_json_count(value), error) != ESK_OK) {
+        return error->code;
+    }
+    struct ack_call *call = acks->parts;
+    if (is_lease) {
+        struct eski_body_reader reader = {.error = &call->queue_call.rpc.error};
+        read_lease(call, &reader, value->string);
+        call->queue_call.rest = ESK_ACK_TYPE_ACCEPT;
+        return ESK_OK;
+    }
+    struct esk_json_value part;
+    for (struct esk_json_iterator each = esk_json_each(value); esk_json_next_element(&each, &part);
+         call++) {
+        struct esk_error *fault = &call->queue_call.rpc.error;
+        enum esk_err err = part.type == ESK_JSON_OBJECT
+                               ? check_names(acks->request, &part, fault)
+                               : esk_fail(fault, ESK_ERR_INVALID, "must be an object with a lease");
+        fault->code = err ? err : read_ack(call, &part, fault);
+    }
+    return ESK_OK;
+}
+
+/* --- Checking the parts --- */
+
+/* Returns whether the coordinator is to get the part. That of an empty take has no lease. */
+static bool is_open(const struct ack_call *call) {
+    return call->queue_call.rpc.error.code == ESK_OK && call->queue_call.holder != 0;
+}
+
+static enum esk_err check_part(struct ack_call *call, struct esk_error *error) {
+    struct esk_request *request = call->request;
     struct esk_queue_call *queue_call = &call->queue_call;
-    if (queue_call->holder == 0) {
-        respond_count(request, 0);
-        return;
-    }
     for (size_t i = 0; i < queue_call->item_count; i++) {
         struct esk_topic_view topic;
-        if (!eski_queue_topic(request, call->records[i].topic, &topic)) {
-            return;
+        if (eski_queue_topic(request, call->records[i].topic, &topic, error) != ESK_OK) {
+            return error->code;
         }
         if (queue_call->items[i].partition >= topic.partition_count) {
-            esk_respond_error_text(request, ESK_ERR_NOT_FOUND,
-                                   "records[%zu]: the topic has no partition %u", i,
-                                   queue_call->items[i].partition);
-            return;
+            return esk_fail(error, ESK_ERR_NOT_FOUND, "records[%zu]: the topic has no partition %u",
+                            i, queue_call->items[i].partition);
         }
         queue_call->items[i].topic = esk_partition_group(&topic.groups, 0);
-    }
-    struct esk_error error;
-    if (call->renews && esk_lease_check_renewal(request->broker, request->parameters[0], &error)) {
-        esk_respond_error(request, error.code, &error);
-        return;
-    }
-    if (call->has_cut_reason) {
-        esk_request_warn(request, "reason was cut to %d bytes", ESK_QUEUE_REASON_BYTES_MAX);
     }
     if (queue_call->lock_ms == 0 && call->taken_ms > 0) {
         queue_call->lock_ms = call->taken_ms | ESK_QUEUE_LOCK_AT_LEAST;
     }
-    queue_call->rpc.done = on_acknowledged;
     queue_call->request = (struct esk_group_request){
         request->parameters[0], request->group_access.owner, .admin = request->group_access.admin};
     queue_call->action = call->has_reason  ? ESK_QUEUE_ACK_EXPLAINED
                          : call->has_delay ? ESK_QUEUE_ACK_DELAYED
                                            : ESK_QUEUE_ACK_ALL;
-    if (call->records == nullptr && !request->caller.admin) {
-        eski_lease_authorize_and_call(&call->access, request, queue_call);
-    } else {
-        esk_broker_queue_call(request->broker, queue_call);
+    return call->renews ? esk_lease_check_renewal(request->broker, request->parameters[0], error)
+                        : ESK_OK;
+}
+
+static void on_access_known(struct eski_lease_access *access) {
+    struct eski_acks *acks = ESK_CONTAINER(access, struct eski_acks, access);
+    for (size_t i = 0; i < acks->count; i++) {
+        struct ack_call *call = &acks->parts[i];
+        if (is_open(call) && call->records == nullptr) {
+            /* The parts share the items, in which a call notes only a deleted topic. */
+            call->queue_call.items = access->items;
+            call->queue_call.item_count = access->item_count;
+            call->queue_call.rpc.error = access->error;
+        }
+        if (is_open(call)) {
+            acks->allowed.calls[acks->allowed.count++] = &call->queue_call;
+        }
     }
+    acks->checked(acks);
+}
+
+void eski_acks_check(struct eski_acks *acks, void (*checked)(struct eski_acks *acks)) {
+    bool has_whole_lease = false, has_cut_reason = false;
+    for (size_t i = 0; i < acks->count; i++) {
+        struct ack_call *call = &acks->parts[i];
+        struct esk_error *error = &call->queue_call.rpc.error;
+        error->code = is_open(call) ? check_part(call, error) : error->code;
+        has_whole_lease |= is_open(call) && call->records == nullptr;
+        has_cut_reason |= is_open(call) && call->has_cut_reason;
+    }
+    if (has_cut_reason) {
+        esk_request_warn(acks->request, "reason was cut to %d bytes", ESK_QUEUE_REASON_BYTES_MAX);
+    }
+    acks->checked = checked;
+    acks->access.request = acks->request;
+    acks->access.done = on_access_known;
+    if (has_whole_lease && !acks->request->caller.admin) {
+        eski_lease_access_load(&acks->access);
+    } else {
+        on_access_known(&acks->access);
+    }
+}
+
+/* --- Reporting the results --- */
+
+/* Returns the part's error, or nullptr. */
+static const struct esk_error *error_of(struct ack_call *call) {
+    struct esk_error *error = &call->queue_call.rpc.error;
+    if (is_open(call) && call->records == nullptr && call->queue_call.acknowledged == 0) {
+        error->code = call->queue_call.item_count > 0
+                          ? eski_lease_refuse(error)
+                          : esk_fail(error, ESK_ERR_NOT_HELD,
+                                     "the lease holds no records: other workers have taken them, "
+                                     "or they were acknowledged or given up");
+    }
+    return error->code != ESK_OK ? error : nullptr;
+}
+
+static void write_result(struct ack_call *call, struct esk_json_writer *writer) {
+    const struct esk_error *error = error_of(call);
+    esk_json_open_object(writer);
+    if (error != nullptr) {
+        esk_error_write_part(writer, call->request, error);
+    } else {
+        esk_json_add_uint64(writer, "acknowledged", call->queue_call.acknowledged);
+    }
+    esk_json_close_object(writer);
+}
+
+void eski_acks_write(struct eski_acks *acks, struct esk_json_writer *writer) {
+    esk_json_write_key(writer, "acks");
+    esk_json_open_array(writer);
+    for (size_t i = 0; i < acks->count; i++) {
+        write_result(&acks->parts[i], writer);
+    }
+    esk_json_close_array(writer);
+}
+
+/* --- The route, whose body is a single part --- */
+
+enum esk_err eski_ack_read(struct esk_request *request, const struct esk_json_value *body,
+                           struct esk_error *error) {
+    struct eski_acks *acks = esk_request_call(request, sizeof *acks);
+    enum esk_err err = esk_request_group(request, error);
+    err = err ? err : allocate_parts(acks, 1, error);
+    return err ? err : read_ack(acks->parts, body, error);
+}
+
+static void on_acknowledged(struct esk_rpc *rpc, enum esk_err err) {
+    struct ack_call *call = ESK_CONTAINER(rpc, struct ack_call, queue_call.rpc);
+    rpc->error.code = err;
+    if (error_of(call) != nullptr) {
+        esk_respond_error(call->request, rpc->error.code, &rpc->error);
+        return;
+    }
+    struct esk_json_writer writer = esk_respond_begin(call->request);
+    write_result(call, &writer);
+    esk_respond(call->request, 200);
+}
+
+static void on_checked(struct eski_acks *acks) {
+    struct esk_queue_call *queue_call = &acks->parts->queue_call;
+    if (acks->allowed.count == 0) {
+        on_acknowledged(&queue_call->rpc, queue_call->rpc.error.code);
+        return;
+    }
+    queue_call->rpc.done = on_acknowledged;
+    esk_broker_queue_call(acks->request->broker, queue_call);
+}
+
+void eski_ack_run(struct esk_request *request) {
+    eski_acks_check(esk_request_call(request, sizeof(struct eski_acks)), on_checked);
 }

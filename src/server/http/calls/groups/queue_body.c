@@ -64,15 +64,12 @@ unsigned eski_body_reader_choice(struct eski_body_reader *reader, const char *na
     return 0;
 }
 
-bool eski_queue_topic(struct esk_request *request, struct esk_slice name,
-                      struct esk_topic_view *topic) {
-    struct esk_error error;
-    if (esk_topic_name_check(name, &error) != ESK_OK) {
-        esk_respond_error(request, error.code, &error);
-        return false;
-    }
-    if (!esk_request_authorize(request, name)) {
-        return false;
-    }
-    return eski_topic_find_or_refuse(request, name, topic);
+enum esk_err eski_queue_topic(struct esk_request *request, struct esk_slice name,
+                              struct esk_topic_view *topic, struct esk_error *error) {
+    enum esk_err err = esk_topic_name_check(name, error);
+    err = err ? err : esk_request_check_topic(request, name, error);
+    return err || esk_broker_topic_find(request->broker, name, topic)
+               ? err
+               : esk_fail(error, ESK_ERR_NOT_FOUND, "topic '%.*s' does not exist", (int)name.size,
+                          (const char *)name.data);
 }

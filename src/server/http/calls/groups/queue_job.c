@@ -66,7 +66,9 @@ static void on_done(struct esk_group_request *done, enum esk_err err) {
 void eski_job_run(struct esk_request *request) {
     struct job_call *call = esk_request_call(request, sizeof *call);
     struct esk_topic_view topic;
-    if (!eski_queue_topic(request, call->job.topic, &topic)) {
+    struct esk_error error;
+    if (eski_queue_topic(request, call->job.topic, &topic, &error) != ESK_OK) {
+        esk_respond_error(request, error.code, &error);
         return;
     }
     call->request = request;

@@ -4,8 +4,10 @@
  *
  * The callbacks stand for this sequential code:
  *
- *   check the rights and the quota, and reserve memory    // eski_take_read, eski_take_run
- *   await leased records, and render each                 // render_taken
+ *   check the parts of `ack`                              // eski_take_read, eski_take_run
+ *   check the rights and the quota, and reserve memory    // on_acks_checked
+ *   if refused, await only the acknowledgements           // on_refused
+ *   await those and leased records, and render each       // render_taken
  *   check the rights again, and charge the quota          // on_taken
  *   send the lease and its records in pieces              // fill_taken
  */
@@ -28,6 +30,8 @@ struct take_call {
     unsigned from;
     struct eski_record_view view;
     struct esk_queue_take take;
+    struct eski_acks acks; /* Its request is nullptr if the body has no `ack`. */
+    bool has_records;
     uint64_t record_bytes; /* The size of the records, as quotas count it. */
 };
 
@@ -56,6 +60,13 @@ enum esk_err eski_take_read(struct esk_request *request, const struct esk_json_v
     call->view.deferred_out = &take->records;
     eski_decoder_init(&call->view.decoder, request, call->topic);
     call->view.preview_bytes = UINT64_MAX;
+    struct esk_json_value ack;
+    if (eski_body_reader_find(&reader, "ack", false, &ack)) {
+        call->acks.request = request;
+        reader.err = eski_acks_read(&call->acks, &ack, error);
+        /* The worker must learn the results soon. An empty list may be a client's default. */
+        take->wait_ms = call->acks.count > 0 ? 0 : take->wait_ms;
+    }
     return reader.err;
 }
 
@@ -74,11 +85,9 @@ static void render_taken(struct esk_queue_take *take, const struct esk_consume_w
 static bool fill_taken(struct esk_request *request, struct esk_buffer *out) {
     const struct take_call *call = esk_request_call(request, sizeof *call);
     const struct esk_queue_take *take = &call->take;
-    if (take->records.size == 0) {
-        esk_buffer_append_text(out, "{\"lease\":null,\"lease_ms\":null,\"records\":[]}");
-        return true;
-    }
-    if (request->position == 0) {
+    if (request->position == 0 && !call->has_records) {
+        esk_buffer_append_text(out, "{\"lease\":null,\"lease_ms\":null,\"records\":[");
+    } else if (request->position == 0) {
         esk_buffer_format(out, "{\"lease\":\"l_%016" PRIx64 "_%u", take->holder, take->lock_ms);
         esk_buffer_format(out, "\",\"lease_ms\":%u,\"records\":[", take->lock_ms);
     }
@@ -86,8 +95,23 @@ static bool fill_taken(struct esk_request *request, struct esk_buffer *out) {
     size_t size = ESK_MIN(left, ESK_FILL_BYTES / 2);
     esk_buffer_append(out, take->records.data + request->position, size);
     request->position += size;
-    esk_buffer_append_text(out, size == left ? "]}" : "");
     return size == left;
+}
+
+static void add_acks(struct esk_request *request, struct esk_json_writer *writer) {
+    struct take_call *call = esk_request_call(request, sizeof *call);
+    if (call->acks.request != nullptr) {
+        eski_acks_write(&call->acks, writer);
+    }
+}
+
+/* Appends what follows the last record, which is sent in pieces with the records. */
+static void end_records(struct take_call *call) {
+    struct esk_json_writer writer = esk_json_writer(&call->take.records);
+    call->has_records = call->take.records.size > 0;
+    esk_json_close_array(&writer);
+    add_acks(call->request, &writer);
+    esk_json_close_object(&writer);
 }
 
 static void on_taken(struct esk_group_request *taken, enum esk_err err);
@@ -100,6 +124,7 @@ static void on_taken(struct esk_group_request *taken, enum esk_err err) {
     struct take_call *call = ESK_CONTAINER(taken, struct take_call, take.request);
     struct esk_request *request = call->request;
     const struct esk_queue_take *take = &call->take;
+    request->add_to_error = add_acks;
     for (size_t i = 0; i < take->count && take->records.size == 0 && err == ESK_OK; i++) {
         err = take->items[i].err;
     }
@@ -117,6 +142,7 @@ static void on_taken(struct esk_group_request *taken, enum esk_err err) {
         eski_record_view_finish(&call->view, on_decoded);
         return;
     }
+    end_records(call);
     if (call->view.decodes) {
         esk_reservation_correct(&call->take.memory, ESK_POOL_BACKLOG_RESPONSES, take->records.size);
     }
@@ -140,23 +166,39 @@ static void clean_take(struct esk_request *request) {
                                call->take.count * sizeof *call->take.items);
 }
 
-void eski_take_run(struct esk_request *request) {
-    struct take_call *call = esk_request_call(request, sizeof *call);
+static enum esk_err admit_take(struct take_call *call, struct esk_topic_view *topic,
+                               struct esk_error *error) {
+    struct esk_request *request = call->request;
+    const uint64_t now_ns = esk_loop_now_ns(esk_broker_shard_loop(request->broker));
+    enum esk_err err = eski_queue_topic(request, call->topic, topic, error);
+    err = err ? err
+              : esk_quota_check_consume(&request->caller, now_ns, &request->response.retry_after_s,
+                                        error);
+    return err || esk_request_memory_acquire(request->broker, ESK_BUDGET_FETCHES,
+                                             topic->partition_count * sizeof *call->take.items)
+               ? err
+               : esk_request_out_of_memory(error);
+}
+
+static void on_refused(struct esk_lease_acks *allowed) {
+    const struct take_call *call = ESK_CONTAINER(allowed, struct take_call, acks.allowed);
+    call->request->add_to_error = add_acks;
+    esk_respond_error(call->request, call->take.request.error.code, &call->take.request.error);
+}
+
+static void on_acks_checked(struct eski_acks *acks) {
+    struct take_call *call = ESK_CONTAINER(acks, struct take_call, acks);
+    struct esk_request *request = call->request;
     struct esk_queue_take *take = &call->take;
     struct esk_topic_view topic;
-    struct esk_error error;
-    if (!eski_queue_topic(request, call->topic, &topic)) {
-        return;
-    }
-    if (esk_quota_check_consume(&request->caller,
-                                esk_loop_now_ns(esk_broker_shard_loop(request->broker)),
-                                &request->response.retry_after_s, &error) != ESK_OK) {
-        esk_respond_error(request, error.code, &error);
-        return;
-    }
-    if (!esk_request_memory_acquire(request->broker, ESK_BUDGET_FETCHES,
-                                    topic.partition_count * sizeof *take->items)) {
-        esk_respond_error(request, esk_request_out_of_memory(&error), &error);
+    take->lease_acks = acks->allowed.count > 0 ? &acks->allowed : nullptr;
+    if (admit_take(call, &topic, &take->request.error) != ESK_OK) {
+        acks->allowed.done = on_refused;
+        if (take->lease_acks != nullptr) {
+            esk_broker_acknowledge_leases(request->broker, take->lease_acks);
+        } else {
+            on_refused(&acks->allowed);
+        }
         return;
     }
     take->request = (struct esk_group_request){request->parameters[0], request->group_access.owner,
@@ -172,4 +214,9 @@ void eski_take_run(struct esk_request *request) {
     request->cancel = cancel_take;
     esk_request_watch_key(request);
     esk_broker_queue_take(request->broker, take);
+}
+
+void eski_take_run(struct esk_request *request) {
+    struct take_call *call = esk_request_call(request, sizeof *call);
+    eski_acks_check(&call->acks, on_acks_checked);
 }
