@@ -94,3 +94,63 @@ def test_an_import_gives_a_new_subject_its_compatibility_level(broker: Broker) -
         broker.esk("topic", "import", topic, "-", "--register-schemas", stdin=export)
     assert client.get("/config/new-value").json == {"compatibilityLevel": "FULL"}
     assert client.get("/config/used-value?defaultToGlobal=false").status == 404
+
+
+def test_an_import_copies_a_subjects_mode_alias_and_normalize(make_broker) -> None:
+    source, target = make_broker(), make_broker()
+    client = source.client()
+    client.create_topic("t")
+    for schema in '"int"', '"long"':
+        source.esk("schema", "register", "order", "--type", "avro", stdin=schema)
+    for path, body in (("/config/t-value", {"alias": "order"}),
+                       ("/mode/order", {"mode": "READONLY"}),
+                       ("/config/order", {"normalize": True})):
+        assert client.put(path, body).status == 200
+    source.esk("produce", "t", "--encode", stdin="7\n")
+    export = source.esk("topic", "export", "t", "-").stdout
+    client = target.client()
+    for topic in "new", "new", "second":
+        target.esk("topic", "import", topic, "-", "--register-schemas", stdin=export)
+        assert client.get(f"/config/{topic}-value?defaultToGlobal=false").json["alias"] == "order"
+        assert target.esk("consume", topic, "--decode").stdout == "7\n"
+    assert client.get("/subjects").json == ["order"]
+    assert client.get("/subjects/order/versions").json == [1, 2]
+    assert client.get("/mode/order").json == {"mode": "READONLY"}
+    assert client.get("/config/order").json["normalize"] is True
+
+
+def test_a_first_row_of_words_is_named_or_refused(broker: Broker) -> None:
+    said = load(broker, "Ann,Bonn\nBob,Graz\n", "--csv").stderr
+    assert "line 1 (Ann, Bonn) names the columns" in said
+    assert load(broker, "name,city\nBob,Graz\n", "--csv").stderr == ""
+    assert load(broker, "who,where\nBob,Graz\n", "--csv", "--header-line", "1").stderr == ""
+    assert load(broker, "who,where\nBob,Graz\nwho,where\nCy,Bern\n", "--csv").returncode == 0
+    refused = load(broker, "Ann,Bonn\nBob,Graz\nCy,Bern\nDi,Bonn\n", "--csv")
+    assert refused.returncode == 1 and "--header-line 1" in refused.stderr
+
+
+def test_comments_and_fences_around_json_lines_are_no_records(broker: Broker) -> None:
+    text = '# orders\n/* from\nMonday */\n```json\n{"a":1}\n// late\n{"a":2}\n```\n'
+    for options in [], ["--key-field", ".a"]:
+        result = load(broker, text, *options)
+        assert result.returncode == 0 and "6 lines of comments or fences" in result.stderr
+    load(broker, '{"a":3}\n/*.log\nlast\n')
+    load(broker, "# title\ntext\n")
+    load(broker, "# raw\n{}\n", "--raw")
+    assert broker.client().values("t") == [*['{"a":1}', '{"a":2}'] * 2, '{"a":3}', "/*.log", "last",
+                                           "# title", "text", "# raw", "{}"]
+
+
+def test_an_ambiguous_union_in_csv_is_refused_and_not_changed(broker: Broker) -> None:
+    fields = [{"name": "id", "type": "int"},
+              {"name": "f", "type": ["null", "int", "long", "string", "bytes"]}]
+    for topic in "source", "t":
+        broker.client().create_topic(topic)
+        broker.esk("schema", "register", f"{topic}-value", "--type", "avro",
+                   stdin=json.dumps({"type": "record", "name": "R", "fields": fields}))
+    broker.esk("produce", "source", "--encode", "--unions", "named",
+               stdin='{"id":1,"f":{"long":1}}\n{"id":2,"f":""}\n{"id":3,"f":"a word"}\n')
+    result = load(broker, broker.esk("consume", "source", "--decode", "--csv").stdout, "--csv",
+                  "--encode")
+    assert result.returncode == 1 and result.stderr.count("fits both") == 2
+    assert broker.esk("consume", "t", "--decode").stdout == '{"id":3,"f":"a word"}\n'

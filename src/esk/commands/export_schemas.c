@@ -49,8 +49,8 @@ static int fetch_subject(struct eski_export_schemas *schemas, bool is_key) {
     return code;
 }
 
-/* Gives each schema that is not in the first line yet its subject's own compatibility level. */
-static int fetch_levels(struct eski_export_schemas *schemas) {
+/* Gives each schema that is not in the first line yet its subject's own settings. */
+static int fetch_settings(struct eski_export_schemas *schemas) {
     struct esk_schema_list *carried = &schemas->carried;
     struct esk_map by_subject = {0};
     int code = ESK_EXIT_DONE;
@@ -59,9 +59,9 @@ static int fetch_levels(struct eski_export_schemas *schemas) {
         const struct esk_tool_schema *earlier =
             esk_map_put(&by_subject, esk_slice_text(schema->subject), schema);
         if (earlier != nullptr) {
-            schema->compatibility = earlier->compatibility;
+            schema->settings = earlier->settings;
         } else {
-            code = esk_schema_list_fetch_level(carried, schema->subject, &schema->compatibility);
+            code = esk_schema_list_fetch_settings(carried, schema->subject, &schema->settings);
         }
     }
     esk_map_fini(&by_subject);
@@ -71,7 +71,7 @@ static int fetch_levels(struct eski_export_schemas *schemas) {
 int eski_export_schemas_fetch(struct eski_export_schemas *schemas) {
     int code = fetch_subject(schemas, true);
     code = code == ESK_EXIT_DONE ? fetch_subject(schemas, false) : code;
-    code = code == ESK_EXIT_DONE ? fetch_levels(schemas) : code;
+    code = code == ESK_EXIT_DONE ? fetch_settings(schemas) : code;
     schemas->head_count = schemas->carried.count;
     return code;
 }
@@ -197,7 +197,7 @@ int eski_export_schemas_complete(struct eski_export_schemas *schemas, uint64_t *
         }
     }
     esk_map_fini(&seen);
-    code = code == ESK_EXIT_DONE ? fetch_levels(schemas) : code;
+    code = code == ESK_EXIT_DONE ? fetch_settings(schemas) : code;
     if (code == ESK_EXIT_DONE && carried->count > 0) {
         char *path = esk_text_format("/schemas/ids/%u?fetchMaxId=true", carried->schemas[0]->id);
         code = esk_schema_list_call(carried, "GET", path, esk_slice(nullptr, 0), &root);

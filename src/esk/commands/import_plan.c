@@ -164,6 +164,7 @@ static int add_version(struct plan *plan, struct eski_import_subject *subject,
     if (subject->way == ESKI_SUBJECT_COPIED) {
         step.version = schema->version;
         step.deletes = schema->is_deleted;
+        step.is_copy = true;
     } else if (subject->way == ESKI_SUBJECT_SERVED && code == ESK_EXIT_DONE) {
         code = number_below_newest(plan, subject, &step);
         step.deletes = schema->is_deleted &&
@@ -255,6 +256,35 @@ static int place_in(struct plan *plan, char *name, struct esk_tool_schema *schem
     return place_version(plan, subject, schema);
 }
 
+/* Places a version of the topic's subject for `role`, which is "key" or "value". If that subject
+ * was an alias, it becomes one again, provided that the other subject has the same history here. */
+static int place_in_topic(struct plan *plan, const char *role, struct esk_tool_schema *schema,
+                          bool is_needed) {
+    const struct eski_import_schemas *schemas = plan->schemas;
+    struct eski_import_subject *own, *other;
+    int code = ESK_EXIT_DONE;
+    if (eski_subject_suffix(schema->subject, schemas->old_topic) == nullptr &&
+        eski_subject_suffix(schema->subject, schemas->topic) == nullptr) {
+        code = find_subject(plan, esk_text_format("%s-%s", schemas->topic, role), schema->subject,
+                            &own);
+        if (code == ESK_EXIT_DONE) {
+            code = find_subject(plan, esk_text_copy(schema->subject), schema->subject, &other);
+        }
+        if (code == ESK_EXIT_DONE && own->there.count == 0 && own->may_import &&
+            (other->way == ESKI_SUBJECT_COPIED || (other->is_aligned && other->knows_newest))) {
+            code = place_in(plan, esk_text_copy(other->name), schema, is_needed, false);
+            if (!own->has_alias_step) {
+                own->has_alias_step = true;
+                (void)add_step(plan, own, (struct eski_import_step){.alias_of = other->name});
+            }
+            return code;
+        }
+    }
+    return code == ESK_EXIT_DONE ? place_in(plan, esk_text_format("%s-%s", schemas->topic, role),
+                                            schema, is_needed, false)
+                                 : code;
+}
+
 static int place(struct plan *plan, struct esk_tool_schema *schema, bool is_needed) {
     const struct eski_import_schemas *schemas = plan->schemas;
     const char *topic = schemas->topic;
@@ -264,10 +294,10 @@ static int place(struct plan *plan, struct esk_tool_schema *schema, bool is_need
     /* A GUID may name a second spelling of a version. */
     schema = esk_schema_list_find(&schemas->carried, schema->subject, schema->version);
     if (schema->is_of_keys) {
-        code = place_in(plan, esk_text_format("%s-key", topic), schema, is_needed, false);
+        code = place_in_topic(plan, "key", schema, is_needed);
     }
     if (schema->is_of_values && code == ESK_EXIT_DONE) {
-        code = place_in(plan, esk_text_format("%s-value", topic), schema, is_needed, false);
+        code = place_in_topic(plan, "value", schema, is_needed);
     }
     if (schema->is_of_keys || schema->is_of_values) {
         return code;

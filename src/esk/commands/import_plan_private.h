@@ -16,6 +16,8 @@ struct eski_import_step {
     uint32_t id, version;           /* 0 lets the registry choose. */
     bool may_import; /* The registry accepts given numbers, and checks no compatibility. */
     bool deletes;    /* The version is soft-deleted afterwards. */
+    bool is_copy;    /* The subject gets the exported history, and so also the exported mode. */
+    const char *alias_of; /* If set, the step only makes the subject an alias of this one. */
 };
 
 /* Lists the steps, each after those of its references, and sets `copy` for the carried schemas that
@@ -39,7 +41,7 @@ struct eski_import_subject {
     bool knows_newest; /* The history has the schema of `newest`. */
     bool validates;    /* The imported topic exists and validates, so it needs live versions. */
     /* The planner's state: */
-    bool has_begun;
+    bool has_begun, has_alias_step;
     struct eski_import_step *repeat; /* The step that keeps `newest` above the added versions. */
 };
 /* Reads the subject `name`, for the carried versions of the subject `origin`. */

@@ -141,26 +141,81 @@ static int delete_version(struct esk_schema_list *registry, const struct eski_im
     return esk_schema_list_status(registry) == 403 ? check_posted(registry, code) : code;
 }
 
-/* Gives a new subject its exported level. That precedes its first version, because a repeated run
- * could not tell the subject from one whose owner wants the registry's level. */
-static int copy_level(struct esk_schema_list *registry, const struct eski_import_step *step) {
-    const char *level = step->schema != nullptr ? step->schema->compatibility : "", *own;
-    struct esk_tool_versions versions;
-    if (*level == '\0' || strspn(level, "ABCDEFGHIJKLMNOPQRSTUVWXYZ_") != strlen(level)) {
+static bool is_setting(const char *text) {
+    return *text != '\0' && strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZ_") == strlen(text);
+}
+
+/* Sets one field of a subject's configuration to a JSON value. */
+static int write_config(struct esk_schema_list *registry, const char *subject, const char *field,
+                        struct esk_slice json) {
+    struct esk_json_value root;
+    char *path = esk_path("/config/", subject, "");
+    char *body = esk_text_format("{\"%s\":%.*s}", field, (int)json.size, (const char *)json.data);
+    int code = esk_retry_call(registry->retry, "PUT", path, esk_slice_text(body), &root);
+    if (code != ESK_EXIT_DONE) {
+        code = esk_print_error(ESK_EXIT_FAILED, "first let an admin send %s to PUT %s", body, path);
+    }
+    free(path);
+    free(body);
+    return code;
+}
+
+/* Gives a new subject its exported level and `normalize`. That precedes its first version, because
+ * a repeated run could not tell the subject from one whose owner wants the registry's settings. */
+static int copy_config(struct esk_schema_list *registry, const struct eski_import_step *step) {
+    const struct esk_tool_settings *wanted =
+        step->schema != nullptr ? &step->schema->settings : nullptr;
+    struct esk_tool_settings own;
+    struct esk_tool_versions versions = {0};
+    if (wanted == nullptr || (!is_setting(wanted->compatibility) && *wanted->normalize == '\0')) {
         return ESK_EXIT_DONE;
     }
-    int code = esk_schema_list_fetch_level(registry, step->subject, &own);
-    if (code != ESK_EXIT_DONE || *own != '\0') {
+    int code = esk_schema_list_fetch_settings(registry, step->subject, &own);
+    const bool lacks_level = is_setting(wanted->compatibility) && *own.compatibility == '\0';
+    const bool lacks_normalize = *wanted->normalize != '\0' && *own.normalize == '\0';
+    if (code == ESK_EXIT_DONE && (lacks_level || lacks_normalize)) {
+        code = esk_schema_list_fetch_subject(registry, step->subject, false, &versions);
+    }
+    if (code != ESK_EXIT_DONE || versions.count > 0) {
         return code;
     }
-    code = esk_schema_list_fetch_subject(registry, step->subject, false, &versions);
-    if (code != ESK_EXIT_DONE || versions.count > 0 ||
-        write_setting(registry, step->subject, &no_compatibility, level) == ESK_EXIT_DONE) {
-        return code;
+    if (lacks_level && write_setting(registry, step->subject, &no_compatibility,
+                                     wanted->compatibility) != ESK_EXIT_DONE) {
+        return esk_print_error(ESK_EXIT_FAILED,
+                               "first let an admin run: esk schema compatibility %s --set %s",
+                               step->subject, wanted->compatibility);
     }
-    return esk_print_error(ESK_EXIT_FAILED,
-                           "first let an admin run: esk schema compatibility %s --set %s",
-                           step->subject, level);
+    return lacks_normalize ? write_config(registry, step->subject, "normalize",
+                                          esk_slice_text(wanted->normalize))
+                           : code;
+}
+
+/* A mode may refuse registrations, so it follows the last version of a copied subject. */
+static int copy_mode(struct esk_schema_list *registry, const struct eski_import_step *step) {
+    char own[32];
+    if (!step->is_copy || !is_setting(step->schema->settings.mode)) {
+        return ESK_EXIT_DONE;
+    }
+    for (const struct eski_import_step *later = step->next; later != nullptr; later = later->next) {
+        if (strcmp(later->subject, step->subject) == 0) {
+            return ESK_EXIT_DONE;
+        }
+    }
+    const int code = read_setting(registry, step->subject, &import_mode, own);
+    return code == ESK_EXIT_DONE && own[0] == '\0'
+               ? write_setting(registry, step->subject, &import_mode, step->schema->settings.mode)
+               : code;
+}
+
+static int write_alias(struct esk_schema_list *registry, const struct eski_import_step *step) {
+    struct esk_buffer json = {0};
+    struct esk_json_writer writer = esk_json_writer(&json);
+    esk_json_write_text(&writer, step->alias_of);
+    const int code = write_config(registry, step->subject, "alias", esk_buffer_slice(&json));
+    esk_buffer_fini(&json);
+    return code == ESK_EXIT_DONE
+               ? esk_print_error(code, "made %s an alias of %s", step->subject, step->alias_of)
+               : code;
 }
 
 static int run_step(struct eski_import_schemas *schemas, struct eski_import_step *step) {
@@ -211,8 +266,13 @@ int eski_import_schemas_register(struct eski_import_schemas *schemas) {
     }
     int code = eski_import_plan(schemas, &step);
     for (; code == ESK_EXIT_DONE && step != nullptr; step = step->next) {
-        code = esk_interrupted() ? ESK_EXIT_FAILED : copy_level(&schemas->registry, step);
+        if (step->alias_of != nullptr) {
+            code = write_alias(&schemas->registry, step);
+            continue;
+        }
+        code = esk_interrupted() ? ESK_EXIT_FAILED : copy_config(&schemas->registry, step);
         code = code == ESK_EXIT_DONE ? run_step(schemas, step) : code;
+        code = code == ESK_EXIT_DONE ? copy_mode(&schemas->registry, step) : code;
     }
     for (size_t i = 0; i < carried->count; i++) { /* A second spelling shares its version's copy. */
         struct esk_tool_schema *schema = carried->schemas[i];

@@ -13,6 +13,7 @@
 
 #define LATER_ROWS_MIN 2
 #define LATER_ROWS_MAX 3
+#define SEARCHED_ROWS_MAX 100
 
 static const char *const missing_values[] = {"na",   "n/a", "n.a.", "#n/a", "\\n",     "null",
                                              "none", "nil", "nan",  "inf",  "unknown", "missing",
@@ -114,6 +115,33 @@ static enum esk_err find_labels(struct eski_csv_scanner *scanner, struct esk_sli
     return has_row || is_whole ? ESK_OK : ESK_ERR_AGAIN;
 }
 
+/* Returns whether a cell of the header recurs in its column, among the rows that have arrived. */
+static bool recurs(const struct esk_csv_row *header, struct esk_slice text, bool is_whole,
+                   char delimiter) {
+    struct eski_csv_scanner scanner = {.delimiter = delimiter, .skips_space = true, .line = 1};
+    const struct esk_csv_row *row = &scanner.row;
+    bool has_recurred = false;
+    for (unsigned count = 0; !has_recurred && count < SEARCHED_ROWS_MAX &&
+                             scan_row(&scanner, text, is_whole, header->last_line + 1);
+         count++) {
+        size_t same_count = 0;
+        bool has_name = false;
+        for (size_t i = 0; row->count == header->count && i < row->count; i++) {
+            const struct esk_slice name = header->cells[i];
+            const bool is_same = esk_slice_equal(name, esk_text_without_bom(row->cells[i]));
+            same_count += is_same;
+            has_name |= is_same && !esk_text_is_blank(name);
+        }
+        has_recurred = has_name && same_count < header->count;
+    }
+    eski_csv_scanner_fini(&scanner);
+    return has_recurred;
+}
+
+bool esk_csv_has_usual_names(const struct esk_csv_row *header) {
+    return 2 * count_usual_names(header) >= header->count;
+}
+
 static enum esk_err compare(const struct esk_csv_row *header, struct eski_csv_scanner *below,
                             struct esk_slice text, bool is_whole, struct esk_error *error) {
     if (!scan_row(below, text, is_whole, header->last_line + 1)) {
@@ -124,7 +152,8 @@ static enum esk_err compare(const struct esk_csv_row *header, struct eski_csv_sc
     if (row->count != header->count || below->fault != nullptr) {
         return ESK_OK;
     }
-    if (resembles(header, row)) {
+    if (resembles(header, row) ||
+        (count_usual_names(header) == 0 && recurs(header, text, is_whole, below->delimiter))) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "line %" PRIu64
                         ": it looks like data, as the next row does; add a header, or "

@@ -54,3 +54,5 @@ enum esk_csv_event esk_csv_reader_next(struct esk_csv_reader *reader, struct esk
                                        struct esk_error *error);
 /* The dialect is known after ESK_CSV_HEADER. */
 struct esk_csv_dialect esk_csv_reader_dialect(const struct esk_csv_reader *reader);
+/* Returns whether at least half of the cells are common names of columns, such as id or date. */
+bool esk_csv_has_usual_names(const struct esk_csv_row *header);

@@ -138,13 +138,27 @@ int esk_schema_list_fetch_subject(struct esk_schema_list *list, const char *subj
                : code;
 }
 
-int esk_schema_list_fetch_level(struct esk_schema_list *list, const char *subject,
-                                const char **level) {
+static const char *copy_field(struct esk_schema_list *list, const struct esk_json_value *object,
+                              const char *name) {
+    const struct esk_slice text = esk_json_field_text(object, name);
+    return text.size > 0 ? esk_arena_text(&list->arena, text) : "";
+}
+
+int esk_schema_list_fetch_settings(struct esk_schema_list *list, const char *subject,
+                                   struct esk_tool_settings *settings) {
     struct esk_json_value root;
     char *path = esk_path("/config/", subject, "?defaultToGlobal=false");
-    const int code = esk_schema_list_call(list, "GET", path, esk_slice(nullptr, 0), &root);
-    const struct esk_slice text = esk_json_field_text(&root, "compatibilityLevel");
-    *level = text.size > 0 ? esk_arena_text(&list->arena, text) : "";
+    int code = esk_schema_list_call(list, "GET", path, esk_slice(nullptr, 0), &root);
     free(path);
+    *settings =
+        (struct esk_tool_settings){.compatibility = copy_field(list, &root, "compatibilityLevel"),
+                                   .mode = "",
+                                   .normalize = esk_tool_normalize_of(&root)};
+    if (code == ESK_EXIT_DONE) {
+        path = esk_path("/mode/", subject, "?defaultToGlobal=false");
+        code = esk_schema_list_call(list, "GET", path, esk_slice(nullptr, 0), &root);
+        free(path);
+        settings->mode = copy_field(list, &root, "mode");
+    }
     return code;
 }

@@ -68,6 +68,14 @@ static struct esk_slice text_of(struct esk_schema_list *list, const struct esk_j
                          : esk_slice("", 0);
 }
 
+const char *esk_tool_normalize_of(const struct esk_json_value *object) {
+    struct esk_json_value value;
+    if (!esk_json_find(object, "normalize", &value) || value.type != ESK_JSON_BOOL) {
+        return "";
+    }
+    return value.boolean ? "true" : "false";
+}
+
 struct esk_tool_schema *esk_schema_list_parse(struct esk_schema_list *list,
                                               const struct esk_json_value *object) {
     struct esk_tool_schema *schema = esk_arena_alloc(&list->arena, sizeof *schema);
@@ -79,7 +87,9 @@ struct esk_tool_schema *esk_schema_list_parse(struct esk_schema_list *list,
         .is_deleted = is_true(object, "deleted"),
         .is_of_keys = is_true(object, "of_keys"),
         .is_of_values = is_true(object, "of_values"),
-        .compatibility = (const char *)text_of(list, object, "compatibility").data,
+        .settings = {.compatibility = (const char *)text_of(list, object, "compatibility").data,
+                     .mode = (const char *)text_of(list, object, "mode").data,
+                     .normalize = esk_tool_normalize_of(object)},
         .type = ESK_SCHEMA_AVRO,
         .text = text_of(list, object, "schema"),
     };
@@ -172,9 +182,17 @@ void esk_schema_list_write(const struct esk_schema_list *list, size_t first,
         write_if_true(&writer, "deleted", schema->is_deleted);
         write_if_true(&writer, "of_keys", schema->is_of_keys);
         write_if_true(&writer, "of_values", schema->is_of_values);
-        if (*schema->compatibility != '\0') {
+        if (*schema->settings.compatibility != '\0') {
             esk_json_write_key(&writer, "compatibility");
-            esk_json_write_text(&writer, schema->compatibility);
+            esk_json_write_text(&writer, schema->settings.compatibility);
+        }
+        if (*schema->settings.mode != '\0') {
+            esk_json_write_key(&writer, "mode");
+            esk_json_write_text(&writer, schema->settings.mode);
+        }
+        if (*schema->settings.normalize != '\0') {
+            esk_json_write_key(&writer, "normalize");
+            esk_json_write_bool(&writer, strcmp(schema->settings.normalize, "true") == 0);
         }
         esk_tool_schema_write(schema, false, &writer);
         esk_json_close_object(&writer);

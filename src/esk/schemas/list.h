@@ -20,6 +20,12 @@ struct esk_tool_reference {
     struct esk_tool_schema *target;
 };
 
+/* Each is "" if the subject has no value of its own. */
+struct esk_tool_settings {
+    const char *compatibility, *mode;
+    const char *normalize; /* "true" or "false". */
+};
+
 struct esk_tool_schema {
     const char *subject;
     uint32_t version;
@@ -27,8 +33,8 @@ struct esk_tool_schema {
     uint8_t guid[ESK_SCHEMA_GUID_BYTES];
     bool has_guid;
     bool is_deleted;
-    bool is_of_keys, is_of_values; /* It is a version of the topic's key or value subject. */
-    const char *compatibility;     /* The subject's own level in an export; "" if it has none. */
+    bool is_of_keys, is_of_values;     /* It is a version of the topic's key or value subject. */
+    struct esk_tool_settings settings; /* The subject's own settings, in an export. */
     enum esk_schema_type type;
     struct esk_slice text;
     struct esk_tool_reference *references;
@@ -101,9 +107,11 @@ int esk_schema_list_call(struct esk_schema_list *list, const char *method, const
                          struct esk_slice body, struct esk_json_value *root);
 int esk_schema_list_status(const struct esk_schema_list *list); /* Of the last response. */
 int esk_schema_list_refuse(const struct esk_schema_list *list);
-/* Sets *level to the subject's own compatibility level in the list's arena, or to "". */
-int esk_schema_list_fetch_level(struct esk_schema_list *list, const char *subject,
-                                const char **level);
+/* Reads the subject's own settings into the list's arena. */
+int esk_schema_list_fetch_settings(struct esk_schema_list *list, const char *subject,
+                                   struct esk_tool_settings *settings);
+/* Returns the field `normalize` of an object as in struct esk_tool_settings. */
+const char *esk_tool_normalize_of(const struct esk_json_value *object);
 /* These add a schema with its references, unless the list has it. *schema is nullptr if the
  * registry lacks the schema or hides it from the caller. */
 int esk_schema_list_fetch(struct esk_schema_list *list, const char *subject, uint32_t version,

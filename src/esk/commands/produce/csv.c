@@ -4,6 +4,7 @@
  * runs only a piece ahead, and a late fault is reported with the way to resume. */
 #include "esk/commands/produce/csv_private.h"
 
+#include "base/min_max.h"
 #include "esk/cli/interrupt.h"
 #include "esk/cli/timestamp.h"
 #include "esk/commands/produce/csv_table_private.h"
@@ -15,6 +16,8 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#define NAMES_SHOWN_BYTES ((size_t)60)
 
 /* The rows of a pipe wait within these limits for a cell that shows the decimal mark. */
 #define HELD_BYTES_MAX (8 * 1024 * 1024)
@@ -170,6 +173,27 @@ void eski_csv_input_destroy(struct eski_csv_input *input) {
 
 /* --- Rows --- */
 
+/* Nothing tells a header of words from a first row of data, unless a schema has those names. */
+static void name_header(const struct eski_csv_input *input, const struct esk_csv_row *row) {
+    const struct eski_produce_state *producer = input->producer;
+    if (producer->request.encodes || esk_csv_has_usual_names(row) ||
+        esk_arguments_given(producer->session->arguments, "header-line")) {
+        return;
+    }
+    struct esk_buffer names = {0};
+    for (size_t i = 0; i < row->count && names.size < NAMES_SHOWN_BYTES; i++) {
+        esk_buffer_append_text(&names, i > 0 ? ", " : "");
+        esk_buffer_append(&names, row->cells[i].data,
+                          ESK_MIN(row->cells[i].size, NAMES_SHOWN_BYTES));
+    }
+    (void)esk_print_error(0,
+                          "%s: line %" PRIu64 " (%.*s) names the columns, and is no record; if it "
+                          "is data, the file needs a header",
+                          input->current.name, row->line, (int)names.size,
+                          (const char *)names.data);
+    esk_buffer_fini(&names);
+}
+
 static int take_header(struct eski_csv_input *input, const struct esk_csv_row *row) {
     struct esk_error error;
     if (eski_csv_table_bind(input->table, row, esk_csv_reader_dialect(input->current.reader),
@@ -177,6 +201,7 @@ static int take_header(struct eski_csv_input *input, const struct esk_csv_row *r
         return fail(input, &error);
     }
     input->current.has_header = true;
+    name_header(input, row);
     return eski_csv_table_field(input->table, 0) != nullptr
                ? ESK_EXIT_DONE
                : esk_print_error(ESK_EXIT_DONE,

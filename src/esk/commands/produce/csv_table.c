@@ -263,6 +263,27 @@ enum esk_err eski_csv_table_bind(struct eski_csv_table *table, const struct esk_
 /* Programs that quote every cell write typed headers too, so the last way ignores the quotes. */
 enum way { EXACT, WITH_DEFAULTS, UNTYPED };
 
+/* Returns ESK_ERR_CONFLICT if the row fails only because a value fits several branches of a union.
+ * No other reading of the row may be tried then, because it would store another value. */
+static enum esk_err encode(struct eski_csv_table *table, const struct esk_schema_codec *codec,
+                           struct esk_error *error) {
+    struct esk_schema_workspace *workspace = &table->workspace;
+    const struct esk_slice json = padded(&table->json);
+    if (esk_schema_encode(codec, workspace, json, table->message, &table->encoded, error) ==
+        ESK_OK) {
+        return ESK_OK;
+    }
+    if (workspace->unions != ESK_UNIONS_STRICT) {
+        return ESK_ERR_INVALID;
+    }
+    struct esk_error ignored;
+    workspace->unions = ESK_UNIONS_PLAIN;
+    const enum esk_err err =
+        esk_schema_encode(codec, workspace, json, table->message, &table->encoded, &ignored);
+    workspace->unions = ESK_UNIONS_STRICT;
+    return err == ESK_OK ? ESK_ERR_CONFLICT : ESK_ERR_INVALID;
+}
+
 static enum esk_err convert(struct eski_csv_table *table, const struct version *version,
                             enum way way, const struct esk_csv_row *row, enum esk_csv_mark mark,
                             struct esk_error *error) {
@@ -301,24 +322,26 @@ static enum esk_err convert(struct eski_csv_table *table, const struct version *
     esk_json_close_object(&writer);
     const struct esk_schema_codec *codec =
         version->schema ? esk_tool_schema_codec(version->schema) : nullptr;
-    return codec == nullptr ? ESK_OK
-                            : esk_schema_encode(codec, &table->workspace, padded(&table->json),
-                                                table->message, &table->encoded, error);
+    return codec == nullptr ? ESK_OK : encode(table, codec, error);
 }
 
-static bool convert_any(struct eski_csv_table *table, enum way way, const struct esk_csv_row *row,
-                        enum esk_csv_mark mark, struct eski_csv_value *value,
-                        struct esk_error *error) {
+static enum esk_err convert_any(struct eski_csv_table *table, enum way way,
+                                const struct esk_csv_row *row, enum esk_csv_mark mark,
+                                struct eski_csv_value *value, struct esk_error *error) {
     for (size_t i = 0; i < (way == UNTYPED ? 1 : table->bound_count); i++) {
         const struct esk_tool_schema *schema = table->versions[i].schema;
-        if ((i == 0 || !schema->is_deleted) &&
-            convert(table, &table->versions[i], way, row, mark, error) == ESK_OK) {
+        const enum esk_err err = i == 0 || !schema->is_deleted
+                                     ? convert(table, &table->versions[i], way, row, mark, error)
+                                     : ESK_ERR_NOT_FOUND;
+        if (err == ESK_OK) {
             *value = (struct eski_csv_value){padded(&table->json), schema ? schema->id : 0,
                                              i > 0 ? schema->version : 0};
-            return true;
+        }
+        if (err == ESK_OK || err == ESK_ERR_CONFLICT) {
+            return err;
         }
     }
-    return false;
+    return ESK_ERR_NOT_FOUND;
 }
 
 static bool takes_only_numbers(const struct eski_csv_table *table, size_t column) {
@@ -348,12 +371,12 @@ enum esk_err eski_csv_table_convert(struct eski_csv_table *table, const struct e
                                     enum esk_csv_mark mark, struct eski_csv_value *value,
                                     struct esk_error *error) {
     bool is_typed = table->is_typed && (table->has_index || is_quoted_by_type(table, row));
-    for (enum way way = is_typed ? EXACT : UNTYPED; way <= UNTYPED; way++) {
-        if (convert_any(table, way, row, mark, value, error)) {
-            return ESK_OK;
-        }
+    enum esk_err err = ESK_ERR_NOT_FOUND;
+    for (enum way way = is_typed ? EXACT : UNTYPED; way <= UNTYPED && err == ESK_ERR_NOT_FOUND;
+         way++) {
+        err = convert_any(table, way, row, mark, value, error);
     }
-    return ESK_ERR_INVALID;
+    return err == ESK_OK ? ESK_OK : ESK_ERR_INVALID;
 }
 
 bool eski_csv_table_convert_blank(struct eski_csv_table *table, const struct esk_csv_row *row,
@@ -361,5 +384,5 @@ bool eski_csv_table_convert_blank(struct eski_csv_table *table, const struct esk
     struct esk_error error;
     return table->is_typed && row->count == table->column_count && row->cells[0].size == 0 &&
            esk_csv_takes_empty_text(eski_csv_table_field(table, row->count - 1)) &&
-           convert_any(table, EXACT, row, ESK_CSV_MARK_UNKNOWN, value, &error);
+           convert_any(table, EXACT, row, ESK_CSV_MARK_UNKNOWN, value, &error) == ESK_OK;
 }

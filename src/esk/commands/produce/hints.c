@@ -127,6 +127,20 @@ bool eski_begins_json_lines(struct esk_slice start) {
     return esk_json_validate(line, &fault);
 }
 
+uint64_t eski_count_preamble_lines(struct esk_slice start) {
+    uint64_t count = 0;
+    for (size_t i = start.size - without_preamble(start).size; i-- > 0;) {
+        count += start.data[i] == '\n';
+    }
+    return count;
+}
+
+bool eski_is_comment_line(struct esk_slice line) {
+    line = without_leading_space(line);
+    return line.size > 0 && without_preamble(line).size == 0 &&
+           (!begins_with(line, "/*") || memmem(line.data, line.size, "*/", 2) != nullptr);
+}
+
 enum esk_err eski_refuse_document(const char *name, struct esk_slice start, bool is_whole,
                                   struct esk_error *error) {
     struct esk_slice text = without_preamble(start);

@@ -37,6 +37,9 @@ struct command {
     uint64_t from_line;
     uint64_t empty; /* The blank lines that were skipped. */
     struct eski_input_line first_empty;
+    uint64_t comments; /* The lines of comments and fences that were skipped in JSON Lines. */
+    struct eski_input_line first_comment;
+    uint64_t preamble_lines;  /* In the current file, the lines before the first line of JSON. */
     struct esk_buffer object; /* With takes_records: the lines so far of an indented record. */
     struct eski_input_line object_origin;
     bool takes_plain_lines; /* No option specifies the line format. */
@@ -295,6 +298,19 @@ static int take_part_of_object(struct command *command, struct esk_slice line) {
                : ESK_EXIT_DONE;
 }
 
+/* With --key-separator, a key may begin like a comment. */
+static bool skip_comment(struct command *command, struct esk_slice line) {
+    const struct eski_produce_state *producer = &command->producer;
+    if (!command->is_json_lines || command->separator != nullptr || esk_text_is_blank(line) ||
+        (producer->lines.number > command->preamble_lines && !eski_is_comment_line(line))) {
+        return false;
+    }
+    if (command->comments++ == 0) {
+        command->first_comment = producer->origin;
+    }
+    return true;
+}
+
 static int take_line(struct eski_produce_state *producer, struct esk_slice line) {
     struct command *command = ESK_CONTAINER(producer, struct command, producer);
     if (command->takes_records && !producer->binary &&
@@ -307,8 +323,13 @@ static int take_line(struct eski_produce_state *producer, struct esk_slice line)
     }
     if (producer->lines.number == 1 && !producer->lines.keeps_bytes) {
         const struct esk_buffer *read = &producer->lines.buffer;
-        command->is_json_lines = eski_begins_json_lines(
-            esk_slice(line.data, (size_t)(read->data + read->size - line.data)));
+        const struct esk_slice start =
+            esk_slice(line.data, (size_t)(read->data + read->size - line.data));
+        command->is_json_lines = eski_begins_json_lines(start);
+        command->preamble_lines = command->is_json_lines ? eski_count_preamble_lines(start) : 0;
+    }
+    if (skip_comment(command, line)) {
+        return ESK_EXIT_DONE;
     }
     look_for_records(command, line); /* A resumed run must read the lines as the first run did. */
     if (producer->lines.path_index == 1 && producer->lines.number < command->from_line) {
@@ -348,6 +369,14 @@ static int report_skipped_lines(const struct command *command) {
         (void)esk_print_error(0, "%" PRIu64 " empty line%s skipped, the first is %s, line %" PRIu64,
                               command->empty, command->empty == 1 ? " was" : "s were",
                               command->first_empty.name, command->first_empty.line);
+    }
+    if (command->comments) {
+        (void)esk_print_error(0,
+                              "%" PRIu64 " line%s of comments or fences %s skipped, the first is "
+                              "%s, line %" PRIu64,
+                              command->comments, command->comments == 1 ? "" : "s",
+                              command->comments == 1 ? "was" : "were", command->first_comment.name,
+                              command->first_comment.line);
     }
     if (refused > 1 && command->csv != nullptr) {
         (void)esk_print_error(0, "%" PRIu64 " rows were not sent", refused);

@@ -172,3 +172,7 @@ enum esk_err eski_refuse_array(const char *name, struct esk_slice start, bool is
 /* Returns whether the first line of a file that is neither blank nor a comment is a JSON object or
  * array. */
 bool eski_begins_json_lines(struct esk_slice start);
+/* Returns the number of lines before that one. */
+uint64_t eski_count_preamble_lines(struct esk_slice start);
+/* Returns whether a line has a comment or a Markdown fence, and nothing else. */
+bool eski_is_comment_line(struct esk_slice line);
