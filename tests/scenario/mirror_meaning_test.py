@@ -128,6 +128,18 @@ def test_an_id_that_means_another_schema_here_blocks_only_its_topics(source, tar
     assert mirror.act("failover", force=True).status == 200
 
 
+def test_a_conflicting_id_is_found_between_the_samples(source, target):
+    for side, schema in (source, '"int"'), (target, '"long"'):
+        assert side.http.post("/subjects/sales-value/versions", {"schema": schema}).json["id"] == 1
+    source.http.create_topic("sales")
+    for index in range(64):
+        source.http.produce("sales", *["plain"] * 999, "\0\0\0\0\1\2" if index == 34 else "plain")
+    mirror = follow(source, target)
+    mirror.await_copy("sales", [64000])
+    answer = mirror.act("promote", topics=["sales"])
+    assert answer.status == 409 and "id 1, which means another" in answer.error, answer
+
+
 def test_a_queue_without_a_position_gets_its_settings(source, target):
     def configure(side, group, limit):
         answer = side.http.put(f"/groups/{group}/config", {"share.delivery.count.limit": limit})

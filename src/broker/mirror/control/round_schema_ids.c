@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Refuses to promote records whose schema id means another schema here, if the mirror copies no
- * schemas. A promotion cannot read whole logs, so it reads each partition's end and then evenly
- * spaced samples. It asks the source about each id in them that this cluster's registry has too. */
+ * schemas. A promotion reads each partition's end, then evenly spaced samples, and then as much of
+ * the rest as its time allows. It asks the source about each id in them that this cluster's
+ * registry has too. If a topic with schema ids was not read whole, it assumes that any local id
+ * occurs. */
 #include "broker/mirror/control/round_private.h"
 
 #include "base/min_max.h"
 #include "base/time_units.h"
 #include "broker/consume/walk.h"
 #include "broker/topics/mirrored.h"
+#include "catalogue/mirrors/mirrored_metadata.h"
 
 #include <stdio.h>
 
@@ -23,9 +26,12 @@ typedef struct esk_kafka_describe_configs_response_describe_configs_result descr
 
 struct sampled_partition {
     uint64_t start_offset, next_offset;
-    /* A topic's first partition has the ids of all its partitions. */
+    uint64_t read_offset; /* All records below it were read. */
+    /* A topic's first partition has these for all its partitions. */
+    bool has_ids, is_incomplete;
     uint32_t *ids;
     int32_t id_count;
+    int32_t seen_count; /* With is_incomplete, the first so many ids were found in records. */
 };
 
 struct search {
@@ -69,7 +75,7 @@ static struct esk_slice config_name(struct eski_round *round, uint32_t id) {
     return esk_arena_copy(&round->arena, esk_slice_text(name));
 }
 
-static void judge_id(struct eski_round *round, const char *topic, uint32_t id,
+static void judge_id(struct eski_round *round, const char *topic, uint32_t id, bool is_seen,
                      const description *described) {
     const struct esk_schema *local = find_rival(round, id);
     const struct esk_slice name = config_name(round, id);
@@ -84,9 +90,10 @@ static void judge_id(struct eski_round *round, const char *topic, uint32_t id,
         return;
     }
     eski_round_object(round, ESK_WARN_SCHEMA,
-                      "records of topic '%.100s' have the schema id %u, which %s another schema "
+                      "records of topic '%.100s' %s the schema id %u, which %s another schema "
                       "here, in the subject '%.100s'; set schema_registry on the mirror",
-                      topic, id, report.size > 0 ? "means" : "may mean", local->subject->name);
+                      topic, is_seen ? "have" : "that were not read may have", id,
+                      report.size > 0 ? "means" : "may mean", local->subject->name);
 }
 
 static void schemas_described(struct eski_round_call *call) {
@@ -102,6 +109,7 @@ static void schemas_described(struct eski_round_call *call) {
         const char *topic = table->rows[i].topic;
         for (int32_t k = 0; k < search->partitions[i].id_count; k++) {
             judge_id(call->round, topic, search->partitions[i].ids[k],
+                     !search->partitions[i].is_incomplete || k < search->partitions[i].seen_count,
                      esk_map_get(&by_topic, esk_slice_text(topic)));
         }
     }
@@ -138,22 +146,65 @@ static void describe_schemas(struct search *search) {
 
 /* --- Sampling the copies --- */
 
-static void note_id(struct eski_round *round, struct sampled_partition *first,
-                    struct esk_schema_part part) {
-    struct esk_schema_frame frame;
-    if (esk_schema_frame_read(part, &frame, nullptr) != ESK_OK ||
-        first->id_count == ESK_SCHEMA_CONFIGS_MAX || find_rival(round, frame.id) == nullptr) {
+static void add_id(struct eski_round *round, struct sampled_partition *first, uint32_t id) {
+    if (first->id_count == ESK_SCHEMA_CONFIGS_MAX || find_rival(round, id) == nullptr) {
         return;
     }
     for (int32_t k = 0; k < first->id_count; k++) {
-        if (first->ids[k] == frame.id) {
+        if (first->ids[k] == id) {
             return;
         }
     }
     if (first->ids == nullptr) {
         first->ids = eski_round_allocate(round, ESK_SCHEMA_CONFIGS_MAX, sizeof(*first->ids));
     }
-    first->ids[first->id_count++] = frame.id;
+    first->ids[first->id_count++] = id;
+}
+
+static void note_id(struct eski_round *round, struct sampled_partition *first,
+                    struct esk_schema_part part) {
+    struct esk_schema_frame frame;
+    if (esk_schema_frame_read(part, &frame, nullptr) == ESK_OK) {
+        /* A binary number of 64 bits often begins like an id. */
+        first->has_ids |= frame.id != 0 && part.bytes.size != sizeof(uint64_t);
+        add_id(round, first, frame.id);
+    }
+}
+
+/* Ids that were given while a mirror followed lie above those of its source. */
+static void assume_all_ids(struct eski_round *round, struct sampled_partition *first) {
+    const struct esk_schemas *schemas = &round->step.shard->catalogue.schemas;
+    for (size_t i = 0; i < schemas->id_count && first->id_count < ESK_SCHEMA_CONFIGS_MAX &&
+                       schemas->ids[i]->id < ESK_RESERVING_SCHEMA_ID_MIN;
+         i++) {
+        add_id(round, first, schemas->ids[i]->id);
+    }
+}
+
+static void account_for_unread(struct search *search) {
+    struct eski_round *round = search->round;
+    size_t unread_count = 0;
+    for (size_t i = 0; i < round->table.count; i++) {
+        const struct esk_mirror_partition *row = &round->table.rows[i];
+        struct sampled_partition *first = &search->partitions[i] - row->partition;
+        if (row->phase != ESK_MIRROR_FOLLOWING ||
+            search->partitions[i].read_offset >= row->copied_offset) {
+            continue;
+        }
+        unread_count += !first->has_ids;
+        if (first->has_ids && !first->is_incomplete) {
+            first->is_incomplete = true;
+            first->seen_count = first->id_count;
+            assume_all_ids(round, first);
+        }
+    }
+    if (unread_count > 0) {
+        round->step.warn(
+            &round->step, ESK_WARN_SCHEMA,
+            "there was no time to read all records of %zu partitions, in whose samples "
+            "none has a schema id; if others have one, set schema_registry",
+            unread_count);
+    }
 }
 
 static void sample_next(struct search *search);
@@ -164,6 +215,7 @@ static void sampled(struct esk_consume *consume, enum esk_err err) {
     const size_t index = search->next % round->table.count;
     const struct esk_mirror_partition *row = &round->table.rows[index];
     struct sampled_partition *partition = &search->partitions[index];
+    const uint64_t read_before = partition->read_offset;
     if (err == ESK_OK) {
         struct esk_consume_walk walk;
         bool found;
@@ -176,6 +228,9 @@ static void sampled(struct esk_consume *consume, enum esk_err err) {
         if (search->next >= round->table.count || consume->offset <= consume->start_offset) {
             partition->next_offset = walk.next_offset;
         }
+        if (consume->offset <= ESK_MAX(partition->read_offset, consume->start_offset)) {
+            partition->read_offset = ESK_MAX(walk.next_offset, partition->read_offset);
+        }
         esk_consume_walk_end(&walk);
     }
     if (err != ESK_OK) {
@@ -183,16 +238,21 @@ static void sampled(struct esk_consume *consume, enum esk_err err) {
                         row->topic, row->partition, consume->error.text);
     }
     esk_consume_fini(consume);
-    search->next++;
+    /* The last pass stays with a partition for as long as it advances. */
+    search->next +=
+        search->next / round->table.count <= SAMPLES || partition->read_offset == read_before;
     sample_next(search);
     eski_round_release(round);
 }
 
-/* The first pass reads the ends, and also learns the starts. */
+/* The first pass reads the ends, and also learns the starts. The last reads the rest. */
 static uint64_t choose_offset(const struct sampled_partition *partition, uint64_t end_offset,
                               size_t pass) {
     if (pass == 0) {
         return end_offset - ESK_MIN(end_offset, (uint64_t)END_RECORDS);
+    }
+    if (pass > SAMPLES) {
+        return ESK_MAX(partition->read_offset, partition->start_offset);
     }
     const uint64_t offset =
         partition->start_offset + (end_offset - partition->start_offset) / SAMPLES * (pass - 1);
@@ -206,13 +266,7 @@ static void sample_next(struct search *search) {
     if (round->is_cancelled || eski_round_is_refused(round)) {
         return;
     }
-    if (is_late && search->next < count) {
-        round->step.warn(&round->step, ESK_WARN_SCHEMA,
-                         "there was no time to look for schema ids in %zu partitions; if their "
-                         "records have schema ids, set schema_registry",
-                         count - search->next);
-    }
-    for (; !is_late && search->next < count * (SAMPLES + 1); search->next++) {
+    for (; !is_late && search->next < count * (SAMPLES + 2); search->next++) {
         const struct esk_mirror_partition *row = &round->table.rows[search->next % count];
         const uint64_t offset = choose_offset(&search->partitions[search->next % count],
                                               row->copied_offset, search->next / count);
@@ -229,6 +283,7 @@ static void sample_next(struct search *search) {
             return;
         }
     }
+    account_for_unread(search);
     describe_schemas(search);
 }
 
