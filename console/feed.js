@@ -195,7 +195,7 @@ export class Feed {
   async #stream(signal) {
     const topic = await call({ path: this.#topicPath, query: { partial: true } }, signal);
     this.#checkPosition(topic.partitions);
-    const headers = this.#position && { 'Last-Event-ID': this.#position };
+    const headers = this.#position?.[1] && { 'Last-Event-ID': this.#position };
     const response = await send({ ...this.tailRequest, more: headers }, signal).catch(error => {
       if (!headers || error.status !== 400) throw error;
     });

@@ -18,8 +18,10 @@
  * timeouts. */
 #define COMMENT_NS UINT64_C(15000000000)
 /* A longer cursor is not sent as the event id, because it would not fit into a Last-Event-ID
- * header. */
+ * header. Without any id, a browser would reconnect at the log end and miss records unnoticed, so
+ * the event gets an id that cannot resume. */
 #define ID_BYTES_MAX 8000
+#define NO_CURSOR_ID "~"
 #define RECORDS_PER_BROWSE 1000
 
 struct tail_call {
@@ -79,6 +81,12 @@ enum esk_err eski_tail_read(struct esk_request *request, const struct esk_json_v
     if (browse->offset < 0 && browse->timestamp_ms < 0) {
         browse->offset = INT64_MAX;
     }
+    if (err == ESK_OK && esk_slice_equal(request->last_event_id, esk_slice_text(NO_CURSOR_ID))) {
+        err = esk_fail(error, ESK_ERR_INVALID,
+                       "the tail cannot resume, because the positions of so many partitions do not "
+                       "fit into an event's id; start again with timestamp_ms, follow the "
+                       "partitions separately, or use a consumer group");
+    }
     if (request->last_event_id.size > 0) {
         browse->cursor = request->last_event_id;
     }
@@ -132,6 +140,8 @@ static void keep_events(struct tail_call *call) {
     if (browse->next.size <= ID_BYTES_MAX) {
         esk_buffer_format(&browse->records, "id: %.*s\n", (int)browse->next.size,
                           (const char *)browse->next.data);
+    } else {
+        esk_buffer_append_text(&browse->records, "id: " NO_CURSOR_ID "\n");
     }
     esk_buffer_u8(&browse->records, '\n');
     call->spoke_ns = now_ns;
