@@ -505,6 +505,7 @@ static void make_kafka(struct startup *startup) {
         .apis = esk_kafka_apis,
         .auto_create_partitions = (uint32_t)number(startup, ESK_OPTION_AUTO_CREATE_TOPICS),
         .default_partitions = (uint32_t)number(startup, ESK_OPTION_DEFAULT_PARTITIONS),
+        .has_kafka_retention = esk_kafka_config_is_used(startup->options),
         .connections_per_address_max = kafka_connections_per_address(startup),
         .idle_ms = (uint32_t)number(startup, ESK_OPTION_KAFKA_IDLE_TIMEOUT),
         .session_ms = (uint32_t)number(startup, ESK_OPTION_KAFKA_SESSION_LIFETIME),

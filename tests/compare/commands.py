@@ -125,7 +125,7 @@ VARYING = [
     (r"(?m)^console-consumer-\d+\n", ""),
     (r"(TopicId:|Cluster ID:|ClusterId: +) [\w-]+", r"\1 ID"),
     (r"(?m)^WARNING: .*", "WARNING"),
-    (r", DEFAULT_CONFIG:log.retention.ms=\d+", ""),  # Kafka's default is in hours, and not shown.
+    (r", DEFAULT_CONFIG:log.retention.ms=-?\d+", ""),  # Kafka's default is in hours, and not shown.
     (r"(SCRAM-SHA-512=\S+), (SCRAM-SHA-256=\S+)", r"\2, \1"),
     (r"CreateTime:\d+", "CreateTime:TIME"),
     (r"min.insync.replicas=1,?|,min.insync.replicas=1", ""),  # Kafka stores this default.

@@ -7,7 +7,8 @@ DELIBERATE = {
     "Features": ["versions/ApiVersions */*Features*"],
     "Auto-creation": ["metadata/Metadata creates/Topics/~new/*"],
     "Similar names": ["creation/CreateTopics alike v4/*/ErrorCode"],
-    "Defaults": ["*/Configs/segment.bytes*/Value"],
+    "Defaults": ["*/Configs/segment.bytes*/Value", "*/Configs/retention.ms/Value",
+                 "*/Configs/retention.ms/Synonyms/*/Value"],
     "Ranges": ["*/AlterConfigs segment_bytes=4096/*", "*/AlterConfigs segment_ms=0/*",
                "*/AlterConfigs compression_gzip_level=0/*"],
     "Sources of configs": [

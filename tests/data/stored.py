@@ -110,6 +110,9 @@ def differences(then: Any, now: Any, place: str = "") -> list[str]:
                 found.append(f"{place}.{name} is gone")
             elif name == "segment_ms" and value == 3_600_000 and now[name] in UNSET_SEGMENT_MS:
                 continue  # Up to 0.11, a topic without this setting showed an hour.
+            elif (name == "retention_ms" and "/cluster/defaults" in place
+                  and (value, now[name]) == (604_800_000, None)):
+                continue  # Up to 0.11, a cluster without this default showed a week.
             elif name in RISING:
                 if now[name] < value - RISING[name]:
                     found.append(f"{place}.{name} was {value}, is only {now[name]}")

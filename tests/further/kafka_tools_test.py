@@ -57,7 +57,7 @@ def test_topics_and_configs(broker, client):
     run(broker, "configs --alter --topic orders --add-config cleanup.policy=compact"
                 " --delete-config retention.ms")
     config = client.get("/topics/orders/config").json
-    assert (config["cleanup_policy"], config["retention_ms"]) == ("compact", 604800000)
+    assert (config["cleanup_policy"], config["retention_ms"]) == ("compact", None)
     assert "cleanup.policy=compact" in run(broker, "configs --describe --topic orders")
     assert "num.partitions=1" in run(broker, "configs --describe --broker 1 --all")
     run(broker, "topics --delete --topic orders")

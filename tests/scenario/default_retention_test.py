@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The retention of a topic for which nobody has set one."""
+import re
 import shutil
 import time
 
@@ -7,6 +8,7 @@ import pytest
 from tier_folder_test import lose
 
 from data.stored_cases import unpack_case
+from harness import small_disks
 from harness.bucket import COLD, QUICK, figures, fill, freeze
 from harness.clock import MovableClock, set_clock
 from harness.copies import snapshot
@@ -32,7 +34,49 @@ def nine_days_later(broker, monkeypatch):
     return broker.start().client()
 
 
-def test_the_creator_of_a_topic_decides_its_retention(make_broker, monkeypatch):
+def test_a_topic_of_a_kafka_client_keeps_everything(broker, monkeypatch):
+    kafka = broker.kafka()
+    create(kafka, "created")
+    kafka.call("Metadata", 12, Topics=[{"Name": "automatic"}], AllowAutoTopicCreation=True)
+    asked = {"ResourceType": 4, "ResourceName": "1", "ConfigurationKeys": ["log.retention.ms"]}
+    [shown] = kafka.call("DescribeConfigs", 4, Resources=[asked])["Results"][0]["Configs"]
+    assert shown["Value"] == "-1"
+    client = broker.client()
+    assert client.get("/cluster/defaults").json["config"]["retention_ms"] is None
+    broker.esk("queue", "create", "workers", "jobs")
+    client.create_topic("weekly", default_retention_ms=WEEK_MS)
+    for name in "created", "automatic", "weekly":
+        client.produce(name, "v")
+    client = nine_days_later(broker, monkeypatch)
+    until(lambda: client.post("/admin/run-retention") and not client.values("weekly"))
+    assert client.values("created") == client.values("automatic") == ["v"]
+    assert retentions(client) == dict.fromkeys(("created", "automatic", "dlq.jobs")) | {
+        "jobs": WEEK_MS, "weekly": WEEK_MS}
+
+
+@pytest.mark.root
+def test_the_status_names_the_topics_that_fill_a_disk(make_broker, make_disk):
+    def warnings():
+        health = client.get("/status?stuck_after_ms=300000").json["health"]
+        return [each["cause"] for each in health.get("problems", [])
+                if each["reason"] in ("retention_missing", "disk_nearly_full")]
+
+    client = make_broker(data_dir=make_disk(256).data_dir).client()
+    for name in "orders", "clicks", "empty":
+        client.create_topic(name)
+    client.create_topic("chosen", retention_ms=None)
+    assert not warnings()
+    while not warnings():
+        for name in "orders", "orders", "clicks", "chosen":
+            assert small_disks.write(client, name, quarters=4) == 200
+    first, second = warnings()
+    assert re.match(r"The disk of the broker is 6\d % full, and the topic orders keeps", first)
+    assert "the topic clicks" in second
+    assert client.put("/cluster/defaults", {"config": {"retention_ms": WEEK_MS}}).status == 200
+    assert not warnings()
+
+
+def test_kafkas_configuration_chooses_a_week_for_its_topics(make_broker, monkeypatch):
     broker = make_broker("--topic=option", environment=variables(
         create_topics="configured:1:1", listeners="PLAINTEXT://127.0.0.1:0"))
     client, kafka = broker.client(), broker.kafka()

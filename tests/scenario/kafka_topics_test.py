@@ -159,7 +159,7 @@ def test_the_broker_s_configs_are_its_options(make_broker):
     assert all(config["ReadOnly"] == (config["ConfigSource"] == 4) for config in configs)
     assert {(c["Name"], c["Value"]) for c in configs} >= {
         ("num.partitions", "4"), ("connections.max.idle.ms", "120000"),
-        ("connections.max.reauth.ms", "3600000"), ("log.retention.ms", "604800000")}
+        ("connections.max.reauth.ms", "3600000"), ("log.retention.ms", "-1")}
     assert alter(kafka, "1", {"log.retention.ms": "1"}, kind=BROKER) == Errors.INVALID_REQUEST
 
 

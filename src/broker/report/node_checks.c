@@ -23,6 +23,10 @@
 #define SLOW_FLUSH_US 200000
 #define SLOW_FLUSHES_MIN 5 /* One pause of the disk does not make it slow. */
 #define DISK_PERCENT_MAX 90
+/* Topics without a retention are named from this use of the disk on, if they take this part of the
+ * free space. Smaller topics are not what fills a shared disk. */
+#define UNRETAINED_DISK_PERCENT 60
+#define UNRETAINED_PART_OF_FREE 4
 #define DESCRIPTORS_PERCENT_MAX 90
 #define CERTIFICATE_MS_MIN (7 * ESK_MS_PER_DAY)
 #define MIRROR_LAG_MS_MAX 60000
@@ -134,11 +138,14 @@ static void check_descriptors(const struct job *job) {
     }
 }
 
-static void check_disk(const struct job *job) {
-    const struct esk_disk_stats *disk = &job->node_stats.disk;
+static struct percent disk_use(const struct esk_disk_stats *disk) {
     uint64_t free_bytes = disk->free_bytes + disk->pool_bytes;
-    const struct percent used = percent_of(
-        disk->total_bytes > free_bytes ? disk->total_bytes - free_bytes : 0, disk->total_bytes);
+    return percent_of(disk->total_bytes > free_bytes ? disk->total_bytes - free_bytes : 0,
+                      disk->total_bytes);
+}
+
+static void check_disk(const struct job *job) {
+    const struct percent used = disk_use(&job->node_stats.disk);
     if (used.number >= DISK_PERCENT_MAX && job->node_stats.accepts_produces &&
         !atomic_load(&job->shard->broker->disk_fills_up)) {
         warn(job, ESK_REASON_DISK_NEARLY_FULL, used.number,
@@ -164,6 +171,43 @@ static void check_disk_growth(const struct job *job) {
     esk_buffer_append_text(&problem.remedy,
                            "Find the program that writes them, or enlarge the disk.");
     esk_problems_take(job->checks->problems, ESK_REASON_DISK_FILLING, &problem);
+}
+
+/* Returns the topic's size on this node if nothing limits it and nobody has chosen that, or 0. */
+static uint64_t unretained_bytes(const struct esk_topic_stats_entry *topic) {
+    const struct esk_topic_config *config = &topic->config;
+    return config->retention_ms == ESK_UNLIMITED && !esk_retention_is_chosen(config) &&
+                   config->retention_bytes == ESK_UNLIMITED && !config->tiered &&
+                   !(config->cleanup_policy & ESK_CLEANUP_COMPACT)
+               ? topic->totals.size_bytes
+               : 0;
+}
+
+static void check_retentions(const struct job *job) {
+    const struct esk_disk_stats *disk = &job->node_stats.disk;
+    const struct esk_topic_stats *stats = &job->topic_stats;
+    const struct percent used = disk_use(disk);
+    uint64_t total_bytes = 0, most_bytes = 0;
+    for (size_t t = 0; t < stats->topic_count; t++) {
+        total_bytes += unretained_bytes(&stats->topics[t]);
+        most_bytes = ESK_MAX(unretained_bytes(&stats->topics[t]), most_bytes);
+    }
+    if (used.number < UNRETAINED_DISK_PERCENT ||
+        total_bytes <= (disk->free_bytes + disk->pool_bytes) / UNRETAINED_PART_OF_FREE ||
+        !esk_broker_has_level(job->shard->broker, ESK_LEVEL_RETENTION_WARNING)) {
+        return;
+    }
+    for (size_t t = 0; t < stats->topic_count; t++) {
+        const uint64_t bytes = unretained_bytes(&stats->topics[t]);
+        if (bytes > most_bytes / 100) {
+            char mebibytes[24];
+            snprintf(mebibytes, sizeof(mebibytes), "%" PRIu64, ESK_MAX(bytes >> 20, UINT64_C(1)));
+            warn(job, ESK_REASON_RETENTION_MISSING, bytes,
+                 (struct esk_problem_values){.figure = used.text,
+                                             .detail = mebibytes,
+                                             .about.topic = stats->topics[t].name});
+        }
+    }
 }
 
 static void check_held_space(const struct job *job) {
@@ -292,6 +336,7 @@ static void on_limits(struct eski_visits *visits) {
     }
     check_disk(job);
     check_disk_growth(job);
+    check_retentions(job);
     check_held_space(job);
     check_flushes(job);
     check_certificate(job);

@@ -56,7 +56,7 @@ static bool is_first_member(const struct esk_broker *broker,
 }
 
 /* Returns whether a built-in retention is shorter than the cluster's default `retention_ms`, for a
- * future topic of a Kafka client or for a topic without a retention of its own. */
+ * future topic with Kafka's seven days or for a topic without a retention of its own. */
 static bool built_in_deletes_more(const struct esk_catalogue *catalogue, int64_t retention_ms) {
     bool deletes_more =
         retention_ms < 0 ||

@@ -28,12 +28,16 @@ static void find_users_options(struct esk_kafka_config *config) {
     }
 }
 
+bool esk_kafka_config_is_used(const struct esk_options *options) {
+    return options->values[ESK_OPTION_KAFKA_CONFIG].text != nullptr ||
+           options->values[ESK_OPTION_KAFKA_ENV].number != 0;
+}
+
 enum esk_err esk_kafka_config_apply(struct esk_kafka_config *config, struct esk_options *options,
                                     char *const *environment, struct esk_error *error) {
     *config = (struct esk_kafka_config){.options = options};
     find_users_options(config);
-    if (options->values[ESK_OPTION_KAFKA_CONFIG].text == nullptr &&
-        options->values[ESK_OPTION_KAFKA_ENV].number == 0) {
+    if (!esk_kafka_config_is_used(options)) {
         return ESK_OK;
     }
     if (eski_kafka_read(config, environment, error) != ESK_OK) {

@@ -18,6 +18,8 @@ struct esk_kafka_config {
     bool has_file;
 };
 
+/* Returns whether --kafka-config or --kafka-env is given. The image for Kafka sets the latter. */
+bool esk_kafka_config_is_used(const struct esk_options *options);
 /* Reads Kafka's settings if the options ask for that, and changes the options. Writes to no disk.
  * Returns ESK_ERR_INVALID if a file cannot be read or a setting is refused. The options then name
  * files in memory, which last until esk_kafka_config_fini. Call that even after a failure. */

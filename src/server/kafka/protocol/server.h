@@ -48,6 +48,8 @@ struct esk_kafka_options {
     /* Partitions of a topic that Metadata creates; 0 disables automatic creation. */
     uint32_t auto_create_partitions;
     uint32_t default_partitions; /* For CreateTopics; 0 selects auto_create_partitions, or 1. */
+    /* The broker has Kafka's configuration, so its clients' new topics keep Kafka's seven days. */
+    bool has_kafka_retention;
     uint32_t connections_per_address_max;
     uint32_t idle_ms;                /* A connection closes after this long without a request. */
     uint32_t session_ms;             /* Time until a client must re-authenticate; 0 means never. */

@@ -6,6 +6,7 @@
 #include "base/min_max.h"
 #include "broker/access/caller.h"
 #include "server/connection/listener.h"
+#include "server/kafka/topics/topics_private.h"
 
 #define OPTION_CONFIGS_MAX 32
 
@@ -138,8 +139,9 @@ static struct eski_config throttle_config(struct esk_kafka_call *call, uint32_t 
 }
 
 struct eski_configs eski_broker_configs(struct esk_kafka_call *call, bool is_of_cluster) {
-    static const struct esk_setting_values none;
-    const struct eski_configs defaults = eski_topic_configs(call, &none);
+    struct esk_setting_values of_new_topic = {0};
+    eski_give_creation_defaults(call, &of_new_topic);
+    const struct eski_configs defaults = eski_topic_configs(call, &of_new_topic);
     struct config_list list = {.call = call};
     ESK_KAFKA_NEW(call, list.configs.items,
                   OPTION_CONFIGS_MAX + ESK_SETTING_COUNT + ESK_THROTTLE_COUNT);

@@ -184,7 +184,7 @@ struct eski_outcome eski_prepare_creation(struct eski_topic_series *series,
                                           const new_topic *topic) {
     struct esk_kafka_call *call = series->call;
     series->item->operation.name = topic->name;
-    esk_setting_give_kafka_partitioner(&series->item->change.values);
+    eski_give_creation_defaults(call, &series->item->change.values);
     struct esk_error error;
     struct eski_outcome outcome =
         eski_outcome_of(call, eski_authorize_creation(call, topic->name, &error), &error, 0);

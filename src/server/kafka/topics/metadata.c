@@ -159,7 +159,7 @@ static struct eski_outcome prepare_missing(struct eski_topic_series *series) {
         series->item->operation.is_automatic = true;
         series->item->operation.partition_count = call->options->auto_create_partitions;
         series->partitions_begun += call->options->auto_create_partitions;
-        esk_setting_give_kafka_partitioner(&series->item->change.values);
+        eski_give_creation_defaults(call, &series->item->change.values);
         /* Kafka reports every topic as unknown to the request that creates it. A client that checks
          * a deletion depends on that, whereas any other client would only have to retry. */
         bool *is_reported_unknown = series->results;

@@ -195,3 +195,12 @@ static inline uint32_t eski_default_partitions(const struct esk_kafka_call *call
     }
     return call->options->auto_create_partitions > 0 ? call->options->auto_create_partitions : 1;
 }
+
+/* Gives the settings with which every topic of a Kafka client begins. */
+static inline void eski_give_creation_defaults(const struct esk_kafka_call *call,
+                                               struct esk_setting_values *values) {
+    esk_setting_give_kafka_partitioner(values);
+    if (!call->options->has_kafka_retention) {
+        esk_setting_give(values, ESK_SETTING_DEFAULT_RETENTION_MS, ESK_UNLIMITED);
+    }
+}

@@ -19,6 +19,9 @@ void eski_defaults_get_run(struct esk_request *request) {
     struct esk_topic_config config;
     esk_topic_config_resolve(&config, esk_topic_defaults(esk_broker_settings(request->broker)),
                              esk_slice(nullptr, 0));
+    if (!esk_retention_is_chosen(&config)) {
+        config.retention_ms = ESK_UNLIMITED; /* Each topic then has its own built-in retention. */
+    }
     struct esk_error warning;
     if (esk_topic_size_is_unreachable(request->broker, &config, &warning)) {
         esk_request_warn(request, "%s", warning.text);
