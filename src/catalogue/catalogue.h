@@ -64,6 +64,13 @@ struct esk_topic_cursor {
 void esk_topic_cursor_retain(struct esk_topic_cursor *cursor);
 void esk_topic_cursor_release(struct esk_topic_cursor *cursor);
 
+/* An addition of partitions to a topic. */
+struct esk_topic_growth {
+    uint32_t count_before;
+    int64_t time_ms; /* By the catalogue's clock. */
+};
+#define ESK_TOPIC_GROWTHS_MAX 16
+
 struct esk_topic {
     /* The Raft group id of partition 0, which also serves as the topic's id. */
     uint64_t topic_id;
@@ -80,6 +87,9 @@ struct esk_topic {
     struct esk_topic_cursor *cursor;
     uint64_t mirror_id; /* The mirror that created the topic, which may be deleted; 0 if none. */
     struct esk_uuid source_uuid; /* The topic's id on that mirror's source, if it has one. */
+    /* The latest additions whose times are known, the oldest first. Owned; nullptr without any. */
+    struct esk_topic_growth *growths;
+    uint32_t growth_count;
     size_t name_size;
     char name[]; /* NUL-terminated. */
 };

@@ -52,3 +52,9 @@ struct esk_keyed_records {
 static inline uint32_t esk_key_trailer_bytes(uint32_t key_count) {
     return ESK_KEY_TRAILER_HEAD_BYTES + key_count * ESK_KEY_TRAILER_KEY_BYTES;
 }
+
+struct esk_partition;
+/* Returns whether the partition remembers the owner's key, also from an entry in flight. Runs in
+ * the partition's loop. */
+bool esk_partition_has_key(const struct esk_partition *partition, uint64_t owner,
+                           const struct esk_idempotency_hash *hash);

@@ -78,6 +78,9 @@ bool esk_sequences_lock(struct esk_partition *partition, struct esk_sequences *s
 bool esk_sequences_are_void(const struct esk_sequences *sequences);
 /* Validates the sequences without changing the producer's window. The lock must be held. */
 enum esk_sequence_verdict esk_sequences_validate(struct esk_sequences *sequences);
+/* Instead of a validation, removes the items whose sequences are not in the producer's window. The
+ * others become duplicates, and get their offsets. The lock must be held. */
+void esk_sequences_keep_known(struct esk_sequences *sequences);
 /* Releases the lock without writing. After a successful validation, esk_partition_submit of an
  * ESK_ENTRY_PRODUCER whose batch has the new_count new records releases it instead. */
 void esk_sequences_unlock(struct esk_sequences *sequences);

@@ -287,6 +287,21 @@ def test_0_9_empty_batch(case):
     case.save()
 
 
+def test_0_10_added_partitions(case):
+    broker = case.broker()
+    client, kafka = broker.client(), broker.kafka()
+    client.create_topic("orders")
+    commit(kafka, "stopped", {0: 0})
+    assert client.put("/topics/orders/partitions", {"partitions": 3}).status == 200
+    for partition in 0, 1, 0:
+        client.produce("orders", {"value": "history", "partition": partition, "timestamp_ms": 1})
+    written = time.time()
+    until(lambda: time.time() > written + 1)
+    commit(kafka, "later", {0: 2})
+    broker.stop()
+    case.save()
+
+
 def test_0_10_defaults(case):
     broker = case.broker()
     client = broker.client()

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A Kafka group that had committed on all partitions begins added ones at their log start."""
+from data.stored_cases import unpack_case
 from harness.kafka_errors import Errors
 from harness.members import commit, committed
 
@@ -35,3 +36,16 @@ def test_only_a_group_with_commits_on_all_partitions_reads_added_ones(broker, cl
         assert fetch(kafka, "partial", 5) == fetch(kafka, "later", 5) == [5, 5, -1, -1, -1]
         assert fetch(kafka, "later and whole", 5) == [3, 3, 3, 3, 0]
         assert fetch(kafka, "unknown", 5) == [-1] * 5
+
+
+def test_a_group_of_release_0_10_gets_no_records_from_before_its_time(make_broker, data_root,
+                                                                      monkeypatch):
+    unpack_case("0_10_added_partitions", data_root, monkeypatch)
+    broker = make_broker(data_dir=data_root / "data")
+    client = broker.client()
+    assert client.put("/topics/orders/partitions", {"partitions": 4}).status == 200
+    client.produce("orders", *({"value": "new", "partition": p} for p in (1, 2, 3)))
+    for restarts in False, True:
+        kafka = (broker.restart() if restarts else broker).kafka()
+        assert fetch(kafka, "later", 4) == [2, -1, 0, 0]
+        assert fetch(kafka, "stopped", 4) == [0, 0, 0, 0]

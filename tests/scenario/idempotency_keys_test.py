@@ -92,15 +92,6 @@ def test_the_idempotency_key_chooses_the_partition_of_a_record_without_a_key(cli
     assert len({result["partition"] for result in keyed}) == 1
 
 
-def test_adding_partitions_warns_of_the_window(broker, client):
-    client.create_topic("t")
-    client.produce("t", job("a"))
-    answer = client.put("/topics/t/partitions", {"partitions": 2})
-    assert "idempotency_window_ms, the repeat of an earlier record with an idempotency_key can " \
-           "be stored again" in answer.headers["x-es-warning"]
-    broker.wait_for_event("idempotency-keys-moved", topic="t", window_ms=600000)
-
-
 def test_a_conditional_append_can_be_repeated(client):
     def append(expected, *records):
         return client.post("/topics/t/partitions/0/append",

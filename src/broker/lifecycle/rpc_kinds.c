@@ -43,6 +43,7 @@ const struct esk_rpc_kind *const eski_rpc_kinds[ESK_RPC_NUMBER_LIMIT] = {
     [ESK_RPC_CONDITIONAL_APPEND] = &esk_conditional_append_rpc,
     [ESK_RPC_STRICT_PRODUCE] = &esk_strict_produce_rpc,
     [ESK_RPC_KEYED_PRODUCE] = &esk_keyed_produce_rpc,
+    [ESK_RPC_FIRST_ATTEMPTS] = &esk_first_attempts_rpc,
     [ESK_RPC_KEY_EVIDENCE] = &esk_key_evidence_rpc,
     [ESK_RPC_CONSUME] = &esk_consume_rpc,
     [ESK_RPC_PROBE] = &esk_probe_rpc,

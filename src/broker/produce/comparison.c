@@ -4,10 +4,7 @@
  *
  *   wait until the originals are applied;
  *   on a helper thread, sort the records by the offsets of their originals;
- *   while (an original is left, and no record differs) {
- *       read the log from that original on;
- *       compare what was read, on a helper thread;
- *   }
+ *   read the originals and compare them, until a record differs;   // originals.c
  *
  * The sequence lock stays held, so the producer's later batches keep their order. An original that
  * retention or compaction has removed counts as equal. Timestamps are never compared, because the
@@ -20,7 +17,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define READ_BYTES_MAX (1u << 20)
 #define SCHEMA_PREFIX_BYTES 5 /* A zero and the schema's id. */
 
 struct sent_record {
@@ -36,8 +32,8 @@ struct comparison {
     struct esk_slice records;
     /* First come the records whose originals are in the log, and then those of this batch. */
     struct sent_record *sorted;
-    uint32_t stored_count, next;
-    struct esk_read read;
+    uint32_t stored_count;
+    struct eski_originals reader;
     struct esk_mail mail;
 };
 
@@ -94,19 +90,6 @@ static void compare(struct comparison *comparison, uint32_t index, struct esk_re
     }
 }
 
-/* A batch that cannot be decompressed has no records to compare. */
-static struct esk_record_iterator records_of(const uint8_t *batch, uint32_t size,
-                                             struct esk_buffer *scratch) {
-    struct esk_batch_header header;
-    struct esk_slice records;
-    struct esk_error ignored;
-    return esk_batch_parse(esk_slice(batch, size), &header, nullptr) == ESK_OK &&
-                   esk_batch_records(esk_slice(batch, size), &header, ESK_INFLATED_BYTES_MAX,
-                                     scratch, &records, &ignored) == ESK_OK
-               ? esk_record_iterator(records, header.record_count)
-               : esk_record_iterator(esk_slice(batch, 0), 0);
-}
-
 static int compare_places(const void *a, const void *b) {
     const struct esk_sequence *left = ((const struct sent_record *)a)->item;
     const struct esk_sequence *right = ((const struct sent_record *)b)->item;
@@ -126,7 +109,8 @@ static void sort_on_helper(struct esk_mail *mail) {
     struct comparison *comparison = ESK_CONTAINER(mail, struct comparison, mail);
     const struct esk_sequences *sequences = comparison->write->sequences;
     const struct esk_block *block = comparison->write->submit->block;
-    struct esk_record_iterator sent = records_of(block->data, block->size, &comparison->inflated);
+    struct esk_record_iterator sent =
+        eski_batch_records(block->data, block->size, &comparison->inflated);
     struct sent_record *sorted = comparison->sorted = esk_alloc(sequences->count * sizeof *sorted);
     struct esk_record record;
     comparison->records = esk_slice(sent.at, (size_t)(sent.end - sent.at));
@@ -144,46 +128,15 @@ static void sort_on_helper(struct esk_mail *mail) {
     eski_post(comparison->write->owner, mail, read_originals);
 }
 
-/* Returns the offset of the next original that is still to be compared, or UINT64_MAX. */
-static uint64_t wanted_offset(const struct comparison *comparison) {
-    return comparison->next < comparison->stored_count
-               ? comparison->sorted[comparison->next].item->offset
-               : UINT64_MAX;
+static uint64_t offset_of(const struct eski_originals *reader, uint32_t index) {
+    return ESK_CONTAINER(reader, struct comparison, reader)->sorted[index].item->offset;
 }
 
-static void compare_batch(struct comparison *comparison, const uint8_t *batch,
-                          const struct esk_batch_header *header, struct esk_buffer *scratch) {
-    struct esk_record_iterator stored = records_of(batch, header->size_bytes, scratch);
-    for (struct esk_record original; esk_record_next(&stored, &original);) {
-        const uint64_t offset = (uint64_t)(header->base_offset + original.offset_delta);
-        for (; wanted_offset(comparison) <= offset; comparison->next++) {
-            if (wanted_offset(comparison) == offset) {
-                compare(comparison, comparison->next, original);
-            }
-        }
-    }
-}
-
-static void compare_on_helper(struct esk_mail *mail) {
-    struct comparison *comparison = ESK_CONTAINER(mail, struct comparison, mail);
-    const struct esk_read *read = &comparison->read;
-    struct esk_buffer scratch = {0};
-    struct esk_batch_header header;
-    for (uint32_t i = 0; i < read->part_count; i++) {
-        const struct esk_read_part *part = &read->parts[i];
-        for (uint32_t at = 0; at < part->size; at += header.size_bytes) {
-            const uint8_t *batch = part->block->data + part->position + at;
-            ESK_ASSERT(esk_batch_parse_stored(batch, part->size - at, &header) == nullptr);
-            if (wanted_offset(comparison) < esk_batch_end_offset(&header)) {
-                compare_batch(comparison, batch, &header, &scratch);
-            }
-        }
-    }
-    while (wanted_offset(comparison) < read->next_offset) {
-        comparison->next++;
-    }
-    esk_buffer_fini(&scratch);
-    eski_post(comparison->write->owner, mail, read_originals);
+static bool compare_original(struct eski_originals *reader, uint32_t index,
+                             struct esk_record original) {
+    struct comparison *comparison = ESK_CONTAINER(reader, struct comparison, reader);
+    compare(comparison, index, original);
+    return comparison->write->different == nullptr;
 }
 
 /* --- Reading the originals, in the leader's loop --- */
@@ -191,55 +144,35 @@ static void compare_on_helper(struct esk_mail *mail) {
 static void finish(struct comparison *comparison, enum esk_err err) {
     struct eski_sequenced_write *write = comparison->write;
     void (*done)(struct eski_sequenced_write *, enum esk_err) = comparison->done;
-    esk_read_release(&comparison->read);
     esk_buffer_fini(&comparison->inflated);
     free(comparison->sorted);
     free(comparison);
     done(write, esk_sequences_are_void(write->sequences) ? ESK_ERR_NOT_FOUND : err);
 }
 
-static void run_on_helper(struct comparison *comparison, void (*run)(struct esk_mail *mail)) {
-    comparison->mail.run = run;
-    esk_compute_pool_post(comparison->write->owner->broker->compute, ESK_WORK_RECORDS,
-                          ESK_NO_CLIENT, &comparison->mail);
-}
-
-static void on_read(struct esk_read *read, enum esk_err err) {
-    struct comparison *comparison = ESK_CONTAINER(read, struct comparison, read);
-    if (err != ESK_OK) {
-        finish(comparison, ESK_ERR_OUTCOME_UNKNOWN);
-    } else if (read->next_offset > wanted_offset(comparison)) {
-        run_on_helper(comparison, compare_on_helper);
-    } else { /* The log has no batch from there on. */
-        finish(comparison, ESK_OK);
-    }
+static void on_read(struct eski_originals *reader, enum esk_err err) {
+    finish(ESK_CONTAINER(reader, struct comparison, reader), err);
 }
 
 static void read_originals(struct esk_mail *mail) {
     struct comparison *comparison = ESK_CONTAINER(mail, struct comparison, mail);
     const struct eski_sequenced_write *write = comparison->write;
-    if (write->different != nullptr || comparison->next == comparison->stored_count ||
-        esk_sequences_are_void(write->sequences)) {
-        finish(comparison, ESK_OK);
-        return;
-    }
-    const uint64_t offset = wanted_offset(comparison);
-    const uint64_t last = comparison->sorted[comparison->stored_count - 1].item->offset;
-    esk_read_release(&comparison->read);
-    comparison->read =
-        (struct esk_read){.offset = offset,
-                          .bytes_max = READ_BYTES_MAX,
-                          .records_max = (uint32_t)ESK_MIN(last - offset + 1, (uint64_t)INT32_MAX),
-                          .as_stored = true,
-                          .is_repeated = true,
-                          .done = on_read};
-    esk_partition_read(write->sequences->partition, &comparison->read);
+    comparison->reader =
+        (struct eski_originals){.owner = write->owner,
+                                .sequences = write->sequences,
+                                .count = write->different == nullptr ? comparison->stored_count : 0,
+                                .offset_of = offset_of,
+                                .visit = compare_original,
+                                .done = on_read};
+    eski_originals_read(&comparison->reader);
 }
 
 static void on_applied(struct esk_submit *originals, enum esk_err err) {
     struct comparison *comparison = ESK_CONTAINER(originals, struct comparison, originals);
     if (err == ESK_OK) {
-        run_on_helper(comparison, sort_on_helper);
+        comparison->mail.run = sort_on_helper;
+        esk_compute_pool_post(comparison->write->owner->broker->compute, ESK_WORK_RECORDS,
+                              ESK_NO_CLIENT, &comparison->mail);
     } else {
         finish(comparison, err);
     }

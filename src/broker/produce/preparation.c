@@ -42,11 +42,13 @@ static struct eski_produce_part *part_add(struct eski_produce_job *job, uint32_t
 enum esk_err esk_produce_open(struct esk_broker_shard *shard, struct esk_produce *produce,
                               size_t first_bytes, size_t other_bytes) {
     const struct esk_topic *topic = eski_serving_topic(shard, produce->topic);
-    if (topic == nullptr) {
-        return eski_unknown_topic(produce->topic, &produce->error);
-    }
-    if (esk_topic_is_following(topic)) {
-        return esk_topic_config_check_writable(&topic->config, produce->topic, &produce->error);
+    int32_t *former_partitions = produce->former_partitions;
+    produce->former_partitions = nullptr;
+    if (topic == nullptr || esk_topic_is_following(topic)) {
+        free(former_partitions);
+        return topic == nullptr ? eski_unknown_topic(produce->topic, &produce->error)
+                                : esk_topic_config_check_writable(&topic->config, produce->topic,
+                                                                  &produce->error);
     }
     struct eski_produce_job *job = esk_alloc_zeroed(1, sizeof(*job));
     job->home = shard;
@@ -70,6 +72,8 @@ enum esk_err esk_produce_open(struct esk_broker_shard *shard, struct esk_produce
     job->other_bytes = other_bytes;
     job->parts = &job->first;
     job->part_capacity = 1;
+    job->former.found = former_partitions;
+    eski_former_init(job, topic);
     produce->job = job;
     return ESK_OK;
 }
@@ -93,6 +97,7 @@ void esk_produce_end(struct esk_produce *produce) {
     }
     esk_topic_cursor_release(job->cursor);
     esk_schema_validator_release(job->validator);
+    eski_former_fini(&job->former);
     free(job->slots);
     free(job->part_indexes);
     free(job->sequences);
@@ -153,17 +158,16 @@ static enum esk_err route(struct eski_produce_job *job, const struct esk_produce
         return route_conditional(job, record, partition);
     }
     if (record->partition == ESK_PARTITION_ANY) {
-        if (record->key.data != nullptr) {
-            job->has_hashed_keys = true;
-            *partition = (uint32_t)esk_partition_for_key(job->partitioner, record->key,
-                                                         (int32_t)job->partition_count);
-        } else if (record->idempotency != nullptr) {
-            *partition = (uint32_t)(record->idempotency->low % job->partition_count);
-        } else {
-            job->routed_count++;
-            *partition = atomic_fetch_add_explicit(&job->cursor->next, 1, memory_order_relaxed) %
-                         job->partition_count;
+        if (record->key.data != nullptr || record->idempotency != nullptr) {
+            job->has_hashed_keys |= record->key.data != nullptr;
+            *partition = eski_hashed_partition(job, record, job->partition_count);
+            return job->former.growths != nullptr || job->former.found != nullptr
+                       ? eski_former_route(job, record, partition)
+                       : ESK_OK;
         }
+        job->routed_count++;
+        *partition = atomic_fetch_add_explicit(&job->cursor->next, 1, memory_order_relaxed) %
+                     job->partition_count;
         return ESK_OK;
     }
     if (record->partition < 0) {
@@ -380,6 +384,7 @@ enum esk_err esk_produce_seal(struct esk_produce *produce) {
         part->submit.is_conditional = produce->condition.is_set;
         part->submit.expected_offset = produce->condition.expected_offset;
     }
+    eski_former_seal(&job->former);
     if (!job->checks_payloads) {
         eski_produce_compress(job);
     }

@@ -308,25 +308,31 @@ static struct preparation *preparation_create(struct esk_broker_shard *shard,
 
 static void prepared(struct esk_mail *mail);
 
-/* Takes over a produce that must wait for its topic's partitioner, or whose keys must be routed
- * again. The records of an array are still at hand for that, and others go back to the caller. */
-static bool awaits_partitioner(struct esk_broker_shard *shard, struct esk_produce *produce,
-                               enum esk_err *err) {
-    const struct eski_produce_job *job = produce->job;
-    if (eski_first_key_must_wait(job)) {
+/* Takes over a produce that must wait for its topic's partitioner or for its former partitions, or
+ * whose records must be routed again. The records of an array are still at hand for that, and
+ * others go back to the caller. */
+static bool awaits_routing(struct esk_broker_shard *shard, struct esk_produce *produce,
+                           enum esk_err *err) {
+    struct eski_produce_job *job = produce->job;
+    if (produce->former_partitions == nullptr && eski_first_key_must_wait(job)) {
         struct preparation *preparation = preparation_create(shard, produce);
         preparation->mail.run = prepared;
         eski_first_key_wait(job, &preparation->mail, &preparation->err);
         return true;
     }
-    if (!eski_first_key_is_misrouted(job)) {
-        return false;
+    if (produce->former_partitions == nullptr && !eski_first_key_is_misrouted(job)) {
+        if (job->former.moved.size == 0) {
+            return false;
+        }
+        struct preparation *preparation = preparation_create(shard, produce);
+        preparation->mail.run = prepared;
+        eski_former_search(job, &preparation->mail, &preparation->err);
+        return true;
     }
     if (!job->is_array) {
         produce->is_misrouted = true;
         *err = esk_fail(&produce->error, ESK_ERR_UNAVAILABLE,
-                        "the topic has just adopted the partitioner of its Kafka producers; send "
-                        "the records again");
+                        "the records belong in other partitions; send them again");
         return false;
     }
     esk_produce_end(produce);
@@ -356,7 +362,7 @@ static enum esk_err check_delays(const struct esk_broker_shard *shard,
 static bool send_or_end(struct esk_broker_shard *shard, struct esk_produce *produce,
                         enum esk_err *err) {
     const struct eski_produce_job *job = produce->job;
-    if (*err == ESK_OK && awaits_partitioner(shard, produce, err)) {
+    if (*err == ESK_OK && awaits_routing(shard, produce, err)) {
         return true;
     }
     if (*err == ESK_OK && produce->condition.is_set) {

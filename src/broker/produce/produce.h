@@ -101,11 +101,14 @@ struct esk_produce {
     uint32_t retry_after_s;  /* Output, set with ESK_ERR_THROTTLED. */
     bool is_written_in_part; /* Output: despite the error, some partitions took their records. */
     /* Output: nothing was written, because the topic has adopted another partitioner since
-     * esk_produce_open. The caller can add the records again. Never set for an array. */
+     * esk_produce_open, or because some records are retries that belong in former partitions. The
+     * caller must open the produce again at once, and add the same records. Never set for an array.
+     */
     bool is_misrouted;
     bool splits_keys; /* Output: the topic has the warning keys_split, here or on a leader. */
     void *internal;
     struct eski_produce_job *job; /* Internal. */
+    int32_t *former_partitions;   /* Internal: passes from a misrouted job to the next one. */
 };
 
 /* --- Building a produce record by record, and reading its results --- */
@@ -129,7 +132,7 @@ bool esk_produce_passes_validation(const struct esk_produce *produce, struct esk
                                    struct esk_slice value);
 /* Finishes the batches after the last record. Any thread may call this. */
 enum esk_err esk_produce_seal(struct esk_produce *produce);
-/* Returns whether a sealed produce can still end with is_misrouted. */
+/* Returns whether a sealed produce without a producer_id can still end with is_misrouted. */
 bool esk_produce_may_be_misrouted(const struct esk_produce *produce);
 /* Frees the produce's state, if it has any. Call this in the loop. */
 void esk_produce_end(struct esk_produce *produce);
@@ -179,6 +182,8 @@ enum esk_err esk_produce_explain(enum esk_err err, bool in_part, struct esk_erro
  * A record whose idempotency key the partition remembers is a duplicate, or fails that partition's
  * batch with ESK_ERR_IDEMPOTENCY_KEY_REUSED if its key or value differs.
  *
+ * After partitions were added, a retry goes to the partition that has its first attempt.
+ *
  * A conditional append with a duplicate sequence writes nothing. If it repeats an earlier append,
  * it succeeds wherever the partition ends. Otherwise it fails with ESK_ERR_OFFSET_MISMATCH or, if
  * its condition holds, with ESK_ERR_INVALID. */
@@ -194,3 +199,4 @@ extern const struct esk_rpc_kind esk_produce_rpc;
 extern const struct esk_rpc_kind esk_conditional_append_rpc;
 extern const struct esk_rpc_kind esk_strict_produce_rpc;
 extern const struct esk_rpc_kind esk_keyed_produce_rpc;
+extern const struct esk_rpc_kind esk_first_attempts_rpc;

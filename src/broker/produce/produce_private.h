@@ -5,6 +5,7 @@
 
 #include "base/serde.h"
 #include "broker/core/broker_private.h"
+#include "broker/produce/former_private.h"
 #include "broker/produce/produce.h"
 #include "broker/produce/producers_private.h"
 #include "model/record_batch.h"
@@ -86,11 +87,21 @@ struct eski_produce_job {
     bool has_idempotency_keys;
     struct esk_keyed_record *keyed_items; /* The memory of the parts' `keyed`. */
     enum esk_err keyed_err; /* A leader's refusal of keys, whose message is in produce->error. */
+    struct eski_former_search former;
 };
 
 static inline uint32_t eski_produce_part_index(const struct eski_produce_job *job,
                                                uint32_t record) {
     return job->part_indexes != nullptr ? job->part_indexes[record] : 0;
+}
+
+/* Returns the partition of a record that has a key or an idempotency key, among `count`. */
+static inline uint32_t eski_hashed_partition(const struct eski_produce_job *job,
+                                             const struct esk_produce_record *record,
+                                             uint32_t count) {
+    return record->key.data != nullptr
+               ? (uint32_t)esk_partition_for_key(job->partitioner, record->key, (int32_t)count)
+               : (uint32_t)(record->idempotency->low % count);
 }
 
 /* Writes a batch whose sequences were validated, without its duplicates (filter.c). The caller
@@ -223,6 +234,31 @@ bool eski_batch_filter_needs_helper(const struct esk_block *block);
  * with the sequence lock held, and releases the lock. A conditional append with duplicates writes
  * nothing. It succeeds if it repeats the records at its expected offset. */
 void eski_sequenced_write_start(struct eski_sequenced_write *write);
+
+/* --- Reading the originals of duplicates (originals.c) --- */
+
+/* The caller zeroes the struct, sets the first six members, and keeps it until `done`. */
+struct eski_originals {
+    struct esk_broker_shard *owner;
+    const struct esk_sequences *sequences; /* Their lock is held. */
+    uint32_t count;
+    /* Returns the offset of an original. The offsets ascend with the index. */
+    uint64_t (*offset_of)(const struct eski_originals *originals, uint32_t index);
+    /* Runs on a helper thread for each original that the log still has. If it returns false, no
+     * further read begins. */
+    bool (*visit)(struct eski_originals *originals, uint32_t index, struct esk_record original);
+    /* Gets ESK_ERR_OUTCOME_UNKNOWN if a read fails. It may run inside the starting call. */
+    void (*done)(struct eski_originals *originals, enum esk_err err);
+    uint32_t next;
+    bool is_stopped;
+    struct esk_read read;
+    struct esk_mail mail;
+};
+/* Runs in the owner's loop, once the originals are applied. */
+void eski_originals_read(struct eski_originals *originals);
+/* Returns the records of a batch, and none if it cannot be decompressed into `scratch`. */
+struct esk_record_iterator eski_batch_records(const uint8_t *batch, uint32_t size,
+                                              struct esk_buffer *scratch);
 
 /* --- Comparing duplicates with their originals (comparison.c) --- */
 

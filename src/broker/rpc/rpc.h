@@ -75,6 +75,7 @@ enum esk_rpc_number : uint8_t {
     ESK_RPC_NODE_WARNINGS = 111,
     ESK_RPC_DIAGNOSTICS = 114,
     ESK_RPC_JOB = 115,
+    ESK_RPC_FIRST_ATTEMPTS = 122,
     ESK_RPC_LEASE_ACKS = 125,
     ESK_RPC_NUMBER_LIMIT = 128,
 };

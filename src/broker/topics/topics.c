@@ -323,8 +323,13 @@ static enum esk_err decide_growth(struct topic_job *job, const struct esk_topic 
         job->made =
             (struct esk_topic_groups){topic->topic_id, added, topic->groups.first_count, count};
         job->led = topic->groups.count;
-        *entry = (struct esk_catalogue_change){.kind = ESK_CATALOGUE_PARTITIONS_ADDED,
-                                               .partitions_added = {topic->topic_id, added, count}};
+        const struct esk_broker *broker = job->shard0->broker;
+        const int64_t time_ms = esk_broker_has_level(broker, ESK_LEVEL_TIMED_GROWTH)
+                                    ? eski_catalogue_time_ms(broker)
+                                    : 0;
+        *entry = (struct esk_catalogue_change){
+            .kind = ESK_CATALOGUE_PARTITIONS_ADDED,
+            .partitions_added = {topic->topic_id, added, count, time_ms}};
     }
     return check_partition_count(count, error);
 }
@@ -429,28 +434,11 @@ static void warn_of_sequences(const struct topic_job *job) {
     }
 }
 
-static void warn_of_idempotency_keys(const struct topic_job *job) {
-    struct esk_broker *broker = job->home->broker;
-    const struct esk_topic *topic = eski_serving_topic(job->home, job->operation.name);
-    uint64_t bytes = 0;
-    for (struct eski_owned *owned = nullptr; (owned = eski_next_owned(broker, owned)) != nullptr;) {
-        bytes += esk_counter_get(&esk_log_shard_metrics(owned->log)->idempotency_key_bytes);
-    }
-    if (topic != nullptr && bytes > 0) {
-        ESK_LOG(broker->options.log, ESK_LOG_WARN, "idempotency-keys-moved",
-                "partitions were added; within the topic's idempotency_window_ms, the repeat of an "
-                "earlier record can go to another partition and be stored again",
-                esk_field_text("topic", topic->name),
-                esk_field_u64("window_ms", (uint64_t)topic->config.idempotency_window_ms));
-    }
-}
-
 static void answer_job(struct esk_change *change, enum esk_err err) {
     struct topic_job *job = ESK_CONTAINER(change, struct topic_job, change);
     struct esk_topic_operation *operation = job->asked;
     if (err == ESK_OK && job->decide == decide_growth && job->made.count > 0) {
         warn_of_sequences(job);
-        warn_of_idempotency_keys(job);
     }
     *operation = job->operation;
     operation->error = change->error;

@@ -27,6 +27,7 @@ void esk_topic_cursor_release(struct esk_topic_cursor *cursor) {
 static void topic_destroy(struct esk_topic *topic) {
     esk_topic_cursor_release(topic->cursor);
     esk_block_release(topic->settings);
+    free(topic->growths);
     free(topic);
 }
 
@@ -163,6 +164,15 @@ static enum esk_err apply_broker_settings(struct esk_catalogue *catalogue,
     return err;
 }
 
+static void record_growth(struct esk_topic *topic, int64_t time_ms) {
+    if (topic->growth_count == ESK_TOPIC_GROWTHS_MAX) {
+        memmove(topic->growths, topic->growths + 1, --topic->growth_count * sizeof *topic->growths);
+    }
+    topic->growths =
+        esk_realloc(topic->growths, (topic->growth_count + 1) * sizeof *topic->growths);
+    topic->growths[topic->growth_count++] = (struct esk_topic_growth){topic->groups.count, time_ms};
+}
+
 static enum esk_err apply_added(struct esk_catalogue *catalogue,
                                 const struct esk_catalogue_partitions_added *added,
                                 struct esk_error *error) {
@@ -183,6 +193,9 @@ static enum esk_err apply_added(struct esk_catalogue *catalogue,
     } else if (groups->added == 0 || groups->added != added->added_group) {
         return fail_inconsistent(error, "the group ids of added partitions are not its own",
                                  added->topic_id);
+    }
+    if (added->time_ms != 0) {
+        record_growth(topic, added->time_ms);
     }
     catalogue->partition_count += added->partition_count - groups->count;
     groups->count = added->partition_count;

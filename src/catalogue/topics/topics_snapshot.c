@@ -35,15 +35,32 @@ static void emit_change(const struct output *output, const struct esk_catalogue_
     esk_block_release(payload);
 }
 
+/* One entry without a time stands for all additions before the first that has one. */
+static void emit_growths(const struct output *output, const struct esk_topic *topic) {
+    const struct esk_topic_groups *groups = &topic->groups;
+    for (uint32_t i = 0; i <= topic->growth_count; i++) {
+        const struct esk_catalogue_change added = {
+            .kind = ESK_CATALOGUE_PARTITIONS_ADDED,
+            .partitions_added = {groups->first, groups->added,
+                                 i < topic->growth_count ? topic->growths[i].count_before
+                                                         : groups->count,
+                                 i > 0 ? topic->growths[i - 1].time_ms : 0}};
+        if (added.partitions_added.partition_count > groups->first_count) {
+            emit_change(output, &added);
+        }
+    }
+}
+
 static void emit_block(const struct output *output, const struct group_block *block) {
     const struct esk_topic_groups *groups = &block->topic->groups;
     const struct esk_catalogue_change defined = esk_catalogue_creation(block->topic);
-    const struct esk_catalogue_change added = {
-        .kind = ESK_CATALOGUE_PARTITIONS_ADDED,
-        .partitions_added = {groups->first, groups->added, groups->count}};
     const struct esk_catalogue_change deleted = {.kind = ESK_CATALOGUE_TOPIC_DELETED,
                                                  .topic_deleted = {groups->first}};
-    emit_change(output, block->first == groups->first ? &defined : &added);
+    if (block->first == groups->first) {
+        emit_change(output, &defined);
+    } else {
+        emit_growths(output, block->topic);
+    }
     /* The deletion follows the topic's last id range. */
     if (block->topic->deleted && block->first >= groups->added) {
         emit_change(output, &deleted);

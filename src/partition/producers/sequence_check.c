@@ -89,3 +89,18 @@ enum esk_sequence_verdict esk_sequences_validate(struct esk_sequences *sequences
     }
     return is_too_long(sequences, next) ? ESK_SEQUENCE_FULL : ESK_SEQUENCE_FITS;
 }
+
+void esk_sequences_keep_known(struct esk_sequences *sequences) {
+    const uint32_t count = sequences->count;
+    sequences->count = 0;
+    sequences->awaited = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        struct esk_sequence item = sequences->items[i];
+        item.duplicate =
+            eski_producer_offset(sequences->producer, (uint64_t)item.sequence, &item.offset);
+        if (item.duplicate) {
+            sequences->awaited = ESK_MAX((uint64_t)item.sequence + 1, sequences->awaited);
+            sequences->items[sequences->count++] = item;
+        }
+    }
+}

@@ -348,7 +348,7 @@ static void prepare_on_helper(struct eski_es01_request *request) {
     }
 }
 
-/* --- Routing keys again, after the topic has adopted a partitioner --- */
+/* --- Routing the records again; see is_misrouted in struct esk_produce --- */
 
 static void on_routed(struct esk_mail *mail) {
     struct eski_es01_request *request = ESK_CONTAINER(mail, struct eski_es01_request, mail);

@@ -36,6 +36,11 @@ void eski_shard_expire_keys(const struct esk_log_shard *shard, size_t needed) {
     }
 }
 
+bool esk_partition_has_key(const struct esk_partition *partition, uint64_t owner,
+                           const struct esk_idempotency_hash *hash) {
+    return eski_keys_find(&partition->producers, owner, hash, expired_s(partition)) != nullptr;
+}
+
 /* Marks the duplicates, and sets submit->base_offset to the highest offset of their originals. */
 static void find_duplicates(struct esk_submit *submit) {
     const struct eski_producers *producers = &submit->partition->producers;

@@ -412,9 +412,7 @@ static void partitions_added(struct esk_topic_operation *operation, enum esk_err
     if (operation->partition_count > operation->partition_count_before) {
         esk_request_warn(request, "keys now map to other partitions; an HTTP or ES01 producer that "
                                   "sends sequence numbers must name each record's partition, or "
-                                  "new records can be refused; "
-                                  "for one idempotency_window_ms, the repeat of an earlier "
-                                  "record with an idempotency_key can be stored again");
+                                  "new records can be refused");
     }
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
