@@ -28,6 +28,7 @@ void esk_broker_offset_commit(struct esk_broker_shard *shard, struct esk_offset_
         .partition = commit->partition,
         .leader_epoch = -1,
         .offset = commit->offset,
+        .topic_id = commit->topic_id,
     };
     job->batch = (struct esk_commit_batch){
         .request = {commit->group, commit->owner, commit->admin, .done = committed},

@@ -10,6 +10,7 @@ struct esk_offset_commit {
     struct esk_slice topic;
     uint32_t partition;
     uint64_t offset;
+    uint64_t topic_id;          /* If not 0, the commit has no effect once this topic is deleted. */
     struct esk_slice member_id; /* May be empty; see ESK_COMMIT_PLAIN. */
     uint64_t owner;             /* The owner id of the caller's API key; 0 is anonymous. */
     bool admin;

@@ -3,7 +3,7 @@
  * holds what the membership assigns to it. In a group that also has Kafka members, each has a
  * member state, and holds what that state lists.
  *
- * Members over HTTP start on their partitions at once. Esker's own clients hand partitions over:
+ * A plain member starts on its partitions at once. Esker's own clients hand partitions over:
  * each heartbeat names the last generation for which the member has released all that it lost, and
  * a member starts on new partitions only when all others have released the current generation. The
  * handover needs no stored state, because a member that a new coordinator has not heard yet counts
@@ -11,7 +11,7 @@
  *
  * A subscription lists topics by id, so it loses a deleted topic. When a topic of that name is
  * created, the member's next heartbeat removes the member, which then joins again and drops its
- * positions in the old topic. Esker's own clients see the new id in their heartbeats instead. The
+ * positions in the old topic. A member that hands over watches the topics' ids itself. The
  * names are only in the session, so a new coordinator removes a member that has no topic left. */
 #include "broker/groups/server_assigned_private.h"
 

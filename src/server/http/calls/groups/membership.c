@@ -162,7 +162,13 @@ enum esk_err eski_group_heartbeat_read(struct esk_request *request,
     if (err == ESK_OK) {
         err = esk_body_integer("generation", &value, 0, INT64_MAX, &generation, error);
     }
+    int64_t released = 0;
+    call->member.hands_over = err == ESK_OK && esk_body_find(body, "released_generation", &value);
+    if (call->member.hands_over) {
+        err = esk_body_integer("released_generation", &value, 0, generation, &released, error);
+    }
     call->member.known_generation = (uint64_t)generation;
+    call->member.released_generation = (uint64_t)released;
     return err;
 }
 
@@ -171,6 +177,7 @@ static void on_heartbeat(struct esk_member_operation *operation, enum esk_err er
         [ESK_MEMBER_OK] = "ok",
         [ESK_MEMBER_REBALANCE_REQUIRED] = "rebalance_required",
         [ESK_MEMBER_UNKNOWN] = "unknown_member",
+        [ESK_MEMBER_HANDOVER] = "handover",
     };
     struct esk_request *request = request_of(operation);
     if (err) {
@@ -184,6 +191,10 @@ static void on_heartbeat(struct esk_member_operation *operation, enum esk_err er
     if (operation->status != ESK_MEMBER_UNKNOWN) {
         esk_json_write_key(&writer, "generation");
         esk_json_write_uint64(&writer, operation->generation);
+    }
+    if (operation->hands_over) {
+        esk_json_add_uint64(&writer, "member_timeout_ms",
+                            esk_broker_shard_options(request->broker)->member_timeout_ms);
     }
     esk_json_close_object(&writer);
     esk_respond(request, 200);

@@ -37,6 +37,7 @@ enum esk_err eski_commit_read(struct esk_request *request, const struct esk_json
     struct esk_json_value value;
     int64_t partition = 0;
     int64_t offset = 0;
+    int64_t topic_id = 0;
     enum esk_err err = esk_request_group(request, error);
     if (err == ESK_OK && !esk_json_find(body, "topic", &value)) {
         err = esk_body_missing("topic", error);
@@ -53,12 +54,16 @@ enum esk_err eski_commit_read(struct esk_request *request, const struct esk_json
     if (err == ESK_OK) {
         err = read_number(body, "offset", INT64_MAX, &offset, error);
     }
+    if (err == ESK_OK && esk_body_find(body, "topic_id", &value)) {
+        err = esk_body_integer("topic_id", &value, 1, INT64_MAX, &topic_id, error);
+    }
     if (err == ESK_OK && esk_json_find(body, "member_id", &value) && value.type != ESK_JSON_NULL) {
         err = esk_body_text("member_id", &value, &commit->member_id, error);
         err = err ? err : esk_request_keep(request, &commit->member_id, error);
     }
     commit->partition = (uint32_t)partition;
     commit->offset = (uint64_t)offset;
+    commit->topic_id = (uint64_t)topic_id;
     return err ? err : esk_request_keep(request, &commit->topic, error);
 }
 
