@@ -42,8 +42,8 @@ def check_python() -> bool:
              for line in output(TOOLS / "ruff", "check", "--show-files").splitlines()]
     sources = [file for file in files if file.suffix == ".py" and "tests" not in file.parts]
     return (passes(TOOLS / "ruff", "check", ".") &
-            passes("env", "MYPYPATH=bench:packaging:tools:tests", TOOLS / "mypy", *MYPY,
-                   *sources))
+            passes("env", "MYPYPATH=bench:packaging:tools:tests:clients/python", TOOLS / "mypy",
+                   *MYPY, *sources))
 
 
 def run_clang_format(*options: str) -> bool:

@@ -77,7 +77,7 @@ def typescript(files: Files) -> list[str]:
         has_passed, output = run(
             pathlib.Path(tree), folder / "node_modules/.bin/tsc", "--noEmit", "--strict",
             "--checkJs", "--pretty", "false", "--target", "esnext", "--module", "preserve",
-            "--types", "node",
+            "--types", "node", "--allowImportingTsExtensions",
             *(copy_for_typescript(source, sources, pathlib.Path(tree)) for source in sources))
     errors = [f"/{line}" for line in output.splitlines() if "): error TS" in line]
     return [line for line in errors if not is_tolerated(line)] if errors or has_passed else [output]
@@ -139,8 +139,8 @@ def clippy(files: Files) -> list[str]:
 
 LINTERS: dict[str, Callable[[Files], list[str]]] = {
     ".js": javascript, ".mjs": javascript, ".cjs": javascript, ".ts": javascript,
-    ".sh": shellcheck, ".bash": shellcheck, ".go": go_vet, ".rs": clippy, ".java": javac,
-    ".yml": actionlint}
+    ".mts": biome, ".sh": shellcheck, ".bash": shellcheck, ".go": go_vet, ".rs": clippy,
+    ".java": javac, ".yml": actionlint}
 
 
 def suffix_of(file: pathlib.Path) -> str:

@@ -19,13 +19,15 @@ jobs:
           apt-get update && apt-get upgrade -y && apt-get install -y git ca-certificates
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v7
-      - name: Compare the tag with VERSION, the chart, the crate and the changelog
+      - name: Compare the tag with VERSION, the chart, the clients and the changelog
         run: |
           version=$(cat VERSION)
           test "$GITHUB_REF_NAME" = "v$version"
           grep -xF "version: $version" packaging/helm/esker/Chart.yaml
           grep -xF "appVersion: $version" packaging/helm/esker/Chart.yaml
           grep -xF "version = \"$version\"" clients/rust/Cargo.toml
+          grep -xF "version = \"$version\"" clients/python/pyproject.toml
+          grep -xF "  \"version\": \"$version\"," clients/typescript/package.json
           grep -xF "## $version" CHANGELOG.md
       - run: ./do setup build package docs
       - run: ./do package && ./do package --arm64 && ./do docs
@@ -87,6 +89,8 @@ jobs:
           ./do exec cargo package --manifest-path clients/rust/Cargo.toml --target-dir crate
           cp "crate/package/es_broker-$VERSION.crate" packages
           (cd packages && sha256sum "es_broker-$VERSION.crate" >>SHA256SUMS)
+      - name: Package the Python and TypeScript clients
+        run: ./do setup check && ./do exec python3 -B packaging/client_packages.py packages
       - name: Move latest, unless a higher release exists
         id: latest
         run: |

@@ -6,7 +6,7 @@ import re
 import pytest
 
 ROOT = pathlib.Path(__file__).parents[2]
-NAME = r"""['"]?(?:lib)?(?:esker|esk|es[-_]broker)(?:[-_]broker)?(?![\w.-])"""
+NAME = r"""['"]?(?:lib)?(?:esker|esk|es[-_]broker)(?:[-_](?:broker|client))?(?![\w.-])"""
 FETCHES = re.compile("|".join([
     (rf"\b(?:pip[3x]?|uv|poetry|npm|cargo|apt|apt-get|dnf|brew) (?:install|add)(?: [\w-]+)* {NAME}"
      r"(?! --git| --path)"),
@@ -16,7 +16,7 @@ FETCHES = re.compile("|".join([
 
 @pytest.mark.parametrize("line", [
     "pip install pytest esker-broker", "cargo add es_broker", "apt install -y esker",
-    "docker run --rm -p 1:1 esker:1", "image: someone/esker"])
+    "docker run --rm -p 1:1 esker:1", "image: someone/esker", "npm install esker-client"])
 def test_a_public_name_is_noticed(line):
     assert FETCHES.search(line)
 
