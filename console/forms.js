@@ -129,6 +129,7 @@ export function actionForm({ fields, label, kind = 'primary', request, check, ef
     try {
       return await call(each);
     } catch (error) {
+      if (error.answer?.unsent) return error.answer; // A redrive reports its own failure.
       error.message = inFormWords(error.message);
       if (error.isInDoubt && each.method && !each.body?.dry_run) {
         error.message = `The outcome is unknown. ${ifInDoubt} Cause: ${error.message}`;

@@ -6,7 +6,6 @@ import { h, update } from './dom.js';
 import { count, duration, partitionName, ranges, rate } from './format.js';
 import { removalDialog } from './forms.js';
 import { STATUS, problemNotice, remarkNotices } from './health.js';
-import { isProgress } from './letters.js';
 import { listPanel } from './list.js';
 import { Trends, panel } from './panel.js';
 import { sparkline } from './plot.js';
@@ -15,7 +14,7 @@ import { seekDialog } from './seek.js';
 import { Table } from './table.js';
 import { second } from './time.js';
 import {
-  announce, badge, curlBox, facts, field, heading, legible, link, soft, warning, writeButton,
+  announce, badge, curlBox, facts, field, heading, legible, link, soft, writeButton,
 } from './widgets.js';
 
 export const GROUPS = { path: '/groups', query: { totals: 1 } };
@@ -29,12 +28,8 @@ const STEADY_SHARE = 0.2; // Rates that differ by less count as equal.
 const COMMIT_PAUSE_MS = 60000; // A younger lag may only be waiting for the next commit.
 const lags = new Trends(13); // a minute of polls
 
-export const withTrends = groups => groups.map(group => isProgress(group)
-  ? { ...group, lag: null, lag_ms: null }
-  : { ...group, trend: group.lag === null ? null : lags.note(group.group, group.lag) });
-
-const PROGRESS_WARNING = 'This group records which dead letters a queue has sent back. If its ' +
-  'offsets are deleted or moved, a redrive runs finished jobs again, or skips dead ones.';
+export const withTrends = groups => groups.map(group =>
+  ({ ...group, trend: group.lag === null ? null : lags.note(group.group, group.lag) }));
 
 function lagOf({ lag, unavailable_partitions }) {
   if (lag === null) return soft(unavailable_partitions ? 'unknown' : 'none');
@@ -49,7 +44,7 @@ const hasCommitBeyondEnd = ({ partitions }) => partitions?.some(row => row.lag <
 function trendOf(group) {
   const { lag, lag_ms, trend, unavailable_partitions, produced_per_s, consumed_per_s } = group;
   if (unavailable_partitions) return badge('warn', `${count(unavailable_partitions)} unreadable`);
-  if (lag === null) return soft(isProgress(group) ? '–' : 'no topics');
+  if (lag === null) return soft('no topics');
   if (hasCommitBeyondEnd(group)) return soft('unknown');
   if (lag === 0) return group.has_warnings ? soft('–') : badge('good', 'no lag');
   if (consumed_per_s == null) return soft('measuring…');
@@ -94,8 +89,7 @@ const stateOf = ({ state, problems }) => problems ? badge('warn', `${state}, wit
 
 export const groupColumns = {
   name: { title: 'Group', kind: 'main', sort: 'group',
-    cell: row => [link(path`/groups/${row.group}`, legible(row.group)),
-      isProgress(row) && [' ', badge('plain', 'progress of redrives')]] },
+    cell: row => link(path`/groups/${row.group}`, legible(row.group)) },
   lag: { title: 'Lag', kind: 'number', sort: 'lag', width: 9, cell: lagOf },
   trend: { title: 'Trend', kind: 'bare', width: 11, cell: trendOf },
   age: { title: 'Age', kind: 'number', sort: 'lag_ms', width: 8, cell: ageOf },
@@ -160,7 +154,6 @@ export function groupPage(page) {
       h('p.empty', 'A browser cannot put this group name in a URL. Use esk group instead.')];
   }
   const request = { path: path`/groups/${page.name}`, query: STATUS.query };
-  let danger;
   const notices = h('div.warnings');
   const summary = h('div.card');
   const actions = h('div.row');
@@ -178,8 +171,7 @@ export function groupPage(page) {
     label: 'Delete group',
     effect: kind === 'share' ? () => effectOnJobs(page.name) : null,
     name: page.name,
-    warning: danger ||
-      'The committed offsets are deleted permanently, so consumers lose their positions.',
+    warning: 'The committed offsets are deleted permanently, so consumers lose their positions.',
     path: request.path,
     // A queue's position moves while its workers run.
     idOf: () => call(request).then(({ kind, partitions }) =>
@@ -191,7 +183,7 @@ export function groupPage(page) {
   const removeOffsets = topics => removalDialog({
     label: 'Delete offsets',
     name: page.name,
-    warning: danger || 'The group loses its position in this topic. No member may subscribe to it.',
+    warning: 'The group loses its position in this topic. No member may subscribe to it.',
     fields: field('Topic', h('select', { name: 'topic' }, topics.map(each => h('option', each)))),
     request: ({ topic }) =>
       ({ method: 'DELETE', path: path`/groups/${page.name}/offsets/${topic}` }),
@@ -204,16 +196,14 @@ export function groupPage(page) {
 
   function show(answer) {
     const [group] = withTrends([answer]);
-    danger = isProgress(group) && PROGRESS_WARNING;
     const topics = [...new Set(group.partitions.filter(row => row.committed !== null)
       .map(row => row.topic))];
-    update(notices, danger && warning(danger), group.problems?.map(problemNotice),
-      remarkNotices(group));
+    update(notices, group.problems?.map(problemNotice), remarkNotices(group));
     update(actions, group.may_delete && writeButton('Delete…', () => remove(group), 'danger'),
       group.may_delete && group.kind !== 'share' && topics.length > 0
         && writeButton('Delete offsets…', () => removeOffsets(topics), 'danger'),
       group.may_move && writeButton('Move offsets…',
-        () => seekDialog(page, group, body.refresh, danger), 'primary'));
+        () => seekDialog(page, group, body.refresh), 'primary'));
     update(summary, facts({ Lag: lagOf(group), 'Oldest unread record': ageOf(group),
       Trend: trendOf(group), Produced: rate(group.produced_per_s),
       Consumed: rate(group.consumed_per_s), 'Caught up': catchUpOf(group),

@@ -61,10 +61,6 @@ export function originOf(letter) {
   return null;
 }
 
-/** Such a group has no consumers. Its commits record how far the redrives of a queue have come. */
-export const isProgress = ({ group, kind, generation }) =>
-  group.endsWith('.redrive') && !kind && !generation;
-
 /** A commit's metadata is "kept 5 1 3 handled 40 17": the steps to the earlier letters that are
  * still to be sent, and the later letters that are not (src/queues/redrive_progress.h). */
 function isSettled(offset, { committed, metadata }) {

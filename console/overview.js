@@ -5,7 +5,6 @@ import { h, update } from './dom.js';
 import { byteRate, counted, duration, rate, size } from './format.js';
 import { GROUPS, groupColumns, noGroups, withTrends } from './groups.js';
 import { STATUS, problemList, silencesNotice } from './health.js';
-import { isProgress } from './letters.js';
 import { CLUSTER, clusterLine } from './nodes.js';
 import { panel } from './panel.js';
 import { bar, plot } from './plot.js';
@@ -119,8 +118,7 @@ export const overviewPage = page => [
       request: GROUPS,
       columns: [groupColumns.name, groupColumns.lag, groupColumns.trend],
       keyOf: group => group.group,
-      rowsOf: ({ groups }) =>
-        sorted(withTrends(groups.filter(each => !isProgress(each))), '-lag'),
+      rowsOf: ({ groups }) => sorted(withTrends(groups), '-lag'),
       empty: noGroups,
     })),
   isAdmin() && historyPanel(page),

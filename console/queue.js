@@ -63,8 +63,7 @@ export function jobsPanel(page) {
       ...Object.fromEntries(Object.entries(STATES).map(([state, title]) =>
         [title, total(queue[state])])),
       'Awaiting a dead letter': total(queue.archiving),
-      'Dead, awaiting a redrive': topic && (queue.awaiting_redrive > 0
-        ? `at most ${count(queue.awaiting_redrive)}` : total(queue.awaiting_redrive)),
+      'Dead, awaiting a redrive': topic && total(queue.awaiting_redrive),
       'Given up so far': total(queue.dead),
       'Deleted unfinished so far': total(queue.removed),
       'Dead letters': topic ? link(path`/topics/${topic}`, topic) : soft('off'),

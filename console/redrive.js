@@ -9,18 +9,16 @@ import { field, problem, select, warning } from './widgets.js';
 /** Repeats the request until the last letter or an error, and adds up the responses. */
 async function completed(request, answer, isWanted) {
   const total = { ...answer };
-  try {
-    while (answer.cursor && isWanted()) {
-      await new Promise(resolve => setTimeout(resolve, answer.retry_after_s * 1000));
-      answer = await call({ ...request, body: { ...request.body, cursor: answer.cursor } });
-      total.sent += answer.sent;
-      total.other_groups += answer.other_groups;
-      total.topics = [...new Set([...total.topics, ...answer.topics])];
-      total.unsent.push(...answer.unsent);
-      total.error = answer.error;
-    }
-  } catch (error) {
-    total.error = error.message;
+  while (answer.cursor && isWanted()) {
+    await new Promise(resolve => setTimeout(resolve, answer.retry_after_s * 1000));
+    answer = await call({ ...request, body: { ...request.body, cursor: answer.cursor } })
+      .catch(error => ({ sent: 0, other_groups: 0, unsent: [], ...error.answer,
+        error: error.answer?.unsent ? error.message : `The redrive stopped: ${error.message}` }));
+    total.sent += answer.sent;
+    total.other_groups += answer.other_groups;
+    total.unsent.push(...answer.unsent);
+    total.needs_force ??= answer.needs_force;
+    total.error = answer.error;
   }
   return total;
 }
@@ -32,7 +30,7 @@ const reportOf = total => [
   h('p', { role: 'status' }, `${total.dry_run ? 'This would send' : 'Sent'} ` +
     `${counted(total.sent, 'job')} back from ${total.from}.`,
   total.other_groups > 0 && ` Other groups have ${counted(total.other_groups, 'letter')} there.`),
-  total.error && problem(new Error(`The redrive stopped before the last letter: ${total.error}.`)),
+  total.error && problem(new Error(total.error)),
   total.unsent.length > 0 &&
     h('div.scroll', { tabindex: 0, role: 'group', 'aria-label': 'Unsent letters' },
       total.unsent.map(row => h('p', lineOf(row)))),
@@ -60,11 +58,10 @@ export async function redriveDialog(group, from, sent) {
     const total = await finish({ ...options, dry_run: true }, answer);
     // A preview that was cut short has not counted all that a redrive would send.
     const isIdle = !total.sent && total.unsent.every(row => row.outcome === 'kept');
-    fill(step, total.error || isIdle && !total.other_groups ? reportOf(total) : actionForm({
-      fields: [...reportOf(total), total.sent > 0 && warning(
-        `Every group that reads the jobs’ topic (${total.topics.join(', ')}) sees them again.`)],
-      label: total.sent ? `Send ${counted(total.sent, 'job')}`
-        : isIdle ? 'Update the count' : 'Give up these letters',
+    if (total.needs_force) options.force = true;
+    fill(step, total.error || isIdle ? reportOf(total) : actionForm({
+      fields: [...reportOf(total), total.needs_force && warning(`Caution: ${total.needs_force}.`)],
+      label: total.sent ? `Send ${counted(total.sent, 'job')}` : 'Give up these letters',
       request: () => requestOf(options),
       done: report,
     }));

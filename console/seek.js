@@ -42,7 +42,7 @@ const questionOf = ({ to, time, offset, topic, partitions }) => ({
   dry_run: true,
 });
 
-export function seekDialog(page, group, moved, danger) {
+export function seekDialog(page, group, moved) {
   const requestOf = body => ({ method: 'POST', path: path`/groups/${group.group}/seek`, body });
   const topics = [...new Set(group.partitions.map(row => row.topic))];
   const time = field(`Time (${zone})`, input('time', { placeholder: '2026-12-24 08:00, -15m' }));
@@ -66,7 +66,7 @@ export function seekDialog(page, group, moved, danger) {
       fields: [h('div.heading', 'Nothing has moved yet.', button('Back', chooseAgain, 'small')),
         list],
       label: `Move ${counted(moves.length, 'partition')}`,
-      effect: group.kind === 'share' ? () => effectOnJobs(group.group, moves) : () => danger,
+      effect: group.kind === 'share' ? () => effectOnJobs(group.group, moves) : null,
       request: () => requestOf({ moves }),
       success: `The offsets of ${group.group} were moved.`,
       done() {

@@ -86,14 +86,18 @@ export function settingsPage(page) {
     const fields = h('div.stack', grid(true),
       h('details', h('summary', 'More settings, all at their defaults'), grid(false)));
     const changed = () => settings.filter(each => each.isChanged());
+    const force = field('Force, even if a queue’s unfinished jobs are deleted',
+      select('force', ['no', 'yes']));
     fill(body, !isAdmin() ? fields : actionForm({
-      fields,
+      fields: [fields, force],
       label: 'Save changes',
       effect: () => changed().length > 0 && effectOfSettings(page.name, valuesOf(changed()),
         changed().filter(each => each.isReset()).map(each => each.name)),
-      request() {
+      request(values) {
+        force.hidden = !changed().some(({ name }) => /^(retention|cleanup)/.test(name));
         if (!changed().length) throw new Error('No setting was changed.');
-        return requestsOf(path`/topics/${page.name}/config`, changed());
+        return requestsOf(path`/topics/${page.name}/config`, changed())
+          .map(each => values.force === 'yes' ? { ...each, query: { force: true } } : each);
       },
       done() {
         isSaved = true;

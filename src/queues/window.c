@@ -393,6 +393,8 @@ uint64_t esk_queue_window_acknowledge(struct esk_queue_window *window,
     if (is_absent && range.first <= window->next_offset && window->next_offset < range.end) {
         eski_window_pass_to(window, range.end);
     }
+    window->accepted += range.outcome == ESK_ACK_TYPE_ACCEPT ? count : 0;
+    window->released += range.outcome == ESK_ACK_TYPE_RELEASE ? count : 0;
     window->dead += range.outcome == ESK_ACK_TYPE_ARCHIVED ? count : 0;
     return count;
 }

@@ -171,7 +171,8 @@ struct esk_queue_window {
     uint32_t accepted_suspects; /* See acquisition.c. */
     bool has_failed_suspects;
     bool has_postponed;
-    uint64_t given_up; /* Records that reached the delivery limit. */
+    uint64_t accepted, released; /* By their workers. */
+    uint64_t given_up;           /* Records that reached the delivery limit. */
     uint64_t first_given_up;
     uint64_t dead;    /* Records that finished without success. */
     uint64_t removed; /* Unfinished offsets that were found to be below the log start. */

@@ -75,6 +75,11 @@ CASES = {
     "jobs are deleted": (["UnfinishedJobsDeleted"], {WARNING("queue_overtaken"): ONE}),
     "a job keeps failing": (["QueueJobFailing"], {WARNING("queue_job_failing"): ONE}),
     "jobs are given up": (["JobsGivenUp"], {WARNING("jobs_given_up"): ONE}),
+    "jobs become dead letters": (["JobsDied"], {
+        'esker_queue_dead_records_total group="g"': "0+0x30 50+0x9"}),
+    "a queue with old dead jobs gets another coordinator": ([], {
+        'esker_queue_dead_records_total group="g"': "50+0x30 stale",
+        'esker_queue_dead_records_total group="g"' + MOVED: "_x31 50+0x9"}),
     "a silenced client is throttled": ([], {
         'esker_limit_refusals_total limit="key_quota"': RISING,
         'esker_clients_silenced reason="client_throttled"': ONE}),

@@ -91,31 +91,59 @@ def test_an_error_keeps_the_names_of_the_user_s_own_fields(broker, client, visit
     tab.see("'client_id'")
 
 
-def test_a_queue_with_the_name_of_a_redrive_s_progress_shows_its_lag(broker, client, visit):
-    client.create_topic("jobs")
-    client.produce("jobs", *"abcd")
-    client.post("/groups/work.redrive/take", {"topic": "jobs", "max_records": 1})
-    tab = visit(broker, "/")
-    assert tab.rows("Groups with the most lag", 1)[0][0] == "work.redrive"
-
-
-def test_a_queue_can_pass_the_letters_of_another_queue(broker, client, visit):
+def test_a_redrive_warns_of_a_consumer_group_and_counts_no_other_queue_s_letters(broker, client,
+                                                                                 visit):
     client.create_topic("jobs")
     client.produce("jobs", "job")
     dead_letters.enable(client)
     client.put("/groups/other/config", {dead_letters.NAME: "dlq.jobs"})
     queues.ack(client, queues.take(client), "reject")
     dead_letters.wait_for_dead(client, 1)
-    assert client.post("/groups/workers/redrive", {}).json["sent"] == 1
+    client.post("/groups/audit/commit", {"topic": "jobs", "partition": 0, "offset": 1})
+    tab = visit(broker, "/groups/workers", hurry=True)
+    for label in "Send dead jobs back", "Preview":
+        tab.click(label)
+    tab.see("the group 'audit' reads the topic 'jobs'")
+    tab.click("Send 1 job")
+    tab.see("Sent 1 job")
     lease = client.post("/groups/other/take", {"topic": "jobs", "max_records": 1}).json["lease"]
     client.post("/groups/other/ack", {"lease": lease, "action": "reject"})
-    tab = visit(broker, "/groups/workers", hurry=True)
-    tab.see("Dead, awaiting a redrive\nat most 1")
-    for label in "Send dead jobs back", "Preview", "Update the count":
+    assert client.consume("dlq.jobs", offset=1, wait_ms=25000)["records"]
+    tab = visit(broker, "/groups/workers")
+    tab.see("Dead, awaiting a redrive\n0")
+
+
+def test_a_redrive_that_stops_early_shows_its_report(broker, client, visit):
+    client.create_topic("jobs")
+    client.produce("jobs", "job")
+    dead_letters.enable(client)
+    client.produce("dlq.jobs", "no letter")
+    queues.ack(client, queues.take(client), "reject")
+    dead_letters.wait_for_dead(client, 1)
+    tab = visit(broker, "/groups/workers")
+    for label in "Send dead jobs back", "Preview":
         tab.click(label)
-    tab.see("Sent 0 jobs")
-    assert "awaiting_redrive" not in dead_letters.counts(client)
-    assert client.post("/groups/other/redrive", {"dry_run": True}).json["sent"] == 1
+    tab.see("Send 1 job")
+    client.post("/groups/audit/commit", {"topic": "jobs", "partition": 0, "offset": 1})
+    tab.click("Send 1 job")
+    tab.see("stopped before the last letter")
+    tab.see("1 letter ignored")
+    assert client.values("jobs") == ["job"]
+
+
+def test_a_retention_that_would_delete_jobs_must_be_forced(broker, client, visit):
+    client.put("/groups/workers/queue", {"topic": "jobs"})
+    client.produce("jobs", {"value": "reminder", "delay_ms": 30 * 86400000})
+    assert not queues.take(client)["records"]
+    tab = visit(broker, "/topics/jobs/config")
+    tab.see("Save changes")
+    assert "Force" not in tab.text
+    tab.submit(retention_ms="7d")
+    tab.see("there are delayed jobs")
+    tab.fill(force="yes")
+    tab.click("Save changes")
+    tab.see("Saved.")
+    assert client.get("/topics/jobs").json["retention_chosen"]
 
 
 def test_csv_tells_a_tombstone_from_an_empty_value(broker, client, visit, download):

@@ -177,7 +177,7 @@ def test_a_redrive_sends_what_it_showed_and_no_corrected_letter(broker, client, 
     tab.see("Written to jobs")
     tab.wait("location.hash === '#/topics/dlq.jobs'")
     tab.go("/groups/workers")
-    tab.see("Dead, awaiting a redrive\nat most 2\nGiven up so far\n3")
+    tab.see("Dead, awaiting a redrive\n2\nGiven up so far\n3")
     tab.click("Send dead jobs back")
     tab.click("Preview")
     tab.see("Send 2 jobs")
@@ -187,7 +187,7 @@ def test_a_redrive_sends_what_it_showed_and_no_corrected_letter(broker, client, 
     tab.see("Sent 2 jobs")
     assert client.values("jobs")[4:] == ["corrected", "a", "c"]
     tab.click("Close")
-    tab.see("Dead, awaiting a redrive\nat most 1\nGiven up so far\n4")
+    tab.see("Dead, awaiting a redrive\n1\nGiven up so far\n4")
 
 
 def test_whatever_cancels_jobs_names_them_first(broker, client, visit):

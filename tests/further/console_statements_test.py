@@ -183,16 +183,8 @@ def test_the_progress_of_redrives_is_no_ordinary_group(broker, client, visit):
     tab = visit(broker, "/")
     assert [row[0] for row in tab.rows("Groups with the most lag", 1)] == ["workers"]
     tab.go("/groups")
-    tab.see("workers.redrive progress of redrives")
-    tab.go("/groups/workers.redrive")
-    for labels in ["Delete…"], ["Delete offsets…"], ["Move offsets…", "Preview"]:
-        for label in labels:
-            tab.click(label)
-        tab.wait("front().open")
-        tab.see("a redrive runs finished jobs again")
-        tab.click("Close")
+    assert [row[0] for row in tab.rows("Groups", 1)] == ["workers"]
     tab.go("/groups/workers")
-    tab.see("Dead, awaiting a redrive\nat most 1")
     tab.click("Send dead jobs back")
     tab.click("Preview")
     tab.click("Give up these letters")

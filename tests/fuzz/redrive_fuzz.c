@@ -26,6 +26,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct eski_letter letter;
     if (esk_record_next(&records, &record) && eski_letter_parse(&record, &letter)) {
         ESK_ASSERT(letter.offset <= INT64_MAX);
+        for (struct esk_record_header header; esk_record_header_next(&letter.copy, &header);) {
+        }
+        ESK_ASSERT(*letter.header_prefix != '\0' || !letter.copy.headers.failed);
     }
     return 0;
 }

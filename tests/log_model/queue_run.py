@@ -25,6 +25,7 @@ ACTIONS = (("release", 0), ("release", 300), ("release", HOUR_MS), ("reject", 0)
 ORIGINS = {"first poll": (None, 5), "dead letters": (5, 5), "esk queue create": (25, 2)}
 FLOOD_JOBS = 23000  # More than a partition's window has ever held.
 STEPS = 60
+REDRIVE_STEPS = 25
 
 
 class QueueRun:
@@ -256,10 +257,25 @@ class QueueRun:
             query = f"partition=0&offset={self.next_letter}"
             page = self.call("GET", f"/topics/dlq.jobs/consume?{query}")
             for letter in page["records"]:
-                self.queue.note_letter(letter["value"])
+                if letter["headers"]["__dlq.errors.group"] == "workers":
+                    self.queue.note_letter(letter["value"])
             self.next_letter = page["next_offset"]
             if self.next_letter >= page["high_watermark"]:
                 break
+
+    def redrive_to_another_queue(self):
+        """Sends dead jobs of a second queue back. The model fails if its own queue gets one."""
+        self.revive()
+        self.call("PUT", "/groups/neighbour/queue", {"topic": "jobs"})
+        taken = self.call("POST", "/groups/neighbour/take", {"topic": "jobs", "max_records": 20})
+        if taken["lease"]:
+            rejection = {"lease": taken["lease"], "action": "reject"}
+            workers.request(self, "POST", "/groups/neighbour/ack", rejection)
+            until(lambda: not self.call("GET", "/groups/neighbour/queue")["archiving"])
+            self.paths["foreign_redrives"] += self.call("POST", "/groups/neighbour/redrive",
+                                                        {"force": True})["sent"]
+        until(lambda: (answer := workers.request(self, "DELETE", "/groups/neighbour", None,
+                                                 (200, 404, 409))) and answer.status != 409)
 
     def await_due_jobs(self):
         def action_of(job):
@@ -336,5 +352,7 @@ class QueueRun:
                 operation = self.flood
             self.note(f"--- {step}: {operation.__name__}")
             operation()
+            if step % REDRIVE_STEPS == REDRIVE_STEPS - 1:
+                self.redrive_to_another_queue()
         self.note("--- the last checks")
         self.finish()

@@ -7,7 +7,6 @@ import shutil
 import time
 
 import pytest
-from kafka_access_test import WRITE, acl, create, log_in
 
 from data.stored_cases import unpack_case
 from harness.dead_letters import (
@@ -30,7 +29,6 @@ from harness.queues import REJECT, RELEASE, Sharer, ack, configure, seen, take
 from harness.waiting import until
 
 HOUR = 3600000
-DENY = 2  # Kafka's permission type.
 GAP = 0  # Kafka's acknowledge type for an offset without a record.
 
 
@@ -94,15 +92,14 @@ def test_letters_have_a_copy_unless_the_group_is_older_or_has_declined(make_brok
     assert seen(take(client)) == [("a", 1)]
 
 
-def test_letters_keep_their_partition_and_a_copy_that_is_too_large_is_left_out(broker, client):
+def test_letters_keep_their_partition_and_are_whole_beyond_their_topic_s_limit(broker, client):
     client.create_topic("jobs", 4)
     enable(client, 2, max_message_bytes=1000)
     values = ["x" * 600, "y" * 2000, "z" * 600]
     broker.kafka().produce("jobs", batch(*values, attributes=1), 3)  # The batch is compressed.
     ack(client, take(client), "reject")
     wait_for_dead(client, 3)
-    assert [letter["value"] or "" for letter in letters(client, 1)] == [values[0], "", values[2]]
-    broker.wait_for_event("dead-letter-not-copied", topic="jobs", partition=3, offset=1)
+    assert [letter["value"] for letter in letters(client, 1)] == values
 
 
 def test_a_record_is_unfinished_until_its_letter_commits(broker, jobs):
@@ -159,7 +156,7 @@ def test_only_a_topic_that_is_meant_for_letters_is_accepted(broker, jobs):
     assert len(broker.client().consume("failed", wait_ms=25000)["records"]) == 1
 
 
-def test_write_is_checked_when_the_topic_is_set_and_for_each_letter(make_broker):
+def test_rights_are_checked_only_when_the_topic_is_set(make_broker):
     broker = make_broker("--auth", "required")
     admin = broker.admin()
     admin.create_topic("jobs")
@@ -184,16 +181,11 @@ def test_write_is_checked_when_the_topic_is_set_and_for_each_letter(make_broker)
     refused = broker.esk("--key", reader["secret"], "queue", "redrive", "workers", "--yes",
                          check=False)
     assert (refused.returncode, admin.values("jobs")) == (1, [*"abc"])
-    assert "cannot list" in refused.stderr and "write" in refused.stderr
+    assert "write" in refused.stderr
     admin.delete("/admin/keys/" + writer["key_id"])
     ack(worker, take(worker, 1), "reject")
-    assert "may not write" in broker.wait_for_event("dead-letters-blocked")["error"]
-    assert len(letters(admin)) == 1
-    create_key("write", replaces=reader["key_id"])
     wait_for_dead(worker, 2)
-    deny = acl("dlq.", WRITE, Principal="User:k", PermissionType=DENY)
-    assert create(log_in(broker.kafka(), admin.key), deny)[0]["ErrorCode"] == Errors.NONE
-    assert "may not write" in worker.get("/groups/workers/queue").json["dead_letter_error"]
+    assert [letter["value"] for letter in letters(admin)] == ["b", "c"]
 
 
 def test_a_delay_survives_a_kill_and_holds_up_nothing(broker, jobs):

@@ -240,7 +240,7 @@ def test_a_backlog_of_due_jobs_raises_an_alert(broker, client, monkeypatch):
 def test_a_job_that_keeps_failing_still_comes_near_retention(broker, client, monkeypatch):
     client.produce("jobs", "failing")
     assert ack(client, take(client), "release", delay_ms=20 * HOUR_MS).status == 200
-    client.put("/topics/jobs/config", {"retention_ms": 10 * HOUR_MS})
+    client.put("/topics/jobs/config?force=true", {"retention_ms": 10 * HOUR_MS})
     assert group_warnings(skip_time(broker, monkeypatch, 9 * HOUR_MS)) == {
         ("workers", "jobs", "group_near_retention")}
 

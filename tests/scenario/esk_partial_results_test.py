@@ -59,8 +59,8 @@ def test_an_existing_topic_is_compared_with_the_given_options(broker: Broker) ->
 @pytest.mark.parametrize("policy", ["delete", "compact,delete"])
 def test_an_erasure_fails_while_a_dead_letter_has_the_value(broker: Broker, policy: str) -> None:
     client = broker.client()
-    client.create_topic("people", cleanup_policy="compact")
     broker.esk("queue", "create", "workers", "people")
+    broker.esk("topic", "config", "people", "cleanup_policy=compact")
     [letters] = {topic["name"] for topic in client.get("/topics").json["topics"]} - {"people"}
     broker.esk("topic", "config", letters, f"cleanup_policy={policy}")
     client.produce("people", {"key": "ann", "value": "secret"})

@@ -37,13 +37,13 @@ def test_reasons_reach_the_letters_even_after_a_crash(broker, client):
                                "d": "last try", "e": None}
 
 
-def test_a_reason_takes_no_room_from_the_copy(client):
+def test_a_letter_has_its_reason_beyond_its_topic_s_limit(client):
     client.create_topic("jobs")
     client.produce("jobs", "v" * 1500)
     enable(client, max_message_bytes=2000)
     assert ack(client, take(client), "reject", reason="r" * 256).status == 200
     wait_for_dead(client, 1)
-    assert reasons(client) == {"v" * 1500: None}
+    assert reasons(client) == {"v" * 1500: "r" * 256}
 
 
 def test_a_reason_travels_to_the_coordinator(cluster):

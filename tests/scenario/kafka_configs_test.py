@@ -34,7 +34,7 @@ def test_replacing_the_configs_of_a_group_keeps_its_retry_delay(broker):
     asked = {"ResourceType": GROUP, "ResourceName": "g", "ConfigurationKeys": list(configs)}
     [result] = kafka.call("DescribeConfigs", 4, Resources=[asked])["Results"]
     assert {config["Name"]: config["Value"] for config in result["Configs"]} == \
-        configs | {"share.delivery.count.limit": "5"}
+        configs | {"share.delivery.count.limit": None}
 
 
 @pytest.mark.parametrize(("configs", "flushes"), [

@@ -13,7 +13,7 @@ from log_model.queue_run import QueueRun
 
 # Each seed with paths that it must take. On release 0.10, seed 13 misses jobs from before the first
 # poll, 35 runs an aborted job, 42 loses jobs to retention, and 136 gives jobs up in an outage.
-QUICK_SEEDS = {7: {"clock_steps", "delayed_jobs", "http_workers"},
+QUICK_SEEDS = {7: {"clock_steps", "delayed_jobs", "foreign_redrives", "http_workers"},
                66: {"deleted_segments", "downtimes", "kafka_workers", "kills"}}
 SLOW_SEEDS = {13: {"sixth_deliveries"}, 35: {"aborts", "new_coordinators"}, 42: {"clock_steps"},
               54: {"floods"}, 136: {"sixth_deliveries", "new_coordinators"}}

@@ -52,7 +52,7 @@ def test_retention_follows_the_slowest_queue(broker, client):
     assert starts(client) == [5]
     assert ack(client, take(client, 1)).status == 200
     assert starts(client) == [10]
-    client.put("/topics/jobs/config", {"retention_ms": 0})
+    client.put("/topics/jobs/config?force=true", {"retention_ms": 0})
     assert starts(client) == [11]
 
 
@@ -61,7 +61,7 @@ def test_a_queue_holds_the_partitions_in_which_it_has_not_started(broker, client
     assert Sharer(broker, "of partition 0").fetch() == []
     produce(client, 3, partition=1)
     assert starts(client) == [0, 0]
-    client.put("/topics/jobs/config", {"retention_bytes": 0})
+    client.put("/topics/jobs/config?force=true", {"retention_bytes": 0})
     assert starts(client) == [0, 2]
 
 

@@ -148,13 +148,19 @@ def test_a_full_list_of_kept_letters_stops_the_redrive(broker, client):
 
 
 def test_a_copy_that_is_incomplete_or_changed_is_doubtful(client):
-    set_up(client, {"value": "a", "headers": {"h": "x" * 2000}}, "x" * 2000, "c",
-           max_message_bytes=1024)
+    set_up(client, {"value": "a", "headers": {"h": "x" * 2000}}, "x" * 2000, "c")
     reject_all(client)
-    client.produce("dlq.jobs", {"value": "forged", "headers": letters(client)[2]["headers"]})
-    assert redrive(client, dry_run=True) == (3, {3: "doubtful"})
+    first, second, third = (each["headers"] for each in letters(client))
+    # Release 0.11 wrote the first two letters like this if the jobs were too large.
+    del first["__dlq.errors.header.h"]
+    first["__dlq.errors.headers.omitted"] = "true"
+    client.create_topic("old")
+    client.produce("old", {"value": "a", "headers": first}, {"value": None, "headers": second},
+                   {"value": "c", "headers": third}, {"value": "forged", "headers": third})
+    old = {"from": "old"}
+    assert redrive(client, dry_run=True, **old) == (3, {3: "doubtful"})
     trim(client, "jobs", 2)
-    assert redrive(client) == (1, {0: "doubtful", 1: "job_gone", 3: "doubtful"})
+    assert redrive(client, **old) == (1, {0: "doubtful", 1: "job_gone", 3: "doubtful"})
 
 
 def test_a_refused_job_is_sent_once_its_topic_accepts_it(client):
@@ -252,7 +258,9 @@ def test_a_slow_redrive_does_not_take_back_the_progress_of_another(make_broker, 
         commit = {"topic": "dlq.jobs", "partition": 0, "offset": 3}
         client.post("/groups/workers.redrive/commit", commit)
         stall.unlink()
-        assert "has changed its offsets" in slow.result().json["error"]
+        stopped = slow.result()
+    assert (stopped.status, stopped.json["sent"], stopped.json["maybe_written"]) == (409, 2, True)
+    assert "has changed its offsets" in stopped.error
     assert progress(client)[0] == 3
 
 

@@ -154,7 +154,7 @@ def test_a_safe_queue_retries_for_an_hour_and_then_keeps_a_copy(broker, client):
     hostile = {"retention_bytes": 1, "cleanup_policy": "compact", "max_message_bytes": 1000}
     assert client.put("/cluster/defaults", {"config": hostile}).status == 200
     answer = client.put(QUEUE, {"topic": "jobs", "partitions": 2})
-    assert "the topic is compacted" in answer.headers["x-es-warning"]
+    assert client.get("/topics/jobs/config").json["cleanup_policy"] == "delete"
     assert answer.json["retry_ms"] == 511000 + 15 * MINUTES_5
     assert len(client.get("/topics/jobs").json["partitions"]) == 2
     config = client.get("/topics/dlq.jobs/config").json
@@ -170,7 +170,7 @@ def test_a_safe_queue_retries_for_an_hour_and_then_keeps_a_copy(broker, client):
     dead_letters.wait_for_dead(client, 1)
     assert client.values("dlq.jobs") == [job]
     assert "1 dead job awaits a redrive" in broker.esk("queue", "describe", "workers").stdout
-    assert client.post("/groups/workers/redrive", {"include_doubtful": True}).json["sent"] == 1
+    assert client.post("/groups/workers/redrive", {}).json["sent"] == 1
     assert [client.get(QUEUE).json[name] for name in ("dead", "awaiting_redrive")] == [1, 0]
     assert not given_up(client)
 
@@ -198,12 +198,9 @@ def test_a_set_up_changes_nothing_that_exists(broker, client):
     assert client.get("/topics/new").status == 404
 
 
-@pytest.mark.parametrize(("config", "remedy"), [
-    ({"retention_ms": 600000}, "raise its retention_ms"),
-    ({"cleanup_policy": "compact"}, "set its cleanup_policy to delete")])
-def test_a_set_up_warns_of_a_topic_that_deletes_unfinished_jobs(client, config, remedy):
-    client.create_topic("jobs", **config)
-    assert remedy in client.put(QUEUE, {"topic": "jobs"}).headers.get("x-es-warning", "")
+def test_a_set_up_warns_of_a_topic_that_deletes_unfinished_jobs(client):
+    client.create_topic("jobs", retention_ms=600000)
+    assert "raise its retention_ms" in client.put(QUEUE, {"topic": "jobs"}).headers["x-es-warning"]
 
 
 def test_jobs_are_counted_and_warned_of_before_the_first_take(broker, client):

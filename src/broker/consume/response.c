@@ -42,6 +42,8 @@ static void begin_batch(struct copy *copy, const struct esk_batch_header *like) 
                   (uint16_t)(like->attributes & ~ESK_BATCH_CODEC_MASK));
     esk_store_u64(head + ESK_BATCH_AT_BASE_TIMESTAMP, (uint64_t)like->base_timestamp_ms);
     esk_store_u64(head + ESK_BATCH_AT_MAX_TIMESTAMP, (uint64_t)like->max_timestamp_ms);
+    /* This field may hold a queue's address (model/addressed_batch.h). */
+    esk_store_u32(head + ESK_BATCH_AT_BASE_SEQUENCE, (uint32_t)like->base_sequence);
     copy->head_position = copy->block->size;
     copy->record_count = 0;
     append(copy, head, sizeof head);

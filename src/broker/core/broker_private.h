@@ -69,6 +69,7 @@ struct esk_broker_shard {
     struct esk_catalogue catalogue;
     /* The last entry of each subject's retry queue; see registry/retries.c. */
     struct esk_map schema_retries;
+    struct esk_map letter_counts; /* See queues/redrive_backlog.c. */
     struct esk_request_memory_share request_memory[ESK_BUDGETS];
     struct eski_key_wait *key_waits;  /* A list; see produce/first_key.c. */
     struct esk_timer producers_timer; /* Shard 0 only; runs while producers_armed is set. */

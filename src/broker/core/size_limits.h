@@ -13,7 +13,7 @@ uint32_t esk_batch_bytes_max(const struct esk_broker_shard *shard);
 enum esk_err esk_batch_size_check(const struct esk_broker_shard *shard, uint64_t bytes,
                                   struct esk_error *error);
 
-/* Returns the largest record that Kafka's producers, dead letters and redrives may write to a
+/* Returns the largest record that Kafka's producers and imports may write to a
  * topic. Unless the operator has set --max-record-bytes, a max.message.bytes that is set raises
  * that limit, as far as the memory of every node allows, because a replica can move to any node. */
 uint32_t esk_topic_record_bytes_max(const struct esk_broker_shard *shard,

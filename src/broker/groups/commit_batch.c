@@ -15,6 +15,7 @@
 #include "base/mutation.h"
 #include "broker/groups/dismissal_private.h"
 #include "broker/groups/forward_private.h"
+#include "broker/groups/redrive_groups.h"
 #include "broker/groups/server_assigned_private.h"
 #include "broker/offsets/offsets_view.h"
 #include "broker/watches/log_watch.h"
@@ -121,6 +122,9 @@ static enum esk_err check_rule(const struct plan *plan) {
     if (plan->state == nullptr && !has_classic &&
         !(rule == ESK_COMMIT_REMOVAL && eski_can_purge_staged(plan->shard, request->group))) {
         return eski_unknown_group_error(request->group, &request->error);
+    }
+    if (rule == ESK_COMMIT_REMOVAL && esk_is_redrive_group(plan->shard, plan->state)) {
+        return esk_redrive_group_refuse(request->group, &request->error);
     }
     if (rule == ESK_COMMIT_REMOVAL) {
         bool is_opaque =

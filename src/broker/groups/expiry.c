@@ -17,6 +17,7 @@
 #include "base/min_max.h"
 #include "base/time_units.h"
 #include "broker/groups/coordinator_op_private.h"
+#include "broker/groups/redrive_groups.h"
 #include "broker/offsets/offsets_view.h"
 #include "broker/offsets/queries.h"
 #include "groups/consumer_protocol.h"
@@ -72,11 +73,13 @@ static bool is_expired(const struct sweep *sweep, const struct esk_committed *co
     return can_expire(commit) && sweep->now_ms - since_ms >= retention_ms;
 }
 
-/* The commits of queues, and of groups whose last members used HTTP or ES01, never expire. */
-static bool keeps_commits(const struct esk_consumer_group_state *state) {
+/* The commits of queues and their redrives, and of groups whose last members used HTTP or ES01,
+ * never expire. */
+static bool keeps_commits(const struct esk_broker_shard *shard,
+                          const struct esk_consumer_group_state *state) {
     bool was_http_last = state->generation > 0 && state->classic_metadata == nullptr &&
                          state->membership.group_metadata == nullptr;
-    return was_http_last || state->is_queue;
+    return was_http_last || state->is_queue || esk_is_redrive_group(shard, state);
 }
 
 bool esk_commit_is_dormant(const struct esk_broker_shard *shard,
@@ -85,7 +88,7 @@ bool esk_commit_is_dormant(const struct esk_broker_shard *shard,
     const struct esk_broker_options *options = &shard->broker->options;
     const struct esk_slice name = esk_consumer_group_name(state);
     if (options->is_offsets_retention_chosen || !can_expire(commit) || commit->retention_ms > 0 ||
-        keeps_commits(state) || state->membership.member_count > 0 ||
+        keeps_commits(shard, state) || state->membership.member_count > 0 ||
         eski_has_classic_members(eski_consumer_group_find(shard, name))) {
         return false;
     }
@@ -342,7 +345,7 @@ static void sweep_group(void *context, const struct esk_consumer_group_state *st
     struct sweep *sweep = context;
     const struct eski_consumer_group *group =
         eski_consumer_group_find(sweep->shard, esk_consumer_group_name(state));
-    if (keeps_commits(state) || sweep->acted == GROUPS_PER_ITERATION) {
+    if (keeps_commits(sweep->shard, state) || sweep->acted == GROUPS_PER_ITERATION) {
         return;
     }
     if (state->membership.member_count == 0 &&

@@ -269,8 +269,7 @@ void esk_broker_group_heartbeat(struct esk_broker_shard *shard,
     send_operation(shard, operation, ESKI_HEARTBEAT);
 }
 
-void esk_broker_group_delete(struct esk_broker_shard *shard,
-                             struct esk_member_operation *operation) {
+void eski_group_delete_one(struct esk_broker_shard *shard, struct esk_member_operation *operation) {
     send_operation(shard, operation, ESKI_GROUP_DELETE);
 }
 

@@ -67,7 +67,8 @@ void esk_broker_group_heartbeat(struct esk_broker_shard *shard,
                                 struct esk_member_operation *operation);
 void esk_member_operation_fini(struct esk_member_operation *operation);
 
-/* Deletes the group. Fails with ESK_ERR_CONFLICT if it has members, and with ESK_ERR_NOT_FOUND if
- * it does not exist. */
+/* Deletes the group, and with a queue the group of its redrives (redrive_groups.h). Fails with
+ * ESK_ERR_CONFLICT if it has members or is such a group, and with ESK_ERR_NOT_FOUND if it does not
+ * exist. */
 void esk_broker_group_delete(struct esk_broker_shard *shard,
                              struct esk_member_operation *operation);

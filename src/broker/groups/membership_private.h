@@ -92,3 +92,6 @@ struct eski_member_job {
 
 /* Ends the job and completes its op. Call it in the coordinator's loop. */
 void eski_member_answer(struct eski_member_job *job, enum esk_err err);
+
+/* Works like esk_broker_group_delete, but treats the groups of redrives like any other. */
+void eski_group_delete_one(struct esk_broker_shard *shard, struct esk_member_operation *operation);

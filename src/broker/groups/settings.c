@@ -6,6 +6,7 @@
 #include "broker/access/authorizer.h"
 #include "broker/access/stored_caller.h"
 #include "broker/groups/membership_private.h"
+#include "broker/groups/views.h"
 #include "broker/metadata/change_batch.h"
 #include "catalogue/settings/queue_settings.h"
 #include "model/names.h"
@@ -15,6 +16,7 @@
 
 #define TOPIC_NAME ESK_GROUP_ERRORS_DEADLETTERQUEUE_TOPIC_NAME
 #define COPY_RECORD ESK_GROUP_ERRORS_DEADLETTERQUEUE_COPY_RECORD_ENABLE
+#define STORED_MIRROR "mirror" /* Takes the place of the stored caller. */
 
 struct settings_job {
     struct esk_change change;
@@ -22,6 +24,8 @@ struct settings_job {
     struct esk_buffer lines;
     struct esk_buffer caller; /* The stored form of the caller, if it enables dead letters. */
     struct esk_error refusal; /* From the checks in the caller's shard. */
+    struct esk_broker_shard *shard;
+    struct esk_group_description group; /* Has the topics whose records the letters would copy. */
 };
 
 const struct esk_group_settings *esk_broker_group_settings(const struct esk_broker_shard *shard) {
@@ -42,6 +46,17 @@ struct esk_slice esk_broker_dead_letter_topic(const struct esk_broker_shard *sha
     return esk_group_settings_line(settings, group, ESK_GROUP_DEAD_LETTER_CALLER).data != nullptr
                ? esk_group_setting_text(settings, group, TOPIC_NAME)
                : esk_slice(nullptr, 0);
+}
+
+bool esk_dead_letters_are_mirrored(const struct esk_broker_shard *shard, struct esk_slice group) {
+    return esk_slice_equal(esk_group_settings_line(&shard->catalogue.group_settings, group,
+                                                   ESK_GROUP_DEAD_LETTER_CALLER),
+                           esk_slice_text(STORED_MIRROR));
+}
+
+bool esk_mirrored_letters_may_use(const struct esk_broker_shard *shard, struct esk_slice topic) {
+    const struct esk_topic *copy = esk_catalogue_find(&shard->catalogue, topic);
+    return copy != nullptr && (copy->mirror_id != 0 || !esk_broker_auth_required(shard));
 }
 
 bool esk_dead_letter_topic_is_hidden(const struct esk_caller *caller, struct esk_slice group,
@@ -86,7 +101,7 @@ static enum esk_err check_dead_letters(const struct esk_broker_shard *shard,
                         esk_group_setting_rows[TOPIC_NAME].name);
     }
     if (asked->caller == nullptr) {
-        esk_buffer_append_text(&job->caller, ESK_STORED_MIRROR);
+        esk_buffer_append_text(&job->caller, STORED_MIRROR);
         return ESK_OK;
     }
     if (!esk_caller_may(asked->caller, ESK_ACTION_WRITE, name)) {
@@ -216,10 +231,43 @@ static void settings_changed(struct esk_change *change, enum esk_err err) {
     request->done(request, err);
 }
 
+static void on_topics_known(struct esk_group_request *request, enum esk_err err) {
+    struct settings_job *job = ESK_CONTAINER(request, struct settings_job, group.request);
+    const struct esk_group_view *view = &job->group.view;
+    if (err != ESK_OK && err != ESK_ERR_NOT_FOUND) {
+        esk_error_set(&job->refusal, err, "%s", request->error.text);
+    }
+    for (uint32_t i = 0; i < view->topic_count; i++) {
+        if (!esk_caller_may(job->configuration->caller, ESK_ACTION_READ,
+                            esk_slice_text(view->topics[i]))) {
+            esk_error_set(&job->refusal, ESK_ERR_FORBIDDEN,
+                          "dead letters copy the group's records, so the caller must be allowed "
+                          "to read all topics of the group");
+        }
+    }
+    esk_arena_fini(&job->group.arena);
+    esk_change_submit(job->shard, &job->change);
+}
+
+/* Returns whether the change lets dead letters copy records that its caller may be unable to read.
+ */
+static bool needs_topics(const struct settings_job *job) {
+    const struct esk_consumer_group_configuration *asked = job->configuration;
+    const struct esk_slice text =
+        asked->is_named[COPY_RECORD] ? asked->values[COPY_RECORD]
+                                     : esk_group_setting_text(&job->shard->catalogue.group_settings,
+                                                              asked->request.group, COPY_RECORD);
+    int64_t copies;
+    return job->refusal.code == ESK_OK && job->caller.size > 0 && asked->caller != nullptr &&
+           !asked->caller->admin &&
+           (esk_group_setting_parse(COPY_RECORD, text, &copies, nullptr) != ESK_OK || copies != 0);
+}
+
 void esk_broker_group_configure(struct esk_broker_shard *shard,
                                 struct esk_consumer_group_configuration *configuration) {
     struct settings_job *job = esk_alloc_zeroed(1, sizeof(*job));
     job->configuration = configuration;
+    job->shard = shard;
     job->refusal.code = check_dead_letters(shard, job, &job->refusal);
     if (job->refusal.code == ESK_OK && configuration->is_named[ESK_GROUP_SHARE_ORDERED] &&
         configuration->values[ESK_GROUP_SHARE_ORDERED].data != nullptr) {
@@ -228,5 +276,12 @@ void esk_broker_group_configure(struct esk_broker_shard *shard,
     }
     job->change =
         (struct esk_change){.decide = decide_settings, .done = settings_changed, .may_batch = true};
-    esk_change_submit(shard, &job->change);
+    if (!needs_topics(job)) {
+        esk_change_submit(shard, &job->change);
+        return;
+    }
+    job->group = (struct esk_group_description){
+        .request = {configuration->request.group, .admin = true, .done = on_topics_known},
+        .scope.topics = true};
+    esk_broker_group_describe(shard, &job->group);
 }

@@ -18,15 +18,16 @@ struct esk_consumer_group_configuration {
     bool is_named[ESK_GROUP_SETTING_COUNT];           /* Selects the settings to change. */
     struct esk_slice values[ESK_GROUP_SETTING_COUNT]; /* nullptr data restores the default. */
     bool is_dry_run;
-    /* Needs Write on a dead-letter topic that it sets. It is nullptr for a mirror. */
+    /* To change the dead-letter settings, it needs Write on the dead-letter topic, and for copies
+     * Read on the topics that the group reads now. The letters are then written whatever becomes of
+     * this caller. It is nullptr for a mirror. */
     const struct esk_caller *caller;
     /* Refuses a dead-letter topic that cannot be used at present. Kafka accepts such a topic. */
     bool checks_dead_letter_topic;
 };
 /* Changes the settings atomically; they are durable when `done` reports success. Only an admin or
  * the group's owner may do so. Fails with ESK_ERR_INVALID if a value is invalid or too many groups
- * have settings, and with ESK_ERR_FORBIDDEN if the caller may not write to the dead-letter topic.
- */
+ * have settings, and with ESK_ERR_FORBIDDEN if the caller lacks a right for dead letters. */
 void esk_broker_group_configure(struct esk_broker_shard *shard,
                                 struct esk_consumer_group_configuration *configuration);
 
@@ -35,6 +36,10 @@ void esk_broker_group_configure(struct esk_broker_shard *shard,
  * The name is borrowed until the next catalogue entry is applied. */
 struct esk_slice esk_broker_dead_letter_topic(const struct esk_broker_shard *shard,
                                               struct esk_slice group);
+/* Returns whether a mirror has set the group's dead-letter topic. No caller's rights were checked
+ * then, so the letters may copy from and to only the topics that the second function allows. */
+bool esk_dead_letters_are_mirrored(const struct esk_broker_shard *shard, struct esk_slice group);
+bool esk_mirrored_letters_may_use(const struct esk_broker_shard *shard, struct esk_slice topic);
 /* Returns whether a DENY keeps the caller from learning that `topic` is the group's dead-letter
  * topic, which is a setting of the group. */
 bool esk_dead_letter_topic_is_hidden(const struct esk_caller *caller, struct esk_slice group,

@@ -12,7 +12,8 @@ struct esk_partition_signs {
     /* The other fields describe a share group; see queues/window.h. */
     uint64_t next_offset;
     uint32_t available, held, delayed, archiving;
-    bool is_full; /* No new record is delivered until an unfinished one is finished. */
+    uint64_t skipped_ahead; /* Delayed or cancelled jobs from next_offset on. It is not sent. */
+    bool is_full;           /* No new record is delivered until an unfinished one is finished. */
     uint64_t asked_age_ms, delivered_age_ms;
     /* With delayed jobs, the age of the first unfinished job says nothing about a backlog. These
      * fields then do. */

@@ -10,6 +10,7 @@
 #include "broker/access/authorizer.h"
 #include "broker/core/steps.h"
 #include "broker/groups/forward_private.h"
+#include "broker/groups/redrive_groups.h"
 #include "broker/groups/server_assigned_private.h"
 #include "broker/offsets/offsets_view.h"
 #include "groups/consumer_protocol.h"
@@ -445,6 +446,9 @@ void eski_description_run(struct eski_coordinator_op *op) {
 static void list_group(struct eski_consumer_group_scan *scan, struct esk_slice name,
                        const struct esk_consumer_group_state *state) {
     struct esk_group_listing *listing = scan->listing;
+    if (!listing->shows_redrive_groups && esk_is_redrive_group(scan->shard, state)) {
+        return;
+    }
     if (listing->admin || esk_owners_find(&scan->shard->catalogue.owners, name) == listing->owner) {
         struct esk_group_view *view = (void *)esk_buffer_grow(&scan->views, sizeof(*view));
         struct viewing viewing = {scan->shard, &listing->scope, scan->arena, state, nullptr, view};

@@ -118,9 +118,10 @@ void esk_broker_group_describe(struct esk_broker_shard *shard,
                                struct esk_group_description *description);
 
 struct esk_group_listing {
-    uint64_t owner;     /* Lists the groups of this owner. */
-    bool admin;         /* Lists the groups of all owners. */
-    bool no_forwarding; /* Lists only the groups that this node coordinates. */
+    uint64_t owner;            /* Lists the groups of this owner. */
+    bool admin;                /* Lists the groups of all owners. */
+    bool no_forwarding;        /* Lists only the groups that this node coordinates. */
+    bool shows_redrive_groups; /* See redrive_groups.h. Needs no_forwarding. */
     struct esk_view_scope scope;
     void (*done)(struct esk_group_listing *listing, enum esk_err err);
     struct esk_group_view *groups; /* Output, sorted by name. */

@@ -25,6 +25,7 @@
 #include "broker/lifecycle/start_private.h"
 #include "broker/produce/producers_private.h"
 #include "broker/queues/call.h"
+#include "broker/queues/redrive_backlog.h"
 #include "broker/report/history_private.h"
 #include "broker/report/scrape_private.h"
 #include "broker/rpc/rpc.h"
@@ -330,6 +331,7 @@ static void drain_run(struct esk_mail *mail) {
     struct esk_broker_shard *shard = ESK_CONTAINER(mail, struct esk_broker_shard, mail);
     shard->stopping = true;
     eski_key_monitor_stop(shard);
+    esk_redrive_backlogs_forget(shard);
     if (shard->owned != nullptr) {
         drain_owned(shard);
     }

@@ -6,6 +6,7 @@
 
 #include "broker/core/size_limits.h"
 #include "broker/registry/records.h"
+#include "model/addressed_batch.h"
 #include "model/delayed_job.h"
 #include "model/limits.h"
 #include "model/names.h"
@@ -288,11 +289,18 @@ static void note_delay(struct eski_produce_job *job, const struct esk_produce_re
         job->latest_due_ms > before_ms ? job->record_count : job->latest_due_record;
 }
 
+static enum esk_err check_batch_size(const struct eski_produce_job *job, uint64_t bytes) {
+    return job->produce->has_no_size_limit &&
+                   bytes <= ESK_BATCH_ENTRY_BYTES_MAX - ESK_SEQUENCE_TRAILER_BYTES
+               ? ESK_OK
+               : esk_batch_size_check(job->home, bytes, &job->produce->error);
+}
+
 enum esk_err esk_produce_put(struct esk_produce *produce, const struct esk_produce_record *record) {
     struct eski_produce_job *job = produce->job;
     uint64_t limit = job->record_bytes_max;
     uint64_t bytes = record_bytes(record);
-    if (bytes > limit) {
+    if (bytes > limit && !produce->has_no_size_limit) {
         return esk_fail(
             &produce->error, ESK_ERR_TOO_LARGE,
             "records[%u] has %llu bytes, but the limit for a record is %llu (--max-record-bytes)",
@@ -339,9 +347,7 @@ enum esk_err esk_produce_put(struct esk_produce *produce, const struct esk_produ
     } else {
         err = add_with_headers(&part->builder, record);
     }
-    return esk_batch_size_check(job->home,
-                                err == ESK_OK ? part->builder.block->size : ESK_BATCH_BYTES_MAX,
-                                &produce->error);
+    return check_batch_size(job, err == ESK_OK ? part->builder.block->size : ESK_BATCH_BYTES_MAX);
 }
 
 /* Finishes a batch. The returned block has room for `trailer` more bytes and little other spare
@@ -378,6 +384,9 @@ enum esk_err esk_produce_seal(struct esk_produce *produce) {
         trailer =
             job->has_idempotency_keys ? esk_key_trailer_bytes(part->keyed.new_count) : trailer;
         part->submit.block = finish_batch(&part->builder, trailer);
+        if (produce->queue.size > 0) {
+            esk_batch_address(part->submit.block->data, part->submit.block->size, produce->queue);
+        }
         part->submit.record_count = part->record_count;
         part->submit.kind = ESK_ENTRY_BATCH;
         part->submit.lacks_delays = job->latest_due_ms == 0;

@@ -84,6 +84,12 @@ struct esk_produce {
     bool is_strict;
     /* The records are copies of stored ones, so esk_topic_record_bytes_max limits their size. */
     bool has_topic_limit;
+    /* The records are dead letters or redriven jobs, which must stay whole, so only the largest
+     * possible batch limits their size. It needs has_topic_limit. */
+    bool has_no_size_limit;
+    /* Empty, or the only queue that gets the records. It needs ESK_LEVEL_ADDRESSED_BATCHES, and
+     * excludes a producer_id and idempotency keys. */
+    struct esk_slice queue;
     /* The broker has encoded the records with schemas. A duplicate then counts as equal to an
      * original with another schema. */
     bool is_encoded;

@@ -130,6 +130,7 @@ struct esk_partition_signs;
 struct esk_consumer_group_state;
 struct esk_queue_totals {
     uint64_t held, delayed, archiving, dead, removed;
+    uint64_t accepted, released; /* As far as this node has been the coordinator. */
 };
 /* Adds up a share group's counts in the topics that the caller sees, or in all if `caller` is
  * nullptr. Call it in the coordinator's loop, during its term. */

@@ -156,6 +156,8 @@ static void note_changes(const struct call_batch *call_batch, const struct open_
     if (window->has_postponed) {
         esk_queue_turn_note_postponement(&note->turn);
     }
+    note->accepted_count += window->accepted;
+    note->released_count += window->released;
     note->has_delays =
         counts.delayed + window->schedule.next.parked_count + window->schedule.next.due_count > 0 ||
         (note->has_delays && esk_queue_counts_sum(counts) > 0);

@@ -79,6 +79,15 @@ struct esk_queue_totals esk_queue_totals_of(const struct esk_broker_shard *shard
         totals.delayed +=
             is_hidden(shard, caller, delayed->topic) ? 0 : delayed->schedule.parked_count;
     }
+    for (size_t i = 0; i < state->commits.count; i++) {
+        const struct esk_committed *row = &state->commits.items[i];
+        const struct esk_partition_note *note =
+            esk_partition_note_find(state, row->topic, row->partition);
+        if (note != nullptr && !is_hidden(shard, caller, row->topic)) {
+            totals.accepted += note->accepted_count;
+            totals.released += note->released_count;
+        }
+    }
     for (size_t i = 0; i < state->queue_totals.count; i++) {
         if (is_hidden(shard, caller, state->queue_totals.items[i].topic)) {
             continue;
@@ -124,6 +133,8 @@ static bool find_signs(const struct esk_consumer_group_state *state, uint64_t to
     *signs = (struct esk_partition_signs){
         .next_offset = window.next_offset,
         .available = (uint32_t)(counts.available + schedule->due_count),
+        .skipped_ahead = esk_schedule_edit_parked_from(&window.schedule, window.next_offset) +
+                         schedule->cancelled_count,
         .held = counts.held,
         .delayed = counts.delayed,
         .archiving = counts.archiving,

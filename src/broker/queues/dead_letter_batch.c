@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Builds one batch of dead letters. The choice of the partition is that of Kafka 4.4. As in
- * Kafka, a record that is no longer in the log gets a letter without a copy. */
+ * Kafka, a record that is no longer in the log gets a letter without a copy. Every other copy is
+ * whole, whatever the dead-letter topic's max.message.bytes. */
 #include "broker/queues/dead_letters_private.h"
 
-#include "broker/access/stored_caller.h"
 #include "broker/core/broker_private.h"
-#include "broker/core/size_limits.h"
 #include "broker/groups/settings.h"
 #include "broker/queues/letter_private.h"
 
@@ -18,7 +17,8 @@
 #define FRAMING_BYTES 32
 #define HEADER_FRAMING_BYTES 8
 #define BATCH_BYTES_MAX (2u << 20) /* Only a single letter may be larger. */
-#define COPIED_HEADERS_MAX 1000
+/* Further headers are packed, because a prefix for each would multiply the size of the job. */
+#define PREFIXED_HEADERS_MAX 1000
 
 struct letters {
     struct esk_broker_shard *shard;
@@ -36,18 +36,15 @@ struct letters {
     struct esk_buffer headers; /* The struct esk_produce_header of the current letter. */
 };
 
-static enum esk_err check_caller(const struct esk_broker_shard *shard, struct esk_slice group,
-                                 enum esk_action action, struct esk_slice topic,
-                                 struct esk_error *error) {
-    struct esk_slice caller = esk_group_settings_line(&shard->catalogue.group_settings, group,
-                                                      ESK_GROUP_DEAD_LETTER_CALLER);
-    return esk_stored_caller_may(shard, caller, action, topic)
+static enum esk_err check_mirror(const struct esk_broker_shard *shard, struct esk_slice group,
+                                 struct esk_slice topic, struct esk_error *error) {
+    return !esk_dead_letters_are_mirrored(shard, group) ||
+                   esk_mirrored_letters_may_use(shard, topic)
                ? ESK_OK
                : esk_fail(error, ESK_ERR_FORBIDDEN,
-                          "the caller who set the dead-letter topic may not %s '%.*s'; restore "
-                          "that right, or set the dead-letter topic again",
-                          action == ESK_ACTION_WRITE ? "write to" : "read", (int)topic.size,
-                          (const char *)topic.data);
+                          "a mirror has set the dead-letter topic, but has not copied the topic "
+                          "'%.*s'; set the dead-letter topic again",
+                          (int)topic.size, (const char *)topic.data);
 }
 
 enum esk_err eski_dead_letters_check(const struct esk_broker_shard *shard, struct esk_slice group,
@@ -58,7 +55,7 @@ enum esk_err eski_dead_letters_check(const struct esk_broker_shard *shard, struc
             error, ESK_ERR_INVALID,
             "the group has no dead-letter topic any more; set one in the group's settings");
     }
-    enum esk_err err = check_caller(shard, group, ESK_ACTION_WRITE, topic, error);
+    enum esk_err err = check_mirror(shard, group, topic, error);
     return err ? err : esk_broker_dead_letter_topic_check(shard, topic, error);
 }
 
@@ -66,42 +63,21 @@ static struct esk_slice number_text(char text[NUMBER_BYTES], uint64_t number) {
     return esk_slice(text, (size_t)snprintf(text, NUMBER_BYTES, "%" PRIu64, number));
 }
 
-static void log_not_copied(const struct letters *letters, uint64_t offset) {
-    char group[ESK_ID_BYTES_MAX + 1];
-    snprintf(group, sizeof group, "%.*s", (int)letters->group.size,
-             (const char *)letters->group.data);
-    ESK_LOG(letters->shard->broker->options.log, ESK_LOG_WARN, "dead-letter-not-copied",
-            "the record is too large for the dead-letter topic, so its letter has no full copy",
-            esk_field_text("group", group), esk_field_text("topic", letters->source->name),
-            esk_field_u64("partition", letters->item->partition), esk_field_u64("offset", offset));
-}
-
 static void add_header(struct letters *letters, const char *name, struct esk_slice value) {
     const struct esk_produce_header header = {esk_slice_text(name), value};
     esk_buffer_append(&letters->headers, &header, sizeof header);
 }
 
-/* Gives the letter the current headers. Returns whether it fits into the topic, and sets *bytes to
- * an upper bound on its size in a batch. */
-static bool close_letter(const struct letters *letters, struct esk_produce_record *letter,
-                         uint64_t *bytes) {
-    uint64_t content = letter->key.size + letter->value.size;
+/* Gives the letter the current headers. Returns an upper bound on its size in a batch. */
+static uint64_t close_letter(const struct letters *letters, struct esk_produce_record *letter) {
+    uint64_t bytes = FRAMING_BYTES + letter->key.size + letter->value.size;
     letter->headers = (const void *)letters->headers.data;
     letter->header_count = (uint32_t)(letters->headers.size / sizeof *letter->headers);
     for (uint32_t i = 0; i < letter->header_count; i++) {
-        content += letter->headers[i].name.size + letter->headers[i].value.size;
+        bytes +=
+            HEADER_FRAMING_BYTES + letter->headers[i].name.size + letter->headers[i].value.size;
     }
-    *bytes = FRAMING_BYTES + (uint64_t)letter->header_count * HEADER_FRAMING_BYTES + content;
-    return content <= esk_topic_record_bytes_max(letters->shard, &letters->target->config) &&
-           ESK_BATCH_HEADER_BYTES + *bytes <= esk_batch_bytes_max(letters->shard) &&
-           ESK_BATCH_HEADER_BYTES + *bytes <= (uint64_t)letters->target->config.max_message_bytes;
-}
-
-static void add_if_fits(struct letters *letters, struct esk_produce_record *letter,
-                        const char *name, struct esk_slice value) {
-    uint64_t bytes;
-    add_header(letters, name, value);
-    letters->headers.size -= close_letter(letters, letter, &bytes) ? 0 : sizeof *letter->headers;
+    return bytes;
 }
 
 static void copy_headers(struct letters *letters, struct esk_record record) {
@@ -116,35 +92,23 @@ static void copy_headers(struct letters *letters, struct esk_record record) {
     }
 }
 
-/* Copies as much of the record into the letter as fits: all of it, its key and value, or nothing.
- * Returns whether all of it did. */
-static bool copy_record(struct letters *letters, const struct esk_record *record,
-                        struct esk_produce_record *letter) {
-    struct esk_produce_record copy = eski_record_again(record);
-    size_t size_without_copy = letters->headers.size;
-    uint64_t bytes;
-    if (copy.key.data != nullptr &&
+static enum esk_err copy_record(struct letters *letters, const struct esk_record *record,
+                                struct esk_produce_record *letter) {
+    *letter = eski_record_again(record);
+    if (letter->key.data != nullptr &&
         (letters->target->config.cleanup_policy & ESK_CLEANUP_COMPACT)) {
         /* Compaction keeps only the last letter of a key, but keeps all letters without one. */
-        add_header(letters, ESKI_LETTER_KEY, copy.key);
-        copy.key = esk_slice(nullptr, 0);
+        add_header(letters, ESKI_LETTER_KEY, letter->key);
+        letter->key = esk_slice(nullptr, 0);
     }
-    size_t size_with_key = letters->headers.size;
-    if (record->header_count <= COPIED_HEADERS_MAX) {
+    if (record->header_count <= PREFIXED_HEADERS_MAX) {
         copy_headers(letters, *record);
-        if (close_letter(letters, &copy, &bytes)) {
-            *letter = copy;
-            return true;
-        }
+        return ESK_OK;
     }
-    letters->headers.size = size_with_key;
-    add_header(letters, ESKI_LETTER_HEADERS_OMITTED, esk_slice_text("true"));
-    if (close_letter(letters, &copy, &bytes)) {
-        *letter = copy;
-    } else {
-        letters->headers.size = size_without_copy;
-    }
-    return false;
+    add_header(letters, ESKI_LETTER_HEADERS, eski_letter_packed_headers(record));
+    return esk_require_level(letters->shard->broker, ESK_LEVEL_PACKED_LETTER_HEADERS,
+                             "a dead letter with over 1,000 headers", ESK_ERR_CONFLICT,
+                             &letters->produce->error);
 }
 
 /* Adds the letter for one record. Returns ESK_ERR_AGAIN if it must wait for the next batch. */
@@ -165,26 +129,23 @@ static enum esk_err add_letter(struct letters *letters, const struct esk_queue_r
                                   : "Offset delivery count exceeded the threshold."));
     add_header(letters, ESKI_LETTER_TOPIC_ID, esk_slice_text(topic_id));
     struct esk_produce_record letter = {.sequence = ESK_SEQUENCE_NONE};
-    bool is_complete =
-        record == nullptr || !letters->copies || copy_record(letters, record, &letter);
-    uint64_t bytes;
+    enum esk_err err =
+        record != nullptr && letters->copies ? copy_record(letters, record, &letter) : ESK_OK;
+    if (err != ESK_OK) {
+        return letters->count > 0 ? ESK_ERR_AGAIN : err;
+    }
     if (record != nullptr && letter.key.data == nullptr && letter.value.data == nullptr) {
-        add_if_fits(letters, &letter, ESKI_LETTER_WRITTEN,
-                    eski_letter_written(&letters->walk, written));
+        add_header(letters, ESKI_LETTER_WRITTEN, eski_letter_written(&letters->walk, written));
     }
     const struct esk_slice reason = letters->item->reasons[range - letters->item->ranges];
     if (reason.size > 0) {
-        add_if_fits(letters, &letter, ESKI_LETTER_REASON, reason);
+        add_header(letters, ESKI_LETTER_REASON, reason);
     }
-    (void)close_letter(letters, &letter, &bytes);
-    letters->batch_bytes += bytes;
+    letters->batch_bytes += close_letter(letters, &letter);
     if (letters->count > 0 &&
         (letters->batch_bytes > BATCH_BYTES_MAX ||
          letters->batch_bytes > (uint64_t)letters->target->config.max_message_bytes)) {
         return ESK_ERR_AGAIN;
-    }
-    if (!is_complete) {
-        log_not_copied(letters, offset);
     }
     letters->count++;
     letter.partition = (int32_t)(letters->item->partition % letters->target->partition_count);
@@ -260,15 +221,14 @@ enum esk_err eski_dead_letters_build(struct esk_broker_shard *shard, struct esk_
     }
     enum esk_err err = eski_dead_letters_check(shard, group, error);
     if (err == ESK_OK && letters.copies) {
-        err = check_caller(shard, group, ESK_ACTION_READ, esk_slice_text(letters.source->name),
-                           error);
+        err = check_mirror(shard, group, esk_slice_text(letters.source->name), error);
     }
     if (err != ESK_OK) {
         return err;
     }
     produce->topic = esk_arena_copy(arena, esk_broker_dead_letter_topic(shard, group));
     produce->is_strict = true;
-    produce->has_topic_limit = true;
+    produce->has_topic_limit = produce->has_no_size_limit = true;
     produce->ignores_codec = true; /* Letters of any size are built in the event loop. */
     letters.target = eski_serving_topic(shard, produce->topic);
     err = esk_produce_open(shard, produce, ESK_KIB, 0);

@@ -7,7 +7,7 @@
  *
  *   1. list the archiving records of one partition   (a call, answered after its batch's entry)
  *   2. read them
- *   3. check the topic and the rights, and produce   (flushed, whatever the flush setting)
+ *   3. check the topic, and produce                  (flushed, whatever the flush setting)
  *   4. finish the records                            (a call)
  *
  * A writer stores nothing. After a crash or a change of coordinator, the next writer starts at step
@@ -36,7 +36,7 @@ void eski_dead_letters_describe(const struct esk_broker_shard *shard, struct esk
 
 /* Returns whether the group's letters have copies of their records. */
 bool eski_dead_letters_copy(const struct esk_broker_shard *shard, struct esk_slice group);
-/* Checks the group's dead-letter topic, and that the caller who enabled it may write to it. */
+/* Checks that the group's dead-letter topic can receive its letters. */
 enum esk_err eski_dead_letters_check(const struct esk_broker_shard *shard, struct esk_slice group,
                                      struct esk_error *error);
 /* Makes these checks, and builds a sealed produce with the letters for the item's ranges. The

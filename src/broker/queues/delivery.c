@@ -5,6 +5,7 @@
 
 #include "base/min_max.h"
 #include "broker/core/broker_private.h"
+#include "model/addressed_batch.h"
 #include "model/limits.h"
 #include "platform/compute_pool.h"
 
@@ -78,6 +79,9 @@ static enum esk_err deliver_records(struct eski_delivery *delivery) {
     while (!is_full(delivery) &&
            (err = esk_consume_walk_next(&walk, &found, &delivery->consume.error)) == ESK_OK &&
            found) {
+        if (esk_batch_is_for_other_queue(&walk.batch, take->request.group)) {
+            continue; /* The record becomes part of a gap. */
+        }
         uint8_t deliveries = pass_records(delivery, walk.record_offset, walk.record_offset + 1);
         if (deliveries > 0) {
             take->render(take, &walk, deliveries);
@@ -285,7 +289,8 @@ static enum esk_err deliver_batches(struct eski_delivery *delivery, bool is_in_l
             if (err != ESK_OK) {
                 return err;
             }
-            if ((head.attributes & ESK_BATCH_CONTROL) || head.record_count == 0) {
+            if ((head.attributes & ESK_BATCH_CONTROL) || head.record_count == 0 ||
+                esk_batch_is_for_other_queue(&head, delivery->take->request.group)) {
                 gap_end = esk_batch_end_offset(&head);
             } else if (!deliver_batch(delivery, batch, &head, is_in_loop)) {
                 return ESK_ERR_AGAIN;

@@ -19,6 +19,8 @@
 #define ESKI_LETTER_REASON "__dlq.errors.reason"
 #define ESKI_LETTER_KEY "__dlq.errors.key"
 #define ESKI_LETTER_HEADER_PREFIX "__dlq.errors.header."
+#define ESKI_LETTER_HEADERS "__dlq.errors.headers" /* See eski_letter_packed_headers. */
+/* Only releases before 0.12 wrote this header. */
 #define ESKI_LETTER_HEADERS_OMITTED "__dlq.errors.headers.omitted"
 
 /* What a letter says about its job. Anybody who may write to the topic can have written it. */
@@ -28,12 +30,19 @@ struct eski_letter {
     struct esk_slice written;  /* See eski_letter_written. It may be empty. */
     uint64_t partition, offset;
     bool has_copy;
-    bool lacks_headers;     /* The job's headers did not fit into the letter. */
-    struct esk_record copy; /* The job's key and value, with all headers of the letter. */
+    bool lacks_headers; /* The job's headers are omitted or malformed. */
+    /* The job's key and value. Its headers are those of `copy` that begin with `header_prefix`. */
+    struct esk_record copy;
+    const char *header_prefix;
 };
 
 /* Returns false if the record is no dead letter. `letter` points into the record's bytes. */
 bool eski_letter_parse(const struct esk_record *record, struct eski_letter *letter);
+
+/* Returns all headers of a record as they are encoded in a batch, without their count. */
+static inline struct esk_slice eski_letter_packed_headers(const struct esk_record *record) {
+    return esk_slice(record->headers.at, esk_reader_left(&record->headers));
+}
 
 #define ESKI_LETTER_WRITTEN_BYTES 40
 /* Returns "LEADER_EPOCH:TIMESTAMP" for the walk's record. A recovery without a gap reuses offsets,

@@ -50,6 +50,8 @@ static void complete(struct eski_redrive *redrive) {
     esk_arena_fini(&redrive->share_group.arena);
     esk_offset_fetch_fini(&redrive->commits);
     esk_map_fini(&redrive->seen);
+    esk_map_fini(&redrive->readers);
+    esk_group_listing_fini(&redrive->listing);
     esk_buffer_fini(&redrive->metadata);
     esk_buffer_fini(&redrive->items);
     esk_arena_fini(&redrive->jobs);
@@ -409,6 +411,17 @@ static enum esk_err find_letter_topic(struct eski_redrive *redrive, struct esk_e
                : eski_unknown_partition(name, request->cursor.partition, error);
 }
 
+static void open_progress(struct eski_redrive *redrive) {
+    if (redrive->err != ESK_OK) {
+        finish(redrive);
+    } else if (redrive->request->is_dry_run) {
+        esk_broker_offset_fetch(redrive->shard, &redrive->commits);
+    } else {
+        /* No job is sent unless the progress can be committed afterwards. */
+        commit_progress(redrive, true, on_commit_checked);
+    }
+}
+
 static void on_described(struct esk_group_request *described, enum esk_err err) {
     struct eski_redrive *redrive =
         ESK_CONTAINER(described, struct eski_redrive, share_group.request);
@@ -430,13 +443,11 @@ static void on_described(struct esk_group_request *described, enum esk_err err) 
     uint64_t owner = request->caller->admin ? 0 : access.owner;
     redrive->commits =
         (struct esk_offset_fetch){group, request->from, owner, access.admin, .done = on_commits};
-    if (progress_fails(redrive, access.is_refused ? ESK_ERR_FORBIDDEN : ESK_OK, error)) {
-        finish(redrive);
-    } else if (request->is_dry_run) {
-        esk_broker_offset_fetch(redrive->shard, &redrive->commits);
+    if (progress_fails(redrive, access.is_refused ? ESK_ERR_FORBIDDEN : ESK_OK, error) ||
+        request->is_forced || request->marks_handled) {
+        open_progress(redrive);
     } else {
-        /* No job is sent unless the progress can be committed afterwards. */
-        commit_progress(redrive, true, on_commit_checked);
+        eski_redrive_find_readers(redrive);
     }
 }
 
@@ -450,6 +461,7 @@ void esk_broker_redrive(struct esk_broker_shard *shard, struct esk_redrive *redr
     run->letters_left = redrive->letters_max;
     run->batch_jobs_max = ESKI_REDRIVE_PAGE_LETTERS;
     run->page_done = end_page;
+    run->readers_done = open_progress;
     run->share_group = (struct esk_group_description){
         .request = {redrive->group, access.owner, access.admin, .done = on_described},
         .scope.topics = true,

@@ -11,8 +11,6 @@
 struct esk_broker_shard;
 struct esk_caller;
 
-/* A group's name with this suffix names the group that stores the progress of its redrives. */
-#define ESK_REDRIVE_SUFFIX ".redrive"
 #define ESK_REDRIVE_LETTERS_MAX 100000 /* The most letters of one call. */
 
 struct esk_redrive_cursor {
@@ -36,7 +34,8 @@ struct esk_redrive {
     const struct esk_caller *caller;
     bool is_dry_run;
     bool sends_doubtful;
-    bool discards; /* Gives up the letters that would be kept for a later redrive. */
+    bool is_forced; /* Also sends the jobs that another group would see. */
+    bool discards;  /* Gives up the letters that would be kept for a later redrive. */
     /* Sends nothing, but leaves the letter at the cursor out of all later redrives. */
     bool marks_handled;
     /* nullptr, or the offset before which the redrive ends in each of the first end_count
@@ -52,13 +51,14 @@ struct esk_redrive {
     uint64_t foreign_count;   /* The letters of other groups. */
     struct esk_map topics;    /* The set of the names of the topics that got jobs. */
     struct esk_buffer unsent; /* An array of struct esk_redrive_unsent. */
+    const char *needs_force;  /* In a dry run, why the redrive would be refused; or nullptr. */
     uint32_t retry_after_s;   /* How long the caller's quota delays the next call. */
     struct esk_arena arena;
     struct esk_error error;
 };
 /* The caller zeroes the outputs, and calls esk_redrive_fini after `done`. Fails with
- * ESK_ERR_CONFLICT if another redrive of the group does not end in time, and with the errors of
- * consumes, produces and commits. */
+ * ESK_ERR_CONFLICT if another redrive of the group does not end in time or if it needs is_forced,
+ * and with the errors of consumes, produces and commits. */
 void esk_broker_redrive(struct esk_broker_shard *shard, struct esk_redrive *redrive);
 void esk_redrive_fini(struct esk_redrive *redrive);
 

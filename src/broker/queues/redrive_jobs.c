@@ -84,6 +84,9 @@ static void make_ready(struct eski_redrive *redrive, struct eski_page_item *item
                                  esk_hash64(letter->topic_id.data, letter->topic_id.size),
                                  esk_hash64(record.key.data, record.key.size),
                                  esk_hash64(record.value.data, record.value.size)};
+    if (!eski_redrive_admits(redrive, letter->topic)) {
+        return;
+    }
     if (esk_map_put(&redrive->seen, esk_slice(identity, sizeof identity), redrive) != nullptr) {
         leave_unsent(redrive, item, ESKI_LETTER_DUPLICATE, "another letter has the same job");
         return;
@@ -152,7 +155,7 @@ static void choose_job(struct eski_redrive *redrive, struct eski_page_item *item
     } else if (uses_original) {
         make_ready(redrive, item, *original, "");
     } else {
-        make_ready(redrive, item, letter->copy, ESKI_LETTER_HEADER_PREFIX);
+        make_ready(redrive, item, letter->copy, letter->header_prefix);
     }
 }
 
@@ -344,7 +347,11 @@ static void on_lock_renewed(struct esk_rpc *rpc, enum esk_err err) {
                                             .record_count = count,
                                             .is_strict = true,
                                             .has_topic_limit = true,
+                                            .has_no_size_limit = true,
                                             .done = on_produced};
+    if (esk_broker_has_level(redrive->shard->broker, ESK_LEVEL_ADDRESSED_BATCHES)) {
+        redrive->produce.queue = redrive->request->group;
+    }
     esk_broker_produce(redrive->shard, &redrive->produce);
 }
 

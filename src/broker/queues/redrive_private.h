@@ -17,6 +17,7 @@
 #include "broker/core/broker_private.h"
 #include "broker/groups/commit_batch.h"
 #include "broker/groups/commits.h"
+#include "broker/groups/redrive_groups.h"
 #include "broker/offsets/queries.h"
 #include "broker/queues/letter_private.h"
 #include "broker/queues/redrive.h"
@@ -80,6 +81,10 @@ struct eski_redrive {
     struct esk_offset_fetch commits; /* Of GROUP.redrive; read again before each commit. */
     uint64_t letter_topic;           /* The id of the dead-letter topic. */
     uint32_t letters_left;
+    /* Maps a topic's name to another group that would see its jobs. Empty if the call is forced. */
+    struct esk_map readers;
+    struct esk_group_listing listing;
+    void (*readers_done)(struct eski_redrive *redrive);
     struct esk_map seen; /* The identities of the jobs so far, because a letter may exist twice. */
     /* The current partition: */
     struct esk_offset_queries queries;
@@ -114,6 +119,12 @@ static inline bool eski_redrive_fails(struct eski_redrive *redrive, enum esk_err
     }
     return redrive->err != ESK_OK;
 }
+
+/* Fills `readers` (redrive_readers.c). Then calls `readers_done`, also after a failure. */
+void eski_redrive_find_readers(struct eski_redrive *redrive);
+/* Returns false, after failing the redrive, if another group would see a job in this topic. A dry
+ * run only notes that. */
+bool eski_redrive_admits(struct eski_redrive *redrive, struct esk_slice topic);
 
 /* Reads the page at the cursor, and continues with eski_redrive_send_jobs. */
 void eski_redrive_read_page(struct eski_redrive *redrive);

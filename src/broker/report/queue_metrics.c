@@ -9,9 +9,10 @@
 #include "observe/exposition.h"
 
 static const enum esk_metric families[ESKI_QUEUE_FAMILIES] = {
-    ESK_METRIC_QUEUE_IN_FLIGHT_RECORDS,     ESK_METRIC_QUEUE_DELAYED_RECORDS,
-    ESK_METRIC_QUEUE_ARCHIVING_RECORDS,     ESK_METRIC_QUEUE_DEAD_RECORDS_TOTAL,
-    ESK_METRIC_QUEUE_REMOVED_RECORDS_TOTAL,
+    ESK_METRIC_QUEUE_IN_FLIGHT_RECORDS,      ESK_METRIC_QUEUE_DELAYED_RECORDS,
+    ESK_METRIC_QUEUE_ARCHIVING_RECORDS,      ESK_METRIC_QUEUE_DEAD_RECORDS_TOTAL,
+    ESK_METRIC_QUEUE_REMOVED_RECORDS_TOTAL,  ESK_METRIC_QUEUE_ACCEPTED_RECORDS_TOTAL,
+    ESK_METRIC_QUEUE_RELEASED_RECORDS_TOTAL,
 };
 
 size_t eski_queue_metrics_add(struct eski_queue_metrics *metrics,
@@ -22,8 +23,9 @@ size_t eski_queue_metrics_add(struct eski_queue_metrics *metrics,
     }
     const struct esk_slice group = esk_consumer_group_name(state);
     const struct esk_queue_totals totals = esk_queue_totals_of(shard, caller, state);
-    const uint64_t values[ESKI_QUEUE_FAMILIES] = {totals.held, totals.delayed, totals.archiving,
-                                                  totals.dead, totals.removed};
+    const uint64_t values[ESKI_QUEUE_FAMILIES] = {totals.held,    totals.delayed, totals.archiving,
+                                                  totals.dead,    totals.removed, totals.accepted,
+                                                  totals.released};
     struct esk_buffer labels = {0};
     esk_metrics_labels(&labels, families[0], &group);
     for (size_t i = 0; i < ESKI_QUEUE_FAMILIES; i++) {
@@ -46,7 +48,17 @@ struct eski_queue_backlog eski_queue_backlog_of(const struct esk_broker_shard *s
                                                 uint64_t topic, uint32_t partition) {
     struct esk_partition_signs signs = {0};
     (void)esk_queue_signs_of(shard, state, topic, partition, &signs);
-    return (struct eski_queue_backlog){signs.has_delays, signs.next_offset, signs.due_age_ms};
+    return (struct eski_queue_backlog){signs.has_delays, signs.next_offset, signs.due_age_ms,
+                                       signs.available, signs.skipped_ahead};
+}
+
+uint64_t eski_backlog_waiting(const struct eski_queue_backlog *backlog,
+                              const struct esk_offset_query *bounds, const struct esk_lag *lag) {
+    const uint64_t undelivered =
+        (uint64_t)ESK_MAX(esk_partition_lag(bounds, backlog->next_offset, 0).records, 0);
+    const uint64_t waiting =
+        backlog->available + undelivered - ESK_MIN(undelivered, backlog->skipped_ahead);
+    return ESK_MIN(waiting, (uint64_t)ESK_MAX(lag->records, 0));
 }
 
 uint64_t eski_backlog_age_ns(const struct eski_queue_backlog *backlog,

@@ -15,6 +15,7 @@
 #include "base/version.h"
 #include "broker/core/steps.h"
 #include "broker/groups/expiry.h"
+#include "broker/groups/redrive_groups.h"
 #include "broker/mirror/control/leader.h"
 #include "broker/progress/partition_lag.h"
 #include "broker/report/node_stats.h"
@@ -45,10 +46,10 @@ struct row {
 };
 
 /* The metric families that have one sample for each commit row. */
-enum { COMMITTED_OFFSET, LAG_RECORDS, LAG_SECONDS, RETENTION_PERCENT, COMMIT_FAMILIES };
+enum { COMMITTED_OFFSET, LAG_RECORDS, LAG_SECONDS, RETENTION_PERCENT, WAITING, COMMIT_FAMILIES };
 static const enum esk_metric commit_families[COMMIT_FAMILIES] = {
     ESK_METRIC_GROUP_COMMITTED_OFFSET, ESK_METRIC_GROUP_LAG_RECORDS, ESK_METRIC_GROUP_LAG_SECONDS,
-    ESK_METRIC_GROUP_RETENTION_PERCENT};
+    ESK_METRIC_GROUP_RETENTION_PERCENT, ESK_METRIC_QUEUE_WAITING_RECORDS};
 
 struct commit_row {
     const uint8_t *group; /* In the job's arena. */
@@ -310,6 +311,10 @@ static void measure_commit(struct job *job, struct commit_row *commit) {
     commit->has_sample[LAG_SECONDS] = !lag.lacks_times;
     commit->samples[RETENTION_PERCENT] = lag.retention_percent;
     commit->has_sample[RETENTION_PERCENT] = has_commit && !lag.lacks_times;
+    commit->has_sample[WAITING] = commit->is_of_queue;
+    if (commit->is_of_queue) {
+        commit->samples[WAITING] = eski_backlog_waiting(&commit->backlog, ends, &lag);
+    }
     char number[16];
     snprintf(number, sizeof(number), "%u", row->partition);
     const struct esk_slice values[] = {esk_slice(commit->group, commit->group_size),
@@ -521,7 +526,7 @@ static void add_counters(struct job *job, const struct esk_consumer_group_state 
 static void add_group(struct job *job, const struct esk_consumer_group_state *state) {
     struct esk_slice group = esk_consumer_group_name(state);
     job->step_count++;
-    if (!sees_group(job, group)) {
+    if (!sees_group(job, group) || esk_is_redrive_group(job->shard, state)) {
         return;
     }
     job->group_name = esk_arena_copy(&job->arena, group);

@@ -8,11 +8,11 @@
 #include "base/min_max.h"
 #include "base/time_units.h"
 #include "model/limits.h"
+#include "model/mirror_client.h"
 #include "observe/limits.h"
 #include "security/secret.h"
 #include "wire/kafka/codec.h"
 
-#define CLIENT_ID "esker-mirror"
 #define SMALL_BYTES (64u << 10)
 /* Kafka sends the first batch whatever its size. This fits the largest that Esker can store. */
 #define FETCH_BYTES_MAX (ESK_BATCH_ENTRY_BYTES_MAX + (2u << 20))
@@ -133,7 +133,7 @@ enum esk_err eski_source_write(struct eski_source_connection *connection,
         .request_api_key = message->api_key,
         .request_api_version = call->version,
         .correlation_id = (int32_t)connection->correlation_id,
-        .client_id = esk_slice_text(CLIENT_ID),
+        .client_id = esk_slice_text(ESK_MIRROR_CLIENT_ID),
     };
     struct esk_buffer frame = {0};
     int16_t header_version;

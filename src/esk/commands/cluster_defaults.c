@@ -32,11 +32,12 @@ int esk_cluster_defaults(struct esk_session *session) {
     const struct esk_arguments *arguments = session->arguments;
     struct esk_buffer body = {0};
     struct esk_json_value root, config, changed;
+    const char *path = esk_arguments_given(arguments, "force") ? "/cluster/defaults?force=true"
+                                                               : "/cluster/defaults";
     int code = write_change(arguments, &body);
     if (code == ESK_EXIT_DONE) {
         code = arguments->count > 0 || esk_arguments_given(arguments, "reset")
-                   ? esk_session_call(session, "PUT", "/cluster/defaults", esk_buffer_slice(&body),
-                                      &root)
+                   ? esk_session_call(session, "PUT", path, esk_buffer_slice(&body), &root)
                    : esk_session_get(session, "/cluster/defaults", &root);
     }
     esk_buffer_fini(&body);

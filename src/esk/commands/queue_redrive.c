@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements `esk queue redrive`. A dry run in the broker finds the topics that would get jobs, so
- * that the command can name the other groups that read them before it sends anything. */
-#include "base/map.h"
+/* Implements `esk queue redrive`. A dry run in the broker shows whether another group would see
+ * the jobs, so that the command can ask before it sends anything. */
 #include "esk/commands/commands.h"
 #include "esk/http/refusal.h"
 #include "esk/output/terminal.h"
@@ -19,7 +18,7 @@ struct redrive {
     const char *group;
     struct esk_arena arena;
     const char *letter_topic; /* nullptr until the broker has responded in this pass. */
-    struct esk_map topics;    /* The set of the names of the topics that get jobs. */
+    bool needs_force;
     struct totals totals;
 };
 
@@ -40,6 +39,10 @@ static int call(struct redrive *redrive, bool is_dry_run, struct esk_slice curso
     if (esk_arguments_given(arguments, "from")) {
         esk_json_write_key(&writer, "from");
         esk_json_write_text(&writer, esk_arguments_text(arguments, "from"));
+    }
+    if (redrive->needs_force && !is_dry_run) {
+        esk_json_write_key(&writer, "force");
+        esk_json_write_bool(&writer, true);
     }
     if (cursor.size > 0) {
         esk_json_write_key(&writer, "cursor");
@@ -77,18 +80,14 @@ static int read_report(struct redrive *redrive, const struct esk_json_value *roo
     redrive->letter_topic = esk_arena_text(&redrive->arena, esk_json_field_text(root, "from"));
     redrive->totals.sent += esk_json_field_number(root, "sent");
     redrive->totals.foreign += esk_json_field_number(root, "other_groups");
-    struct esk_json_iterator each = esk_json_field_elements(root, "topics");
-    while (esk_json_next_element(&each, &value) && value.type == ESK_JSON_STRING) {
-        esk_map_put(&redrive->topics, value.string, redrive);
+    const struct esk_slice needs_force = esk_json_field_text(root, "needs_force");
+    if (needs_force.size > 0 && !redrive->needs_force) {
+        redrive->needs_force = true;
+        (void)esk_print_error(0, "%.*s", (int)needs_force.size, (const char *)needs_force.data);
     }
-    each = esk_json_field_elements(root, "unsent");
+    struct esk_json_iterator each = esk_json_field_elements(root, "unsent");
     while (esk_json_next_element(&each, &value)) {
         count_unsent(redrive, &value, prints);
-    }
-    const struct esk_slice error = esk_json_field_text(root, "error");
-    if (error.size > 0) {
-        return esk_print_error(ESK_EXIT_FAILED, "the redrive stopped before the last letter: %.*s",
-                               (int)error.size, (const char *)error.data);
     }
     uint64_t pause_s = esk_json_field_number(root, "retry_after_s");
     return pause_s == 0
@@ -103,52 +102,19 @@ static int run_pass(struct redrive *redrive, bool is_dry_run, bool prints) {
     redrive->totals = (struct totals){0};
     redrive->letter_topic = nullptr;
     do {
-        struct esk_json_value root;
+        struct esk_json_value root = {0}, unsent;
         code = call(redrive, is_dry_run, cursor, &root);
-        code = code ? code : read_report(redrive, &root, prints);
+        /* An error after the first letter comes with a report. */
+        if (root.type == ESK_JSON_OBJECT && esk_json_find(&root, "unsent", &unsent)) {
+            const int read = read_report(redrive, &root, prints);
+            code = code ? code : read;
+        }
         cursor = code ? esk_slice(nullptr, 0) : esk_json_field_text(&root, "cursor");
     } while (cursor.size > 0);
     return code;
 }
 
 /* --- Asking first --- */
-
-static bool gets_jobs(const struct redrive *redrive, const struct esk_json_value *group) {
-    struct esk_json_iterator each = esk_json_field_elements(group, "topics");
-    struct esk_json_value name;
-    while (esk_json_next_element(&each, &name)) {
-        if (name.type == ESK_JSON_STRING && esk_map_get(&redrive->topics, name.string) != nullptr) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Names the other groups that would get the jobs. Sets *affects_others if there may be any. */
-static int warn_of_groups(struct redrive *redrive, bool *affects_others) {
-    struct esk_json_value root, value;
-    int code = esk_session_get(redrive->session, "/groups", &root);
-    if (code != ESK_EXIT_DONE) {
-        return code;
-    }
-    struct esk_json_iterator each = esk_json_field_elements(&root, "groups");
-    while (esk_json_next_element(&each, &value)) {
-        struct esk_slice name = esk_json_field_text(&value, "group");
-        if (!esk_slice_equal(name, esk_slice_text(redrive->group)) && gets_jobs(redrive, &value)) {
-            *affects_others = true;
-            (void)esk_print_error(0, "the group %.*s would also see the jobs again", (int)name.size,
-                                  (const char *)name.data);
-        }
-    }
-    code = esk_session_get(redrive->session, "/whoami", &root);
-    if (code == ESK_EXIT_DONE && esk_json_find(&root, "admin", &value) &&
-        value.type == ESK_JSON_BOOL && !value.boolean) {
-        *affects_others = true;
-        (void)esk_print_error(
-            0, "other groups, which this key cannot list, may also see the jobs again");
-    }
-    return code;
-}
 
 static int confirm(const struct redrive *redrive) {
     if (!esk_arguments_given(redrive->session->arguments, "yes") && !esk_terminal_exists()) {
@@ -187,12 +153,8 @@ static int print_totals(const struct redrive *redrive, bool is_dry_run) {
 
 static int redrive_jobs(struct redrive *redrive) {
     bool is_dry_run = esk_arguments_given(redrive->session->arguments, "dry-run");
-    bool affects_others = false;
     int code = run_pass(redrive, true, is_dry_run);
-    code = code || redrive->totals.sent + redrive->totals.kept == 0
-               ? code
-               : warn_of_groups(redrive, &affects_others);
-    code = code || is_dry_run || !affects_others ? code : confirm(redrive);
+    code = code || is_dry_run || !redrive->needs_force ? code : confirm(redrive);
     if (code != ESK_EXIT_DONE) {
         return code;
     }
@@ -205,7 +167,6 @@ int esk_queue_redrive(struct esk_session *session) {
     struct redrive redrive = {session, .group = session->arguments->arguments[0]};
     esk_arena_init(&redrive.arena, 0);
     int code = redrive_jobs(&redrive);
-    esk_map_fini(&redrive.topics);
     esk_arena_fini(&redrive.arena);
     return code;
 }

@@ -249,6 +249,10 @@ int esk_topic_describe(struct esk_session *session) {
                : esk_print_refused_clients(session, "topic", first_argument(session));
 }
 
+static const char *force_query(const struct esk_session *session) {
+    return esk_arguments_given(session->arguments, "force") ? "?force=true" : "";
+}
+
 static int reset_settings(struct esk_session *session, const char *config_path) {
     const struct esk_tool_value *names = esk_arguments_value(session->arguments, "reset");
     enum esk_setting_id id;
@@ -264,7 +268,8 @@ static int reset_settings(struct esk_session *session, const char *config_path) 
     for (uint32_t i = 0; i < names->count && code == ESK_EXIT_DONE; i++) {
         struct esk_json_value root;
         (void)esk_topic_settings_find(esk_slice_text(names->texts[i]), &id);
-        char *path = esk_text_format("%s/%s", config_path, esk_topic_settings[id].name);
+        char *path = esk_text_format("%s/%s%s", config_path, esk_topic_settings[id].name,
+                                     force_query(session));
         code = esk_session_call(session, "DELETE", path, esk_slice(nullptr, 0), &root);
         free(path);
     }
@@ -284,13 +289,15 @@ int esk_topic_config_command(struct esk_session *session) {
     }
     char *path = esk_path("/topics/", arguments->arguments[0], "/config");
     struct esk_json_value root;
+    char *put_path = esk_text_format("%s%s", path, force_query(session));
     int code = reset_settings(session, path);
     if (code == ESK_EXIT_DONE) {
         code = arguments->count > 1
-                   ? esk_session_call(session, "PUT", path, esk_buffer_slice(&body), &root)
+                   ? esk_session_call(session, "PUT", put_path, esk_buffer_slice(&body), &root)
                    : esk_session_get(session, path, &root);
     }
     esk_session_print_warning(session);
+    free(put_path);
     free(path);
     esk_buffer_fini(&body);
     if (code != ESK_EXIT_DONE || session->is_json) {

@@ -18,6 +18,7 @@ struct esk_partition_note {
      * their offsets. */
     uint64_t given_up_count, given_up_offset;
     int64_t given_up_ms;
+    uint64_t accepted_count, released_count; /* The totals of a share group's workers. */
     /* When a share group's workers last asked for records and last got some, as of the coordinator
      * with this epoch. */
     int64_t asked_ms, delivered_ms;

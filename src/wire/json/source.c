@@ -175,3 +175,20 @@ int esk_json_source_depth(struct esk_slice value) {
     }
     return deepest;
 }
+
+void esk_json_source_prune(uint8_t *text, size_t size, int depth) {
+    struct carry carry = {0};
+    int64_t level = 0;
+    size_t start = 0;
+    for (size_t base = 0; base < size; base += BLOCK_BYTES) {
+        for (uint64_t bits = scan(esk_slice(text, size), base, &carry).brackets; bits != 0;
+             bits &= bits - 1) {
+            const size_t at = first_of(base, bits);
+            if (is_opening(text[at])) {
+                start = level++ == depth ? at + 1 : start;
+            } else if (--level == depth) {
+                memset(text + start, ' ', at - start);
+            }
+        }
+    }
+}

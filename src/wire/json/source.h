@@ -20,3 +20,6 @@ struct esk_slice esk_json_source_field(struct esk_slice source, const struct esk
 size_t esk_json_source_compact(struct esk_slice value, uint8_t *out);
 /* Returns how many arrays and objects are nested at the deepest point of a value. */
 int esk_json_source_depth(struct esk_slice value);
+/* Overwrites with blanks the contents of the arrays and objects that lie within `depth` others.
+ * Unlike the other functions, it accepts any bytes. */
+void esk_json_source_prune(uint8_t *text, size_t size, int depth);

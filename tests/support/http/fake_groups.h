@@ -7,6 +7,7 @@
 #include "broker/groups/membership.h"
 #include "broker/groups/settings.h"
 #include "broker/progress/progress.h"
+#include "broker/progress/retention_check.h"
 #include "broker/queues/job.h"
 #include "broker/queues/redrive_backlog.h"
 #include "broker/queues/take.h"
@@ -128,6 +129,9 @@ void esk_queue_take_apply_settings(const struct esk_broker_shard *shard,
 }
 void esk_broker_redrive_backlog(struct esk_broker_shard *, struct esk_redrive_backlog *backlog) {
     backlog->done(backlog);
+}
+void esk_broker_check_retention(struct esk_broker_shard *, struct esk_retention_check *check) {
+    check->done(check, ESK_OK);
 }
 int64_t esk_delays_now_ms(const struct esk_broker_shard *) {
     return 0;

@@ -219,6 +219,13 @@ groups:
       severity: critical
     annotations:
       summary: "The share group {{ $labels.group }} has given up jobs without a dead letter."
+  - alert: EskerJobsDied
+    expr: "max by (cluster, namespace, job, group) (increase(esker_queue_dead_records_total[1h])) > 0"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "Jobs of the share group {{ $labels.group }} were rejected or reached the delivery limit in the last hour. Fix the cause, and run esk queue redrive."
   - alert: EskerDeadLettersBlocked
     expr: "max by (cluster, namespace, job, group) (esker_group_warning{reason='dead_letters_blocked'})"
     for: 5m

@@ -94,7 +94,7 @@ static void collect_call(struct esk_rpc_round *calls, size_t index, struct esk_r
     for (struct esk_reader names = esk_reader(call_of(rpc)->names);
          err == ESK_OK && !names.failed && esk_reader_left(&names) > 0;) {
         const struct esk_slice name = esk_read_bytes(&names, esk_read_u32(&names));
-        if (name.size > 0 && esk_mirror_patterns_match(&round->group_patterns, name)) {
+        if (name.size > 0 && esk_mirror_patterns_match_group(&round->group_patterns, name)) {
             esk_map_put(&round->unlisted_groups, name, round);
         }
     }

@@ -2,6 +2,7 @@
 /* Matches names against a list of regular expressions. */
 #include "broker/mirror/control/patterns.h"
 
+#include "broker/groups/redrive_groups.h"
 #include "broker/mirror/control/mirrors.h"
 
 bool esk_mirror_patterns_next(struct esk_slice *list, bool excludes, struct esk_slice *pattern) {
@@ -75,4 +76,11 @@ bool esk_mirror_patterns_match(struct esk_mirror_patterns *patterns, struct esk_
 bool esk_mirror_patterns_match_topic(struct esk_mirror_patterns *patterns, struct esk_slice name) {
     return has_match(patterns, name, false, has_underscores(name)) &&
            !esk_mirror_patterns_exclude(patterns, name);
+}
+
+bool esk_mirror_patterns_match_group(struct esk_mirror_patterns *patterns, struct esk_slice name) {
+    const struct esk_slice queue = esk_redrive_group_queue(name);
+    return esk_mirror_patterns_match(patterns, name) ||
+           (queue.size > 0 && esk_mirror_patterns_match(patterns, queue) &&
+            !esk_mirror_patterns_exclude(patterns, name));
 }

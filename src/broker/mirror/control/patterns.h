@@ -29,6 +29,8 @@ bool esk_mirror_patterns_match(struct esk_mirror_patterns *patterns, struct esk_
 
 /* Also requires that a name with two leading underscores matches a pattern that has them too. */
 bool esk_mirror_patterns_match_topic(struct esk_mirror_patterns *patterns, struct esk_slice name);
+/* Also includes the hidden group of an included queue's redrives. */
+bool esk_mirror_patterns_match_group(struct esk_mirror_patterns *patterns, struct esk_slice name);
 bool esk_mirror_patterns_exclude(struct esk_mirror_patterns *patterns, struct esk_slice name);
 
 /* Takes the next including or excluding pattern from a stored list, or returns false. */

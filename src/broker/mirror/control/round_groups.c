@@ -324,7 +324,7 @@ static void groups_listed(struct eski_round_call *call) {
     for (int32_t i = 0; i < response->groups.count; i++) {
         auto const group = &response->groups.items[i];
         esk_map_remove(&round->unlisted_groups, group->group_id);
-        if (!esk_mirror_patterns_match(&round->group_patterns, group->group_id)) {
+        if (!esk_mirror_patterns_match_group(&round->group_patterns, group->group_id)) {
             continue;
         }
         if (esk_slice_equal(group->protocol_type, esk_slice_text("share"))) {

@@ -5,7 +5,6 @@
 #include "broker/mirror/control/commits_rpc.h"
 #include "broker/mirror/control/round_private.h"
 
-#include "broker/access/stored_caller.h"
 #include "broker/groups/settings.h"
 #include "catalogue/settings/queue_settings.h"
 #include "model/names.h"
@@ -47,12 +46,9 @@ static void check_dead_letters(struct eski_round *round,
                                const struct esk_consumer_group_configuration *wanted) {
     const struct esk_broker_shard *shard = round->step.shard;
     const struct esk_slice topic = wanted->values[DEAD_LETTER_TOPIC], group = wanted->request.group;
-    const struct esk_slice caller =
-        wanted->is_named[DEAD_LETTER_TOPIC]
-            ? esk_slice_text(ESK_STORED_MIRROR)
-            : esk_group_settings_line(&shard->catalogue.group_settings, group,
-                                      ESK_GROUP_DEAD_LETTER_CALLER);
-    if (topic.size > 0 && !esk_stored_caller_may(shard, caller, ESK_ACTION_WRITE, topic)) {
+    if (topic.size > 0 &&
+        (wanted->is_named[DEAD_LETTER_TOPIC] || esk_dead_letters_are_mirrored(shard, group)) &&
+        !esk_mirrored_letters_may_use(shard, topic)) {
         eski_round_object(round, ESK_WARN_GROUP,
                           "the dead-letter topic '%.*s' of queue '%.*s' is not copied; add it to "
                           "the mirror's topics, or create it here and set it on the queue again",

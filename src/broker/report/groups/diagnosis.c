@@ -4,7 +4,7 @@
 #include "broker/report/groups/diagnosis.h"
 
 #include "base/min_max.h"
-#include "broker/queues/redrive.h"
+#include "broker/groups/redrive_groups.h"
 #include "groups/consumer_protocol.h"
 #include "model/timeline.h"
 #include "queues/window.h"
@@ -745,9 +745,8 @@ static void choose_findings(const struct esk_group_facts *facts,
 /* Such a group only marks where the next redrive begins. It has no consumers, and a seek would make
  * that redrive skip jobs. */
 static bool is_redrive_progress(const struct esk_group_view *view) {
-    size_t size = strlen(view->name), suffix = strlen(ESK_REDRIVE_SUFFIX);
-    return view->generation == 0 && view->kind == ESK_GROUP_NO_MEMBERS && size > suffix &&
-           strcmp(view->name + size - suffix, ESK_REDRIVE_SUFFIX) == 0;
+    return view->generation == 0 && view->kind == ESK_GROUP_NO_MEMBERS &&
+           esk_redrive_group_queue(esk_slice_text(view->name)).size > 0;
 }
 
 static struct esk_group_diagnosis diagnose(const struct esk_group_facts *facts) {

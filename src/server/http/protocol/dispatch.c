@@ -20,6 +20,7 @@
 #include "server/connection/listener.h"
 #include "server/http/protocol/fields.h"
 #include "wire/json/base64.h"
+#include "wire/json/source.h"
 
 #include <inttypes.h>
 
@@ -237,6 +238,28 @@ static void on_read(struct esk_mail *mail) {
     run(request, request->read_result, &request->error);
 }
 
+/* A value lies within an acknowledgement, its `records` and a record. In the body of a take, the
+ * acknowledgement lies within that body and its `ack`. */
+static const int job_value_depths[ESK_OPERATION_COUNT] = {[ESK_OPERATION_ACK] = 3,
+                                                          [ESK_OPERATION_TAKE] = 5};
+
+/* A worker may send the response of a take as an acknowledgement. The jobs' values in it may have
+ * repeated keys or be nested too deeply for the parser, and none of them is needed. */
+static enum esk_err parse_body(const struct esk_request *request,
+                               struct esk_json_document *document, struct esk_slice text,
+                               struct esk_json_value *body, struct esk_error *error) {
+    const int depth = job_value_depths[request->route->operation];
+    enum esk_err err = esk_json_document_parse(document, text, body, error);
+    if (err != ESK_ERR_INVALID || depth == 0) {
+        return err;
+    }
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer pruned = {0};
+    esk_buffer_append(&pruned, text.data, text.size);
+    memset(esk_buffer_grow(&pruned, ESK_JSON_PADDING), 0, ESK_JSON_PADDING);
+    esk_json_source_prune(pruned.data, pruned.size, depth);
+    return esk_json_document_parse(document, esk_buffer_slice(&pruned), body, error);
+}
+
 /* Parses the body on the helper thread, touching only the request. */
 static void on_helper(struct esk_mail *mail) {
     struct esk_request *request = ESK_CONTAINER(mail, struct esk_request, mail);
@@ -244,7 +267,7 @@ static void on_helper(struct esk_mail *mail) {
     struct esk_json_value body;
     request->source = esk_buffer_slice(&request->body);
     request->read_result =
-        esk_json_document_parse(request->document, request->source, &body, &request->error);
+        parse_body(request, request->document, request->source, &body, &request->error);
     if (request->read_result == ESK_OK) {
         request->read_result = eski_request_read(request, &body, &request->error);
     }
@@ -266,7 +289,7 @@ static void read_here(struct esk_request *request, struct esk_slice text) {
     struct esk_json_value body;
     struct esk_error error;
     error.text[0] = '\0';
-    enum esk_err err = esk_json_document_parse(document, text, &body, &error);
+    enum esk_err err = parse_body(request, document, text, &body, &error);
     if (err == ESK_OK) {
         request->source = text;
         err = eski_request_read(request, &body, &error);

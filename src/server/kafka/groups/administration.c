@@ -6,6 +6,7 @@
 #include "broker/groups/membership.h"
 #include "broker/groups/visibility.h"
 #include "broker/metadata/changes.h"
+#include "model/mirror_client.h"
 #include "server/kafka/groups/translation_private.h"
 #include "server/kafka/protocol/entries.h"
 
@@ -201,6 +202,8 @@ static void list_groups(struct esk_kafka_call *call) {
     call->state = own;
     esk_group_listing_prepare(&own->listing, call->caller, sees_all_groups(call));
     own->listing.no_forwarding = true;
+    own->listing.shows_redrive_groups =
+        esk_slice_equal(call->client_id, esk_slice_text(ESK_MIRROR_CLIENT_ID));
     own->listing.done = listed;
     esk_broker_group_list(call->broker, &own->listing);
 }

@@ -50,13 +50,19 @@ struct eski_configs eski_group_configs(struct esk_kafka_call *call, struct esk_s
         if (id >= ESK_GROUP_KAFKA_SETTING_COUNT && text.data == nullptr) {
             continue;
         }
+        /* Without dead letters, no limit applies unless one is set. */
+        const struct esk_slice preset =
+            id == ESK_GROUP_SHARE_DELIVERY_COUNT_LIMIT &&
+                    esk_broker_dead_letter_topic(call->broker, group).size == 0
+                ? esk_slice(nullptr, 0)
+                : esk_slice_text(row->preset);
         configs.items[configs.count++] = (struct eski_config){
             .name = row->name,
             .type = types[row->type],
-            .value = text.data != nullptr ? text : esk_slice_text(row->preset),
+            .value = text.data != nullptr ? text : preset,
             .about = row->about,
             .synonym = has_synonyms ? synonym_of(call, id) : nullptr,
-            .preset = esk_slice_text(row->preset),
+            .preset = preset,
             .source = text.data != nullptr ? ESKI_SOURCE_GROUP : ESKI_SOURCE_DEFAULT,
         };
     }

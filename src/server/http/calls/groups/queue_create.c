@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* PUT /groups/:group/queue sets up a queue that loses no job. The callbacks stand for:
  *
- *   check the caller's rights
+ *   check the caller's rights, and that the topic is not compacted
  *   create the share group, which fails for a consumer group or for another key's group
  *   create the topic and then the dead-letter topic, unless they exist
  *   give the group those of the safe settings that it lacks
@@ -10,9 +10,9 @@
  * No step changes what exists, so a request that has failed halfway can be repeated. */
 #include "server/http/calls/groups/queue_private.h"
 
-#include "base/min_max.h"
 #include "broker/core/memory.h"
 #include "broker/queues/take.h"
+#include "broker/topics/defaults.h"
 #include "model/limits.h"
 #include "model/names.h"
 
@@ -20,7 +20,6 @@
 #include <stdlib.h>
 
 #define LETTER_TOPIC ESK_GROUP_ERRORS_DEADLETTERQUEUE_TOPIC_NAME
-#define LETTER_HEADER_BYTES (256 * 1024) /* A letter may be this much larger than its job. */
 #define OUTAGE_MS 3600000
 
 /* The delays double from 1 s to 5 minutes, and add up to 83 minutes. */
@@ -81,13 +80,8 @@ static uint64_t retry_ms_of(const struct esk_request *request) {
 /* A job that its topic deletes gets no dead letter. */
 static void warn_of_topic(const struct create_call *call, uint64_t retry_ms) {
     struct esk_topic_view jobs;
-    if (!esk_broker_topic_find(call->request->broker, call->topic, &jobs)) {
-        return;
-    }
-    if (jobs.config.cleanup_policy & ESK_CLEANUP_COMPACT) {
-        esk_request_warn(call->request, "the topic is compacted, so a job is lost if its key gets "
-                                        "a newer record; set its cleanup_policy to delete");
-    } else if (jobs.config.retention_ms >= 0 && (uint64_t)jobs.config.retention_ms < retry_ms) {
+    if (esk_broker_topic_find(call->request->broker, call->topic, &jobs) &&
+        jobs.config.retention_ms >= 0 && (uint64_t)jobs.config.retention_ms < retry_ms) {
         esk_request_warn(call->request,
                          "the topic deletes jobs after %" PRId64
                          " s, before their retries end; raise its retention_ms",
@@ -221,16 +215,9 @@ static void create_topic(struct create_call *call, struct esk_slice name, uint32
 static void on_topic(struct esk_topic_operation *operation, enum esk_err err) {
     struct create_call *call = ESK_CONTAINER(operation, struct create_call, operation);
     struct esk_setting_values *values = &call->change.values;
-    struct esk_topic_view jobs;
-    if (!is_created(call, err) || !eski_topic_find_or_refuse(call->request, call->topic, &jobs)) {
+    if (!is_created(call, err)) {
         return;
     }
-    /* Over HTTP, a job can exceed its topic's max_message_bytes. */
-    int64_t job_bytes =
-        ESK_MAX((int64_t)jobs.config.max_message_bytes,
-                (int64_t)esk_broker_shard_options(call->request->broker)->record_bytes_max);
-    esk_setting_give(values, ESK_SETTING_MAX_MESSAGE_BYTES,
-                     ESK_MIN(job_bytes + LETTER_HEADER_BYTES, (int64_t)INT32_MAX));
     esk_setting_give(values, ESK_SETTING_ERRORS_DEADLETTERQUEUE_GROUP_ENABLE, true);
     esk_setting_give(values, ESK_SETTING_RETENTION_MS, ESK_UNLIMITED);
     esk_setting_give(values, ESK_SETTING_RETENTION_BYTES, ESK_UNLIMITED);
@@ -245,6 +232,13 @@ static void on_group(struct esk_rpc *rpc, enum esk_err err) {
     if (err != ESK_OK) {
         esk_respond_error(call->request, err, &rpc->error);
         return;
+    }
+    struct esk_topic_config defaults;
+    esk_topic_config_resolve(&defaults,
+                             esk_topic_defaults(esk_broker_settings(call->request->broker)),
+                             esk_slice(nullptr, 0));
+    if (defaults.cleanup_policy & ESK_CLEANUP_COMPACT) {
+        esk_setting_give(&call->change.values, ESK_SETTING_CLEANUP_POLICY, ESK_CLEANUP_DELETE);
     }
     create_topic(call, call->topic, call->partition_count, on_topic);
 }
@@ -275,7 +269,7 @@ static bool authorize(struct esk_request *request, const char *role, struct esk_
     enum esk_err err = esk_need_check_topic(esk_need_find(ESK_NEED_HTTP, "queue_create"),
                                             &request->caller, topic, &error);
     if (err == ESK_OK && (err = esk_caller_check(&request->caller, action, topic, &error))) {
-        esk_wrap(&error, "dead letters are written with the caller's rights");
+        esk_wrap(&error, "dead letters copy jobs from one topic to the other");
     }
     if (err != ESK_OK) {
         esk_wrap(&error, "%s '%.*s'", role, (int)topic.size, (const char *)topic.data);
@@ -293,6 +287,16 @@ void eski_queue_create_run(struct esk_request *request) {
     }
     if (!authorize(request, "the dead-letter topic", call->letter_topic, ESK_ACTION_WRITE) ||
         !authorize(request, "the topic", call->topic, ESK_ACTION_READ)) {
+        return;
+    }
+    struct esk_topic_view jobs;
+    if (esk_broker_topic_find(request->broker, call->topic, &jobs) &&
+        (jobs.config.cleanup_policy & ESK_CLEANUP_COMPACT)) {
+        esk_respond_error_text(request, ESK_ERR_CONFLICT,
+                               "topic '%.*s' is compacted, so a newer record would delete a "
+                               "waiting job of its key; set its cleanup_policy to delete, or "
+                               "choose another topic",
+                               (int)call->topic.size, (const char *)call->topic.data);
         return;
     }
     call->queue_call = (struct esk_queue_call){

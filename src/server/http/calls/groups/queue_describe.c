@@ -65,7 +65,7 @@ static void write_head(const struct describe_call *call, struct esk_json_writer 
     esk_json_add_string_or_null(writer, "dead_letter_error", call->queue_call.dead_letter_error);
     write_counts(writer, totals, call->progress.lag.unavailable_partitions > 0);
     esk_json_write_key(writer, "awaiting_redrive");
-    if (call->backlog.is_known) { /* Other groups may share the dead-letter topic. */
+    if (call->backlog.is_known) { /* The topic may have records that are no letters. */
         esk_json_write_uint64(writer, ESK_MIN(call->backlog.count, totals[DEAD]));
     } else {
         esk_json_write_null(writer);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* POST /groups/:group/redrive sends a share group's dead jobs back. An error after the first letter
- * is part of a response with status 200, because the client needs the report of the work so far. */
+ * comes with the report of the work so far, because no later request names those letters again. */
 #include "server/http/calls/groups/queue_private.h"
 
 #include "broker/queues/redrive.h"
@@ -69,6 +69,7 @@ enum esk_err eski_redrive_read(struct esk_request *request, const struct esk_jso
     struct esk_json_value value;
     redrive->is_dry_run = eski_body_reader_flag(&reader, "dry_run");
     redrive->sends_doubtful = eski_body_reader_flag(&reader, "include_doubtful");
+    redrive->is_forced = eski_body_reader_flag(&reader, "force");
     redrive->discards = eski_body_reader_flag(&reader, "discard");
     redrive->letters_max = (uint32_t)eski_body_reader_number(
         &reader, "max_letters", 1, ESK_REDRIVE_LETTERS_MAX, ESK_REDRIVE_LETTERS_MAX);
@@ -98,8 +99,11 @@ static void write_head(const struct redrive_call *call, struct esk_json_writer *
     esk_json_write_bool(writer, redrive->is_dry_run);
     esk_json_add_uint64(writer, "sent", redrive->sent_count);
     esk_json_add_uint64(writer, "other_groups", redrive->foreign_count);
+    if (redrive->needs_force != nullptr) {
+        esk_json_add_text(writer, "needs_force", redrive->needs_force);
+    }
     if (call->err != ESK_OK) {
-        esk_json_add_text(writer, "error", redrive->error.text);
+        esk_error_write_part(writer, call->request, &redrive->error);
     } else if (redrive->cursor.is_set) {
         char cursor[64];
         snprintf(cursor, sizeof cursor, "%" PRIu64 "-%" PRIu64 "-%" PRIu64,
@@ -162,10 +166,14 @@ static void on_done(struct esk_redrive *redrive, enum esk_err err) {
     struct redrive_call *call = ESK_CONTAINER(redrive, struct redrive_call, redrive);
     call->err = err;
     call->request->clean = clean_report;
-    if (err != ESK_OK && redrive->sent_count == 0 && redrive->unsent.size == 0) {
+    if (err == ESK_OK) {
+        esk_respond_fill(call->request, fill_report);
+    } else if (redrive->sent_count == 0 && redrive->unsent.size == 0) {
         esk_respond_error(call->request, err, &redrive->error);
     } else {
-        esk_respond_fill(call->request, fill_report);
+        call->request->is_written_in_part = !redrive->is_dry_run && redrive->sent_count > 0;
+        esk_wrap(&redrive->error, "the redrive stopped before the last letter");
+        esk_respond_fill_status(call->request, esk_err_http_status(err), fill_report);
     }
 }
 

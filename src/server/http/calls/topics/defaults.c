@@ -4,11 +4,13 @@
 #include "broker/topics/defaults.h"
 #include "broker/core/size_limits.h"
 #include "server/http/calls/calls_private.h"
+#include "server/http/calls/topics/retention_guard_private.h"
 
 struct defaults_call {
     struct esk_request *request;
     struct esk_topic_config_change change;
     struct esk_broker_settings_change operation;
+    struct eski_retention_guard guard;
 };
 
 static bool has_default(enum esk_setting_id id) {
@@ -105,7 +107,7 @@ static void defaults_changed(struct esk_broker_settings_change *operation, enum 
     }
 }
 
-void eski_defaults_put_run(struct esk_request *request) {
+static void change_defaults(struct esk_request *request) {
     struct defaults_call *call = esk_request_call(request, sizeof *call);
     call->operation = (struct esk_broker_settings_change){
         .throttles = {ESK_WHOLE_CLUSTER,
@@ -113,4 +115,10 @@ void eski_defaults_put_run(struct esk_request *request) {
         .topic_defaults = &call->change,
         .done = defaults_changed};
     esk_broker_settings_change(request->broker, &call->operation);
+}
+
+void eski_defaults_put_run(struct esk_request *request) {
+    struct defaults_call *call = esk_request_call(request, sizeof *call);
+    eski_retention_guard_run(&call->guard, request, esk_slice(nullptr, 0), &call->change,
+                             change_defaults);
 }

@@ -6,6 +6,7 @@
 #include "broker/topics/defaults.h"
 #include "model/limits.h"
 #include "model/names.h"
+#include "server/http/calls/topics/retention_guard_private.h"
 
 #include <stdlib.h>
 
@@ -37,6 +38,7 @@ struct change_call {
     struct esk_request *request;
     struct esk_topic_operation operation;
     struct esk_topic_config_change change;
+    struct eski_retention_guard guard;
     bool is_forced; /* Partitions are added although the topic is compacted. */
 };
 
@@ -371,12 +373,18 @@ void eski_config_reset_run(struct esk_request *request) {
     eski_config_put_run(request);
 }
 
-void eski_config_put_run(struct esk_request *request) {
+static void configure(struct esk_request *request) {
     struct change_call *call = esk_request_call(request, sizeof *call);
     call->operation.name = request->parameters[0];
     call->operation.config = &call->change;
     call->operation.done = configured;
     esk_broker_topic_configure(request->broker, &call->operation);
+}
+
+void eski_config_put_run(struct esk_request *request) {
+    struct change_call *call = esk_request_call(request, sizeof *call);
+    eski_retention_guard_run(&call->guard, request, request->parameters[0], &call->change,
+                             configure);
 }
 
 /* --- Adding partitions to a topic --- */
