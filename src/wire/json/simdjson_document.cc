@@ -8,6 +8,8 @@
  * stalls for a dozen cycles each time and makes reading a third slower. */
 #ifndef __clang__
 #pragma GCC optimize("no-tree-slp-vectorize")
+/* Ubuntu 24.04 has simdjson 3.6, whose header has errors in templates that nothing uses. */
+#pragma GCC diagnostic ignored "-Wtemplate-body"
 #endif
 
 #include <algorithm>
