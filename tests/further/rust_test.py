@@ -16,6 +16,7 @@ from as_a_user import attempt, need, repository_url, run, run_or_skip
 
 from harness.broker import ROOT, TIMEOUT_S
 from harness.certificates import Authority, Pair
+from harness.releases import PREVIOUS_RELEASE, released_broker
 from harness.waiting import until
 
 pytestmark = pytest.mark.promise
@@ -138,6 +139,33 @@ def test_a_new_project_adds_the_crate_and_runs_the_manual(url, broker, client, d
 def test_the_producer_the_consumer_and_the_worker(examples, broker):
     addresses = {"ES01": broker.door("binary"), "HTTP": broker.address}
     run("cargo", "test", "--test", "broker", cwd=CRATE, env=CARGO | addresses)
+
+
+def test_a_worker_keeps_running_through_an_upgrade(examples, make_cluster, data_root):
+    node = make_cluster(0).add(program=released_broker(PREVIOUS_RELEASE))
+    node.client().create_topic("t")
+    output, expected = data_root / "jobs", []
+
+    def work_off():
+        values = [str(len(expected) + number) for number in range(1200)]
+        node.client().produce("t", *values)
+        expected.extend(values)
+        until(lambda: len(output.read_text().split()) >= len(expected))
+
+    with output.open("w") as file, subprocess.Popen(
+            [examples["service"], node.door("binary"), "t", "work", "q"], stdout=file) as worker:
+        try:
+            work_off()
+            node.program = None
+            node.restart()
+            work_off()
+            worker.send_signal(signal.SIGINT)
+            assert worker.wait(TIMEOUT_S) == 0
+        finally:
+            worker.kill()
+    assert sorted(output.read_text().split(), key=int) == expected
+    assert re.search(r'requests_total\{.*"ack_and_take".*\} [1-9]',
+                     node.client().get("/metrics").body.decode())
 
 
 def test_a_rolling_restart_loses_reorders_and_repeats_nothing(examples, cluster, data_root):

@@ -43,16 +43,18 @@ async fn member(mut consumer: Consumer, mut stop: Signal) -> Result<()> {
 }
 
 async fn work(mut worker: Worker, mut stop: Signal) -> Result<()> {
-    worker.max_jobs = 500;
+    worker.concurrency = Some(500);
     let mut replies = JoinSet::new();
     loop {
         let job = tokio::select! {
             job = worker.recv() => job?,
             Some(reply) = replies.join_next() => {
-                reply.expect("a reply does not panic")?;
+                if let Err(error) = reply.expect("a reply does not panic") {
+                    eprintln!("a job will run again: {error}");
+                }
                 continue;
             }
-            _ = stop.recv() => return replies.join_all().await.into_iter().collect(),
+            _ = stop.recv() => return worker.close().await,
         };
         println!("{}", job.message().value.escape_ascii());
         replies.spawn(job.accept());

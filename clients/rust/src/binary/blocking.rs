@@ -7,6 +7,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 /// One call, one answer. Calls block up to the options' `request_timeout`, and go on over a new
 /// connection when one is lost, as those of a [`PipelinedClient`] do.
+#[derive(Debug)]
 pub struct BinaryClient {
     pub(super) pipeline: PipelinedClient,
 }

@@ -6,12 +6,14 @@ use super::member::{BEAT_INTERVAL_MAX, Member, STREAM_PATIENCE};
 use super::options::FOREVER;
 use super::reply::{Reply, block_on, block_until};
 use super::shares::{END, Phase, Place, Share};
+use super::turn::Turn;
 use super::wire::{self, Put};
 use super::{Batch, BinaryClient, ClientOptions, Error, Message, Result};
+use std::fmt;
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::{Arc, MutexGuard};
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 
 const TOPICS_MAX: usize = 100;
@@ -40,8 +42,10 @@ type Callback = Box<dyn FnMut(Revocation) + Send + Sync>;
 /// When a partition moves, its new owner waits until this consumer has finished and committed the
 /// records that it has handed out. Records are read again only after a crash or a timeout.
 ///
-/// The consumer retries by itself, and reports an error only if it is permanent or has lasted for
-/// `request_timeout`. No record is passed over, and the consumer may be read again. A topic that is
+/// The consumer retries by itself. A stream outlasts any outage and reports only permanent errors,
+/// whereas a poll also reports one that has lasted for `request_timeout`.
+///
+/// After an error, no record is passed over, and the consumer may be read again. A topic that is
 /// deleted is left out until it is created again, and [`NotFound`](super::ErrorKind::NotFound)
 /// means that no topic is left.
 ///
@@ -55,6 +59,7 @@ pub struct Consumer {
     topics: Arc<[String]>,
     request_timeout: Duration,
     on_revoked: Option<Callback>,
+    turn: Turn,
 }
 
 impl Consumer {
@@ -108,6 +113,7 @@ impl Consumer {
             topics,
             request_timeout,
             on_revoked: None,
+            turn: Turn::default(),
         };
         consumer.keep_alive().map(|()| consumer)
     }
@@ -171,7 +177,8 @@ impl Consumer {
             drop(member);
             return self.poll_records(context, is_streamed);
         }
-        if let Some(error) = member.error.take() {
+        let is_reported = |error: &Error| !is_streamed || !error.kind().is_retriable();
+        if let Some(error) = member.error.take().filter(is_reported) {
             return Poll::Ready(Err(error));
         }
         if !is_streamed && self.offer_commit(&mut member) {
@@ -215,6 +222,7 @@ impl Consumer {
     }
 
     fn poll_received(&mut self, context: &Context) -> Poll<Result<Received>> {
+        ready!(self.turn.poll(context));
         self.poll_records(context, true).map_ok(|found| {
             let (place, epoch, batch) = found.expect("a stream commits by itself");
             let (shared, topics) = (self.driver.shared.clone(), self.topics.clone());
@@ -310,12 +318,23 @@ impl Consumer {
         })
     }
 
-    /// Commits the records that are [done](Received::done), and leaves the group.
-    pub async fn close(self) -> Result<()> {
+    /// Commits the records that are [done](Received::done), and leaves the group. That takes up to
+    /// `request_timeout`, and goes on in the background if the reply is dropped.
+    pub fn close(self) -> Reply {
         let (promise, reply) = Reply::new();
-        self.driver.shared.lock().close(self.request_timeout, Some(promise));
-        self.driver.shared.wake();
-        reply.await
+        self.driver.shared.lock().close(Some(promise));
+        self.driver.detach();
+        reply
+    }
+}
+
+impl fmt::Debug for Consumer {
+    fn fmt(&self, out: &mut fmt::Formatter) -> fmt::Result {
+        out.debug_struct("Consumer")
+            .field("topics", &self.topics)
+            .field("max_records", &self.max_records)
+            .field("max_bytes", &self.max_bytes)
+            .finish_non_exhaustive()
     }
 }
 
@@ -375,6 +394,15 @@ impl Received {
     /// record is dropped instead, the group reads it again after a restart or a handover.
     pub fn done(mut self) {
         self.is_done = true;
+    }
+}
+
+impl fmt::Debug for Received {
+    fn fmt(&self, out: &mut fmt::Formatter) -> fmt::Result {
+        out.debug_struct("Received")
+            .field("topic", &self.topic())
+            .field("message", &self.message())
+            .finish_non_exhaustive()
     }
 }
 

@@ -3,6 +3,7 @@
 //! [`Delivery`] while it is still in a tray, so the delivery first learns the record's batch from a
 //! [`Slip`], and then its result from that batch's [`Outcome`].
 use super::{Error, Result, Written};
+use std::fmt;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
@@ -110,6 +111,12 @@ pub struct Delivery {
 impl Delivery {
     pub(super) fn new(slip: &Arc<Slip>, index: usize) -> Self {
         Self { slip: slip.clone(), index, slots: [None; 2] }
+    }
+}
+
+impl fmt::Debug for Delivery {
+    fn fmt(&self, out: &mut fmt::Formatter) -> fmt::Result {
+        out.debug_struct("Delivery").finish_non_exhaustive()
     }
 }
 

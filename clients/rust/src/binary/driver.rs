@@ -2,13 +2,13 @@
 //! The thread behind a producer, a consumer or a worker. Each of them is a [`Machine`]: a state
 //! behind a mutex, which the program and the thread both change. The thread owns a pipelined
 //! client, hands its answers to the machine, and holds the mutex during no system call.
-use super::ErrorKind::Connect;
-use super::{Answer, ClientOptions, PipelinedClient, Result, Ticket};
+use super::ErrorKind::{Connect, Revoked};
+use super::{Answer, ClientOptions, Error, PipelinedClient, Result, Ticket};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard, mpsc};
 use std::task::Waker;
-use std::thread::{self, JoinHandle};
+use std::thread::{self, ThreadId};
 use std::time::{Duration, Instant};
 
 /// As many requests as a broker works on for one connection.
@@ -27,8 +27,8 @@ pub trait Machine: Send + 'static {
     );
     /// Submits what is due. Returns false to end the thread.
     fn step(&mut self, link: &mut Link<Self::Request>) -> bool;
-    /// The program has dropped its last handle, and waits for the thread to end.
-    fn stop(&mut self);
+    /// The program has dropped its last handle. Returns how long it waits for the thread to end.
+    fn stop(&mut self) -> Duration;
 }
 
 /// What a machine can do in the thread.
@@ -39,6 +39,7 @@ pub struct Link<R> {
     /// The tasks to wake once the mutex is free.
     pub wakers: Vec<Waker>,
     due: Option<Instant>,
+    is_failing: bool,
     requests: HashMap<Ticket, R>,
     answers: Vec<(R, Result<Answer>)>,
 }
@@ -74,6 +75,20 @@ impl<R> Link<R> {
         time <= self.now
     }
 
+    /// Logs the first error of an outage, which the program does not see otherwise.
+    pub fn note_failure(&mut self, error: &Error) {
+        if !self.is_failing && error.kind().is_retriable() && error.kind() != Revoked {
+            self.is_failing = true;
+            log::warn!("a request to Esker has failed, and is retried until it succeeds: {error}");
+        }
+    }
+
+    pub fn note_success(&mut self) {
+        if std::mem::take(&mut self.is_failing) {
+            log::info!("requests to Esker succeed again");
+        }
+    }
+
     /// Counts a failure, and returns the time of the next attempt.
     pub fn back_off(&self, failures: &mut u32) -> Instant {
         let pause = self.client.options.pause(*failures).min(Duration::from_secs(1));
@@ -102,10 +117,12 @@ impl<M> Shared<M> {
     }
 }
 
-/// Dropping it stops the machine, and waits for the thread.
+/// Dropping it stops the machine, and waits for the thread unless it is detached.
 pub struct Driver<M: Machine> {
     pub shared: Arc<Shared<M>>,
-    thread: Option<JoinHandle<()>>,
+    thread: ThreadId,
+    /// It is disconnected when the thread ends, and `None` once the driver is detached.
+    ended: Mutex<Option<mpsc::Receiver<()>>>,
 }
 
 /// Connects a client as a machine needs it, with the program's name unless the options have one.
@@ -129,20 +146,29 @@ impl<M: Machine> Driver<M> {
         });
         let own = shared.clone();
         let builder = thread::Builder::new().name("es_broker".into());
-        let thread = builder.spawn(move || run(client, &own)).map_err(failed)?;
-        Ok(Self { shared, thread: Some(thread) })
+        let (running, ended) = mpsc::channel();
+        let spawned = builder.spawn(move || {
+            let _running = running;
+            run(client, &own);
+        });
+        let thread = spawned.map_err(failed)?.thread().id();
+        Ok(Self { shared, thread, ended: Mutex::new(Some(ended)) })
+    }
+
+    /// Lets the thread finish its work in the background, so that dropping the driver does not block.
+    pub fn detach(&self) {
+        self.ended.lock().expect("nothing panics with the receiver").take();
     }
 }
 
 impl<M: Machine> Drop for Driver<M> {
     fn drop(&mut self) {
-        if let Ok(mut machine) = self.shared.machine.lock() {
-            machine.stop();
-        }
+        let patience = self.shared.machine.lock().map(|mut machine| machine.stop()).ok();
         self.shared.wake();
-        if let Some(thread) = self.thread.take_if(|own| own.thread().id() != thread::current().id())
+        if let (Some(patience), Ok(Some(ended))) = (patience, self.ended.get_mut())
+            && self.thread != thread::current().id()
         {
-            let _ = thread.join();
+            let _ = ended.recv_timeout(patience);
         }
     }
 }
@@ -153,6 +179,7 @@ fn run<M: Machine>(client: PipelinedClient, shared: &Shared<M>) {
         now: Instant::now(),
         wakers: Vec::new(),
         due: None,
+        is_failing: false,
         requests: HashMap::new(),
         answers: Vec::new(),
     };

@@ -163,6 +163,10 @@ impl Error {
             || self.text.contains("may be written when there is room")
     }
 
+    pub(super) fn is_unknown_opcode(&self) -> bool {
+        self.text.contains("unknown opcode")
+    }
+
     /// Of `SequenceTooLow`: the partition has passed the sequence, and has not refused its record.
     pub(super) fn is_too_old(&self) -> bool {
         !self.text.contains("was not stored")

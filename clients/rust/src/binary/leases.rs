@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The state of a worker: its takes, and the leases on the jobs that it has not settled yet.
 //!
-//! The broker refuses a whole ack that names a job which the lease no longer holds. Each lease
-//! therefore has one request in flight, so that a renewal never races with the end of a job.
-use super::ErrorKind::{Connect, Revoked, Unavailable};
+//! While the queue has jobs, a take carries the acks that are due, and does not wait. Once the queue
+//! is empty, one take waits for jobs, and acks leave by themselves.
+//!
+//! The broker refuses a whole renewal that names a job which the lease no longer holds. A renewal
+//! therefore names only jobs without a verdict, and the lease's later acks wait for its answer.
+use super::ErrorKind::{Revoked, Timeout, Unavailable};
+use super::acks::{Ack, Acks, Action, Place, Verdict};
 use super::driver::{FAREWELL, Link, Machine};
 use super::reply::Promise;
 use super::wire::{self, Put, Reader, Shared};
@@ -18,105 +22,123 @@ const RENEWALS_PER_LEASE: u32 = 3;
 /// How long jobs wait for a program that has stopped asking, before they go back to the queue.
 const UNWANTED: Duration = Duration::from_secs(1);
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Action {
-    Accept = 1,
-    Release = 2,
-    Reject = 3,
-    Renew = 4,
-    Postpone = 5,
-}
-
-/// An action, with its delay and its reason.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Verdict(pub Action, pub Option<Duration>, pub String);
-
 pub struct Taken {
     pub lease: u64,
     pub delivery_count: u8,
     pub record: Batch,
 }
 
-struct Ack {
-    job: (u32, u64),
-    verdict: Verdict,
-    promise: Option<Promise>,
-    deadline: Instant,
+impl Taken {
+    fn place(&self) -> Place {
+        let message = self.record.first();
+        (message.partition, message.offset)
+    }
+}
+
+/// The public fields of a [`Worker`](super::Worker), as of its last request for a job.
+#[derive(Clone, Copy, Default)]
+pub struct Limits {
+    pub max_jobs: u32,
+    pub concurrency: Option<u32>,
+    pub lease_ms: u32,
 }
 
 struct Lease {
-    held: BTreeSet<(u32, u64)>,
-    acks: VecDeque<Ack>,
+    /// The jobs without a verdict.
+    held: BTreeSet<Place>,
+    /// Further jobs with the same verdict may still join these.
+    acks: Vec<Ack>,
     duration: Duration,
     expiry: Instant,
-    /// `None` once the broker has refused a renewal.
+    /// `None` while a renewal is out, and once the broker has refused one.
     renewal_due: Option<Instant>,
-    is_in_flight: bool,
-    /// The number of first acks that may have been applied, and that are repeated together.
-    uncertain_count: usize,
-    /// One job was refused, so each now needs its own request.
-    is_split: bool,
+    is_renewing: bool,
     failures: u32,
-    hold: Option<Instant>,
 }
 
 pub enum Request {
-    Take,
-    /// The lease, and the number of its acks; 0 for a renewal.
-    Ack(u64, usize),
+    /// The number of jobs that it asks for, and the acks that it carries.
+    Take(u32, Vec<Ack>),
+    Ack(Ack),
+    Renewal(u64),
 }
 
+#[derive(Default)]
 pub struct Leases {
     /// The topic and the group, as requests have them.
     head: Vec<u8>,
     request_timeout: Duration,
     all: HashMap<u64, Lease>,
-    is_taking: bool,
+    acks: Acks,
+    /// The jobs without a verdict, and those that the takes in flight may bring.
+    held_count: u32,
+    asked_count: u32,
+    /// A take that may wait is out.
+    is_waiting: bool,
+    /// The last take got fewer jobs than it asked for.
+    is_drained: bool,
+    /// The number of a connection whose broker is too old for a take with acks.
+    old_connection: Option<u64>,
     failures: u32,
-    failing_since: Option<Instant>,
     hold: Option<Instant>,
+    closing: Option<(Instant, Promise)>,
     stop_at: Option<Instant>,
     pub ready: VecDeque<Taken>,
-    /// The jobs and the lease's milliseconds of a take.
-    pub limits: (u32, u32),
+    pub limits: Limits,
     pub is_closed: bool,
     pub error: Option<Error>,
     pub waker: Option<Waker>,
-    /// When the program dropped its request for a job, unless it has asked again.
-    pub cancelled: Option<Instant>,
+    /// Since when the program is expected to ask for a job again.
+    pub unasked_since: Option<Instant>,
+}
+
+/// The parts of the answer to a take.
+#[derive(Default)]
+struct Outcome {
+    lease: u64,
+    duration: Duration,
+    jobs: Vec<Taken>,
+    error: Option<Error>,
+    ack_errors: Vec<Option<Error>>,
+}
+
+impl Outcome {
+    fn read(reply: Vec<u8>, ack_count: usize) -> Result<Self> {
+        let reply = Shared::from(reply);
+        let error = |row: &mut Reader| {
+            let size = row.u16()?;
+            row.bytes(size.into()).map(|text| (size > 0).then(|| Error::told(text)))
+        };
+        Reader::whole(&reply, |reader| {
+            let (lease, duration) = (reader.u64()?, Duration::from_millis(reader.u32()?.into()));
+            let jobs = reader.rows(|row| {
+                let delivery_count = row.u8()?;
+                Some(Taken { lease, delivery_count, record: Batch::read_one(&reply, row)? })
+            })?;
+            let (error, ack_errors) = match ack_count {
+                0 => (None, Vec::new()),
+                _ => (error(reader)?, reader.rows(error).filter(|all| all.len() == ack_count)?),
+            };
+            Some(Self { lease, duration, jobs, error, ack_errors })
+        })
+    }
 }
 
 impl Leases {
     pub fn new(head: Vec<u8>, request_timeout: Duration) -> Self {
-        Self {
-            head,
-            request_timeout,
-            all: HashMap::new(),
-            is_taking: false,
-            failures: 0,
-            failing_since: None,
-            hold: None,
-            stop_at: None,
-            ready: VecDeque::new(),
-            limits: (1, 0),
-            is_closed: false,
-            error: None,
-            waker: None,
-            cancelled: None,
-        }
+        Self { head, request_timeout, ..Self::default() }
     }
 
     pub fn settle(&mut self, taken: &Taken, verdict: Verdict, promise: Option<Promise>) {
-        let message = taken.record.first();
-        let deadline = Instant::now() + self.request_timeout;
-        if let Some(lease) = self.all.get_mut(&taken.lease) {
-            lease.acks.push_back(Ack {
-                job: (message.partition, message.offset),
-                verdict,
-                promise,
-                deadline,
-            });
-        }
+        let Some(lease) = self.all.get_mut(&taken.lease) else { return };
+        let index = lease.acks.iter().position(|ack| ack.verdict == verdict).unwrap_or_else(|| {
+            lease.acks.push(Ack::new(taken.lease, lease.expiry, verdict));
+            lease.acks.len() - 1
+        });
+        lease.acks[index].jobs.push((taken.place(), promise));
+        lease.held.remove(&taken.place());
+        self.held_count -= 1;
+        self.acks.open_count += 1;
     }
 
     /// Returns whether the lease may have run out.
@@ -124,134 +146,156 @@ impl Leases {
         self.all.get(&lease).is_none_or(|lease| lease.expiry <= Instant::now())
     }
 
-    fn take_jobs(&mut self, reply: Vec<u8>, now: Instant) -> Result<()> {
-        let reply = Shared::from(reply);
-        let (id, lease_ms, jobs) = Reader::whole(&reply, |reader| {
-            let (lease, lease_ms) = (reader.u64()?, reader.u32()?);
-            let job = |row: &mut Reader| {
-                Some(Taken {
-                    lease,
-                    delivery_count: row.u8()?,
-                    record: Batch::read_one(&reply, row)?,
-                })
-            };
-            Some((lease, lease_ms, reader.rows(job)?))
-        })?;
-        if jobs.is_empty() {
-            return Ok(());
-        }
-        let duration = Duration::from_millis(lease_ms.into());
-        let lease = Lease {
-            held: jobs
-                .iter()
-                .map(|job| job.record.first())
-                .map(|job| (job.partition, job.offset))
-                .collect(),
-            acks: VecDeque::new(),
-            duration,
-            expiry: now + duration,
-            renewal_due: Some(now + duration / RENEWALS_PER_LEASE),
-            is_in_flight: false,
-            uncertain_count: 0,
-            is_split: false,
-            failures: 0,
-            hold: None,
-        };
-        self.all.insert(id, lease);
-        self.ready.extend(jobs);
-        Ok(())
+    pub fn close(&mut self, promise: Promise) {
+        self.is_closed = true;
+        self.closing = Some((Instant::now() + self.request_timeout, promise));
     }
 
-    fn end_take(&mut self, link: &mut Link<Request>, answer: Result<Answer>) {
-        self.is_taking = false;
-        let Err(error) = answer.and_then(|answer| self.take_jobs(answer.into_payload(), link.now))
-        else {
-            (self.failures, self.failing_since) = (0, None);
+    /// Returns how many jobs the next take is to ask for.
+    fn wanted_count(&self) -> u32 {
+        match self.limits.concurrency {
+            Some(slots) => slots.saturating_sub(self.held_count + self.asked_count),
+            None if self.waker.is_some() && self.asked_count == 0 => self.limits.max_jobs,
+            None => 0,
+        }
+        .min(wire::ROWS_MAX as u32)
+    }
+
+    fn send_take(&mut self, link: &mut Link<Request>) {
+        let count = self.wanted_count();
+        if count == 0 || link.is_full() || !self.hold.is_none_or(|hold| link.has_reached(hold)) {
             return;
+        }
+        let may_carry = !(self.is_waiting && self.is_drained)
+            && self.old_connection != Some(link.client.lost_connections);
+        let (acks, bytes) = if may_carry { self.acks.pop_for_take(link) } else { <_>::default() };
+        let (head, lease_ms, ack_count) = (&self.head, self.limits.lease_ms, acks.len() as u32);
+        if ack_count > 0 {
+            link.query(Request::Take(count, acks), wire::ACK_AND_TAKE, |frame| {
+                frame.bytes(head).u32(lease_ms).u32(count).u32(TAKE_BYTES);
+                frame.u32(ack_count).bytes(&bytes);
+            });
+        } else if self.waker.is_some() && !self.is_waiting {
+            self.is_waiting = true;
+            link.submit(Request::Take(count, acks), (wire::TAKE, 0, TAKE_WAIT), |frame| {
+                frame.bytes(head).u32(lease_ms).u32(TAKE_WAIT.as_millis() as u32);
+                frame.u32(count).u32(TAKE_BYTES);
+            });
+        } else {
+            return;
+        }
+        self.asked_count += count;
+    }
+
+    fn end_take(
+        &mut self,
+        link: &mut Link<Request>,
+        count: u32,
+        acks: Vec<Ack>,
+        answer: Result<Answer>,
+    ) {
+        self.asked_count -= count;
+        self.is_waiting &= !acks.is_empty();
+        let outcome = answer.and_then(|answer| Outcome::read(answer.into_payload(), acks.len()));
+        if !acks.is_empty() && outcome.as_ref().is_err_and(Error::is_unknown_opcode) {
+            self.old_connection = Some(link.client.lost_connections);
+            return self.acks.unsent.extend(acks);
+        }
+        let Outcome { lease, duration, jobs, error, ack_errors } =
+            outcome.unwrap_or_else(|error| Outcome {
+                ack_errors: vec![Some(error.clone()); acks.len()],
+                error: Some(error),
+                ..Outcome::default()
+            });
+        for (ack, error) in acks.into_iter().zip(ack_errors) {
+            self.acks.end(link, ack, error.map_or(Ok(()), Err));
+        }
+        if let Some(error) = error {
+            return self.fail_take(link, error);
+        }
+        link.note_success();
+        (self.failures, self.is_drained) = (0, jobs.len() < count as usize);
+        if jobs.is_empty() {
+            return;
+        }
+        let entry = Lease {
+            held: jobs.iter().map(Taken::place).collect(),
+            acks: Vec::new(),
+            duration,
+            expiry: link.now + duration,
+            renewal_due: Some(link.now + duration / RENEWALS_PER_LEASE),
+            is_renewing: false,
+            failures: 0,
         };
+        self.all.insert(lease, entry);
+        self.held_count += jobs.len() as u32;
+        self.ready.extend(jobs);
+    }
+
+    fn fail_take(&mut self, link: &mut Link<Request>, error: Error) {
         self.hold = Some(link.back_off(&mut self.failures));
-        if error.kind() == Unavailable {
+        // The answers to other takes may have jobs.
+        if error.kind() == Unavailable && self.asked_count == 0 {
             link.client.try_next_server();
         }
-        let is_recent =
-            link.now < *self.failing_since.get_or_insert(link.now) + self.request_timeout;
-        if !error.kind().is_retriable() || error.kind() == Connect || !is_recent {
-            (self.error, self.failing_since) = (Some(error), None);
+        if error.kind().is_retriable() {
+            link.note_failure(&error);
+        } else {
+            self.error = Some(error);
+        }
+    }
+
+    /// Wakes the program for its jobs, and gives back those that it does not come for.
+    fn offer_jobs(&mut self, link: &mut Link<Request>) {
+        if self.ready.is_empty() && self.error.is_none() {
+            return;
+        }
+        // A stream cannot tell that its future was dropped, so a wake-up must be followed by a poll.
+        if self.waker.is_some() || self.limits.concurrency.is_some() {
+            self.unasked_since.get_or_insert(link.now);
+        }
+        link.wakers.extend(self.waker.take());
+        let is_unwanted = self.is_closed
+            || self.unasked_since.is_some_and(|time| link.has_reached(time + UNWANTED));
+        while is_unwanted && let Some(taken) = self.ready.pop_front() {
+            self.settle(&taken, Verdict::UNSEEN, None);
+        }
+    }
+
+    fn end_closing(&mut self, link: &mut Link<Request>) {
+        let is_settled = self.acks.open_count == 0;
+        let is_over = |closing: &mut (Instant, _)| is_settled || link.has_reached(closing.0);
+        if let Some((_, promise)) = self.closing.take_if(is_over) {
+            let late = || Timeout.with("the broker has not confirmed the worker's last jobs");
+            link.wakers.extend(promise.keep(if is_settled { Ok(()) } else { Err(late()) }));
         }
     }
 }
 
 impl Lease {
-    fn send(&mut self, link: &mut Link<Request>, head: &[u8], id: u64) {
-        if self.is_in_flight
-            || link.is_full()
-            || !self.hold.is_none_or(|hold| link.has_reached(hold))
-        {
-            return;
+    fn renew(&mut self, link: &mut Link<Request>, head: &[u8], id: u64) {
+        let is_due = self.renewal_due.is_some_and(|due| link.has_reached(due));
+        if is_due && !self.held.is_empty() && !link.is_full() {
+            (self.is_renewing, self.renewal_due) = (true, None);
+            link.query(Request::Renewal(id), wire::ACK, |frame| {
+                let lease = (id, self.duration.as_millis() as u32);
+                let verdict = Verdict(Action::Renew, None, String::new());
+                verdict.write(frame.bytes(head), lease, self.held.iter().copied());
+            });
         }
-        let renews =
-            self.uncertain_count == 0 && self.renewal_due.is_some_and(|due| link.has_reached(due));
-        let (verdict, jobs, count) = if renews {
-            (
-                Verdict(Action::Renew, None, String::new()),
-                Vec::from_iter(self.held.iter().copied()),
-                0,
-            )
-        } else if let Some(first) = self.acks.front() {
-            let count = match self.uncertain_count {
-                0 if self.is_split => 1,
-                0 => self.acks.iter().take_while(|ack| ack.verdict == first.verdict).count(),
-                count => count,
-            };
-            (
-                first.verdict.clone(),
-                Vec::from_iter(self.acks.range(..count).map(|ack| ack.job)),
-                count,
-            )
-        } else {
-            return;
-        };
-        self.is_in_flight = true;
-        link.query(Request::Ack(id, count), wire::ACK, |frame| {
-            let Verdict(action, delay, reason) = verdict;
-            let lease_ms = if renews { self.duration.as_millis() as u32 } else { 0 };
-            let delay_ms =
-                delay.map_or(u32::MAX, |delay| delay.as_millis().min(i32::MAX as u128) as u32);
-            frame.bytes(head).u64(id).u32(lease_ms).bytes(&[action as u8]).u32(delay_ms);
-            frame.text(&reason).u32(jobs.len() as u32);
-            for (partition, offset) in jobs {
-                frame.u32(partition).u64(offset);
-            }
-        });
     }
 
-    fn take(&mut self, link: &mut Link<Request>, count: usize, mut result: Result<()>) {
-        self.is_in_flight = false;
-        if let Err(error) = &result {
-            if error.is_maybe_written() {
-                self.uncertain_count = count;
+    fn end_renewal(&mut self, link: &mut Link<Request>, answer: Result<Answer>) {
+        self.is_renewing = false;
+        match answer {
+            Ok(_) => {
+                (self.failures, self.expiry) = (0, link.now + self.duration);
+                self.renewal_due = Some(link.now + self.duration / RENEWALS_PER_LEASE);
             }
-            let has_time = count == 0 || link.now < self.acks[0].deadline;
-            if error.kind().is_retriable() && error.kind() != Revoked && has_time {
-                self.hold = Some(link.back_off(&mut self.failures));
-                return;
-            } else if error.kind() == Revoked && self.uncertain_count > 0 && link.now < self.expiry
-            {
-                result = Ok(()); // The lease has not run out, so the earlier attempt was applied.
-            } else if error.kind() == Revoked && count > 1 {
-                (self.is_split, self.uncertain_count) = (true, 0);
-                return;
+            Err(error) if error.kind().is_retriable() && error.kind() != Revoked => {
+                self.renewal_due = Some(link.back_off(&mut self.failures));
             }
-        }
-        (self.failures, self.uncertain_count) = (0, 0);
-        if count == 0 {
-            self.renewal_due =
-                result.is_ok().then(|| link.now + self.duration / RENEWALS_PER_LEASE);
-            self.expiry = if result.is_ok() { link.now + self.duration } else { self.expiry };
-        }
-        for ack in self.acks.drain(..count) {
-            self.held.remove(&ack.job);
-            link.wakers.extend(ack.promise.and_then(|promise| promise.keep(result.clone())));
+            Err(_) => {}
         }
     }
 }
@@ -260,49 +304,51 @@ impl Machine for Leases {
     type Request = Request;
 
     fn take(&mut self, link: &mut Link<Request>, request: Request, answer: Result<Answer>) {
-        let Request::Ack(id, count) = request else { return self.end_take(link, answer) };
-        let Some(lease) = self.all.get_mut(&id) else { return };
-        lease.take(link, count, answer.map(drop));
-        if lease.held.is_empty() {
-            self.all.remove(&id);
+        match request {
+            Request::Take(count, acks) => self.end_take(link, count, acks, answer),
+            Request::Ack(ack) => {
+                match &answer {
+                    Ok(_) => link.note_success(),
+                    Err(error) => link.note_failure(error),
+                }
+                self.acks.end(link, ack, answer.map(drop));
+            }
+            Request::Renewal(id) => {
+                self.all.get_mut(&id).expect("it awaits this answer").end_renewal(link, answer);
+            }
         }
     }
 
     fn step(&mut self, link: &mut Link<Request>) -> bool {
-        let is_unwanted = self.cancelled.is_some_and(|time| link.has_reached(time + UNWANTED));
-        while (self.is_closed || is_unwanted)
-            && let Some(taken) = self.ready.pop_front()
-        {
-            // The program never saw this job, so it must not cost a delivery.
-            self.settle(
-                &taken,
-                Verdict(Action::Postpone, Some(Duration::ZERO), String::new()),
-                None,
-            );
-        }
-        if self.stop_at.is_some_and(|deadline| self.all.is_empty() || link.has_reached(deadline)) {
-            self.all.clear();
+        self.offer_jobs(link);
+        self.end_closing(link);
+        if self.stop_at.is_some_and(|time| self.acks.open_count == 0 || link.has_reached(time)) {
+            (self.all, self.acks, self.closing) = <_>::default();
             return false;
         }
-        for (&id, lease) in &mut self.all {
-            lease.send(link, &self.head, id);
+        self.all.retain(|&id, lease| {
+            if !lease.is_renewing && !link.is_full() {
+                self.acks.unsent.extend(lease.acks.drain(..));
+            }
+            lease.renew(link, &self.head, id);
+            lease.is_renewing || !lease.held.is_empty() || !lease.acks.is_empty()
+        });
+        let is_absent = self.unasked_since.is_some_and(|time| time + UNWANTED <= link.now);
+        if !self.is_closed && !is_absent && self.error.is_none() {
+            self.send_take(link);
         }
-        if !self.ready.is_empty() || self.error.is_some() {
-            link.wakers.extend(self.waker.take());
-        }
-        let is_wanted =
-            self.waker.is_some() && !self.is_taking && !self.is_closed && !link.is_full();
-        if is_wanted && !is_unwanted && self.hold.is_none_or(|hold| link.has_reached(hold)) {
-            self.is_taking = true;
-            link.submit(Request::Take, (wire::TAKE, 0, TAKE_WAIT), |frame| {
-                frame.bytes(&self.head).u32(self.limits.1).u32(TAKE_WAIT.as_millis() as u32);
-                frame.u32(self.limits.0).u32(TAKE_BYTES);
-            });
+        while !link.is_full()
+            && let Some(ack) = self.acks.pop(link)
+        {
+            let mut payload = self.head.clone();
+            ack.write(&mut payload);
+            link.query(Request::Ack(ack), wire::ACK, |frame| frame.append(&mut payload));
         }
         true
     }
 
-    fn stop(&mut self) {
-        (self.is_closed, self.stop_at) = (true, Some(Instant::now() + FAREWELL));
+    fn stop(&mut self) -> Duration {
+        (self.is_closed, self.stop_at) = (true, Some(Instant::now() + self.request_timeout));
+        FAREWELL
     }
 }

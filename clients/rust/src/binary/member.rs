@@ -172,11 +172,11 @@ impl Member {
         }
     }
 
-    pub fn close(&mut self, patience: Duration, promise: Option<Promise>) {
+    pub fn close(&mut self, promise: Option<Promise>) {
+        let patience = if promise.is_some() { self.request_timeout } else { FAREWELL };
         let deadline = Instant::now() + patience;
         let closing = Closing { deadline, promise, has_committed: false, is_leaving: false };
-        let closing = self.closing.get_or_insert(closing);
-        closing.deadline = closing.deadline.min(deadline);
+        self.closing.get_or_insert(closing);
     }
 
     /// Forgets the positions in the matching topics.
@@ -330,13 +330,15 @@ impl Member {
         self.is_asking = true;
     }
 
-    /// Returns an error that the program must see: one that is not passing, or has lasted too long.
+    /// Returns an error that is not passing, or has lasted too long for a program that polls.
     fn end_question(&mut self, link: &mut Link<Request>, result: Result<()>) -> Result<()> {
         self.is_asking = false;
         let Err(error) = result else {
             (self.failures, self.failing_since) = (0, None);
+            link.note_success();
             return Ok(());
         };
+        link.note_failure(&error);
         self.beat_due = link.back_off(&mut self.failures);
         if error.kind() == Unavailable {
             link.client.try_next_server();
@@ -439,7 +441,8 @@ impl Machine for Member {
         true
     }
 
-    fn stop(&mut self) {
-        self.close(FAREWELL, None);
+    fn stop(&mut self) -> Duration {
+        self.close(None);
+        FAREWELL
     }
 }

@@ -2,8 +2,9 @@
 //! ES01, the protocol of a broker's `--bind-binary`.
 //!
 //! Most programs need [`Producer`], [`Consumer`] or [`Worker`]. Each runs one thread, and has
-//! futures that work in any runtime, or with [`block_on`]. Only their constructors and destructors
-//! block an async program.
+//! futures that work in any runtime, or with [`block_on`]. No future blocks, each yields during a
+//! backlog, and any may be dropped. Only their constructors and destructors block an async program,
+//! so end them with `close`. Consumers and workers report an outage to the crate `log`.
 //!
 //! [`BinaryClient`] blocks for each answer, and [`PipelinedClient`] keeps many requests in flight.
 //! They send exactly the requests that the program makes, and start no thread.
@@ -17,6 +18,7 @@
 //! ADX, or 64-bit Arm with the cryptography extensions. On other processors, `connect` returns an
 //! error until you install another provider with `CryptoProvider::install_default`. The crate
 //! always prefers an installed provider.
+mod acks;
 mod blocking;
 mod channel;
 mod commits;
@@ -43,6 +45,7 @@ mod requests;
 mod shares;
 mod tls;
 mod tray;
+mod turn;
 mod wire;
 mod worker;
 

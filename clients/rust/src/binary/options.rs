@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! How to reach a broker, and how patient to be with it.
 use super::{ErrorKind, Result};
-use std::{path::PathBuf, time::Duration};
+use std::{fmt, path::PathBuf, time::Duration};
 
 /// Longer times count as this, so that adding them to a clock cannot overflow.
 pub(super) const FOREVER: Duration = Duration::from_secs(1 << 28);
 
-/// Name the fields that differ, and end with `..Default::default()`. It has no `Debug`, which would
-/// put the key into logs.
+/// Name the fields that differ, and end with `..Default::default()`. Its `Debug` leaves out
+/// the key.
 #[derive(Clone)]
 pub struct ClientOptions {
     /// An API key's secret.
@@ -73,6 +73,27 @@ impl Default for ClientOptions {
             in_flight_max: 32,
             answer_bytes_max: 80 << 20,
         }
+    }
+}
+
+impl fmt::Debug for ClientOptions {
+    fn fmt(&self, out: &mut fmt::Formatter) -> fmt::Result {
+        out.debug_struct("ClientOptions")
+            .field("key", &self.key.as_ref().map(|_| "hidden"))
+            .field("name", &self.name)
+            .field("prefers_first_address", &self.prefers_first_address)
+            .field("tls", &self.tls)
+            .field("gzip", &self.gzip)
+            .field("connect_timeout", &self.connect_timeout)
+            .field("request_timeout", &self.request_timeout)
+            .field("reconnects", &self.reconnects)
+            .field("backoff_min", &self.backoff_min)
+            .field("backoff_max", &self.backoff_max)
+            .field("idempotent", &self.idempotent)
+            .field("producer_id", &self.producer_id)
+            .field("in_flight_max", &self.in_flight_max)
+            .field("answer_bytes_max", &self.answer_bytes_max)
+            .finish()
     }
 }
 

@@ -439,7 +439,8 @@ impl Machine for Outbox {
         goes_on
     }
 
-    fn stop(&mut self) {
+    fn stop(&mut self) -> Duration {
         (self.is_closed, self.is_stopping) = (true, true);
+        FOREVER
     }
 }

@@ -10,6 +10,7 @@ use super::wire::{self, Put};
 use super::{Batch, ClientOptions, Error, Fetch, Record, Result, Written};
 use super::{connection::Connection, dialer::Dialer, options::FOREVER};
 use mio::{Events, Poll};
+use std::fmt;
 use std::time::{Duration, Instant};
 
 /// Brokers take about 10 MiB.
@@ -74,6 +75,7 @@ pub struct PipelinedClient {
     probe: Option<Probe>,
     requests: Requests,
     last_ticket: Ticket,
+    pub(super) lost_connections: u64,
 }
 
 impl PipelinedClient {
@@ -100,6 +102,7 @@ impl PipelinedClient {
             probe: None,
             requests: Requests::new(),
             last_ticket: Ticket(0),
+            lost_connections: 0,
         })
     }
 
@@ -241,7 +244,8 @@ impl PipelinedClient {
         self.submit_with(opcode, 0, wait, |frame| frame.extend_from_slice(payload))
     }
 
-    /// Submits the payload that `write` appends. It is sent again after a lost connection.
+    /// Submits the payload that `write` appends. It is sent again after a lost connection, unless it
+    /// is a take with acks, whose second answer would not show that the first attempt applied them.
     pub(super) fn submit_with(
         &mut self,
         opcode: u8,
@@ -251,7 +255,12 @@ impl PipelinedClient {
     ) -> Result<Ticket> {
         let mut draft = self.draft(opcode)?;
         write(&mut draft.frame);
-        self.submit(Draft { record_count, wait, ..draft })
+        self.submit(Draft {
+            record_count,
+            wait,
+            is_sent_once: opcode == wire::ACK_AND_TAKE,
+            ..draft
+        })
     }
 
     /// Something with which another thread can end a [`sleep`](Self::sleep).
@@ -418,6 +427,7 @@ impl PipelinedClient {
     fn lose_connection(&mut self, error: Error) {
         self.probe = None;
         if self.connection.is_ok() {
+            self.lost_connections += 1;
             self.dialer.is_server_failing |= error.kind() == Timeout;
             self.dialer.leave_server();
             self.dialer.back_off(&self.options);
@@ -430,6 +440,15 @@ impl PipelinedClient {
             self.requests.fail_all(&error);
         }
         self.connection = Err(error);
+    }
+}
+
+impl fmt::Debug for PipelinedClient {
+    fn fmt(&self, out: &mut fmt::Formatter) -> fmt::Result {
+        out.debug_struct("PipelinedClient")
+            .field("options", &self.options)
+            .field("in_flight", &self.in_flight())
+            .finish_non_exhaustive()
     }
 }
 

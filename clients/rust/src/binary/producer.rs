@@ -6,9 +6,10 @@ use super::delivery::{Delivery, ended};
 use super::driver::{self, Driver};
 use super::outbox::{Outbox, Waiter};
 use super::tray::Trays;
-use super::{ClientOptions, Record, Result, Written};
+use super::turn::take_turn;
+use super::{ClientOptions, Error, Record, Result, Written};
 use std::task::{Context, Poll, Waker, ready};
-use std::{future::poll_fn, pin::Pin, sync::Arc, time::Duration};
+use std::{fmt, future::poll_fn, pin::Pin, sync::Arc, time::Duration};
 
 /// How a [`Producer`] batches. Name the fields that differ, and end with `..Default::default()`.
 #[derive(Clone, Copy, Debug)]
@@ -39,6 +40,7 @@ type Adding<'a> = (Option<Waiter<'a>>, &'a str, Record<'a>);
 enum Stage<'a> {
     Adding(Box<Adding<'a>>),
     Buffered(Delivery, [&'a [u8]; 3]),
+    Refused(Box<Error>),
 }
 
 /// Loads the first cache lines of a record's topic, key and value. A task that wakes is about to
@@ -57,8 +59,8 @@ fn prefetch([topic, key, value]: &[&[u8]; 3]) {
 ///
 /// Each record is stored once, and a partition's records keep their order, through any retries. A
 /// record that the broker refuses fails alone. Only the error [`Lost`](super::ErrorKind::Lost)
-/// leaves open whether a record was stored. Dropping the last clone blocks until all records have
-/// their result.
+/// leaves open whether a record was stored. Unless the producer was [closed](Self::close), dropping
+/// the last clone blocks until all records have their result.
 #[derive(Clone)]
 pub struct Producer {
     driver: Arc<Driver<Outbox>>,
@@ -120,12 +122,19 @@ impl Producer {
         let mut stage = Stage::Adding(Box::new((None, topic, record)));
         poll_fn(move |context| match &mut stage {
             Stage::Adding(adding) => {
-                let delivery = ready!(self.poll_add(context, adding, Some(context.waker())))?;
+                let added = ready!(self.poll_add(context, adding, Some(context.waker())));
                 let (_, topic, record) = &**adding;
                 let parts = [topic.as_bytes(), record.key.unwrap_or_default(), record.value];
-                stage = Stage::Buffered(delivery, parts);
+                stage = match added {
+                    Ok(delivery) => Stage::Buffered(delivery, parts),
+                    Err(error) => {
+                        context.waker().wake_by_ref(); // A loop of refused sends must yield too.
+                        Stage::Refused(error.into())
+                    }
+                };
                 Poll::Pending
             }
+            Stage::Refused(error) => Poll::Ready(Err(Error::clone(error))),
             Stage::Buffered(delivery, parts) => {
                 prefetch(parts);
                 Pin::new(delivery).poll(context)
@@ -134,7 +143,9 @@ impl Producer {
     }
 
     /// Returns as soon as the record is buffered, so that one task can keep many records in flight.
+    /// If the future is dropped before that, the record is not sent.
     pub async fn enqueue(&self, topic: &str, record: Record<'_>) -> Result<Delivery> {
+        take_turn().await;
         let mut adding = (None, topic, record);
         poll_fn(|context| self.poll_add(context, &mut adding, None)).await
     }
@@ -148,12 +159,22 @@ impl Producer {
         for outcome in outcomes {
             ended(&outcome).await;
         }
+        take_turn().await;
         shared.lock().failure.take().map_or(Ok(()), Err)
     }
 
-    /// Refuses further records, also those of the clones, and [flushes](Self::flush).
-    pub async fn close(self) -> Result<()> {
+    /// Refuses further records, also those of the clones, and [flushes](Self::flush). If the future is
+    /// dropped, the buffered records are still sent in the background, while the process runs.
+    pub fn close(self) -> impl Future<Output = Result<()>> {
         self.driver.shared.lock().is_closed = true;
-        self.flush().await
+        self.driver.shared.wake();
+        self.driver.detach();
+        async move { self.flush().await }
+    }
+}
+
+impl fmt::Debug for Producer {
+    fn fmt(&self, out: &mut fmt::Formatter) -> fmt::Result {
+        out.debug_struct("Producer").finish_non_exhaustive()
     }
 }

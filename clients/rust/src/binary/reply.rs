@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Futures that need no runtime, and the way to wait for one without a runtime.
-use super::{ErrorKind::Closed, Result};
+use super::{ErrorKind::Closed, Result, turn::Turn};
+use std::fmt;
 use std::pin::{Pin, pin};
 use std::sync::{Arc, Mutex};
-use std::task::{Context, Poll, Wake, Waker};
+use std::task::{Context, Poll, Wake, Waker, ready};
 use std::thread::{self, Thread};
 use std::time::Instant;
 
@@ -46,7 +47,7 @@ struct Slot {
 
 /// The broker's confirmation of a request. The request is sent even if this is never awaited.
 #[must_use = "the reply tells whether the request went well"]
-pub struct Reply(Arc<Mutex<Slot>>);
+pub struct Reply(Arc<Mutex<Slot>>, Turn);
 
 /// The other end of a [`Reply`]. If it is dropped unkept, the reply is an error.
 pub(super) struct Promise(Arc<Mutex<Slot>>);
@@ -54,13 +55,20 @@ pub(super) struct Promise(Arc<Mutex<Slot>>);
 impl Reply {
     pub(super) fn new() -> (Promise, Self) {
         let slot = Arc::<Mutex<Slot>>::default();
-        (Promise(slot.clone()), Self(slot))
+        (Promise(slot.clone()), Self(slot, Turn::default()))
+    }
+}
+
+impl fmt::Debug for Reply {
+    fn fmt(&self, out: &mut fmt::Formatter) -> fmt::Result {
+        out.debug_struct("Reply").finish_non_exhaustive()
     }
 }
 
 impl Future for Reply {
     type Output = Result<()>;
-    fn poll(self: Pin<&mut Self>, context: &mut Context) -> Poll<Result<()>> {
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context) -> Poll<Result<()>> {
+        ready!(self.1.poll_cheaply(context));
         let mut slot = self.0.lock().expect("nothing panics with the slot");
         slot.waker = slot.result.is_none().then(|| context.waker().clone());
         slot.result.clone().map_or(Poll::Pending, Poll::Ready)

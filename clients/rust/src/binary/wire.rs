@@ -23,6 +23,7 @@ pub const MEMBER_COMMIT: u8 = 0x2e;
 pub const NAME: u8 = 0x2f;
 pub const TAKE: u8 = 0x30;
 pub const ACK: u8 = 0x31;
+pub const ACK_AND_TAKE: u8 = 0x32;
 pub const ANSWER_BIT: u8 = 0x80;
 pub const ERROR: u8 = 0xff;
 

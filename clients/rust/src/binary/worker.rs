@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The worker of a queue as programs see it. leases.rs has its requests.
+use super::acks::{Action, Verdict};
 use super::driver::{self, Driver};
-use super::leases::{Action, Leases, Taken, Verdict};
+use super::leases::{Leases, Limits, Taken};
 use super::options::FOREVER;
 use super::reply::{Promise, Reply};
-use super::wire::{self, Put};
+use super::turn::Turn;
+use super::wire::Put;
 use super::{ClientOptions, Message, Result};
+use std::fmt;
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 
 const REASON_BYTES_MAX: usize = 256;
@@ -17,18 +20,23 @@ const REASON_BYTES_MAX: usize = 256;
 /// Takes jobs from a queue, with [`recv`](Self::recv) or as a [`Stream`](futures_core::Stream).
 ///
 /// A thread renews the lease of each [`Job`] for as long as the job exists, so the work may take any
-/// time. The worker takes jobs only while the program asks for one. It retries by itself, and reports
-/// an error only if it is permanent or has lasted for `request_timeout`.
+/// time. Without a [`concurrency`](Self::concurrency), the worker takes jobs only while the program
+/// asks for one. It outlasts any outage, and reports only permanent errors.
 ///
-/// Dropping it returns the jobs that it has not handed out. Dropping the last of the worker and its
-/// jobs blocks for up to a second, until their last requests are answered.
+/// Dropping it is like [`close`](Self::close). But dropping the last of the worker and its jobs then
+/// blocks for up to a second, until their last requests are answered.
 pub struct Worker {
     /// How many jobs to take at once, from 1 to 512; 1 at first. More are faster, but wait in this
     /// worker even if others are idle.
     pub max_jobs: u32,
+    /// How many jobs the program works on at once; `None` at first. It takes the place of
+    /// `max_jobs`: [`recv`](Self::recv) waits while so many jobs are unfinished, and the request that
+    /// finishes a job also takes the next. That saves a round trip and a flush for each job.
+    pub concurrency: Option<u32>,
     /// How soon the jobs of a crashed worker go to another; at first the queue's setting.
     pub lease: Option<Duration>,
     driver: Arc<Driver<Leases>>,
+    turn: Turn,
 }
 
 impl Worker {
@@ -43,21 +51,45 @@ impl Worker {
         head.name("topic", topic)?.name("queue", queue)?;
         let leases = Leases::new(head, options.request_timeout.min(FOREVER));
         let driver = Driver::start(driver::connect(address, options)?, leases)?;
-        Ok(Self { max_jobs: 1, lease: None, driver: driver.into() })
+        Ok(Self {
+            max_jobs: 1,
+            concurrency: None,
+            lease: None,
+            driver: driver.into(),
+            turn: Turn::default(),
+        })
     }
 
     /// The next job. Dropping the future loses none: a job that was on its way goes to the next
     /// call, or back to the queue after a second.
     pub async fn recv(&mut self) -> Result<Job> {
-        let mut asking = Asking(Some(&self.driver));
-        let job = poll_fn(|context| self.poll_job(context)).await;
-        asking.0.take();
+        let mut asking = Asking { worker: self, is_answered: false };
+        let job = poll_fn(|context| asking.worker.poll_job(context)).await;
+        asking.is_answered = true;
         job
     }
 
-    fn poll_job(&self, context: &Context) -> Poll<Result<Job>> {
+    /// Returns the jobs that were not handed out, and waits until the broker has confirmed that and
+    /// all replies so far. It takes up to `request_timeout`, and goes on in the background if the
+    /// reply is dropped. Jobs that the program still has stay valid.
+    pub fn close(self) -> Reply {
+        let (promise, reply) = Reply::new();
+        self.driver.shared.lock().close(promise);
+        self.driver.detach();
+        reply
+    }
+
+    fn poll_job(&mut self, context: &Context) -> Poll<Result<Job>> {
+        ready!(self.turn.poll(context));
         let mut leases = self.driver.shared.lock();
-        leases.cancelled = None;
+        leases.unasked_since = None;
+        leases.limits = Limits {
+            max_jobs: self.max_jobs.max(1),
+            concurrency: self.concurrency.map(|slots| slots.max(1)),
+            lease_ms: self
+                .lease
+                .map_or(0, |time| time.as_millis().clamp(1, u32::MAX.into()) as u32),
+        };
         while let Some(taken) = leases.ready.pop_front() {
             if !leases.is_expired(taken.lease) {
                 return Poll::Ready(Ok(Job {
@@ -67,18 +99,12 @@ impl Worker {
                 }));
             }
             // Another worker may have it by now.
-            leases.settle(
-                &taken,
-                Verdict(Action::Postpone, Some(Duration::ZERO), String::new()),
-                None,
-            );
+            leases.settle(&taken, Verdict::UNSEEN, None);
+            self.driver.shared.wake();
         }
         if let Some(error) = leases.error.take() {
             return Poll::Ready(Err(error));
         }
-        let lease_ms =
-            self.lease.map_or(0, |lease| lease.as_millis().clamp(1, u32::MAX.into()) as u32);
-        leases.limits = (self.max_jobs.clamp(1, wire::ROWS_MAX as u32), lease_ms);
         leases.waker = Some(context.waker().clone());
         self.driver.shared.wake();
         Poll::Pending
@@ -86,13 +112,17 @@ impl Worker {
 }
 
 /// Withdraws the request for a job when its future is dropped.
-struct Asking<'a>(Option<&'a Driver<Leases>>);
+struct Asking<'a> {
+    worker: &'a mut Worker,
+    is_answered: bool,
+}
 
 impl Drop for Asking<'_> {
     fn drop(&mut self) {
-        let Some(driver) = self.0 else { return };
-        driver.shared.lock().cancelled = Some(Instant::now());
-        driver.shared.wake();
+        if !self.is_answered {
+            self.worker.driver.shared.lock().unasked_since.get_or_insert_with(Instant::now);
+            self.worker.driver.shared.wake();
+        }
     }
 }
 
@@ -100,7 +130,17 @@ impl Drop for Asking<'_> {
 impl futures_core::Stream for Worker {
     type Item = Result<Job>;
     fn poll_next(self: Pin<&mut Self>, context: &mut Context) -> Poll<Option<Self::Item>> {
-        self.poll_job(context).map(Some)
+        self.get_mut().poll_job(context).map(Some)
+    }
+}
+
+impl fmt::Debug for Worker {
+    fn fmt(&self, out: &mut fmt::Formatter) -> fmt::Result {
+        out.debug_struct("Worker")
+            .field("max_jobs", &self.max_jobs)
+            .field("concurrency", &self.concurrency)
+            .field("lease", &self.lease)
+            .finish_non_exhaustive()
     }
 }
 
@@ -111,8 +151,9 @@ impl Drop for Worker {
     }
 }
 
-/// A leased job. A reply fails with [`Revoked`](super::ErrorKind::Revoked) if the lease ran out, and
-/// another worker has taken the job. Dropping the job, as an early return or a panic does, releases it.
+/// A leased job. A reply waits out any outage. It fails with
+/// [`Revoked`](super::ErrorKind::Revoked) if the lease ran out, and another worker has taken the job.
+/// Dropping the job, as an early return or a panic does, releases it.
 #[must_use = "a job that is dropped counts as a failed delivery"]
 pub struct Job {
     driver: Arc<Driver<Leases>>,
@@ -161,6 +202,11 @@ impl Job {
         let end =
             (0..=reason.len().min(REASON_BYTES_MAX)).rfind(|&end| reason.is_char_boundary(end));
         self.settle(Verdict(action, delay, reason[..end.unwrap_or(0)].into()), Some(promise));
+        let driver = self.driver.clone();
+        drop(self);
+        if let Some(last) = Arc::into_inner(driver) {
+            last.detach(); // The caller awaits the reply instead.
+        }
         reply
     }
 
@@ -168,6 +214,15 @@ impl Job {
         self.is_settled = true;
         self.driver.shared.lock().settle(&self.taken, verdict, promise);
         self.driver.shared.wake();
+    }
+}
+
+impl fmt::Debug for Job {
+    fn fmt(&self, out: &mut fmt::Formatter) -> fmt::Result {
+        out.debug_struct("Job")
+            .field("delivery_count", &self.delivery_count())
+            .field("message", &self.message())
+            .finish_non_exhaustive()
     }
 }
 

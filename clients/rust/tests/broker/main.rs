@@ -3,6 +3,8 @@
 //! starts one with a member timeout of 3 s, and runs `cargo test --test broker`.
 mod consumer;
 mod producer;
+mod proxy;
+mod runtime;
 mod worker;
 
 use es_broker::binary::*;

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+use crate::proxy::Proxy;
 use crate::*;
 
 /// The queue has the name of its topic.
@@ -54,8 +55,76 @@ fn a_worker_that_has_stopped_asking_returns_its_jobs() {
     let mut worker = worker("idle");
     let take = || http("POST /groups/idle/take", r#"{"topic":"idle"}"#);
     let mut waiting = Box::pin(worker.recv());
-    assert!(now_or_never(&mut waiting).is_none());
+    (0..2).for_each(|_| assert!(now_or_never(&mut waiting).is_none())); // One may only yield.
     until(|| http("GET /groups/idle/queue?topic=idle", "").contains(r#""in_flight":1"#));
     drop(waiting);
     until(|| take().contains(r#""delivery_count":1"#));
+}
+
+#[test]
+fn a_stream_that_is_no_longer_polled_returns_its_jobs() {
+    use futures_core::Stream;
+    http("PUT /groups/unpolled/queue", r#"{"topic":"unpolled"}"#);
+    let mut worker = worker("unpolled");
+    let mut poll = || {
+        let next =
+            std::future::poll_fn(|context| std::pin::Pin::new(&mut worker).poll_next(context));
+        assert!(now_or_never(next).is_none());
+    };
+    (0..2).for_each(|_| poll()); // One of them may only yield.
+    fill("unpolled", 0, 1);
+    until(|| http("GET /groups/unpolled/queue?topic=unpolled", "").contains(r#""in_flight":1"#));
+    let take = || http("POST /groups/unpolled/take", r#"{"topic":"unpolled"}"#);
+    until(|| take().contains(r#""delivery_count":1"#));
+}
+
+const TAKE: u8 = 0x30;
+const ACK: u8 = 0x31;
+const ACK_AND_TAKE: u8 = 0x32;
+
+fn worker_behind(proxy: &Proxy, topic: &str, job_count: u32, concurrency: u32) -> Worker {
+    http(&format!("PUT /groups/{topic}/queue"), &format!(r#"{{"topic":"{topic}"}}"#));
+    fill(topic, 0, job_count);
+    let mut worker =
+        Worker::connect(&proxy.address, ClientOptions::default(), topic, topic).unwrap();
+    worker.concurrency = Some(concurrency);
+    worker
+}
+
+#[test]
+fn a_job_costs_one_request() {
+    let proxy = Proxy::start();
+    let mut worker = worker_behind(&proxy, "single", 20, 1);
+    for offset in 0..20 {
+        block_on(next(&mut worker, offset, 1).accept()).unwrap();
+    }
+    assert_eq!([TAKE, ACK, ACK_AND_TAKE].map(|opcode| proxy.count(opcode)), [1, 0, 20]);
+}
+
+#[test]
+fn a_worker_fills_its_slots_at_once_and_accepts_no_job_that_still_runs() {
+    let proxy = Proxy::start();
+    let mut worker = worker_behind(&proxy, "slots", 6, 4);
+    let [first, second, third, fourth] = [0, 1, 2, 3].map(|offset| next(&mut worker, offset, 1));
+    assert!(now_or_never(worker.recv()).is_none());
+    assert_eq!(proxy.count(TAKE), 1);
+    block_on(second.accept()).unwrap();
+    let fifth = next(&mut worker, 4, 1);
+    block_on(first.postpone(Duration::ZERO)).unwrap();
+    let again = next(&mut worker, 0, 1);
+    // The job that this takes is returned, and costs no delivery.
+    block_on(third.accept()).unwrap();
+    block_on(worker.close()).unwrap();
+    [fourth, fifth, again].into_iter().for_each(|job| block_on(job.accept()).unwrap());
+    assert_eq!([TAKE, ACK, ACK_AND_TAKE].map(|opcode| proxy.count(opcode)), [1, 4, 3]);
+    drop(next(&mut self::worker("slots"), 5, 1));
+}
+
+#[test]
+fn an_ack_whose_answer_is_lost_succeeds() {
+    let proxy = Proxy::start();
+    let mut worker = worker_behind(&proxy, "unanswered", 1, 1);
+    proxy.state().lost_answer = Some(ACK_AND_TAKE | 0x80);
+    block_on(next(&mut worker, 0, 1).accept()).unwrap();
+    assert_eq!(proxy.count(ACK) + proxy.count(ACK_AND_TAKE), 2);
 }
