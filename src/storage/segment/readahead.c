@@ -172,6 +172,7 @@ static bool copy_chunk(struct esk_readahead *readahead, const struct eski_segmen
                        uint8_t *to, uint64_t position, size_t *size) {
     bool is_done = false;
     lock(readahead);
+    reading->segment->is_cold |= !(reading->flags & ESK_READ_NOWAIT);
     struct eski_chunk *chunk = eski_readahead_plan_find(reading->segment, position);
     if (chunk != nullptr) {
         chunk->references++;
@@ -287,6 +288,23 @@ void eski_readahead_adopt(const struct esk_segment *segment, const struct esk_fi
 
 uint64_t esk_readahead_read_bytes_min(const struct esk_storage *storage) {
     return esk_disk_sizes(storage->scheduler).chunk_bytes / READS_PER_CHUNK_MAX;
+}
+
+uint64_t esk_readahead_small_read_bytes(struct esk_segment *segment, uint64_t position,
+                                        uint64_t needed, uint64_t ample) {
+    struct esk_readahead *readahead = readahead_of(segment);
+    if (readahead == nullptr || needed >= ample) {
+        return ample;
+    }
+    pthread_mutex_lock(&readahead->mutex);
+    const bool is_cached = !segment->is_cold || (position >= segment->ample_start &&
+                                                 position + needed <= segment->ample_end);
+    if (!is_cached) {
+        segment->ample_start = position;
+        segment->ample_end = position + ample;
+    }
+    pthread_mutex_unlock(&readahead->mutex);
+    return is_cached ? needed : ample;
 }
 
 bool esk_readahead_holds(struct esk_segment *segment, uint64_t position) {

@@ -45,6 +45,11 @@ struct esk_readahead_stats esk_readahead_stats(struct esk_readahead *readahead);
 
 /* Returns the least that a consumer's first read should ask for: 64 KiB with the usual chunks. */
 uint64_t esk_readahead_read_bytes_min(const struct esk_storage *storage);
+/* Returns how many bytes a read of `needed` bytes should ask for, up to `ample`. Once the segment
+ * has needed the disk, only bytes that an ample read has just covered are read alone, so that small
+ * reads cause no further disk operations and keep the readahead going. */
+uint64_t esk_readahead_small_read_bytes(struct esk_segment *segment, uint64_t position,
+                                        uint64_t needed, uint64_t ample);
 /* Returns whether a consumer should read this position from a buffer, or must wait for its load. */
 bool esk_readahead_holds(struct esk_segment *segment, uint64_t position);
 /* Returns whether a consumer of this Raft group would now get direct reads, from a disk that is

@@ -35,6 +35,8 @@ struct esk_segment {
 
     /* The remaining members are guarded by the mutex of readahead.c. */
     struct esk_link chunks;
+    bool is_cold; /* A read has needed the disk, or was allowed to wait for it. */
+    uint64_t ample_start, ample_end; /* The last small read that was enlarged for that reason. */
     uint64_t missed_position, missed_end; /* The last read that missed the page cache. */
     unsigned buffered_misses; /* The last misses in a row that were not read directly. */
     /* The range that consumers have last copied from buffers, in sequence. */

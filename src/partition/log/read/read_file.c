@@ -7,6 +7,9 @@
  * does not touch the read until it returns. A read that finds enough data completes in the reader's
  * loop, and only its segment read returns.
  *
+ * The first file read of a small read copies and verifies little more than the batches of its
+ * result. If that is not enough, as among aborted transactions, the next ones have the usual size.
+ *
  * Each block is reserved before it is allocated (platform/read_memory.h). A read that waits for
  * memory holds neither a block nor a file, and then starts over.
  *
@@ -219,6 +222,7 @@ static void io_run(struct eski_job *job) {
 }
 
 static void to_helper(struct eski_segment_read *io) {
+    io->size = ESK_MAX(io->size, esk_readahead_read_bytes_min(io->storage));
     io->read->memory.wanted_bytes = 0; /* The loop that copied may have been refused already. */
     if (!reserve_block(io)) {
         give_way(io);
@@ -257,6 +261,16 @@ static void seek(struct eski_segment_read *io, const struct eski_segment *segmen
     eski_segment_read_seek(io, &index);
 }
 
+/* Shortens the file read to the index entries that hold the wanted records. */
+static void shorten(struct eski_segment_read *io, const struct esk_index *index) {
+    const size_t after =
+        esk_index_count_up_to(index, io->offset - io->base_offset + io->records_max - 1);
+    const uint64_t end = after < index->count ? index->entries[after].position : io->bytes_end;
+    const uint64_t needed =
+        ESK_MIN(end - io->position, ESK_MIN(io->content_max, io->size) + ESK_INDEX_INTERVAL_BYTES);
+    io->size = esk_readahead_small_read_bytes(io->file, io->position, needed, io->size);
+}
+
 static struct eski_segment_read *io_create(struct esk_read *read, struct eski_segment *segment) {
     struct eski_segment_read *io =
         eski_segment_read_create(read->partition, segment, read->next_offset);
@@ -275,8 +289,16 @@ static struct eski_segment_read *io_create(struct esk_read *read, struct eski_se
     io->load_index = !eski_segment_begin_read(segment, read->next_offset) && needs_index;
     io->record_bytes = segment->bytes / (segment->end_offset - segment->base_offset + 1) + 1;
     set_size(io, esk_readahead_read_bytes_min(io->storage));
+    if (!is_fetch(read) && read->next_offset == read->offset) {
+        io->records_max = read->records_max;
+        io->content_max = read->bytes_max;
+    }
     if (!io->load_index) {
         seek(io, segment);
+    }
+    if (!io->load_index && io->file != nullptr && io->records_max > 0 &&
+        io->size <= ESKI_SEGMENT_READ_BYTES_MIN) {
+        shorten(io, &segment->index);
     }
     read->is_backlog |= segment->end_offset < read->partition->flush.offset ||
                         segment->written - io->position > LOG_END_BYTES;

@@ -73,13 +73,19 @@ static const char *take_batch(struct eski_segment_read *io, struct esk_batch_cur
     return fault;
 }
 
+static bool has_enough(const struct eski_segment_read *io) {
+    return io->records_max > 0 && io->to > io->from &&
+           (io->records >= io->records_max || io->content >= io->content_max);
+}
+
 /* Scans the bytes that were read. If they hold no complete wanted batch, io->to stays equal to
  * io->from, and io->position and io->size are set for the next read. */
 static enum esk_err take_batches(struct eski_segment_read *io, uint64_t got) {
     struct esk_batch_cursor cursor = eski_segment_read_cursor(io);
     const char *fault = nullptr;
     cursor.wanted_offset = io->offset;
-    for (uint64_t at = 0; fault == nullptr && at < got; at = cursor.position - io->position) {
+    for (uint64_t at = 0; fault == nullptr && at < got && !has_enough(io);
+         at = cursor.position - io->position) {
         if (got - at < ESK_BATCH_HEADER_BYTES) {
             io->size = ESKI_SEGMENT_READ_BYTES_MIN;
             break;
@@ -265,7 +271,7 @@ enum esk_err eski_segment_read_bytes(struct eski_segment_read *io, unsigned flag
 bool eski_segment_read_advance(struct eski_segment_read *io) {
     io->position += io->to;
     io->offset = io->next_offset;
-    io->from = io->to = io->records = io->content = io->needed_bytes = 0;
+    io->from = io->to = io->records = io->content = io->needed_bytes = io->records_max = 0;
     esk_block_release(io->block);
     io->block = nullptr;
     return io->position < io->bytes_end;

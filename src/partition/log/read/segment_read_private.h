@@ -6,7 +6,7 @@
 #include "model/batch_cursor.h"
 #include "partition/log/log.h"
 
-/* The smallest file read, which matches a disk's read-ahead. */
+/* The smallest read from a disk, which matches a disk's read-ahead. */
 #define ESKI_SEGMENT_READ_BYTES_MIN (64u << 10)
 /* The largest normal file read. Reading and verifying it takes about 0.3 ms if it is cached. */
 #define ESKI_SEGMENT_READ_BYTES_MAX (1u << 20)
@@ -50,6 +50,8 @@ struct eski_segment_read {
     enum esk_read_pool pool;
     uint64_t needed_bytes;
     uint64_t record_bytes; /* The average size of a record in the segment. */
+    /* The next result ends with the batch that reaches one of these, unless they are 0. */
+    uint64_t records_max, content_max;
     struct esk_block *block;
     /* The range [from, to) of `block` holds the whole, verified batches that were found. */
     uint64_t from;
