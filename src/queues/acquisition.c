@@ -140,11 +140,12 @@ static uint64_t admit_due_jobs(struct esk_queue_window *window,
     return admitted_end;
 }
 
-static void acquire_new(struct esk_queue_window *window, const struct esk_queue_limits *rules,
-                        uint64_t log_end, struct esk_queue_acquisition *acquisition,
-                        struct esk_buffer *ranges) {
+void esk_queue_window_acquire_new(struct esk_queue_window *window,
+                                  const struct esk_queue_limits *rules, uint64_t log_end,
+                                  uint64_t room, struct esk_queue_acquisition *acquisition,
+                                  struct esk_buffer *ranges) {
     uint64_t left = acquisition->has_suspects ? 0 : acquisition->records_left;
-    left = ESK_MIN(left, esk_queue_window_room(window, rules));
+    left = ESK_MIN(left, room);
     while (window->next_offset < log_end) {
         const uint64_t first =
             esk_schedule_edit_find(&window->schedule, false, window->next_offset, log_end);
@@ -159,6 +160,13 @@ static void acquire_new(struct esk_queue_window *window, const struct esk_queue_
         lock_run(&window->runs[window->count - 1], rules, acquisition, ranges);
         left -= end - first;
     }
+}
+
+static void acquire_new(struct esk_queue_window *window, const struct esk_queue_limits *rules,
+                        uint64_t log_end, struct esk_queue_acquisition *acquisition,
+                        struct esk_buffer *ranges) {
+    esk_queue_window_acquire_new(window, rules, log_end, esk_queue_window_room(window, rules),
+                                 acquisition, ranges);
 }
 
 /* --- The three orders of delivery --- */

@@ -232,6 +232,12 @@ uint64_t esk_queue_window_room(const struct esk_queue_window *window,
 void esk_queue_window_acquire(struct esk_queue_window *window, const struct esk_queue_limits *rules,
                               uint64_t log_start, uint64_t log_end,
                               struct esk_queue_acquisition *acquisition, struct esk_buffer *ranges);
+/* Locks up to `room` records that were never delivered, and looks at no other. So it can stand for
+ * that function while no job is available or due, and needs no normalizing after an acceptance. */
+void esk_queue_window_acquire_new(struct esk_queue_window *window,
+                                  const struct esk_queue_limits *rules, uint64_t log_end,
+                                  uint64_t room, struct esk_queue_acquisition *acquisition,
+                                  struct esk_buffer *ranges);
 
 bool esk_queue_window_holds(struct esk_queue_window *window, uint64_t holder, uint64_t first,
                             uint64_t end);

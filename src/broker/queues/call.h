@@ -75,7 +75,9 @@ struct esk_queue_item {
     /* The first unfinished offset; ESK_QUEUE_NO_OFFSET if the partition has no window. */
     uint64_t start_offset;
     uint64_t next_offset;
-    uint64_t pending; /* The unfinished records below next_offset. An acquire omits delayed jobs. */
+    /* The unfinished records below next_offset. An acquire omits delayed jobs, and gives only an
+     * upper bound, which is 0 if the window has been empty throughout its call batch. */
+    uint64_t pending;
     uint64_t cancelled; /* The cancelled jobs from next_offset on. An acquire omits them too. */
     /* Outputs of ESK_QUEUE_COUNT. `delayed` includes jobs from next_offset on. */
     struct esk_queue_counts counts;

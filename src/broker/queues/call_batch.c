@@ -4,6 +4,7 @@
 #include "broker/queues/dead_letters_private.h"
 #include "broker/queues/queue_private.h"
 #include "broker/queues/scheduler_private.h"
+#include "broker/queues/shortcut_private.h"
 
 #include "base/min_max.h"
 #include "broker/core/coordinator_term.h"
@@ -29,6 +30,7 @@
 
 struct open_window {
     struct esk_committed row; /* Identifies the window's topic and partition. */
+    struct eski_shortcut shortcut;
     struct esk_queue_window window;
     bool exists;
     bool is_only_scanned; /* No worker of this batch has named the window. */
@@ -42,6 +44,7 @@ struct call_batch {
     struct esk_u64_map windows;            /* Keyed by the partition's Raft group id. */
     struct esk_u64_map initial_partitions; /* Keyed by topic id. */
     size_t work;
+    bool keeps_shortcuts;        /* The current call makes no job available. */
     bool writes_patches;         /* The entry has patches instead of whole windows. */
     bool has_archiving;          /* A changed window has records that need a dead letter. */
     bool wakes_workers;          /* A changed window has available jobs, or was restarted. */
@@ -62,6 +65,7 @@ static struct open_window *window_of(struct call_batch *call_batch, uint64_t id,
     struct open_window *open = esk_u64_map_get(&call_batch->windows, key);
     if (open != nullptr) {
         open->is_only_scanned &= call_batch->is_scanning;
+        open->shortcut.is_valid &= call_batch->keeps_shortcuts;
         return open;
     }
     open = esk_alloc_zeroed(1, sizeof *open);
@@ -291,7 +295,8 @@ static void acquire_from(const struct call_batch *call_batch, struct open_window
                                          : note->accepted_suspects + open->window.accepted_suspects;
     acquisition->turn = note->turn;
     const uint64_t end = eski_schedule_limit_end(call_batch->shard, &open->window, item->log_end);
-    esk_queue_window_acquire(&open->window, rules, item->log_start, end, acquisition, ranges);
+    eski_shortcut_acquire(&open->shortcut, &open->window, rules, item->log_start, end, acquisition,
+                          ranges);
     note->turn = acquisition->turn;
     if (end < item->log_end && ranges->size == 0 && acquisition->records_left > 0) {
         esk_limit_refuse(ESK_LIMIT_DELAYED_JOB_MEMORY);
@@ -322,6 +327,12 @@ static void acquire_records(struct call_batch *call_batch, struct esk_queue_call
         }
         if (open != nullptr && open->exists && call->records_max > 0) { /* Else no worker asks. */
             note_acquisition(call_batch, open, count_taken(&ranges));
+        }
+        item->start_offset = ESK_QUEUE_NO_OFFSET;
+        if (open != nullptr && open->exists) { /* Counting would take a pass over the window. */
+            item->start_offset = esk_queue_window_start(&open->window);
+            item->next_offset = open->window.next_offset;
+            item->pending = item->next_offset - item->start_offset;
         }
         item->range_count = (uint32_t)(ranges.size / sizeof *item->ranges);
         if (ranges.size > 0) {
@@ -575,6 +586,7 @@ static enum esk_err serve_job(struct call_batch *call_batch, struct esk_queue_ca
 }
 
 static enum esk_err serve_action(struct call_batch *call_batch, struct esk_queue_call *call) {
+    call_batch->keeps_shortcuts = eski_call_keeps_shortcuts(call);
     call_batch->work += call->item_count;
     call_batch->is_scanning = call->action >= ESK_QUEUE_SCAN;
     switch (call->action) {
@@ -586,7 +598,6 @@ static enum esk_err serve_action(struct call_batch *call_batch, struct esk_queue
     case ESK_QUEUE_ACQUIRE:
         apply_old_defaults(call_batch, call);
         acquire_records(call_batch, call);
-        describe_items(call_batch, call);
         return ESK_OK;
     case ESK_QUEUE_DESCRIBE:
         describe_items(call_batch, call);
