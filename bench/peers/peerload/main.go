@@ -10,6 +10,7 @@
 //	peerload mixed   -addr A -topic T -parts N -conns C -size S -secs N -rate R   see mixed.go
 //	peerload drain   -addr A -topic T -parts N -size S -secs N   reads what mixed has written
 //	peerload queue   -addr A -topic T -parts N -conns C -size S -records N   see queue.go
+//	peerload jobs    -addr A -protocol P -topic T -conns C -batch B -records N   see jobs.go
 //
 // kafka sends produce requests that are built once, over plain TCP with many in flight. It prints one JSON
 // object: rates, latencies in ms, errors.
@@ -32,7 +33,7 @@ func fail(err error) {
 
 func main() {
 	if len(os.Args) < 2 {
-		fmt.Fprintln(os.Stderr, "usage: peerload create|kafka|fetch|transactions|mixed|drain|queue|probe [options]")
+		fmt.Fprintln(os.Stderr, "usage: peerload create|kafka|fetch|transactions|mixed|drain|queue|jobs|probe [options]")
 		os.Exit(2)
 	}
 	flags := flag.NewFlagSet(os.Args[1], flag.ExitOnError)
@@ -45,6 +46,7 @@ func main() {
 	size := flags.Int("size", 100, "bytes of a record's value")
 	replicas := flags.Int("replicas", 1, "copies of a topic; over 1, leaders are looked up")
 	secs := flags.Float64("secs", 5, "how long")
+	protocol := flags.String("protocol", "http", "jobs: http, redis or nats")
 	var mixed mixedOptions
 	mixed.declare(flags)
 	var queue queueOptions
@@ -69,6 +71,8 @@ func main() {
 		tell(load.drain(mixed))
 	case "queue":
 		tell(load.queue(mixed, queue))
+	case "jobs":
+		tell(load.jobs(*protocol, int(mixed.records)))
 	default:
 		fail(fmt.Errorf("unknown command %q", os.Args[1]))
 	}
