@@ -100,6 +100,7 @@ def es01_seeds() -> dict[str, bytes]:
                   + struct.pack(">IBqQ", 0, 0, 5, 1) + member),
                  (0x30, topic + group + struct.pack(">4I", 0, 9, 1, 99)),
                  (0x31, topic + group + struct.pack(">QIBiHIIQ", 2, 0, 1, -1, 0, 1, 0, 0))],
+        "job": [(0x33, topic + group + bytes(12)), (0x34, topic + group + bytes(12))],
         "acks": [(0x32, topic + group + struct.pack(">4I", 0, 1, 99, 2)
                   + 2 * struct.pack(">QIBiHIIQ", 2, 0, 1, -1, 0, 1, 0, 0))],
         "groups": [(0x25, topic + group + bytes(12)), (0x26, topic + group),

@@ -2,17 +2,24 @@
 """A queue reports a job's state, cancels a job, and can run a partition's jobs in order."""
 
 import json
+import struct
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from delayed_jobs_test import HOUR_MS, counts, later, now_ms, skip_time
+from es01_additions_test import text
+from es01_members_test import call
 
+from harness.access import Admin
+from harness.es01 import Es01Client
 from harness.limits import used
 from harness.queues import ACCEPT, RELEASE, Sharer, ack, seen, take
 from harness.recovery import offset_partition
+from harness.releases import PREVIOUS_RELEASE, released_broker
 from harness.transactions import Producer
 from harness.waiting import until
 
+JOB, CANCEL = 0x33, 0x34
 FINISHED = {"state": "finished", "attempts": None, "next_attempt_ms": None}
 
 
@@ -100,9 +107,9 @@ def test_no_worker_gets_a_cancelled_job_even_after_a_kill(broker, client, monkey
     ack(client, taken, "accept", 3)
     client.produce("jobs", *["waiting"] * 5000, later("far behind"), "far behind")
     cancel(client, 0, 1, 4, 5, 70, 5005, 5006)
-    for offset, text in (2, "is running"), (3, "is finished"), (70, "is finished"):
+    for offset, reason in (2, "is running"), (3, "is finished"), (70, "is finished"):
         answer = client.delete(path(offset))
-        assert answer.status == 409 and text in answer.error
+        assert answer.status == 409 and reason in answer.error
     assert counts(client) == {"waiting": 4998, "in_flight": 1}
     broker.kill9()
     broker.start()
@@ -160,6 +167,36 @@ def test_a_job_of_an_added_partition_can_be_cancelled_before_any_take(client):
     assert seen(take(client)) == [("a", 1)]
 
 
+def test_es01_finds_and_cancels_a_job(make_broker):
+    def place(offset, partition=0):
+        return text("jobs") + text("workers") + struct.pack(">IQ", partition, offset)
+
+    broker, due_ms = make_broker("--bind-binary", "127.0.0.1:0"), now_ms() + HOUR_MS
+    client = broker.client()
+    client.put("/groups/workers/queue", {"topic": "jobs"})
+    client.produce("jobs", "running", "waiting", {"value": "c", "deliver_at_ms": due_ms})
+    take(client, 1)
+    with Es01Client(broker.door("binary")) as door:
+        assert [struct.unpack(">BBq", call(door, JOB, place(offset))) for offset in range(3)] == [
+            (2, 1, 0), (1, 0, 0), (0, 0, due_ms)]
+        assert [call(door, CANCEL, place(offset))[0] for offset in (0, 1, 1)] == [2, 1, 3]
+        for wrong in place(3), place(0, 2**32 - 1):
+            assert "not found" in door.error(CANCEL, wrong)
+        assert "offset" in door.error(JOB, place(2**63))
+    assert [state(client, offset)[0] for offset in range(3)] == ["running", "finished", "delayed"]
+
+
+def test_only_a_worker_of_the_queue_may_cancel_a_job(make_broker):
+    admin = Admin(make_broker("--auth", "required"))
+    reader, worker = (admin.add_user(name, "read:jobs").http for name in ("reader", "worker"))
+    admin.broker.esk("--key", admin.secret, "queue", "create", "workers", "jobs",
+                     "--worker", "worker")
+    admin.http.produce("jobs", "a")
+    assert (reader.get(path(0)).status, reader.delete(path(0)).status) == (403, 403)
+    assert state(worker, 0) == ("waiting", 0)
+    cancel(worker, 0)
+
+
 def test_every_node_cancels_and_a_new_coordinator_knows(cluster):
     cluster[1].client().put("/groups/workers/queue", {"topic": "jobs"})
     cluster.settle()[1].client().produce("jobs", *"abcd", later("e"))
@@ -210,13 +247,23 @@ def test_unfinished_jobs_go_in_order_once_the_queue_is_ordered(broker, client):
     assert worker.fetch() == [(3, 3, 1)]
 
 
-@pytest.mark.hooks
-def test_these_features_wait_for_the_feature_level(make_broker):
-    client = make_broker(environment={"ESKER_PREVIOUS_RELEASE": "10"}).client()
+def test_these_features_wait_for_the_previous_release_s_last_node(make_cluster):
+    cluster = make_cluster(0)
+    old, new = cluster.add(program=released_broker(PREVIOUS_RELEASE)), cluster.add()
+    cluster.settle()
+    client = new.client()
     client.put("/groups/workers/queue", {"topic": "jobs"})
-    client.produce("jobs", "a")
+    client.produce("jobs", "a", later("b"))
     for answer in (client.get(path(0)), client.delete(path(0)),
                    client.put("/groups/workers/config", {"share.ordered": "true"})):
         assert answer.status == 400 and "feature level 11" in answer.error
     ack(client, take(client), "postpone", delay_ms=HOUR_MS)
-    assert (counts(client), used(client, "delayed_job_memory")) == ({"delayed": 1}, 0)
+    assert counts(client) == counts(old.client()) == {"delayed": 2}
+    old.stop()
+    old.program = None
+    old.start()
+    cluster.settle()
+    for offset in range(2):
+        until(lambda offset=offset: client.get(path(offset)).status == 200)
+        cancel(client, offset)
+    assert counts(client) == {}

@@ -12,7 +12,8 @@ struct esk_job_request {
     uint32_t partition;
     uint64_t offset; /* At most INT64_MAX. */
     bool cancels;
-    /* Output, unless `cancels` is set. A delayed job always has its next_attempt_ms. */
+    /* Output. A delayed job has its next_attempt_ms. With `cancels`, this has only the earlier
+     * state, also after ESK_ERR_CONFLICT. */
     struct esk_job_status status;
 };
 /* A cancellation is durable when `done` reports success. In addition to the errors of

@@ -27,8 +27,9 @@ const struct eski_es01_call eski_es01_calls[ESKI_ES01_CALL_COUNT] = {
     {ESK_ES01_TAKE, "take", true, eski_es01_query, nullptr, eski_es01_take},
     {ESK_ES01_ACK, "ack", true, eski_es01_query, nullptr, eski_es01_ack},
     {ESK_ES01_ACK_AND_TAKE, "ack_and_take", true, eski_es01_query, nullptr, eski_es01_take},
+    {ESK_ES01_JOB, "job", true, eski_es01_query, nullptr, eski_es01_job},
+    {ESK_ES01_CANCEL, "cancel", true, eski_es01_query, nullptr, eski_es01_job},
     {0, "none", false, nullptr, nullptr, nullptr},
 };
-static_assert(ESK_ES01_PING + (ESK_ES01_ACK_AND_TAKE - ESK_ES01_APPEND + 1) + 1 ==
-                  ESKI_ES01_CALL_COUNT,
+static_assert(ESK_ES01_PING + (ESK_ES01_CANCEL - ESK_ES01_APPEND + 1) + 1 == ESKI_ES01_CALL_COUNT,
               "a row for each opcode, and one for the unknown ones");

@@ -41,7 +41,7 @@ static inline uint32_t eski_es01_call_number(enum esk_es01_opcode opcode) {
     if (opcode >= ESK_ES01_PRODUCE && opcode <= ESK_ES01_PING) {
         return opcode - ESK_ES01_PRODUCE;
     }
-    bool is_addition = opcode >= ESK_ES01_APPEND && opcode <= ESK_ES01_ACK_AND_TAKE;
+    bool is_addition = opcode >= ESK_ES01_APPEND && opcode <= ESK_ES01_CANCEL;
     return is_addition ? ESK_ES01_PING + (opcode - ESK_ES01_APPEND) : ESKI_ES01_CALL_COUNT - 1;
 }
 static inline const struct eski_es01_call *eski_es01_call(enum esk_es01_opcode opcode) {

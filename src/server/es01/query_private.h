@@ -7,6 +7,7 @@
 #include "broker/groups/commit_batch.h"
 #include "broker/groups/commits.h"
 #include "broker/groups/membership.h"
+#include "broker/queues/job.h"
 #include "broker/queues/take.h"
 #include "broker/topics/topics.h"
 #include "server/es01/wait_private.h"
@@ -22,6 +23,7 @@ struct eski_es01_query {
         struct esk_member_operation member;
         struct esk_commit_batch batch;
         struct esk_queue_call ack;
+        struct esk_job_request job;
         struct {
             struct esk_queue_take take;
             struct eski_es01_waiter waiter;
@@ -65,3 +67,6 @@ void eski_es01_offsets(struct eski_es01_query *query);
 void eski_es01_join(struct eski_es01_query *query);
 void eski_es01_heartbeat(struct eski_es01_query *query);
 void eski_es01_leave(struct eski_es01_query *query);
+
+/* job.c */
+void eski_es01_job(struct eski_es01_query *query);

@@ -34,7 +34,7 @@
 #define ESKI_ES01_LOOP_RECORDS_MAX 4096
 #define ESKI_ES01_FRAMES_PER_ITERATION 64 /* The most taken from one connection. */
 
-#define ESKI_ES01_CALL_COUNT 22 /* The rows of eski_es01_calls. */
+#define ESKI_ES01_CALL_COUNT 24 /* The rows of eski_es01_calls. */
 
 enum eski_es01_state {
     ESKI_ES01_COLLECTING, /* The frame is incomplete. */

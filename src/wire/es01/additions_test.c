@@ -30,6 +30,9 @@ static void check_query(const char *name, enum esk_es01_opcode opcode) {
         .offset = 256,
         .partitioner = 1,
         .status = ESK_ES01_MEMBER_UNKNOWN,
+        .job_state = 2,
+        .attempts = 7,
+        .next_attempt_ms = 1000,
         .ack_count = 1,
         .acks = esk_slice(golden("ack").data + 11, golden("ack").size - 11),
         .row_count = 1,
@@ -72,6 +75,10 @@ static void queries_have_their_bytes_and_no_other_length(void **) {
     check_query("take", ESK_ES01_TAKE);
     check_query("ack", ESK_ES01_ACK);
     check_query("ack_and_take", ESK_ES01_ACK_AND_TAKE);
+    check_query("job", ESK_ES01_JOB);
+    check_query("job.answer", ESK_ES01_JOB | 0x80);
+    check_query("cancel", ESK_ES01_CANCEL);
+    check_query("cancel.answer", ESK_ES01_CANCEL | 0x80);
 }
 
 static void check_headers(struct esk_slice bytes) {

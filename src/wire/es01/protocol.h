@@ -44,13 +44,15 @@ enum esk_es01_opcode : uint8_t {
     ESK_ES01_LEAVE = 0x29,
     ESK_ES01_CONDITIONAL_APPEND = 0x2A, /* An append request followed by a condition. */
     ESK_ES01_WRITE = 0x2B,              /* An append request whose records have options. */
-    ESK_ES01_LAYOUT = 0x2C, /* This opcode and those up to ACK_AND_TAKE are encoded by query.h. */
+    ESK_ES01_LAYOUT = 0x2C, /* This opcode and those up to CANCEL are encoded by query.h. */
     ESK_ES01_SYNC = 0x2D,
     ESK_ES01_MEMBER_COMMIT = 0x2E,
     ESK_ES01_NAME = 0x2F,
     ESK_ES01_TAKE = 0x30,
     ESK_ES01_ACK = 0x31,
     ESK_ES01_ACK_AND_TAKE = 0x32,
+    ESK_ES01_JOB = 0x33,
+    ESK_ES01_CANCEL = 0x34,
     /* A response has the opcode of its request with 0x80 set. */
     ESK_ES01_PRODUCED = 0x81,
     ESK_ES01_CONSUMED = 0x82,
@@ -67,7 +69,7 @@ static inline bool esk_es01_writes_records(enum esk_es01_opcode opcode) {
 }
 static inline bool esk_es01_is_query(enum esk_es01_opcode opcode) {
     return (opcode >= ESK_ES01_DESCRIBE && opcode <= ESK_ES01_LEAVE) ||
-           (opcode >= ESK_ES01_LAYOUT && opcode <= ESK_ES01_ACK_AND_TAKE);
+           (opcode >= ESK_ES01_LAYOUT && opcode <= ESK_ES01_CANCEL);
 }
 static inline bool esk_es01_reads_records(enum esk_es01_opcode opcode) {
     return opcode == ESK_ES01_CONSUME || opcode == ESK_ES01_FETCH;

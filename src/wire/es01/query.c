@@ -29,6 +29,8 @@ enum part {
     SOFTWARE = 1 << 20,
     PARTITION_COUNT = 1 << 21,
     ACKS = 1 << 22,
+    JOB_STATE = 1 << 23,
+    ATTEMPTS = 1 << 24, /* attempts and next_attempt_ms */
     ONE_ACK = LEASE | LEASE_MS | ACTION | TEXT | ROW_PARTITION | ROW_OFFSET,
 };
 
@@ -57,6 +59,8 @@ static const struct {
     [ESK_ES01_ACK] = {TOPIC | GROUP | ONE_ACK, 0},
     /* The jobs and the errors follow these fields of the reply. */
     [ESK_ES01_ACK_AND_TAKE] = {TOPIC | GROUP | LEASE_MS | LIMITS | ACKS, LEASE | LEASE_MS},
+    [ESK_ES01_JOB] = {TOPIC | GROUP | PLACE, JOB_STATE | ATTEMPTS},
+    [ESK_ES01_CANCEL] = {TOPIC | GROUP | PLACE, JOB_STATE},
 };
 
 static unsigned parts_of(enum esk_es01_opcode opcode) {
@@ -96,6 +100,9 @@ static void read_fields(unsigned parts, struct esk_reader *r, struct esk_es01_qu
     query->offset = parts & PLACE ? esk_read_u64(r) : 0;
     query->partitioner = parts & PARTITIONER ? esk_read_u8(r) : 0;
     query->status = parts & STATUS ? esk_read_u8(r) : 0;
+    query->job_state = parts & JOB_STATE ? esk_read_u8(r) : 0;
+    query->attempts = parts & ATTEMPTS ? esk_read_u8(r) : 0;
+    query->next_attempt_ms = parts & ATTEMPTS ? esk_read_i64(r) : 0;
     query->partition_count = parts & PARTITION_COUNT ? esk_read_u32(r) : 0;
     query->row_count = row_bytes(parts) ? esk_read_u32(r) : 0;
     query->rows = esk_read_bytes(r, (uint64_t)query->row_count * row_bytes(parts)).data;
@@ -222,6 +229,13 @@ void esk_es01_query_write(const struct esk_es01_query *query, struct esk_buffer 
     }
     if (parts & STATUS) {
         esk_buffer_u8(out, query->status);
+    }
+    if (parts & JOB_STATE) {
+        esk_buffer_u8(out, query->job_state);
+    }
+    if (parts & ATTEMPTS) {
+        esk_buffer_u8(out, query->attempts);
+        esk_buffer_u64(out, (uint64_t)query->next_attempt_ms);
     }
     if (parts & PARTITION_COUNT) {
         esk_buffer_u32(out, query->partition_count);

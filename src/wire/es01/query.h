@@ -58,6 +58,9 @@ struct esk_es01_query {
     uint64_t offset;
     uint8_t partitioner; /* An enum esk_partitioner, or one of a later release. */
     enum esk_es01_member_status status;
+    uint8_t job_state; /* An enum esk_job_state. */
+    uint8_t attempts;
+    int64_t next_attempt_ms;
     uint32_t ack_count;
     struct esk_slice acks; /* Encoded; see esk_es01_ack_read. */
     uint32_t row_count;

@@ -24,6 +24,8 @@ pub const NAME: u8 = 0x2f;
 pub const TAKE: u8 = 0x30;
 pub const ACK: u8 = 0x31;
 pub const ACK_AND_TAKE: u8 = 0x32;
+pub const JOB: u8 = 0x33;
+pub const CANCEL: u8 = 0x34;
 pub const ANSWER_BIT: u8 = 0x80;
 pub const ERROR: u8 = 0xff;
 

@@ -128,3 +128,24 @@ fn an_ack_whose_answer_is_lost_succeeds() {
     block_on(next(&mut worker, 0, 1).accept()).unwrap();
     assert_eq!(proxy.count(ACK) + proxy.count(ACK_AND_TAKE), 2);
 }
+
+#[test]
+fn a_job_is_found_and_cancelled() {
+    http("PUT /groups/found/queue", r#"{"topic":"found"}"#);
+    fill("found", 0, 3);
+    let (mut client, mut worker) = (client(), worker("found"));
+    let began = std::time::SystemTime::now();
+    block_on(next(&mut worker, 0, 1).postpone(Duration::from_secs(3600))).unwrap();
+    let running = next(&mut worker, 1, 1);
+    let mut state = |offset| client.job_state("found", "found", 0, offset);
+    let JobState::Delayed { attempts: 0, next_attempt } = state(0).unwrap() else { panic!() };
+    assert!((3599..7200).contains(&next_attempt.duration_since(began).unwrap().as_secs()));
+    assert_eq!(state(1).unwrap(), JobState::Running { attempts: 1 });
+    assert_eq!(state(2).unwrap(), JobState::Waiting { attempts: 0 });
+    assert_eq!(state(3).unwrap_err().kind(), ErrorKind::NotFound);
+    let outcomes = [0, 1, 2, 2].map(|offset| client.cancel_job("found", "found", 0, offset));
+    use Cancellation::*;
+    assert_eq!(outcomes.map(Result::unwrap), [Cancelled, Running, Cancelled, Finished]);
+    assert_eq!(client.job_state("found", "found", 0, 0).unwrap(), JobState::Finished);
+    block_on(running.accept()).unwrap();
+}
