@@ -16,7 +16,8 @@ from log_model.queue_run import QueueRun
 QUICK_SEEDS = {7: {"clock_steps", "delayed_jobs", "foreign_redrives", "http_workers"},
                66: {"deleted_segments", "downtimes", "kafka_workers", "kills"}}
 SLOW_SEEDS = {13: {"sixth_deliveries"}, 35: {"aborts", "new_coordinators"}, 42: {"clock_steps"},
-              54: {"floods"}, 136: {"sixth_deliveries", "new_coordinators"}}
+              54: {"floods"}, 136: {"sixth_deliveries", "new_coordinators"},
+              1011: {"ordered_retries", "cancellations"}, 1012: {"rounds_of_postponements"}}
 
 
 @pytest.mark.parametrize("seed", CHOSEN_SEEDS or cases(QUICK_SEEDS, SLOW_SEEDS))
