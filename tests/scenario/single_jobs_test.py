@@ -159,6 +159,15 @@ def test_a_cancellation_concerns_one_queue_and_a_seek_undoes_it(broker, client):
     assert seen(take(client)) == [("a", 1)]
 
 
+def test_a_redriven_job_is_unfinished_only_in_its_own_queue(client):
+    client.put("/groups/others/queue", {"topic": "jobs"})
+    client.produce("jobs", "a")
+    ack(client, take(client), "reject")
+    until(lambda: client.post("/groups/workers/redrive", {}).json["sent"])
+    assert state(client, 1) == ("waiting", 0)
+    assert client.get(path(1, group="others")).json == FINISHED
+
+
 def test_a_job_of_an_added_partition_can_be_cancelled_before_any_take(client):
     client.put("/topics/jobs/partitions", {"partitions": 2})
     client.produce("jobs", *({"value": value, "partition": 1} for value in "ab"))

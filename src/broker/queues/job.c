@@ -14,6 +14,7 @@
 #include "broker/offsets/queries.h"
 #include "broker/queues/queue_private.h"
 #include "broker/queues/scheduler_private.h"
+#include "model/addressed_batch.h"
 #include "model/delayed_job.h"
 #include "observe/limits.h"
 
@@ -137,8 +138,11 @@ static void refuse_cancellation(struct lookup *lookup) {
                                     : "is finished, or was cancelled already"));
 }
 
-/* Sets *due_ms to the job's time, to 0 if it has no delay, or to -1 if the offset has no record. */
-static enum esk_err read_due_ms(struct esk_consume *consume, uint64_t offset, int64_t *due_ms) {
+/* Sets *due_ms to the job's time, to 0 if it has no delay, or to -1 if the offset has no record for
+ * this queue. */
+static enum esk_err read_due_ms(struct esk_consume *consume, const struct esk_job_request *request,
+                                int64_t *due_ms) {
+    const uint64_t offset = request->offset;
     struct esk_consume_walk walk;
     bool has_record;
     esk_consume_walk_begin(&walk, consume);
@@ -146,7 +150,8 @@ static enum esk_err read_due_ms(struct esk_consume *consume, uint64_t offset, in
     if (err == ESK_OK && !has_record && walk.next_offset <= offset) {
         err = eski_explain(ESK_ERR_UNAVAILABLE, &consume->error); /* The replica is lagging. */
     }
-    *due_ms = err == ESK_OK && has_record && walk.record_offset == offset
+    *due_ms = err == ESK_OK && has_record && walk.record_offset == offset &&
+                      !esk_batch_is_for_other_queue(&walk.batch, request->request.group)
                   ? esk_record_deliver_at_ms(walk.record)
                   : -1;
     esk_consume_walk_end(&walk);
@@ -176,7 +181,7 @@ static void on_read(struct esk_consume *consume, enum esk_err err) {
     struct esk_job_request *request = lookup->request;
     struct esk_job_status *status = &request->status;
     int64_t due_ms = 0;
-    err = err ? err : read_due_ms(consume, request->offset, &due_ms);
+    err = err ? err : read_due_ms(consume, request, &due_ms);
     request->request.error = consume->error;
     esk_consume_fini(consume);
     if (due_ms > esk_delays_now_ms(lookup->shard)) {
