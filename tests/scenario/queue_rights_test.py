@@ -122,6 +122,28 @@ def test_owning_the_name_does_not_replace_write(admin: Admin, take: Take) -> Non
     assert "needs write" in (take(admin, reader) or "")
 
 
+def test_a_reader_that_owns_the_name_does_not_get_an_admins_queue(admin: Admin) -> None:
+    reader = admin.add_user("reader", "read:jobs")
+    position = {"topic": "jobs", "partition": 0, "offset": 0}
+    assert reader.http.post("/groups/q/commit", position).status == 200
+    assert reader.http.delete("/groups/q/offsets/jobs").status == 200
+    assert "esk group delete" in esk(admin, "queue create q jobs", check=False).stderr
+    assert "esk group delete" in (over_http(admin, admin) or "")
+    esk(admin, "group delete q")
+    esk(admin, "queue create q jobs")
+    assert REMEDY in (over_http(admin, reader) or "")
+
+
+def test_an_existing_queue_of_a_reader_can_get_workers(admin: Admin) -> None:
+    creator = admin.add_user("app", "write:jobs")
+    assert over_http(admin, creator) is None
+    owner = admin.add_user("app", "read:jobs", replaces=creator.key_id)
+    assert admin.http.delete(f"/admin/keys/{creator.key_id}").status == 200
+    worker = admin.add_user("worker")
+    esk(admin, "queue create q jobs --worker worker")
+    assert over_http(admin, worker) is None and over_http(admin, owner) is None
+
+
 @pytest.mark.slow
 def test_an_owner_from_the_previous_release_keeps_its_queue(make_broker: Start) -> None:
     broker = make_broker("--auth", "required", start=False)

@@ -37,9 +37,32 @@ static bool owner_writes(const struct esk_catalogue *catalogue, uint64_t owner,
     return false;
 }
 
+bool esk_queue_is_claimed_by_reader(const struct esk_broker_shard *shard,
+                                    const struct esk_group_request *request,
+                                    struct esk_slice topic) {
+    const struct esk_catalogue *catalogue = &shard->catalogue;
+    const uint64_t owner = esk_owners_find(&catalogue->owners, request->group);
+    if (owner == 0 || owner == request->owner || esk_queue_is_open(shard, request->group)) {
+        return false;
+    }
+    void *value;
+    for (size_t at = 0; esk_u64_map_next(&catalogue->keys.by_id, &at, nullptr, &value);) {
+        if (((const struct esk_key *)value)->about.owner == owner) {
+            return !owner_writes(catalogue, owner, topic);
+        }
+    }
+    return false;
+}
+
 enum esk_err esk_queue_check_creation(const struct esk_broker_shard *coordinator,
                                       struct esk_group_request *request, uint64_t topic_id) {
     const struct esk_catalogue *catalogue = &coordinator->catalogue;
+    const struct esk_topic *topic = esk_catalogue_topic(catalogue, topic_id);
+    if (request->admin && topic != nullptr &&
+        esk_queue_is_claimed_by_reader(coordinator, request,
+                                       esk_slice(topic->name, topic->name_size))) {
+        return esk_queue_refuse_claimed_name(request->group, &request->error);
+    }
     if (request->admin || esk_queue_is_open(coordinator, request->group)) {
         return ESK_OK;
     }
@@ -47,7 +70,6 @@ enum esk_err esk_queue_check_creation(const struct esk_broker_shard *coordinator
         return esk_fail(&request->error, ESK_ERR_UNAVAILABLE,
                         "the queue's coordinator does not know the topic yet; try again");
     }
-    const struct esk_topic *topic = esk_catalogue_topic(catalogue, topic_id);
     return topic != nullptr &&
                    owner_writes(catalogue, request->owner, esk_slice(topic->name, topic->name_size))
                ? ESK_OK

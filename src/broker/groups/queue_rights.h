@@ -2,7 +2,8 @@
 /* Who may use a queue. A worker's acknowledgement removes a job for all other workers, so the right
  * to read a topic never makes a key the owner of a queue:
  *
- *   - A key creates a queue only if it may write to the queue's topic.
+ *   - A key creates a queue only if it may write to the queue's topic. Nor does an admin create one
+ *     under a name that belongs to a key without that right.
  *   - A queue that has no owner is *prepared*: by an admin, a mirror or a restore, or while
  *     authentication was off. Nobody claims it, and its workers need an ACL. A name that has only
  *     the settings of a queue is prepared too.
@@ -23,6 +24,11 @@
 bool esk_queue_is_prepared(const struct esk_broker_shard *coordinator, struct esk_slice group);
 /* Returns whether --allow-without-acl lets everybody use the group. */
 bool esk_queue_is_open(const struct esk_broker_shard *shard, struct esk_slice group);
+/* Returns whether the group's name belongs to a key that is not the request's, and that may not
+ * write to the topic. That key would own a new queue with the name. */
+bool esk_queue_is_claimed_by_reader(const struct esk_broker_shard *shard,
+                                    const struct esk_group_request *request,
+                                    struct esk_slice topic);
 /* Checks that the request may create its queue with jobs from the topic that has this id. Returns
  * ESK_OK, ESK_ERR_FORBIDDEN, or ESK_ERR_UNAVAILABLE if this shard does not know the topic yet. */
 enum esk_err esk_queue_check_creation(const struct esk_broker_shard *coordinator,
@@ -32,6 +38,13 @@ enum esk_err esk_queue_check_creation(const struct esk_broker_shard *coordinator
  * return ESK_ERR_FORBIDDEN. */
 enum esk_err esk_queue_refuse_creation(struct esk_slice group, struct esk_error *error);
 enum esk_err esk_queue_refuse_claim(struct esk_slice group, struct esk_error *error);
+static inline enum esk_err esk_queue_refuse_claimed_name(struct esk_slice group,
+                                                         struct esk_error *error) {
+    return esk_fail(error, ESK_ERR_FORBIDDEN,
+                    "the name '%.*s' belongs to a key that may not write to the topic, and that "
+                    "would own the queue; choose another name, or free it with `esk group delete`",
+                    (int)group.size, (const char *)group.data);
+}
 /* Adds the remedy to the error with which a worker was refused the group, unless a DENY matches.
  * `caller` may be nullptr. */
 static inline void esk_queue_advise_worker(const struct esk_caller *caller, struct esk_slice group,

@@ -5,6 +5,7 @@
 
 #include "broker/core/delays.h"
 #include "broker/groups/membership.h"
+#include "broker/groups/queue_rights.h"
 #include "broker/groups/settings.h"
 #include "broker/progress/progress.h"
 #include "broker/progress/retention_check.h"
@@ -114,6 +115,10 @@ void esk_broker_group_configure(struct esk_broker_shard *shard,
 uint64_t esk_broker_group_owner(const struct esk_broker_shard *shard, struct esk_slice group) {
     (void)shard, (void)group;
     return 0;
+}
+bool esk_queue_is_claimed_by_reader(const struct esk_broker_shard *,
+                                    const struct esk_group_request *, struct esk_slice) {
+    return false;
 }
 bool esk_request_memory_acquire(struct esk_broker_shard *shard, enum esk_memory_budget,
                                 uint64_t bytes) {

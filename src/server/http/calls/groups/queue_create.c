@@ -11,6 +11,7 @@
 #include "server/http/calls/groups/queue_private.h"
 
 #include "broker/core/memory.h"
+#include "broker/groups/queue_rights.h"
 #include "broker/queues/take.h"
 #include "broker/topics/defaults.h"
 #include "model/limits.h"
@@ -229,6 +230,9 @@ static void on_topic(struct esk_topic_operation *operation, enum esk_err err) {
 
 static void on_group(struct esk_rpc *rpc, enum esk_err err) {
     struct create_call *call = ESK_CONTAINER(rpc, struct create_call, queue_call.rpc);
+    if (err == ESK_ERR_NOT_FOUND && call->queue_call.action == ESK_QUEUE_DESCRIBE) {
+        err = esk_queue_refuse_claimed_name(call->queue_call.request.group, &rpc->error);
+    }
     if (err != ESK_OK) {
         esk_respond_error(call->request, err, &rpc->error);
         return;
@@ -301,5 +305,8 @@ void eski_queue_create_run(struct esk_request *request) {
     }
     call->queue_call = (struct esk_queue_call){
         .rpc.done = on_group, .request = group_request_of(request), .action = ESK_QUEUE_CREATE};
+    if (esk_queue_is_claimed_by_reader(request->broker, &call->queue_call.request, call->topic)) {
+        call->queue_call.action = ESK_QUEUE_DESCRIBE; /* It keeps a queue that exists. */
+    }
     esk_broker_queue_call(request->broker, &call->queue_call);
 }
