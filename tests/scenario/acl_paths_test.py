@@ -47,7 +47,7 @@ def test_no_route_reveals_or_changes_a_denied_resource(admin):
     for name in ("hidden", "orders"):
         assert admin.http.post(f"/subjects/{name}/versions", INT).json["id"] == 1
         member = eve.http.post(f"/groups/{name}/join", {"topics": ["hidden", "orders"]}).json
-        assert eve.http.put(f"/groups/{name}/config", {"share.delivery.count.limit": 3}).json
+        assert eve.http.put(f"/groups/{name}/config", {"consumer.session.timeout.ms": 50000}).json
     Producer(admin.kafka, "hidden").send("hidden", "v")
     admin.create(*(acl("eve", "All", kind, "hidden", permission=DENY) for kind in TYPES))
     for route in ROUTES:
@@ -134,7 +134,7 @@ def test_changes_of_a_group_are_audited_and_ordinary_work_is_not(admin):
     assert http_commit(app, "g") and http_commit(app, "h")
     app.http.post("/groups/g/seek", {"to": "end", "dry_run": True})
     app.http.post("/groups/g/seek", {"to": "end"})
-    app.http.put("/groups/g/config", {"share.delivery.count.limit": 3})
+    app.http.put("/groups/g/config", {"consumer.session.timeout.ms": 50000})
     app.http.delete("/groups/g")
     for _ in range(3):
         kafka_commit(app, "k")

@@ -134,6 +134,19 @@ def test_a_reader_that_owns_the_name_does_not_get_an_admins_queue(admin: Admin) 
     assert REMEDY in (over_http(admin, reader) or "")
 
 
+def test_a_consumer_group_leaves_no_settings_for_a_later_queue(admin: Admin) -> None:
+    reader = admin.add_user("reader", "read:jobs")
+    position = {"topic": "jobs", "partition": 0, "offset": 0}
+    skips_jobs = {"share.auto.offset.reset": "latest"}
+    assert reader.http.post("/groups/q/commit", position).status == 200
+    assert "no queue" in reader.http.put("/groups/q/config", skips_jobs).error
+    assert reader.http.delete("/groups/q/offsets/jobs").status == 200
+    assert "no queue" in reader.http.put("/groups/q/config", skips_jobs).error
+    assert reader.http.delete("/groups/q").status == 200
+    esk(admin, "queue create q jobs")
+    assert over_http(admin, admin) is None
+
+
 def test_an_existing_queue_of_a_reader_can_get_workers(admin: Admin) -> None:
     creator = admin.add_user("app", "write:jobs")
     assert over_http(admin, creator) is None

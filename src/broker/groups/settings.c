@@ -180,14 +180,20 @@ static enum esk_err merge_settings(struct settings_job *job,
     return ESK_OK;
 }
 
+static bool gives_queue_setting(const struct esk_consumer_group_configuration *asked) {
+    bool is_given = false;
+    for (enum esk_group_setting_id id = 0; id < ESK_GROUP_SETTING_COUNT; id++) {
+        is_given |= asked->values[id].data != nullptr && esk_setting_is_of_queues(id);
+    }
+    return is_given;
+}
+
 /* An owner that has adopted a group counts as its creator only for a consumer group's settings. */
 static bool is_creator(const struct esk_catalogue *catalogue,
                        const struct esk_consumer_group_configuration *asked) {
     const struct esk_slice group = asked->request.group;
-    bool is_of_queue = esk_queue_has_settings(&catalogue->group_settings, group);
-    for (enum esk_group_setting_id id = 0; id < ESK_GROUP_SETTING_COUNT; id++) {
-        is_of_queue |= asked->values[id].data != nullptr && esk_setting_is_of_queues(id);
-    }
+    const bool is_of_queue =
+        esk_queue_has_settings(&catalogue->group_settings, group) || gives_queue_setting(asked);
     return esk_owners_find(&catalogue->owners, group) == asked->request.owner &&
            !(is_of_queue && esk_owners_is_adopted(&catalogue->owners, group));
 }
@@ -231,24 +237,6 @@ static void settings_changed(struct esk_change *change, enum esk_err err) {
     request->done(request, err);
 }
 
-static void on_topics_known(struct esk_group_request *request, enum esk_err err) {
-    struct settings_job *job = ESK_CONTAINER(request, struct settings_job, group.request);
-    const struct esk_group_view *view = &job->group.view;
-    if (err != ESK_OK && err != ESK_ERR_NOT_FOUND) {
-        esk_error_set(&job->refusal, err, "%s", request->error.text);
-    }
-    for (uint32_t i = 0; i < view->topic_count; i++) {
-        if (!esk_caller_may(job->configuration->caller, ESK_ACTION_READ,
-                            esk_slice_text(view->topics[i]))) {
-            esk_error_set(&job->refusal, ESK_ERR_FORBIDDEN,
-                          "dead letters copy the group's records, so the caller must be allowed "
-                          "to read all topics of the group");
-        }
-    }
-    esk_arena_fini(&job->group.arena);
-    esk_change_submit(job->shard, &job->change);
-}
-
 /* Returns whether the change lets dead letters copy records that its caller may be unable to read.
  */
 static bool needs_topics(const struct settings_job *job) {
@@ -261,6 +249,35 @@ static bool needs_topics(const struct settings_job *job) {
     return job->refusal.code == ESK_OK && job->caller.size > 0 && asked->caller != nullptr &&
            !asked->caller->admin &&
            (esk_group_setting_parse(COPY_RECORD, text, &copies, nullptr) != ESK_OK || copies != 0);
+}
+
+/* Settings outlive their group, so the owner of a consumer group must not leave any for a later
+ * queue with its name. */
+static bool needs_queue(const struct settings_job *job) {
+    const struct esk_consumer_group_configuration *asked = job->configuration;
+    return job->refusal.code == ESK_OK && !asked->request.admin && gives_queue_setting(asked);
+}
+
+static void on_topics_known(struct esk_group_request *request, enum esk_err err) {
+    struct settings_job *job = ESK_CONTAINER(request, struct settings_job, group.request);
+    const struct esk_group_view *view = &job->group.view;
+    if (err != ESK_OK && err != ESK_ERR_NOT_FOUND) {
+        esk_error_set(&job->refusal, err, "%s", request->error.text);
+    } else if (needs_queue(job) && view->kind != ESK_GROUP_SHARE) {
+        esk_error_set(&job->refusal, ESK_ERR_FORBIDDEN,
+                      "the group is no queue, so giving it a queue's settings needs an admin, or "
+                      "an ACL that allows AlterConfigs on the group");
+    }
+    for (uint32_t i = 0; i < view->topic_count && needs_topics(job); i++) {
+        if (!esk_caller_may(job->configuration->caller, ESK_ACTION_READ,
+                            esk_slice_text(view->topics[i]))) {
+            esk_error_set(&job->refusal, ESK_ERR_FORBIDDEN,
+                          "dead letters copy the group's records, so the caller must be allowed "
+                          "to read all topics of the group");
+        }
+    }
+    esk_arena_fini(&job->group.arena);
+    esk_change_submit(job->shard, &job->change);
 }
 
 void esk_broker_group_configure(struct esk_broker_shard *shard,
@@ -276,7 +293,7 @@ void esk_broker_group_configure(struct esk_broker_shard *shard,
     }
     job->change =
         (struct esk_change){.decide = decide_settings, .done = settings_changed, .may_batch = true};
-    if (!needs_topics(job)) {
+    if (!needs_topics(job) && !needs_queue(job)) {
         esk_change_submit(shard, &job->change);
         return;
     }
