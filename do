@@ -35,7 +35,7 @@ usage: ./do COMMAND
 TEXT
 }
 
-root=$(CDPATH= cd -- "$(dirname -- "$0")" && pwd)
+root=$(CDPATH= cd -- "$(dirname -- "$0")" && pwd -P)
 . "$root/tools/setup/path.sh"
 
 packages() {

@@ -6,7 +6,8 @@
 # each change of it compiles everything again.
 set -eu
 
-root=$(CDPATH= cd -- "$(dirname -- "$0")/.." && pwd)
+# The build folder records this path, so it must not depend on the links that led here.
+root=$(CDPATH= cd -- "$(dirname -- "$0")/.." && pwd -P)
 # With relative paths, ccache can reuse the objects of another clone.
 export CCACHE_BASEDIR="$root" CCACHE_NOHASHDIR=1
 preset=$1
