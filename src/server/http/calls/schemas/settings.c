@@ -71,7 +71,8 @@ static void show(struct esk_request *request, bool is_mode) {
     }
     struct esk_schema_settings own =
         esk_broker_schema_settings(request->broker, subject, &in_force);
-    bool has_own = subject.size == 0 || (is_mode ? own.mode : own.level | own.normalize) != 0 ||
+    bool has_own = subject.size == 0 ||
+                   (is_mode ? own.mode : (unsigned)own.level | own.normalize) != 0 ||
                    (!is_mode && own.alias.size > 0);
     in_force.alias = own.alias;
     if (!has_own && !query.is_default_to_global) {
@@ -266,7 +267,8 @@ static void unset_done(struct esk_schema_operation *operation, enum esk_err err)
     bool is_mode = operation->clear.mode != 0;
     struct esk_schema_settings before = operation->before;
     bool had_own =
-        (is_mode ? before.mode : before.level | before.normalize | operation->had_alias) != 0;
+        (is_mode ? before.mode
+                 : (unsigned)before.level | before.normalize | operation->had_alias) != 0;
     if (err) {
         eski_registry_fail_operation(operation, err);
     } else if (!had_own && operation->subject.size > 0) {
