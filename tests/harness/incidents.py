@@ -83,7 +83,7 @@ def full_disk(fixture: Fixture) -> Incident:
     broker = fixture("make_broker")(data_dir=disk.data_dir)
     client = broker.client()
     client.create_topic("orders")
-    client.create_topic("clicks")
+    client.create_topic("clicks", retention_ms=-1)  # An unchosen retention has its own warning.
     small_disks.write_until(client, "clicks", 507)
     written = ["clicks"]  # Writes to the deleted topic would be a problem of their own.
     return Incident(broker, "The disk of the broker is full",
