@@ -240,7 +240,7 @@ static void lists_come_sorted_by_name_without_what_does_not_serve(void **state) 
 static enum esk_err grow(struct esk_catalogue *catalogue, uint64_t id, uint64_t added,
                          uint32_t count) {
     const struct esk_catalogue_change change = {.kind = ESK_CATALOGUE_PARTITIONS_ADDED,
-                                                .partitions_added = {id, added, count}};
+                                                .partitions_added = {id, added, count, 0}};
     return apply(catalogue, &change);
 }
 

@@ -23,9 +23,9 @@ static unsigned pick(uint64_t *seed, size_t count) {
 
 static struct esk_acl random_acl(uint64_t *seed) {
     struct esk_acl acl;
-    acl.resource = ESK_RESOURCE_TOPIC + pick(seed, 2);
-    acl.pattern = ESK_PATTERN_LITERAL + pick(seed, 2);
-    acl.operation = ESK_ACL_ALL + pick(seed, 7);
+    acl.resource = (enum esk_acl_resource)(ESK_RESOURCE_TOPIC + pick(seed, 2));
+    acl.pattern = (enum esk_acl_pattern)(ESK_PATTERN_LITERAL + pick(seed, 2));
+    acl.operation = (enum esk_acl_operation)(ESK_ACL_ALL + pick(seed, 7));
     acl.permission = pick(seed, 4) == 0 ? ESK_ACL_DENY : ESK_ACL_ALLOW;
     acl.name = esk_slice_text(names[pick(seed, COUNT_OF(names))]);
     acl.principal = esk_slice_text(principals[pick(seed, COUNT_OF(principals))]);

@@ -440,7 +440,7 @@ static void run_seed(uint64_t seed, bool is_streams) {
         const bool is_consumer = client == model.clients || seed % 5 == 0;
         client->group_protocol = is_streams    ? ESK_GROUP_PROTOCOL_STREAMS
                                  : is_consumer ? ESK_GROUP_PROTOCOL_CONSUMER
-                                               : draw(&model, 3);
+                                               : (enum esk_group_protocol)draw(&model, 3);
         client->is_static = draw(&model, 3) == 0;
         client->topics = (1 << TOPICS) - 1;
         start_process(&model, client);

@@ -392,11 +392,11 @@ esk_err esk_json_document_parse(esk_json_document *document, struct esk_slice te
             return refuse_at(fault, error);
         }
         size_t number = 0;
-        count_strings(element, found.duplicate.data(), &number);
+        const char *key = found.duplicate.data(); /* Neither use needs a final NUL. */
+        count_strings(element, key, &number);
         return esk_fail(error, ESK_ERR_INVALID, "invalid JSON at byte %zu: duplicate key '%.*s'",
                         esk_json_string_position(text, number),
-                        static_cast<int>(std::min<size_t>(found.duplicate.size(), 100)),
-                        found.duplicate.data());
+                        static_cast<int>(std::min<size_t>(found.duplicate.size(), 100)), key);
     }
     decode(element, root);
     return ESK_OK;
