@@ -80,6 +80,35 @@ def test_the_page_that_an_http_member_has_in_work_is_not_committed(broker: Broke
     assert commit_over_http(client, **member) == 409
 
 
+def test_a_reset_refuses_no_commit_for_another_topic(broker: Broker) -> None:
+    client = broker.client()
+    member = join(client)
+    assert reset(client).json["groups"] == 1
+    for fields in {}, member:
+        assert commit_over_http(client, topic="other", **fields) == 200
+    assert reset(client, "other").json["groups"] == 1  # The member is removed already.
+    for fields in {}, member:
+        for topic in "orders", "other":
+            assert commit_over_http(client, topic=topic, **fields) == 409
+
+
+@pytest.mark.parametrize("farewell", ["join", "leave"])
+def test_a_removed_member_cannot_commit_before_it_joins(broker: Broker, farewell: str) -> None:
+    client = broker.client()
+    members = [join(client), join(client)]
+    assert reset(client).json["groups"] == 1
+    for member in members:
+        assert client.post("/groups/g/heartbeat", member).json["status"] == "unknown_member"
+    for member in members:
+        assert commit_over_http(client) == 409
+        if farewell == "join":
+            join(client)
+        else:
+            client.post("/groups/g/leave", {"member_id": member["member_id"]})
+    assert committed(broker.kafka(), "g") == AT_START
+    assert commit_over_http(client) == 200
+
+
 def test_the_next_coordinator_refuses_the_removed_members_too(make_broker: Any) -> None:
     broker = make_broker("--coord-member-timeout", "10m")
     broker.client().create_topic("orders", 2)

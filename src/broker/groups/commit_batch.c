@@ -115,9 +115,7 @@ static enum esk_err check_rule(const struct plan *plan) {
         return plan->batch->serial > 0 ? check_staging_member(plan) : check_member(plan);
     }
     if (rule == ESK_COMMIT_PLAIN) {
-        return has_classic ? eski_classic_conflict(&request->error)
-                           : eski_dismissal_check_commit(plan->group, plan->batch->member.id,
-                                                         &request->error);
+        return has_classic ? eski_classic_conflict(&request->error) : ESK_OK;
     }
     if (plan->state == nullptr && !has_classic &&
         !(rule == ESK_COMMIT_REMOVAL && eski_can_purge_staged(plan->shard, request->group))) {
@@ -215,9 +213,10 @@ static enum esk_err plan_item(struct plan *plan, struct esk_commit_item *item,
             "the commit of %s/%u has changed since the preview; preview the change again",
             topic->name, item->partition);
     }
+    const struct esk_slice member_id = plan->batch->member.id;
     if ((plan->batch->rule == ESK_COMMIT_PLAIN &&
-         eski_dismissal_check_mark(plan->shard, plan->state, old, plan->batch->member.id, error) !=
-             ESK_OK) ||
+         (eski_dismissal_check_commit(plan->group, topic->topic_id, member_id, error) != ESK_OK ||
+          eski_dismissal_check_mark(plan->shard, plan->state, old, member_id, error) != ESK_OK)) ||
         check_former_owner(plan, topic, item, old, error) != ESK_OK) {
         return ESK_ERR_NOT_HELD;
     }

@@ -2,9 +2,10 @@
 /* Dismisses the members of a server-assigned group: their sessions expire at once.
  *
  * Kafka's protocol refuses the commits of a removed member. HTTP and ES01 accept them, so the
- * coordinator remembers the dismissed ids for the rest of its term. A commit over HTTP need not
- * name its member. Such commits are refused until each dismissed member has learnt of its removal,
- * or would have expired.
+ * coordinator remembers the dismissed ids for the rest of its term, and refuses their commits for
+ * the topics that were reset since they joined. A commit over HTTP need not name its member. Such
+ * commits for those topics are refused until each dismissed member has left, has learnt of its
+ * removal and joined again, or would have expired.
  *
  * A later coordinator knows none of this, so the reset's commits have its time as their metadata,
  * called a mark. Members' commits pass the mark on for a day. Where that coordinator finds a mark,
@@ -23,16 +24,33 @@
 #define MARK_DIGITS_MAX 18
 #define MARK_KEPT_MS (INT64_C(24) * 3600 * 1000)
 
+/* Resets are numbered from 1, and the values of `ids` and `topics` are such numbers. */
 struct eski_dismissals {
     struct esk_u64_map ids;     /* The dismissed HTTP and ES01 members. */
-    struct esk_u64_map unaware; /* Those that have not called since their removal. */
+    struct esk_u64_map topics;  /* The topics, each with its last reset. */
+    struct esk_u64_map unaware; /* The members that have not called since their removal. */
+    struct esk_u64_map aware;   /* Those that have, but have neither left nor joined again. */
     uint64_t expired_ms;        /* When the sessions of all these would have expired. */
+    uintptr_t first_reset;      /* The reset that dismissed the first of these. */
+    uintptr_t last_reset;
 };
+
+static void clear(struct esk_u64_map *map) {
+    esk_u64_map_fini(map);
+    esk_u64_map_init(map);
+}
+
+/* Returns 0 if the map lacks the key. */
+static uintptr_t reset_of(const struct esk_u64_map *map, uint64_t key) {
+    return (uintptr_t)esk_u64_map_get(map, key);
+}
 
 void eski_dismissals_destroy(struct eski_dismissals *dismissals) {
     if (dismissals != nullptr) {
         esk_u64_map_fini(&dismissals->ids);
+        esk_u64_map_fini(&dismissals->topics);
         esk_u64_map_fini(&dismissals->unaware);
+        esk_u64_map_fini(&dismissals->aware);
         free(dismissals);
     }
 }
@@ -45,14 +63,18 @@ static void remember(struct eski_consumer_group *group, uint64_t member_id) {
         dismissals = group->dismissals = esk_alloc_zeroed(1, sizeof(*dismissals));
     }
     if (dismissals->expired_ms <= now_ms) {
-        esk_u64_map_fini(&dismissals->unaware);
-        esk_u64_map_init(&dismissals->unaware);
+        clear(&dismissals->unaware);
+        clear(&dismissals->aware);
         if (dismissals->ids.count > ESK_GROUP_MEMBERS_MAX) {
-            esk_u64_map_fini(&dismissals->ids);
-            esk_u64_map_init(&dismissals->ids);
+            clear(&dismissals->ids);
+            clear(&dismissals->topics);
         }
     }
-    esk_u64_map_put(&dismissals->ids, member_id, group);
+    const uintptr_t reset = dismissals->last_reset + 1;
+    if (dismissals->unaware.count + dismissals->aware.count == 0) {
+        dismissals->first_reset = reset;
+    }
+    esk_u64_map_put(&dismissals->ids, member_id, (void *)reset);
     esk_u64_map_put(&dismissals->unaware, member_id, group);
     dismissals->expired_ms = now_ms + shard->broker->options.member_timeout_ms;
 }
@@ -73,6 +95,12 @@ void eski_members_dismiss(struct eski_consumer_group *group) {
     }
 }
 
+void eski_dismissal_note_reset(struct eski_consumer_group *group, uint64_t topic) {
+    if (group != nullptr && group->dismissals != nullptr) {
+        esk_u64_map_put(&group->dismissals->topics, topic, (void *)++group->dismissals->last_reset);
+    }
+}
+
 bool eski_dismissal_is_pending(const struct eski_consumer_group *group) {
     size_t position = 0;
     for (void *session; esk_u64_map_next(&group->sessions, &position, nullptr, &session);) {
@@ -85,10 +113,25 @@ bool eski_dismissal_is_pending(const struct eski_consumer_group *group) {
                                   (classic->member_count == 0 && classic->is_stale));
 }
 
-void eski_dismissal_note_call(struct eski_consumer_group *group, uint64_t member_id) {
-    if (group != nullptr && group->dismissals != nullptr &&
-        esk_u64_map_get(&group->sessions, member_id) == nullptr) {
-        esk_u64_map_remove(&group->dismissals->unaware, member_id);
+void eski_dismissal_note_call(struct eski_consumer_group *group,
+                              const struct eski_member_job *job) {
+    uint64_t id = job->member_id;
+    if (group == nullptr || group->dismissals == nullptr ||
+        esk_u64_map_get(&group->sessions, id) != nullptr) {
+        return;
+    }
+    struct eski_dismissals *dismissals = group->dismissals;
+    if (esk_u64_map_remove(&dismissals->unaware, id) != nullptr) {
+        esk_u64_map_put(&dismissals->aware, id, group);
+    }
+    /* A new member does not say whom it succeeds, so it stands for any that has been told. */
+    if (job->action == ESKI_JOIN && esk_u64_map_get(&dismissals->aware, id) == nullptr) {
+        size_t position = 0;
+        void *value;
+        (void)esk_u64_map_next(&dismissals->aware, &position, &id, &value); /* There may be none. */
+    }
+    if (job->action == ESKI_JOIN || job->action == ESKI_LEAVE) {
+        esk_u64_map_remove(&dismissals->aware, id);
     }
 }
 
@@ -99,17 +142,19 @@ static enum esk_err refuse_commit(struct esk_error *error) {
                     "the committed offsets, and commit with the new member_id");
 }
 
-enum esk_err eski_dismissal_check_commit(const struct eski_consumer_group *group,
+enum esk_err eski_dismissal_check_commit(const struct eski_consumer_group *group, uint64_t topic,
                                          struct esk_slice member_id, struct esk_error *error) {
     const struct eski_dismissals *dismissals = group != nullptr ? group->dismissals : nullptr;
     if (dismissals == nullptr) {
         return ESK_OK;
     }
-    bool is_stale =
-        member_id.size > 0
-            ? esk_u64_map_get(&dismissals->ids, eski_member_id_parse(member_id)) != nullptr
-            : dismissals->unaware.count > 0 &&
-                  eski_now_ms(group->coordinator->shard) < dismissals->expired_ms;
+    const bool has_absent = dismissals->unaware.count + dismissals->aware.count > 0 &&
+                            eski_now_ms(group->coordinator->shard) < dismissals->expired_ms;
+    const uintptr_t dismissal = member_id.size > 0
+                                    ? reset_of(&dismissals->ids, eski_member_id_parse(member_id))
+                                : has_absent ? dismissals->first_reset
+                                             : 0;
+    const bool is_stale = dismissal != 0 && reset_of(&dismissals->topics, topic) >= dismissal;
     return is_stale ? refuse_commit(error) : ESK_OK;
 }
 
@@ -157,7 +202,8 @@ enum esk_err eski_dismissal_check_mark(struct esk_broker_shard *shard,
     }
     const struct esk_slice name = esk_consumer_group_name(state);
     const struct eski_consumer_group *group = eski_consumer_group_find(shard, name);
-    if (group != nullptr && group->dismissals != nullptr) {
+    if (group != nullptr && group->dismissals != nullptr &&
+        reset_of(&group->dismissals->topics, old->topic) != 0) {
         return ESK_OK;
     }
     const int64_t now_ms = esk_coordinator_term_time_ms(

@@ -11,14 +11,18 @@
 void eski_classic_dismiss(struct eski_consumer_group *group);
 /* Starts the removal of a server-assigned group's members, who cannot commit from now on. */
 void eski_members_dismiss(struct eski_consumer_group *group);
+/* Notes that the topic is being reset. Call it after each eski_members_dismiss, and also for a
+ * group that has no members, because an earlier reset may have removed them. `group` may be
+ * nullptr. */
+void eski_dismissal_note_reset(struct eski_consumer_group *group, uint64_t topic);
 /* Returns whether a removal of either kind may not be durable yet. */
 bool eski_dismissal_is_pending(const struct eski_consumer_group *group);
 
-/* Notes that an HTTP or ES01 client has called with this id, and so learns of its removal. */
-void eski_dismissal_note_call(struct eski_consumer_group *group, uint64_t member_id);
+/* Notes that an HTTP or ES01 client learns of its removal, leaves or joins again. */
+void eski_dismissal_note_call(struct eski_consumer_group *group, const struct eski_member_job *job);
 /* Returns ESK_ERR_NOT_HELD if a commit over HTTP or ES01 may be for records that a dismissed member
- * has read. `group` may be nullptr, and `member_id` empty. */
-enum esk_err eski_dismissal_check_commit(const struct eski_consumer_group *group,
+ * has read before the topic's reset. `group` may be nullptr, and `member_id` empty. */
+enum esk_err eski_dismissal_check_commit(const struct eski_consumer_group *group, uint64_t topic,
                                          struct esk_slice member_id, struct esk_error *error);
 void eski_dismissals_destroy(struct eski_dismissals *dismissals);
 

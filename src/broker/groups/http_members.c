@@ -220,7 +220,7 @@ static bool needs_round(struct eski_consumer_group *group, const struct eski_mem
 void eski_member_job_start(struct eski_member_job *job) {
     struct esk_broker_shard *shard = job->op->coordinator;
     struct eski_consumer_group *group = eski_consumer_group_find(shard, job->group);
-    eski_dismissal_note_call(group, job->member_id);
+    eski_dismissal_note_call(group, job);
     if (job->action != ESKI_HEARTBEAT && job->action != ESKI_ASSIGNMENT) {
         eski_consumer_group_enqueue(
             eski_consumer_group_obtain(shard, job->group, job->op->partition), job);

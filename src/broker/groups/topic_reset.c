@@ -119,6 +119,7 @@ static void dismiss_latecomers(void *context, const struct esk_consumer_group_st
     if (state->membership.member_count > 0 && esk_consumer_group_reads(state, job->reset->topic) &&
         subscribes(job, group_of(job, state))) {
         eski_members_dismiss(group_of(job, state));
+        eski_dismissal_note_reset(group_of(job, state), job->reset->topic);
     }
 }
 
@@ -218,6 +219,7 @@ static void reset_group(void *context, const struct esk_consumer_group_state *st
     } else if (is_running) {
         eski_members_dismiss(group);
     }
+    eski_dismissal_note_reset(group, job->reset->topic);
     if (is_running) {
         commit_starts(job, esk_consumer_group_name(state));
     } else if (has_commits && state->is_queue) {
