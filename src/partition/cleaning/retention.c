@@ -19,6 +19,7 @@
 #include "base/hash.h"
 #include "base/min_max.h"
 #include "base/mutation.h"
+#include "base/time_units.h"
 #include "partition/cleaning/leftovers_private.h"
 #include "partition/cleaning/tier_retention_private.h"
 #include "partition/log/gaps.h"
@@ -29,7 +30,7 @@
 
 /* The longest that a pass waits for checkpoints: 10 s. */
 #define TIMEOUT_NS UINT64_C(10000000000)
-/* How long a segment of expired records stays active unless segment_ms is set. */
+/* How long a segment of expired records stays active unless segment_ms differs from its default. */
 #define EXPIRED_OPEN_MS_MAX INT64_C(3600000)
 #define TIMELINES_PER_PASS 200
 #define EXPIRED_KEYS_PER_PASS 200000 /* In one partition. They take a few milliseconds. */
@@ -342,9 +343,14 @@ static bool has_segment_ms(const struct esk_topic_config *settings) {
     return (settings->given & ESK_SETTING_BIT(ESK_SETTING_SEGMENT_MS)) != 0;
 }
 
+/* A client that writes back the settings that it has read sets segment_ms to a default: the usual
+ * one, or a tiered topic's day. That is no choice to keep expired records. */
 static int64_t expired_open_ms(const struct esk_topic_config *settings) {
-    return has_segment_ms(settings) ? settings->segment_ms
-                                    : ESK_MIN(settings->segment_ms, EXPIRED_OPEN_MS_MAX);
+    const bool is_default =
+        !has_segment_ms(settings) ||
+        settings->segment_ms == esk_topic_settings[ESK_SETTING_SEGMENT_MS].preset.number ||
+        (settings->tiered && settings->segment_ms == ESK_MS_PER_DAY);
+    return is_default ? ESK_MIN(settings->segment_ms, EXPIRED_OPEN_MS_MAX) : settings->segment_ms;
 }
 
 bool eski_open_segment_is_due(const struct esk_partition *partition) {
@@ -364,9 +370,9 @@ bool eski_open_segment_is_due(const struct esk_partition *partition) {
     bool uploads = tier != nullptr && settings->tiered && !ESK_MUTATED(TIER_NEVER_SEALED);
     int64_t usual_ms = uploads ? (int64_t)tier->options.seal_ms
                                : esk_topic_settings[ESK_SETTING_SEGMENT_MS].preset.number;
+    int64_t open_ms_max = has_segment_ms(settings) ? settings->segment_ms : usual_ms;
     return is_overdue || (has_expired && settings->seal_expired) ||
-           open_ms >
-               (has_segment_ms(settings) || has_expired ? expired_open_ms(settings) : usual_ms);
+           open_ms > (has_expired ? expired_open_ms(settings) : open_ms_max);
 }
 
 /* Returns whether this node applies retention to the partition. */

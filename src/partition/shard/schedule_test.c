@@ -81,6 +81,29 @@ static void segment_ms_seals_when_set_and_else_a_week_does(void **state) {
     assert_int_equal(removed_after(world, 1), 2);
 }
 
+static void a_default_that_is_written_back_keeps_nothing_longer(void **state) {
+    struct world *world = *state;
+    struct esk_topic_config config;
+    esk_topic_config_init(&config);
+    config.retention_ms = ESK_MS_PER_MINUTE;
+    config.given =
+        ESK_SETTING_BIT(ESK_SETTING_RETENTION_MS) | ESK_SETTING_BIT(ESK_SETTING_SEGMENT_MS);
+    const int64_t defaults_ms[] = {7 * ESK_MS_PER_DAY, ESK_MS_PER_DAY};
+    for (size_t i = 0; i < 2; i++) {
+        config.segment_ms = defaults_ms[i];
+        config.tiered = i == 1;
+        esk_partition_configure(world->partitions[0], &config);
+        write_keys(world, "a");
+        assert_int_equal(removed_after(world, 59), 0);
+        assert_int_equal(removed_after(world, 1), 1);
+    }
+    config.tiered = false;
+    esk_partition_configure(world->partitions[0], &config);
+    write_keys(world, "a");
+    assert_int_equal(removed_after(world, 23 * 60), 0);
+    assert_int_equal(removed_after(world, 60), 1);
+}
+
 static void the_least_lag_keeps_young_records(void **state) {
     struct world *world = *state;
     struct esk_topic_config config = compacted(true);
@@ -148,6 +171,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_replayed_record_is_not_as_old_as_its_timestamp, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(segment_ms_seals_when_set_and_else_a_week_does, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_default_that_is_written_back_keeps_nothing_longer, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(the_least_lag_keeps_young_records, setup, teardown),
         cmocka_unit_test_setup_teardown(the_dirty_ratio_says_when_a_pass_is_worth_it, setup,
