@@ -35,6 +35,35 @@ def test_ordinary_csv_needs_no_option(broker: Broker) -> None:
         assert load(broker, text, "--csv").stdout == "3 records written\n", text
 
 
+@pytest.mark.parametrize("text", [
+    "setting,value\nhost,localhost\nport,80\nretries,3\n", "login,admin\nroot,admin\nbob,user\n",
+    "Setting,Value\nhost,localhost\nport,80\nretries,3\n", "Name,Admin\nAnn,Admin\nBob,no\n",
+    "user,score\nann,pending\nbob,3\ncid,4\n", "name,size\nshirt,m\nshoe,42\n"])
+def test_a_header_of_words_needs_no_option(broker: Broker, text: str) -> None:
+    assert load(broker, text, "--csv").returncode == 0
+    names, *rows = (line.split(",") for line in text.splitlines())
+    assert [json.loads(value) for value in broker.client().values("t")] == [
+        dict(zip(names, row, strict=True)) for row in rows]
+
+
+@pytest.mark.parametrize("text", [
+    "depth,temp\nm,degC\n1,2\n", "station,depth\n,m\nA,1\n", "name,weight\ntext,kg\na,1\nb,2\n",
+    "name,speed\ntext,km/h\na,1\nb,2\n", "Stock,North\narticle,left\ntea,3\nrum,4\n",
+    "login,ann\nlogout,bob\nlogin,cy\n", "ann,paid\nbob,paid\n"])
+def test_units_titles_and_data_stay_in_doubt(broker: Broker, text: str) -> None:
+    refused = load(broker, text, "--csv")
+    assert refused.returncode == 1 and "--header-line" in refused.stderr
+    assert broker.client().values("t") == []
+
+
+def test_an_unlabelled_sum_of_two_rows_is_no_record(broker: Broker) -> None:
+    result = load(broker, "region,sales\nnorth,10\nsouth,20\n,30\n", "--csv")
+    assert result.returncode == 1 and "the sums of the rows above" in result.stderr
+    assert len(broker.client().values("t")) == 2
+    for text in "region,sales\nnorth,10\n,10\n", "region,sales\nnorth,10\nsouth,20\n,31\n":
+        assert load(broker, text, "--csv").returncode == 0
+
+
 def test_rows_of_sums_are_no_records(broker: Broker) -> None:
     result = load(broker, "item;cost\ntea;1.000,5\nrum;2\nSubtotal;1.002,50\ngin;4\nSubtotal;4\n"
                           ";1006,5\n", "--csv")

@@ -24,6 +24,18 @@ static const char *const usual_names[] = {
     "date",   "time",        "timestamp",  "amount",    "price",      "quantity",  "status",
     "type",   "description", "column",     "field",     "key",        "value",     nullptr};
 
+/* These name columns too, but are values often enough that the user is still shown the header. */
+static const char *const likely_names[] = {
+    "login",     "username", "user name", "user_id", "account", "setting",  "option",
+    "parameter", "hostname", "sku",       "role",    "region",  "category", nullptr};
+static const char *const units[] = {
+    "s",   "ms",  "us",   "ns",  "sec",     "min",   "h",      "d",       "days",   "years",
+    "m",   "mm",  "cm",   "km",  "ft",      "in",    "mi",     "g",       "mg",     "kg",
+    "t",   "lb",  "l",    "ml",  "c",       "f",     "k",      "deg",     "degc",   "degf",
+    "pa",  "hpa", "kpa",  "bar", "v",       "a",     "w",      "kw",      "kwh",    "hz",
+    "rpm", "ppm", "mph",  "kb",  "mb",      "gb",    "bytes",  "pcs",     "eur",    "usd",
+    "gbp", "$",   "unit", "int", "integer", "float", "double", "decimal", "number", nullptr};
+
 static bool is_one_of(struct esk_slice cell, const char *const *words) {
     for (; *words != nullptr; words++) {
         if (cell.size == strlen(*words) &&
@@ -34,12 +46,41 @@ static bool is_one_of(struct esk_slice cell, const char *const *words) {
     return false;
 }
 
-static size_t count_usual_names(const struct esk_csv_row *row) {
+static size_t count_among(const struct esk_csv_row *row, const char *const *words) {
     size_t count = 0;
     for (size_t i = 0; i < row->count; i++) {
-        count += is_one_of(row->cells[i], usual_names);
+        count += is_one_of(row->cells[i], words);
     }
     return count;
+}
+
+static size_t count_usual_names(const struct esk_csv_row *row) {
+    return count_among(row, usual_names);
+}
+
+static bool has_known_name(const struct esk_csv_row *row) {
+    return count_usual_names(row) + count_among(row, likely_names) > 0;
+}
+
+/* A title has a capital, a space or another script, and no name of a column. */
+static bool may_be_title(const struct esk_csv_row *row) {
+    bool is_prose = false;
+    for (size_t i = 0; i < row->count; i++) {
+        for (size_t at = 0; at < row->cells[i].size; at++) {
+            const uint8_t byte = row->cells[i].data[at];
+            is_prose |= isupper(byte) || byte == ' ' || byte >= 0x80;
+        }
+    }
+    return is_prose && !has_known_name(row);
+}
+
+/* Most units that are not listed have a sign, as in km/h, [N] or a degree. */
+static bool is_unit(struct esk_slice cell) {
+    bool has_sign = false;
+    for (size_t i = 0; i < cell.size; i++) {
+        has_sign |= strchr("/%[(^\xc2", cell.data[i]) != nullptr;
+    }
+    return has_sign || is_one_of(cell, units);
 }
 
 /* Returns whether two cells differ only in their numbers, as ORD-998 and ORD-1002 do. */
@@ -60,13 +101,16 @@ static bool are_alike(struct esk_slice one, struct esk_slice other) {
     return a == one.size && b == other.size;
 }
 
-/* A row that is wholly like the header is a repeated header, or has a number. */
+/* A row that is wholly like the header is a repeated header, or has a number. Next to a known name,
+ * a word may both name a column and be one of its values. */
 static bool resembles(const struct esk_csv_row *header, const struct esk_csv_row *row) {
+    const bool is_named = has_known_name(header);
     bool has_alike = false, is_repeated = true;
     for (size_t i = 0; i < row->count; i++) {
         const struct esk_slice name = header->cells[i];
         has_alike |= !esk_text_is_blank(name) && !is_one_of(name, usual_names) &&
-                     are_alike(name, row->cells[i]);
+                     are_alike(name, row->cells[i]) &&
+                     !(is_named && esk_slice_equal(name, row->cells[i]));
         is_repeated &= esk_slice_equal(name, esk_text_without_bom(row->cells[i]));
     }
     return has_alike && !is_repeated;
@@ -83,43 +127,56 @@ static bool scan_row(struct eski_csv_scanner *scanner, struct esk_slice text, bo
     return false;
 }
 
-/* Sets *has_labels if the scanner's row has only words, and one of them stands above a column of
- * numbers. Returns ESK_ERR_AGAIN if it needs more text. */
+/* Sets *has_labels if the scanner's row has only words, and may be a row of units or the header
+ * below a title. It may if all its words stand above numbers. If it is followed by two rows, one
+ * such word suffices that is a unit or stands below a possible title. Returns ESK_ERR_AGAIN if it
+ * needs more text. */
 static enum esk_err find_labels(struct eski_csv_scanner *scanner, struct esk_slice text,
-                                bool is_whole, bool *has_labels) {
+                                bool is_whole, bool follows_title, bool *has_labels) {
     const struct esk_csv_row *row = &scanner->row;
     const size_t width = row->count;
-    bool *is_label = esk_alloc_zeroed(width, sizeof *is_label);
-    bool has_data = false, has_label = false, has_row = true;
+    struct {
+        bool is_label, is_unit;
+    } *cells = esk_alloc_zeroed(width, sizeof *cells);
+    size_t word_count = 0;
+    bool has_data = false, has_unit = false, has_row = true;
     for (size_t i = 0; i < width; i++) {
-        is_label[i] =
+        cells[i].is_label =
             !esk_text_is_blank(row->cells[i]) && !is_one_of(row->cells[i], missing_values);
-        has_label |= is_label[i];
+        cells[i].is_unit = is_unit(row->cells[i]);
+        word_count += cells[i].is_label;
         has_data |= eski_csv_looks_like_data(row->cells[i]);
     }
-    has_label &= !has_data;
+    size_t label_count = has_data ? 0 : word_count;
     unsigned count = 0;
-    for (; has_label && count < LATER_ROWS_MAX; count++) {
+    for (; label_count > 0 && count < LATER_ROWS_MAX; count++) {
         has_row = scan_row(scanner, text, is_whole, 0);
         if (!has_row) {
             break;
         }
-        has_label = false;
+        label_count = 0;
+        has_unit = false;
         for (size_t i = 0; i < width; i++) {
-            is_label[i] &= i < row->count && eski_csv_looks_like_data(row->cells[i]);
-            has_label |= is_label[i];
+            cells[i].is_label &= i < row->count && eski_csv_looks_like_data(row->cells[i]);
+            label_count += cells[i].is_label;
+            has_unit |= cells[i].is_label && cells[i].is_unit;
         }
     }
-    free(is_label);
-    *has_labels = has_label && count >= LATER_ROWS_MIN;
+    free(cells);
+    const bool has_only_labels = label_count == word_count;
+    *has_labels = count >= LATER_ROWS_MIN
+                      ? label_count > 0 && (has_only_labels || has_unit || follows_title)
+                      : count > 0 && has_only_labels && (has_unit || label_count > 1);
     return has_row || is_whole ? ESK_OK : ESK_ERR_AGAIN;
 }
 
-/* Returns whether a cell of the header recurs in its column, among the rows that have arrived. */
+/* Returns whether a cell of the header recurs in its column, among the rows that have arrived. If
+ * the header has likely names, only those count. */
 static bool recurs(const struct esk_csv_row *header, struct esk_slice text, bool is_whole,
                    char delimiter) {
     struct eski_csv_scanner scanner = {.delimiter = delimiter, .skips_space = true, .line = 1};
     const struct esk_csv_row *row = &scanner.row;
+    const bool is_named = has_known_name(header);
     bool has_recurred = false;
     for (unsigned count = 0; !has_recurred && count < SEARCHED_ROWS_MAX &&
                              scan_row(&scanner, text, is_whole, header->last_line + 1);
@@ -130,7 +187,8 @@ static bool recurs(const struct esk_csv_row *header, struct esk_slice text, bool
             const struct esk_slice name = header->cells[i];
             const bool is_same = esk_slice_equal(name, esk_text_without_bom(row->cells[i]));
             same_count += is_same;
-            has_name |= is_same && !esk_text_is_blank(name);
+            has_name |=
+                is_same && (is_named ? is_one_of(name, likely_names) : !esk_text_is_blank(name));
         }
         has_recurred = has_name && same_count < header->count;
     }
@@ -161,7 +219,8 @@ static enum esk_err compare(const struct esk_csv_row *header, struct eski_csv_sc
                         header->line, header->line);
     }
     bool has_labels = count_usual_names(row) >= 2 && count_usual_names(header) == 0;
-    const enum esk_err err = has_labels ? ESK_OK : find_labels(below, text, is_whole, &has_labels);
+    const enum esk_err err =
+        has_labels ? ESK_OK : find_labels(below, text, is_whole, may_be_title(header), &has_labels);
     if (err != ESK_OK || !has_labels) {
         return err;
     }

@@ -65,7 +65,7 @@ static bool has_sums(const struct eski_csv_sums *sums, const struct esk_csv_row 
         first++;
     }
     const bool has_label = is_label(row->cells[first]);
-    if (!has_label && (first == 0 || sums->row_count < 3)) {
+    if (!has_label && (first == 0 || sums->row_count < 2)) {
         return false;
     }
     const double tolerance = has_label ? LABELLED_TOLERANCE : UNLABELLED_TOLERANCE;
