@@ -134,6 +134,35 @@ def test_a_reader_that_owns_the_name_does_not_get_an_admins_queue(admin: Admin) 
     assert REMEDY in (over_http(admin, reader) or "")
 
 
+def test_an_admin_adds_no_topic_to_the_queue_of_its_reader(admin: Admin) -> None:
+    admin.http.create_topic("mine")
+    owner = admin.add_user("x", acls=[{"action": "write", "topic_prefix": "mine"},
+                                      {"action": "read", "topic_prefix": "jobs"}])
+    worker = admin.add_user("w")
+    assert owner.http.post("/groups/q/take", {"topic": "mine"}).status == 200
+    for topic in "jobs", "new":
+        refused = esk(admin, f"queue create q {topic} --worker w", check=False)
+        assert refused.returncode == 1 and f"the key x ({owner.key_id})" in refused.stderr
+    assert admin.http.get("/topics/new").status == 404
+    assert worker.http.post("/groups/q/take", {"topic": "jobs"}).status == 403
+    assert esk(admin, "queue create q mine").stderr == ""
+    assert over_http(admin, owner) is None
+    assert f"the key x ({owner.key_id})" in esk(admin, "queue create q jobs --worker w").stderr
+
+
+def test_a_workers_heartbeat_creates_no_queue_for_a_reader(admin: Admin) -> None:
+    reader, worker = admin.add_user("reader", "read:jobs"), admin.add_user("worker", "read:jobs")
+    position = {"topic": "jobs", "partition": 0, "offset": 0}
+    assert reader.http.post("/groups/q/commit", position).status == 200
+    assert reader.http.delete("/groups/q/offsets/jobs").status == 200
+    admin.allow("worker", "Read", "group", "q")
+    for user in worker, admin:
+        assert "esk group delete" in (by_heartbeat(admin, user) or "")
+    assert "needs write" in (over_http(admin, reader) or "")
+    esk(admin, "group delete q")
+    assert by_heartbeat(admin, worker) is None
+
+
 def test_a_consumer_group_leaves_no_settings_for_a_later_queue(admin: Admin) -> None:
     reader = admin.add_user("reader", "read:jobs")
     position = {"topic": "jobs", "partition": 0, "offset": 0}

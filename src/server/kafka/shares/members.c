@@ -26,6 +26,7 @@ struct heartbeat_call {
     struct esk_kafka_call *call;
     struct esk_queue_call creation;
     struct esk_queue_heartbeat heartbeat;
+    bool is_claimed; /* A new queue would belong to a key that may not write to its topics. */
 };
 
 static void refuse_heartbeat(struct esk_kafka_call *call, int16_t code,
@@ -73,7 +74,9 @@ static void on_heartbeat_done(struct esk_group_request *group_request, enum esk_
 static void on_created(struct esk_rpc *rpc, enum esk_err err) {
     struct heartbeat_call *heartbeat_call = ESK_CONTAINER(rpc, struct heartbeat_call, creation.rpc);
     if (err == ESK_ERR_NOT_FOUND && heartbeat_call->creation.action == ESK_QUEUE_DESCRIBE) {
-        err = esk_queue_refuse_creation(heartbeat_call->creation.request.group, &rpc->error);
+        const struct esk_slice group = heartbeat_call->creation.request.group;
+        err = heartbeat_call->is_claimed ? esk_queue_refuse_claimed_name(group, &rpc->error)
+                                         : esk_queue_refuse_creation(group, &rpc->error);
     }
     if (err != ESK_OK) {
         refuse_heartbeat(heartbeat_call->call,
@@ -142,6 +145,17 @@ static bool may_create(const struct esk_kafka_call *call, const struct esk_group
     return writes_all || group->admin || esk_queue_is_open(call->broker, group->group);
 }
 
+static bool is_claimed(const struct esk_kafka_call *call, const struct esk_group_request *group) {
+    const struct esk_kafka_share_group_heartbeat_request *request = call->request;
+    for (int32_t t = 0; t < request->subscribed_topic_names.count; t++) {
+        if (esk_queue_is_claimed_by_reader(call->broker, group,
+                                           request->subscribed_topic_names.items[t])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void esk_kafka_share_group_heartbeat(struct esk_kafka_call *call) {
     const struct esk_kafka_share_group_heartbeat_request *request = call->request;
     struct esk_error error;
@@ -175,10 +189,12 @@ void esk_kafka_share_group_heartbeat(struct esk_kafka_call *call) {
         esk_broker_queue_heartbeat(call->broker, &heartbeat_call->heartbeat);
         return;
     }
-    heartbeat_call->creation = (struct esk_queue_call){
-        .rpc = {.arena = &call->arena, .done = on_created},
-        .request = group,
-        .action = may_create(call, &group) ? ESK_QUEUE_CREATE : ESK_QUEUE_DESCRIBE};
+    heartbeat_call->is_claimed = is_claimed(call, &group);
+    const bool creates = !heartbeat_call->is_claimed && may_create(call, &group);
+    heartbeat_call->creation =
+        (struct esk_queue_call){.rpc = {.arena = &call->arena, .done = on_created},
+                                .request = group,
+                                .action = creates ? ESK_QUEUE_CREATE : ESK_QUEUE_DESCRIBE};
     esk_broker_queue_call(call->broker, &heartbeat_call->creation);
 }
 

@@ -3,6 +3,7 @@
  *
  *   check the caller's rights, and that the topic is not compacted
  *   create the share group, which fails for a consumer group or for another key's group
+ *   if a mere reader of the topic owns the group: fail, unless the group reads the topic already
  *   create the topic and then the dead-letter topic, unless they exist
  *   give the group those of the safe settings that it lacks
  *   take no jobs, which starts the group in each partition that it has not read yet
@@ -10,6 +11,7 @@
  * No step changes what exists, so a request that has failed halfway can be repeated. */
 #include "server/http/calls/groups/queue_private.h"
 
+#include "broker/access/keys.h"
 #include "broker/core/memory.h"
 #include "broker/groups/queue_rights.h"
 #include "broker/queues/take.h"
@@ -37,6 +39,7 @@ struct create_call {
     struct esk_slice topic, letter_topic;
     uint32_t partition_count;
     struct esk_queue_call queue_call;
+    struct esk_queue_item first_partition;
     struct esk_topic_operation operation;
     struct esk_topic_config_change change;
     struct esk_consumer_group_configuration configuration;
@@ -228,10 +231,54 @@ static void on_topic(struct esk_topic_operation *operation, enum esk_err err) {
     create_topic(call, call->letter_topic, 1, on_letter_topic);
 }
 
+/* Returns the words for the key that owns the group, which the caller frees. */
+static char *describe_owner(struct esk_request *request) {
+    const uint64_t owner = esk_broker_group_owner(request->broker, request->parameters[0]);
+    struct esk_key_list list;
+    char *words = nullptr;
+    esk_broker_key_list(request->broker, &list);
+    for (size_t i = 0; i < list.count && words == nullptr; i++) {
+        const struct esk_key_description *key = &list.keys[i]->about;
+        if (key->owner == owner) {
+            char id[ESK_KEY_ID_BYTES];
+            esk_key_id_format(key->id, id);
+            words = esk_text_format("the key %.*s (%s)", (int)key->name.size,
+                                    (const char *)key->name.data, id);
+        }
+    }
+    esk_key_list_fini(&list);
+    return words != nullptr ? words : esk_text_format("%s", "a removed key");
+}
+
+/* A key that may not write to the topic owns the queue. It keeps the jobs that it has, but gets
+ * those of no further topic. */
+static enum esk_err check_owner(struct create_call *call, struct esk_error *error) {
+    const struct esk_queue_item *item = &call->first_partition;
+    char *owner = describe_owner(call->request);
+    enum esk_err err = ESK_OK;
+    if (call->queue_call.item_count > 0 && item->err == ESK_OK &&
+        item->start_offset != ESK_QUEUE_NO_OFFSET) {
+        esk_request_warn(call->request,
+                         "the queue belongs to %s, which can finish its jobs although it may not "
+                         "write to the topic",
+                         owner);
+    } else {
+        err =
+            esk_fail(error, ESK_ERR_FORBIDDEN,
+                     "the queue belongs to %s, which may not write to the topic, and could finish "
+                     "its jobs; choose another name, or free it with `esk group delete`",
+                     owner);
+    }
+    free(owner);
+    return err;
+}
+
 static void on_group(struct esk_rpc *rpc, enum esk_err err) {
     struct create_call *call = ESK_CONTAINER(rpc, struct create_call, queue_call.rpc);
     if (err == ESK_ERR_NOT_FOUND && call->queue_call.action == ESK_QUEUE_DESCRIBE) {
         err = esk_queue_refuse_claimed_name(call->queue_call.request.group, &rpc->error);
+    } else if (err == ESK_OK && call->queue_call.action == ESK_QUEUE_DESCRIBE) {
+        err = check_owner(call, &rpc->error);
     }
     if (err != ESK_OK) {
         esk_respond_error(call->request, err, &rpc->error);
@@ -294,8 +341,8 @@ void eski_queue_create_run(struct esk_request *request) {
         return;
     }
     struct esk_topic_view jobs;
-    if (esk_broker_topic_find(request->broker, call->topic, &jobs) &&
-        (jobs.config.cleanup_policy & ESK_CLEANUP_COMPACT)) {
+    const bool has_topic = esk_broker_topic_find(request->broker, call->topic, &jobs);
+    if (has_topic && (jobs.config.cleanup_policy & ESK_CLEANUP_COMPACT)) {
         esk_respond_error_text(request, ESK_ERR_CONFLICT,
                                "topic '%.*s' is compacted, so a newer record would delete a "
                                "waiting job of its key; set its cleanup_policy to delete, or "
@@ -307,6 +354,9 @@ void eski_queue_create_run(struct esk_request *request) {
         .rpc.done = on_group, .request = group_request_of(request), .action = ESK_QUEUE_CREATE};
     if (esk_queue_is_claimed_by_reader(request->broker, &call->queue_call.request, call->topic)) {
         call->queue_call.action = ESK_QUEUE_DESCRIBE; /* It keeps a queue that exists. */
+        call->first_partition.topic = has_topic ? esk_partition_group(&jobs.groups, 0) : 0;
+        call->queue_call.items = &call->first_partition;
+        call->queue_call.item_count = has_topic;
     }
     esk_broker_queue_call(request->broker, &call->queue_call);
 }
