@@ -37,6 +37,37 @@ def test_only_a_typed_yes_deletes(broker: Broker, esk: str, line: str) -> None:
     assert code == 0 and not is_unharmed(broker), screen
 
 
+def test_cancelling_a_job_asks(broker: Broker, esk: str) -> None:
+    broker.esk("queue", "create", "q", "t")
+    broker.client().produce("t", "second")
+    before = broker.client().get("/groups/q/jobs/t/0/0").json
+    code, screen = run_at_terminal(f"{esk} queue cancel q t 0 0", b"n\n")
+    assert code == 1 and "Cancel the job at offset 0 of t/0 in the queue q? [y/N]" in screen
+    assert broker.client().get("/groups/q/jobs/t/0/0").json == before
+    for words, typed in ("0", b"y\n"), ("1 --yes", b""):
+        code, screen = run_at_terminal(f"{esk} queue cancel q t 0 {words}", typed)
+        assert code == 0 and "cancelled the job" in screen
+
+
+def test_only_a_shorter_or_reset_retention_asks(broker: Broker, esk: str) -> None:
+    def asks(words: str) -> bool:
+        before = broker.client().get("/topics/t/config").json
+        code, screen = run_at_terminal(f"{esk} topic config t {words}", b"n\n")
+        assert code == ("[y/N]" in screen), screen
+        assert code == 0 or broker.client().get("/topics/t/config").json == before
+        return code == 1
+
+    assert asks("retention_ms=2d") and asks("retention.bytes=1GiB --json")
+    assert not asks("retention_ms=2d retention_bytes=1GiB --yes")
+    assert asks("segment_ms=1h retention_ms=1d") and asks("retention_bytes=1MiB")
+    for words in ("", "segment_ms=1h", "retention_ms=2d", "retention_ms=3d",
+                  "--reset segment_ms", "retention_ms=unlimited"):
+        assert not asks(words), words
+    assert asks("--reset retention_ms") and asks("--reset segment_ms retention_ms=1d")
+    assert run_at_terminal(f"{esk} topic config t retention_ms=1s", b"y\n")[0] == 0
+    assert broker.client().get("/topics/t/config").json["retention_ms"] == 1000
+
+
 def test_commands_that_remove_names_ask(esk: str) -> None:
     for command, question in {"topic delete a b": "Delete the topics a, b with all records?",
                               "key revoke k_1": "Revoke the key?",

@@ -2,6 +2,7 @@
 /* Implements `esk queue job` and `esk queue cancel`. */
 #include "esk/commands/commands.h"
 #include "esk/output/listing.h"
+#include "esk/output/terminal.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -34,9 +35,19 @@ int esk_queue_job(struct esk_session *session) {
     return code ? code : esk_listing_fields(session, &root);
 }
 
+static int confirm_cancellation(const struct esk_session *session) {
+    const char **arguments = session->arguments->arguments;
+    char *question = esk_text_format("Cancel the job at offset %s of %s/%s in the queue %s?",
+                                     arguments[3], arguments[1], arguments[2], arguments[0]);
+    const int code = esk_confirm(session, question);
+    free(question);
+    return code;
+}
+
 int esk_queue_cancel(struct esk_session *session) {
     char *path = nullptr;
     int code = find_path(session, &path);
+    code = code ? code : confirm_cancellation(session);
     code = code
                ? code
                : esk_listing_do(session, "DELETE", path, esk_slice(nullptr, 0),

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements `esk topic create`, `list`, `describe`, `config`, `add-partitions` and `delete`. */
+#include "base/min_max.h"
 #include "esk/commands/client.h"
 #include "esk/commands/commands.h"
 #include "esk/commands/topic_settings.h"
@@ -9,6 +10,7 @@
 #include "wire/json/source.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -276,6 +278,77 @@ static int reset_settings(struct esk_session *session, const char *config_path) 
     return code;
 }
 
+static const enum esk_setting_id retentions[] = {ESK_SETTING_RETENTION_MS,
+                                                 ESK_SETTING_RETENTION_BYTES};
+
+static bool is_reset(const struct esk_session *session, enum esk_setting_id wanted) {
+    const struct esk_tool_value *names = esk_arguments_value(session->arguments, "reset");
+    enum esk_setting_id id;
+    for (uint32_t i = 0; i < names->count; i++) {
+        if (esk_topic_settings_find(esk_slice_text(names->texts[i]), &id) && id == wanted) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns UINT64_MAX if the setting is unlimited or missing. */
+static uint64_t limit_of(const struct esk_json_value *config, enum esk_setting_id id) {
+    const char *name = esk_topic_settings[id].name;
+    struct esk_json_value value;
+    return esk_json_find(config, name, &value) && value.type != ESK_JSON_NULL
+               ? esk_json_field_number(config, name)
+               : UINT64_MAX;
+}
+
+/* Returns the lowest limit that the arguments give to a setting of the retention, or UINT64_MAX. */
+static uint64_t new_limit_of(const struct esk_arguments *arguments, enum esk_setting_id id) {
+    const enum esk_tool_type type =
+        id == ESK_SETTING_RETENTION_MS ? ESK_TOOL_DURATION : ESK_TOOL_SIZE;
+    uint64_t limit = UINT64_MAX;
+    for (uint32_t i = 1; i < arguments->count; i++) {
+        const char *setting = arguments->arguments[i], *text = strchr(setting, '=') + 1;
+        enum esk_setting_id named;
+        uint64_t number;
+        if (esk_topic_settings_find(esk_slice(setting, (size_t)(text - 1 - setting)), &named) &&
+            named == id &&
+            (esk_number_read(text, type, &number) ||
+             esk_number_read(text, ESK_TOOL_INTEGER, &number))) {
+            limit = ESK_MIN(limit, number);
+        }
+    }
+    return limit;
+}
+
+/* Asks before a change that shortens the retention. A reset always asks, because the user may not
+ * be allowed to read the default that then applies. The arguments must be valid settings. */
+static int confirm_retention(struct esk_session *session, const char *config_path) {
+    if (esk_arguments_number(session->arguments, "yes") || !esk_terminal_exists()) {
+        return ESK_EXIT_DONE;
+    }
+    bool is_shorter = false, has_reset = false;
+    for (size_t i = 0; i < countof(retentions); i++) {
+        const uint64_t limit = new_limit_of(session->arguments, retentions[i]);
+        has_reset |= is_reset(session, retentions[i]);
+        if (limit != UINT64_MAX) {
+            struct esk_json_value config;
+            const int code = esk_session_get(session, config_path, &config);
+            if (code != ESK_EXIT_DONE) {
+                return code;
+            }
+            is_shorter |= limit < limit_of(&config, retentions[i]);
+        }
+    }
+    if (!is_shorter && !has_reset) {
+        return ESK_EXIT_DONE;
+    }
+    char *question = esk_text_format("%s the retention of the topic %s, which may delete records?",
+                                     is_shorter ? "Shorten" : "Reset", first_argument(session));
+    const int code = esk_confirm(session, question);
+    free(question);
+    return code;
+}
+
 int esk_topic_config_command(struct esk_session *session) {
     const struct esk_arguments *arguments = session->arguments;
     struct esk_error error;
@@ -290,7 +363,8 @@ int esk_topic_config_command(struct esk_session *session) {
     char *path = esk_path("/topics/", arguments->arguments[0], "/config");
     struct esk_json_value root;
     char *put_path = esk_text_format("%s%s", path, force_query(session));
-    int code = reset_settings(session, path);
+    int code = confirm_retention(session, path);
+    code = code ? code : reset_settings(session, path);
     if (code == ESK_EXIT_DONE) {
         code = arguments->count > 1
                    ? esk_session_call(session, "PUT", put_path, esk_buffer_slice(&body), &root)
