@@ -76,8 +76,12 @@ def library() -> str:
     descriptor, path = tempfile.mkstemp(prefix="esker-clock-", suffix=".so")
     os.close(descriptor)
     atexit.register(os.remove, path)
-    compiler = "aarch64-linux-gnu-gcc" if is_emulated() else "cc"
-    subprocess.run([compiler, "-w", "-shared", "-fPIC", "-o", path, "-xc", "-"], input=SOURCE,
+    compiler = ["cc"]
+    if is_emulated():
+        target = pathlib.Path(esker_binary()).parents[1] / "target.txt"
+        triplet, sysroot = target.read_text().splitlines()
+        compiler = ["clang-22", f"--target={triplet}", f"--sysroot={sysroot}", "-fuse-ld=lld"]
+    subprocess.run([*compiler, "-w", "-shared", "-fPIC", "-o", path, "-xc", "-"], input=SOURCE,
                    text=True, check=True)
     return path
 
