@@ -33,7 +33,7 @@ def stored_batches(path):
 
 
 def configure(site, log, **settings):
-    site.call("PUT", f"/topics/{log.topic}/config", settings)
+    site.call("PUT", f"/topics/{log.topic}/config?force=true", settings)
 
 
 def run_pass(run, kind):
