@@ -88,6 +88,7 @@ export function seekDialog(page, group, moved) {
         field('Partitions', input('partitions', { placeholder: 'all, or 0, 2' }))),
     ],
     label: 'Preview',
+    warnsItself: true, // A preview changes nothing.
     request: values => requestOf(questionOf(values)),
     done: preview,
   });
