@@ -70,9 +70,10 @@ def test_keys_show_their_kind_their_expiry_and_their_names_in_acls(make_broker, 
     tab.wait("rows('Keys').some(row => row[0] === 'carl' && row[1].startsWith('user'))")
     until(lambda: broker.client(key=brief.json["secret"]).get("/whoami").status == 401)
     tab.see("brief expired")
-    for label in "carl", "Replace…", "Create key":
+    for label in "brief", "Replace…":
         tab.click(label)
-    tab.see("The secret of carl")
+    tab.submit(lifetime="never")
+    tab.see("The secret of brief")
     tab.go("/acls")
     tab.wait("rows('ACLs').filter(row => row[0].includes('shop')).length === 2")
     tab.click("New ACL")
