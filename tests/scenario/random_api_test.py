@@ -27,7 +27,7 @@ class Walk:
     """One random walk; each method named do_… is an operation."""
 
     def __init__(self, broker, seed):
-        self.resets, self.resets_before_restart = set(), set()
+        self.resets = set()
         self.broker = broker
         self.client = broker.client()
         self.random = random.Random(seed)
@@ -226,8 +226,8 @@ class Walk:
         if topic is None or place >= len(topic.partitions):
             assert answer.status == 404, answer
         elif answer.status == 409:
-            # A new coordinator cannot know that the members have learnt of the reset.
-            assert (group, name) in self.resets_before_restart, answer
+            # The commit could come from a member that a reset has removed.
+            assert (group, name) in self.resets, answer
         else:
             assert answer.status == 200 and answer.json == {}, answer
             self.model.committed(group, name, place, offset)
@@ -353,7 +353,6 @@ class Walk:
         assert answer.status == 400 and answer.error, answer
 
     def do_restart(self):
-        self.resets_before_restart = set(self.resets)
         if self.random.random() < 0.5:
             self.broker.restart()
         else:

@@ -190,8 +190,8 @@ def test_owned_groups_are_created_altered_and_deleted_with_few_flushes(start):
     with few_flushes(broker, 50):
         succeed(kafka, *(bulk.commit(name, "t", 1) for name in NAMES))
     with few_flushes(broker):
-        succeed(kafka, bulk.alter_configs(NAMES, "share.delivery.count.limit", "3", GROUP))
-    assert configs(kafka, NAMES, "share.delivery.count.limit", GROUP) == {"3"}
+        succeed(kafka, bulk.alter_configs(NAMES, "consumer.session.timeout.ms", "50000", GROUP))
+    assert configs(kafka, NAMES, "consumer.session.timeout.ms", GROUP) == {"50000"}
     with few_flushes(broker):
         assert codes(kafka, bulk.delete_groups([*NAMES, NAMES[-1]])) == (
             [Errors.NONE] * 500 + [Errors.GROUP_ID_NOT_FOUND])
