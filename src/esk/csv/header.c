@@ -171,15 +171,16 @@ static enum esk_err find_labels(struct eski_csv_scanner *scanner, struct esk_sli
 }
 
 /* Returns whether a cell of the header recurs in its column, among the rows that have arrived. If
- * the header has likely names, only those count. */
+ * the header has likely names, only those count. Sets *is_open if further rows may change that. */
 static bool recurs(const struct esk_csv_row *header, struct esk_slice text, bool is_whole,
-                   char delimiter) {
+                   char delimiter, bool *is_open) {
     struct eski_csv_scanner scanner = {.delimiter = delimiter, .skips_space = true, .line = 1};
     const struct esk_csv_row *row = &scanner.row;
     const bool is_named = has_known_name(header);
     bool has_recurred = false;
-    for (unsigned count = 0; !has_recurred && count < SEARCHED_ROWS_MAX &&
-                             scan_row(&scanner, text, is_whole, header->last_line + 1);
+    unsigned count = 0;
+    for (; !has_recurred && count < SEARCHED_ROWS_MAX &&
+           scan_row(&scanner, text, is_whole, header->last_line + 1);
          count++) {
         size_t same_count = 0;
         bool has_name = false;
@@ -193,6 +194,7 @@ static bool recurs(const struct esk_csv_row *header, struct esk_slice text, bool
         has_recurred = has_name && same_count < header->count;
     }
     eski_csv_scanner_fini(&scanner);
+    *is_open = !has_recurred && !is_whole && count < SEARCHED_ROWS_MAX;
     return has_recurred;
 }
 
@@ -201,7 +203,8 @@ bool esk_csv_has_usual_names(const struct esk_csv_row *header) {
 }
 
 static enum esk_err compare(const struct esk_csv_row *header, struct eski_csv_scanner *below,
-                            struct esk_slice text, bool is_whole, struct esk_error *error) {
+                            struct esk_slice text, bool is_whole, bool is_piped,
+                            struct esk_error *error) {
     if (!scan_row(below, text, is_whole, header->last_line + 1)) {
         return is_whole ? ESK_OK : ESK_ERR_AGAIN;
     }
@@ -210,13 +213,17 @@ static enum esk_err compare(const struct esk_csv_row *header, struct eski_csv_sc
     if (row->count != header->count || below->fault != nullptr) {
         return ESK_OK;
     }
-    if (resembles(header, row) ||
-        (count_usual_names(header) == 0 && recurs(header, text, is_whole, below->delimiter))) {
+    bool is_open = false;
+    if (resembles(header, row) || (count_usual_names(header) == 0 &&
+                                   recurs(header, text, is_whole, below->delimiter, &is_open))) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "line %" PRIu64
                         ": it looks like data, as the next row does; add a header, or "
                         "confirm this one with --header-line %" PRIu64,
                         header->line, header->line);
+    }
+    if (is_open && !is_piped) { /* A pipe's next row may be hours away. */
+        return ESK_ERR_AGAIN;
     }
     bool has_labels = count_usual_names(row) >= 2 && count_usual_names(header) == 0;
     const enum esk_err err =
@@ -240,7 +247,8 @@ enum esk_err eski_csv_check_header(struct esk_slice text, bool is_whole,
     enum esk_err err = is_whole ? ESK_OK : ESK_ERR_AGAIN;
     if (scan_row(&header, text, is_whole, options->header_line)) {
         const bool may_be_own = eski_csv_is_typed(&header) && (has_bom || options->is_piped);
-        err = may_be_own ? ESK_OK : compare(&header.row, &below, text, is_whole, error);
+        err = may_be_own ? ESK_OK
+                         : compare(&header.row, &below, text, is_whole, options->is_piped, error);
     }
     eski_csv_scanner_fini(&header);
     eski_csv_scanner_fini(&below);
