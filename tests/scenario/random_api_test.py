@@ -253,6 +253,8 @@ class Walk:
         if name not in self.model.topics:
             assert answer.status == 404, answer
             return
+        # Members that an earlier reset has removed could undo this one too.
+        self.resets |= {(group, name) for group, _ in self.resets}
         for group, members in self.model.members.items():
             if any(name in topics for topics in members.values()):
                 self.resets.add((group, name))
