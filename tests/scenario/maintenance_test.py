@@ -42,7 +42,8 @@ def test_a_replacement_is_ready_only_with_its_records_and_then_stays_ready(make_
 def test_a_node_may_stop_when_the_others_are_in_sync(cluster):
     asked, client = cluster[1], cluster[1].client()
     client.create_topic("orders")
-    assert asked.esk("cluster", "may-stop", "--wait").stdout == "the node may stop\n"
+    # A question without the node would reserve its stop, and node 3 would wait a minute below.
+    assert asked.esk("cluster", "may-stop", "1", "--wait").stdout == "the node may stop\n"
     assert "answered 404" in asked.esk("cluster", "may-stop", "9", check=False).stderr
     client.create_topic("single", 3, replicas=1)
     client.create_topic("strict", min_insync_replicas=3)

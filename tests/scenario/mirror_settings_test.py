@@ -5,7 +5,7 @@ import signal
 from collections.abc import Callable
 
 from harness.access import Admin
-from harness.broker import Broker
+from harness.broker import Broker, pause
 from harness.mirrors import Mirror
 from harness.waiting import until
 
@@ -67,7 +67,7 @@ def test_a_source_that_hangs_does_not_prevent_a_fail_over(
     source.client().create_topic("orders")
     mirror = Mirror(target.client(), source.door("kafka"))
     mirror.await_copy("orders", [0])
-    source.process.send_signal(signal.SIGSTOP)
+    pause(source.process)
     try:
         assert mirror.act("failover").status == 200
     finally:
