@@ -117,6 +117,11 @@ bool esk_shown_text_is_in(struct esk_shown_text *shown, struct esk_slice bytes) 
            (may_mean_hex(shown, bytes) && holds(bytes, esk_buffer_slice(&shown->hex)));
 }
 
+/* Returns whether the text is JSON that white space could spell in other ways. */
+static bool is_structured(const struct esk_shown_text *shown) {
+    return shown->json.size > 0 && is_punctuation(shown->json.data[0]);
+}
+
 bool esk_shown_text_equals(struct esk_shown_text *shown, struct esk_slice bytes, bool is_decoded) {
     prepare(shown);
     if (bytes.data == nullptr || esk_slice_equal(bytes, shown->text)) {
@@ -125,9 +130,26 @@ bool esk_shown_text_equals(struct esk_shown_text *shown, struct esk_slice bytes,
     if (is_decoded) {
         return is_form(&shown->json, bytes) || is_form(&shown->quoted, bytes);
     }
-    if (shown->json.size > 0 && is_punctuation(shown->json.data[0])) {
+    if (is_structured(shown)) {
         return holds(bytes, shown->word) && is_form(&shown->json, compact(bytes, &shown->scratch));
     }
     return (is_form(&shown->hex, bytes) && may_mean_hex(shown, bytes)) ||
            (is_form(&shown->base64, bytes) && (bytes.data[0] == 0 || !esk_utf8_valid(bytes)));
+}
+
+size_t esk_shown_text_list_forms(struct esk_shown_text *shown,
+                                 struct esk_slice forms[ESK_SHOWN_FORMS_MAX]) {
+    size_t count = 0;
+    prepare(shown);
+    if (is_structured(shown)) {
+        return 0;
+    }
+    forms[count++] = shown->text;
+    if (shown->hex.size > 0) {
+        forms[count++] = esk_buffer_slice(&shown->hex);
+    }
+    if (shown->base64.size > 0) {
+        forms[count++] = esk_buffer_slice(&shown->base64);
+    }
+    return count;
 }

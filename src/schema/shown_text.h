@@ -27,3 +27,8 @@ bool esk_shown_text_is_in(struct esk_shown_text *shown, struct esk_slice bytes);
 /* Returns whether the text shows all of `bytes`. A decoded string also matches without its quotes.
  */
 bool esk_shown_text_equals(struct esk_shown_text *shown, struct esk_slice bytes, bool is_decoded);
+#define ESK_SHOWN_FORMS_MAX 3
+/* Lists all undecoded bytes that may equal the text, and returns their number; or 0 if there are
+ * too many. The forms are valid until esk_shown_text_fini. */
+size_t esk_shown_text_list_forms(struct esk_shown_text *shown,
+                                 struct esk_slice forms[ESK_SHOWN_FORMS_MAX]);

@@ -110,3 +110,32 @@ bool eski_browse_cursor_read(struct esk_slice text, uint64_t query_hash,
     }
     return !reader.failed && esk_reader_left(&reader) == 0;
 }
+
+uint64_t eski_browse_cursor_positions(struct esk_slice text, struct esk_buffer *positions) {
+    struct esk_reader reader = esk_reader(text);
+    uint64_t last_position = 0;
+    const uint64_t query_hash = read_number(&reader);
+    for (uint64_t left = read_number(&reader); left > 0 && !reader.failed; left--) {
+        const uint64_t marked = read_step(&reader, &last_position);
+        esk_buffer_u64(positions, marked >> 1);
+        if (marked & 1) {
+            (void)read_number(&reader); /* The timestamp. */
+        }
+    }
+    return query_hash;
+}
+
+bool eski_browse_cursor_has_reached(struct esk_slice text, struct esk_slice goal) {
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer own = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer wanted = {0};
+    if (esk_slice_equal(text, goal)) {
+        return true;
+    }
+    const uint64_t query_hash = eski_browse_cursor_positions(text, &own);
+    bool has_reached =
+        eski_browse_cursor_positions(goal, &wanted) == query_hash && own.size == wanted.size;
+    for (size_t at = 0; has_reached && at < own.size; at += sizeof(uint64_t)) {
+        has_reached = esk_load_u64(own.data + at) >= esk_load_u64(wanted.data + at);
+    }
+    return has_reached;
+}

@@ -10,7 +10,7 @@
  *
  * The pause grows with the work of the last browse. A record in a quiet topic is therefore sent at
  * once, and those of a busy topic are sent in groups. */
-#include "broker/browse/follower.h"
+#include "broker/browse/follower_private.h"
 
 #include "base/min_max.h"
 #include "base/time_units.h"
@@ -26,8 +26,6 @@
 #define PAUSE_NS_PER_CURSOR_BYTE 20000
 #define PAUSE_NS_PER_RECORD ESK_NS_PER_MS /* For each line that reads the record. */
 #define PAUSE_NS_PER_FOLLOWER 20000
-/* The most bytes of records that the loop copies after one browse. */
-#define COPIED_BYTES_MAX (8u << 20)
 
 struct eski_line {
     struct esk_broker_shard *shard;
@@ -74,8 +72,9 @@ static void leave_line(struct esk_follower *follower) {
 static uint64_t next_due_ns(const struct eski_line *line, const struct esk_follower *first) {
     const uint64_t clients = first->watch != nullptr ? esk_log_watch_client_count(first->watch) : 1;
     const uint64_t records = ESK_MAX(first->browse->scanned, UINT64_C(1));
+    const uint64_t served = line->follower_count + first->subscriber_count;
     const uint64_t wanted_ns =
-        ESK_MIN(records, PAUSE_NS_MAX) * PAUSE_NS_PER_RECORD * (clients / line->follower_count) +
+        ESK_MIN(records, PAUSE_NS_MAX) * PAUSE_NS_PER_RECORD * (clients / served) +
         clients * PAUSE_NS_PER_FOLLOWER;
     uint64_t pause_ns = longest_pause_ns(first->browse) / PAUSE_NS_MAX * PAUSE_NS_MAX;
     while (pause_ns / 2 > wanted_ns) {
@@ -89,9 +88,8 @@ static void copy_buffer(struct esk_buffer *to, const struct esk_buffer *from) {
     esk_buffer_append(to, from->data, from->size);
 }
 
-/* Returns ESK_ERR_AGAIN if the memory for responses is short. */
-static enum esk_err copy_result(struct esk_broker_shard *shard, const struct esk_browse *from,
-                                struct esk_browse *to) {
+enum esk_err eski_browse_copy_result(struct esk_broker_shard *shard, const struct esk_browse *from,
+                                     struct esk_browse *to) {
     const uint64_t now_ns = esk_loop_now_ns(shard->loop);
     enum esk_err err = esk_quota_check_consume(to->caller, now_ns, &to->retry_after_s, &to->error);
     if (err != ESK_OK) {
@@ -131,12 +129,12 @@ static void on_browsed(struct esk_browse *browse, enum esk_err err) {
     const bool is_shared = !first->is_cancelled && err != ESK_ERR_THROTTLED;
     browse->done = line->done;
     line->done = nullptr;
-    for (uint64_t bytes = 0; is_shared && line->follower_count > 1 && bytes < COPIED_BYTES_MAX;
+    for (uint64_t bytes = 0; is_shared && line->follower_count > 1 && bytes < ESKI_COPIED_BYTES_MAX;
          bytes += browse->records.size) {
         struct esk_follower *other = follower_at(first->link.next);
         other->browse->error = browse->error;
         const enum esk_err its_err =
-            err != ESK_OK ? err : copy_result(line->shard, browse, other->browse);
+            err != ESK_OK ? err : eski_browse_copy_result(line->shard, browse, other->browse);
         if (err == ESK_OK && its_err == ESK_ERR_AGAIN) {
             break;
         }
@@ -200,14 +198,13 @@ static void update_watch(struct esk_broker_shard *shard, struct esk_follower *fo
     free(group_ids);
 }
 
-void esk_follower_next(struct esk_broker_shard *shard, struct esk_follower *follower) {
+void eski_follower_line_up(struct esk_broker_shard *shard, struct esk_follower *follower) {
     const struct esk_browse *browse = follower->browse;
     struct esk_buffer key = {0};
-    update_watch(shard, follower);
     esk_buffer_u64(&key, (uintptr_t)follower->watch);
-    /* A browse that uses schemas depends on its caller's rights. */
-    const bool is_private =
-        follower->watch == nullptr || (browse->prepare != nullptr && !browse->caller->admin);
+    /* A browse that uses schemas depends on its caller's rights. A dispatcher has no caller. */
+    const bool is_private = follower->watch == nullptr || browse->caller == nullptr ||
+                            (browse->prepare != nullptr && !browse->caller->admin);
     esk_buffer_u64(&key, is_private ? (uintptr_t)follower : 0);
     esk_buffer_u64(&key, follower->query.size);
     esk_buffer_append(&key, follower->query.data, follower->query.size);
@@ -234,11 +231,27 @@ void esk_follower_next(struct esk_broker_shard *shard, struct esk_follower *foll
     esk_list_append(&line->followers, &follower->link);
 }
 
+void esk_follower_next(struct esk_broker_shard *shard, struct esk_follower *follower) {
+    update_watch(shard, follower);
+    if (!eski_dispatcher_park(shard, follower)) {
+        eski_follower_line_up(shard, follower);
+    }
+}
+
+bool eski_follower_is_browsing(const struct esk_follower *follower) {
+    const struct eski_line *line = follower->line;
+    return line != nullptr && line->done != nullptr && line->followers.next == &follower->link;
+}
+
 bool esk_follower_withdraw(struct esk_follower *follower) {
-    if (follower->line->done != nullptr && follower->line->followers.next == &follower->link) {
+    if (eski_follower_is_browsing(follower)) {
         return false;
     }
-    leave_line(follower);
+    if (follower->line != nullptr) {
+        leave_line(follower);
+    } else {
+        eski_dispatcher_unpark(follower);
+    }
     return true;
 }
 
@@ -253,6 +266,7 @@ bool esk_follower_cancel(struct esk_follower *follower) {
 
 void esk_follower_fini(struct esk_follower *follower) {
     ESK_ASSERT(follower->line == nullptr);
+    eski_dispatcher_unsubscribe(follower);
     esk_log_watch_close(follower->watch);
     follower->watch = nullptr;
     follower->version = 0;

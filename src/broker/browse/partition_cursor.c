@@ -107,8 +107,8 @@ bool eski_partition_cursor_precedes(const struct eski_partition_cursor *one,
 
 /* --- Testing whether a record matches the browse's filter --- */
 
-static bool is_wanted(const struct esk_browse *browse, const struct esk_record *record,
-                      int64_t time_ms, uint64_t *work_bytes) {
+bool eski_browse_wants(const struct esk_browse *browse, const struct esk_record *record,
+                       int64_t time_ms, uint64_t *work_bytes) {
     if (browse->timestamp_ms >= 0 &&
         (browse->newest_first ? time_ms > browse->timestamp_ms : time_ms < browse->timestamp_ms)) {
         return false;
@@ -193,7 +193,7 @@ static enum esk_err walk_through(struct eski_partition_cursor *cursor, struct fi
             filter->from_ms = filter->to_ms;
         }
         filter->work_bytes += esk_record_size(&walk->record) + RECORD_WORK_BYTES;
-        if (is_wanted(filter->browse, &walk->record, filter->to_ms, &filter->work_bytes)) {
+        if (eski_browse_wants(filter->browse, &walk->record, filter->to_ms, &filter->work_bytes)) {
             keep_record(cursor, filter, filter->to_ms);
         }
     }

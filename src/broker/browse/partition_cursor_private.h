@@ -75,6 +75,10 @@ void eski_partition_cursor_clear(struct eski_partition_cursor *cursor);
 bool eski_partition_cursor_precedes(const struct eski_partition_cursor *one,
                                     const struct eski_partition_cursor *other);
 
+/* Applies the browse's start time and its `accepts` to a record whose timestamp is time_ms. */
+bool eski_browse_wants(const struct esk_browse *browse, const struct esk_record *record,
+                       int64_t time_ms, uint64_t *work_bytes);
+
 /* Fills in `consume` for the next read. The cursor must have unread offsets and no matches. */
 void eski_partition_cursor_plan_read(const struct eski_partition_cursor *cursor,
                                      struct esk_consume *consume);
@@ -94,3 +98,9 @@ void eski_browse_cursor_write(uint64_t query_hash, const struct eski_partition_c
  * written are left unchanged. Returns false if the text is not a valid cursor for this query. */
 bool eski_browse_cursor_read(struct esk_slice text, uint64_t query_hash,
                              struct eski_partition_cursor *cursors, uint32_t count);
+/* Appends the positions of a cursor that a browse has written, as big-endian 64-bit numbers, and
+ * returns its query hash. */
+uint64_t eski_browse_cursor_positions(struct esk_slice text, struct esk_buffer *positions);
+/* Returns whether two forward cursors that browses have written are for the same partitions, and
+ * `text` is nowhere behind `goal`. */
+bool eski_browse_cursor_has_reached(struct esk_slice text, struct esk_slice goal);

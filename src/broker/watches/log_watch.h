@@ -55,6 +55,7 @@ void esk_log_watch_poll(struct esk_log_watch *watch, uint64_t pause_ns);
 struct esk_watch_clients {
     struct esk_counter wakeups;
     struct esk_map follower_lines; /* See browse/follower.c. */
+    struct esk_map dispatchers;    /* See browse/dispatcher.c. */
 };
 struct esk_watch_clients *esk_watch_clients_of(const struct esk_broker_shard *shard);
 

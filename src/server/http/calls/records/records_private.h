@@ -51,6 +51,13 @@ void eski_record_view_fini(struct eski_record_view *view);
 enum esk_err eski_record_view_search(struct esk_request *request, struct eski_record_view *view,
                                      struct esk_error *error);
 void eski_record_view_clear_search(struct eski_record_view *view);
+/* These append the selectors (browse/follower.h) of a record, and those of a view's conditions.
+ * The view has none unless it asks for exact keys, or for a header's exact value. */
+void eski_record_list_selectors(const struct esk_record *record, struct esk_buffer *out);
+void eski_record_view_list_selectors(struct eski_record_view *view, struct esk_buffer *out);
+/* Returns whether filtering or rendering the record may use a schema, or evaluate `where`. */
+bool eski_record_view_needs_helper(const struct esk_browse *browse,
+                                   const struct esk_record *record);
 /* view_keys.c: reads a list of keys in base64. Call it before eski_record_view_read. */
 enum esk_err eski_record_view_read_keys(struct esk_request *request, struct eski_record_view *view,
                                         const struct esk_json_value *list, struct esk_error *error);

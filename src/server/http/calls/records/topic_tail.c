@@ -30,6 +30,7 @@ struct tail_call {
      * bytes that were already sent. */
     struct eski_record_view view;
     struct esk_buffer reported; /* The unavailable partitions that the client was last told. */
+    struct esk_buffer selectors;
     struct esk_follower follower;
     struct esk_timer timer; /* Ends a pause, or a wait that has lasted COMMENT_NS. */
     uint64_t pause_ns;      /* The pause before the next browse, while the quota is overdrawn. */
@@ -264,6 +265,7 @@ static void clean_topic_tail(struct esk_request *request) {
     drop_events(call);
     esk_follower_fini(&call->follower);
     esk_buffer_fini(&call->reported);
+    esk_buffer_fini(&call->selectors);
     eski_record_view_fini(&call->view);
 }
 
@@ -290,7 +292,12 @@ void eski_tail_run(struct esk_request *request) {
     struct tail_call *call = esk_request_call(request, sizeof *call);
     request->clean = clean_topic_tail;
     request->cancel = cancel_browse;
-    call->follower = (struct esk_follower){&call->view.browse, .query = request->query};
+    eski_record_view_list_selectors(&call->view, &call->selectors);
+    call->follower = (struct esk_follower){.browse = &call->view.browse,
+                                           .query = request->query,
+                                           .selectors = esk_buffer_slice(&call->selectors),
+                                           .list_selectors = eski_record_list_selectors,
+                                           .needs_helper = eski_record_view_needs_helper};
     request->read_memory = &call->view.browse.memory;
     call->view.browse.render = render_event;
     call->view.browse.done = first_browsed;

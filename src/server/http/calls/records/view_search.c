@@ -3,6 +3,7 @@
  * The loop collects the schemas of each read, and a helper thread decides on each record. */
 #include "server/http/calls/records/records_private.h"
 
+#include "base/hash.h"
 #include "schema/search_text.h"
 
 #include <errno.h>
@@ -28,7 +29,6 @@ struct eski_condition {
 static void prepare(struct esk_browse *browse, const struct esk_consume *consume) {
     struct eski_record_view *view = ESK_CONTAINER(browse, struct eski_record_view, browse);
     eski_record_view_clear(view); /* A tail must notice new schemas and permissions. */
-    view->counted_steps = 0;
     eski_decoder_collect(&view->decoder, consume);
     if (view->checks) {
         eski_record_view_prepare_check(view);
@@ -171,6 +171,85 @@ static bool accepts(const struct esk_browse *browse, const struct esk_record *re
     return is_accepted;
 }
 
+/* --- Selectors, by which tails learn of the records that may match --- */
+
+/* Of each record whose key names a schema, and so may be shown as any text. */
+#define FRAMED_KEY_SELECTOR 0
+
+/* A key's name has nullptr data. */
+static void add_selector(struct esk_buffer *out, struct esk_slice name, struct esk_slice bytes) {
+    const uint64_t seed = name.data != nullptr ? esk_hash64(name.data, name.size) : 0;
+    esk_buffer_u64(out, esk_hash128(bytes.data, bytes.size, seed).low);
+}
+
+static bool is_framed(const struct esk_record *record, bool is_key) {
+    struct esk_schema_frame frame;
+    return esk_schema_frame_read(esk_schema_part_of(record, is_key), &frame, nullptr) == ESK_OK;
+}
+
+bool eski_record_view_needs_helper(const struct esk_browse *browse,
+                                   const struct esk_record *record) {
+    const struct eski_record_view *view = ESK_CONTAINER(browse, struct eski_record_view, browse);
+    const bool in_key = true, in_value = false;
+    return view->checks || view->conditions[view->condition_count - 1].kind == WHERE ||
+           (view->decodes && (is_framed(record, in_key) || is_framed(record, in_value)));
+}
+
+void eski_record_list_selectors(const struct esk_record *record, struct esk_buffer *out) {
+    struct esk_record rest = *record;
+    const bool is_key = true;
+    if (record->key.data != nullptr) {
+        add_selector(out, esk_slice(nullptr, 0), record->key);
+    }
+    if (is_framed(record, is_key)) {
+        esk_buffer_u64(out, FRAMED_KEY_SELECTOR);
+    }
+    for (struct esk_record_header header; esk_record_header_next(&rest, &header);) {
+        add_selector(out, header.name, header.value);
+    }
+}
+
+/* Returns false if the bytes that satisfy the condition cannot be listed. */
+static bool add_selectors(const struct eski_record_view *view, struct eski_condition *condition,
+                          struct esk_buffer *out) {
+    struct esk_slice forms[ESK_SHOWN_FORMS_MAX] = {condition->given.text};
+    uint8_t integer[8];
+    size_t count = 1;
+    if (condition->kind == INTEGER_KEY) {
+        esk_store_u64(integer, (uint64_t)condition->integer);
+        forms[0] = esk_slice(integer, 8);
+        forms[count++] = esk_slice(integer + 4, 4);
+    } else if (view->ignores_case || condition->given.text.data == nullptr) {
+        return false;
+    } else if (view->decodes) {
+        count = esk_shown_text_list_forms(&condition->given, forms);
+    }
+    for (size_t i = 0; i < count; i++) {
+        add_selector(out, condition->header_name, forms[i]);
+    }
+    if (view->decodes && condition->kind == KEY) {
+        esk_buffer_u64(out, FRAMED_KEY_SELECTOR);
+    }
+    return count > 0;
+}
+
+void eski_record_view_list_selectors(struct eski_record_view *view, struct esk_buffer *out) {
+    if (view->condition_count == 0) {
+        return;
+    }
+    const struct eski_condition *end = view->conditions + view->condition_count;
+    struct eski_condition *condition = view->conditions;
+    bool is_listed = condition->kind <= INTEGER_KEY;
+    for (; condition < end && condition->kind <= INTEGER_KEY; condition++) {
+        is_listed = is_listed && add_selectors(view, condition, out);
+    }
+    for (; !is_listed && condition < end && condition->kind == HEADER; condition++) {
+        out->size = 0;
+        is_listed = add_selectors(view, condition, out);
+    }
+    out->size = is_listed ? out->size : 0;
+}
+
 /* --- Reading the conditions from the query --- */
 
 /* `storage` is zeroed, and longer than the text. */
@@ -257,4 +336,5 @@ void eski_record_view_clear_search(struct eski_record_view *view) {
         esk_shown_text_fini(&view->conditions[i].folded);
     }
     esk_buffer_fini(&view->plain_text);
+    view->counted_steps = 0;
 }
