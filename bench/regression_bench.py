@@ -31,7 +31,7 @@ from harness.releases import released_broker
 from overload.clients import fetcher
 from overload.crowd import Crowd, Manner
 from overload.site import Site
-from peers import brokers, loads, many_clients, mixed, perf_tools
+from peers import brokers, loads, many_clients, mixed, paced, perf_tools
 from peers.brokers import Build, Setup, Target
 from peers.loads import Figures
 from peers.mixed import Load, Rounds
@@ -74,6 +74,13 @@ def mixed_load(name: str, run: Any, build: Build) -> Figures:
             mixed.run_load(run, target, load, topic="bulk", secs=run.seconds, warmup=1)
             found["p99_ms"] = service.result()
         return found
+
+
+def replicated_load(name: str, run: Any, build: Build) -> Figures:
+    case = mixed_load_bench.CASES[name]
+    with brokers.started(run, build, case.setup) as esker:
+        return mixed.run_load(run, esker.with_options(keep=True), case.load, secs=run.seconds,
+                              warmup=0 if run.quick else WARMUP_SECONDS if case.load.rate else 1)
 
 
 def producer_test(run: Any, build: Build) -> Figures:
@@ -145,12 +152,19 @@ class Case:
 CASES = {
     "20k": Case(functools.partial(mixed_load, "20k")),
     "keyed": Case(functools.partial(mixed_load, "keyed")),
+    "cluster-5k": Case(functools.partial(replicated_load, "cluster-5k"), (*COSTS, "p99_ms")),
+    "cluster-full": Case(functools.partial(replicated_load, "cluster-full"),
+                         ("records_per_second", *COSTS)),
     "producer-test": Case(producer_test, ("mb_per_second", *COSTS, "p99_ms")),
     "backlog": Case(backlog),
     "slow-readers": Case(slow_readers, ("read_mb_per_second", *COSTS, "p99_ms")),
     "failover": Case(failover, ("records_per_second", *COSTS, "p99_ms", "max_ms")),
     "idle-tails": Case(many_clients.idle_tails, ("cpu_us_per_second",)),
     "busy-tails": Case(many_clients.busy_tails, ("cpu_us", "p50_ms")),
+    "one-key-tails": Case(functools.partial(paced.keyed_tails, 500, True), ("cpu_us",)),
+    "keyed-tails": Case(functools.partial(paced.keyed_tails, 500, False), ("cpu_us",)),
+    "many-keyed-tails": Case(functools.partial(paced.keyed_tails, 5000, False), ("cpu_us",)),
+    "mirror-lag": Case(paced.mirror_lag, ("p50_ms", "cpu_us")),
     "waiting-workers": Case(many_clients.waiting_workers, ("cpu_us_per_job", "p50_ms")),
     "describe-groups": Case(many_clients.describe_groups, ("cpu_us_per_request", "p50_ms")),
 }
