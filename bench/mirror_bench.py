@@ -163,7 +163,7 @@ def longest_lag_s(run: Any, source: Side, target: Side, name: str) -> float:
 
 def measure(run: Any, source: Side, copier: Any, build: brokers.Build,
             count: int) -> list[list[float]]:
-    """Returns the rate and the CPU time of each of `count` rounds, and the lag."""
+    """Returns the rate, the CPU time and the lag of each of `count` rounds."""
     source.create("load")
     source.produce("load", records(1))
     broker = run.broker(*build.options, start=False)
@@ -175,7 +175,7 @@ def measure(run: Any, source: Side, copier: Any, build: brokers.Build,
             warm_up(run, "all rows", jvms, lambda: copy_backlog(run, source, target, pids))
         rounds = [copy_backlog(run, source, target, pids) for _ in range(1 + count)][1:]
         figures = [*map(list, zip(*rounds, strict=True)),
-                   [longest_lag_s(run, source, target, copier.__name__)]]
+                   [longest_lag_s(run, source, target, copier.__name__) for _ in range(count)]]
     run.stop(broker)
     source.kafka.call("DeleteTopics", 5, TopicNames=["load"], TimeoutMs=60000)
     return figures
@@ -213,7 +213,7 @@ def compare(run: Any, source: Side) -> None:
     report_figures(run, ours, "MirrorMaker 2", theirs)
     run.goal("rate to MirrorMaker's", median(ours[0]) / median(theirs[0]), 2, at_least=True)
     run.goal("CPU to MirrorMaker's and Esker's", median(ours[1]) / median(theirs[1]), 1 / 4)
-    run.goal("longest lag", ours[2][0], 1, " s")
+    run.goal("longest lag to MirrorMaker's", median(ours[2]) / median(theirs[2]), 1)
 
 
 def copy_many(source: Side, broker: Any, partitions: int, count: int) -> None:

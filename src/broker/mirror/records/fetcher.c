@@ -22,8 +22,10 @@
 #define WRITE_WAIT_MS 50
 #define LIST_OFFSETS_VERSION_NEWEST 7 /* The first with MAX_TIMESTAMP. */
 /* The time from one fetch to the next, unless records are waiting. A fetch costs both sides CPU
- * time for each partition, and each of its writes costs a commit. */
-#define INTERVAL_NS (50 * ESK_NS_PER_MS)
+ * time for each partition, and each of its writes costs a commit. The longer interval applies until
+ * a write ends, because a source may respond at once without records, as during a throttle. */
+#define INTERVAL_NS (15 * ESK_NS_PER_MS)
+#define IDLE_INTERVAL_NS (50 * ESK_NS_PER_MS)
 #define PARTITION_INTERVAL_NS UINT64_C(50000)
 /* Without topic ids, a topic may be re-created and refilled unnoticed during a longer pause. */
 #define UNCHECKED_NS_MAX (5 * ESK_NS_PER_S)
@@ -463,8 +465,8 @@ static void send_request(struct eski_fetcher *fetcher, const struct plan *plan) 
     fetcher->phase = CALLING;
     fetcher->sent_ns = now_ns;
     if (is_fetch) {
-        fetcher->next_fetch_ns =
-            now_ns + (plan->wait_ms > 0 ? INTERVAL_NS : 0) + plan->count * PARTITION_INTERVAL_NS;
+        fetcher->next_fetch_ns = now_ns + (plan->wait_ms > 0 ? IDLE_INTERVAL_NS : 0) +
+                                 plan->count * PARTITION_INTERVAL_NS;
     }
     esk_source_send(fetcher->upstream->source, call);
 }
@@ -498,8 +500,15 @@ void eski_fetcher_on_written(const struct eski_feed *feed) {
         esk_u64_map_get(&feed->records->upstreams, feed->mirror_id);
     struct eski_fetcher *fetcher =
         upstream != nullptr ? esk_u64_map_get(&upstream->fetchers, (uint64_t)feed->node) : nullptr;
-    if (fetcher != nullptr && fetcher->phase == PAUSING && fetcher->writing_count > 0 &&
-        --fetcher->writing_count == 0) {
+    if (fetcher == nullptr) {
+        return;
+    }
+    fetcher->next_fetch_ns =
+        ESK_MIN(fetcher->next_fetch_ns,
+                fetcher->sent_ns + INTERVAL_NS + fetcher->asked_count * PARTITION_INTERVAL_NS);
+    /* A write that has outlasted WRITE_WAIT_MS may not be counted any more. */
+    if (fetcher->phase == PAUSING &&
+        (fetcher->writing_count == 0 || --fetcher->writing_count == 0)) {
         pause_until(fetcher, fetcher->next_fetch_ns);
     }
 }
