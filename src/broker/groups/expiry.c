@@ -341,11 +341,33 @@ static void sweep_empty_group(struct sweep *sweep, const struct esk_consumer_gro
     esk_buffer_fini(&changes);
 }
 
+/* Drops the source's positions on topics that no longer follow it. Returns whether it had any. */
+static bool forget_source(struct sweep *sweep, const struct esk_consumer_group_state *state) {
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer changes = {};
+    size_t count = 0;
+    for (size_t i = 0; i < state->source_commits.count && count < COMMITS_PER_ENTRY; i++) {
+        const struct esk_committed *row = &state->source_commits.items[i];
+        if (begins_retention(sweep, row)) {
+            struct esk_committed change = {
+                .topic = row->topic, .partition = row->partition, .offset = ESK_NO_COMMIT};
+            esk_committed_set_tracked(&change);
+            esk_buffer_append(&changes, &change, sizeof(change));
+            count++;
+        }
+    }
+    if (count > 0) {
+        const struct esk_slice name = esk_consumer_group_name(state);
+        submit_entry(sweep, name, esk_offsets_copy_payload(name, (void *)changes.data, count));
+    }
+    return count > 0;
+}
+
 static void sweep_group(void *context, const struct esk_consumer_group_state *state) {
     struct sweep *sweep = context;
     const struct eski_consumer_group *group =
         eski_consumer_group_find(sweep->shard, esk_consumer_group_name(state));
-    if (keeps_commits(sweep->shard, state) || sweep->acted == GROUPS_PER_ITERATION) {
+    if (sweep->acted == GROUPS_PER_ITERATION || forget_source(sweep, state) ||
+        keeps_commits(sweep->shard, state)) {
         return;
     }
     if (state->membership.member_count == 0 &&

@@ -84,6 +84,7 @@ const struct esk_rpc_kind *const eski_rpc_kinds[ESK_RPC_NUMBER_LIMIT] = {
     [ESK_RPC_MIRROR_CONTROL] = &esk_mirror_control_rpc,
     [ESK_RPC_MIRROR_COMMITS] = &esk_mirror_commits_rpc,
     [ESK_RPC_MIRROR_GROUPS] = &esk_mirror_groups_rpc,
+    [ESK_RPC_MIRROR_REWIND] = &esk_mirror_rewind_rpc,
     [ESK_RPC_TIER] = &esk_tier_rpc,
     [ESK_RPC_REVISION] = &esk_empty_rpc,
     [ESK_RPC_TOPIC_DROP] = &eski_topic_drop_rpc,

@@ -283,6 +283,11 @@ static void on_ends_known(struct esk_offset_queries *ends) {
     scan_on(&scheduler->search);
 }
 
+/* Returns whether the position still comes from a mirror. A scan would store it as a worker's. */
+static bool follows_source(const struct esk_topic *topic, const struct esk_committed *commit) {
+    return esk_topic_is_following(topic) && esk_committed_origin(commit) == ESK_COMMIT_MIRRORED;
+}
+
 /* A partition without a leader is left out, so that it does not hold up the others. */
 static void query_ends(struct scheduler *scheduler, const struct esk_consumer_group_state *state) {
     struct esk_broker_shard *shard = scheduler->shard;
@@ -294,6 +299,7 @@ static void query_ends(struct scheduler *scheduler, const struct esk_consumer_gr
         const struct esk_committed *commit = &state->commits.items[i];
         const struct esk_topic *topic = esk_catalogue_topic(&shard->catalogue, commit->topic);
         if (topic != nullptr && !topic->deleted && commit->partition < topic->groups.count &&
+            !follows_source(topic, commit) &&
             esk_broker_leader(shard, esk_partition_group(&topic->groups, commit->partition)) != 0) {
             ends->items[ends->count++] = (struct esk_offset_query){
                 esk_slice_text(topic->name), commit->partition, .kind = ESK_OFFSET_UNDELAYED};

@@ -374,9 +374,13 @@ static int rehearse(struct esk_session *session, const char *offsets) {
     return code ? code : is_refused ? ESK_EXIT_FAILED : ESK_EXIT_DONE;
 }
 
-int esk_mirror_promote(struct esk_session *session) {
+static const char *chosen_offsets(const struct esk_session *session) {
     const char *offsets = esk_arguments_text(session->arguments, "offsets");
-    offsets = strcmp(offsets, "refuse") != 0 ? offsets : "";
+    return strcmp(offsets, "refuse") != 0 ? offsets : "";
+}
+
+int esk_mirror_promote(struct esk_session *session) {
+    const char *offsets = chosen_offsets(session);
     return esk_arguments_given(session->arguments, "dry-run")
                ? rehearse(session, offsets)
                : switch_topics(session, "/promote", offsets);
@@ -389,5 +393,5 @@ int esk_mirror_failover(struct esk_session *session) {
         esk_confirm(session, "Records that are not copied yet will be missing here, and queues may "
                              "run finished or cancelled jobs. "
                              "Make the topics writable as they are?");
-    return code ? code : switch_topics(session, action, "");
+    return code ? code : switch_topics(session, action, chosen_offsets(session));
 }

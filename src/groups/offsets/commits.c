@@ -11,9 +11,11 @@
 /* The values of retention_ms that stand for an origin, in memory and in entries. */
 #define STORED_MIRRORED (-2)
 #define STORED_PROMOTED (-3)
+#define STORED_TRACKED (-4)
 
 enum esk_commit_origin esk_committed_origin(const struct esk_committed *commit) {
-    return commit->retention_ms == STORED_MIRRORED   ? ESK_COMMIT_MIRRORED
+    return commit->retention_ms == STORED_MIRRORED || esk_committed_is_tracked(commit)
+               ? ESK_COMMIT_MIRRORED
            : commit->retention_ms == STORED_PROMOTED ? ESK_COMMIT_PROMOTED
                                                      : ESK_COMMIT_BY_CLIENT;
 }
@@ -22,6 +24,14 @@ void esk_committed_set_origin(struct esk_committed *commit, enum esk_commit_orig
     commit->retention_ms = origin == ESK_COMMIT_MIRRORED   ? STORED_MIRRORED
                            : origin == ESK_COMMIT_PROMOTED ? STORED_PROMOTED
                                                            : ESK_COMMIT_KEPT;
+}
+
+bool esk_committed_is_tracked(const struct esk_committed *commit) {
+    return commit->retention_ms == STORED_TRACKED;
+}
+
+void esk_committed_set_tracked(struct esk_committed *commit) {
+    commit->retention_ms = STORED_TRACKED;
 }
 
 /* Kafka's auto.commit.interval.ms. A shorter wait for the next commit does not lower a rate. */
@@ -269,7 +279,7 @@ static bool read_change(struct esk_reader *reader, struct esk_committed *change)
     change->retention_ms = esk_read_varint(reader);
     change->metadata = esk_read_bytes(reader, esk_read_uvarint(reader));
     return !reader->failed && leader_epoch == change->leader_epoch && change->time_ms >= 0 &&
-           change->retention_ms >= STORED_PROMOTED &&
+           change->retention_ms >= STORED_TRACKED &&
            change->metadata.size <= ESK_COMMIT_METADATA_BYTES_MAX;
 }
 

@@ -45,6 +45,9 @@ struct esk_committed {
 enum esk_commit_origin esk_committed_origin(const struct esk_committed *commit);
 /* Replaces the commit's retention too. For ESK_COMMIT_BY_CLIENT, it becomes ESK_COMMIT_KEPT. */
 void esk_committed_set_origin(struct esk_committed *commit, enum esk_commit_origin origin);
+/* A tracked commit is a mirrored one that survives a client's commit; see source_commits.h. */
+bool esk_committed_is_tracked(const struct esk_committed *commit);
+void esk_committed_set_tracked(struct esk_committed *commit);
 
 /* Returns the next offset to consume, or ESK_NO_COMMIT if the commit is nullptr or the client
  * committed a negative offset. */

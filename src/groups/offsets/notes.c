@@ -2,6 +2,8 @@
 /* Implements notes.h. A note is the metadata of a row in the group's `notes`. */
 #include "groups/offsets/notes.h"
 
+#include "groups/offsets/source_commits.h"
+
 #include "base/min_max.h"
 
 #define REMOVAL_PAUSE_MS 900000 /* After this time, a loss begins a new count. */
@@ -63,6 +65,7 @@ static uint64_t likely_read(const struct esk_committed *old, const struct esk_co
 
 void esk_consumer_group_advance(struct esk_consumer_group_state *group,
                                 const struct esk_committed *changes, size_t count) {
+    esk_source_commits_preserve(group, changes, count);
     for (size_t i = 0; i < count && group->notes.count > 0; i++) {
         const struct esk_committed *next = &changes[i];
         const struct esk_partition_note *note =

@@ -14,6 +14,7 @@
 #include "groups/offsets/group_bytes.h"
 #include "groups/offsets/notes.h"
 #include "groups/offsets/queue_rows.h"
+#include "groups/offsets/source_commits.h"
 #include "model/names.h"
 #include "model/partitioner.h"
 
@@ -31,10 +32,10 @@ static size_t bytes_of(const struct esk_consumer_group_state *group) {
     return ESK_GROUP_BYTES + group->awaited_topics.size +
            group->started_topics.count * sizeof(struct esk_committed) +
            (group->commits.count + group->windows.count + group->window_indexes.count +
-            group->queue_totals.count) *
+            group->queue_totals.count + group->source_commits.count) *
                sizeof(struct esk_committed) +
            group->commits.metadata_bytes + group->windows.metadata_bytes +
-           group->window_indexes.metadata_bytes;
+           group->window_indexes.metadata_bytes + group->source_commits.metadata_bytes;
 }
 
 static size_t assignment_bytes_of(const struct esk_membership *membership) {
@@ -69,6 +70,7 @@ static void group_destroy(struct esk_offsets *offsets, struct esk_consumer_group
     forget_members(offsets, group);
     esk_commits_fini(&group->commits);
     esk_commits_fini(&group->started_topics);
+    esk_commits_fini(&group->source_commits);
     esk_buffer_fini(&group->awaited_topics);
     esk_commits_fini(&group->windows);
     esk_commits_fini(&group->window_indexes);
@@ -215,7 +217,7 @@ static enum esk_err apply_override(struct esk_offsets *offsets,
 static enum esk_err apply_copied(struct esk_offsets *offsets,
                                  const struct esk_offsets_offsets_copied *change,
                                  struct esk_error *error) {
-    const struct esk_consumer_group_state *group = esk_offsets_group(offsets, change->group);
+    struct esk_consumer_group_state *group = esk_map_get(&offsets->groups, change->group);
     struct esk_committed *changes;
     size_t count;
     enum esk_err err = esk_commits_decode(change->commits, &changes, &count, error);
@@ -223,6 +225,9 @@ static enum esk_err apply_copied(struct esk_offsets *offsets,
         return err;
     }
     if (group != nullptr) {
+        offsets->bytes -= bytes_of(group);
+        esk_source_commits_follow(group, changes, count);
+        offsets->bytes += bytes_of(group);
         count = group->is_queue ? 0 : esk_commits_omit_local(&group->commits, changes, count);
     }
     err = change_commits(offsets, change->group, changes, count, error);
@@ -397,6 +402,7 @@ static void apply_drop(struct esk_offsets *offsets, const struct esk_offsets_cha
             keep_tombstone(offsets, group, topic, group->commits.items[i].partition);
         }
         esk_commits_drop_topic(&group->commits, topic);
+        esk_commits_drop_topic(&group->source_commits, topic);
         esk_commits_drop_topic(&group->started_topics, topic);
         esk_commits_drop_topic(&group->queue_totals, topic);
         esk_commits_drop_topic(&group->removed, topic);
@@ -685,6 +691,7 @@ static void machine_snapshot(struct esk_state_machine *machine,
         emit_queue(group, emit, context);
         esk_stored_schedules_snapshot(group, emit, context);
         esk_awaited_topics_snapshot(group, emit, context);
+        esk_source_commits_snapshot(group, emit, context);
     }
     esk_transaction_table_snapshot(&offsets->transactions, emit, context);
     esk_staged_snapshot(&offsets->staged, emit, context);

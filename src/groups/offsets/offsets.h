@@ -38,9 +38,10 @@ struct esk_consumer_group_state {
      * partitions that the topic had when the group began to read it. A consumer group has such a
      * row only if the topic had grown by then (broker/groups/added_partitions.c). */
     struct esk_commits started_topics;
-    struct esk_buffer awaited_topics; /* See awaited_topics.h. */
-    bool is_queue;                    /* The group is a share group. */
-    bool has_safe_defaults;           /* The share group is from release 0.11 or later. */
+    struct esk_commits source_commits; /* See source_commits.h. */
+    struct esk_buffer awaited_topics;  /* See awaited_topics.h. */
+    bool is_queue;                     /* The group is a share group. */
+    bool has_safe_defaults;            /* The share group is from release 0.11 or later. */
     /* A share group's delivery state of unfinished records, one row (window) for each partition;
      * see queue_rows.h. */
     struct esk_commits windows;
@@ -129,6 +130,8 @@ uint32_t esk_offsets_partition(struct esk_slice group, uint32_t count);
 /* The functions below build the payloads of log entries. The caller owns the returned blocks. */
 struct esk_block *esk_offsets_commit_payload(struct esk_slice group,
                                              const struct esk_committed *changes, size_t count);
+struct esk_block *esk_offsets_copy_payload(struct esk_slice group,
+                                           const struct esk_committed *changes, size_t count);
 struct esk_block *esk_offsets_classic_metadata_payload(struct esk_slice group, uint32_t generation,
                                                        int64_t time_ms,
                                                        struct esk_slice classic_metadata);

@@ -20,6 +20,16 @@ struct esk_block *esk_offsets_commit_payload(struct esk_slice group,
     });
 }
 
+struct esk_block *esk_offsets_copy_payload(struct esk_slice group,
+                                           const struct esk_committed *changes, size_t count) {
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer bytes = {0};
+    esk_commits_encode(changes, count, &bytes);
+    return payload_of(&(struct esk_offsets_change){
+        .kind = ESK_OFFSETS_OFFSETS_COPIED,
+        .offsets_copied = {group, esk_buffer_slice(&bytes)},
+    });
+}
+
 struct esk_block *esk_offsets_override_payload(struct esk_slice group,
                                                const struct esk_committed *changes, size_t count) {
     ESK_CLEANUP(esk_buffer_fini) struct esk_buffer bytes = {0};

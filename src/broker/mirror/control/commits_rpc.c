@@ -4,6 +4,7 @@
 #include "broker/mirror/control/commits_rpc.h"
 
 #include "broker/groups/coordinator_private.h"
+#include "broker/mirror/control/commits_private.h"
 #include "groups/offsets/queue_rows.h"
 #include "model/limits.h"
 #include "model/names.h"
@@ -20,9 +21,13 @@ struct comparison {
     struct esk_partition *log;
     struct esk_u64_map topics;
     struct esk_buffer changes; /* An array of struct esk_committed, for the current group. */
+    struct esk_buffer beside;  /* Likewise for the group's source_commits. */
     size_t added_bytes;        /* The memory that the call's new commits need. */
     uint64_t mirror_id;
-    bool has_moved; /* Of the current group. */
+    bool tracks; /* The cluster's feature level allows tracked commits. */
+    /* Of the current group: */
+    const struct esk_consumer_group_state *state;
+    bool has_moved, has_source_commits;
 };
 
 static struct esk_mirror_commits_call *call_of(struct esk_rpc *rpc) {
@@ -74,21 +79,56 @@ static void write_changes(struct comparison *comparison, struct esk_mirrored_gro
     esk_buffer_fini(&commits);
 }
 
-/* Returns whether a client has committed here on a topic that the mirror has already switched. */
-static bool has_moved(const struct comparison *comparison, const struct esk_commits *commits) {
-    const struct esk_broker_shard *shard = comparison->call->rpc.server;
+bool eski_mirrored_group_has_moved(const struct esk_broker_shard *shard, uint64_t mirror_id,
+                                   const struct esk_commits *commits) {
     for (size_t i = 0; i < commits->count; i++) {
         const struct esk_committed *commit = &commits->items[i];
         if (esk_committed_origin(commit) != ESK_COMMIT_BY_CLIENT) {
             continue;
         }
         const struct esk_topic *topic = esk_catalogue_topic(&shard->catalogue, commit->topic);
-        if (topic != nullptr && topic->mirror_id == comparison->mirror_id &&
-            !esk_topic_is_following(topic)) {
+        if (topic != nullptr && topic->mirror_id == mirror_id && !esk_topic_is_following(topic)) {
             return true;
         }
     }
     return false;
+}
+
+bool eski_mirrored_group_has_members(const struct esk_consumer_group_state *state,
+                                     const struct eski_consumer_group *running) {
+    return (state != nullptr && state->membership.member_count > 0) ||
+           eski_has_classic_members(running) ||
+           (running != nullptr && running->queue_members != nullptr &&
+            running->queue_members->count > 0);
+}
+
+static void add_change(struct comparison *comparison, struct esk_committed change, bool is_new,
+                       struct esk_buffer *changes) {
+    change.leader_epoch = -1;
+    esk_committed_set_origin(&change, ESK_COMMIT_MIRRORED);
+    if (comparison->tracks) {
+        esk_committed_set_tracked(&change);
+    }
+    change.time_ms = esk_partition_time_ms(comparison->log);
+    esk_buffer_append(changes, &change, sizeof change);
+    comparison->added_bytes += is_new ? sizeof change + change.metadata.size : 0;
+}
+
+/* Keeps the source's position beside a client's commit, for a fail-over. */
+static void copy_beside(struct comparison *comparison, struct esk_committed change) {
+    const struct esk_committed *kept =
+        esk_commits_find(&comparison->state->source_commits, change.topic, change.partition);
+    if (change.offset == ESK_NO_COMMIT && comparison->has_source_commits) {
+        change.offset = 0;
+        change.negative_offset = -1;
+    }
+    const bool is_current = kept == nullptr ? change.offset == ESK_NO_COMMIT
+                                            : kept->offset == change.offset &&
+                                                  kept->negative_offset == change.negative_offset &&
+                                                  esk_slice_equal(kept->metadata, change.metadata);
+    if (comparison->tracks && !is_current) {
+        add_change(comparison, change, false, &comparison->beside);
+    }
 }
 
 /* Compares one partition's commits, of which either may be nullptr. */
@@ -109,15 +149,14 @@ static void compare_commit(struct comparison *comparison, struct esk_mirrored_gr
         group->outcome = is_equal || group->outcome != ESK_MIRRORED_GROUP_EQUAL
                              ? group->outcome
                              : ESK_MIRRORED_GROUP_MOVED;
+        copy_beside(comparison, change);
     } else if (is_own && !comparison->call->overwrites) {
         group->outcome = is_equal ? group->outcome : ESK_MIRRORED_GROUP_DIFFERS;
+        copy_beside(comparison, change);
     } else if (local == nullptr || !is_equal ||
-               !esk_slice_equal(local->metadata, change.metadata)) {
-        change.leader_epoch = -1;
-        esk_committed_set_origin(&change, ESK_COMMIT_MIRRORED);
-        change.time_ms = esk_partition_time_ms(comparison->log);
-        esk_buffer_append(&comparison->changes, &change, sizeof change);
-        comparison->added_bytes += local == nullptr ? sizeof change + change.metadata.size : 0;
+               !esk_slice_equal(local->metadata, change.metadata) ||
+               (comparison->tracks && !is_own && !esk_committed_is_tracked(local))) {
+        add_change(comparison, change, local == nullptr, &comparison->changes);
     }
 }
 
@@ -134,13 +173,14 @@ static enum esk_err copy_group(struct comparison *comparison, struct esk_mirrore
     }
     group->outcome = ESK_MIRRORED_GROUP_EQUAL;
     comparison->changes.size = 0;
-    comparison->has_moved = has_moved(comparison, &local);
+    comparison->has_moved =
+        eski_mirrored_group_has_moved(rpc->server, comparison->mirror_id, &local);
+    comparison->has_source_commits = count > 0;
+    comparison->state = state;
+    comparison->beside.size = 0;
     const struct eski_consumer_group *running = eski_consumer_group_find(rpc->server, group->name);
     const bool is_queue = eski_is_queue(state, running);
-    group->has_members = count > 0 && ((state != nullptr && state->membership.member_count > 0) ||
-                                       eski_has_classic_members(running) ||
-                                       (running != nullptr && running->queue_members != nullptr &&
-                                        running->queue_members->count > 0));
+    group->has_members = count > 0 && eski_mirrored_group_has_members(state, running);
     for (size_t l = 0, s = 0; l < local.count || s < count;) {
         int order = l == local.count ? 1
                     : s == count     ? -1
@@ -161,13 +201,21 @@ static enum esk_err copy_group(struct comparison *comparison, struct esk_mirrore
         }
         write_changes(comparison, group, is_queue || group->is_queue);
     }
+    if (comparison->beside.size > 0 && group->outcome != ESK_MIRRORED_GROUP_OTHER_KIND) {
+        submit_entry(comparison, esk_offsets_copy_payload(
+                                     group->name, (const void *)comparison->beside.data,
+                                     comparison->beside.size / sizeof(struct esk_committed)));
+    }
     free(source);
     return ESK_OK;
 }
 
 static void serve(struct esk_rpc *rpc, struct esk_partition *partition) {
     struct esk_mirror_commits_call *call = call_of(rpc);
-    struct comparison comparison = {.call = call, .log = partition};
+    struct comparison comparison = {
+        .call = call,
+        .log = partition,
+        .tracks = esk_broker_has_level(rpc->server->broker, ESK_LEVEL_SOURCE_COMMITS)};
     for (size_t i = 0; i < call->topic_count; i++) {
         struct esk_topic *topic = esk_catalogue_topic(&rpc->server->catalogue, call->topics[i]);
         if (topic != nullptr && esk_topic_is_following(topic)) {
@@ -181,6 +229,7 @@ static void serve(struct esk_rpc *rpc, struct esk_partition *partition) {
         err = copy_group(&comparison, &call->groups[i]);
     }
     esk_buffer_fini(&comparison.changes);
+    esk_buffer_fini(&comparison.beside);
     esk_u64_map_fini(&comparison.topics);
     release(call, err);
 }

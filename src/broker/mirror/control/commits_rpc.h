@@ -45,3 +45,22 @@ struct esk_mirror_groups_call {
     struct esk_arena arena; /* For the caller's use. */
 };
 extern const struct esk_rpc_kind esk_mirror_groups_rpc;
+
+/* Finds the groups in which a client's commit differs from the source's last known position, or
+ * replaces those commits with that position. It needs an arena, and ESK_LEVEL_SOURCE_COMMITS. */
+struct esk_mirror_rewind_call {
+    struct esk_rpc rpc;
+    uint64_t mirror_id;
+    uint64_t *topics; /* The ids of the topics that fail over. */
+    size_t topic_count;
+    bool overwrites;
+    /* Outputs: */
+    uint64_t group_count;
+    struct esk_slice first_group;
+    struct esk_slice running_group; /* One of the groups that has members here, or empty. */
+    struct esk_arena arena;         /* For the caller's use. */
+    /* The coordinator's state: */
+    unsigned holds;
+    enum esk_err err;
+};
+extern const struct esk_rpc_kind esk_mirror_rewind_rpc;

@@ -5,6 +5,7 @@
  *   if not forced and some chosen topic follows:
  *       for each bootstrap server, within PROBE_MS in all:
  *           if it answers Metadata with the source's cluster id: refuse
+ *   settle the groups that have committed on both sides (job_offsets.c)
  *   switch the topics */
 #include "broker/mirror/control/job_private.h"
 
@@ -57,7 +58,7 @@ static void end_probe(struct probe *probe, bool has_answered) {
                       "over with force=true (--force in esk)");
         eski_mirror_job_end(job, error.code, &error);
     } else if (eski_mirror_job_list(job)) { /* A round may have added topics meanwhile. */
-        switch_topics(job);
+        eski_mirror_choose_offsets(job, switch_topics);
     }
 }
 
@@ -112,6 +113,6 @@ void eski_mirror_fail_over(struct eski_mirror_job *job) {
         start_probe(job,
                     &esk_mirrors_find_id(&job->shard->catalogue.mirrors, job->mirror_id)->settings);
     } else {
-        switch_topics(job);
+        eski_mirror_choose_offsets(job, switch_topics);
     }
 }

@@ -36,6 +36,9 @@ void eski_mirror_job_end(struct eski_mirror_job *job, enum esk_err err,
 bool eski_mirror_job_list(struct eski_mirror_job *job);
 /* Completes a fail-over with the mirror's status, once its partitions accept writes. */
 void eski_mirror_job_report(struct eski_mirror_job *job);
+/* Settles the commits on the table's topics for a fail-over. Ends the job, or calls `done`. */
+void eski_mirror_choose_offsets(struct eski_mirror_job *job,
+                                void (*done)(struct eski_mirror_job *job));
 
 void eski_mirror_define(struct eski_mirror_job *job);
 void eski_mirror_delete(struct eski_mirror_job *job);

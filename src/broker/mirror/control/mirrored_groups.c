@@ -20,10 +20,9 @@ struct listing {
     struct esk_buffer names;
 };
 
-static void list_group(void *context, const struct esk_consumer_group_state *group) {
-    struct listing *listing = context;
-    for (size_t i = 0; i < group->commits.count && listing->names.size < NAMES_BYTES_MAX; i++) {
-        const struct esk_committed *commit = &group->commits.items[i];
+static bool has_copies(const struct listing *listing, const struct esk_commits *commits) {
+    for (size_t i = 0; i < commits->count; i++) {
+        const struct esk_committed *commit = &commits->items[i];
         if (esk_committed_origin(commit) != ESK_COMMIT_MIRRORED) {
             continue;
         }
@@ -31,10 +30,18 @@ static void list_group(void *context, const struct esk_consumer_group_state *gro
             esk_catalogue_topic(&listing->call->rpc.server->catalogue, commit->topic);
         if (topic != nullptr && topic->mirror_id == listing->call->mirror_id &&
             esk_topic_is_following(topic)) {
-            esk_buffer_u32(&listing->names, (uint32_t)group->name_size);
-            esk_buffer_append(&listing->names, group->name, group->name_size);
-            return;
+            return true;
         }
+    }
+    return false;
+}
+
+static void list_group(void *context, const struct esk_consumer_group_state *group) {
+    struct listing *listing = context;
+    if (listing->names.size < NAMES_BYTES_MAX &&
+        (has_copies(listing, &group->commits) || has_copies(listing, &group->source_commits))) {
+        esk_buffer_u32(&listing->names, (uint32_t)group->name_size);
+        esk_buffer_append(&listing->names, group->name, group->name_size);
     }
 }
 

@@ -18,7 +18,7 @@ enum esk_mirror_verb {
     ESK_MIRROR_LIST, /* Needs no name. Its only output is `failed_ids`. */
 };
 
-/* What a promotion does with local commits that differ from the source's. */
+/* What a promotion or a fail-over does with local commits that differ from the source's. */
 enum esk_mirror_offsets : uint8_t {
     ESK_MIRROR_OFFSETS_REFUSE,
     ESK_MIRROR_OFFSETS_SOURCE,

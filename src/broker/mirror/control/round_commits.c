@@ -81,7 +81,8 @@ static void report_outcomes(struct esk_rpc_round *calls) {
         if (differs) {
             round->step.warn(&round->step, ESK_WARN_GROUP,
                              "group '%.*s' has committed offsets here that differ from the "
-                             "source's; choose a side with --offsets when you promote",
+                             "source's; choose a side with --offsets when you promote or "
+                             "fail over",
                              ESKI_NAME(group->name));
             has_more |= names.size + group->name.size > NAMES_BYTES_MAX;
             if (!has_more) {

@@ -218,15 +218,12 @@ enum esk_err eski_mirror_verify_read(struct esk_request *request, const struct e
     return cursor->topic != nullptr ? ESK_OK : esk_request_out_of_memory(error);
 }
 
-enum esk_err eski_mirror_promote_read(struct esk_request *request,
-                                      const struct esk_json_value *body, struct esk_error *error) {
+/* Reads the fields that a promotion and a fail-over share. */
+static enum esk_err read_switch(struct esk_request *request, const struct esk_json_value *body,
+                                struct esk_error *error) {
     struct esk_slice choice = {0};
-    enum esk_err err = read_target(request, nullptr, nullptr, error);
-    err = err ? err : read_action(request, body, "offsets", &choice, error);
-    err =
-        err ? err : read_flag(body, "dry_run", &eski_mirror_operation(request)->is_dry_run, error);
+    enum esk_err err = read_action(request, body, "offsets", &choice, error);
     err = err ? err : read_flag(body, "force", &eski_mirror_operation(request)->is_forced, error);
-    request->skips_audit = err == ESK_OK && eski_mirror_operation(request)->is_dry_run;
     if (err != ESK_OK || choice.size == 0) {
         return err;
     }
@@ -238,10 +235,19 @@ enum esk_err eski_mirror_promote_read(struct esk_request *request,
                : esk_fail(error, ESK_ERR_INVALID, "offsets must be source or local");
 }
 
+enum esk_err eski_mirror_promote_read(struct esk_request *request,
+                                      const struct esk_json_value *body, struct esk_error *error) {
+    enum esk_err err = read_target(request, nullptr, nullptr, error);
+    err = err ? err : read_switch(request, body, error);
+    err =
+        err ? err : read_flag(body, "dry_run", &eski_mirror_operation(request)->is_dry_run, error);
+    request->skips_audit = err == ESK_OK && eski_mirror_operation(request)->is_dry_run;
+    return err;
+}
+
 enum esk_err eski_mirror_failover_read(struct esk_request *request,
                                        const struct esk_json_value *body, struct esk_error *error) {
     enum esk_err err =
         read_target(request, "no_gap", &eski_mirror_operation(request)->has_no_gap, error);
-    err = err ? err : read_flag(body, "force", &eski_mirror_operation(request)->is_forced, error);
-    return err ? err : read_action(request, body, nullptr, nullptr, error);
+    return err ? err : read_switch(request, body, error);
 }

@@ -1,0 +1,123 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Whatever happens on a standby, its mirror keeps copying the source's positions."""
+import pytest
+
+from harness.mirrors import PATH, catch_up, create, make_source
+from harness.waiting import until
+
+
+@pytest.fixture
+def source(make_broker, make_cluster):
+    return make_source(make_broker, make_cluster)
+
+
+def commit(broker, group, offset, partition=0, topic="orders"):
+    body = {"topic": topic, "partition": partition, "offset": offset}
+    assert broker.client().post(f"/groups/{group}/commit", body).status == 200
+
+
+def positions(broker, group, topic="orders"):
+    return broker.client().get(f"/groups/{group}/offsets").json["offsets"].get(topic, {})
+
+
+def take(broker, count):
+    answer = broker.client().post("/groups/workers/take", {"topic": "orders", "max_records": count})
+    assert answer.status == 200, answer
+    return answer.json
+
+
+def finish(broker, count):
+    lease = take(broker, count)
+    assert len(lease["records"]) == count
+    body = {"lease": lease["lease"], "action": "accept"}
+    assert broker.client().post("/groups/workers/ack", body).status == 200
+
+
+@pytest.mark.parametrize(("choice", "expected"), [("source", 2), ("local", 5)])
+def test_a_fail_over_after_a_drill_asks_which_commit_counts(source, broker, choice, expected):
+    commit(source, "billing", 1)
+    create(broker, source)
+    catch_up(broker)
+    commit(broker, "billing", 5)
+    commit(broker, "only-here", 4)
+    commit(source, "billing", 2)
+    catch_up(broker)
+    source.kill9()
+    broker.restart()
+    refusal = broker.client().post(f"{PATH}/failover", {})
+    assert refusal.status == 409 and "'billing'" in refusal.error, refusal
+    broker.esk("mirror", "failover", "prod", "--offsets", choice)
+    assert positions(broker, "billing") == {"0": expected}
+    assert positions(broker, "only-here") == {"0": 4}
+
+
+def test_a_drill_after_the_loss_of_the_source_keeps_its_last_position(source, broker):
+    commit(source, "billing", 1)
+    create(broker, source)
+    catch_up(broker)
+    source.kill9()
+    commit(broker, "billing", 5)
+    broker.esk("mirror", "failover", "prod", "--offsets", "source")
+    assert positions(broker, "billing") == {"0": 1}
+
+
+def test_a_drill_s_commit_goes_where_the_source_has_none(source, make_cluster):
+    source.client().create_topic("wide", 2)
+    source.client().produce("wide", *({"partition": p, "value": "v"} for p in (0, 1)))
+    commit(source, "billing", 1, topic="wide")
+    standby = make_cluster(3).settle()[2]
+    create(standby, source)
+    until(lambda: len(catch_up(standby)["partitions"]) == 3)
+    commit(standby, "billing", 1, 1, "wide")
+    until(lambda: any("'billing'" in text for text in catch_up(standby)["warnings"]))
+    source.kill9()
+    standby.esk("mirror", "failover", "prod", "--offsets", "source")
+    assert positions(standby, "billing", "wide") == {"0": 1}
+
+
+def test_a_group_that_the_mirror_excludes_later_needs_no_choice(source, broker):
+    commit(source, "billing", 1)
+    create(broker, source)
+    catch_up(broker)
+    commit(broker, "billing", 5)
+    broker.esk("mirror", "config", "prod", "--exclude-group", "billing")
+    source.kill9()
+    broker.esk("mirror", "failover", "prod")
+    assert positions(broker, "billing") == {"0": 5}
+
+
+def test_a_worker_s_drill_is_undone(source, broker):
+    assert source.client().put("/groups/workers/queue", {"topic": "orders"}).status in (200, 201)
+    finish(source, 1)
+    create(broker, source)
+    catch_up(broker)
+    finish(broker, 4)
+    finish(source, 1)
+    catch_up(broker)
+    source.kill9()
+    assert broker.client().post(f"{PATH}/failover", {}).status == 409
+    broker.esk("mirror", "failover", "prod", "--offsets", "source")
+    assert [job["value"] for job in take(broker, 9)["records"]] == list("cde")
+
+
+def test_the_search_for_delayed_jobs_leaves_a_copied_position_alone(source, broker, client):
+    def delayed_count():
+        return client.get("/groups/workers/queue").json["delayed"]
+
+    later = {"value": "later", "delay_ms": 3_600_000}
+    assert source.client().put("/groups/workers/queue", {"topic": "orders"}).status in (200, 201)
+    finish(source, 5)
+    source.client().produce("orders", later, later)
+    create(broker, source)
+    catch_up(broker)
+    # One search covers all topics of the queue, so a local job shows that it has run.
+    client.create_topic("local")
+    assert client.put("/groups/workers/queue", {"topic": "local"}).status in (200, 201)
+    client.produce("local", later)
+    until(delayed_count)
+    source.esk("queue", "cancel", "workers", "orders", "0", "5", "--yes")
+    assert catch_up(broker)["warnings"] == []
+    assert positions(broker, "workers") == {"0": 6}
+    source.kill9()
+    broker.esk("mirror", "failover", "prod")
+    until(lambda: delayed_count() == 2)
