@@ -4,18 +4,18 @@
 
 #include "journal/journal_private.h"
 
-uint64_t esk_journal_erase(struct esk_journal *journal, const struct esk_topic_groups *groups) {
+uint64_t esk_journal_erase(struct esk_journal *journal, const uint64_t *group_ids, size_t count) {
     /* A scheduled erasure may be that of a replica that has just moved to another node. */
     struct eski_file_set files = journal->erasure.files;
-    for (uint32_t i = 0; i < groups->count; i++) {
+    for (size_t i = 0; i < count; i++) {
         const struct eski_journal_group *group =
-            eski_journal_group_find(&journal->groups, esk_partition_group(groups, i));
+            eski_journal_group_find(&journal->groups, group_ids[i]);
         if (group != nullptr) {
             files = eski_file_set_union(files, group->payload_files);
         }
     }
     const uint64_t last_file = journal->rotation.number_next;
-    if (journal->state == ESKI_JOURNAL_RUNNING) {
+    if (journal->state == ESKI_JOURNAL_RUNNING && (count > 0 || files.highest > 0)) {
         journal->erasure.renewed = false;
         eski_files_erase(journal, files);
         eski_journal_advance(journal);

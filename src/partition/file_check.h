@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Checks quickly that a restart could load a shard's replicas from their files. A backup runs the
- * check before it copies the files. Call it in the shard's loop. */
+ * check before it copies the files, so the check also clears removed records out of them
+ * (cleaning/residue_private.h). Call it in the shard's loop. */
 #pragma once
 
 #include "base/error.h"

@@ -16,10 +16,10 @@
 #include "base/time_units.h"
 #include "journal/erasure.h"
 #include "partition/cleaning/compact_private.h"
+#include "partition/cleaning/residue_private.h"
 #include "partition/log/raft/raft.h"
 #include "partition/transactions.h"
 #include "storage/space/erasure.h"
-#include "storage/space/reused_files.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -201,6 +201,15 @@ static uint64_t hash_of(const struct call *call) {
     return hash | 1; /* An unused erasure has 0. */
 }
 
+static uint64_t erase_journal(const struct call *call) {
+    const struct esk_topic_groups *groups = &call->scope->groups;
+    ESK_CLEANUP_FREE uint64_t *group_ids = esk_alloc(groups->count * sizeof(*group_ids));
+    for (uint32_t i = 0; i < groups->count; i++) {
+        group_ids[i] = esk_partition_group(groups, i);
+    }
+    return esk_journal_erase(call->shard->journal, group_ids, groups->count);
+}
+
 /* Finds or begins the erasure. Returns nullptr if all are in use. */
 static struct erasure *obtain_erasure(const struct call *call) {
     struct erasure *all = call->shard->cleaning->erasures->all, *oldest = nullptr;
@@ -217,7 +226,7 @@ static struct erasure *obtain_erasure(const struct call *call) {
     if (oldest != nullptr) {
         *oldest = (struct erasure){
             .hash = hash, .begun_ns = now_ns, .advanced_ns = now_ns, .reason = ESK_ERASURE_FILES};
-        oldest->last_journal_file = esk_journal_erase(call->shard->journal, &call->scope->groups);
+        oldest->last_journal_file = erase_journal(call);
     }
     return oldest;
 }
@@ -304,20 +313,6 @@ static void start_search(const struct call *call, struct erasure *erasure) {
     eski_job_start(&search->job, eski_compactor_of(call->shard), search_files, files_searched);
 }
 
-/* A checkpoint trims a file that came from the pool. Another shard's search may wait for that. */
-static void trim_reused_files(struct esk_log_shard *shard) {
-    struct esk_buffer ids = {0};
-    esk_reused_files_list_groups(esk_pool_reused_files(shard->options.storage->pool), &ids);
-    const uint64_t *group_ids = (const void *)ids.data;
-    for (size_t i = 0; i < ids.size / sizeof(*group_ids); i++) {
-        struct esk_partition *partition = esk_log_shard_find(shard, group_ids[i]);
-        if (partition != nullptr && eski_is_serving(partition)) {
-            eski_segment_writer_request_checkpoint(partition);
-        }
-    }
-    esk_buffer_fini(&ids);
-}
-
 /* A topic may have been tiered before it became compacted. Objects are never rewritten. */
 static void report_objects(const struct call *call) {
     for (uint32_t i = 0; i < call->scope->groups.count; i++) {
@@ -343,7 +338,7 @@ void esk_log_shard_erase(struct esk_log_shard *shard, const struct esk_erasure_s
     if (!compact_replicas(&call)) {
         return;
     }
-    trim_reused_files(shard);
+    eski_reused_files_trim(shard); /* Another shard's search may wait for that. */
     struct erasure *erasure = obtain_erasure(&call);
     if (erasure == nullptr) {
         add_wait(&call, ESK_ERASURE_FILES, "");

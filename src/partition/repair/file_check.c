@@ -6,6 +6,7 @@
 
 #include "base/time_units.h"
 #include "journal/check.h"
+#include "partition/cleaning/residue_private.h"
 #include "partition/repair/repair_private.h"
 #include "storage/repair/audit.h"
 #include "storage/repair/patch.h"
@@ -45,6 +46,7 @@ struct check {
     struct esk_buffer damaged;
     struct esk_journal_check journal;
     struct esk_error journal_error;
+    struct eski_residue residue;
 };
 
 /* --- Checking files on a helper thread --- */
@@ -236,12 +238,17 @@ static void await_repairs(struct eski_pass *pass) {
 
 /* --- Checking the journal, after the partitions --- */
 
+static void on_residue_cleared(struct eski_residue *residue) {
+    await_repairs(&ESK_CONTAINER(residue, struct check, residue)->pass);
+}
+
 static void repair_journal(struct eski_job *job) {
     struct check *check = ESK_CONTAINER(job, struct check, pass.job);
     if (!eski_cleaning_is_stopping(check->pass.shard)) {
         esk_journal_check_repair(&check->journal, check->pass.shard->journal);
     }
-    await_repairs(&check->pass);
+    check->residue.done = on_residue_cleared;
+    eski_residue_clear(&check->residue, check->pass.shard);
 }
 
 static void read_journal(struct eski_job *job) {
