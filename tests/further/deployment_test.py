@@ -306,6 +306,16 @@ def test_the_values_for_platform_teams_reach_their_objects(render):
     assert open_ports({"team": "shop"}) == {9000, 9001, 9092} and not open_ports({})
 
 
+def test_a_rehearsal_announces_none_of_its_original_s_names(render):
+    dns = r"annotations.external-dns\.alpha\.kubernetes\.io/hostname"
+    objects = render("declareCopy=rehearsal:1,external.enabled=true,external.domain=shop.example",
+                     f"service.{dns}=kafka.shop.example,service.annotations.tier=inner",
+                     f"external.{dns}=all.shop.example,auth=off")
+    assert objects["Service", "esker"]["metadata"]["annotations"] == {"tier": "inner"}
+    text = str(objects)
+    assert text.count(".shop.example") == text.count(".rehearsal.shop.example") == 5
+
+
 def test_a_recovery_runs_one_pod_that_joins_nobody(render):
     objects = render("recovery.from=volume,recovery.pod=2,recovery.extraArgs={--no-gap}",
                      "recovery.podsAreGone=true")

@@ -86,9 +86,31 @@ users. It replaces the image's listener of the same name. */}}
 {{- $hosts = concat $hosts (list . $full (printf "%s.svc" $full) (printf "%s.svc.%s" $full $.Values.clusterDomain)) -}}
 {{- end -}}
 {{- if and (.Values.external).enabled (.Values.external).domain -}}
-{{- $hosts = append $hosts (printf "$(POD_NAME).%s" .Values.external.domain) -}}
+{{- $hosts = append $hosts (printf "$(POD_NAME).%s" (include "esker.externalDomain" .)) -}}
 {{- end -}}
 {{- join "," $hosts -}}
+{{- end -}}
+
+{{/* Not empty if the release is a rehearsal, which has the values of its original. */}}
+{{- define "esker.rehearses" -}}
+{{- if hasPrefix "rehearsal:" (.Values.declareCopy | default "") }}true{{ end -}}
+{{- end -}}
+
+{{/* The domain in which outside clients find the pods. A rehearsal has one of its own, or it would
+take over the original's DNS records, and send its Kafka clients to the original. */}}
+{{- define "esker.externalDomain" -}}
+{{- with (.Values.external).domain }}{{ if include "esker.rehearses" $ }}rehearsal.{{ end }}{{ . }}{{ end -}}
+{{- end -}}
+
+{{/* Takes the context and a Service's annotations. A rehearsal drops those of ExternalDNS. */}}
+{{- define "esker.serviceAnnotations" -}}
+{{- $kept := dict -}}
+{{- range $key, $value := last . | default dict -}}
+{{- if not (and (include "esker.rehearses" (first $)) (hasPrefix "external-dns." $key)) -}}
+{{- $_ := set $kept $key $value -}}
+{{- end -}}
+{{- end -}}
+{{- toYaml $kept -}}
 {{- end -}}
 
 {{/* The node port of pod 0; empty unless the external Services have node ports. */}}
@@ -108,10 +130,11 @@ users. It replaces the image's listener of the same name. */}}
 Kubernetes cannot add numbers in it, so a pod's index becomes the last digit of its node port. */}}
 {{- define "esker.outside" -}}
 {{- $external := .Values.external -}}
+{{- $domain := include "esker.externalDomain" . -}}
 {{- with include "esker.firstNodePort" . -}}
-{{ if $external.domain }}$(POD_NAME).{{ $external.domain }}{{ else if $.Values.ipv6 }}[$(HOST_IP)]{{ else }}$(HOST_IP){{ end }}:{{ div . 10 }}$(POD_INDEX)
+{{ if $domain }}$(POD_NAME).{{ $domain }}{{ else if $.Values.ipv6 }}[$(HOST_IP)]{{ else }}$(HOST_IP){{ end }}:{{ div . 10 }}$(POD_INDEX)
 {{- else -}}
-$(POD_NAME).{{ required "external.domain must name the DNS domain in which clients find the pods" $external.domain }}:{{ int ($external.kafkaPort | default 9094) }}
+$(POD_NAME).{{ required "external.domain must name the DNS domain in which clients find the pods" $domain }}:{{ int ($external.kafkaPort | default 9094) }}
 {{- end -}}
 {{- end -}}
 

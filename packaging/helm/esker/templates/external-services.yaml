@@ -4,7 +4,7 @@
 {{- range $index := until (int .Values.replicas) }}
 {{- $pod := printf "%s-%d" (include "esker.name" $) . }}
 {{- $dns := dict }}
-{{- with $external.domain }}
+{{- with include "esker.externalDomain" $ }}
 {{- $dns = dict "external-dns.alpha.kubernetes.io/hostname" (printf "%s.%s" $pod .) }}
 {{- end }}
 ---
@@ -14,7 +14,7 @@ kind: Service
 metadata:
   name: {{ $pod }}-outside
   labels: {{- include "esker.labels" $ | nindent 4 }}
-  annotations: {{- toYaml (merge $dns ($external.annotations | default dict)) | nindent 4 }}
+  annotations: {{- toYaml (merge $dns (include "esker.serviceAnnotations" (list $ $external.annotations) | fromYaml)) | nindent 4 }}
 spec:
   type: {{ $external.type | default "LoadBalancer" }}
   publishNotReadyAddresses: true

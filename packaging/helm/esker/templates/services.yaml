@@ -23,7 +23,7 @@ metadata:
   name: {{ include "esker.name" . }}
   labels: {{- include "esker.labels" . | nindent 4 }}
   {{- with (.Values.service).annotations }}
-  annotations: {{- toYaml . | nindent 4 }}
+  annotations: {{- include "esker.serviceAnnotations" (list $ .) | nindent 4 }}
   {{- end }}
 spec:
   selector: {{- include "esker.selector" . | nindent 4 }}
