@@ -20,6 +20,8 @@ from harness.raw import RawConnection
 from harness.waiting import TIMEOUT_S
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
+# A broker remembers its data's mount below this directory. Tests leave nothing in the user's home.
+os.environ["XDG_STATE_HOME"] = os.devnull
 
 
 def esker_binary():
