@@ -28,9 +28,9 @@ await() { # NODE PID
 if [ -d "$folder/2" ] || [ -d "$folder/3" ]; then is_new=false; else is_new=true; fi
 for n in 1 2 3; do
     others=$(for other in 1 2 3; do [ $other = $n ] || printf %s, "$net.$other:9003"; done)
-    if $is_new && [ $n = 1 ]; then set --; else set -- --join "${others%,}"; fi
+    if $is_new && [ $n = 1 ]; then others=$net.1:9003; fi # alone, it founds the cluster
     : > "$folder/$n.log"
-    setsid esker --data-dir "$folder/$n" --cluster-key "$folder/key" "$@" \
+    setsid esker --data-dir "$folder/$n" --cluster-key "$folder/key" --join "${others%,}" \
         --cluster-bind "$net.$n:9003" --bind "$net.$n:9000" \
         --bind-binary "$net.$n:9001" --bind-kafka "$net.$n:9092" 2>> "$folder/$n.log" &
     pids="$pids $!"

@@ -93,9 +93,17 @@ enum esk_err esk_node_options_check(const struct esk_options *options, struct es
     return err;
 }
 
+/* Returns the value of --join, or nullptr if it names no other node. */
+static const char *other_nodes(const struct esk_option_value *values) {
+    const char *join = values[ESK_OPTION_JOIN].text;
+    const char *own = values[ESK_OPTION_CLUSTER_ADVERTISE].text;
+    own = own != nullptr ? own : values[ESK_OPTION_CLUSTER_BIND].text;
+    return join != nullptr && own != nullptr && strcmp(join, own) == 0 ? nullptr : join;
+}
+
 void esk_node_options_apply(const struct esk_options *options, struct esk_broker_options *broker) {
     const struct esk_option_value *values = options->values;
-    broker->join = values[ESK_OPTION_JOIN].text;
+    broker->join = other_nodes(values);
     broker->rack = values[ESK_OPTION_RACK].text;
     broker->node_name = values[ESK_OPTION_NODE_NAME].text;
     broker->lead_delay_ms = values[ESK_OPTION_LEAD_DELAY].number;
@@ -132,17 +140,18 @@ static enum esk_err probe_listeners(const struct esk_options *options, struct es
 
 enum esk_err esk_node_join_check(const struct esk_options *options, const char *node_address,
                                  struct esk_error *error) {
-    const char *join = options->values[ESK_OPTION_JOIN].text;
-    if (join == nullptr || esk_node_has_data(options->values[ESK_OPTION_DATA_DIR].text)) {
+    const struct esk_option_value *values = options->values;
+    if (esk_node_has_data(values[ESK_OPTION_DATA_DIR].text)) {
         return ESK_OK;
     }
-    if (strcmp(join, node_address) == 0) {
+    /* The node may have lost its disk, and must not found a second cluster unasked. */
+    if (values[ESK_OPTION_JOIN].text == nullptr && !values[ESK_OPTION_EPHEMERAL].number) {
         return esk_fail(error, ESK_ERR_INVALID,
-                        "--join %s is this node's own address: name a member, or leave it out to "
-                        "found a cluster",
-                        join);
+                        "%.150s has no esker.meta, so this node needs --join. List the nodes of "
+                        "its cluster, or found a new cluster of one node with --join %.150s",
+                        values[ESK_OPTION_DATA_DIR].text, node_address);
     }
-    return probe_listeners(options, error);
+    return other_nodes(values) != nullptr ? probe_listeners(options, error) : ESK_OK;
 }
 
 static char *with_port_of(const char *address, const char *bound) {

@@ -316,6 +316,11 @@ def test_a_rehearsal_announces_none_of_its_original_s_names(render):
     assert text.count(".shop.example") == text.count(".rehearsal.shop.example") == 5
 
 
+def test_a_single_pod_is_listed_for_the_pods_that_are_added(render):
+    join = render("replicas=1")["ConfigMap", "esker-nodes"]["data"]["join"]
+    assert join == "esker-0.esker-nodes.shop.svc.cluster.local:9003"
+
+
 def test_a_recovery_runs_one_pod_that_joins_nobody(render):
     objects = render("recovery.from=volume,recovery.pod=2,recovery.extraArgs={--no-gap}",
                      "recovery.podsAreGone=true")

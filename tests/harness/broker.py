@@ -4,6 +4,7 @@
 Nothing here sleeps or polls: a thread reads the log, and waits are for a line or for the process.
 """
 import functools
+import itertools
 import json
 import os
 import pathlib
@@ -38,6 +39,12 @@ def is_sanitized():
 @functools.cache
 def has_test_hooks():
     return "test hooks" in subprocess.check_output([esker_binary(), "--version"], text=True)
+
+
+@functools.cache
+def needs_join(program):
+    """Release 0.11 founds a cluster without --join, and refuses a list of only its own address."""
+    return b"so this node needs --join" in pathlib.Path(program).read_bytes()
 
 
 def esk_binary():
@@ -95,7 +102,8 @@ class Broker:
         self._ended = False
         kafka_address = "" if self.has_default_addresses else "127.0.0.1:0"
         # Not on the command line, which older programs that tests run would refuse.
-        environment = {**os.environ, "ESKER_BIND_KAFKA": kafka_address, **self.environment}
+        environment = {**os.environ, "ESKER_BIND_KAFKA": kafka_address,
+                       **self._founding_variables(command), **self.environment}
         self._fault_rules = fault_rules.register(environment.get("ESKER_FAULTS", ""))
         if self._fault_rules:
             environment["ESKER_FAULTS"] = ";".join(self._fault_rules)
@@ -111,6 +119,16 @@ class Broker:
         if ready:
             self.wait_ready()
         return self
+
+    def _founding_variables(self, command):
+        """An empty node without --join lists itself, and so founds a cluster."""
+        words = [part for word in command for part in str(word).split("=", 1)]
+        values = dict(itertools.pairwise(words))
+        if ("--cluster-bind" not in values or "--join" in values
+                or (self.data_dir / "esker.meta").exists()
+                or not needs_join(self.program or esker_binary())):
+            return {}
+        return {"ESKER_JOIN": values.get("--cluster-advertise", values["--cluster-bind"])}
 
     def wait_ready(self):
         try:

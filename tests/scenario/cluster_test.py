@@ -103,11 +103,11 @@ def test_options_that_do_not_go_together_are_named(data_root, options, cause):
     assert not list(data_root.iterdir())
 
 
-@pytest.mark.parametrize("option", ["--bind", "--bind-binary", "--bind-kafka", "--join"])
+@pytest.mark.parametrize("option", ["--bind", "--bind-binary", "--bind-kafka"])
 def test_a_node_that_could_not_serve_does_not_join(make_cluster, make_broker, option):
     cluster = make_cluster(1)
     own = cluster.reserve_address()
-    wrong, cause = (own, "own address") if option == "--join" else (cluster[1].address, "in use")
+    wrong, cause = cluster[1].address, "in use"
     options = {"--cluster-key": str(cluster.key_file), "--cluster-bind": own,
                "--join": cluster[1].cluster_address, option: wrong}
     second = make_broker(*(word for pair in options.items() for word in pair), start=False)

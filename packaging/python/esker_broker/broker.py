@@ -104,7 +104,7 @@ class Broker:
             if peers:
                 own += ["--cluster-key", str(key), "--cluster-bind", peers[number - 1]]
                 own += ["--lead-delay", "0s", "--stop-delay", "0s"]
-                own += ["--join", peers[0]] if number > 1 else []
+                own += ["--join", peers[0]]
             node = Node(number, workspace, own + self._options, self._timeout)
             self.nodes.append(node)
             self._cleanup.callback(node.close)

@@ -3,6 +3,7 @@
  * esker.meta before this node takes part in the cluster. A refounding, which turns the folder into
  * a new cluster of one node, is marked there first and unmarked last, so that a folder whose
  * replicas have become sole voters never contacts its old cluster. */
+#include "broker/cluster/joining/founding.h"
 #include "broker/cluster/joining/join_private.h"
 #include "broker/lifecycle/start_private.h"
 #include "broker/topics/topics_private.h"
@@ -43,11 +44,11 @@ enum esk_err eski_node_identity_load(struct esk_broker *broker, const struct esk
         return esk_fail(error, ESK_ERR_CONFLICT,
                         "%s: --new-cluster-from did not finish; run it again", broker->data_folder);
     }
-    if (!is_of_cluster && joins) {
+    if (!is_of_cluster && joins && !eski_is_listed(options)) {
         return esk_fail(
             error, ESK_ERR_CONFLICT,
-            "%s has a single broker's data (as it does after --new-cluster-from), and only an "
-            "empty data directory can join; without --join it becomes the first node of a cluster",
+            "%s has a single broker's data (as it does after a restore), and only an empty data "
+            "directory can join. To found a cluster with this data, list this node in --join too",
             broker->data_folder);
     }
     broker->node = layout->node;
@@ -62,7 +63,9 @@ enum esk_err eski_node_identity_found_cluster(struct esk_broker *broker, struct 
     }
     broker->uuid = esk_uuid_is_none(shard0->catalogue.uuid.bytes) ? eski_uuid_generate(shard0)
                                                                   : shard0->catalogue.uuid;
-    return eski_node_identity_store(broker, error);
+    const enum esk_err err =
+        broker->options.join != nullptr ? eski_found_cluster_with_data(broker, error) : ESK_OK;
+    return err == ESK_OK ? eski_node_identity_store(broker, error) : err;
 }
 
 enum esk_err eski_node_identity_end_refounding(struct esk_broker *broker, struct esk_error *error) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Stops a cluster of one node at whose address another cluster expects a member. Such a node has
- * most likely lost its folder and was started without --join, and it would acknowledge writes that
+ * most likely lost its folder and lists only itself in --join, and it would acknowledge writes that
  * the real cluster never gets. A file keeps the node from serving again after a restart.
  *
  * A node that has other members never stops for a caller. Neither does a node whose caller belongs
@@ -15,8 +15,8 @@ static enum esk_err explain_stop(const struct esk_broker *broker,
                                  const struct eski_cluster_file *other, struct esk_error *error) {
     return esk_fail(error, ESK_ERR_CONFLICT,
                     "%s, a node of another cluster, expects a member at this address. Start this "
-                    "node with an empty data directory and --join. If that cluster was abandoned, "
-                    "stop its nodes and remove %s/" ESKI_OTHER_CLUSTER_FILE,
+                    "node with an empty data directory, and that node in --join. If that cluster "
+                    "was abandoned, stop its nodes and remove %s/" ESKI_OTHER_CLUSTER_FILE,
                     other->address, broker->data_folder);
 }
 

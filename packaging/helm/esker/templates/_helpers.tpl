@@ -32,13 +32,14 @@ The templates therefore read newer values as (.Values.a).b, and repeat their def
 {{- join " " $names -}}
 {{- end -}}
 
-{{/* The value of --join, which is the same on all pods. A single pod has none. */}}
+{{/* The value of --join, which is the same on all pods. A single pod lists itself, so that pods
+which `kubectl scale` adds join it. The pod of a recovery has data, and any ordinal. */}}
 {{- define "esker.join" -}}
 {{- $addresses := list -}}
 {{- range include "esker.pods" (list . 0 (include "esker.replicas" .)) | splitList " " -}}
 {{- $addresses = append $addresses (printf "%s.%s:9003" . (include "esker.domain" $)) -}}
 {{- end -}}
-{{- if gt (len $addresses) 1 }}{{ join "," $addresses }}{{ end -}}
+{{- if not (.Values.recovery).from }}{{ join "," $addresses }}{{ end -}}
 {{- end -}}
 
 {{- define "esker.image" -}}

@@ -27,6 +27,7 @@ struct eski_join_params {
     const char *list;         /* The sender's --join, without spaces. */
     struct esk_uuid promised; /* The only cluster that the sender may join; unset for any. */
     enum eski_founding_step step;
+    bool has_data; /* The sender is not empty, so it founds wherever it is in the list. */
 };
 
 struct eski_join_response {

@@ -29,4 +29,7 @@ enum esk_err eski_join_admission_decide(struct esk_change *change,
  * catalogue_replica and offset_partitions. Sets only the uuid if this broker is to found the
  * cluster (founding.h). Blocks, for up to a minute if this broker is absent from the list. */
 enum esk_err eski_join_cluster(struct esk_broker *broker, struct esk_error *error);
+/* Blocks until all other nodes of options.join, which lists this node, are empty and have promised
+ * themselves to broker->uuid. Returns ESK_ERR_CONFLICT if one of them is a member of a cluster. */
+enum esk_err eski_found_cluster_with_data(struct esk_broker *broker, struct esk_error *error);
 void eski_join_receive(struct esk_broker_shard *shard, const struct esk_delivery *delivery);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A broker with an empty folder and --join. It sends join requests to the listed nodes in rounds,
- * until a member admits it or, on the first listed node, until all agree to found a cluster. */
+/* A broker with --join that belongs to no cluster. It sends join requests to the listed nodes in
+ * rounds, until a member admits it or, on the founder, until all agree to found a cluster. */
 #include "broker/cluster/joining/join_private.h"
 
 #include "base/time_units.h"
@@ -55,6 +55,13 @@ static enum esk_err adopt_response(struct joining *joining,
                                    const struct eski_join_response *response,
                                    struct esk_error *error) {
     struct esk_broker *broker = joining->broker;
+    if (joining->params.has_data && !esk_uuid_is_none(response->uuid.bytes)) {
+        return esk_fail(error, ESK_ERR_CONFLICT,
+                        "that node is a member of a cluster, but %.200s has a single broker's data "
+                        "(as it does after a restore), and only an empty data directory can join. "
+                        "Empty this directory, or stop the other nodes and empty theirs",
+                        broker->data_folder);
+    }
     if (response->err != ESK_OK) {
         if (response->next_node > joining->params.first_later_id) {
             joining->params.first_later_id = response->next_node;
@@ -113,7 +120,8 @@ static enum esk_err run_round(struct joining *joining, struct esk_error *error) 
     enum esk_err result = ESK_OK;
     unsigned asked = 0;
     joining->params.step = eski_founding_step(&joining->founding);
-    joining->params.promised = joining->founding.promise.cluster;
+    joining->params.promised = joining->params.has_data ? joining->founding.own_cluster
+                                                        : joining->founding.promise.cluster;
     for (const char *address; (address = strsep(&rest, ",")) != nullptr;) {
         if (strcmp(address, joining->params.address) == 0) {
             continue;
@@ -147,7 +155,10 @@ static void log_waiting(struct joining *joining, const struct esk_error *refusal
     joining->reminder_ns = now_ns + REMINDER_MS * ESK_NS_PER_MS;
     joining->logged = *refusal;
     ESK_LOG(options->log, ESK_LOG_INFO, "join-waits",
-            joining->founding.is_listed
+            joining->params.has_data
+                ? "this node has a single broker's data, and founds a cluster with it when all "
+                  "other nodes of --join run with empty data directories and the same list"
+            : joining->founding.is_listed
                 ? "no member has accepted this node yet. A new cluster forms when all nodes of "
                   "--join run with empty data directories and the same list"
                 : "no member has accepted this node yet; it keeps trying for a minute. --join "
@@ -181,25 +192,38 @@ static enum esk_err join_or_found(struct joining *joining, struct esk_error *err
     }
 }
 
+static enum esk_err run_joining(struct joining *joining, struct esk_error *error) {
+    const struct esk_broker_options *options = &joining->broker->options;
+    const bool has_data = eski_founding_has_data(&joining->founding);
+    joining->params = (struct eski_join_params){
+        .token = joining->broker->start,
+        .level = has_data ? 0 : esk_feature_level(), /* No member admits level 0. */
+        .address = options->cluster_address,
+        .name = options->node_name != nullptr ? options->node_name : "",
+        .list = joining->founding.list,
+        .has_data = has_data};
+    joining->deadline_ns = joining->founding.is_listed
+                               ? UINT64_MAX
+                               : esk_monotonic_ns(options->platform) + TIMEOUT_MS * ESK_NS_PER_MS;
+    joining->port = esk_join_port_open(&(struct esk_join_port_options){
+        options->platform, options->network, options->loops[0], answer_request, joining});
+    const enum esk_err err = join_or_found(joining, error);
+    esk_join_port_close(joining->port);
+    return err;
+}
+
 enum esk_err eski_join_cluster(struct esk_broker *broker, struct esk_error *error) {
-    const struct esk_broker_options *options = &broker->options;
     struct joining joining = {.broker = broker};
-    enum esk_err err = eski_founding_init(&joining.founding, options, error);
-    if (err == ESK_OK) {
-        joining.params = (struct eski_join_params){
-            .token = broker->start,
-            .level = esk_feature_level(),
-            .address = options->cluster_address,
-            .name = options->node_name != nullptr ? options->node_name : "",
-            .list = joining.founding.list};
-        joining.deadline_ns = joining.founding.is_listed ? UINT64_MAX
-                                                         : esk_monotonic_ns(options->platform) +
-                                                               TIMEOUT_MS * ESK_NS_PER_MS;
-        joining.port = esk_join_port_open(&(struct esk_join_port_options){
-            options->platform, options->network, options->loops[0], answer_request, &joining});
-        err = join_or_found(&joining, error);
-        esk_join_port_close(joining.port);
-    }
+    enum esk_err err = eski_founding_init(&joining.founding, &broker->options, error);
+    err = err == ESK_OK ? run_joining(&joining, error) : err;
+    eski_founding_fini(&joining.founding);
+    return err;
+}
+
+enum esk_err eski_found_cluster_with_data(struct esk_broker *broker, struct esk_error *error) {
+    struct joining joining = {.broker = broker};
+    eski_founding_init_with_data(&joining.founding, &broker->options, broker->uuid);
+    const enum esk_err err = run_joining(&joining, error);
     eski_founding_fini(&joining.founding);
     return err;
 }
