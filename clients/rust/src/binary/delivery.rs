@@ -2,7 +2,7 @@
 //! How the results of a producer's records reach the tasks that await them. A record gets its
 //! [`Delivery`] while it is still in a tray, so the delivery first learns the record's batch from a
 //! [`Slip`], and then its result from that batch's [`Outcome`].
-use super::{Error, Result, Written};
+use super::{Error, Result, Written, turn::Turn};
 use std::fmt;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -103,14 +103,26 @@ impl Relay {
 pub struct Delivery {
     slip: Arc<Slip>,
     /// The record's index in its tray.
-    index: usize,
+    index: u32,
     /// Its places among the wakers of the slip and of the outcome.
     slots: [Option<u32>; 2],
+    turn: Turn,
 }
 
 impl Delivery {
     pub(super) fn new(slip: &Arc<Slip>, index: usize) -> Self {
-        Self { slip: slip.clone(), index, slots: [None; 2] }
+        Self { slip: slip.clone(), index: index as u32, slots: [None; 2], turn: Turn::default() }
+    }
+
+    /// Takes no turn, which suits a send, because that has yielded once already.
+    pub(super) fn poll_result(&mut self, context: &Context) -> Poll<Result<Written>> {
+        let (sheet, first) = ready!(self.slip.poll(&mut self.slots[0], context));
+        if sheet.relay.is_due() {
+            sheet.relay.take().into_iter().for_each(Waker::wake);
+        }
+        let (batch, index) = sheet.places[first + self.index as usize];
+        let results = ready!(sheet.outcomes[batch as usize].poll(&mut self.slots[1], context));
+        Poll::Ready(results[index as usize].clone().map_err(Arc::unwrap_or_clone))
     }
 }
 
@@ -122,15 +134,9 @@ impl fmt::Debug for Delivery {
 
 impl Future for Delivery {
     type Output = Result<Written>;
-    fn poll(self: Pin<&mut Self>, context: &mut Context) -> Poll<Self::Output> {
-        let Self { slip, index, slots } = self.get_mut();
-        let (sheet, first) = ready!(slip.poll(&mut slots[0], context));
-        if sheet.relay.is_due() {
-            sheet.relay.take().into_iter().for_each(Waker::wake);
-        }
-        let (batch, index) = sheet.places[first + *index];
-        let results = ready!(sheet.outcomes[batch as usize].poll(&mut slots[1], context));
-        Poll::Ready(results[index as usize].clone().map_err(Arc::unwrap_or_clone))
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context) -> Poll<Self::Output> {
+        ready!(self.turn.poll_cheaply(context));
+        self.poll_result(context)
     }
 }
 

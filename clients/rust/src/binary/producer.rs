@@ -9,7 +9,7 @@ use super::tray::Trays;
 use super::turn::take_turn;
 use super::{ClientOptions, Error, Record, Result, Written};
 use std::task::{Context, Poll, Waker, ready};
-use std::{fmt, future::poll_fn, pin::Pin, sync::Arc, time::Duration};
+use std::{fmt, future::poll_fn, sync::Arc, time::Duration};
 
 /// How a [`Producer`] batches. Name the fields that differ, and end with `..Default::default()`.
 #[derive(Clone, Copy, Debug)]
@@ -60,7 +60,9 @@ fn prefetch([topic, key, value]: &[&[u8]; 3]) {
 /// Each record is stored once, and a partition's records keep their order, through any retries. A
 /// record that the broker refuses fails alone. Only the error [`Lost`](super::ErrorKind::Lost)
 /// leaves open whether a record was stored. Unless the producer was [closed](Self::close), dropping
-/// the last clone blocks until all records have their result.
+/// the last clone blocks until all records have their result, so that a program loses none when it
+/// ends. In an outage that takes up to `delivery_timeout`, so keep a clone outside the tasks that may
+/// be cancelled, and close that one.
 #[derive(Clone)]
 pub struct Producer {
     driver: Arc<Driver<Outbox>>,
@@ -137,7 +139,7 @@ impl Producer {
             Stage::Refused(error) => Poll::Ready(Err(Error::clone(error))),
             Stage::Buffered(delivery, parts) => {
                 prefetch(parts);
-                Pin::new(delivery).poll(context)
+                delivery.poll_result(context)
             }
         })
     }

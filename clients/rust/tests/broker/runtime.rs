@@ -38,6 +38,13 @@ async fn a_backlog_starves_no_other_task() {
     check_yields(async || producer.flush().await.unwrap()).await;
     check_yields(async || drop(producer.send("", Record::null()).await.unwrap_err())).await;
     check_yields(async || drop(producer.enqueue("backlog", Record::null()).await.unwrap())).await;
+
+    let mut deliveries = Vec::new();
+    for _ in 0..50 {
+        deliveries.push(producer.enqueue("backlog", Record::null()).await.unwrap());
+    }
+    producer.flush().await.unwrap();
+    check_yields(async || assert!(deliveries.pop().unwrap().await.is_ok())).await;
 }
 
 #[tokio::test]
