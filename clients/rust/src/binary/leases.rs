@@ -5,7 +5,10 @@
 //! is empty, one take waits for jobs, and acks leave by themselves.
 //!
 //! The broker refuses a whole renewal that names a job which the lease no longer holds. A renewal
-//! therefore names only jobs without a verdict, and the lease's later acks wait for its answer.
+//! therefore names only jobs without a verdict, and the lease's later acks wait for its answer. After a
+//! refusal, each job is renewed by itself.
+//!
+//! A lease counts from its request, because the broker may have granted it long before the answer.
 use super::ErrorKind::{Revoked, Timeout, Unavailable};
 use super::acks::{Ack, Acks, Action, Place, Verdict};
 use super::driver::{FAREWELL, Link, Machine};
@@ -43,6 +46,9 @@ pub struct Limits {
     pub lease_ms: u32,
 }
 
+/// A lease, and a job if that is renewed apart from the lease's other jobs.
+type Key = (u64, Option<Place>);
+
 struct Lease {
     /// The jobs without a verdict.
     held: BTreeSet<Place>,
@@ -50,6 +56,8 @@ struct Lease {
     acks: Vec<Ack>,
     duration: Duration,
     expiry: Instant,
+    /// Its jobs are handed out even after the expiry; see [`Leases::end_take`].
+    is_too_short: bool,
     /// `None` while a renewal is out, and once the broker has refused one.
     renewal_due: Option<Instant>,
     is_renewing: bool,
@@ -57,10 +65,10 @@ struct Lease {
 }
 
 pub enum Request {
-    /// The number of jobs that it asks for, and the acks that it carries.
-    Take(u32, Vec<Ack>),
+    /// The number of jobs that it asks for, the acks that it carries, and when it was submitted.
+    Take(u32, Vec<Ack>, Instant),
     Ack(Ack),
-    Renewal(u64),
+    Renewal(Key, Instant),
 }
 
 #[derive(Default)]
@@ -68,13 +76,18 @@ pub struct Leases {
     /// The topic and the group, as requests have them.
     head: Vec<u8>,
     request_timeout: Duration,
-    all: HashMap<u64, Lease>,
+    all: HashMap<Key, Lease>,
     acks: Acks,
     /// The jobs without a verdict, and those that the takes in flight may bring.
     held_count: u32,
     asked_count: u32,
     /// A take that may wait is out.
     is_waiting: bool,
+    /// How long it waits. It ends before its jobs' first renewal would be due, so it does not wait
+    /// until an empty take has told the duration of a lease.
+    wait: Duration,
+    /// The last jobs arrived after their lease's expiry.
+    is_late: bool,
     /// The last take got fewer jobs than it asked for.
     is_drained: bool,
     /// The number of a connection whose broker is too old for a take with acks.
@@ -129,8 +142,13 @@ impl Leases {
         Self { head, request_timeout, ..Self::default() }
     }
 
+    fn key_of(&self, taken: &Taken) -> Key {
+        let own = (taken.lease, Some(taken.place()));
+        if self.all.contains_key(&own) { own } else { (taken.lease, None) }
+    }
+
     pub fn settle(&mut self, taken: &Taken, verdict: Verdict, promise: Option<Promise>) {
-        let Some(lease) = self.all.get_mut(&taken.lease) else { return };
+        let Some(lease) = self.all.get_mut(&self.key_of(taken)) else { return };
         let index = lease.acks.iter().position(|ack| ack.verdict == verdict).unwrap_or_else(|| {
             lease.acks.push(Ack::new(taken.lease, lease.expiry, verdict));
             lease.acks.len() - 1
@@ -141,9 +159,14 @@ impl Leases {
         self.acks.open_count += 1;
     }
 
-    /// Returns whether the lease may have run out.
-    pub fn is_expired(&self, lease: u64) -> bool {
-        self.all.get(&lease).is_none_or(|lease| lease.expiry <= Instant::now())
+    /// Returns whether another worker may have the job.
+    pub fn is_lost(&self, taken: &Taken) -> bool {
+        self.all.get(&self.key_of(taken)).is_none_or(|lease| lease.expiry <= Instant::now())
+    }
+
+    pub fn may_hand_out(&self, taken: &Taken) -> bool {
+        let is_usable = |lease: &Lease| lease.is_too_short || Instant::now() < lease.expiry;
+        self.all.get(&self.key_of(taken)).is_some_and(is_usable)
     }
 
     pub fn close(&mut self, promise: Promise) {
@@ -170,15 +193,16 @@ impl Leases {
             && self.old_connection != Some(link.client.lost_connections);
         let (acks, bytes) = if may_carry { self.acks.pop_for_take(link) } else { <_>::default() };
         let (head, lease_ms, ack_count) = (&self.head, self.limits.lease_ms, acks.len() as u32);
+        let request = Request::Take(count, acks, link.now);
         if ack_count > 0 {
-            link.query(Request::Take(count, acks), wire::ACK_AND_TAKE, |frame| {
+            link.query(request, wire::ACK_AND_TAKE, |frame| {
                 frame.bytes(head).u32(lease_ms).u32(count).u32(TAKE_BYTES);
                 frame.u32(ack_count).bytes(&bytes);
             });
         } else if self.waker.is_some() && !self.is_waiting {
             self.is_waiting = true;
-            link.submit(Request::Take(count, acks), (wire::TAKE, 0, TAKE_WAIT), |frame| {
-                frame.bytes(head).u32(lease_ms).u32(TAKE_WAIT.as_millis() as u32);
+            link.submit(request, (wire::TAKE, 0, self.wait), |frame| {
+                frame.bytes(head).u32(lease_ms).u32(self.wait.as_millis() as u32);
                 frame.u32(count).u32(TAKE_BYTES);
             });
         } else {
@@ -192,6 +216,7 @@ impl Leases {
         link: &mut Link<Request>,
         count: u32,
         acks: Vec<Ack>,
+        sent: Instant,
         answer: Result<Answer>,
     ) {
         self.asked_count -= count;
@@ -216,18 +241,22 @@ impl Leases {
         link.note_success();
         (self.failures, self.is_drained) = (0, jobs.len() < count as usize);
         if jobs.is_empty() {
+            self.wait = TAKE_WAIT.min(duration / RENEWALS_PER_LEASE);
             return;
         }
+        // Late jobs go back to the queue. But if every take is late, no job would ever run.
+        let was_late = std::mem::replace(&mut self.is_late, sent + duration <= link.now);
         let entry = Lease {
             held: jobs.iter().map(Taken::place).collect(),
             acks: Vec::new(),
             duration,
-            expiry: link.now + duration,
-            renewal_due: Some(link.now + duration / RENEWALS_PER_LEASE),
+            expiry: sent + duration,
+            is_too_short: was_late && self.is_late,
+            renewal_due: Some(sent + duration / RENEWALS_PER_LEASE),
             is_renewing: false,
             failures: 0,
         };
-        self.all.insert(lease, entry);
+        self.all.insert((lease, None), entry);
         self.held_count += jobs.len() as u32;
         self.ready.extend(jobs);
     }
@@ -242,6 +271,39 @@ impl Leases {
             link.note_failure(&error);
         } else {
             self.error = Some(error);
+        }
+    }
+
+    fn end_renewal(
+        &mut self,
+        link: &mut Link<Request>,
+        key: Key,
+        sent: Instant,
+        answer: Result<Answer>,
+    ) {
+        let lease = self.all.get_mut(&key).expect("it awaits this answer");
+        lease.is_renewing = false;
+        match answer.map_err(|error| error.kind()) {
+            Ok(_) => {
+                (lease.failures, lease.expiry) = (0, sent + lease.duration);
+                lease.renewal_due = Some(sent + lease.duration / RENEWALS_PER_LEASE);
+            }
+            Err(Revoked) if key.1.is_none() => {
+                let parts =
+                    Vec::from_iter(std::mem::take(&mut lease.held).into_iter().map(|job| {
+                        let (held, renewal_due) = ([job].into(), Some(link.now));
+                        (
+                            (key.0, Some(job)),
+                            Lease { held, acks: Vec::new(), renewal_due, ..*lease },
+                        )
+                    }));
+                self.all.extend(parts);
+            }
+            Err(Revoked) => (lease.expiry, lease.is_too_short) = (lease.expiry.min(sent), false),
+            Err(kind) if kind.is_retriable() => {
+                lease.renewal_due = Some(link.back_off(&mut lease.failures));
+            }
+            Err(_) => {}
         }
     }
 
@@ -273,29 +335,15 @@ impl Leases {
 }
 
 impl Lease {
-    fn renew(&mut self, link: &mut Link<Request>, head: &[u8], id: u64) {
+    fn renew(&mut self, link: &mut Link<Request>, head: &[u8], key: Key) {
         let is_due = self.renewal_due.is_some_and(|due| link.has_reached(due));
         if is_due && !self.held.is_empty() && !link.is_full() {
             (self.is_renewing, self.renewal_due) = (true, None);
-            link.query(Request::Renewal(id), wire::ACK, |frame| {
-                let lease = (id, self.duration.as_millis() as u32);
+            link.query(Request::Renewal(key, link.now), wire::ACK, |frame| {
+                let lease = (key.0, self.duration.as_millis() as u32);
                 let verdict = Verdict(Action::Renew, None, String::new());
                 verdict.write(frame.bytes(head), lease, self.held.iter().copied());
             });
-        }
-    }
-
-    fn end_renewal(&mut self, link: &mut Link<Request>, answer: Result<Answer>) {
-        self.is_renewing = false;
-        match answer {
-            Ok(_) => {
-                (self.failures, self.expiry) = (0, link.now + self.duration);
-                self.renewal_due = Some(link.now + self.duration / RENEWALS_PER_LEASE);
-            }
-            Err(error) if error.kind().is_retriable() && error.kind() != Revoked => {
-                self.renewal_due = Some(link.back_off(&mut self.failures));
-            }
-            Err(_) => {}
         }
     }
 }
@@ -305,7 +353,7 @@ impl Machine for Leases {
 
     fn take(&mut self, link: &mut Link<Request>, request: Request, answer: Result<Answer>) {
         match request {
-            Request::Take(count, acks) => self.end_take(link, count, acks, answer),
+            Request::Take(count, acks, sent) => self.end_take(link, count, acks, sent, answer),
             Request::Ack(ack) => {
                 match &answer {
                     Ok(_) => link.note_success(),
@@ -313,9 +361,7 @@ impl Machine for Leases {
                 }
                 self.acks.end(link, ack, answer.map(drop));
             }
-            Request::Renewal(id) => {
-                self.all.get_mut(&id).expect("it awaits this answer").end_renewal(link, answer);
-            }
+            Request::Renewal(key, sent) => self.end_renewal(link, key, sent, answer),
         }
     }
 
@@ -326,11 +372,11 @@ impl Machine for Leases {
             (self.all, self.acks, self.closing) = <_>::default();
             return false;
         }
-        self.all.retain(|&id, lease| {
+        self.all.retain(|&key, lease| {
             if !lease.is_renewing && !link.is_full() {
                 self.acks.unsent.extend(lease.acks.drain(..));
             }
-            lease.renew(link, &self.head, id);
+            lease.renew(link, &self.head, key);
             lease.is_renewing || !lease.held.is_empty() || !lease.acks.is_empty()
         });
         let is_absent = self.unasked_since.is_some_and(|time| time + UNWANTED <= link.now);

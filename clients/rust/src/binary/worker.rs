@@ -91,7 +91,7 @@ impl Worker {
                 .map_or(0, |time| time.as_millis().clamp(1, u32::MAX.into()) as u32),
         };
         while let Some(taken) = leases.ready.pop_front() {
-            if !leases.is_expired(taken.lease) {
+            if leases.may_hand_out(&taken) {
                 return Poll::Ready(Ok(Job {
                     driver: self.driver.clone(),
                     taken,
@@ -173,7 +173,7 @@ impl Job {
 
     /// Whether the lease could not be renewed in time, so that another worker may have the job.
     pub fn is_lost(&self) -> bool {
-        self.driver.shared.lock().is_expired(self.taken.lease)
+        self.driver.shared.lock().is_lost(&self.taken)
     }
 
     /// The job is done.

@@ -8,6 +8,11 @@ use std::sync::{Arc, Mutex, MutexGuard};
 pub struct State {
     /// The next answer with this opcode is replaced by the end of its connection.
     pub lost_answer: Option<u8>,
+    /// Only so many more answers pass, and later ones wait.
+    pub answers_left: Option<u32>,
+    /// Each answer takes so long.
+    pub delay: Duration,
+    pub last_request: Vec<u8>,
     opcodes: Vec<u8>,
     is_down: bool,
     sockets: Vec<TcpStream>,
@@ -72,9 +77,22 @@ impl Proxy {
             let (mut state, opcode) = (self.state(), bytes[8]);
             if opcode < 0x80 {
                 state.opcodes.push(opcode);
+                state.last_request.clone_from(&bytes);
             } else if state.lost_answer.take_if(|lost| *lost == opcode).is_some() {
                 return Ok(());
+            } else {
+                drop(state);
+                self.hold_answer();
             }
         }
+    }
+
+    fn hold_answer(&self) {
+        let delay = self.state().delay;
+        std::thread::sleep(delay);
+        until(|| match &mut self.state().answers_left {
+            Some(left) => left.checked_sub(1).map(|fewer| *left = fewer).is_some(),
+            None => true,
+        });
     }
 }

@@ -129,6 +129,82 @@ fn an_ack_whose_answer_is_lost_succeeds() {
     assert_eq!(proxy.count(ACK) + proxy.count(ACK_AND_TAKE), 2);
 }
 
+/// Waits until the lease of the queue's first job has ended, and takes that job as another worker.
+fn take_over(topic: &str) {
+    let body = format!(r#"{{"topic":"{topic}","max_records":1,"wait_ms":100,"lease_ms":600000}}"#);
+    until(|| http(&format!("POST /groups/{topic}/take"), &body).contains(r#""offset":0"#));
+}
+
+#[test]
+fn a_lost_job_does_not_end_the_renewals_of_its_lease() {
+    let proxy = Proxy::start();
+    let mut worker = worker_behind(&proxy, "shared", 2, 2);
+    worker.lease = Some(Duration::from_secs(2));
+    let [lost, kept] = [0, 1].map(|offset| next(&mut worker, offset, 1));
+    proxy.set_down(true);
+    take_over("shared");
+    until(|| kept.is_lost());
+    proxy.set_down(false);
+    until(|| !kept.is_lost());
+    assert!(lost.is_lost());
+    assert_eq!(block_on(lost.accept()).unwrap_err().kind(), ErrorKind::Revoked);
+    block_on(kept.accept()).unwrap();
+}
+
+#[test]
+fn the_late_answer_to_a_renewal_hides_no_loss() {
+    let proxy = Proxy::start();
+    let mut worker = worker_behind(&proxy, "late-renewal", 1, 1);
+    worker.lease = Some(Duration::from_secs(2));
+    let job = next(&mut worker, 0, 1);
+    proxy.state().answers_left = Some(0);
+    take_over("late-renewal");
+    let renewals = proxy.count(ACK);
+    proxy.state().answers_left = Some(1);
+    until(|| proxy.count(ACK) > renewals); // So the worker has seen the answer.
+    assert!(job.is_lost());
+    proxy.state().answers_left = None;
+}
+
+#[test]
+fn the_late_answer_to_a_take_starts_no_job_that_another_worker_has() {
+    let proxy = Proxy::start();
+    let mut worker = worker_behind(&proxy, "late-take", 1, 1);
+    worker.lease = Some(Duration::from_secs(1));
+    proxy.state().answers_left = Some(0);
+    let first = std::thread::spawn(move || block_on(worker.recv()).unwrap().message().offset);
+    let state = || client().job_state("late-take", "late-take", 0, 0).unwrap();
+    until(|| state() != JobState::Waiting { attempts: 0 });
+    take_over("late-take");
+    fill("late-take", 0, 1);
+    proxy.state().answers_left = None;
+    assert_eq!(first.join().unwrap(), 1);
+}
+
+#[test]
+fn an_idle_take_waits_for_at_most_a_third_of_the_lease() {
+    http("PUT /groups/patient/queue", r#"{"topic":"patient"}"#);
+    for (lease, wait_ms) in [(None, 5000_u32), (Some(Duration::from_secs(3)), 1000)] {
+        let (proxy, options) = (Proxy::start(), ClientOptions::default());
+        let mut worker = Worker::connect(&proxy.address, options, "patient", "patient").unwrap();
+        worker.lease = lease;
+        let mut waiting = Box::pin(worker.recv());
+        until(|| now_or_never(&mut waiting).is_none() && proxy.count(TAKE) >= 2);
+        let request = proxy.state().last_request.clone();
+        assert_eq!(request[request.len() - 12..][..4], wait_ms.to_be_bytes());
+    }
+}
+
+#[tokio::test]
+async fn a_worker_gets_jobs_although_its_lease_is_shorter_than_a_round_trip() {
+    let proxy = Proxy::start();
+    let mut worker = worker_behind(&proxy, "distant", 1, 1);
+    worker.lease = Some(Duration::from_millis(100));
+    proxy.state().delay = Duration::from_millis(150);
+    let job = tokio::time::timeout(PATIENCE, worker.recv()).await.unwrap().unwrap();
+    job.accept().await.unwrap();
+}
+
 #[test]
 fn a_job_is_found_and_cancelled() {
     http("PUT /groups/found/queue", r#"{"topic":"found"}"#);
