@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The consumer as programs see it. member.rs has its membership, and shares.rs its reading.
 use super::ErrorKind::{Invalid, Revoked, Timeout};
-use super::driver::{self, Driver, Shared};
+use super::driver::{self, Driver};
 use super::member::{BEAT_INTERVAL_MAX, Member, STREAM_PATIENCE};
 use super::options::FOREVER;
 use super::reply::{Reply, block_on, block_until};
@@ -49,13 +49,14 @@ type Callback = Box<dyn FnMut(Revocation) + Send + Sync>;
 /// deleted is left out until it is created again, and [`NotFound`](super::ErrorKind::NotFound)
 /// means that no topic is left.
 ///
-/// Dropping the consumer is like [`close`](Self::close), but blocks for up to a second.
+/// Dropping the consumer is like [`close`](Self::close). But dropping the last of the consumer and
+/// its records then blocks for up to a second, until it has left the group.
 pub struct Consumer {
     /// Of a poll or a fetch; 500 at first.
     pub max_records: u32,
     /// Of a fetch; 1 MiB at first.
     pub max_bytes: u32,
-    driver: Driver<Member>,
+    driver: Arc<Driver<Member>>,
     topics: Arc<[String]>,
     request_timeout: Duration,
     on_revoked: Option<Callback>,
@@ -109,7 +110,7 @@ impl Consumer {
         let mut consumer = Self {
             max_records: 500,
             max_bytes: 1 << 20,
-            driver: Driver::start(client.pipeline, member)?,
+            driver: Driver::start(client.pipeline, member)?.into(),
             topics,
             request_timeout,
             on_revoked: None,
@@ -225,8 +226,8 @@ impl Consumer {
         ready!(self.turn.poll(context));
         self.poll_records(context, true).map_ok(|found| {
             let (place, epoch, batch) = found.expect("a stream commits by itself");
-            let (shared, topics) = (self.driver.shared.clone(), self.topics.clone());
-            Received { shared, topics, place, epoch, batch, is_done: false }
+            let (driver, topics) = (self.driver.clone(), self.topics.clone());
+            Received { driver, topics, place, epoch, batch, is_done: false }
         })
     }
 
@@ -320,11 +321,21 @@ impl Consumer {
 
     /// Commits the records that are [done](Received::done), and leaves the group. That takes up to
     /// `request_timeout`, and goes on in the background if the reply is dropped.
+    ///
+    /// While the program still holds a [`Received`], the consumer keeps its partitions. The reply
+    /// waits for such records for 3 s, and then only confirms the commit of the finished ones.
     pub fn close(self) -> Reply {
         let (promise, reply) = Reply::new();
-        self.driver.shared.lock().close(Some(promise));
+        self.driver.shared.lock().close(promise);
         self.driver.detach();
         reply
+    }
+}
+
+impl Drop for Consumer {
+    fn drop(&mut self) {
+        self.enter().0.stop_reading();
+        self.driver.shared.wake();
     }
 }
 
@@ -373,7 +384,7 @@ fn commit_ends(client: &mut BinaryClient, group: &str, topic: &str) -> Result<()
 /// A record of a consumer's stream. Records may be finished in any order and in any task.
 #[must_use = "without done(), the partition's commits stop before this record"]
 pub struct Received {
-    shared: Arc<Shared<Member>>,
+    driver: Arc<Driver<Member>>,
     topics: Arc<[String]>,
     place: Place,
     epoch: u64,
@@ -409,12 +420,12 @@ impl fmt::Debug for Received {
 impl Drop for Received {
     fn drop(&mut self) {
         let offset = self.message().offset;
-        if let Some(share) = self.shared.lock().shares.find(self.place, self.epoch) {
+        if let Some(share) = self.driver.shared.lock().shares.find(self.place, self.epoch) {
             if share.unfinished.remove(&offset) && !self.is_done {
                 share.skip(offset);
             }
             if share.phase == Phase::Revoked {
-                self.shared.wake();
+                self.driver.shared.wake();
             }
         }
     }

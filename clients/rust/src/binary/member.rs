@@ -5,6 +5,8 @@
 //! The broker reports a handover until all members have released the current generation, and only
 //! then does a member start on new partitions. A member hands out no records once its session may
 //! have expired, because its partitions may then have moved without it.
+//!
+//! A closed consumer stays in its group, without reading, until its last record is dropped too.
 use super::ErrorKind::{Connect, NotFound, Unavailable};
 use super::commits::{Commit, Commits};
 use super::driver::{FAREWELL, Link, Machine};
@@ -23,6 +25,8 @@ const HANDOVER_BEAT_INTERVAL: Duration = Duration::from_millis(100);
 const COMMIT_INTERVAL: Duration = Duration::from_secs(1);
 /// How long the reader of a stream may work on a record before the heartbeats stop.
 pub const STREAM_PATIENCE: Duration = Duration::from_secs(300);
+/// How long the reply to a close waits for records that the program holds. The caller may be the holder.
+const CLOSE_PATIENCE: Duration = Duration::from_secs(3);
 
 // The statuses in the answer to a sync. 1 asks for a join.
 const OK: u8 = 0;
@@ -68,6 +72,8 @@ pub struct Member {
     failures: u32,
     failing_since: Option<Instant>,
     commit_due: Instant,
+    /// The promise of a close that waits for records, and until when.
+    waiting_close: Option<(Instant, Promise)>,
     closing: Option<Closing>,
     commits: Commits,
     pub shares: Shares,
@@ -119,6 +125,7 @@ impl Member {
             failures: 0,
             failing_since: None,
             commit_due: now,
+            waiting_close: None,
             closing: None,
             commits: Commits::default(),
             shares: Shares::new(),
@@ -164,19 +171,22 @@ impl Member {
         None
     }
 
-    fn commit_finished(&mut self) {
-        if self.is_streamed {
-            self.commit(None, |_, share| {
-                Some(share.finished()).filter(|&offset| share.is_news(offset))
-            });
-        }
+    /// Returns the promise if there is nothing to commit.
+    fn commit_finished(&mut self, promise: Option<Promise>) -> Option<Promise> {
+        let is_streamed = self.is_streamed;
+        self.commit(promise, |_, share| {
+            Some(share.finished()).filter(|&offset| is_streamed && share.is_news(offset))
+        })
     }
 
-    pub fn close(&mut self, promise: Option<Promise>) {
-        let patience = if promise.is_some() { self.request_timeout } else { FAREWELL };
-        let deadline = Instant::now() + patience;
-        let closing = Closing { deadline, promise, has_committed: false, is_leaving: false };
-        self.closing.get_or_insert(closing);
+    /// The consumer is gone, so nobody reads records or notices any more.
+    pub fn stop_reading(&mut self) {
+        (self.limits, self.notices, self.waker) = (None, None, None);
+        self.commit_due = Instant::now();
+    }
+
+    pub fn close(&mut self, promise: Promise) {
+        self.waiting_close = Some((Instant::now() + CLOSE_PATIENCE, promise));
     }
 
     /// Forgets the positions in the matching topics.
@@ -362,7 +372,7 @@ impl Member {
         }
         if !std::mem::replace(&mut closing.has_committed, true) {
             self.error = None;
-            self.commit_finished();
+            self.commit_finished(None);
         } else if self.commits.queue.is_empty()
             && (self.is_joined || !self.is_asking)
             && !closing.is_leaving
@@ -418,11 +428,15 @@ impl Machine for Member {
         if self.closing.is_some() {
             return self.step_closing(link);
         }
+        if let Some((_, promise)) = self.waiting_close.take_if(|close| link.has_reached(close.0)) {
+            let unkept = self.commit_finished(Some(promise));
+            link.wakers.extend(unkept.and_then(|promise| promise.keep(Ok(()))));
+        }
         self.release(link.now);
         if self.is_streamed && self.commits.queue.is_empty() && link.has_reached(self.commit_due) {
             self.commit_due = link.now + COMMIT_INTERVAL;
             link.has_reached(self.commit_due);
-            self.commit_finished();
+            self.commit_finished(None);
         }
         self.commits.send(link);
         self.ask(link);
@@ -442,7 +456,12 @@ impl Machine for Member {
     }
 
     fn stop(&mut self) -> Duration {
-        self.close(None);
+        self.closing = Some(Closing {
+            deadline: Instant::now() + self.request_timeout,
+            promise: self.waiting_close.take().map(|close| close.1),
+            has_committed: false,
+            is_leaving: false,
+        });
         FAREWELL
     }
 }

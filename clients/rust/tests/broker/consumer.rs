@@ -39,6 +39,48 @@ fn a_stream_hands_a_partition_over_after_the_records_that_it_holds() {
 }
 
 #[test]
+fn a_closed_or_dropped_stream_keeps_its_partitions_while_it_holds_records() {
+    let check = |topic: &str, end: fn(Consumer)| {
+        create(topic, 1, "");
+        fill(topic, 0, 3);
+        let mut first = join(topic);
+        first.on_revoked(|_| {});
+        assert_eq!(next_offset(&mut first), 0);
+        let held = block_on(first.recv()).unwrap();
+        end(first);
+        until(|| commits(topic) == [1]);
+        let mut second = join(topic);
+        // The broker would by now have removed a member that sent no heartbeats.
+        assert!(second.poll(Duration::from_secs(4)).unwrap().is_none());
+        held.done();
+        assert_eq!(next_offset(&mut second), 2);
+    };
+    std::thread::scope(|scope| {
+        scope.spawn(|| check("held-dropped", drop));
+        check("held-closed", |consumer| {
+            block_on(consumer.close()).unwrap();
+            assert_eq!(commits("held-closed"), [1]);
+        });
+    });
+}
+
+#[test]
+fn a_close_commits_a_record_that_is_finished_meanwhile() {
+    create("finishing", 1, "");
+    fill("finishing", 0, 2);
+    let mut consumer = join("finishing");
+    assert_eq!(next_offset(&mut consumer), 0);
+    let held = block_on(consumer.recv()).unwrap();
+    let (began, closed) = (Instant::now(), consumer.close());
+    until(|| commits("finishing") == [1]);
+    held.done();
+    let has_waited = began.elapsed() < Duration::from_secs(3);
+    block_on(closed).unwrap();
+    assert!(commits("finishing") == [2] || !has_waited);
+    until(|| commits("finishing") == [2]);
+}
+
+#[test]
 fn a_record_that_is_not_done_is_read_again() {
     create("undone", 1, "");
     fill("undone", 0, 3);
