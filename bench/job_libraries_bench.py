@@ -26,7 +26,9 @@ from harness.registries import NPM, PIP, installed
 from harness.waiting import until
 
 PEERS = pathlib.Path(__file__).parent / "peers"
-JOBS = {1: 3000, 16: 20_000, 256: 50_000}  # By the jobs at once.
+# The jobs of a round, by the compared library and by the jobs at once. arq is much slower.
+JOBS = {"BullMQ": {1: 3000, 16: 20_000, 256: 30_000}, "arq": {1: 300, 16: 1000, 256: 1000}}
+LANGUAGES = {"BullMQ": "TypeScript", "arq": "Python"}
 
 
 @contextlib.contextmanager
@@ -55,14 +57,14 @@ def commands(folder: pathlib.Path) -> dict[str, list[str]]:
     link_typescript_package(project := folder / "project")
     path = os.pathsep.join([environment()["PYTHONPATH"],
                             str(installed("arq", [*PIP, "arq==0.28.0"]))])
-    return {"bullmq": ["node", str((PEERS / "job_worker.mjs").copy_into(project))],
+    return {"BullMQ": ["node", str((PEERS / "job_worker.mjs").copy_into(project))],
             "arq": ["env", f"PYTHONPATH={path}", sys.executable, "-BP",
                     str(PEERS / "job_worker.py")]}
 
 
-def compare(run: Any, command: list[str], urls: dict[str, str], at_once: int) -> list[list[float]]:
+def compare(run: Any, command: list[str], urls: dict[str, str], at_once: int,
+            count: int) -> list[list[float]]:
     """Returns each library's rates. The libraries take turns."""
-    count = JOBS[at_once] // (50 if run.quick else 1)
     rates: list[list[float]] = [[] for _ in urls]
     for number in range(run.rounds):
         for found, (library, url) in zip(rates, urls.items(), strict=True):
@@ -76,15 +78,18 @@ def compare(run: Any, command: list[str], urls: dict[str, str], at_once: int) ->
 
 
 def main() -> int:
-    with Run("the workers beside BullMQ and arq", rounds=5) as run, redis(run.folder) as redis_url:
+    with Run("the workers beside BullMQ and arq", rounds=3) as run, redis(run.folder) as redis_url:
         url = run.broker().url
         for peer, command in commands(run.folder).items():
-            for at_once in JOBS:
-                ours, theirs = compare(run, command, {"esker": url, peer: redis_url}, at_once)
+            for at_once, count in JOBS[peer].items():
+                ours, theirs = compare(run, command, {"esker": url, peer.lower(): redis_url},
+                                       at_once, count // (50 if run.quick else 1))
                 ratio = statistics.median(a / b for a, b in zip(ours, theirs, strict=True))
                 run.note(f"{at_once} at once: Esker {statistics.median(ours):,.0f} jobs/s, "
                          f"{peer} {statistics.median(theirs):,.0f}, ratio {ratio:.2f}")
-                if peer == "bullmq":
+                run.headline(f"{LANGUAGES[peer]}, {at_once} at once: rate", ours, "jobs/s",
+                             {peer: theirs})
+                if peer == "BullMQ":
                     run.goal(f"{at_once} at once, against BullMQ", ratio, 2, at_least=True)
     return int(run.code)
 

@@ -83,6 +83,15 @@ def replicated_load(name: str, run: Any, build: Build) -> Figures:
                               warmup=0 if run.quick else WARMUP_SECONDS if case.load.rate else 1)
 
 
+def single_jobs(run: Any, build: Build) -> Figures:
+    count = 2500 * run.seconds
+    with brokers.started(run, build) as esker:
+        process, cores = Process(esker.nodes[0].pid), CoreTime()
+        found = loads.peerload(esker, "jobs", addr=esker.nodes[0].address, topic="jobs", conns=16,
+                               records=count, batch=10)
+        return found | cores.shares() | {"cpu_us_per_job": process.used_cpu_seconds() * 1e6 / count}
+
+
 def producer_test(run: Any, build: Build) -> Figures:
     with (brokers.started(run, build, brokers.CLOUD_VOLUME) as target,
           loads.new_topic(target, 1) as topic):
@@ -166,6 +175,7 @@ CASES = {
     "many-keyed-tails": Case(functools.partial(paced.keyed_tails, 5000, False), ("cpu_us",)),
     "mirror-lag": Case(paced.mirror_lag, ("p50_ms", "cpu_us")),
     "waiting-workers": Case(many_clients.waiting_workers, ("cpu_us_per_job", "p50_ms")),
+    "single-jobs": Case(single_jobs, ("records_per_second", "cpu_us_per_job", "p50_ms")),
     "describe-groups": Case(many_clients.describe_groups, ("cpu_us_per_request", "p50_ms")),
 }
 

@@ -26,6 +26,7 @@ from harness.waiting import until
 CASES = {1: (1000, 0.85), 16: (5000, 1.0), 256: (10000, 1.0)}
 JOBS_PER_PRODUCE = 10
 REDIS, NATS = "Redis streams", "NATS"
+ONE_SHARD = "Esker, one shard"  # It shows what the messages between the shards' threads cost.
 
 
 def is_listening(host: str, port: str) -> bool:
@@ -71,6 +72,7 @@ def main() -> int:
         nodes = ",".join(cluster.add().address for _ in range(3))
         cluster.settle()
         targets = {"Esker": {"protocol": "http", "addr": run.broker().address},
+                   ONE_SHARD: {"protocol": "http", "addr": run.broker("--shards", "1").address},
                    "Esker, three nodes": {"protocol": "http", "addr": nodes}}
         for name, protocol in (REDIS, "redis"), (NATS, "nats"):
             if shutil.which(f"{protocol}-server"):
@@ -87,9 +89,10 @@ def main() -> int:
             for name, rounds in rates.items():
                 run.note(f"{workers} workers, {name}: {median(rounds):,.0f} jobs/s")
             beside = {name: rates[name] for name in (REDIS, NATS) if name in rates}
-            run.headline(f"single jobs, {workers} workers", rates["Esker"], "jobs/s", beside)
-            run.headline(f"single jobs, {workers} workers, three nodes",
-                         rates["Esker, three nodes"], "jobs/s")
+            load = "1 worker" if workers == 1 else f"{workers} workers"
+            run.headline(f"{load}: rate", rates["Esker"], "jobs/s", beside)
+            run.headline(f"{load}, `--shards 1`: rate", rates[ONE_SHARD], "jobs/s", beside)
+            run.headline(f"{load}, three nodes: rate", rates["Esker, three nodes"], "jobs/s")
             if REDIS in rates:
                 pairs = zip(rates["Esker"], rates[REDIS], strict=True)
                 ratios = [own / other for own, other in pairs]

@@ -62,7 +62,7 @@ func (l load) openQueue(protocol string, connection int) jobQueue {
 	conn := lineConn{bufio.NewReadWriter(bufio.NewReader(socket), bufio.NewWriter(socket)), l.topic}
 	switch protocol {
 	case "http":
-		return &httpQueue{lineConn: conn}
+		return openHTTP(conn)
 	case "redis":
 		return &redisQueue{lineConn: conn, worker: strconv.Itoa(connection)}
 	case "nats":

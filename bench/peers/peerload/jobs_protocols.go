@@ -14,10 +14,18 @@ import (
 // httpQueue is a queue of Esker, whose group has the name of its topic.
 type httpQueue struct {
 	lineConn
-	lease string
+	lease        string
+	hasPlainAcks bool // The previous release, which a regression's run compares, has no field ack.
 }
 
-func (q *httpQueue) call(method, path, body string) string {
+func openHTTP(conn lineConn) *httpQueue {
+	q := &httpQueue{lineConn: conn}
+	_, refusal := q.attempt("POST", "/groups/absent/take", `{"topic":"absent","ack":[]}`)
+	q.hasPlainAcks = strings.Contains(refusal, "unknown field")
+	return q
+}
+
+func (q *httpQueue) attempt(method, path, body string) (int, string) {
 	q.send("%s %s HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"+
 		"Content-Length: %d\r\n\r\n%s", method, path, len(body), body)
 	fail(q.Flush())
@@ -25,10 +33,15 @@ func (q *httpQueue) call(method, path, body string) string {
 	fail(err)
 	text, err := io.ReadAll(response.Body)
 	fail(err)
-	if response.StatusCode >= 300 || strings.Contains(string(text), `"error":`) {
+	return response.StatusCode, string(text)
+}
+
+func (q *httpQueue) call(method, path, body string) string {
+	status, text := q.attempt(method, path, body)
+	if status >= 300 || strings.Contains(text, `"error":`) {
 		fail(fmt.Errorf("%s: %s", path, text))
 	}
-	return string(text)
+	return text
 }
 
 func textField(object, name string) string {
@@ -48,7 +61,9 @@ func (q *httpQueue) add(values []string) {
 
 func (q *httpQueue) exchange() string {
 	ack := ""
-	if q.lease != "" {
+	if q.lease != "" && q.hasPlainAcks {
+		q.call("POST", "/groups/"+q.topic+"/ack", `{"lease":"`+q.lease+`"}`)
+	} else if q.lease != "" {
 		ack = `,"ack":"` + q.lease + `"`
 	}
 	taken := q.call("POST", "/groups/"+q.topic+"/take", `{"topic":"`+q.topic+`"`+ack+`}`)

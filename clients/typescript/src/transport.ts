@@ -70,8 +70,9 @@ export class Transport {
       return error;
     };
     try {
+      // Without a window or redirects, `fetch` needs no copy of the request and its body.
       const response = await fetch(this.#servers[used] + path, {
-        method, body, signal: control.signal, redirect: "error",
+        method, body, signal: control.signal, redirect: "error", window: null,
         headers: { ...this.#headers, ...attempt.headers },
       });
       if (!response.ok) throw await refusalOf(response, where);
