@@ -258,3 +258,11 @@ def test_a_coordinator_of_the_previous_release_gets_separate_acks(make_cluster):
     assert "ack" in refused.error
     with Es01Client(old.door("binary")) as connection:
         assert "unknown opcode" in connection.error(ACK_AND_TAKE, es01_payload())
+
+
+def test_a_take_that_meets_a_delayed_job_applies_its_ack_once(client):
+    start(client, 1)
+    client.produce("jobs", {"value": "later", "delay_ms": HOUR_MS})
+    taken = client.post(TAKE, {"topic": "jobs"}).json
+    response = client.post(TAKE, {"topic": "jobs", "ack": [naming(taken, 0)]}).json
+    assert (response["records"], results(response)) == ([], [1])

@@ -253,6 +253,7 @@ static void on_delivered(struct eski_delivery *delivery) {
 
 static void end_acks(struct take_job *job, enum esk_err err) {
     job->has_acks = false;
+    job->call.lease_ack_count = 0; /* A correction reuses the call. */
     if (err != ESK_OK) {
         job->take->request.error = job->call.rpc.error;
         for (size_t i = 0; i < job->take->ack_count; i++) {
