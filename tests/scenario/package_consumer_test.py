@@ -123,3 +123,10 @@ def test_a_member_runs_on_a_broker_without_handovers(broker, client, start, make
     program.begin("consume", "crew", "orders")
     until(lambda: offsets(client) == {"0": 2})
     assert program.values("end", 2) == [0, 1]
+
+
+def test_a_slow_record_does_not_delay_the_commit_of_earlier_ones(broker, client, start):
+    client.create_topic("orders")
+    client.produce("orders", *jobs(0, 1, waiting(0), 3))
+    start(broker.url).begin("consume", "crew", "orders")
+    until(lambda: client.get("/groups/crew").status == 200 and offsets(client) == {"0": 2})

@@ -129,7 +129,7 @@ def test_a_trace_continues_in_the_worker(run):
     request = """
 context = propagate.extract({"traceparent": f"00-{'7f' * 16}-{'01' * 8}-01"})
 with trace.use_span(trace.get_current_span(context)):
-    enqueue("traced")
+    send_traced("traced")
 Worker("""
     path = os.pathsep.join([environment()["PYTHONPATH"],
                             str(installed("opentelemetry", [*PIP, "opentelemetry-api==1.46.2"]))])

@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """The producers and the feeds of the Python and TypeScript packages, and their errors."""
 import json
+import subprocess
 import threading
 
-from harness.client_packages import jobs
+from harness.client_packages import environment, jobs, link_typescript_package
 from harness.ports import reserved_address
+from harness.registries import required
+from harness.waiting import TIMEOUT_S
 
 pytest_plugins = ["harness.client_fixtures"]
 SCHEMA = {"type": "record", "name": "Order", "fields": [{"name": "id", "type": "int"}]}
@@ -168,3 +171,55 @@ def test_a_feed_does_not_repeat_a_group_that_was_cut_off(broker, start, make_pro
     assert [(each["value"], each["cursor"]) for each in program.events("feed")] == [
         (0, "a"), (1, "b")]
     assert [each.headers["Last-Event-ID"] for each in proxy.exchanges] == ["", "a", "b"]
+
+
+def test_raw_readers_get_the_bytes_that_were_sent(broker, client, start):
+    client.create_topic("orders")
+    program = start(broker.url)
+    values = [{"bytes": each.hex()} for each in (b"123", b"null", b"hello", b"\xff")] + [None]
+    for value in values:
+        program.run("send", "orders", value, key="ann", headers={"trace": "7f"})
+    program.begin("feed", "orders", fromStart=True, raw=True)
+    program.begin("consume", "crew", "orders", raw=True)
+    program.events("start", 5)
+    program.begin("work", "workers", "orders", raw=True)
+    assert [(each["key"], each["value"], each["headers"])
+            for each in program.events("start", 10) + program.events("feed", 5)] == 3 * [
+        ("ann", value, {"trace": "7f"}) for value in values]
+
+
+def test_typescript_stores_and_reads_a_value_exactly_or_refuses_it(broker, client, tmp_path):
+    script = """
+import assert from "node:assert/strict";
+import { Client, Producer } from "esker-client";
+const esker = new Client();
+const producer = new Producer(esker);
+for (const value of [NaN, new Date("never"), { price: Infinity }]) {
+  await assert.rejects(producer.send("orders", value), RangeError);
+}
+await assert.rejects(esker.feed("orders", { Key: "ann" }).next(), /no option Key/);
+const value = { id: 9223372036854775809n, large: 1e20, digits: ":12345678901234567890" };
+await producer.send("orders", value);
+await producer.send("orders", new Uint16Array([0x3131, 0x3232]).subarray(1));
+await producer.send("orders", new Uint8Array([0x33]).buffer);
+for await (const event of esker.feed("orders", { fromStart: true })) {
+  assert.deepEqual(event.value, value);
+  break;
+}
+const page = await esker.call("GET", "/topics/orders/consume?partition=0&offset=0&encoding=json");
+assert.deepEqual(page.records[0].value, value);
+"""
+    client.create_topic("orders")
+    link_typescript_package(tmp_path)
+    subprocess.run([required("node"), "--input-type=module", "--eval", script], cwd=tmp_path,
+                   env=environment(ESK_SERVER=broker.url), check=True, timeout=TIMEOUT_S)
+    assert client.values("orders")[1:] == ["22", "3"]
+
+
+def test_the_first_cursor_of_a_feed_from_the_start_misses_nothing(broker, client, start):
+    client.create_topic("orders")
+    client.produce("orders", *jobs(0, 1, 2))
+    first, second = start(broker.url), start(broker.url)
+    first.begin("feed", "orders", fromStart=True)
+    second.begin("feed", "orders", after=first.events("feed", 1)[0]["cursor"])
+    second.wait(lambda: second.values("feed")[-2:] == [1, 2])

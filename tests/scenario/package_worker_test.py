@@ -214,3 +214,15 @@ def test_a_job_has_a_state_and_can_be_cancelled_until_it_runs(broker, client, st
     assert program.run("jobState", "workers", delayed)["state"] == "finished"
     missing = program.begin("jobState", "workers", running | {"offset": 99})
     assert program.error(missing)["name"] == "NotFoundError"
+
+
+def test_a_worker_that_is_cut_off_learns_that_its_lease_has_ended(broker, client, start,
+                                                                  make_proxy):
+    create_queue(client)
+    client.produce("jobs", *jobs(waiting(0)))
+    program = start((proxy := make_proxy(broker)).url)
+    proxy.rule = lambda exchange, forward: None if exchange.action == "ack" else forward()
+    program.begin("work", "workers", "jobs", leaseMs=1000)
+    program.wait_for_log("job jobs/0/0 may run again: its lease could not be renewed")
+    program.run("finish", 0)
+    assert program.events("end", 1)[0]["isLost"]

@@ -5,11 +5,14 @@ Each method runs its namesake in one background thread, so any thread may call i
 forks, as gunicorn does, can keep a client and an idle producer.
 """
 import asyncio
+import atexit
 import concurrent.futures
+import contextlib
 import functools
 import os
 import selectors
 import threading
+import weakref
 from collections.abc import Awaitable, Callable, Generator, Sequence
 from ssl import SSLContext
 from types import EllipsisType
@@ -19,10 +22,18 @@ import esker_client as aio
 
 from .records import Duration
 from .service import Service
+from .transport import Transport
 
 __all__ = ["Client", "Consumer", "Producer", "Worker"]
 
 _loops: dict[int, asyncio.AbstractEventLoop] = {}  # By process id.
+_transports, _producers = weakref.WeakSet[Transport](), weakref.WeakSet[aio.Producer]()
+
+
+def _run_loop(loop: asyncio.AbstractEventLoop) -> None:
+    while True:  # A handler's `sys.exit` reaches the caller of `run` through its future.
+        with contextlib.suppress(SystemExit, KeyboardInterrupt):
+            loop.run_forever()
 
 
 def _start[R](work: Callable[[], Awaitable[R]]) -> concurrent.futures.Future[R]:
@@ -36,10 +47,23 @@ def _start[R](work: Callable[[], Awaitable[R]]) -> concurrent.futures.Future[R]:
         loop = (asyncio.SelectorEventLoop(selectors.PollSelector()) if hasattr(os, "fork")
                 else asyncio.new_event_loop())
         if _loops.setdefault(pid, loop) is loop:
-            threading.Thread(target=loop.run_forever, name="esker-client", daemon=True).start()
+            threading.Thread(None, _run_loop, "esker-client", [loop], daemon=True).start()
         else:
             loop.close()
     return asyncio.run_coroutine_threadsafe(run(), _loops[pid])
+
+
+@atexit.register
+def _close_all() -> None:
+    """The background thread ends with the process, which must not drop the enqueued records."""
+    async def close() -> None:
+        try:
+            await asyncio.gather(*(producer.close() for producer in _producers))
+        finally:
+            await asyncio.gather(*(transport.close() for transport in _transports))
+
+    if os.getpid() in _loops:
+        _start(close).result()
 
 
 class _Facade[A]:
@@ -69,6 +93,7 @@ class ProducerOptions(TypedDict, total=False):
 
 class ConsumerOptions(TypedDict, total=False):
     schema: bool
+    raw: bool
     stop_timeout: float
 
 
@@ -81,6 +106,7 @@ class Client(_Facade[aio.Client]):
     def __init__(self, servers: str | Sequence[str] | None = None,
                  **options: Unpack[ClientOptions]) -> None:
         self._inner = aio.Client(servers, **options)
+        _transports.add(self._inner._transport)
 
     def __enter__(self) -> Self:
         return self
@@ -96,8 +122,10 @@ class Client(_Facade[aio.Client]):
     cancel_job = _blocking(aio.Client.cancel_job)
 
     def feed(self, topic: str, *, key: str | EllipsisType = ..., after: str | None = None,
-             from_start: bool = False, schema: bool = False) -> Generator[aio.Event]:
-        events = self._inner.feed(topic, key=key, after=after, from_start=from_start, schema=schema)
+             from_start: bool = False, schema: bool = False,
+             raw: bool = False) -> Generator[aio.Event]:
+        events = self._inner.feed(topic, key=key, after=after, from_start=from_start, schema=schema,
+                                  raw=raw)
         while True:
             step = _start(lambda: anext(events))
             try:
@@ -111,6 +139,7 @@ class Client(_Facade[aio.Client]):
 class Producer(_Facade[aio.Producer]):
     def __init__(self, client: Client, **options: Unpack[ProducerOptions]) -> None:
         self._inner = aio.Producer(client._inner, **options)
+        _producers.add(self._inner)
 
     def __enter__(self) -> Self:
         return self

@@ -11,10 +11,11 @@ from typing import Any, Literal, Self
 import aiohttp
 
 from .errors import STATUSES, ConflictError, EskerError, UnavailableError, error_of
-from .records import Event, Message, Written, fields_of
+from .records import Event, Message, Written, encoding_of, fields_of
 from .transport import Transport, path_of
 
 FEED_SILENCE = 45  # An idle feed has a comment every 15 s.
+START = "start"  # The cursor of a feed from the start, until the broker has sent one.
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,21 +98,23 @@ class Client:
         return True
 
     async def feed(self, topic: str, *, key: str | EllipsisType = ..., after: str | None = None,
-                   from_start: bool = False, schema: bool = False) -> AsyncGenerator[Event]:
+                   from_start: bool = False, schema: bool = False,
+                   raw: bool = False) -> AsyncGenerator[Event]:
         """Yields the records that arrive from now on, or those with `key`, each once and through
         any outage. `after` is the cursor of an earlier feed's event."""
         if not isinstance(key, str | EllipsisType):  # A missing login must not show all records.
             raise TypeError(f"a feed's key must be a string, not {key!r}")
-        path = path_of("topics", topic, "tail", key=None if key is ... else key,
-                       offset=0 if from_start else None, decode="schema" if schema else "json")
+        encoding = encoding_of(schema, raw)
         timeout = aiohttp.ClientTimeout(connect=self._transport.request_timeout,
                                         sock_read=FEED_SILENCE)
-        cursor, failures = after or "", 0
+        cursor, failures = after or (START if from_start else ""), 0
         seen: dict[int, int] = {}  # The broker repeats a group of events that was cut off.
         while True:
+            path = path_of("topics", topic, "tail", key=None if key is ... else key,
+                           offset=0 if cursor == START else None, decode=encoding)
+            last_id = {} if cursor == START else {"Last-Event-ID": cursor}
             try:
-                async with self._transport.open("GET", path, None, timeout,
-                                                {"Last-Event-ID": cursor}) as response:
+                async with self._transport.open("GET", path, None, timeout, last_id) as response:
                     async for event in events_of(response):
                         data = json.loads(event.get("data", "null"))
                         if event.get("event") == "error":
@@ -119,7 +122,7 @@ class Client:
                         cursor, failures = event.get("id", cursor), 0
                         if data and data["offset"] > seen.get(data["partition"], -1):
                             seen[data["partition"]] = data["offset"]
-                            yield Event(**fields_of(topic, data), cursor=cursor)
+                            yield Event(**fields_of(topic, data, encoding), cursor=cursor)
                     raise UnavailableError(f"the broker has ended the feed of {topic}")
             except EskerError as error:
                 if not error.is_retriable:

@@ -1,26 +1,26 @@
 # SPDX-License-Identifier: Apache-2.0
 """A member of a consumer group.
 
-One task sends the heartbeats, and each partition has a reader. A revoked reader finishes its
-record, commits and ends. Only then do the heartbeats release the generation, which lets the new
-owner start. No record is handled once the session may have expired, because the partitions may
-then have moved without this member.
+One task sends the heartbeats, and each partition has a reader, which commits after each page and
+each heartbeat. A revoked reader finishes its record, commits and ends. Only then do the heartbeats
+release the generation, which lets the new owner start. No record is handled once the session may
+have expired, because the partitions may then have moved without this member.
 """
 import asyncio
 import contextlib
 import random
 import time
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from .client import Client
 from .errors import ConflictError, EskerError, NotFoundError
-from .records import Message, fields_of
+from .records import Message, encoding_of, fields_of
 from .service import FAREWELL, Service, wait_for
 from .transport import log, path_of
 
-BEAT_INTERVAL, HANDOVER_BEAT_INTERVAL, COMMIT_INTERVAL = 1, 0.1, 1
+BEAT_INTERVAL, HANDOVER_BEAT_INTERVAL = 1, 0.1
 WAIT_MS = 10_000
 # A waiting read takes a connection, so a member with more partitions polls them instead.
 WAITING_READS_MAX, POLLS_PER_SECOND = 64, 200
@@ -39,6 +39,8 @@ class Reader:
     is_revoked: bool = False
     reading: asyncio.Task[None] | None = None
     is_handling: bool = False
+    is_refused: bool = False  # The group has moved on without this reader.
+    committing: asyncio.Lock = field(default_factory=asyncio.Lock)
 
     def revoke(self) -> None:
         if self.reading and not self.is_handling and not self.is_revoked:
@@ -52,9 +54,9 @@ class Consumer(Service[Message]):
     `run` raises that error."""
 
     def __init__(self, client: Client, group: str, topics: str | Sequence[str],
-                 handler: Callable[[Message], object], *, schema: bool = False,
+                 handler: Callable[[Message], object], *, schema: bool = False, raw: bool = False,
                  stop_timeout: float = 20) -> None:
-        super().__init__(client, group, topics, handler, 1, schema, stop_timeout)
+        super().__init__(client, group, topics, handler, encoding_of(schema, raw), stop_timeout)
         self._member_id: str | None = None
         self._generation = self._released = 0
         self._assigned: set[Place] = set()
@@ -111,6 +113,9 @@ class Consumer(Service[Message]):
                 for place in self._assigned - self._readers.keys():
                     reader = Reader(*place, self._member_id)
                     self._readers[place] = reader, self._spawn(self._own(reader))
+            for reader, _ in self._readers.values():
+                if reader.position != reader.committed and not reader.committing.locked():
+                    self._spawn(self._commit(reader))
             await self._nap(min(BEAT_INTERVAL if status == "ok" else HANDOVER_BEAT_INTERVAL,
                                 self._session / 10))
 
@@ -119,12 +124,14 @@ class Consumer(Service[Message]):
         try:
             if not reader.is_revoked:
                 reader.reading = self._spawn(self._read(reader))
+            if reader.reading:
                 await asyncio.wait([reader.reading])
             await self._commit(reader)
-        finally:
-            del self._readers[reader.topic, reader.partition]
-            if reader.is_revoked:
-                self._wake.set()
+        except EskerError as error:
+            self._fail(error)
+        del self._readers[reader.topic, reader.partition]
+        if reader.is_revoked:
+            self._wake.set()
 
     async def _fetch(self, reader: Reader) -> Any:
         waits = len(self._assigned) <= WAITING_READS_MAX
@@ -140,26 +147,22 @@ class Consumer(Service[Message]):
         return page
 
     async def _read(self, reader: Reader) -> None:
-        while not reader.is_revoked:
+        while not reader.is_revoked and not reader.is_refused:
             try:
                 page = await self._fetch(reader)
             except NotFoundError:
                 return
             if reader.topic_id not in (None, page["topic_id"]):
                 return
-            reader.topic_id, commit_due = page["topic_id"], time.monotonic() + COMMIT_INTERVAL
+            reader.topic_id = page["topic_id"]
             if reader.position is None and not page["records"]:
                 reader.committed = page["next_offset"]
             for record in page["records"]:
-                if not await self._deliver(reader, Message(**fields_of(reader.topic, record))):
+                message = Message(**fields_of(reader.topic, record, self._encoding))
+                if not await self._deliver(reader, message):
                     return
-                if time.monotonic() >= commit_due:
-                    commit_due = time.monotonic() + COMMIT_INTERVAL
-                    if not await self._commit(reader):
-                        return
             reader.position = page["next_offset"]
-            if not await self._commit(reader):
-                return
+            await self._commit(reader)
 
     async def _deliver(self, reader: Reader, message: Message) -> bool:
         """Returns whether the reader goes on."""
@@ -167,13 +170,13 @@ class Consumer(Service[Message]):
             while time.monotonic() >= self._session_until:
                 self._has_beaten.clear()
                 await self._has_beaten.wait()
-            if self._is_stopping:
+            if self._is_stopping or reader.is_refused:
                 return False
             reader.is_handling = True
             try:
                 await self._handle(message)
                 reader.position = message.offset + 1
-            except (Exception, asyncio.CancelledError) as error:  # noqa: BLE001 (`run` raises it.)
+            except BaseException as error:  # noqa: BLE001 (`run` raises it.)
                 if not (task := asyncio.current_task()) or not task.cancelling():
                     self._fail(error)
                 return False
@@ -182,29 +185,32 @@ class Consumer(Service[Message]):
         await asyncio.sleep(0)  # A handler that never waits must not hold up the heartbeats.
         return not reader.is_revoked
 
-    async def _commit(self, reader: Reader) -> bool:
-        """Returns False if the group has moved on without this member."""
-        if (offset := reader.position) in (None, reader.committed):
-            return True
-        try:
-            await self._transport.post_newer(
-                path_of("groups", self._group, "commit"),
-                {"topic": reader.topic, "partition": reader.partition, "offset": offset,
-                 "member_id": reader.member_id}, {"topic_id": reader.topic_id})
-        except (ConflictError, NotFoundError) as error:
-            log.warning("records of %s/%d may repeat: %s", reader.topic, reader.partition, error)
-            reader.position = None
-            return False
-        reader.committed = offset
-        return True
+    async def _commit(self, reader: Reader) -> None:
+        async with reader.committing:
+            if (offset := reader.position) in (None, reader.committed) or reader.is_refused:
+                return
+            try:
+                await self._transport.post_newer(
+                    path_of("groups", self._group, "commit"),
+                    {"topic": reader.topic, "partition": reader.partition, "offset": offset,
+                     "member_id": reader.member_id}, {"topic_id": reader.topic_id})
+                reader.committed = offset
+            except (ConflictError, NotFoundError) as error:
+                log.warning("records of %s/%d may repeat: %s", reader.topic, reader.partition,
+                            error)
+                reader.is_refused = True
 
     async def _wind_down(self, main: asyncio.Task[None]) -> None:
-        for reader, _ in self._readers.values():
+        for place, (reader, task) in self._readers.items():
             reader.revoke()
+            if task.cancelling():  # The end of `asyncio.run` cancels all tasks at once.
+                self._readers[place] = reader, self._spawn(self._own(reader))
+        if main.cancelling():
+            main = self._spawn(self._work())
         await wait_for([task for _, task in self._readers.values()], self._stop_timeout)
         await wait_for([main], BEAT_INTERVAL)  # Only a join's response tells who has to leave.
         main.cancel()
-        if self._readers:  # A handler may still work, so the partitions move only at the timeout.
+        if self._readers or self._threads.running:  # The partitions move only at the timeout.
             log.warning("the member stops without its last commits, so records may repeat")
         elif self._member_id is not None:
             with contextlib.suppress(EskerError, TimeoutError):  # The session expires instead.

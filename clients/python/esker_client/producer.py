@@ -20,7 +20,8 @@ from typing import Self, TypedDict, Unpack
 from .client import Client
 from .errors import EskerError, ForbiddenError, UnauthenticatedError, UnavailableError
 from .records import Duration, Written, encode, milliseconds
-from .transport import json_of, path_of
+from .service import FAREWELL
+from .transport import json_of, log, path_of
 
 BATCH_RECORDS, BATCH_BYTES = 1000, 1 << 20
 RECORD_OVERHEAD_BYTES = 400  # About the memory of a waiting record besides its JSON.
@@ -54,7 +55,9 @@ def serialize(value: object, options: RecordOptions) -> tuple[bytes, bytes]:
         raise TypeError(f"a record has no option {', '.join(sorted(unknown))}")
     record = encode("value", value) | encode("key", options.get("key")) | {
         "headers": dict(options.get("headers") or {}), "partition": options.get("partition"),
-        "idempotency_key": options.get("idempotency_key") or uuid.uuid4().hex}
+        "idempotency_key": options.get("idempotency_key")}
+    if record["idempotency_key"] is None:
+        record["idempotency_key"] = uuid.uuid4().hex
     if (delay := options.get("delay")) is not None:
         record["delay_ms"] = milliseconds(delay)
     if (due := options.get("deliver_at")) is not None:
@@ -66,8 +69,8 @@ def serialize(value: object, options: RecordOptions) -> tuple[bytes, bytes]:
 
 
 class Producer:
-    """Sends wait while `buffer_bytes` are buffered. A record fails after `delivery_timeout`
-    seconds, which must stay below its topic's `idempotency_window_ms`."""
+    """Sends wait while `buffer_bytes` are buffered. No attempt begins after a record's
+    `delivery_timeout`, whose seconds must stay below its topic's `idempotency_window_ms`."""
 
     def __init__(self, client: Client, *, buffer_bytes: int = 32 << 20,
                  delivery_timeout: float = 120) -> None:
@@ -76,14 +79,19 @@ class Producer:
         self._used_bytes = 0
         self._turn, self._has_shrunk = asyncio.Lock(), asyncio.Event()
         self._queues: dict[str, deque[Pending]] = {}
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks: dict[str, asyncio.Task[None]] = {}
         self._failure: Exception | None = None
 
     async def __aenter__(self) -> Self:
         return self
 
-    async def __aexit__(self, *_: object) -> None:
-        await self.close()
+    async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        try:
+            async with asyncio.timeout(FAREWELL if kind is asyncio.CancelledError else None):
+                await self.close()
+        except TimeoutError:
+            log.warning("the producer's task was cancelled with %d records unconfirmed",
+                        sum(map(len, self._queues.values())))
 
     async def send(self, topic: str, value: object, **options: Unpack[RecordOptions]) -> Written:
         """Returns when the record is durable. Bytes are stored as they are, None as a tombstone,
@@ -99,8 +107,8 @@ class Producer:
     async def flush(self) -> None:
         """Waits for all earlier records, and raises the first error of the enqueued ones."""
         async with self._turn:
-            if self._tasks:
-                await asyncio.wait(self._tasks)
+            while self._queues:
+                await asyncio.wait([self._task_of(topic) for topic in self._queues])
         failure, self._failure = self._failure, None
         if failure:
             raise failure
@@ -115,14 +123,19 @@ class Producer:
         size = len(record.text) + RECORD_OVERHEAD_BYTES
         async with self._turn:
             while self._used_bytes > max(self._buffer_bytes - size, 0):
-                self._has_shrunk.clear()
+                for each in self._queues:
+                    self._task_of(each)
+                self._has_shrunk = asyncio.Event()
                 await self._has_shrunk.wait()
             self._used_bytes += size
-            if topic not in self._queues:
-                self._queues[topic] = deque()
-                self._tasks.add(task := asyncio.create_task(self._drain(topic)))
-                task.add_done_callback(self._tasks.discard)
-            self._queues[topic].append(record)
+            self._queues.setdefault(topic, deque()).append(record)
+            self._task_of(topic)
+
+    def _task_of(self, topic: str) -> asyncio.Task[None]:
+        """Starts the topic's task if it has none, or if a program's shutdown has cancelled it."""
+        if (task := self._tasks.get(topic)) is None or task.done() or task.cancelling():
+            task = self._tasks[topic] = asyncio.create_task(self._drain(topic))
+        return task
 
     def _finish(self, record: Pending, outcome: Written | Exception) -> None:
         self._used_bytes -= len(record.text) + RECORD_OVERHEAD_BYTES
@@ -160,6 +173,10 @@ class Producer:
             try:
                 outcomes = await self._post(topic, batch)
                 limit, failures = min(2 * limit, BATCH_RECORDS), 0
+            except asyncio.CancelledError:
+                for record in batch:
+                    record.maybe_written = True
+                raise
             except EskerError as error:
                 for record in batch:
                     record.maybe_written |= error.maybe_written
@@ -174,4 +191,4 @@ class Producer:
                 outcomes = [error] * len(batch)
             for outcome in outcomes:
                 self._finish(queue.popleft(), outcome)
-        del self._queues[topic]
+        del self._queues[topic], self._tasks[topic]

@@ -60,17 +60,27 @@ def decode(part: Any, encoding: str | None) -> Any:
         return raw
 
 
-def fields_of(topic: str, record: Any) -> dict[str, Any]:
+def encoding_of(schema: bool, raw: bool) -> str:
+    if schema and raw:
+        raise TypeError("give either schema or raw")
+    return "schema" if schema else "base64" if raw else "json"
+
+
+def fields_of(topic: str, record: Any, encoding: str) -> dict[str, Any]:
     """Returns the fields of a Message. A consume has its headers in an object, and a take and a
     feed have them in a list."""
     given = record.get("headers", [])
     if isinstance(given, list):
-        headers = {each["name"]: decode(each["value"], each["value_encoding"]) for each in given}
+        headers = {decode(each["name"], each.get("name_encoding")):
+                   decode(each["value"], each["value_encoding"]) for each in given}
     else:
         headers = {name: decode(value[-1] if isinstance(value, list) else value,
-                                record.get("headers_encoding")) for name, value in given.items()}
+                                record.get("headers_encoding", encoding))
+                   for name, value in given.items()}
+    is_raw = encoding == "base64" and record["value"] is not None
     return {"topic": topic, "partition": record["partition"], "offset": record["offset"],
             "timestamp_ms": record["timestamp_ms"], "headers": headers,
-            "key": decode(record["key"], record.get("key_encoding")),
-            "value": decode(record["value"], record.get("value_encoding")),
+            "key": decode(record["key"], record.get("key_encoding", encoding)),
+            "value": (base64.b64decode(record["value"]) if is_raw
+                      else decode(record["value"], record.get("value_encoding"))),
             "value_error": record.get("value_error")}

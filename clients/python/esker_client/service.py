@@ -2,11 +2,14 @@
 """What a worker and a group member share: their tasks, their handler, and how they end."""
 import abc
 import asyncio
+import concurrent.futures
 import contextlib
 import contextvars
 import inspect
+import queue
+import threading
+import time
 from collections.abc import Callable, Collection, Coroutine, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from .client import Client
@@ -19,25 +22,65 @@ async def wait_for(tasks: Collection[asyncio.Task[None]], timeout: float) -> Non
         await asyncio.wait(tasks, timeout=timeout)
 
 
+class Threads:
+    """Runs plain functions. Unlike an executor's threads, these let the process end although a
+    handler is stuck."""
+
+    def __init__(self) -> None:
+        self._calls: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
+        self._count = 0
+        self.running: set[concurrent.futures.Future[object]] = set()
+
+    def submit[T](self, handler: Callable[[T], object], item: T) -> asyncio.Future[object]:
+        def call() -> None:
+            try:
+                result = context.run(handler, item)
+                self.running.discard(future)
+                future.set_result(result)
+            except BaseException as error:  # noqa: BLE001 (The handler's task raises it.)
+                self.running.discard(future)
+                future.set_exception(error)
+
+        context, future = contextvars.copy_context(), concurrent.futures.Future[object]()
+        self.running.add(future)
+        if len(self.running) > self._count:
+            self._count += 1
+            threading.Thread(target=self._serve, name="esker-handler", daemon=True).start()
+        self._calls.put(call)
+        return asyncio.wrap_future(future)
+
+    def _serve(self) -> None:
+        while call := self._calls.get():
+            call()
+
+    def close(self) -> None:
+        for _ in range(self._count):
+            self._calls.put(None)
+
+
 class Service[T](abc.ABC):
     def __init__(self, client: Client, group: str, topics: str | Sequence[str],
-                 handler: Callable[[T], object], threads: int, schema: bool,
-                 stop_timeout: float) -> None:
+                 handler: Callable[[T], object], encoding: str, stop_timeout: float) -> None:
         self._topics = [topics] if isinstance(topics, str) else list(topics)
         if not self._topics or not callable(handler):
             raise TypeError("give at least one topic, and a function as the handler")
+        if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
+            raise TypeError("a handler that has `yield` would never run; remove the `yield`")
         self._transport, self._group, self._handler = client._transport, group, handler
-        self._encoding, self._stop_timeout = "schema" if schema else "json", stop_timeout
-        self._threads = ThreadPoolExecutor(threads, "esker-handler")
+        self._encoding, self._stop_timeout = encoding, stop_timeout
+        self._threads = Threads()
         self._tasks: set[asyncio.Task[None]] = set()
         self._loop: asyncio.AbstractEventLoop | None = None
         self._is_stopping = False
+        self._stop_deadline = 0.0
         self._stopped, self._wake = asyncio.Event(), asyncio.Event()
         self._failure: BaseException | None = None
 
     def stop(self) -> None:
         """Makes `run` finish the work in hand and return. Any thread or signal handler may call
         it."""
+        if not self._is_stopping:
+            self._stop_deadline = time.monotonic() + self._stop_timeout
         self._is_stopping = True
         if self._loop is not None and not self._loop.is_closed():
             self._loop.call_soon_threadsafe(self._stopped.set)
@@ -62,7 +105,7 @@ class Service[T](abc.ABC):
             finally:
                 for task in self._tasks:
                     task.cancel()
-                self._threads.shutdown(wait=False, cancel_futures=True)
+                self._threads.close()
                 await wait_for(self._tasks, FAREWELL)
         if self._failure is not None:
             raise self._failure
@@ -99,7 +142,14 @@ class Service[T](abc.ABC):
         if inspect.iscoroutinefunction(self._handler):
             result = self._handler(item)
         else:
-            result = await asyncio.get_running_loop().run_in_executor(
-                self._threads, contextvars.copy_context().run, self._handler, item)
+            call = self._threads.submit(self._handler, item)
+            try:
+                await asyncio.wait([call])
+            except asyncio.CancelledError:  # A thread runs on, so it gets the time of a stop.
+                self.stop()
+                await asyncio.wait([call], timeout=self._stop_deadline - time.monotonic())
+                if not call.done():
+                    raise
+            result = call.result()
         if inspect.isawaitable(result):
             await result

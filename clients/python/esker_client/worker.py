@@ -13,11 +13,12 @@ from typing import Any
 
 from .client import Client
 from .errors import ConflictError, EskerError, InvalidError, NotFoundError
-from .records import Duration, Message, fields_of, milliseconds
+from .records import Duration, Message, encoding_of, fields_of, milliseconds
 from .service import FAREWELL, Service, wait_for
 from .transport import log, path_of
 
-WAIT_MS = 1000  # A stop waits this long for an idle take. Several topics share it.
+# An idle take delays a stop, and with several topics also the jobs of the less urgent ones.
+WAIT_MS, SHARED_WAIT_MS = 1000, 250
 TAKE_RECORDS_MAX, DELAY_MS_MAX, REASON_CHARACTERS = 10_000, 604_800_000, 256
 OLD_BROKER_PAUSE = 60  # The seconds without `ack` in a take, after a broker has not known it.
 
@@ -25,8 +26,8 @@ type Outcome = dict[str, object]
 RETURNED: Outcome = {"action": "postpone", "delay_ms": 0}  # It costs no attempt.
 
 
-def failure(action: str, reason: str) -> Outcome:
-    text = reason[:REASON_CHARACTERS].encode(errors="replace").decode()
+def failure(action: str, reason: object) -> Outcome:
+    text = str(reason)[:REASON_CHARACTERS].encode(errors="replace").decode()
     return {"action": action, "reason": text}
 
 
@@ -40,7 +41,7 @@ class Job(Message):
     _outcome: Outcome | None = field(default=None, repr=False)
     is_lost: bool = False
 
-    def release(self, reason: str = "") -> None:
+    def release(self, reason: object = "") -> None:
         """The attempt has failed, and the job is retried after the queue's back-off."""
         self._outcome = failure("release", reason)
 
@@ -50,9 +51,15 @@ class Job(Message):
             raise ValueError(f"a job can be postponed by 0 to 7 days, not by {delay}")
         self._outcome = {"action": "postpone", "delay_ms": delay_ms}
 
-    def reject(self, reason: str = "") -> None:
+    def reject(self, reason: object = "") -> None:
         """The job becomes a dead letter without a retry."""
         self._outcome = failure("reject", reason)
+
+
+def lose(job: Job, cause: object) -> None:
+    if not job.is_lost:
+        job.is_lost = True
+        log.warning("job %s/%d/%d may run again: %s", job.topic, job.partition, job.offset, cause)
 
 
 def by_lease(jobs: Iterable[Job]) -> list[list[Job]]:
@@ -75,11 +82,11 @@ class Worker(Service[Job]):
 
     def __init__(self, client: Client, group: str, topics: str | Sequence[str],
                  handler: Callable[[Job], object], *, max_jobs: int = 1,
-                 lease: Duration | None = None, schema: bool = False,
+                 lease: Duration | None = None, schema: bool = False, raw: bool = False,
                  stop_timeout: float = 20) -> None:
         if max_jobs < 1:
             raise ValueError(f"max_jobs must be at least 1, not {max_jobs}")
-        super().__init__(client, group, topics, handler, max_jobs, schema, stop_timeout)
+        super().__init__(client, group, topics, handler, encoding_of(schema, raw), stop_timeout)
         self._max_jobs, self._lease_ms = max_jobs, None if lease is None else milliseconds(lease)
         self._running: dict[Job, asyncio.Task[None]] = {}
         self._ended: list[Job] = []
@@ -117,7 +124,7 @@ class Worker(Service[Job]):
 
     async def _take(self, topic: str, may_wait: bool) -> bool:
         """Returns whether it has got a job."""
-        wait_ms = WAIT_MS // len(self._topics) ** 2 if may_wait else 0
+        wait_ms = 0 if not may_wait else WAIT_MS if len(self._topics) == 1 else SHARED_WAIT_MS
         body = {"topic": topic, "encoding": self._encoding, "lease_ms": self._lease_ms,
                 "max_records": min(self._max_jobs - len(self._running), TAKE_RECORDS_MAX),
                 "wait_ms": wait_ms}
@@ -144,35 +151,45 @@ class Worker(Service[Job]):
             self._combines_from = time.monotonic() + OLD_BROKER_PAUSE
         if not taken:
             return await self._take(topic, may_wait)
-        jobs = [Job(**fields_of(topic, record), delivery_count=record["delivery_count"],
-                    _lease=taken["lease"]) for record in taken["records"]]
+        jobs = [Job(**fields_of(topic, record, self._encoding), _lease=taken["lease"],
+                    delivery_count=record["delivery_count"]) for record in taken["records"]]
         if jobs and self._is_stopping:
             self._acknowledge(jobs, RETURNED)
         elif jobs:
             self._is_waiting = False
             self._running |= {job: self._spawn(self._run_job(job)) for job in jobs}
-            self._spawn(self._renew(jobs, taken["lease_ms"] / 3000))
+            self._spawn(self._renew(jobs, taken["lease_ms"] / 1000))
         return bool(jobs)
 
     async def _run_job(self, job: Job) -> None:
         try:
             await self._handle(job)
-        except (Exception, asyncio.CancelledError) as error:  # noqa: BLE001 (The job is retried.)
-            if job in self._running:
+        except BaseException as error:  # noqa: BLE001 (The job is retried.)
+            if job not in self._running or self._running[job].cancelling():
+                job._outcome = RETURNED
+            else:
                 log.warning("job %s/%d/%d has failed in delivery %d", job.topic, job.partition,
                             job.offset, job.delivery_count, exc_info=True)
-            job._outcome = job._outcome or failure("release", repr(error))
+                job._outcome = job._outcome or failure("release", repr(error))
+            if isinstance(error, SystemExit | KeyboardInterrupt):
+                self._fail(error)
         if self._running.pop(job, None):
             self._ended.append(job)
             self._wake.set()
             if self._is_waiting or self._is_stopping:
                 asyncio.get_running_loop().call_soon(self._flush)
 
-    async def _renew(self, jobs: list[Job], interval: float) -> None:
+    async def _renew(self, jobs: list[Job], lease: float) -> None:
         while tasks := [self._running[job] for job in jobs if job in self._running]:
-            await asyncio.wait(tasks, timeout=interval)
+            await asyncio.wait(tasks, timeout=lease / 3)
             if jobs := [job for job in jobs if job in self._running and not job.is_lost]:
-                await self._settle(jobs, {"action": "renew"}, max(interval, 1))
+                try:
+                    async with asyncio.timeout(lease * 2 / 3):
+                        await self._settle(jobs, {"action": "renew"}, max(lease / 3, 1))
+                except TimeoutError:
+                    for job in self._running.keys() & jobs:
+                        lose(job, "its lease could not be renewed in time")
+                    return
 
     def _flush(self) -> None:
         parts, self._ended = by_lease(self._ended), []
@@ -194,10 +211,8 @@ class Worker(Service[Job]):
             if len(jobs) > 1:
                 await self._settle(jobs[:len(jobs) // 2], outcome, timeout)
                 await self._settle(jobs[len(jobs) // 2:], outcome, timeout)
-            elif not job.is_lost and (job in self._running or not is_renewal):
-                job.is_lost = True
-                log.warning("job %s/%d/%d may run again: %s", job.topic, job.partition, job.offset,
-                            error)
+            elif job in self._running or not is_renewal:
+                lose(job, error)
 
     async def _wind_down(self, main: asyncio.Task[None]) -> None:
         self._flush()

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // The addresses of a cluster, and the requests that need no state.
 import { ConflictError, errorOf, STATUSES, UnavailableError } from "./errors.ts";
-import { type FeedEvent, messageOf, type Place } from "./records.ts";
+import {
+  checkOptions, encodingOf, type FeedEvent, messageOf, parse, type Place, type ReadOptions,
+} from "./records.ts";
 import { pathOf, Transport } from "./transport.ts";
 import { host } from "./waiting.ts";
 
 const FEED_SILENCE_MS = 45_000; // An idle feed has a comment every 15 s.
+const START = "start"; // The cursor of a feed from the start, until the broker has sent one.
 
 export interface ClientOptions {
   /** The API key. In Node.js, the default is in ESK_KEY. */
@@ -18,14 +21,12 @@ export interface ClientOptions {
   log?: (message: string, error?: unknown) => void;
 }
 
-export interface FeedOptions {
+export interface FeedOptions extends ReadOptions {
   /** Only the records with this key. */
   key?: string;
   /** The cursor of an earlier feed's event. */
   after?: string;
   fromStart?: boolean;
-  /** Decodes keys and values with their schemas. */
-  schema?: boolean;
   /** Ends the feed, even while it waits. */
   signal?: AbortSignal;
 }
@@ -54,10 +55,11 @@ export class Client {
   /** `servers` are the URLs of any nodes, as a list or with commas between them. In Node.js, the
    * default is in ESK_SERVER. */
   constructor(servers?: string | readonly string[], options: ClientOptions = {}) {
+    checkOptions("a client", options, "key, requestTimeoutMs, retryForMs, log");
     const { ESK_SERVER = "http://localhost:9000", ESK_KEY = "" } = host.process?.env ?? {};
     const { key = ESK_KEY, requestTimeoutMs = 15_000, retryForMs = 30_000, log = warn } = options;
     const given = servers ?? ESK_SERVER;
-    const urls = typeof given === "string" ? given.split(",") : given;
+    const urls = String(given).split(",");
     this._transport = new Transport(urls, key.trim(), requestTimeoutMs, log);
     this.#retryForMs = retryForMs;
   }
@@ -96,25 +98,27 @@ export class Client {
 
   /** Yields the records that arrive from now on, each once and through any outage. */
   async *feed<T = unknown>(topic: string, options: FeedOptions = {}): AsyncGenerator<FeedEvent<T>> {
+    checkOptions("a feed", options, "key, after, fromStart, schema, raw, signal");
     const { key, signal } = options;
     if ("key" in options && typeof key !== "string") { // A missing login must not show all records.
       throw new TypeError(`a feed's key must be a string, not ${key}`);
     }
-    const path = pathOf(["topics", topic, "tail"], {
-      key, offset: options.fromStart ? 0 : undefined, decode: options.schema ? "schema" : "json",
-    });
+    if (/[^ -~]/.test(options.after ?? "")) throw new TypeError("`after` is no feed's cursor");
+    const decode = encodingOf(options);
     const seen = new Map<number, number>(); // The broker repeats a group that was cut off.
-    let cursor = options.after ?? "";
+    let cursor = options.after || (options.fromStart ? START : "");
     for (let failures = 0; !signal?.aborted; failures++) {
+      const [offset, lastId] = cursor === START ? [0, ""] : [undefined, cursor];
+      const path = pathOf(["topics", topic, "tail"], { key, offset, decode });
       try {
-        for await (const event of this.#events(path, cursor, signal)) {
+        for await (const event of this.#events(path, lastId, signal)) {
           if (signal?.aborted) return;
-          const data = JSON.parse(event.data ?? "null");
+          const data = parse(event.data ?? "null");
           if (event.event === "error") throw errorOf(STATUSES[data.code] ?? 503, data, topic);
           [cursor, failures] = [event.id ?? cursor, 0];
           if (data && data.offset > (seen.get(data.partition) ?? -1)) {
             seen.set(data.partition, data.offset);
-            yield { ...messageOf<T>(topic, data), cursor };
+            yield { ...messageOf<T>(topic, data, decode), cursor };
           }
         }
       } catch (error) {

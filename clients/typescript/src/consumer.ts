@@ -1,20 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 // A member of a consumer group.
 //
-// One task sends the heartbeats, and each partition has a reader. A revoked reader finishes its
-// record, commits and ends. Only then do the heartbeats release the generation, which lets the new
-// owner start. No record is handled once the session may have expired, because the partitions may
-// then have moved without this member.
+// One task sends the heartbeats, and each partition has a reader, which commits after each page and
+// each heartbeat. A revoked reader finishes its record, commits and ends. Only then do the
+// heartbeats release the generation, which lets the new owner start. No record is handled once the
+// session may have expired, because the partitions may then have moved without this member.
 import type { Client } from "./client.ts";
 import { ConflictError, isAny, NotFoundError } from "./errors.ts";
-import { type Message, messageOf, type RawRecord } from "./records.ts";
+import { checkOptions, type Message, messageOf, type RawRecord } from "./records.ts";
 import { FAREWELL_MS, Service, type ServiceOptions } from "./service.ts";
 import { pathOf } from "./transport.ts";
 import { Change, host, nextTurn, sleep, Turns, waitFor } from "./waiting.ts";
 
 const BEAT_INTERVAL_MS = 1000;
 const HANDOVER_BEAT_INTERVAL_MS = 100;
-const COMMIT_INTERVAL_MS = 1000;
 const WAIT_MS = 10_000;
 // A waiting read takes a connection, of which a browser has six. A member with more partitions
 // polls them instead.
@@ -35,6 +34,9 @@ interface Reader extends Share {
   /** The offset after the last handled record. */
   position?: number;
   committed?: number;
+  committing?: Promise<void>;
+  /** The group has moved on without this reader. */
+  isRefused?: boolean;
   task?: Promise<void>;
 }
 
@@ -62,6 +64,7 @@ export class Consumer<T = unknown> extends Service {
   constructor(client: Client, group: string, topics: string | readonly string[],
               handler: (message: Message<T>) => unknown, options: ConsumerOptions = {}) {
     super(client, group, topics, handler, options);
+    checkOptions("a consumer", options, "schema, raw, stopTimeoutMs");
     this.#handler = handler;
   }
 
@@ -121,6 +124,9 @@ export class Consumer<T = unknown> extends Service {
         this.#readers.set(name, reader);
         reader.task = this.spawn(this.#own(name, reader));
       }
+      for (const reader of this.#readers.values()) {
+        if (!reader.committing) void this.spawn(this.#commit(reader));
+      }
       const intervalMs = status === "ok" ? BEAT_INTERVAL_MS : HANDOVER_BEAT_INTERVAL_MS;
       await sleep(Math.min(intervalMs, this.#sessionMs / 10), this.#woken.signal);
     }
@@ -160,15 +166,12 @@ export class Consumer<T = unknown> extends Service {
       if (reader.topicId !== page.topic_id) return;
       const isUnmoved = reader.position === undefined && !page.records.length;
       if (isUnmoved) reader.committed = page.next_offset;
-      let commitDue = performance.now() + COMMIT_INTERVAL_MS;
       for (const record of page.records) {
         if (!(await this.#deliver(reader, record))) return;
-        if (performance.now() < commitDue) continue;
-        commitDue = performance.now() + COMMIT_INTERVAL_MS;
-        if (!(await this.#commit(reader))) return;
       }
       reader.position = page.next_offset;
-    } while (await this.#commit(reader));
+      await this.#commit(reader);
+    } while (!reader.isRefused);
   }
 
   /** Returns whether the record was handled. A revoked reader does not wait for its turn. */
@@ -181,9 +184,9 @@ export class Consumer<T = unknown> extends Service {
       void this.#turns.take(async () => {
         while (!signal.aborted && performance.now() >= this.#sessionUntil) await this.#changed.next;
         signal.removeEventListener("abort", giveUp);
-        if (signal.aborted || this.isStopping) return giveUp();
+        if (signal.aborted || this.isStopping || reader.isRefused) return giveUp();
         try {
-          await this.#handler(messageOf<T>(reader.topic, record));
+          await this.#handler(messageOf<T>(reader.topic, record, this.encoding));
           reader.position = record.offset + 1;
           // A handler that never waits must not hold up the heartbeats.
           if (host.setImmediate) await nextTurn();
@@ -196,22 +199,19 @@ export class Consumer<T = unknown> extends Service {
     });
   }
 
-  /** Returns false if the group has moved on without this member. */
-  async #commit(reader: Reader): Promise<boolean> {
+  async #commit(reader: Reader): Promise<void> {
+    while (reader.committing) await reader.committing;
     const { topic, partition, position: offset } = reader;
-    if (offset === undefined || offset === reader.committed) return true;
-    try {
-      await this.transport.postNewer(
-        this.path("commit"), { topic, partition, offset, member_id: reader.memberId },
-        { topic_id: reader.topicId }, { signal: this.signal });
-      reader.committed = offset;
-      return true;
-    } catch (error) {
+    if (offset === undefined || offset === reader.committed || reader.isRefused) return;
+    reader.committing = this.transport.postNewer(
+      this.path("commit"), { topic, partition, offset, member_id: reader.memberId },
+      { topic_id: reader.topicId }, { signal: this.signal },
+    ).then(() => { reader.committed = offset; }, (error) => {
       if (!isAny(error, ConflictError, NotFoundError)) throw error;
       this.transport.log(`records of ${topic}/${partition} may repeat: ${error.message}`);
-      reader.position = undefined;
-      return false;
-    }
+      reader.isRefused = true;
+    }).finally(() => { reader.committing = undefined; });
+    await reader.committing;
   }
 
   protected async windDown(main: Promise<void>): Promise<void> {

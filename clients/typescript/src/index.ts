@@ -7,5 +7,5 @@ export {
   TooLargeError, UnauthenticatedError, UnavailableError,
 } from "./errors.ts";
 export { Producer, type ProducerOptions, type RecordOptions } from "./producer.ts";
-export type { FeedEvent, Message, Place, Written } from "./records.ts";
+export type { FeedEvent, Message, Place, ReadOptions, Written } from "./records.ts";
 export { type Job, Worker, type WorkerOptions } from "./worker.ts";

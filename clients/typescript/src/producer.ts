@@ -7,7 +7,7 @@
 // until that record is alone.
 import type { Client } from "./client.ts";
 import { EskerError, ForbiddenError, UnauthenticatedError, UnavailableError } from "./errors.ts";
-import { encode, type Written } from "./records.ts";
+import { checkOptions, encode, jsonOf, type Written } from "./records.ts";
 import { pathOf, type Transport } from "./transport.ts";
 import { Change, nextTurn, Turns } from "./waiting.ts";
 
@@ -18,8 +18,8 @@ const RECORD_OVERHEAD_BYTES = 400; // About the memory of a waiting record besid
 export interface ProducerOptions {
   /** Sends wait while so much is buffered; 32 MiB by default. */
   bufferBytes?: number;
-  /** A record fails after this time, which must stay below its topic's `idempotency_window_ms`;
-   * two minutes by default. */
+  /** No attempt begins after this time, which must stay below the topic's
+   * `idempotency_window_ms`; two minutes by default. */
   deliveryTimeoutMs?: number;
 }
 
@@ -47,25 +47,21 @@ interface Pending {
   reject(error: unknown): void;
 }
 
-/** JSON would turn NaN into null, which means no delay. */
-function whole(ms: number | undefined): number | undefined {
-  if (ms !== undefined && !Number.isFinite(ms)) throw new RangeError(`${ms} is no time`);
-  return ms === undefined ? ms : Math.round(ms);
-}
+const whole = (ms: number | undefined) => (ms === undefined ? ms : Math.round(ms));
 
 function serialize(value: unknown, options: RecordOptions): { text: string; head: string } {
-  const { key, headers, partition, delayMs, deliverAtMs, idempotencyKey, schema, ...rest } =
-    options;
-  if (Object.keys(rest).length) throw new TypeError(`a record has no option ${Object.keys(rest)}`);
+  checkOptions("a record", options,
+               "key, headers, partition, delayMs, deliverAtMs, idempotencyKey, schema");
+  const { key, headers, partition, delayMs, deliverAtMs, idempotencyKey, schema } = options;
   const record = {
     ...encode("value", value), ...encode("key", key), headers, partition,
     delay_ms: whole(delayMs), deliver_at_ms: whole(deliverAtMs),
     // A page without TLS has no crypto.randomUUID.
-    idempotency_key: idempotencyKey || crypto.getRandomValues(new Uint8Array(16)).toHex(),
+    idempotency_key: idempotencyKey ?? crypto.getRandomValues(new Uint8Array(16)).toHex(),
   };
   const schema_id = schema === true ? null : schema || null;
   const head = { encoding: schema ? "schema" : "json", schema_id };
-  return { text: JSON.stringify(record), head: JSON.stringify(head).slice(0, -1) };
+  return { text: jsonOf(record), head: JSON.stringify(head).slice(0, -1) };
 }
 
 export class Producer {
@@ -79,12 +75,13 @@ export class Producer {
   #failure: unknown;
 
   constructor(client: Client, options: ProducerOptions = {}) {
+    checkOptions("a producer", options, "bufferBytes, deliveryTimeoutMs");
     this.#transport = client._transport;
     this.#bufferBytes = options.bufferBytes ?? 32 << 20;
     this.#deliveryTimeoutMs = options.deliveryTimeoutMs ?? 120_000;
   }
 
-  /** Resolves when the record is durable. A Uint8Array is stored as it is, null as a tombstone, and
+  /** Resolves when the record is durable. Bytes are stored as they are, null as a tombstone, and
    * any other value as JSON. */
   send(topic: string, value: unknown, options: RecordOptions = {}): Promise<Written> {
     return new Promise((resolve, reject) => {

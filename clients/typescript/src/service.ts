@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a worker and a group member share: their tasks, and how they end.
 import type { Client } from "./client.ts";
+import { encodingOf, type ReadOptions } from "./records.ts";
 import { pathOf, type Transport } from "./transport.ts";
 
 /** The time that the last requests of a stop may take. */
 export const FAREWELL_MS = 5000;
 
-export interface ServiceOptions {
-  /** Decodes keys and values with their schemas. */
-  schema?: boolean;
+export interface ServiceOptions extends ReadOptions {
   /** The time that a stop gives the handlers; 20 s by default. */
   stopTimeoutMs?: number;
 }
@@ -32,9 +31,12 @@ export abstract class Service {
     if (!this.topics.length || typeof handler !== "function") {
       throw new TypeError("give at least one topic, and a function as the handler");
     }
+    if (handler.constructor.name.includes("Generator")) {
+      throw new TypeError("a handler that has `yield` would never run; remove the `*`");
+    }
     this.transport = client._transport;
     this.group = group;
-    this.encoding = options.schema ? "schema" : "json";
+    this.encoding = encodingOf(options);
     this.stopTimeoutMs = options.stopTimeoutMs ?? 20_000;
   }
 

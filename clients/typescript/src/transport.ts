@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Sends requests to one of several brokers, and moves on to the next when that one fails.
 import { EskerError, errorOf, InvalidError, ThrottledError, UnavailableError } from "./errors.ts";
-import { sleep } from "./waiting.ts";
+import { parse } from "./records.ts";
+import { sleep, TIMER_MS_MAX } from "./waiting.ts";
 
 const LOG_INTERVAL_MS = 10_000;
 const PAUSE_MS_MIN = 50;
@@ -45,7 +46,8 @@ export class Transport {
   /** Makes one attempt, and returns its successful response. While you read the body, `touch`
    * starts the timeout anew, and `failure` translates an error. Call `close` at the end. */
   async open(method: string, path: string, body: string | undefined, attempt: Attempt) {
-    const { signal, timeoutMs = this.requestTimeoutMs } = attempt;
+    const { signal } = attempt;
+    const timeoutMs = Math.min(attempt.timeoutMs ?? this.requestTimeoutMs, TIMER_MS_MAX);
     signal?.throwIfAborted();
     const used = this.#current;
     const where = `${method} ${this.#servers[used]}${path.split("?")[0]}`;
@@ -88,7 +90,7 @@ export class Transport {
     const text = typeof body === "object" ? JSON.stringify(body) : body;
     const opened = await this.open(method, path, text, attempt);
     try {
-      return (await opened.response.json()) as R;
+      return parse(await opened.response.text()) as R;
     } catch (cause) {
       throw opened.failure(cause);
     } finally {

@@ -7,6 +7,8 @@ export const host = globalThis as {
   setImmediate?: (run: () => void) => unknown;
 };
 
+export const TIMER_MS_MAX = 2 ** 31 - 1; // A longer timer fires at once.
+
 /** Waits for the time, or until the signal is aborted. */
 export function sleep(ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
@@ -15,16 +17,17 @@ export function sleep(ms: number, signal?: AbortSignal): Promise<void> {
       signal?.removeEventListener("abort", end);
       resolve();
     };
-    const timer = setTimeout(end, signal?.aborted ? 0 : Math.min(ms, 2 ** 31 - 1));
+    const timer = setTimeout(end, signal?.aborted ? 0 : Math.min(ms, TIMER_MS_MAX));
     signal?.addEventListener("abort", end);
   });
 }
 
-/** Waits until the work has ended in any way, but at most for the time. */
-export async function waitFor(work: Iterable<Promise<unknown>>, ms: number): Promise<void> {
+/** Waits until the work has ended in any way, but at most for the time. Returns whether it has. */
+export async function waitFor(work: Iterable<Promise<unknown>>, ms: number): Promise<boolean> {
   const ended = new AbortController();
   Promise.allSettled(work).then(() => ended.abort());
   await sleep(ms, ended.signal);
+  return ended.signal.aborted;
 }
 
 /** Lets timers and responses run, and all promises that need no input or output. */

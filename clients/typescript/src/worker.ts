@@ -8,11 +8,12 @@ import type { Client } from "./client.ts";
 import {
   ConflictError, EskerError, InvalidError, isAny, NotFoundError, type Refusal,
 } from "./errors.ts";
-import { type Message, messageOf, type RawRecord } from "./records.ts";
+import { checkOptions, type Message, messageOf, type RawRecord } from "./records.ts";
 import { FAREWELL_MS, Service, type ServiceOptions } from "./service.ts";
 import { Change, nextTurn, waitFor } from "./waiting.ts";
 
-const WAIT_MS = 1000; // A stop waits this long for an idle take. Several topics share it.
+// An idle take delays a stop, and with several topics also the jobs of the less urgent ones.
+const [WAIT_MS, SHARED_WAIT_MS] = [1000, 250];
 const TAKE_RECORDS_MAX = 10_000;
 const DELAY_MS_MAX = 604_800_000;
 const REASON_CHARACTERS = 256;
@@ -55,8 +56,11 @@ interface Held<T> {
   lost: AbortController;
 }
 
-const failure = (action: string, reason: unknown = "") =>
-  ({ action, reason: String(reason).slice(0, REASON_CHARACTERS).toWellFormed() });
+function failure(action: string, reason: unknown = "") {
+  const text = String(reason instanceof Object || Object(reason) !== reason ? reason : "an object");
+  return { action, reason: text.slice(0, REASON_CHARACTERS).toWellFormed() };
+}
+
 const nameOf = ({ job }: Held<unknown>) => `job ${job.topic}/${job.partition}/${job.offset}`;
 const byLease = <T>(all: Iterable<Held<T>>) => [...Map.groupBy(all, (held) => held.lease).values()];
 const ackOf = (part: Held<unknown>[], chosen?: object) => ({
@@ -65,10 +69,10 @@ const ackOf = (part: Held<unknown>[], chosen?: object) => ({
     ({ topic, partition, offset, ...(chosen ?? outcome) })),
 });
 
-function hold<T>(topic: string, lease: string, record: Taken["records"][number]): Held<T> {
+function hold<T>(message: Message<T>, lease: string, deliveryCount: number): Held<T> {
   const job: Job<T> = {
-    ...messageOf<T>(topic, record),
-    deliveryCount: record.delivery_count,
+    ...message,
+    deliveryCount,
     get signal() { return held.lost.signal; },
     release(reason) { held.outcome = failure("release", reason); },
     reject(reason) { held.outcome = failure("reject", reason); },
@@ -101,6 +105,7 @@ export class Worker<T = unknown> extends Service {
   constructor(client: Client, group: string, topics: string | readonly string[],
               handler: (job: Job<T>) => unknown, options: WorkerOptions = {}) {
     super(client, group, topics, handler, options);
+    checkOptions("a worker", options, "maxJobs, leaseMs, schema, raw, stopTimeoutMs");
     this.#handler = handler;
     this.#maxJobs = options.maxJobs ?? 1;
     this.#leaseMs = options.leaseMs;
@@ -133,7 +138,7 @@ export class Worker<T = unknown> extends Service {
 
   /** Returns whether it has got a job. */
   async #take(topic: string, mayWait: boolean): Promise<boolean> {
-    const waitMs = mayWait ? Math.floor(WAIT_MS / this.topics.length ** 2) : 0;
+    const waitMs = !mayWait ? 0 : this.topics.length === 1 ? WAIT_MS : SHARED_WAIT_MS;
     this.#isWaiting = false;
     if (mayWait || performance.now() < this.#combinesFrom) this.#beginWaiting();
     const parts = byLease(this.#ended.splice(0));
@@ -158,26 +163,31 @@ export class Worker<T = unknown> extends Service {
     if (!taken) return await this.#take(topic, mayWait);
     if (!taken.records.length) return false;
     const { lease, lease_ms } = taken;
-    const all = taken.records.map((record) => hold<T>(topic, lease, record));
+    const all = taken.records.map((record) =>
+      hold(messageOf<T>(topic, record, this.encoding), lease, record.delivery_count));
     if (this.isStopping) {
       this.#acknowledge(all, RETURNED);
     } else {
       this.#isWaiting = false;
-      this.#track(this.#leases, this.#runLease(all, lease_ms / 3));
+      this.#track(this.#leases, this.#runLease(all, lease_ms));
     }
     return true;
   }
 
-  async #runLease(all: Held<T>[], intervalMs: number): Promise<void> {
+  async #runLease(all: Held<T>[], leaseMs: number): Promise<void> {
     let isRenewing = false;
     const renew = async () => {
       const part = all.filter((held) => this.#running.has(held) && !held.lost.signal.aborted);
       if (isRenewing || !part.length) return;
       isRenewing = true;
-      await this.#settle(part, RENEWED, Math.max(intervalMs, 1000));
+      const renewal = this.spawn(this.#settle(part, RENEWED, Math.max(leaseMs / 3, 1000)));
+      if (!(await waitFor([renewal], leaseMs * 2 / 3))) {
+        const cause = new Error("its lease could not be renewed in time");
+        for (const held of part) if (this.#running.has(held)) this.#lose(held, cause);
+      }
       isRenewing = false;
     };
-    const timer = setInterval(() => this.spawn(renew()), intervalMs);
+    const timer = setInterval(() => this.spawn(renew()), leaseMs / 3);
     this.#timers.add(timer);
     await Promise.all(all.map((held) => this.#runJob(held)));
     clearInterval(timer);
@@ -223,11 +233,16 @@ export class Worker<T = unknown> extends Service {
       if (part.length > 1) {
         await this.#settle(part.slice(0, part.length >> 1), outcome, timeoutMs);
         await this.#settle(part.slice(part.length >> 1), outcome, timeoutMs);
-      } else if (!held.lost.signal.aborted && (outcome !== RENEWED || this.#running.has(held))) {
-        held.lost.abort(error);
-        this.transport.log(`${nameOf(held)} may run again: ${error.message}`);
+      } else if (outcome !== RENEWED || this.#running.has(held)) {
+        this.#lose(held, error);
       }
     }
+  }
+
+  #lose(held: Held<T>, cause: Error): void {
+    if (held.lost.signal.aborted) return;
+    held.lost.abort(cause);
+    this.transport.log(`${nameOf(held)} may run again: ${cause.message}`);
   }
 
   protected async windDown(main: Promise<void>): Promise<void> {
