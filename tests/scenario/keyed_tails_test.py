@@ -202,6 +202,21 @@ def test_each_tail_has_its_own_quota_and_rights(make_broker):
     assert all("jobs" in tail.error() for tail in tails)
 
 
+def test_an_acl_ends_a_waiting_tail_before_its_next_comment(make_broker):
+    admin = Admin(make_broker("--auth", "required", "--shards", "1"))
+    admin.http.create_topic("jobs")
+    user = admin.add_user("user", "read:jobs")
+    tails = open_customers(admin.broker, admin.http, 8, x_es_key=user.secret)
+    admin.http.produce("jobs", *[{"key": str(key), "value": "second"} for key in range(8)])
+    assert values(tails) == {"second"}
+    witness = open_tail(admin.broker, "key=0", x_es_key=admin.secret)
+    assert witness.next()[""] == "tail"
+    admin.deny("user", "Read", "topic", "jobs")
+    assert all(tail.error() for tail in tails)
+    admin.http.produce("jobs", {"key": "0", "value": "third"})
+    assert "data" in witness.next()
+
+
 def test_tails_of_keys_follow_other_nodes_and_their_successors(cluster):
     home = cluster.running[0]
     client = home.client()

@@ -72,6 +72,7 @@ static struct eski_dispatcher *obtain_dispatcher(struct esk_broker_shard *shard,
         .follower.browse = &dispatcher->browse,
         .timer.run = follow,
         .round = 1,
+        .catalogue_signals = esk_watch_clients_of(shard)->catalogue_signals,
         .list_selectors = follower->list_selectors};
     memcpy(dispatcher->topic, browse->topic.data, browse->topic.size);
     pthread_mutex_init(&dispatcher->mutex, nullptr);
@@ -338,6 +339,28 @@ static void dispatch(struct eski_dispatcher *dispatcher) {
     esk_buffer_fini(&settlement.query);
 }
 
+/* Completes the browses of all parked followers without records, so that their clients' rights are
+ * checked again. */
+static void pass_on_catalogue_change(struct eski_dispatcher *dispatcher) {
+    const uint64_t signals = esk_watch_clients_of(dispatcher->shard)->catalogue_signals;
+    if (dispatcher->catalogue_signals == signals) {
+        return;
+    }
+    dispatcher->catalogue_signals = signals;
+    for (struct esk_link *link = dispatcher->subscriptions.next, *next;
+         link != &dispatcher->subscriptions; link = next) {
+        const struct eski_subscription *subscription =
+            ESK_CONTAINER(link, struct eski_subscription, link);
+        struct esk_browse *browse = subscription->follower->browse;
+        next = link->next;
+        if (is_parked(subscription)) {
+            eski_dispatcher_unpark(subscription->follower);
+            browse->record_count = 0;
+            browse->done(browse, ESK_OK);
+        }
+    }
+}
+
 static void on_round(struct esk_browse *browse, enum esk_err err) {
     struct eski_dispatcher *dispatcher = ESK_CONTAINER(browse, struct eski_dispatcher, browse);
     if (esk_list_empty(&dispatcher->subscriptions)) {
@@ -352,6 +375,7 @@ static void on_round(struct esk_browse *browse, enum esk_err err) {
         dissolve(dispatcher);
     } else {
         dispatch(dispatcher);
+        pass_on_catalogue_change(dispatcher);
     }
     dispatcher->is_dispatching = false;
     drop_hits(dispatcher);

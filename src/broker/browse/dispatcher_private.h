@@ -54,7 +54,8 @@ struct eski_dispatcher {
     struct esk_block *cursor; /* Where the last round ended; nullptr until the first has. */
     uint64_t round;           /* The number of the round that is running, or comes next. */
     struct esk_link subscriptions;
-    struct esk_link due; /* The subscriptions to visit after the round even without a hit. */
+    struct esk_link due;        /* The subscriptions to visit after the round even without a hit. */
+    uint64_t catalogue_signals; /* Those that the parked followers were told of. */
     bool is_dispatching;
     /* The loop holds this mutex to change `selections`, and the helper thread to read them. */
     pthread_mutex_t mutex;

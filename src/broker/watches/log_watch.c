@@ -330,6 +330,7 @@ static void signal_all(struct esk_timer *timer) {
         ESK_CONTAINER(timer, struct eski_log_watches, catalogue_timer);
     void *watch;
     watches->catalogue_signal_ns = esk_loop_now_ns(watches->shard->loop);
+    watches->clients.catalogue_signals++;
     for (size_t position = 0; esk_map_next(&watches->by_key, &position, nullptr, &watch);) {
         signal_change(watch, 0);
     }

@@ -54,6 +54,8 @@ void esk_log_watch_poll(struct esk_log_watch *watch, uint64_t pause_ns);
 /* What the clients of a shard's watches have in common. */
 struct esk_watch_clients {
     struct esk_counter wakeups;
+    uint64_t
+        catalogue_signals; /* How often a change of the catalogue has made all watches signal. */
     struct esk_map follower_lines; /* See browse/follower.c. */
     struct esk_map dispatchers;    /* See browse/dispatcher.c. */
 };
