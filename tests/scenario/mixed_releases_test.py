@@ -84,3 +84,12 @@ def test_the_level_does_not_pass_a_node_of_0_11_that_still_awaits_one_of_0_10(
     old.program = None
     old.restart()
     cluster.settle().until(lambda: level() == 11)
+
+
+def test_a_node_of_the_previous_release_joins_through_an_upgraded_member(make_cluster, previous):
+    cluster = make_cluster(0)
+    cluster.add(program=previous)
+    new = cluster.add()
+    cluster.settle()
+    cluster.add("--join", new.cluster_address, program=previous)
+    assert len(cluster.settle().running) == 3

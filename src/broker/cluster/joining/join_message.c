@@ -13,7 +13,9 @@ bool eski_join_params_serde(struct esk_serde *serde, struct eski_join_params *pa
     esk_serde_text(serde, &params->list);
     esk_serde_fixed(serde, &params->promised, sizeof(params->promised));
     ESK_SERDE(serde, params->step);
-    ESK_SERDE(serde, params->has_data);
+    if (!esk_serde_is_decoding(serde) || esk_reader_left(&serde->in) > 0) { /* 0.11 omits it. */
+        ESK_SERDE(serde, params->has_data);
+    }
     return esk_serde_require(serde, strlen(params->address) <= ESK_ADDRESS_BYTES_MAX);
 }
 
