@@ -64,17 +64,21 @@ def keyed_tails(tail_count: int, has_one_key: bool, run: Any, build: Build) -> F
             selector.register(tail, selectors.EVENT_READ, tail)
         client = broker.client()
 
-        def send(request: int) -> None:
-            first = request * TAIL_REQUEST_RECORDS
-            client.produce("t", *[{"key": str(number % tail_count), "value": "1" * 200}
-                                  for number in range(first, first + TAIL_REQUEST_RECORDS)])
+        def load(records: int) -> None:
+            """Each request has all records that are due, so a slow broker prolongs no round."""
+            began, sent = time.monotonic(), 0
+            while sent < records:
+                time.sleep(max(0.0, began + sent / TAIL_RATE - time.monotonic()))
+                due = int((time.monotonic() - began) * TAIL_RATE) + TAIL_REQUEST_RECORDS
+                numbers = range(sent, min(due, records, sent + TAIL_RATE))
+                client.produce("t", *[{"key": str(number % tail_count), "value": "1" * 200}
+                                      for number in numbers])
+                sent += len(numbers)
 
         def deliver(seconds: float) -> int:
-            requests = int(seconds * TAIL_RATE) // TAIL_REQUEST_RECORDS
-            records = requests * TAIL_REQUEST_RECORDS
+            records = int(seconds * TAIL_RATE)
             events = len(range(0, records, tail_count)) * tail_count if has_one_key else records
-            await_events(selector, events, pool.submit(send_paced, send, requests,
-                                                       TAIL_REQUEST_RECORDS / TAIL_RATE))
+            await_events(selector, events, pool.submit(load, records))
             return records
 
         deliver(0.5)
