@@ -40,7 +40,7 @@ class Snapshots:
 
 
 def take(run, between=lambda: None, prepare=lambda: None):
-    groups, ends, machines = remedies.groups_of(run), remedies.quiesce(run), []
+    groups, ends, machines = remedies.groups_of(run), remedies.certain_ends(run), []
     prepare()
     for broker in run.site.brokers:
         if machines:
@@ -304,9 +304,9 @@ OPERATIONS = {snapshot_running: 0.7, maintain: 1, reboot: 1, change_addresses: 1
               upkeep.damage_segment: 0.3, start_stale_machines: 0.5} | remedies.REMEDIES
 
 
-def draw_operations(seed):
+def draw_operations(seed, means):
     drawn = []
-    for operation, mean in OPERATIONS.items():
+    for operation, mean in means.items():
         draw = random.Random(f"{seed}/{operation.__name__}")
         drawn += [(draw.random(), operation) for _ in range(int(mean + draw.random()))]
     return sorted(drawn)
@@ -315,11 +315,11 @@ def draw_operations(seed):
 class CopiesRun(Run):
     def __init__(self, seed, make_disk, make_broker, make_cluster, root, paths):
         super().__init__(seed % SCARCE_SEED_MIN, make_disk, make_broker, make_cluster, root, paths)
-        self.seed, self.operations = seed, draw_operations(seed)
+        self.seed, self.operations = seed, draw_operations(seed, OPERATIONS)
         draw = self.random = random.Random(f"{seed}/copies")
         self.nodes = draw.choice([1, 1, 1, 3, 3, 3, 3, 5])
         self.join = draw.choice(["all", "seed", "seed", "seed, which has none"])
-        self.authority, self.cleans_always = None, False
+        self.authority, self.cleans_always, self.has_names = None, False, False
         self.store = store.Folder(root / "tier")
         self.options = [*self.draw_shards(), "--retention-interval", "1d", *self.store.options,
                         "--tier-interval", "100ms", "--tier-delete-delay", "50ms",

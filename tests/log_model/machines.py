@@ -68,7 +68,9 @@ class MachineSite(Site):
         count = len(self.brokers) if lists_all or self.run.join == "all" else 1
         if count == 1 and self.run.join == "seed, which has none" and broker is self.brokers[0]:
             return []
-        return ["--join", ",".join(f"esker-{number}:{self.port}" for number in range(count))]
+        hosts = [each.machine.ip if self.run.has_names else f"esker-{number}"
+                 for number, each in enumerate(self.brokers[:count])]
+        return ["--join", ",".join(f"{host}:{self.port}" for host in hosts)]
 
     def configure(self, broker, lists_all):
         machine, root = broker.machine, self.run.root
@@ -79,11 +81,14 @@ class MachineSite(Site):
         broker.wrapper = ["unshare", "--mount", "--uts", "sh", "-c", ENTER, machine.volume,
                           root / machine.path, boot, self.hosts, machine.host]
         broker.options = [*self.run.options, "--data-dir", root / machine.path]
+        broker.environment = {**broker.environment, "XDG_STATE_HOME": str(root / machine.host)}
         for door, option in DOORS.items():
             broker.options += [option, broker.doors[door]]
         if self.is_cluster:
             broker.options += ["--cluster-key", self.key_file, *self.join(broker, lists_all),
                                "--cluster-bind", f"{machine.ip}:{self.port}"]
+            if self.run.has_names:
+                broker.options += ["--node-name", f"node-{self.brokers.index(broker)}"]
 
     def launch(self, brokers, *options, lists_all=False):
         """Starts the brokers in a random order. The options apply only to this start."""

@@ -26,13 +26,19 @@ def groups_of(run):
             for leader, log in zip(leaders, run.logs, strict=True)]
 
 
-def quiesce(run):
-    """Leaves nothing open, so that a recovery has no choice but where each log ends."""
-    run.end_transactions()
+def certain_ends(run):
+    """Returns the ends up to which all replicas have the logs. Transactions stay open."""
     for log in run.logs:
         run.await_bounds(log)
     run.await_replicas()
     return [log.end for log in run.logs]
+
+
+def abort_open_transactions(log):
+    """A remedy or the producers' successors have aborted them, somewhere after the log's end."""
+    for part in log.transactions:
+        if part.commits is None:
+            part.commits, part.marker_offset = False, log.end
 
 
 def write_plainly(run, count):
@@ -109,7 +115,7 @@ def await_saved_manifest(run, log):
     run.paths["saved_manifests"] += 1
 
 
-def adopt_what_remains(run, holdings, certain_ends, without_manifest=None):
+def adopt_what_remains(run, holdings, ends, without_manifest=None):
     """Checks a remedy's outcome. Each log must be readable at least up to its certain end. The log
     `without_manifest` may begin after its uploaded records, if a node saves their manifest."""
     run.restart_clients()
@@ -128,13 +134,15 @@ def adopt_what_remains(run, holdings, certain_ends, without_manifest=None):
         run.note(f"{log} continues at {end}, with {len(seen)} records")
         holdings.check(log, {got.offset for got in seen})
         outcomes.append((log, seen, end))
-    for (log, seen, end), certain_end in zip(outcomes, certain_ends, strict=True):
+    for (log, seen, end), certain_end in zip(outcomes, ends, strict=True):
         offsets = {got.offset for got in seen}
         log.records = [record for record in log.records
                        if record.offset < certain_end or record.offset in offsets]
+        abort_open_transactions(log)
         log.end = end
         log.check(seen, log.start, end, committed=False)
     for log in run.logs:
+        readers.read(run, run.site, log, readers.FETCH, log.start, committed=True)
         writers.repeat_all(run, log)
     run.snapshots.clear()  # They would be the originals of a cluster that has been given up.
 
@@ -151,7 +159,7 @@ def lose_journals(broker):
 def stop_in_turn(run):
     """Stops a cluster, of which one node may miss the last writes. Returns that node, the others,
     what they all have, and the ends up to which the first has the logs."""
-    site, groups, ends = run.site, groups_of(run), quiesce(run)
+    site, groups, ends = run.site, groups_of(run), certain_ends(run)
     intact = run.any_broker()
     if run.random.random() < 0.5:
         run.note(f"{intact.rack} falls behind")
@@ -213,7 +221,7 @@ def lose_only_journal(run, _log):
     site = run.site
     if site.is_cluster:
         return
-    [broker], groups, ends = site.brokers, groups_of(run), quiesce(run)
+    [broker], groups, ends = site.brokers, groups_of(run), certain_ends(run)
     site.stop(broker)
     holdings = Holdings(run, groups)
     lose_journals(broker)
@@ -229,7 +237,7 @@ def lose_log_end(run, log):
     site = run.site
     if site.is_cluster:
         return
-    [broker], groups, ends = site.brokers, groups_of(run), quiesce(run)
+    [broker], groups, ends = site.brokers, groups_of(run), certain_ends(run)
     writers.write_repeatable(run, log)
     site.stop(broker)
     for path in (broker.data_dir / groups[run.logs.index(log)]).glob("*.segment"):

@@ -12,6 +12,7 @@ import subprocess
 import pytest
 
 from log_model.copies import CopiesRun
+from log_model.losses import LossRun
 
 pytestmark = [pytest.mark.slow, pytest.mark.root]
 
@@ -21,6 +22,10 @@ SEEDS = {
     14: {"lost_ends", "recognized_repeats", "rewritten_repeats"},
     16: {"advised_restores", "lagging_survivors", "new_addresses", "reboots", "rehearsals"},
     29: {"declared_moves", "displacements", "restored_snapshots", "running_snapshots"},
+}
+LOSS_SEEDS = {
+    21: {"lost_mounts", "lost_objects"},
+    42: {"lost_files", "lost_objects", "lost_volumes"},
 }
 
 first, _, last = os.environ.get("ESKER_MODEL_SEEDS", "").partition("-")
@@ -32,14 +37,14 @@ def run_seed(make_disk, make_broker, make_cluster, data_root):
     if subprocess.run(["unshare", "--mount", "--uts", "true"], check=False).returncode != 0:
         pytest.skip("needs the right to create namespaces")
 
-    def run(seed, program=None):
+    def run(seed, program=None, kind=CopiesRun):
         def make(*options, **more):
             broker = make_broker(*options, **more)
             broker.program = program
             return broker
 
         paths = collections.Counter()
-        CopiesRun(seed, make_disk, make, make_cluster, data_root, paths).run()
+        kind(seed, make_disk, make, make_cluster, data_root, paths).run()
         print("paths:", dict(+paths))
         return {*+paths}
 
@@ -49,3 +54,8 @@ def run_seed(make_disk, make_broker, make_cluster, data_root):
 @pytest.mark.parametrize("seed", CHOSEN_SEEDS or SEEDS)
 def test_copies_cost_the_original_nothing(run_seed, seed):
     assert run_seed(seed) >= SEEDS.get(seed, set())
+
+
+@pytest.mark.parametrize("seed", CHOSEN_SEEDS or LOSS_SEEDS)
+def test_a_loss_costs_only_what_its_plan_lists(run_seed, seed):
+    assert run_seed(seed, kind=LossRun) >= LOSS_SEEDS.get(seed, set())
