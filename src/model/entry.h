@@ -38,6 +38,8 @@ enum esk_entry_kind : uint8_t {
     ESK_ENTRY_MANIFEST = 25, /* A change to the partition's tiered storage manifest. */
     /* A batch, followed by a trailer with its records' idempotency keys. */
     ESK_ENTRY_KEYED_BATCH = 85,
+    /* Adds holes to the log (partition/holes.h). The payload is as in model/offset_set.h. */
+    ESK_ENTRY_HOLES = 116,
     /* A batch of a mirror's source, followed by a trailer (partition/producers/mirrored_state.h).
      * It may have fewer records than offsets. */
     ESK_ENTRY_MIRRORED_BATCH = 190,

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/list.h"
+#include "model/offset_set.h"
 
 #include <stddef.h>
 #include <stdint.h>
@@ -26,20 +27,24 @@ struct esk_retention_pass {
 };
 void esk_log_shard_run_retention(struct esk_log_shard *shard, struct esk_retention_pass *pass);
 
-/* A retention that nobody chose stops at the oldest unfinished job of any queue. Before a pass
- * applies such a retention, it asks for these offsets (esk_log_shard_options.find_holds). */
+/* A retention that nobody chose keeps the unfinished jobs of all queues. Before a pass
+ * applies such a retention, it asks where they are (esk_log_shard_options.find_holds). */
 #define ESK_NOT_HELD UINT64_MAX
 struct esk_retention_hold {
     uint64_t group_id; /* A partition that this shard leads, and that has expired records. */
     uint64_t offset;   /* Output: the first record that must stay, or ESK_NOT_HELD. */
+    /* Ascending struct esk_offset_range that could become holes. Empty below ESK_LEVEL_HOLES. */
+    struct esk_buffer ranges;
+    struct esk_offset_set unheld; /* Output: those of the ranges that have no unfinished job. */
 };
 struct esk_hold_query {
     struct esk_retention_hold *holds;
     size_t count;
     void (*done)(struct esk_hold_query *query); /* May be called before find_holds returns. */
 };
-/* Returns the size of the expired segments and remote objects that a hold at `offset` keeps. */
-uint64_t esk_partition_held_bytes(const struct esk_partition *partition, uint64_t offset);
+/* Returns the size of the expired segments and remote objects that an answered hold keeps. */
+uint64_t esk_partition_held_bytes(const struct esk_partition *partition,
+                                  const struct esk_retention_hold *hold);
 
 /* A request for one compaction pass over the shard's partitions, queued like a retention pass.
  * `done` is called when the replaced files are deleted. */

@@ -90,6 +90,18 @@ static size_t position_of(const struct esk_queue_schedule *schedule, uint64_t ba
     return low;
 }
 
+bool esk_queue_schedule_has_job(const struct esk_queue_schedule *schedule, uint64_t first,
+                                uint64_t end) {
+    for (size_t at = position_of(schedule, esk_chunk_base(first));
+         at < schedule->count && schedule->chunks[at].base < end; at++) {
+        const struct esk_packed_chunk *chunk = &schedule->chunks[at];
+        if ((chunk->parked ^ chunk->due) & esk_chunk_bits(chunk->base, first, end)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static const struct esk_packed_chunk *find_chunk(const struct esk_queue_schedule *schedule,
                                                  uint64_t base) {
     size_t at = schedule != nullptr ? position_of(schedule, base) : 0;

@@ -62,6 +62,9 @@ size_t esk_queue_schedule_bytes(const struct esk_queue_schedule *schedule);
 
 /* Returns the lowest offset of a job, even a cancelled one, or ESK_SCHEDULE_NO_OFFSET. */
 uint64_t esk_queue_schedule_first(const struct esk_queue_schedule *schedule);
+/* Returns whether [first, end) has a job that is not cancelled. */
+bool esk_queue_schedule_has_job(const struct esk_queue_schedule *schedule, uint64_t first,
+                                uint64_t end);
 /* Returns an offset from which on the schedule says nothing. */
 uint64_t esk_queue_schedule_end(const struct esk_queue_schedule *schedule);
 /* Appends at most `most` struct esk_queue_chunk whose time has come. Successive calls take turns

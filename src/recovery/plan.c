@@ -177,13 +177,15 @@ static void write_partition(const struct esk_plan_partition *partition, int topi
     write_ranges(&partition->lost, text);
     esk_buffer_u8(text, '\n');
     EACH(struct esk_plan_transaction, open, &partition->transactions) {
-        esk_buffer_format(
-            text, "  The transaction of producer %" PRIu64 " from offset %" PRIu64 " is undecided.\n",
-            open->producer_id, open->first_offset);
+        esk_buffer_format(text,
+                          "  The transaction of producer %" PRIu64 " from offset %" PRIu64
+                          " is undecided.\n",
+                          open->producer_id, open->first_offset);
     }
     if (partition->revives_values) {
         esk_buffer_append_text(
-            text, "  Older values return for the keys that the lost records replaced or deleted.\n");
+            text,
+            "  Older values return for the keys that the lost records replaced or deleted.\n");
     }
 }
 

@@ -9,11 +9,6 @@
 
 #include <stdlib.h>
 
-/* The most orphans (objects that await deletion) in a manifest. It is reached only if the object
- * store refuses deletions. The oldest orphan is then dropped from the manifest, and its object
- * stays in the store. */
-#define ORPHANS_MAX 4096
-
 void esk_manifest_destroy(struct esk_manifest *manifest) {
     if (manifest != nullptr) {
         esk_manifest_items_fini(&manifest->items);
@@ -25,14 +20,6 @@ void esk_manifest_destroy(struct esk_manifest *manifest) {
 
 uint64_t esk_manifest_restorable_offset(const struct esk_manifest *manifest) {
     return ESK_MAX(manifest->listed_offset, manifest->copied_offset);
-}
-
-size_t esk_manifest_page_count(const struct esk_manifest *manifest) {
-    size_t count = 0;
-    while (count < manifest->items.count && manifest->items.at[count].name.is_page) {
-        count++;
-    }
-    return count;
 }
 
 const struct esk_manifest_item *esk_manifest_item_at(const struct esk_manifest *manifest,
@@ -104,7 +91,7 @@ static void remove_orphan(struct esk_manifest *manifest, size_t position) {
 }
 
 static void give_up(struct esk_manifest *manifest, const struct esk_remote_name *name) {
-    if (manifest->orphan_count >= ORPHANS_MAX) {
+    if (manifest->orphan_count >= ESK_MANIFEST_ORPHANS_MAX) {
         remove_orphan(manifest, 0);
     }
     manifest->orphans =
@@ -123,12 +110,13 @@ static void apply_begin(struct esk_manifest *manifest, const struct esk_manifest
     manifest->end_offset = ESK_MAX(entry->offset, manifest->end_offset);
 }
 
-/* Replaces the oldest objects that are not in a manifest page with the page's summary `head`.
+/* Replaces the objects of a manifest page with the page's summary `head`.
  * Returns false if the summary does not match them. */
 static bool fold_page(struct esk_manifest *manifest, const struct esk_manifest_item *head) {
     struct esk_manifest_items *items = &manifest->items;
-    size_t first = esk_manifest_page_count(manifest);
+    size_t first = esk_manifest_items_find(items, head->name.base_offset);
     if (head->object_count == 0 || head->object_count > items->count - first ||
+        items->at[first].name.is_page ||
         items->at[first].name.base_offset != head->name.base_offset ||
         items->at[first + head->object_count - 1].end_offset != head->end_offset) {
         return false;
@@ -164,8 +152,10 @@ static void remove_first_mark(struct esk_manifest *manifest) {
 
 static void apply_gone(struct esk_manifest *manifest, uint64_t offset) {
     size_t count = esk_manifest_items_find(&manifest->items, offset);
-    for (size_t i = 0; i < count && manifest->items.at[i].name.is_page; i++) {
-        give_up(manifest, &manifest->items.at[i].name);
+    for (size_t i = 0; i < count; i++) {
+        if (manifest->items.at[i].name.is_page) {
+            give_up(manifest, &manifest->items.at[i].name);
+        }
     }
     esk_manifest_items_remove(&manifest->items, 0, count);
     manifest->gone_offset = ESK_MAX(offset, manifest->gone_offset);
@@ -183,6 +173,38 @@ static void apply_swept(struct esk_manifest *manifest, uint64_t id, int64_t time
             orphan->deleted_ms = time_ms;
         }
     }
+}
+
+/* Replaces the named item, if the manifest still has it, with `objects`, which may be none. */
+static void drop_item(struct esk_manifest *manifest, const struct esk_remote_name *name,
+                      const struct esk_manifest_items *objects, int64_t time_ms) {
+    struct esk_manifest_items *items = &manifest->items;
+    const size_t at = esk_manifest_items_find(items, name->base_offset);
+    if (at == items->count || items->at[at].name.id != name->id) {
+        return;
+    }
+    esk_manifest_items_remove(items, at, 1);
+    if (objects->count > 0) {
+        const size_t later_count = items->count - at;
+        esk_manifest_items_append(items, objects->at, objects->count);
+        memmove(items->at + at + objects->count, items->at + at, later_count * sizeof(*items->at));
+        memcpy(items->at + at, objects->at, objects->count * sizeof(*items->at));
+    }
+    give_up(manifest, name);
+    manifest->orphans[manifest->orphan_count - 1].deleted_ms = time_ms;
+}
+
+static void apply_dropped(struct esk_manifest *manifest, const struct esk_manifest_entry *entry) {
+    struct esk_serde serde = {.in = esk_reader(entry->bytes)};
+    struct esk_manifest_items objects = {0};
+    if (entry->verb == ESK_MANIFEST_UNFOLDED) {
+        esk_manifest_items_serde(&serde, &objects);
+        esk_manifest_items_fini(&manifest->open_page);
+    }
+    for (size_t i = 0; i < entry->name_count && !serde.in.failed; i++) {
+        drop_item(manifest, &entry->names[i], &objects, entry->time_ms);
+    }
+    esk_manifest_items_fini(&objects);
 }
 
 static void apply_forgotten(struct esk_manifest *manifest) {
@@ -228,6 +250,10 @@ void esk_manifest_apply(struct esk_manifest *manifest, const struct esk_manifest
         for (size_t i = 0; i < entry->name_count; i++) {
             apply_swept(manifest, entry->names[i].id, entry->time_ms);
         }
+        break;
+    case ESK_MANIFEST_DROPPED:
+    case ESK_MANIFEST_UNFOLDED:
+        apply_dropped(manifest, entry);
         break;
     case ESK_MANIFEST_ADOPTED:
         manifest->is_borrowed = false;

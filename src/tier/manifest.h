@@ -15,6 +15,10 @@
 
 #define ESK_MANIFEST_BEGUN_MAX 4 /* The most concurrent uploads per partition. */
 #define ESK_MANIFEST_MARKS_MAX 32
+/* The most orphans (objects that await deletion) in a manifest. It is reached only if the object
+ * store refuses deletions. The oldest orphan is then dropped from the manifest, and its object
+ * stays in the store. */
+#define ESK_MANIFEST_ORPHANS_MAX 4096
 #define ESK_MANIFEST_OFFSET_MAX (UINT64_C(1) << 62)
 
 /* Records that since time_ms, the copy of the manifest in the object store has had its log start at
@@ -50,8 +54,8 @@ struct esk_manifest {
     /* The objects were restored from another cluster and this cluster has not adopted them yet, so
      * nothing expires or is deleted. */
     bool is_borrowed;
-    /* The summaries of the manifest pages, each of which lists many older objects, followed by the
-     * objects that are not in a page yet. */
+    /* The summaries of the manifest pages, each of which lists many older objects, and the
+     * objects that are not in a page. */
     struct esk_manifest_items items;
     struct esk_remote_name begun[ESK_MANIFEST_BEGUN_MAX];
     size_t begun_count;
@@ -97,6 +101,11 @@ enum esk_manifest_op : uint8_t {
     ESK_MANIFEST_FORGOTTEN,
     /* A copy of the manifest that ends at `offset` was uploaded. Raises listed_offset. */
     ESK_MANIFEST_LISTED,
+    /* The objects in `names` lie in a hole. They become orphans that count as first deleted at
+     * time_ms, so they are deleted once, after the delay. Needs ESK_LEVEL_HOLES. */
+    ESK_MANIFEST_DROPPED,
+    /* Replaces the page in `names`, which is dropped likewise, with its items in `bytes`. */
+    ESK_MANIFEST_UNFOLDED,
 };
 
 struct esk_manifest_entry {
@@ -131,7 +140,6 @@ enum esk_err esk_manifest_inherit(struct esk_uploaded_manifest *copy, uint64_t r
 
 /* Returns the offset below which this replica knows that a restore finds the records. */
 uint64_t esk_manifest_restorable_offset(const struct esk_manifest *manifest);
-size_t esk_manifest_page_count(const struct esk_manifest *manifest);
 /* Returns the first item whose end offset is above `offset`, or nullptr. If that item summarizes
  * the manifest page in open_page, returns the object within the page. */
 const struct esk_manifest_item *esk_manifest_item_at(const struct esk_manifest *manifest,

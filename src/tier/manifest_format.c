@@ -50,10 +50,11 @@ static bool serde_entry(struct esk_serde *serde, struct esk_manifest_entry *entr
         serde_owner(serde, &entry->owner);
     } else if (entry->verb == ESK_MANIFEST_DONE) {
         esk_manifest_item_serde(serde, &entry->item);
-    } else if (entry->verb == ESK_MANIFEST_RESTORED || entry->verb == ESK_MANIFEST_ABORTED) {
+    } else if (entry->verb == ESK_MANIFEST_RESTORED || entry->verb == ESK_MANIFEST_ABORTED ||
+               entry->verb == ESK_MANIFEST_UNFOLDED) {
         esk_serde_view(serde, &entry->bytes);
     }
-    return version <= VERSION && entry->verb <= ESK_MANIFEST_LISTED;
+    return version <= VERSION && entry->verb <= ESK_MANIFEST_UNFOLDED;
 }
 
 struct esk_block *esk_manifest_entry_encode(struct esk_manifest_entry *entry) {

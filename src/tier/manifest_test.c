@@ -65,7 +65,7 @@ static void a_manifest_has_its_golden_bytes(void **) {
     assert_int_equal(esk_remote_frame_decode(golden("list"), &(uint64_t){0}, &payload, nullptr),
                      ESK_OK);
     assert_int_equal(esk_uploaded_manifest_decode(payload, &copy, nullptr), ESK_OK);
-    assert_int_equal(esk_manifest_page_count(copy.manifest), 1);
+    assert_true(copy.manifest->items.at[0].name.is_page);
     assert_int_equal(copy.manifest->begun[0].base_offset, copy.manifest->end_offset);
     assert_int_equal(copy.manifest->marks[0].offset, 4);
     assert_int_equal(copy.manifest->orphans[0].deleted_ms, TIME_MS);
@@ -139,11 +139,56 @@ static void only_uploaded_records_count_as_listed(void **) {
     esk_manifest_destroy(manifest);
 }
 
+static void done_page(struct esk_manifest *manifest, uint64_t id, size_t first) {
+    struct esk_manifest_item head = {.name = {.id = id, .is_page = true}};
+    struct esk_buffer page = {0};
+    head.name.base_offset = manifest->items.at[first].name.base_offset;
+    esk_manifest_page_encode(&(struct esk_manifest_items){manifest->items.at + first, 2}, &head,
+                             &page);
+    esk_buffer_fini(&page);
+    begin(manifest, id);
+    esk_manifest_apply(manifest, &(struct esk_manifest_entry){ESK_MANIFEST_DONE, .item = head});
+}
+
+static void an_object_is_dropped_from_a_page_and_its_neighbours_stay(void **) {
+    struct esk_manifest *manifest = esk_alloc_zeroed(1, sizeof(*manifest));
+    for (uint64_t id = 1; id <= 5; id++) {
+        begin(manifest, id);
+        done(manifest, id, 10 * id - 10, 10 * id);
+        manifest->items.at[id - 1].object_count = 1;
+    }
+    const struct esk_manifest_entry dropped = {ESK_MANIFEST_DROPPED, .time_ms = TIME_MS,
+                                               .names = {manifest->items.at[1].name},
+                                               .name_count = 1};
+    struct esk_buffer objects = {0};
+    esk_manifest_items_serde(&(struct esk_serde){.out = &objects},
+                             &(struct esk_manifest_items){manifest->items.at, 2});
+    done_page(manifest, 11, 0);
+    done_page(manifest, 12, 1);
+    esk_manifest_apply(manifest, &dropped); /* The page hides the object. */
+    assert_int_equal(manifest->items.count, 3);
+    esk_manifest_apply(manifest, &(struct esk_manifest_entry){
+                                     ESK_MANIFEST_UNFOLDED, .time_ms = TIME_MS,
+                                     .names = {manifest->items.at[0].name}, .name_count = 1,
+                                     .bytes = esk_buffer_slice(&objects)});
+    esk_manifest_apply(manifest, &dropped);
+    assert_int_equal(esk_manifest_item_at(manifest, 0)->name.id, 1);
+    assert_int_equal(esk_manifest_item_at(manifest, 10)->name.id, 12);
+    assert_int_equal(manifest->orphan_count, 2);
+    assert_int_equal(manifest->orphans[1].name.id, 2);
+    assert_int_equal(manifest->orphans[1].deleted_ms, TIME_MS);
+    esk_manifest_apply(manifest, &(struct esk_manifest_entry){ESK_MANIFEST_GONE, .offset = 40});
+    assert_int_equal(manifest->orphans[2].name.id, 12);
+    esk_buffer_fini(&objects);
+    esk_manifest_destroy(manifest);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_object_and_its_page_have_their_golden_bytes),
         cmocka_unit_test(a_manifest_has_its_golden_bytes),
         cmocka_unit_test(only_uploaded_records_count_as_listed),
+        cmocka_unit_test(an_object_is_dropped_from_a_page_and_its_neighbours_stay),
         cmocka_unit_test(each_entry_has_its_golden_bytes),
         cmocka_unit_test(each_offset_is_added_once_and_other_uploads_are_orphaned),
     };

@@ -20,6 +20,7 @@ from harness.bucket import COLD, figures, fill, objects
 from harness.cluster import Cluster
 from harness.kafka import batch
 from harness.losses import wait_until_remembered
+from harness.plans import accept_loss
 from harness.queues import ack, take
 from harness.transactions import Producer
 from harness.waiting import until
@@ -92,8 +93,7 @@ def accept_a_loss(cluster: Any) -> None:
     for broker in followers:
         broker.wait_ready()
         broker.wait_for_event("replica-lost")
-    until(lambda: leader.esk("cluster", "accept-loss", "lost", "0", "--yes",
-                             check=False).returncode == 0)
+    accept_loss(leader, "lost", "0")
     leader.wait_for_event("loss-accepted")
     leader.client().produce("lost", "after the gap")
     cluster.settle()

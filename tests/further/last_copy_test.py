@@ -6,6 +6,7 @@ import pytest
 
 from harness import damage
 from harness.losses import EARLY, prepare, produce
+from harness.plans import accept_loss
 from harness.waiting import until
 
 VALUES = [f"<{number:02}>" * 250 for number in range(12)]
@@ -99,8 +100,7 @@ def test_the_status_says_what_frees_a_partition_without_a_sound_majority(cluster
         cluster[node].start()
     cluster.until(lambda: "esk cluster accept-loss" in cluster[1].esk("status", check=False).stdout)
     cluster[2].wait_for_event("replica-lost", topic="log", partition=0)
-    command = "cluster", "accept-loss", "log", "0", "--yes"
-    cluster.until(lambda: cluster[1].esk(*command, check=False).returncode == 0)
+    accept_loss(cluster[1], "log", "0")
     assert cluster[1].client().values("log") == EARLY
 
 

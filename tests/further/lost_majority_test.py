@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """A leader whose followers are both lost has no majority, although their nodes are alive."""
-import json
 
 from harness.losses import expect_rebuilt, produce, reasons, wait_until_remembered
+from harness.plans import accept_loss, ranges
 
 VALUES = [f"{number:03}" + "x" * 1000 for number in range(20)]
 
@@ -37,8 +37,7 @@ def test_lost_followers_keep_their_files_until_the_loss_is_accepted(cluster):
         assert any(VALUES[-1].encode() in path.read_bytes()
                    for path in broker.data_dir.glob(f"groups/{group}/*.segment"))
     cluster.leader(None)
-    answer = json.loads(leader.esk("cluster", "accept-loss", "log", "0", "--yes", "--json").stdout)
-    assert (answer["node"], answer["end_offset"]) == (leader.node, len(VALUES))
+    assert ranges(accept_loss(leader, "log", "0"), "kept") == [(0, len(VALUES))]
     leader.wait_for_event("loss-accepted")
     produce(leader, ["after"])
     expect_rebuilt(cluster, followers[0], [*VALUES, "after"])

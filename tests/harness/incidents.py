@@ -411,7 +411,7 @@ def queue_holds_space(fixture: Fixture) -> Incident:
         small_disks.write(client, "jobs", quarters=4)
     client.put("/topics/jobs/config", {"default_retention_ms": 0, "segment_ms": 0})
     return Incident(broker, "The queue workers has not finished the job at offset 1 in partition 0",
-                    r"Retention stops at unfinished jobs, so the broker keeps \d+ MiB",
+                    r"Retention keeps the segments of unfinished jobs, so the broker keeps \d+ MiB",
                     "Start or repair the workers", lambda _: client.delete("/groups/workers"),
                     lambda: not client.values("jobs"), stuck_after_ms=300000)
 

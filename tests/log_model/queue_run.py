@@ -319,10 +319,14 @@ class QueueRun:
 
     # --- The steps ---
 
+    def node_options(self, _number):
+        return {}
+
     def set_up(self):
         for number in range(self.nodes):
             self.clocks.of_nodes.append(MovableClock(self.root / f"clock-{number}"))
-            self.cluster.add(environment=self.clocks.of_nodes[-1].environment)
+            self.cluster.add(environment=self.clocks.of_nodes[-1].environment,
+                             **self.node_options(number))
         broker = self.cluster.settle()[1]
         kafka_admin.create(broker.kafka(), "jobs", {"segment.bytes": "4096"})
         self.call("PUT", "/topics/jobs/partitions", {"partitions": self.partitions})

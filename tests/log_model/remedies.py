@@ -13,6 +13,7 @@ import re
 from harness import damage
 from harness.copies import advised
 from harness.journal import searchable_bytes
+from harness.plans import accept_loss
 from harness.waiting import attempts, until
 from log_model import readers, upkeep, writers
 
@@ -207,8 +208,7 @@ def lose_most_replicas(run, log):
     site.await_ready(site.brokers)
     until(lambda: "esk cluster accept-loss" in status_text(intact),
           lambda: f"a remedy in: {status_text(intact)}")
-    until(lambda: intact.esk("cluster", "accept-loss", log.topic, str(log.partition), "--yes",
-                             check=False).returncode == 0, "accept-loss")
+    accept_loss(intact, log.topic, str(log.partition))
     site.settle()
     adopt_what_remains(run, holdings, [end if each is log else each.end
                                        for each, end in zip(run.logs, ends, strict=True)],

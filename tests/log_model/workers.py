@@ -13,17 +13,17 @@ HEADER = "esker-deliver-at-ms"
 BROKEN = (OSError, http.client.HTTPException)
 GAP, GZIP = 0, 1
 LONG_LEASE_MS = 3600000
-# Kafka's errors that a failure or a new leader explains.
+# Kafka's errors that a failure, a full disk or a new leader explains.
 PASSING = {Errors.NOT_LEADER_OR_FOLLOWER, Errors.LEADER_NOT_AVAILABLE, Errors.REQUEST_TIMED_OUT,
            Errors.NOT_ENOUGH_REPLICAS, Errors.NOT_ENOUGH_REPLICAS_AFTER_APPEND,
-           Errors.COORDINATOR_NOT_AVAILABLE, Errors.NOT_COORDINATOR}
+           Errors.COORDINATOR_NOT_AVAILABLE, Errors.NOT_COORDINATOR, Errors.KAFKA_STORAGE_ERROR}
 
 
 def request(run, method, path, body=None, allowed=(200,)):
     """Returns None if the outcome is unknown."""
     with contextlib.suppress(*BROKEN), contextlib.closing(run.any_broker().client()) as client:
         answer = client.request(method, path, body)
-        assert answer.status in (*allowed, 503, 504), f"{method} {path}: {answer}"
+        assert answer.status in (*allowed, 503, 504, 507), f"{method} {path}: {answer}"
         return answer if answer.status in allowed else None
     return None
 

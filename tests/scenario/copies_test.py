@@ -121,7 +121,7 @@ def test_a_start_without_the_step_destroys_nothing_and_names_it(make_cluster, si
         said = until(lambda b=broker: "lost data" in (text := " ".join(
             b.esk("status", check=False).stdout.split())) and text)
         assert "accept-loss" not in said and "never used before" in said
-        refusal = broker.esk("cluster", "accept-loss", "$offsets", "0", "--yes", check=False)
+        refusal = broker.esk("cluster", "accept-loss", "$offsets", "0", check=False)
         assert advised(refusal.stderr, "restore") == advised(said, "restore")
     expect_all_volumes_used(declare(cluster, brokers, advised(said, "restore")))
 

@@ -9,6 +9,7 @@ from harness import damage
 from harness.bucket import QUICK, figures, fill, freeze, value, wait_until_listed
 from harness.kafka import batch, batches
 from harness.kafka_errors import Errors
+from harness.plans import accept_loss
 from harness.recovery import recover
 from harness.transactions import Producer, committed_values
 from harness.waiting import until
@@ -222,8 +223,7 @@ def test_a_cluster_that_accepts_a_loss_saves_the_stored_manifest(make_cluster, o
     manifest, objects = next(store.glob("**/list.b")).read_bytes(), set(store.glob("**/*.records"))
     flip_snapshot(folder_of(holder))
     holder.start()
-    until(lambda: holder.esk("cluster", "accept-loss", "t", "0", "--yes",
-                             check=False).returncode == 0)
+    accept_loss(holder, "t", "0")
     name = holder.wait_for_event("tier-manifest-saved")["object"]
     assert (store / f"{name}.b").read_bytes() == manifest
     assert holder.client().values("t")[-1] == value(43)

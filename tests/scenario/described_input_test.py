@@ -22,8 +22,7 @@ def test_a_field_may_be_null_exactly_if_it_is_described_so(client):
     schemas, checked, wrong = description["components"]["schemas"], set(), []
     more_examples = {"ack": {"lease": None, "records": []},
                      "group_leave": {"member_id": "m"},
-                     "records_more": {"keys": ["YQ=="]},
-                     "accept_loss": {"topic": "absent", "partition": 0}}
+                     "records_more": {"keys": ["YQ=="]}}
     for path, methods in description["paths"].items():
         for method, operation in methods.items():
             body = operation.get("requestBody", {}).get("content", {}).get("application/json", {})

@@ -9,6 +9,7 @@ import pytest
 from harness.broker import Broker
 from harness.cluster import Cluster
 from harness.kafka_errors import Errors
+from harness.plans import accept_loss
 from harness.recovery import name_in_offset_partition, replace_shard
 from harness.transactions import Producer, committed_values, stable_offset_of
 from harness.waiting import until
@@ -109,10 +110,6 @@ def test_an_accepted_loss_waits_for_the_partition_that_has_the_marker(
     def await_replicas(topic: str) -> None:
         until(lambda: len({row["applied_index"] for row in cluster.replicas(topic).values()}) == 1)
 
-    def accept_loss(topic: str) -> None:
-        until(lambda: cluster[1].esk("cluster", "accept-loss", topic, "0", "--yes",
-                                     check=False).returncode == 0)
-
     for topic in "debits", "credits":
         until(lambda topic=topic: send(topic, "first") == Errors.NONE)
     await_replicas("debits")
@@ -126,10 +123,11 @@ def test_an_accepted_loss_waits_for_the_partition_that_has_the_marker(
     cluster[4].kill9()
     cluster[5].kill9()
     cluster[3].start()
-    accept_loss("debits")
+    [undecided] = accept_loss(cluster[1], "debits")["undecided_transactions"]
+    assert undecided["first_offset"] == 0
     until(lambda: send("debits", "second") == Errors.KAFKA_STORAGE_ERROR)
     cluster[3].wait_for_event("transaction-orphaned", topic="debits")
-    accept_loss("credits")
+    accept_loss(cluster[1], "credits")
     until(lambda: send("debits", "second") == Errors.NONE)
     until(lambda: producer.end(False) == Errors.NONE)
     until(lambda: committed_values(cluster.leader("debits").kafka(), "debits") == ["first"])

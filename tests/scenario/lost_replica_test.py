@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """A node that has lost part of its log does not vote on it, and is rebuilt."""
-import json
 import shutil
 
 import pytest
@@ -17,6 +16,7 @@ from harness.losses import (
     reasons,
     wait_until_remembered,
 )
+from harness.plans import accept_loss, ranges
 from harness.restores import set_aside
 from harness.waiting import attempts, until
 
@@ -108,9 +108,8 @@ def test_an_operator_accepts_the_loss_of_a_partition_without_a_sound_majority(cl
     a, b, c = prepare(cluster)
     journal = journal_of(cluster, b)
     assert journal.name.endswith("-1"), "the catalogue has to keep its majority"
-    refused = c.esk("cluster", "accept-loss", "log", "0", "--yes", check=False)
-    assert "intact majority" in refused.stderr, refused
-    assert c.esk("cluster", "accept-loss", "log", "1", "--yes", check=False).returncode != 0
+    assert "no loss to accept" in c.esk("cluster", "accept-loss", "log", "0").stdout
+    assert c.esk("cluster", "accept-loss", "log", "1", check=False).returncode != 0
     c.kill9()
     produce(a, LATE)
     damage.wait_for_evidence(b)
@@ -120,15 +119,15 @@ def test_an_operator_accepts_the_loss_of_a_partition_without_a_sound_majority(cl
     b.start()
     c.start()
     cluster.leader(None)
-    answer = json.loads(c.esk("cluster", "accept-loss", "log", "0", "--yes", "--json").stdout)
-    assert answer["node"] == b.node and answer["end_offset"] >= len(EARLY) + 30
-    kept = (EARLY + LATE)[:answer["end_offset"]]
+    [(_, end)] = ranges(accept_loss(c, "log", "0"), "kept")
+    assert end >= len(EARLY) + 30
+    kept = (EARLY + LATE)[:end]
     b.wait_for_event("loss-accepted")
     produce(c, ["after"])
     assert c.client().values("log") == [*kept, "after"]
     # A consumer that had read the lost records misses no new one.
     [record] = c.client().consume("log", offset=len(EARLY + LATE))["records"]
-    assert record["offset"] == answer["next_offset"] == answer["end_offset"] + 2**32
+    assert record["offset"] == end + 2**32
     a.start()
     a.wait_for_event("replica-contradicted")
     expect_rebuilt(cluster, a, [*kept, "after"])
@@ -150,8 +149,7 @@ def test_empty_replacements_have_no_records_to_set_aside_when_a_loss_is_accepted
                               for row in cluster.get(first, "/cluster")["nodes"]) == 2)
     new = [cluster.add("--node-name", name) for name in ("d", "e")]
     cluster.until(lambda: cluster.replicas("log", among=new), "a replacement has an empty replica")
-    cluster.until(lambda: first.esk("cluster", "accept-loss", "log", "0", "--yes",
-                                    check=False).returncode == 0)
+    accept_loss(first, "log", "0")
     cluster.until(lambda: sorted(row["role"] for row in cluster.replicas("log").values())
                   == ["follower", "follower", "leader"], "the partition is rebuilt")
     assert first.client().values("log") == EARLY

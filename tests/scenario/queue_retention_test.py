@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A retention that nobody has set stops at the oldest unfinished job of any queue."""
+"""A retention that nobody has set moves the log start only to a queue's oldest unfinished job."""
 import pytest
 from cluster_expiry_test import create_topic_on_node_1
 

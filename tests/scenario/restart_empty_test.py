@@ -1,18 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`esk cluster accept-loss --empty` restarts a partition whose only replica is gone."""
-import json
+"""`esk cluster accept-loss` restarts a partition whose only replica is gone."""
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from harness.bucket import COLD, QUICK, figures, fill, value, wait_until_listed
+from harness.bucket import COLD, QUICK, figures, fill, listed_end, value, wait_until_listed
 from harness.kafka import batch
 from harness.kafka_errors import Errors
+from harness.plans import COMMAND, accept_loss, ranges, read_plan
 from harness.transactions import Producer, committed_values
 from harness.waiting import until
 
 GAP = 2**32
-COMMAND = "cluster", "accept-loss", "t", "0", "--yes"
 
 
 def commit(client, group, offset):
@@ -38,10 +37,6 @@ def lose(cluster, holder):
                                     for row in cluster.get(node, "/cluster")["nodes"]))
 
 
-def restart_empty(node):
-    return json.loads(node.esk(*COMMAND, "--empty", "--json").stdout)
-
-
 def test_a_lost_partition_continues_after_the_gap_and_keeps_its_uploads(make_cluster, data_root):
     store = data_root / "store"
     cluster = make_cluster(3, "--tier", f"file://{store}", *QUICK)
@@ -54,11 +49,11 @@ def test_a_lost_partition_continues_after_the_gap_and_keeps_its_uploads(make_clu
     commit(client, "behind", 5)
     commit(client, "ahead", 14)
     epoch = cluster.replicas("t")[holder.node]["term"]
-    assert "leave out --empty" in other.esk(*COMMAND, "--empty", check=False).stderr
+    assert read_plan(other, "t")["partitions"] == []
     lose(cluster, holder)
-    assert "with --empty" in other.esk(*COMMAND, check=False).stderr
 
-    assert restart_empty(other) == {"node": other.node, "end_offset": 14 + GAP, "kept_offsets": 10}
+    partition = accept_loss(other, "t", "0")
+    assert (ranges(partition, "kept"), ranges(partition, "lost")) == ([(0, 10)], [(10, None)])
     assert (committed(client, "behind"), committed(client, "ahead")) == (5, 14 + GAP)
     assert cluster.replicas("t")[other.node]["term"] > epoch + 1000
     assert other.kafka().produce("t", batch("new"))["BaseOffset"] == 14 + GAP
@@ -66,7 +61,7 @@ def test_a_lost_partition_continues_after_the_gap_and_keeps_its_uploads(make_clu
     assert client.values("t") == expected
     assert committed_values(other.kafka(), "t", is_tiered=True) == expected
     assert client.get("/groups/behind").json["lag"] == 6
-    assert other.esk(*COMMAND, "--empty", check=False).returncode != 0
+    assert read_plan(other, "t")["partitions"] == []
 
     holder.start()
     until(lambda: list(holder.data_dir.glob("lost/*/*.segment")))
@@ -88,7 +83,8 @@ def test_an_interrupted_restart_serves_nobody_until_it_is_repeated(cluster):
     other.restart()
     cluster.settle()
     lose(cluster, holder)
-    assert "interrupted" in other.esk(*COMMAND, "--empty", check=False).stderr
+    assert "interrupted" in other.esk(*COMMAND, "t", "--apply", read_plan(other, "t")["id"],
+                                      check=False).stderr
     for restarts in range(2):
         assert cluster.leader("t") is other
         assert other.kafka().produce("t", batch("early"))["ErrorCode"] == \
@@ -97,7 +93,7 @@ def test_an_interrupted_restart_serves_nobody_until_it_is_repeated(cluster):
         if restarts == 0:
             assert other.client().get("/topics/t/consume?partition=0&offset=1").status == 503
         other.restart()
-    until(lambda: other.esk(*COMMAND, "--empty", check=False).returncode == 0)
+    accept_loss(other, "t")
     assert committed(other.client(), "g") == 1 + GAP
     assert other.kafka().produce("t", batch("new"))["BaseOffset"] == 1 + GAP
     other.esk("cluster", "remove", str(holder.node), "--wait", "--yes")
@@ -108,7 +104,7 @@ def test_a_second_restart_skips_the_offsets_of_the_first(cluster):
     holder, other = prepare(cluster)
     for restarts in 1, 2:
         lose(cluster, holder)
-        until(lambda node=other: node.esk(*COMMAND, "--empty", check=False).returncode == 0)
+        accept_loss(other, "t")
         assert other.kafka().produce("t", batch("new"))["BaseOffset"] == restarts * GAP
         holder.start()
         holder = cluster.settle().leader("t")
@@ -129,28 +125,63 @@ def test_overlapping_requests_agree_on_the_offset(cluster):
         assert client.post("/groups/g/commit", body).status == 200
     lose(cluster, holder)
 
-    def request(node, partition):
-        """Repeats the request until the partition has a replica that needs no restart."""
-        own, answers = node.client(), []
-
-        def is_refused():
-            answer = own.post("/cluster/accept-loss",
-                              {"topic": "t", "partition": partition, "empty": True})
-            answers.append(answer.json.get("end_offset"))
-            return answer.status == 409
-
-        until(is_refused)
-        return answers
+    def request(node, body):
+        """Repeats the request until the plan is no longer the current one."""
+        own = node.client()
+        until(lambda: own.post("/cluster/accept-loss", body).status == 409)
 
     for partition in lost:
+        plan = read_plan(others[0], "t", str(partition))
         with ThreadPoolExecutor(8) as pool:
-            answers = list(pool.map(request, others * 4, [partition] * 8))
-        assert set().union(*answers) == {None, 1 + GAP}
+            list(pool.map(request, others * 4,
+                          [{"topic": "t", "partition": partition, "plan": plan["id"]}] * 8))
         assert client.get("/groups/g/offsets").json["offsets"]["t"][str(partition)] == 1 + GAP
+        assert others[0].client().produce(
+            "t", {"value": "new", "partition": partition})[0]["offset"] == 1 + GAP
+
+
+def test_one_plan_has_all_partitions_and_can_leave_the_uploads_out(make_cluster, data_root):
+    store = data_root / "store"
+    cluster = make_cluster(3, "--tier", f"file://{store}", *QUICK)
+    holder, other = prepare(cluster, **COLD)
+    client = other.client()
+    client.create_topic("plain", replicas=1)
+    other.esk("cluster", "move", "plain", "0", str(holder.node), "--wait")
+    fill(client, 0, 12)
+    until(lambda: figures(client).get("cold_end_offset") == 8)
+    wait_until_listed(store, client)
+    lose(cluster, holder)
+    plan = until(lambda: read_plan(other, "--without-uploads"))
+    assert [(each["topic"], each["kept"]) for each in plan["partitions"]] == [
+        ("plain", []), ("t", [])]
+    assert "another id" in other.esk(*COMMAND, "--apply", plan["id"], check=False).stderr
+    other.esk(*COMMAND, "--without-uploads", "--apply", plan["id"])
+    assert other.kafka().produce("t", batch("new"))["BaseOffset"] == 8 + GAP
+    assert (client.values("t"), client.values("plain")) == (["new"], [])
+    assert "no loss" in other.esk(*COMMAND, "--without-uploads", "--apply", plan["id"],
+                                  check=False).stderr
+
+
+@pytest.mark.slow
+def test_uploads_return_that_the_survivor_lacks(make_cluster, data_root):
+    store = data_root / "store"
+    cluster = make_cluster(5, "--tier", f"file://{store}", *QUICK).settle()
+    client = cluster[1].client()
+    client.create_topic("t", **COLD)
+    cluster[1].esk("cluster", "move", "t", "0", "4", "5", "3", "--wait")
+    fill(client, 0, 4)
+    assert cluster[3].stop() == 0
+    fill(client, 4, 16)
+    until(lambda: listed_end(store) == 12)
+    cluster[4].kill9()
+    cluster[5].kill9()
+    cluster[3].start()
+    assert ranges(accept_loss(cluster[1], "t"), "kept") == [(0, 12)]
+    assert client.values("t") == [*map(value, range(12))]
 
 
 def test_a_single_broker_has_no_partition_to_restart(broker, client):
     client.create_topic("t")
-    for empty, status in (True, 409), ("yes", 400):
-        body = {"topic": "t", "partition": 0, "empty": empty}
+    for more, status in ({}, 409), ({"without_uploads": "yes"}, 400), ({"partition": 1}, 404):
+        body = {"topic": "t", "partition": 0, "plan": "0" * 16} | more
         assert client.post("/cluster/accept-loss", body).status == status

@@ -61,7 +61,10 @@ static void read_list_copy(struct tier_store *store, struct esk_slice frame) {
             object->unnamed_ns = now_ns(store);
         }
     }
-    store->loose_count = items->count - esk_manifest_page_count(copy.manifest);
+    store->loose_count = 0;
+    for (size_t i = 0; i < items->count; i++) {
+        store->loose_count += !items->at[i].name.is_page;
+    }
     store->copied_end = copy.manifest->end_offset;
     esk_manifest_destroy(copy.manifest);
 }

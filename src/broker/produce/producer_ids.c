@@ -10,7 +10,8 @@ static enum esk_err decide_ids(struct esk_change *change, const struct esk_catal
                                struct esk_catalogue_change *entry, struct esk_error *) {
     struct esk_producer_ids *ids = ESK_CONTAINER(change, struct esk_producer_ids, change);
     struct esk_producers *producers = &ids->shard->broker->shards[0].catalogue.producers;
-    if (!ids->is_block && producers->spare_id < producers->spare_end) {
+    if (!ids->is_block && producers->spare_id < producers->spare_end &&
+        producers->spare_id >= ids->first_min) {
         ids->first = producers->spare_id++;
         return ESK_OK;
     }

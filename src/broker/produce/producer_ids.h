@@ -6,7 +6,8 @@
 #include "broker/metadata/changes.h"
 
 struct esk_producer_ids {
-    bool is_block; /* Allocates ESK_PRODUCER_BLOCK consecutive ids instead of one id. */
+    bool is_block;      /* Allocates ESK_PRODUCER_BLOCK consecutive ids instead of one id. */
+    uint64_t first_min; /* Lower spare ids are skipped. */
     /* change.error has the message of an error. */
     void (*done)(struct esk_producer_ids *ids, enum esk_err err);
     uint64_t first; /* Output. */

@@ -19,6 +19,7 @@
 #include "broker/groups/signs.h"
 #include "broker/progress/fetch_positions.h"
 #include "groups/offsets/notes.h"
+#include "partition/span.h"
 
 #include <stdlib.h>
 
@@ -34,6 +35,7 @@ struct removals_rpc {
     struct esk_rpc rpc;
     struct removal *removals; /* Sorted, with one for each partition. */
     size_t count;
+    bool are_holes; /* They never have a queue's unfinished jobs. Needs ESK_LEVEL_HOLES. */
     struct esk_mail next_step;
     uint64_t cursor;
     size_t step_count;
@@ -43,7 +45,8 @@ struct removals_rpc {
 
 struct eski_removals {
     struct esk_broker_shard *shard;
-    struct esk_buffer collected, sent; /* Arrays of struct removal. */
+    struct esk_buffer collected, collected_holes, sent; /* Arrays of struct removal. */
+    bool sends_holes;
     struct esk_mail mail;
     struct esk_rpc_round round;
 };
@@ -164,18 +167,21 @@ static void check_group(void *context, void *value) {
             bsearch(&key, call->removals, call->count, sizeof(key), compare_removals);
         uint64_t offset = esk_committed_position(commit);
         if (removal == nullptr || offset >= removal->end_offset ||
+            (call->are_holes && group->is_queue) ||
             esk_committed_origin(commit) == ESK_COMMIT_MIRRORED ||
             esk_commit_is_dormant(call->rpc.server, group, commit)) {
             continue;
         }
         struct esk_partition_note *note =
             esk_partition_note_obtain(group, commit->topic, commit->partition);
-        note->removed_end_offset = removal->end_offset;
+        note->removed_end_offset = call->are_holes ? note->removed_end_offset : removal->end_offset;
         if (group->is_queue || !is_counted_now(call, group, removal, offset, &readers)) {
             continue;
         }
         uint64_t count = esk_offset_distance_estimate(ESK_MAX(offset, removal->first_offset),
                                                       removal->end_offset);
+        const bool is_first_loss =
+            esk_commits_find(&group->removed, removal->topic, removal->partition) == nullptr;
         count_removed(group, removal, count);
         if (!has_staged_commits(call, group)) {
             uint32_t partition = (uint32_t)(call->rpc.group_id - ESK_FIRST_OFFSET_GROUP);
@@ -183,7 +189,7 @@ static void check_group(void *context, void *value) {
                                        esk_coordinator_term_time_ms(call->rpc.server, partition));
         }
         /* A group that stays behind the log start is logged only once. */
-        if (offset >= removal->first_offset && !is_logged) {
+        if ((offset >= removal->first_offset || (call->are_holes && is_first_loss)) && !is_logged) {
             log_overtaken(call->rpc.server, group, removal, count);
             is_logged = true;
         }
@@ -250,6 +256,9 @@ static void serde_removals(struct esk_serde *serde, struct esk_rpc *rpc) {
         ESK_SERDE(serde, call->removals[i].first_offset);
         ESK_SERDE(serde, call->removals[i].end_offset);
     }
+    if (esk_serde_is_decoding(serde) ? esk_reader_left(&serde->in) > 0 : call->are_holes) {
+        ESK_SERDE(serde, call->are_holes);
+    }
 }
 
 const struct esk_rpc_kind esk_removals_rpc = {
@@ -267,6 +276,7 @@ static bool prepare_rpc(struct esk_rpc_round *round, size_t index, struct esk_rp
     struct removals_rpc *call = ESK_CONTAINER(rpc, struct removals_rpc, rpc);
     call->removals = (void *)own->sent.data;
     call->count = own->sent.size / sizeof(struct removal);
+    call->are_holes = own->sends_holes;
     rpc->group_id = ESK_FIRST_OFFSET_GROUP + index;
     return true;
 }
@@ -302,9 +312,14 @@ static void send_collected(struct esk_mail *mail) {
     struct eski_removals *own = ESK_CONTAINER(mail, struct eski_removals, mail);
     struct esk_broker_shard *shard = own->shard;
     esk_buffer_fini(&own->sent);
-    own->sent = own->collected;
-    own->collected = (struct esk_buffer){0};
+    own->sends_holes =
+        own->collected_holes.size > 0 && (own->collected.size == 0 || !own->sends_holes);
+    struct esk_buffer *next = own->sends_holes ? &own->collected_holes : &own->collected;
+    own->sent = *next;
+    *next = (struct esk_buffer){0};
     if (own->sent.size == 0 || shard->stopping) {
+        esk_buffer_fini(&own->collected);
+        esk_buffer_fini(&own->collected_holes);
         esk_buffer_fini(&own->sent);
         free(own);
         shard->owned->removals = nullptr;
@@ -336,5 +351,8 @@ void esk_broker_records_removed(void *context, uint64_t group_id, uint64_t first
         eski_operation_begin(shard);
         eski_post(shard, &shard->owned->removals->mail, send_collected);
     }
-    esk_buffer_append(&shard->owned->removals->collected, &removal, sizeof(removal));
+    struct eski_removals *own = shard->owned->removals;
+    const bool is_hole =
+        end_offset > esk_partition_start_offset(esk_log_shard_find(shard->owned->log, group_id));
+    esk_buffer_append(is_hole ? &own->collected_holes : &own->collected, &removal, sizeof(removal));
 }

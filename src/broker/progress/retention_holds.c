@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A queue's committed offset is its oldest unfinished job. In each retention pass, a shard asks all
- * coordinators for the lowest such offset in each partition that has expired records.
+ * coordinators for the lowest such offset in each partition that has expired records, and
+ * which of its expired ranges have an unfinished job.
  *
  * Only its coordinator knows which topics a queue reads. So while one coordinator does not respond,
  * all these partitions keep their records. Nothing is stored, and the next pass asks again. */
@@ -12,19 +13,26 @@
 #include "broker/core/steps.h"
 #include "broker/rpc/rpc.h"
 #include "groups/offsets/awaited_topics.h"
+#include "groups/offsets/queue_rows.h"
 #include "partition/span.h"
+#include "queues/unfinished.h"
 
 #include <stdlib.h>
 
 struct place {
     uint64_t topic;
     uint32_t partition;
-    struct esk_retention_hold *hold; /* Only in the asking shard. */
+    struct esk_offset_range *ranges;
+    size_t range_count;
+    /* Only in the asking shard: */
+    struct esk_retention_hold *hold;
+    bool *is_held; /* Indexed like `ranges`. */
 };
 
 struct oldest_job {
     uint64_t offset; /* ESK_NOT_HELD if no queue reads the partition. */
     struct esk_slice queue;
+    bool *is_held; /* Indexed like the place's ranges; nullptr if no queue reads the partition. */
 };
 
 struct holds_rpc {
@@ -79,6 +87,26 @@ static struct oldest_job *job_at(struct holds_rpc *call, size_t index) {
     return &call->jobs[index];
 }
 
+static bool *no_flags(struct esk_arena *arena, size_t count) {
+    return memset(esk_arena_alloc_array(arena, count + 1, sizeof(bool)), 0, count);
+}
+
+static void hold_ranges(struct holds_rpc *call, const struct esk_consumer_group_state *group,
+                        size_t index, uint64_t offset) {
+    const struct place *place = &call->places[index];
+    struct oldest_job *job = job_at(call, index);
+    struct esk_queue_encoded window = esk_queue_rows_find(group, place->topic, place->partition);
+    const struct esk_stored_schedule *delayed =
+        esk_stored_schedules_find(&group->schedules, place->topic, place->partition);
+    window.start = delayed != nullptr ? delayed->window_start : offset;
+    if (job->is_held == nullptr) {
+        job->is_held = no_flags(call->rpc.arena, place->range_count);
+    }
+    esk_queue_mark_unfinished(&window, delayed != nullptr ? &delayed->schedule : nullptr,
+                              place->ranges, place->range_count, job->is_held);
+    call->step_count += place->range_count;
+}
+
 /* A queue holds all records of the partitions in which it has yet to start. */
 static void hold_topic(struct holds_rpc *call, const struct esk_consumer_group_state *group,
                        uint64_t topic) {
@@ -91,7 +119,11 @@ static void hold_topic(struct holds_rpc *call, const struct esk_consumer_group_s
         if (offset < job_at(call, i)->offset) {
             name = name.size > 0 ? name
                                  : esk_arena_copy(call->rpc.arena, esk_consumer_group_name(group));
-            *job_at(call, i) = (struct oldest_job){offset, name};
+            job_at(call, i)->offset = offset;
+            job_at(call, i)->queue = name;
+        }
+        if (offset != ESK_NOT_HELD) {
+            hold_ranges(call, group, i, offset);
         }
     }
 }
@@ -160,6 +192,23 @@ static void serde_places(struct esk_serde *serde, struct esk_rpc *rpc) {
     for (size_t i = 0; i < call->count; i++) {
         ESK_SERDE(serde, call->places[i].topic);
         ESK_SERDE(serde, call->places[i].partition);
+        if (esk_serde_is_decoding(serde)) {
+            call->places[i].range_count = 0;
+        }
+    }
+}
+
+static void serde_ranges(struct esk_serde *serde, struct esk_rpc *rpc) {
+    struct holds_rpc *call = call_of(rpc);
+    serde_places(serde, rpc);
+    for (size_t i = 0; i < call->count; i++) {
+        struct place *place = &call->places[i];
+        ESK_SERDE_ARRAY(serde, place->ranges, place->range_count);
+        for (size_t k = 0; k < place->range_count; k++) {
+            ESK_SERDE(serde, place->ranges[k].first);
+            ESK_SERDE(serde, place->ranges[k].end);
+            esk_serde_require(serde, place->ranges[k].first < place->ranges[k].end);
+        }
     }
 }
 
@@ -172,6 +221,32 @@ static void serde_jobs(struct esk_serde *serde, struct esk_rpc *rpc) {
         esk_serde_bytes(serde, &call->jobs[i].queue);
     }
 }
+
+/* Only a partition that some queue reads has flags. */
+static void serde_held_ranges(struct esk_serde *serde, struct esk_rpc *rpc) {
+    struct holds_rpc *call = call_of(rpc);
+    serde_jobs(serde, rpc);
+    for (size_t i = 0; i < call->job_count && call->job_count == call->count; i++) {
+        struct oldest_job *job = &call->jobs[i];
+        const size_t count = job->offset != ESK_NOT_HELD ? call->places[i].range_count : 0;
+        if (esk_serde_is_decoding(serde)) {
+            job->is_held = no_flags(rpc->arena, count);
+        }
+        for (size_t k = 0; k < count; k++) {
+            ESK_SERDE(serde, job->is_held[k]);
+        }
+    }
+}
+
+const struct esk_rpc_kind esk_held_ranges_rpc = {
+    .number = ESK_RPC_HELD_RANGES,
+    .size = sizeof(struct holds_rpc),
+    .is_idempotent = true,
+    .ignores_catalogue = true,
+    .request = serde_ranges,
+    .answer = serde_held_ranges,
+    .serve = serve_holds,
+};
 
 const struct esk_rpc_kind esk_holds_rpc = {
     .number = ESK_RPC_HOLDS,
@@ -200,6 +275,10 @@ static void collect_jobs(struct esk_rpc_round *round, size_t, struct esk_rpc *rp
     struct holds_rpc *call = call_of(rpc);
     search->lacks_response |= err != ESK_OK;
     for (size_t i = 0; err == ESK_OK && i < call->job_count; i++) {
+        for (size_t k = 0;
+             call->jobs[i].offset != ESK_NOT_HELD && k < search->places[i].range_count; k++) {
+            search->places[i].is_held[k] |= call->jobs[i].is_held[k];
+        }
         if (call->jobs[i].offset < search->places[i].hold->offset) {
             search->places[i].hold->offset = call->jobs[i].offset;
             search->queues[i] = esk_arena_copy(&search->arena, call->jobs[i].queue);
@@ -216,7 +295,7 @@ static void note_held_space(const struct search *search, size_t index) {
     if (partition == nullptr || place->hold->offset == ESK_NOT_HELD) {
         return;
     }
-    uint64_t bytes = esk_partition_held_bytes(partition, place->hold->offset);
+    uint64_t bytes = esk_partition_held_bytes(partition, place->hold);
     space->bytes += bytes;
     if (bytes > space->largest.bytes) {
         const struct esk_slice queue = search->queues[index];
@@ -235,6 +314,13 @@ static void finish_search(struct esk_rpc_round *round) {
     struct esk_hold_query *query = search->query;
     search->shard->owned->held_space = (struct eski_held_space){0};
     for (size_t i = 0; i < search->count; i++) {
+        const struct place *place = &search->places[i];
+        for (size_t k = 0; !search->lacks_response && k < place->range_count; k++) {
+            if (!place->is_held[k]) {
+                esk_offset_set_add(&place->hold->unheld, place->ranges[k].first,
+                                   place->ranges[k].end);
+            }
+        }
         note_held_space(search, i);
         if (search->lacks_response) {
             search->places[i].hold->offset = 0;
@@ -268,7 +354,12 @@ void esk_broker_find_holds(void *context, struct esk_hold_query *query) {
         hold->offset = topic != nullptr ? ESK_NOT_HELD : 0;
         if (topic != nullptr) {
             struct place *place = &search->places[search->count++];
-            *place = (struct place){.topic = topic->topic_id, .hold = hold};
+            *place = (struct place){.topic = topic->topic_id,
+                                    .ranges = (void *)hold->ranges.data,
+                                    .range_count = hold->ranges.size / sizeof(*place->ranges),
+                                    .hold = hold};
+            place->is_held = no_flags(&search->arena, place->range_count);
+            search->round.kind = place->range_count > 0 ? &esk_held_ranges_rpc : search->round.kind;
             esk_group_partition(&topic->groups, hold->group_id, &place->partition);
         }
     }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Finds the oldest unfinished jobs of the queues, at which a retention that nobody chose stops. */
+/* Finds the unfinished jobs of the queues, which a retention that nobody chose keeps. */
 #pragma once
 
 #include "partition/passes.h"
@@ -8,4 +8,5 @@
  * the broker shard. */
 void esk_broker_find_holds(void *context, struct esk_hold_query *query);
 
-extern const struct esk_rpc_kind esk_holds_rpc;
+/* Only the second RPC has ranges. It replaces the first at ESK_LEVEL_HOLES. */
+extern const struct esk_rpc_kind esk_holds_rpc, esk_held_ranges_rpc;

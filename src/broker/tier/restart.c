@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The steps of a restart:
  *
- *   1. Check that no live node has a replica (accept_loss.c).
+ *   1. Check that the topic can restart. A plan then only reads the manifest.
  *   2. Read the partition's committed offsets and its manifest, and choose the resume offset.
  *   3. Place an empty replica on a live node. It serves no client while its log ends at 0. If an
  *      old replica returns, it is set aside as after any accepted loss.
@@ -34,8 +34,9 @@ struct entry {
 
 struct job {
     struct esk_broker_shard *home;
-    struct esk_loss_acceptance *acceptance;
-    struct esk_loss_acceptance check;
+    struct esk_restart *restart;
+    struct esk_partition_loss *loss;
+    bool is_plan;
     struct esk_remote_owner owner;
     uint64_t topic_id, group_id;
     bool has_uploads;
@@ -54,7 +55,7 @@ struct job {
 
 static void answer(struct esk_mail *mail) {
     struct job *job = ESK_CONTAINER(mail, struct job, mail);
-    struct esk_loss_acceptance *acceptance = job->acceptance;
+    struct esk_partition_loss *loss = job->loss;
     const struct entry *entries = (void *)job->entries.data;
     enum esk_err err = job->err;
     for (size_t i = 0; i < job->entries.size / sizeof(*entries); i++) {
@@ -67,7 +68,7 @@ static void answer(struct esk_mail *mail) {
     esk_arena_fini(&job->arena);
     eski_operation_end(job->home);
     free(job);
-    acceptance->done(acceptance, err);
+    loss->done(loss, err);
 }
 
 static void finish(struct job *job, enum esk_err err) {
@@ -85,9 +86,8 @@ static void on_submitted(struct esk_rpc *rpc, enum esk_err err) {
         submit_next(job);
         return;
     }
-    job->acceptance->error = rpc->error;
-    esk_wrap(&job->acceptance->error,
-             "the partition serves no clients until this request is repeated and succeeds");
+    job->loss->error = rpc->error;
+    esk_wrap(&job->loss->error, "it serves no clients until a new plan has been applied");
     finish(job, err);
 }
 
@@ -120,9 +120,9 @@ static enum esk_err decide_placement(struct esk_change *change,
                                      struct esk_catalogue_change *, struct esk_error *error) {
     const struct job *job = ESK_CONTAINER(change, struct job, change);
     const struct esk_placement old = esk_catalogue_placement(catalogue, job->group_id);
-    if (old.count == 0 || old.serial != job->check.placement_serial) {
+    if (old.count == 0 || old.serial != job->loss->placement.serial) {
         return esk_fail(error, ESK_ERR_UNAVAILABLE,
-                        "the partition's replicas have changed meanwhile; try again");
+                        "its replicas have changed meanwhile; read the plan again");
     }
     const struct esk_placement next = {
         .group_id = old.group_id,
@@ -133,17 +133,17 @@ static enum esk_err decide_placement(struct esk_change *change,
             ESK_MAX((uint32_t)job->log.highest_epoch, old.restart_epoch) + ESK_TERM_GAP,
         .restart_offset = job->log.resume_offset,
         .count = 1,
-        .replicas = {{job->acceptance->node, old.serial + 1, .votes = true, .keeps_log = true}}};
+        .replicas = {{job->loss->node, old.serial + 1, .votes = true, .keeps_log = true}}};
     esk_placement_write(&next, change->placements);
     return ESK_OK;
 }
 
 static void on_placed(struct esk_change *change, enum esk_err err) {
     struct job *job = ESK_CONTAINER(change, struct job, change);
-    job->acceptance->error = change->error;
+    job->loss->error = change->error;
 #ifdef ESK_TEST_HOOKS
     if (err == ESK_OK && getenv("ESKER_INTERRUPT_RESTART") != nullptr) {
-        err = esk_fail(&job->acceptance->error, ESK_ERR_UNAVAILABLE, "interrupted for a test");
+        err = esk_fail(&job->loss->error, ESK_ERR_UNAVAILABLE, "interrupted for a test");
     }
 #endif
     if (err == ESK_OK) {
@@ -153,14 +153,17 @@ static void on_placed(struct esk_change *change, enum esk_err err) {
     }
 }
 
-/* Returns this node, unless it is leaving the cluster and another live node is not. */
-static uint32_t choose_node(const struct esk_broker_shard *home) {
-    const struct esk_nodes *nodes = &home->catalogue.nodes;
-    uint32_t self = esk_broker_node(home), chosen = self;
+/* Returns a live node without a replica, which would keep its log, or 0. This node is preferred,
+ * unless it is leaving the cluster and another one is not. */
+static uint32_t choose_node(const struct job *job) {
+    const struct esk_nodes *nodes = &job->home->catalogue.nodes;
+    const uint32_t self = esk_broker_node(job->home);
+    uint32_t chosen = esk_placement_on(&job->loss->placement, self) == nullptr ? self : 0;
     for (uint32_t i = 0; i < nodes->count; i++) {
         const struct esk_node *node = &nodes->all[i];
         if (node->state == ESK_NODE_ACTIVE &&
-            esk_broker_status(home, node->id).liveness != ESK_NODE_DEAD) {
+            esk_placement_on(&job->loss->placement, node->id) == nullptr &&
+            esk_broker_status(job->home, node->id).liveness != ESK_NODE_DEAD) {
             chosen = node->id;
             if (chosen == self) {
                 break;
@@ -180,18 +183,18 @@ static enum esk_err add_manifest_entry(void *context, struct esk_block *payload)
 
 /* Returns whether another request has already placed the empty replica. */
 static bool is_repeated(const struct job *job) {
-    return job->check.node != 0;
+    return job->loss->awaits_gap;
 }
 
 static enum esk_err choose_resume(struct job *job, struct esk_error *error) {
     struct esk_recovered_log *log = &job->log;
-    esk_manifest_describe(&job->copy, log);
     if (!is_repeated(job)) {
-        log->highest_offset = ESK_MAX(log->highest_offset, job->check.restart_offset);
+        log->highest_offset =
+            ESK_MAX(log->highest_offset, esk_placement_gap_end(&job->loss->placement));
         esk_recovered_log_choose_resume(log, true);
         return ESK_OK;
     }
-    log->resume_offset = job->check.restart_offset;
+    log->resume_offset = esk_placement_gap_end(&job->loss->placement);
     return ESK_MAX(log->end_offset, log->markers_end_offset) <= log->resume_offset
                ? ESK_OK
                : esk_fail(
@@ -200,12 +203,7 @@ static enum esk_err choose_resume(struct job *job, struct esk_error *error) {
 }
 
 static enum esk_err make_entries(struct job *job, struct esk_error *error) {
-    const struct esk_manifest_items *items = &job->copy.manifest->items;
     struct group_commit *commits = (void *)job->commits.data;
-    if (items->count > 0) {
-        job->log.highest_epoch =
-            ESK_MAX(job->log.highest_epoch, items->at[items->count - 1].last_epoch);
-    }
     enum esk_err err = choose_resume(job, error);
     if (err != ESK_OK) {
         return err;
@@ -228,17 +226,58 @@ static enum esk_err make_entries(struct job *job, struct esk_error *error) {
     return err ? err : esk_manifest_entries(job->copy, add_manifest_entry, job, error);
 }
 
+/* Decides between the survivor and the uploads. */
+static void complete_plan(struct job *job) {
+    struct esk_partition_loss *loss = job->loss;
+    const uint64_t start = job->restart->start_offset, end = job->restart->end_offset;
+    const bool takes_uploads = start < end && !loss->without_uploads;
+    if (loss->remedy == ESK_LOSS_SURVIVOR && !loss->awaits_gap && takes_uploads &&
+        end > loss->end_offset &&
+        (start <= loss->start_offset || loss->start_offset == loss->end_offset) &&
+        choose_node(job) != 0) {
+        loss->remedy = ESK_LOSS_RESTART;
+    }
+    if (loss->remedy == ESK_LOSS_RESTART) {
+        loss->node = is_repeated(job) ? loss->node : choose_node(job);
+        loss->start_offset = start;
+        loss->end_offset = takes_uploads ? end : start;
+        loss->transactions.size = 0; /* Only decided transactions are uploaded. */
+    }
+    finish(job, ESK_OK);
+}
+
+/* The new offsets still begin above those of the uploads. */
+static void leave_uploads_out(struct job *job) {
+    struct esk_recovered_log *log = &job->log;
+    log->highest_offset = ESK_MAX(log->highest_offset, log->end_offset);
+    log->start_offset = log->end_offset = 0;
+    esk_manifest_destroy(job->copy.manifest);
+    job->copy = (struct esk_uploaded_manifest){
+        .manifest = esk_alloc_zeroed(1, sizeof(*job->copy.manifest))};
+}
+
 static void on_manifest(struct esk_mail *mail) {
     struct job *job = ESK_CONTAINER(mail, struct job, mail);
-    struct esk_loss_acceptance *acceptance = job->acceptance;
     if (job->copy.manifest == nullptr) {
-        job->copy.manifest = esk_alloc_zeroed(1, sizeof(*job->copy.manifest));
+        job->copy = (struct esk_uploaded_manifest){
+            .manifest = esk_alloc_zeroed(1, sizeof(*job->copy.manifest))};
     }
-    enum esk_err err = job->err ? job->err : make_entries(job, &acceptance->error);
-    acceptance->node = is_repeated(job) ? job->check.node : choose_node(job->home);
-    acceptance->end_offset = job->log.resume_offset;
-    acceptance->kept_offsets =
-        esk_offset_distance_estimate(job->log.start_offset, job->log.end_offset);
+    const struct esk_manifest_items *items = &job->copy.manifest->items;
+    if (items->count > 0) {
+        job->log.highest_epoch =
+            ESK_MAX(job->log.highest_epoch, items->at[items->count - 1].last_epoch);
+    }
+    esk_manifest_describe(&job->copy, &job->log);
+    job->restart->start_offset = job->log.start_offset;
+    job->restart->end_offset = job->log.end_offset;
+    if (job->is_plan && job->err == ESK_OK) {
+        complete_plan(job);
+        return;
+    }
+    if (job->loss->without_uploads) {
+        leave_uploads_out(job);
+    }
+    enum esk_err err = job->err ? job->err : make_entries(job, &job->loss->error);
     job->next = 0;
     if (err != ESK_OK) {
         finish(job, err);
@@ -256,13 +295,13 @@ static void fetch_manifest(struct esk_mail *mail) {
     struct job *job = ESK_CONTAINER(mail, struct job, mail);
     struct eski_tier_manager *tier_manager = job->home->broker->tier_manager;
     struct eski_catalogue_view view = eski_tier_manager_view(tier_manager);
-    enum esk_err err =
-        esk_manifest_fetch(tier_manager->tier, &view.tier_state, &job->owner, &job->manifest_bytes,
-                           &job->copy, &job->acceptance->error);
+    enum esk_err err = esk_manifest_fetch(tier_manager->tier, &view.tier_state, &job->owner,
+                                          &job->manifest_bytes, &job->copy, &job->loss->error);
     eski_catalogue_view_fini(&view);
-    if (err != ESK_OK && err != ESK_ERR_NOT_FOUND) {
-        esk_wrap(&job->acceptance->error, "read the partition's manifest");
-        job->err = job->acceptance->error.code = ESK_ERR_COLD_STORAGE;
+    if (err != ESK_OK && err != ESK_ERR_NOT_FOUND && !job->loss->without_uploads) {
+        esk_wrap(&job->loss->error, "its manifest cannot be read; repair the object store, or give "
+                                    "the uploads up with --without-uploads");
+        job->err = job->loss->error.code = ESK_ERR_COLD_STORAGE;
     }
     eski_post(job->home, mail, on_manifest);
 }
@@ -293,8 +332,8 @@ static void read_next_commits(struct job *job);
 static void on_commits(struct esk_rpc *rpc, enum esk_err err) {
     struct job *job = ESK_CONTAINER(rpc, struct job, rpc.rpc);
     if (err != ESK_OK) {
-        job->acceptance->error = rpc->error;
-        esk_wrap(&job->acceptance->error, "read the committed offsets in partition %zu of $offsets",
+        job->loss->error = rpc->error;
+        esk_wrap(&job->loss->error, "read the committed offsets in partition %zu of $offsets",
                  job->next - 1);
         finish(job, err);
         return;
@@ -308,7 +347,7 @@ static void on_commits(struct esk_rpc *rpc, enum esk_err err) {
 
 static void read_next_commits(struct job *job) {
     const struct esk_broker *broker = job->home->broker;
-    if (job->next < broker->options.offset_partitions) {
+    if (!job->is_plan && job->next < broker->options.offset_partitions) {
         job->rpc = (struct eski_tier_rpc){.rpc = {.kind = &esk_tier_rpc,
                                                   .group_id = ESK_FIRST_OFFSET_GROUP + job->next++,
                                                   .arena = &job->arena,
@@ -327,35 +366,39 @@ static void read_next_commits(struct job *job) {
 
 static enum esk_err check_topic(struct job *job, struct esk_error *error) {
     const struct esk_broker_shard *home = job->home;
-    const struct esk_topic *topic = eski_serving_topic(home, job->check.topic);
-    if (topic == nullptr) {
-        return esk_fail(error, ESK_ERR_CONFLICT, "only a partition of a topic can start empty");
-    }
-    if (esk_topic_is_following(topic)) {
-        return esk_fail(
-            error, ESK_ERR_CONFLICT,
-            "topic '%s' is mirrored, so its offsets must match its source's: delete the "
-            "topic, or fail the mirror over first",
-            topic->name);
+    const struct esk_topic *topic = esk_catalogue_topic_of(&home->catalogue, job->group_id);
+    if (topic == nullptr || esk_topic_is_following(topic)) {
+        return job->loss->remedy == ESK_LOSS_SURVIVOR
+                   ? ESK_OK
+                   : esk_fail(error, ESK_ERR_CONFLICT, "no live node has a replica; %s",
+                              topic == nullptr ? "start one of its nodes"
+                                               : "delete the topic, or fail its mirror over first");
     }
     job->topic_id = topic->topic_id;
-    job->group_id = esk_partition_group(&topic->groups, job->check.partition);
-    job->owner = (struct esk_remote_owner){topic->uuid, job->check.partition};
+    job->owner.topic = topic->uuid;
+    esk_group_partition(&topic->groups, job->group_id, &job->owner.partition);
     job->has_uploads = esk_tier_state_find(&home->catalogue.tier_state, topic->uuid) != nullptr;
     job->log.highest_epoch = ESK_MAX(esk_broker_replica_set(home, job->group_id).epoch, 0);
     if (job->has_uploads && home->broker->tier_manager == nullptr) {
-        return esk_fail(
-            error, ESK_ERR_CONFLICT,
-            "topic '%s' has records in tiered storage: use a node that runs with --tier",
-            topic->name);
+        job->has_uploads = false;
+        if (!job->loss->without_uploads) {
+            return esk_fail(error, ESK_ERR_CONFLICT,
+                            "it has records in tiered storage; ask a node that runs with --tier, "
+                            "or give them up with --without-uploads");
+        }
     }
     return ESK_OK;
 }
 
-static void on_checked(struct esk_loss_acceptance *check, enum esk_err err) {
-    struct job *job = ESK_CONTAINER(check, struct job, check);
-    job->acceptance->error = check->error;
-    err = err ? err : check_topic(job, &job->acceptance->error);
+static void begin(struct esk_broker_shard *shard, struct esk_restart *restart, bool is_plan) {
+    struct job *job = esk_alloc(sizeof(*job));
+    *job = (struct job){.home = shard,
+                        .restart = restart,
+                        .loss = &restart->loss,
+                        .is_plan = is_plan,
+                        .group_id = restart->loss.group_id};
+    eski_operation_begin(shard);
+    enum esk_err err = check_topic(job, &job->loss->error);
     if (err == ESK_OK) {
         read_next_commits(job);
     } else {
@@ -363,14 +406,12 @@ static void on_checked(struct esk_loss_acceptance *check, enum esk_err err) {
     }
 }
 
-void esk_broker_restart_empty(struct esk_broker_shard *shard,
-                              struct esk_loss_acceptance *acceptance) {
-    struct job *job = esk_alloc_zeroed(1, sizeof(*job));
-    job->home = shard;
-    job->acceptance = acceptance;
-    job->check = *acceptance;
-    job->check.done = on_checked;
-    esk_arena_init(&job->arena, 0);
-    eski_operation_begin(shard);
-    esk_broker_accept_loss(shard, &job->check);
+void esk_broker_plan_restart(struct esk_broker_shard *shard, struct esk_restart *restart) {
+    const bool is_plan = true;
+    begin(shard, restart, is_plan);
+}
+
+void esk_broker_restart(struct esk_broker_shard *shard, struct esk_restart *restart) {
+    const bool is_plan = false;
+    begin(shard, restart, is_plan);
 }

@@ -1,13 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Restarts a partition that has no replica on a live node. It keeps the records that it had
- * uploaded to tiered storage, and continues after a gap in its offsets, as after other recoveries.
- * This is an operation as described in broker.h, and works on any node of a cluster. */
+/* Restarts a partition from the records that it had uploaded to tiered storage, because no live
+ * replica has as many. It continues after a gap in its offsets, as after other recoveries. These
+ * are operations as described in broker.h, and work on any node of a cluster. */
 #pragma once
 
 #include "broker/cluster/integrity/accept_loss.h"
 
-/* acceptance->is_empty must be set. end_offset becomes the offset of the next record. Besides the
- * errors of esk_broker_accept_loss, `done` may receive ESK_ERR_COLD_STORAGE. A restart that has
- * failed can be requested again. */
-void esk_broker_restart_empty(struct esk_broker_shard *shard,
-                              struct esk_loss_acceptance *acceptance);
+struct esk_restart {
+    struct esk_partition_loss loss;    /* Inspected. Its `done` ends the operation. */
+    uint64_t start_offset, end_offset; /* Output: the uploaded offsets. */
+};
+
+/* Reads the partition's stored manifest, and changes nothing but `restart`. A survivor gives way to
+ * a restart if the uploads have all its records and more. Fails with ESK_ERR_CONFLICT if the
+ * partition cannot restart and must, and with ESK_ERR_COLD_STORAGE. */
+void esk_broker_plan_restart(struct esk_broker_shard *shard, struct esk_restart *restart);
+/* Applies ESK_LOSS_RESTART. If it fails halfway, the next plan completes it. */
+void esk_broker_restart(struct esk_broker_shard *shard, struct esk_restart *restart);

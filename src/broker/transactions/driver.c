@@ -187,6 +187,15 @@ static void on_marked(struct eski_transaction_driver *driver, uint64_t serial, e
     end_work(driver, err == ESK_OK ? ESK_OK : ESK_ERR_TRANSACTION_BUSY);
 }
 
+/* After an accepted loss, the partitions may have seen later serials and epochs than the surviving
+ * state has. So a transactional id gives up any producer id below this one, and the transaction
+ * that it had open ends as an orphan. */
+static uint64_t first_usable_id(const struct eski_transaction_driver *driver) {
+    return esk_catalogue_placement(&driver->shard->catalogue,
+                                   ESK_FIRST_OFFSET_GROUP + driver->partition)
+        .gap_end_offset;
+}
+
 struct id_allocation {
     struct esk_producer_ids ids;
     struct eski_transaction_driver *driver;
@@ -203,6 +212,7 @@ static void on_fresh_id(struct esk_producer_ids *ids, enum esk_err err) {
 static void fetch_fresh_id(struct eski_transaction_driver *driver) {
     struct id_allocation *op = esk_alloc_zeroed(1, sizeof(*op));
     op->driver = driver;
+    op->ids.first_min = first_usable_id(driver);
     op->ids.done = on_fresh_id;
     begin_work(driver);
     esk_broker_take_producer_ids(driver->shard, &op->ids);
@@ -364,6 +374,8 @@ void eski_transaction_driver_run(struct eski_transaction_driver *driver) {
         } else if (esk_transaction_is_ending(state.phase)) {
             begin_work(driver);
             eski_markers_send(driver, &state, on_marked);
+        } else if (esk_producer_id_counter((uint64_t)state.producer.id) < first_usable_id(driver)) {
+            store_state(driver, nullptr, ESKI_OUTCOMES);
         } else if (state.phase == ESK_TRANSACTION_ONGOING) {
             watch_deadline(driver, &state);
         } else if (request == nullptr) {

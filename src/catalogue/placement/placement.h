@@ -68,7 +68,8 @@ struct esk_placement {
     uint32_t restart_epoch;
     uint64_t restart_offset;
     /* Not 0 if an operator has accepted a loss at feature level 10 or above. The partition's new
-     * records began at this offset. */
+     * records began at this offset. For an offset partition, from level 11 on, it is the first
+     * producer id that was issued after the loss. */
     uint64_t gap_end_offset;
     struct esk_move_origin origin;
     /* The former nodes are those from which

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements `esk cluster accept-loss`, and `esk admin read-segment`, which prints segment files
  * that a node has set aside. */
-#include "esk/cli/nodes.h"
 #include "esk/commands/commands.h"
 #include "esk/commands/segment_transactions.h"
 #include "esk/output/listing.h"
@@ -31,67 +30,79 @@
 
 /* --- esk cluster accept-loss --- */
 
-static int print_acceptance(struct esk_session *session, const struct esk_json_value *root) {
+static int print_plan(struct esk_session *session, const struct esk_json_value *root) {
+    struct esk_json_value partitions, text, id;
     if (session->is_json) {
         return esk_session_print_answer(session);
     }
-    const struct esk_node_label node =
-        esk_session_node_label(session, esk_json_field_number(root, "node"));
-    if (esk_arguments_given(session->arguments, "empty")) {
-        esk_buffer_format(&session->out,
-                          "The partition starts again on %s, at offset %" PRIu64
-                          ". It keeps %" PRIu64 " offsets from tiered storage.\n",
-                          node.text, esk_json_field_number(root, "end_offset"),
-                          esk_json_field_number(root, "kept_offsets"));
-        return esk_session_flush(session);
+    if (!esk_json_find(root, "partitions", &partitions) || !esk_json_find(root, "text", &text) ||
+        !esk_json_find(root, "id", &id)) {
+        return esk_print_error(ESK_EXIT_FAILED, "the broker's response has no plan");
     }
-    const uint64_t end_offset = esk_json_field_number(root, "end_offset");
-    const uint64_t next_offset = esk_json_field_number(root, "next_offset");
-    esk_buffer_format(&session->out, "The partition continues from %s, at offset %" PRIu64 ".\n",
-                      node.text, next_offset > end_offset ? next_offset : end_offset);
-    if (next_offset > end_offset) {
-        esk_buffer_format(&session->out, "Its records from offset %" PRIu64 " on are lost.\n",
-                          end_offset);
-    } else if (end_offset > 0) {
-        esk_buffer_format(&session->out, "It leaves no gap, so move back each group that has "
-                                         "committed beyond that offset, with esk group seek.\n");
+    esk_buffer_append(&session->out, text.string.data, text.string.size);
+    if (esk_arguments_given(session->arguments, "apply")) {
+        esk_buffer_append_text(&session->out, "The plan is applied.\n");
+    } else if (esk_json_count(&partitions) == 0) {
+        esk_buffer_append_text(&session->out, "There is no loss to accept.\n");
+    } else {
+        esk_buffer_format(&session->out,
+                          "Nothing has changed. To accept this loss, repeat the command with "
+                          "--apply %.*s\n",
+                          (int)id.string.size, (const char *)id.string.data);
     }
     return esk_session_flush(session);
 }
 
-int esk_cluster_accept_loss(struct esk_session *session) {
-    const char *topic = session->arguments->arguments[0];
-    const char *number = session->arguments->arguments[1];
-    uint64_t partition = 0;
-    if (!esk_number_read(number, ESK_TOOL_INTEGER, &partition)) {
-        return esk_print_error(ESK_EXIT_USAGE, "PARTITION '%s': expected a number", number);
+static int get_plan(struct esk_session *session, uint64_t partition, struct esk_json_value *root) {
+    const struct esk_arguments *arguments = session->arguments;
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer path = {0};
+    esk_buffer_format(&path, "/cluster/loss?without_uploads=%s",
+                      esk_arguments_given(arguments, "without-uploads") ? "true" : "false");
+    if (arguments->count > 0) {
+        esk_buffer_append_text(&path, "&topic=");
+        esk_http_append_encoded(&path, arguments->arguments[0]);
     }
-    bool is_empty = esk_arguments_given(session->arguments, "empty");
-    char *question =
-        esk_text_format("Give up the acknowledged records of partition %" PRIu64 " that %s?",
-                        partition, is_empty ? "are not in tiered storage" : "no live node has");
-    int code = esk_confirm(session, question);
-    free(question);
-    struct esk_buffer body;
-    struct esk_json_value root;
-    esk_buffer_init(&body);
+    if (arguments->count > 1) {
+        esk_buffer_format(&path, "&partition=%" PRIu64, partition);
+    }
+    esk_buffer_u8(&path, 0);
+    return esk_session_get(session, (const char *)path.data, root);
+}
+
+static int apply_plan(struct esk_session *session, uint64_t partition,
+                      struct esk_json_value *root) {
+    const struct esk_arguments *arguments = session->arguments;
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer body = {0};
     struct esk_json_writer writer = esk_json_writer(&body);
     esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "topic");
-    esk_json_write_text(&writer, topic);
-    esk_json_write_key(&writer, "partition");
-    esk_json_write_uint64(&writer, partition);
-    if (is_empty) {
-        esk_json_write_key(&writer, "empty");
-        esk_json_write_bool(&writer, true);
+    esk_json_write_key(&writer, "plan");
+    esk_json_write_text(&writer, esk_arguments_value(arguments, "apply")->text);
+    esk_json_write_key(&writer, "without_uploads");
+    esk_json_write_bool(&writer, esk_arguments_given(arguments, "without-uploads"));
+    if (arguments->count > 0) {
+        esk_json_write_key(&writer, "topic");
+        esk_json_write_text(&writer, arguments->arguments[0]);
+    }
+    if (arguments->count > 1) {
+        esk_json_write_key(&writer, "partition");
+        esk_json_write_uint64(&writer, partition);
     }
     esk_json_close_object(&writer);
-    if (code == ESK_EXIT_DONE) {
-        code = esk_session_call(session, "POST", "/cluster/accept-loss", esk_buffer_slice(&body),
-                                &root);
+    return esk_session_call(session, "POST", "/cluster/accept-loss", esk_buffer_slice(&body), root);
+}
+
+int esk_cluster_accept_loss(struct esk_session *session) {
+    const struct esk_arguments *arguments = session->arguments;
+    struct esk_json_value root;
+    uint64_t partition = 0;
+    if (arguments->count > 1 &&
+        !esk_number_read(arguments->arguments[1], ESK_TOOL_INTEGER, &partition)) {
+        return esk_print_error(ESK_EXIT_USAGE, "PARTITION '%s': expected a number",
+                               arguments->arguments[1]);
     }
-    esk_buffer_fini(&body);
-    return code == ESK_EXIT_DONE ? print_acceptance(session, &root) : code;
+    const int code = (esk_arguments_given(arguments, "apply") ? apply_plan : get_plan)(
+        session, partition, &root);
+    return code == ESK_EXIT_DONE ? print_plan(session, &root) : code;
 }
 
 /* --- esk admin read-segment --- */

@@ -30,6 +30,7 @@ static void on_checkpoint(struct esk_partition *partition) {
     if (!eski_is_removed(partition) && !eski_cleaning_is_stopping(partition->shard)) {
         /* The log start may already be past segments that were not checkpointed until now. */
         eski_log_start_applied(partition);
+        eski_holes_check(partition);
     }
     eski_retention_resume(partition);
     eski_compaction_on_checkpoint(partition);
@@ -46,6 +47,7 @@ static void stop(struct esk_log_shard *shard) {
 
 const struct eski_cleaner eski_cleaner = {
     .log_start_applied = eski_log_start_applied,
+    .holes_added = eski_holes_check,
     .on_checkpoint = on_checkpoint,
     .stop = stop,
 };

@@ -25,6 +25,10 @@ enum eski_release_verdict {
 struct eski_cleaning {
     struct eski_passes retention;
     struct eski_passes compaction;
+    /* The request for a pass that only follows new holes. Its `done` is nullptr unless it is queued
+     * or running. The shard is set if holes were added meanwhile. */
+    struct esk_compaction_pass hole_pass;
+    struct esk_log_shard *shard_with_new_holes;
     /* The compaction thread, created by the first pass that has work. */
     struct esk_executor *compactor;
     struct eski_erasures *erasures; /* One allocation of erasure.c, or nullptr before the first. */
@@ -49,14 +53,13 @@ void eski_retention_resume(struct esk_partition *partition);
 uint64_t eski_local_retention_offset(const struct esk_partition *partition);
 /* Makes the compaction of a removed partition end soon. The caller retains the partition. */
 void eski_compaction_on_removal(struct esk_partition *partition);
-/* Replaces `count` segments in memory, starting at partition->segments[first], with a rewritten
- * segment. Takes the result's file and index. */
-struct eski_segment *eski_segments_adopt(struct esk_partition *partition, size_t first,
-                                         size_t count, struct esk_compaction_result *result);
 /* Returns how many segments are sealed, durable in their files, and wholly below the last durable
  * checkpoint. Cleaning may change only those segments. */
 size_t eski_checkpointed_segments(const struct esk_partition *partition);
 bool eski_segment_is_checkpointed(const struct esk_partition *partition,
                                   const struct eski_segment *segment);
+/* Returns whether the segment's newest record is older than retention_ms. */
+bool eski_segment_is_old(const struct esk_partition *partition, const struct eski_segment *segment,
+                         int64_t now_ms);
 /* Returns whether the active segment is old enough to be sealed. */
 bool eski_open_segment_is_due(const struct esk_partition *partition);

@@ -69,13 +69,17 @@ static bool needs_checkpoint(const struct esk_partition *partition) {
            partition->submit.segment_offset > eski_active_segment(partition)->base_offset;
 }
 
+static void take_partition(struct eski_compaction *compaction, struct esk_partition *partition) {
+    eski_partition_retain(partition);
+    eski_file_lock_acquire(partition, ESKI_USE_COMPACTION);
+    compaction->partition = partition;
+}
+
 /* Starts compacting a partition. With `everything`, first waits for its sealed segments to be
  * checkpointed. */
 static void begin_partition(struct eski_compaction *compaction, struct esk_partition *partition) {
     struct esk_log_shard *shard = compaction->pass.shard;
-    eski_partition_retain(partition);
-    eski_file_lock_acquire(partition, ESKI_USE_COMPACTION);
-    compaction->partition = partition;
+    take_partition(compaction, partition);
     for (size_t i = 0; i < partition->segment_count; i++) {
         partition->segments[i]->compacted = false;
     }
@@ -155,6 +159,9 @@ void eski_compaction_stop(struct esk_log_shard *shard) {
 
 static void begin_compaction(struct eski_pass *pass) {
     struct esk_loop *loop = pass->shard->loop;
+    const struct esk_link *served = &pass->passes->served;
+    ((struct eski_compaction *)pass)->is_only_for_holes =
+        served->next == &pass->shard->cleaning->hole_pass.link && served->next->next == served;
     pass->timer.run = watch;
     esk_timer_start(loop, &pass->timer, esk_loop_now_ns(loop) + WATCH_NS);
 }
@@ -184,6 +191,17 @@ static bool must_roll_for_space(const struct esk_partition *partition) {
 }
 
 static bool visit(struct eski_pass *pass, struct esk_partition *partition) {
+    struct eski_compaction *compaction = (struct eski_compaction *)pass;
+    if (eski_is_serving(partition) && eski_file_lock_allows(partition, ESKI_USE_COMPACTION) &&
+        eski_holes_are_due(partition) &&
+        (eski_compaction_is_urgent(pass->shard) || !waits_for_senders(partition))) {
+        take_partition(compaction, partition);
+        eski_holes_plan(compaction);
+        return false;
+    }
+    if (compaction->is_only_for_holes) {
+        return true;
+    }
     eski_summaries_update(partition); /* For an idle partition of an earlier release. */
     eski_compaction_count_backlog(partition);
     if (partition->machine != nullptr || !eski_is_serving(partition) ||
@@ -201,7 +219,7 @@ static bool visit(struct eski_pass *pass, struct esk_partition *partition) {
     } else if (partition->segment_count == 1) {
         return true;
     }
-    begin_partition((struct eski_compaction *)pass, partition);
+    begin_partition(compaction, partition);
     return false;
 }
 
@@ -210,7 +228,7 @@ static void walked(struct eski_pass *pass) {
     count_io(compaction);
     free(compaction->inputs);
     free(compaction->files);
-    esk_counter_add(&pass->shard->metrics.compaction_passes, 1);
+    esk_counter_add(&pass->shard->metrics.compaction_passes, !compaction->is_only_for_holes);
     eski_pass_finish(pass);
 }
 

@@ -4,6 +4,7 @@
 #include "partition/cleaning/compact_private.h"
 
 #include "base/min_max.h"
+#include "storage/repair/holes.h"
 
 #include <stdlib.h>
 
@@ -113,6 +114,11 @@ static enum esk_err run_step(struct eski_compaction *compaction) {
             compaction->pass.shard->options.storage, compaction->partition->group_id,
             compaction->inputs + compaction->at, compaction->group_count, &compaction->filter,
             &compaction->progress, &compaction->result, &compaction->error);
+    case ESKI_COMPACT_HOLE:
+        return esk_segment_rewrite_with_holes(
+            compaction->pass.shard->options.storage, compaction->partition->group_id,
+            &compaction->hole_input, compaction->written_ms, &compaction->holes,
+            &compaction->result, &compaction->error);
     case ESKI_COMPACT_FINISH:
         return finish_compaction(compaction);
     }

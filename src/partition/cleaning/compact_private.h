@@ -12,6 +12,7 @@ enum eski_compact_step {
     ESKI_COMPACT_LOAD = 1, /* Loads the offset below which the partition is already compacted. */
     ESKI_COMPACT_MAP,
     ESKI_COMPACT_REWRITE,
+    ESKI_COMPACT_HOLE,
     ESKI_COMPACT_FINISH,
 };
 
@@ -25,6 +26,7 @@ struct eski_compact_file {
 struct eski_compaction {
     struct eski_pass pass; /* Its timer reports the I/O and ends the wait for a checkpoint. */
     struct esk_compaction_progress progress;
+    bool is_only_for_holes;
 
     /* The state for the current partition. */
     struct esk_partition
@@ -68,7 +70,9 @@ struct eski_compaction {
     uint64_t cleaned_offset; /* The cleaned offset that the job loaded, or that it is to store. */
     bool store_cleaned;
     const struct esk_cleaned_history
-        *stored_history; /* What it stores with the offset, or nullptr. */
+        *stored_history;                    /* What it stores with the offset, or nullptr. */
+    struct esk_compaction_input hole_input; /* Stands for group_count segments. */
+    struct esk_offset_set holes;            /* The job's own copy. */
     struct esk_compaction_result result;
     struct eski_compact_file *files; /* The files that the next job deletes first. */
     size_t file_count, file_capacity;
@@ -101,6 +105,13 @@ void eski_tombstones_plan(struct eski_compaction *compaction, int64_t now_ms);
 /* Returns whether the input should be rewritten for the sake of its tombstones. */
 bool eski_tombstones_are_due(const struct eski_compaction *compaction,
                              const struct esk_compaction_input *input, int64_t now_ms);
+
+/* --- compact_holes.c: rewriting the segments in holes --- */
+
+bool eski_holes_are_due(const struct esk_partition *partition);
+/* Starts the next rewrite, or finishes the partition. */
+void eski_holes_plan(struct eski_compaction *compaction);
+void eski_holes_rewritten(struct eski_compaction *compaction);
 
 /* --- compact_job.c: I/O on the compaction thread --- */
 

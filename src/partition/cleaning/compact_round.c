@@ -336,22 +336,6 @@ static void continue_without_space(struct eski_compaction *compaction) {
     next_group(compaction);
 }
 
-struct eski_segment *eski_segments_adopt(struct esk_partition *partition, size_t first,
-                                         size_t count, struct esk_compaction_result *result) {
-    const struct esk_segment_summary *summary = &result->summary;
-    struct eski_segment *segment = eski_segments_replace(partition, first, count);
-    segment->bytes = segment->written = segment->synced = segment->indexed = summary->bytes;
-    segment->timestamp_ms = segment->written_timestamp_ms = summary->timestamp_ms;
-    segment->revision = summary->revision;
-    segment->horizon_ms = summary->horizon_ms;
-    segment->largest_ms = result->index.timestamp_ms;
-    segment->largest_unknown = false;
-    eski_segment_take_index(partition->shard, segment, &result->index);
-    eski_segment_keep_file(partition->shard, segment, result->file);
-    result->file = nullptr;
-    return segment;
-}
-
 static void swap(struct eski_compaction *compaction, size_t first) {
     struct esk_partition *partition = compaction->partition;
     struct esk_log_shard *shard = compaction->pass.shard;
@@ -493,6 +477,9 @@ void eski_compact_done(struct eski_compaction *compaction) {
         break;
     case ESKI_COMPACT_REWRITE:
         finish_rewrite(compaction);
+        break;
+    case ESKI_COMPACT_HOLE:
+        eski_holes_rewritten(compaction);
         break;
     case ESKI_COMPACT_FINISH:
         esk_counter_set(&shard->metrics.key_map_bytes, 0);

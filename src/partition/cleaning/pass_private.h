@@ -51,6 +51,8 @@ static inline bool eski_cleaning_is_stopping(const struct esk_log_shard *shard) 
 extern const struct eski_pass_kind eski_retention_kind;
 extern const struct eski_pass_kind eski_compaction_kind;
 void eski_log_start_applied(struct esk_partition *partition);
+/* Starts what this replica's files need to follow its holes (compact_holes.c). */
+void eski_holes_check(struct esk_partition *partition);
 void eski_retention_stop(struct esk_log_shard *shard);
 /* Makes the running pass end soon, without waiting for it. */
 void eski_compaction_stop(struct esk_log_shard *shard);

@@ -69,6 +69,7 @@ static void poll_files(struct esk_timer *timer) {
 static bool may_have_removed_records(const struct esk_partition *partition) {
     return partition->machine == nullptr &&
            (partition->log_start > 0 || partition->cleaned.offset > 0 ||
+            partition->producers.holes.count > 0 ||
             (partition->settings.cleanup_policy & ESK_CLEANUP_COMPACT) != 0);
 }
 

@@ -9,7 +9,8 @@
  * Ages are measured on the partition's clock (log/clock.c).
  *
  * A retention that nobody chose deletes nothing by age during the visits. The pass then asks how
- * far the queues hold these partitions back (passes.h), and checks them again.
+ * which of their expired segments have unfinished jobs (passes.h). The log start stops at the first
+ * of those, and the later ones without such a job become holes (partition/holes.h).
  *
  * Only segments that are sealed, stored and wholly below the last checkpoint are dropped, so a
  * journal replay never needs a deleted file. */
@@ -22,6 +23,7 @@
 #include "base/time_units.h"
 #include "partition/cleaning/leftovers_private.h"
 #include "partition/cleaning/tier_retention_private.h"
+#include "partition/holes.h"
 #include "partition/log/gaps.h"
 #include "partition/log/raft/raft.h"
 #include "partition/mirrored.h"
@@ -32,6 +34,8 @@
 #define TIMEOUT_NS UINT64_C(10000000000)
 /* How long a segment of expired records stays active unless segment_ms differs from its default. */
 #define EXPIRED_OPEN_MS_MAX INT64_C(3600000)
+#define RANGES_PER_PARTITION 1024 /* In one query for unfinished jobs. */
+#define RANGES_PER_QUERY 65536
 #define TIMELINES_PER_PASS 200
 #define EXPIRED_KEYS_PER_PASS 200000 /* In one partition. They take a few milliseconds. */
 
@@ -48,6 +52,7 @@ struct eski_retention {
     uint64_t bytes_freed;
     uint64_t open_segments;
     struct esk_buffer holds; /* An array of struct esk_retention_hold, for `query`. */
+    size_t range_count;
     struct esk_hold_query query;
     struct esk_u64_map answers; /* The answered holds, by their Raft group ids. */
 };
@@ -88,6 +93,11 @@ static void finish_if_done(struct eski_retention *retention) {
     if (retention->walked && retention->waiting == 0) {
         eski_ballast_shrink_if_idle(shard);
         esk_counter_add(&shard->metrics.cleanup_passes, 1);
+        struct esk_retention_hold *holds = (void *)retention->holds.data;
+        for (size_t i = 0; i < retention->holds.size / sizeof(*holds); i++) {
+            esk_buffer_fini(&holds[i].ranges);
+            esk_offset_set_fini(&holds[i].unheld);
+        }
         esk_buffer_fini(&retention->holds);
         esk_u64_map_fini(&retention->answers);
         eski_pass_finish(&retention->pass);
@@ -229,8 +239,8 @@ void eski_log_start_applied(struct esk_partition *partition) {
     eski_job_start(&deletion->job, shard->writer, delete_files, files_deleted);
 }
 
-static bool is_old(const struct esk_partition *partition, const struct eski_segment *segment,
-                   int64_t now_ms) {
+bool eski_segment_is_old(const struct esk_partition *partition, const struct eski_segment *segment,
+                         int64_t now_ms) {
     int64_t retention_ms = partition->settings.retention_ms;
     return retention_ms >= 0 && now_ms - segment->timestamp_ms > retention_ms;
 }
@@ -248,14 +258,20 @@ static uint64_t held_offset(const struct eski_retention *retention,
     return !may_be_held(partition) ? ESK_NOT_HELD : hold != nullptr ? hold->offset : 0;
 }
 
-uint64_t esk_partition_held_bytes(const struct esk_partition *partition, uint64_t offset) {
+uint64_t esk_partition_held_bytes(const struct esk_partition *partition,
+                                  const struct esk_retention_hold *hold) {
+    ESK_CLEANUP(esk_offset_set_fini) struct esk_offset_set holes = {0};
+    esk_offset_set_add_all(&holes, &partition->producers.holes);
+    esk_offset_set_add_all(&holes, &hold->unheld);
     int64_t now_ms = esk_partition_time_ms(partition);
-    uint64_t end = ESK_MAX(offset, partition->log_start);
-    uint64_t bytes = eski_remote_expired_bytes(partition, &end);
+    uint64_t end = ESK_MAX(hold->offset, partition->log_start);
+    uint64_t bytes = eski_remote_expired_bytes(partition, &holes, &end);
     for (size_t i = 0; i < partition->segment_count; i++) {
         const struct eski_segment *segment = partition->segments[i];
-        bytes +=
-            segment->end_offset > end && is_old(partition, segment, now_ms) ? segment->bytes : 0;
+        if (segment->end_offset > end && eski_segment_is_old(partition, segment, now_ms) &&
+            !esk_offset_set_covers(&holes, segment->base_offset, segment->end_offset)) {
+            bytes += segment->bytes;
+        }
     }
     return bytes;
 }
@@ -278,10 +294,12 @@ static uint64_t wanted_start(const struct esk_partition *partition, int64_t now_
         const struct eski_segment *segment = partition->segments[i];
         /* A segment that compaction has emptied goes with the next one that expires. Moving the log
          * start past it would reset the consumers in it, and they would miss the later records. */
-        if (segment->bytes == 0) {
+        if (segment->bytes == 0 &&
+            !esk_offset_set_covers(&partition->producers.holes, segment->base_offset,
+                                   segment->end_offset)) {
             continue;
         }
-        bool old = is_old(partition, segment, now_ms) && segment->end_offset <= held;
+        bool old = eski_segment_is_old(partition, segment, now_ms) && segment->end_offset <= held;
         bool large = eski_rest_reaches(bytes - segment->bytes, settings->retention_bytes);
         if (!old && !large && segment->end_offset > start) {
             break;
@@ -363,7 +381,7 @@ bool eski_open_segment_is_due(const struct esk_partition *partition) {
     }
     bool has_expired = (settings->cleanup_policy & ESK_CLEANUP_DELETE) != 0 &&
                        partition->submit.segment_bytes == segment->bytes &&
-                       is_old(partition, segment, now_ms);
+                       eski_segment_is_old(partition, segment, now_ms);
     bool is_overdue = (settings->cleanup_policy & ESK_CLEANUP_COMPACT) != 0 &&
                       open_ms > settings->max_compaction_lag_ms;
     const struct esk_tier *tier = partition->shard->reads.tier;
@@ -387,7 +405,8 @@ static bool is_retained_here(const struct esk_partition *partition) {
 static bool would_drop_open_segment(const struct esk_partition *partition, int64_t now_ms) {
     const struct esk_topic_config *settings = &partition->settings;
     const struct eski_segment *segment = eski_active_segment(partition);
-    return !esk_partition_is_mirrored(partition) && is_old(partition, segment, now_ms) &&
+    return !esk_partition_is_mirrored(partition) &&
+           eski_segment_is_old(partition, segment, now_ms) &&
            (settings->seal_expired || now_ms - segment->begun_ms > expired_open_ms(settings));
 }
 
@@ -505,7 +524,7 @@ static bool open_segment_has_expired(const struct esk_partition *partition) {
     }
     const struct esk_topic_config *settings = &partition->settings;
     const struct eski_segment *segment = eski_active_segment(partition);
-    if (is_old(partition, segment, esk_partition_time_ms(partition))) {
+    if (eski_segment_is_old(partition, segment, esk_partition_time_ms(partition))) {
         return segment->bytes > 0 && !settings->seal_expired;
     }
     return settings->retention_bytes >= 0 && segment->bytes > (uint64_t)settings->retention_bytes;
@@ -529,7 +548,38 @@ static bool needs_hold(const struct esk_partition *partition) {
         (!eski_partition_takes_entries(partition) && !esk_partition_is_blocked_leader(partition))) {
         return false;
     }
-    return esk_partition_held_bytes(partition, 0) > 0;
+    /* The log start must also pass a hole whose segments or objects have stayed. */
+    return (partition->producers.holes.count > 0 && partition->settings.retention_ms >= 0) ||
+           esk_partition_held_bytes(partition, &(struct esk_retention_hold){0}) > 0;
+}
+
+/* If a partition has many expired segments, each pass asks for the next ones. */
+static void add_to_query(struct eski_retention *retention, struct esk_partition *partition) {
+    struct esk_retention_hold hold = {.group_id = partition->group_id};
+    const size_t most = retention->range_count < RANGES_PER_QUERY ? RANGES_PER_PARTITION : 16;
+    (void)esk_partition_list_expired(partition, partition->cleaned.asked_offset, most,
+                                     &hold.ranges);
+    const struct esk_offset_range *ranges = (const void *)hold.ranges.data;
+    const size_t count = hold.ranges.size / sizeof(*ranges);
+    partition->cleaned.asked_offset = count == most ? ranges[count - 1].end : 0;
+    retention->range_count += count;
+    esk_buffer_append(&retention->holds, &hold, sizeof(hold));
+}
+
+/* The settings may have changed since the query. */
+static void make_holes(struct eski_retention *retention, struct esk_partition *partition,
+                       struct esk_retention_hold *hold) {
+    if (hold->unheld.count == 0 || !is_retained_here(partition) || !may_be_held(partition) ||
+        esk_partition_is_mirrored(partition)) {
+        return;
+    }
+    esk_offset_set_remove(&hold->unheld, 0, hold->offset);
+    esk_offset_set_remove(&hold->unheld, esk_partition_list_expired(partition, 0, 0, nullptr),
+                          UINT64_MAX);
+    if (hold->unheld.count > 0) {
+        esk_partition_add_holes(partition, &hold->unheld,
+                                begin_entry(retention, partition, ESK_ENTRY_HOLES));
+    }
 }
 
 static bool visit(struct eski_pass *pass, struct esk_partition *partition) {
@@ -537,9 +587,9 @@ static bool visit(struct eski_pass *pass, struct esk_partition *partition) {
     retention->open_segments += open_segment_has_expired(partition);
     check_partition(retention, partition);
     if (needs_hold(partition)) {
-        const struct esk_retention_hold hold = {.group_id = partition->group_id};
-        esk_buffer_append(&retention->holds, &hold, sizeof(hold));
+        add_to_query(retention, partition);
     }
+    eski_holes_check(partition);
     if (is_retained_here(partition) && eski_open_segment_is_due(partition)) {
         eski_submit_roll(partition, begin_entry(retention, partition, ESK_ENTRY_SEGMENT_ROLL));
     }
@@ -559,6 +609,7 @@ static void holds_found(struct esk_hold_query *query) {
         if (partition != nullptr) {
             esk_u64_map_put(&retention->answers, partition->group_id, &query->holds[i]);
             check_partition(retention, partition);
+            make_holes(retention, partition, &query->holds[i]);
         }
     }
     end_wait(retention);

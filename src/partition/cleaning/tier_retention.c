@@ -20,7 +20,8 @@ static uint64_t local_bytes_from(const struct esk_partition *partition, uint64_t
     return bytes;
 }
 
-static bool is_old(const struct esk_partition *partition, const struct esk_manifest_item *item) {
+bool eski_remote_is_old(const struct esk_partition *partition,
+                        const struct esk_manifest_item *item) {
     int64_t age_ms = partition->settings.retention_ms;
     return age_ms >= 0 && item->newest.own_ms < esk_partition_time_ms(partition) - age_ms &&
            item->newest.wall_ms <
@@ -30,7 +31,7 @@ static bool is_old(const struct esk_partition *partition, const struct esk_manif
 static bool is_expired(const struct esk_partition *partition, const struct esk_manifest_item *item,
                        uint64_t later_bytes, uint64_t held) {
     return eski_rest_reaches(later_bytes, partition->settings.retention_bytes) ||
-           (item->end_offset <= held && is_old(partition, item));
+           (item->end_offset <= held && eski_remote_is_old(partition, item));
 }
 
 bool eski_remote_expire(const struct esk_partition *partition, uint64_t held, uint64_t *start) {
@@ -56,13 +57,16 @@ bool eski_remote_expire(const struct esk_partition *partition, uint64_t held, ui
     return item == nullptr;
 }
 
-uint64_t eski_remote_expired_bytes(const struct esk_partition *partition, uint64_t *offset) {
+uint64_t eski_remote_expired_bytes(const struct esk_partition *partition,
+                                   const struct esk_offset_set *holes, uint64_t *offset) {
     const struct esk_manifest *manifest = eski_manifest_of(partition);
     const struct esk_manifest_item *item;
     uint64_t bytes = 0;
     while (manifest != nullptr && (item = esk_manifest_item_at(manifest, *offset)) != nullptr &&
-           is_old(partition, item)) {
-        bytes += item->batch_bytes;
+           eski_remote_is_old(partition, item)) {
+        bytes += esk_offset_set_covers(holes, item->name.base_offset, item->end_offset)
+                     ? 0
+                     : item->batch_bytes;
         *offset = item->end_offset;
     }
     return bytes;

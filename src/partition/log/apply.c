@@ -195,6 +195,7 @@ static enum esk_err apply_log_start(struct esk_partition *partition, const struc
         partition->log_start = ESK_MIN(offset, partition->next_offset);
         eski_removed_records_report(partition, old_start);
         eski_producers_trim_aborted(&partition->producers, partition->log_start);
+        esk_offset_set_remove(&partition->producers.holes, 0, partition->log_start);
         partition->shard->cleaner->log_start_applied(partition);
     }
     return err;
@@ -249,6 +250,7 @@ static bool fits(const struct esk_partition *partition, enum esk_entry_kind kind
     case ESK_ENTRY_EXPIRE_PRODUCERS:
     case ESK_ENTRY_KEEP_EMPTY_VALUES:
     case ESK_ENTRY_MANIFEST:
+    case ESK_ENTRY_HOLES:
     case ESK_ENTRY_MIRRORED_BATCH:
     case ESK_ENTRY_KEYED_BATCH:
     case ESK_ENTRY_MIRRORED_STATE:
@@ -296,6 +298,8 @@ static enum esk_err apply_kind(struct esk_partition *partition, struct eski_entr
         return apply_expire_producers(partition, entry, error);
     case ESK_ENTRY_MANIFEST:
         return eski_manifest_apply(partition, &entry->entry, error);
+    case ESK_ENTRY_HOLES:
+        return eski_holes_apply(partition, &entry->entry, error);
     case ESK_ENTRY_KEEP_EMPTY_VALUES:
         return apply_empty_stays(partition, entry, error);
     case ESK_ENTRY_MIRRORED_BATCH:

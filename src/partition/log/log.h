@@ -81,10 +81,11 @@ bool eski_partition_is_indexed(const struct esk_partition *partition);
 struct eski_segment *eski_segment_at(const struct esk_partition *partition, uint64_t offset);
 /* Drops the first `count` segments from memory. The caller deletes their files. */
 void eski_segments_drop(struct esk_partition *partition, size_t count);
-/* Merges `count` segments, starting at `first`, into the struct of the first. The caller sets the
- * merged segment's file, statistics and revision. */
-struct eski_segment *eski_segments_replace(struct esk_partition *partition, size_t first,
-                                           size_t count);
+struct esk_compaction_result;
+/* Replaces `count` segments in memory, starting at partition->segments[first], with a rewritten
+ * segment. Takes the result's file and index. */
+struct eski_segment *eski_segments_adopt(struct esk_partition *partition, size_t first,
+                                         size_t count, struct esk_compaction_result *result);
 /* Drops partition->segments[from] and all later segments from memory. */
 void eski_segments_forget(struct esk_partition *partition, size_t from);
 /* Assert the partition's invariants, so that inconsistent state terminates the broker before it is
@@ -149,6 +150,14 @@ enum esk_err eski_apply(struct esk_partition *partition, struct eski_entry *entr
                         struct esk_error *error);
 /* Reports the records from first_offset up to the log start. Markers after them do not count. */
 void eski_removed_records_report(struct esk_partition *partition, uint64_t first_offset);
+
+/* --- holes.c --- */
+
+/* Returns the part of the segment that is in its file. */
+struct esk_compaction_input eski_segment_written_part(const struct esk_partition *partition,
+                                                      const struct eski_segment *segment);
+enum esk_err eski_holes_apply(struct esk_partition *partition, const struct esk_entry *entry,
+                              struct esk_error *error);
 
 /* --- clock.c: the partition's clock --- */
 

@@ -8,6 +8,7 @@
 #include "base/min_max.h"
 #include "partition/log/active_index.h"
 #include "partition/transactions.h"
+#include "storage/compaction/compaction.h"
 #include "storage/space/ballast.h"
 
 #include <stdlib.h>
@@ -25,7 +26,7 @@ struct esk_partition *eski_partition_create(struct esk_log_shard *shard,
     partition->machine = spec->machine;
     partition->applies_durably = spec->applies_durably;
     partition->is_restarted = spec->restart_epoch > 0;
-    partition->gap_end_offset = spec->gap_end_offset;
+    partition->gap_end_offset = spec->machine == nullptr ? spec->gap_end_offset : 0;
     esk_list_init(&partition->leadership.ready);
     esk_list_init(&partition->pending);
     esk_list_init(&partition->file_lock.waiters);
@@ -295,7 +296,8 @@ void eski_segment_forget_file(struct esk_log_shard *shard, struct eski_segment *
     }
 }
 
-struct eski_segment *eski_segments_replace(struct esk_partition *partition, size_t first,
+/* Merges `count` segments, starting at `first`, into the struct of the first. */
+static struct eski_segment *merge_segments(struct esk_partition *partition, size_t first,
                                            size_t count) {
     ESK_ASSERT(count > 0 && first + count < partition->segment_count);
     struct eski_segment *segment = partition->segments[first];
@@ -312,6 +314,22 @@ struct eski_segment *eski_segments_replace(struct esk_partition *partition, size
     for (size_t i = first + 1; i < partition->segment_count; i++) {
         partition->segments[i] = partition->segments[i + count - 1];
     }
+    return segment;
+}
+
+struct eski_segment *eski_segments_adopt(struct esk_partition *partition, size_t first,
+                                         size_t count, struct esk_compaction_result *result) {
+    const struct esk_segment_summary *summary = &result->summary;
+    struct eski_segment *segment = merge_segments(partition, first, count);
+    segment->bytes = segment->written = segment->synced = segment->indexed = summary->bytes;
+    segment->timestamp_ms = segment->written_timestamp_ms = summary->timestamp_ms;
+    segment->revision = summary->revision;
+    segment->horizon_ms = summary->horizon_ms;
+    segment->largest_ms = result->index.timestamp_ms;
+    segment->largest_unknown = false;
+    eski_segment_take_index(partition->shard, segment, &result->index);
+    eski_segment_keep_file(partition->shard, segment, result->file);
+    result->file = nullptr;
     return segment;
 }
 

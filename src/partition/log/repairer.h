@@ -6,11 +6,14 @@
 #include "partition/partition.h"
 
 struct eski_replica_message;
+struct eski_segment;
 
 struct eski_repairer {
     /* Reports that the segment containing `offset` may be damaged. The segment is verified, and
      * repaired if necessary. */
     void (*suspect)(struct esk_partition *partition, uint64_t offset);
+    /* Returns whether the segment is known to be damaged. */
+    bool (*is_damaged)(const struct esk_partition *partition, const struct eski_segment *segment);
     /* Continues a read that hit damage at its next offset, as described in read->error, with
      * batches from another replica or from tiered storage. Returns false if there is no other
      * copy. */

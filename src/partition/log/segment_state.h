@@ -37,6 +37,7 @@ struct eski_segment {
     uint32_t revision;
     bool compacting; /* Compaction is using the files, so retention must not delete them. */
     bool compacted;  /* The current or last compaction pass has already counted this segment. */
+    bool has_other_damage; /* The holes do not cover its damage (cleaning/compact_holes.c). */
     /* The earliest time at which one of the segment's tombstones may be removed, or
      * ESK_HORIZON_NONE. */
     int64_t horizon_ms;

@@ -80,6 +80,7 @@ struct eski_cleaned_state {
     /* The partition's size when compaction began to wait for snapshot senders; 0 if it does not
      * wait. */
     uint64_t paused_bytes;
+    uint64_t asked_offset;  /* Where the next query for unfinished jobs begins (retention.c). */
     uint64_t backlog_bytes; /* The partition's part of the shard's compaction_backlog_bytes. */
     /* The state of cleaning/compact_tombstones.c. The history is allocated by the first pass. */
     struct esk_cleaned_history *history;
@@ -179,6 +180,7 @@ static inline bool eski_is_removed(const struct esk_partition *partition) {
 /* The callbacks through which the log reaches cleaning, which is a higher layer. */
 struct eski_cleaner {
     void (*log_start_applied)(struct esk_partition *partition);
+    void (*holes_added)(struct esk_partition *partition);
     /* Called when a checkpoint of the partition has become durable. */
     void (*on_checkpoint)(struct esk_partition *partition);
     /* Makes cleaning stop waiting and finish soon. */

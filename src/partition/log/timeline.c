@@ -80,7 +80,8 @@ void eski_timeline_update(struct esk_partition *partition) {
     timeline->is_end_unsure = partition->producers.transactions.index > 0 ||
                               (partition->settings.cleanup_policy & ESK_CLEANUP_COMPACT) != 0 ||
                               eski_is_remote(partition, partition->next_offset - 1) ||
-                              partition->producers.copy != nullptr;
+                              partition->producers.copy != nullptr ||
+                              partition->producers.holes.count > 0;
 }
 
 void eski_timeline_compacted(struct esk_partition *partition, uint64_t end_offset) {

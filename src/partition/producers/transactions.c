@@ -8,7 +8,9 @@
 #include <stdlib.h>
 
 #define VERSION 1
-#define OPEN_AND_REBUILT 2 /* A value of a row's last byte, which is otherwise a boolean. */
+/* A value of a row's last byte. Earlier releases read any value but 0 as open, and no applied entry
+ * depends on the difference, so it needs no feature level. */
+#define OPEN_AND_REBUILT 2
 #define SKIPPED UINT64_MAX /* The offset of a marker that was not written. */
 
 struct marker_in_flight {

@@ -125,6 +125,7 @@ void eski_producers_fini(struct eski_producers *producers) {
     eski_keys_clear(producers);
     esk_manifest_destroy(producers->manifest);
     eski_mirrored_destroy(producers->copy);
+    esk_offset_set_fini(&producers->holes);
     esk_u64_map_fini(&producers->by_id);
     esk_u64_map_fini(&producers->states_by_id);
     eski_transactions_fini(&producers->transactions);

@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/map.h"
 #include "base/min_max.h"
+#include "model/offset_set.h"
 #include "observe/metrics.h"
 #include "partition/producers/transactions.h"
 #include "partition/sequences.h"
@@ -63,6 +64,7 @@ struct eski_producers {
      * At and above this offset, an empty value is not a tombstone. */
     uint64_t empty_stays_from;
     struct esk_manifest *manifest; /* The manifest of tiered storage, or nullptr. */
+    struct esk_offset_set holes;   /* See partition/holes.h. */
     /* The next window to encode for the snapshot in progress; nullptr if none. */
     struct esk_link *cursor;
     uint64_t applied_index; /* The Raft index of the last applied entry that changed this state. */

@@ -125,6 +125,10 @@ void eski_damage_complete(struct esk_log_shard *shard, struct eski_damage *damag
         damage->due_ns = esk_loop_now_ns(shard->loop) + (RETRY_NS << damage->failures);
         damage->failures += damage->is_confirmed && damage->failures < RETRY_DOUBLINGS;
         esk_list_append(&shard->repairs->damages, &damage->link);
+        struct esk_partition *partition = esk_log_shard_find(shard, damage->file.group_id);
+        if (partition != nullptr) {
+            eski_holes_check(partition); /* A plan may have given the records up. */
+        }
     } else {
         esk_counter_set(damaged_files, esk_counter_get(damaged_files) - damage->is_confirmed);
         if (outcome == ESKI_REPAIR_DONE) {
@@ -191,6 +195,13 @@ static void suspect_segment(struct esk_partition *partition, uint64_t offset) {
                                                      .revision = segment->revision});
 }
 
+static bool is_damaged(const struct esk_partition *partition, const struct eski_segment *segment) {
+    const struct eski_damage *damage = eski_damage_find(
+        partition->shard, (struct eski_file_name){partition->group_id, segment->base_offset,
+                                                  .revision = segment->revision});
+    return damage != nullptr && damage->is_confirmed;
+}
+
 static void compaction_ended(struct esk_log_shard *shard) {
     if (!esk_list_empty(&shard->repairs->damages)) {
         schedule(shard);
@@ -207,6 +218,7 @@ static void receive(struct esk_partition *partition, const struct eski_replica_m
 
 static const struct eski_repairer repairer = {
     .suspect = suspect_segment,
+    .is_damaged = is_damaged,
     .read_other_copy = eski_read_other_copy,
     .compaction_ended = compaction_ended,
     .receive = receive,

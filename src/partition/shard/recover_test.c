@@ -3,6 +3,8 @@
  * everything a checkpoint refers to is durable before the checkpoint. */
 #include "support/partition/shard_fixture.h"
 
+#include "partition/holes.h"
+
 #include <stdcountof.h>
 
 #define GROUP_FOLDER "/data/groups/0000000000000064"
@@ -61,6 +63,27 @@ static struct fake_node *node_of(struct world *world, uint64_t base_offset, cons
     snprintf(path, sizeof(path), GROUP_FOLDER "/%020llu%s", (unsigned long long)base_offset,
              suffix);
     return fake_find(&world->fake.disk, path);
+}
+
+static void a_damaged_batch_becomes_a_hole(void **state) {
+    struct world *world = *state;
+    struct esk_offset_set lost = {0};
+    node_of(world, 0, ".segment")->bytes[4096 + 100] ^= 1;
+    assert_int_equal(world_recover(world), ESK_OK);
+    assert_int_equal(esk_partition_find_lost(world->partitions[0], &lost, nullptr), ESK_OK);
+    assert_int_equal(esk_offset_set_count_in(&lost, 0, UINT64_MAX), 1);
+    assert_int_equal(esk_partition_make_holes(world->partitions[0], &lost, nullptr), ESK_OK);
+    esk_offset_set_fini(&lost);
+    assert_int_equal(world_open(world), ESK_OK);
+    assert_int_equal(world_crash(world), ESK_OK);
+    struct reading reading;
+    uint64_t numbers[60];
+    read_begin(world, 0, &reading, 1, 1 << 20, 0);
+    run_all(world);
+    assert_int_equal(read_numbers(&reading, numbers), 59);
+    assert_int_equal(numbers[0], 1);
+    esk_read_release(&reading.read);
+    assert_null(node_of(world, 0, ".segment"));
 }
 
 static void a_missing_or_damaged_index_is_made_anew(void **state) {
@@ -244,6 +267,7 @@ static void names_are_durable_before_a_checkpoint_that_writes_nothing_itself(voi
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_missing_segment_is_named),
+        TEST(a_damaged_batch_becomes_a_hole),
         TEST(a_missing_or_damaged_index_is_made_anew),
         TEST(an_index_is_not_made_from_a_damaged_segment),
         TEST(what_is_left_below_the_log_start_goes),

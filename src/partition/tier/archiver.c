@@ -41,6 +41,7 @@ static const struct {
     {eski_archiver_task_adopt, true, true},        {eski_archiver_task_mark, true, true},
     {eski_archiver_task_delete, true, true},       {eski_archiver_task_sweep, true, true},
     {eski_archiver_task_check_store, false, true}, {eski_archiver_task_release, true, true},
+    {eski_archiver_task_drop, true, true},
 };
 
 struct esk_partition *eski_archiver_partition(const struct eski_archiver *archiver) {
@@ -238,6 +239,7 @@ void esk_tier_scheduler_poll(struct esk_tier_scheduler *tier_scheduler,
                                            .tier = tier_scheduler->options.tier,
                                            .group_id = partition->group_id,
                                            .topic_name = esk_text_copy(topic_name)};
+        esk_u64_map_init(&archiver->kept_pages);
         esk_list_init(&archiver->link);
         esk_list_init(&archiver->queue);
         esk_u64_map_put(&tier_scheduler->by_group, archiver->group_id, archiver);
@@ -293,6 +295,7 @@ static void drop_unpolled(struct esk_tier_scheduler *tier_scheduler) {
             esk_list_remove(&archiver->queue);
             eski_pending_uploads_drop(archiver, archiver->upload_count);
             esk_manifest_items_fini(&archiver->mirrored);
+            esk_u64_map_fini(&archiver->kept_pages);
             free(archiver->topic_name);
             free(archiver);
         } else if (eski_archiver_partition(archiver) == nullptr) {

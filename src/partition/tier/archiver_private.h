@@ -9,7 +9,7 @@
 #include "partition/cleaning/cleaning.h"
 #include "partition/log/tier.h"
 
-#define ESKI_ARCHIVER_TASKS 10
+#define ESKI_ARCHIVER_TASKS 11
 
 struct eski_archiver;
 
@@ -61,6 +61,7 @@ struct eski_archiver {
         uint64_t start_offset, end_offset, item_count;
         uint64_t time_ns; /* When the manifest was uploaded; 0 if not in this term. */
         bool is_repeated;
+        bool is_outdated; /* It lists objects that were dropped since. */
     } copied;
     uint64_t copy_changed_ns; /* When the stored copy may last have changed. */
     /* The manifest items of the manifest pages that have a copy in a local file. */
@@ -70,6 +71,9 @@ struct eski_archiver {
     bool wants_release, has_release_failed;
     /* The object with the offset before this one was found missing or damaged; 0 if none was. */
     uint64_t lost_end_offset;
+    /* For hole_objects.c: maps the id of a page that has no object to drop to the number of its
+     * offsets that were in holes then. */
+    struct esk_u64_map kept_pages;
     /* The state of deletions.c. */
     /* When a renewal of the cluster's claim on the object store was requested; 0 if none is
      * awaited. */
@@ -102,6 +106,8 @@ eski_archiver_task eski_archiver_task_copy, eski_archiver_task_open_page,
     eski_archiver_task_mirror; /* manifest_sync.c */
 eski_archiver_task eski_archiver_task_adopt, eski_archiver_task_mark, eski_archiver_task_delete,
     eski_archiver_task_sweep; /* deletions.c */
+
+eski_archiver_task eski_archiver_task_drop; /* hole_objects.c */
 
 eski_archiver_task eski_archiver_task_release; /* release.c */
 /* Makes that task due, unless the verdict is ESKI_RELEASE_NOW. */

@@ -118,7 +118,9 @@ static enum esk_err delete_dropped(struct eski_archiver_job *job) {
         }
     }
     size_t first = esk_manifest_items_find(items, *gone_offset);
-    for (size_t i = first; i < items->count && i < first + DELETIONS_MAX && err == ESK_OK; i++) {
+    for (size_t i = first; i < items->count && i < first + DELETIONS_MAX && err == ESK_OK &&
+                           !items->at[i].name.is_page;
+         i++) {
         if (items->at[i].end_offset > deleting->due_offset) {
             *gone_offset = deleting->due_offset;
             break;
@@ -228,11 +230,14 @@ void eski_archiver_task_sweep(struct eski_archiver *archiver, struct esk_partiti
     struct esk_manifest_entry swept = {.verb = ESK_MANIFEST_SWEPT};
     int64_t horizon_ms =
         esk_tier_horizon_ms(archiver->tier, archiver->tier->options.delete_delay_ms);
+    /* An older copy of the manifest may list the objects of a hole. */
+    const bool is_copy_current = archiver->copied.time_ns > 0 && !archiver->copied.is_outdated;
     size_t first = archiver->next_orphan;
     for (size_t i = 0; i < manifest->orphan_count && swept.name_count < ESK_MANIFEST_BEGUN_MAX;
          i++) {
         size_t at = (first + i) % manifest->orphan_count;
-        if (manifest->orphans[at].deleted_ms <= horizon_ms) {
+        const int64_t deleted_ms = manifest->orphans[at].deleted_ms;
+        if (deleted_ms == 0 || (deleted_ms <= horizon_ms && is_copy_current)) {
             ESK_ASSERT(!is_listed(manifest, &manifest->orphans[at].name));
             archiver->next_orphan = swept.name_count == 0 ? at : archiver->next_orphan;
             swept.names[swept.name_count++] = manifest->orphans[at].name;

@@ -76,7 +76,7 @@ void eski_archiver_task_copy(struct eski_archiver *archiver, struct esk_partitio
         now.time_ns < archiver->copy_changed_ns + esk_tier_rewrite_pause_ns(archiver->tier)) {
         return;
     }
-    if (last->time_ns > 0 && !manifest->has_copy_failed &&
+    if (last->time_ns > 0 && !last->is_outdated && !manifest->has_copy_failed &&
         now.end_offset == manifest->copied_offset && now.item_count == last->item_count) {
         now.is_repeated = now.start_offset == last->start_offset;
         if (age_ms < options->interval_ms ||

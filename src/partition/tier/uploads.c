@@ -101,13 +101,23 @@ static struct eski_pending_upload *add_upload(struct eski_archiver *archiver,
     return archiver->uploads[archiver->upload_count++] = pending;
 }
 
-static void plan_page(struct eski_archiver *archiver, const struct esk_manifest *manifest) {
-    size_t count = archiver->tier->options.page_items;
-    if (manifest != nullptr && manifest->items.count >= count &&
-        !manifest->items.at[manifest->items.count - count].name.is_page &&
-        !ESK_MUTATED(TIER_NO_PAGES)) {
-        struct esk_manifest_items objects = {manifest->items.at + esk_manifest_page_count(manifest),
-                                             count};
+/* A page gets the oldest run of objects that is long enough, and has none that a hole will drop. */
+static void plan_page(struct eski_archiver *archiver, const struct esk_partition *partition) {
+    const struct esk_manifest *manifest = eski_manifest_of(partition);
+    const size_t count = archiver->tier->options.page_items;
+    if (manifest == nullptr || manifest->items.count < count || ESK_MUTATED(TIER_NO_PAGES)) {
+        return;
+    }
+    struct esk_manifest_items objects = {manifest->items.at, 0};
+    for (size_t i = 0; i < manifest->items.count && objects.count < count; i++) {
+        struct esk_manifest_item *item = &manifest->items.at[i];
+        objects.count++;
+        if (item->name.is_page || esk_offset_set_covers(&partition->producers.holes,
+                                                        item->name.base_offset, item->end_offset)) {
+            objects = (struct esk_manifest_items){item + 1, 0};
+        }
+    }
+    if (objects.count == count) {
         struct eski_pending_upload *pending = add_upload(archiver, objects.at[0].name.base_offset);
         pending->upload.item.name.is_page = true;
         esk_manifest_page_encode(&objects, &pending->upload.item, &pending->page);
@@ -202,7 +212,7 @@ void eski_archiver_task_upload(struct eski_archiver *archiver, struct esk_partit
         begin.offset = 0;
     }
     eski_pending_uploads_drop(archiver, archiver->upload_count);
-    plan_page(archiver, manifest);
+    plan_page(archiver, partition);
     if (archiver->upload_count == 0 && eski_partition_uploads(partition)) {
         while (archiver->upload_count < ESK_MANIFEST_BEGUN_MAX && ready_segment(partition, from)) {
             from = plan_object(archiver, partition, from);

@@ -6,7 +6,6 @@
 #include "broker/backup/backup.h"
 #include "broker/browse/follower.h"
 #include "broker/cluster/health/overview.h"
-#include "broker/cluster/integrity/accept_loss.h"
 #include "broker/cluster/placement/admin.h"
 #include "broker/metadata/split_keys.h"
 #include "broker/report/clients/listing.h"
@@ -17,7 +16,7 @@
 #include "broker/report/node_stats.h"
 #include "broker/report/silences.h"
 #include "broker/report/topic_stats.h"
-#include "broker/tier/restart.h"
+#include "broker/tier/loss_plan.h"
 #include "broker/tier/tier.h"
 #include "broker/topics/cleaning.h"
 #include "broker/topics/erasure.h"
@@ -194,13 +193,7 @@ void esk_broker_move(struct esk_broker_shard *shard, struct esk_move *move) {
 static inline void acceptance_done(void *context, enum esk_err err) {
     ((struct esk_loss_acceptance *)context)->done(context, err);
 }
-void esk_broker_accept_loss(struct esk_broker_shard *shard,
-                            struct esk_loss_acceptance *acceptance) {
-    answer_later(shard, acceptance, ESK_OK, acceptance_done);
-}
-
-void esk_broker_restart_empty(struct esk_broker_shard *shard,
-                              struct esk_loss_acceptance *acceptance) {
+void esk_broker_plan_loss(struct esk_broker_shard *shard, struct esk_loss_acceptance *acceptance) {
     answer_later(shard, acceptance, ESK_OK, acceptance_done);
 }
 

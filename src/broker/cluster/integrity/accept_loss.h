@@ -1,30 +1,55 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Lets an operator recover a partition that has no majority of intact replicas. The partition
- * continues from the longest log among its replicas on live nodes. This is an operation as
- * described in broker.h, and works on any node. */
+/* Finds what one partition has lost, and lets it go on without that. broker/tier/loss_plan.h runs
+ * these steps for an operator. Each is an operation as described in broker.h, and works on any
+ * node.
+ */
 #pragma once
 
 #include "broker/rpc/rpc.h"
+#include "catalogue/placement/placement.h"
+#include "model/offset_set.h"
 
-struct esk_loss_acceptance {
-    struct esk_slice topic; /* A topic name or ESK_OFFSETS_TOPIC. */
-    uint32_t partition;
-    /* The partition is to start empty, so only check that it has no replica to continue from, and
-     * change nothing. See broker/tier/restart.h. */
-    bool is_empty;
-    void (*done)(struct esk_loss_acceptance *acceptance, enum esk_err err);
-    uint32_t node;             /* Output: the node whose replica was chosen. */
-    uint64_t end_offset;       /* Output: that replica's end offset; 0 for an offset partition. */
-    uint64_t next_offset;      /* Output: the offset that the next record gets. */
-    uint64_t kept_offsets;     /* Output of a restart: the offsets that tiered storage still has. */
-    uint32_t placement_serial; /* Output: the version of the placement that was inspected. */
-    uint64_t restart_offset;   /* Output: where that placement's last gap ends, or 0. */
+enum esk_loss_remedy {
+    ESK_LOSS_NONE,
+    ESK_LOSS_SURVIVOR, /* No intact majority is left, so the longest live log continues alone. */
+    ESK_LOSS_RESTART,  /* A new replica continues from the uploads (broker/tier/restart.h). */
+    ESK_LOSS_HOLES,    /* Some offsets are damaged on every live replica. */
+};
+
+struct esk_partition_loss {
+    uint64_t group_id;
+    bool without_uploads;
+    void (*done)(struct esk_partition_loss *loss, enum esk_err err);
+    /* The outputs of an inspection: */
+    enum esk_loss_remedy remedy;
+    struct esk_placement placement;
+    uint32_t node;      /* The node that continues; 0 for a restart that has none yet. */
+    uint32_t dead_node; /* A node of the placement that is down, or 0. */
+    bool is_node_lost;  /* The replica that continues has lost data itself. */
+    bool awaits_gap;    /* An interrupted restart has left that replica empty. */
+    uint64_t start_offset, end_offset; /* Of its log. For an offset partition, a Raft index. */
+    struct esk_offset_set damaged;
+    struct esk_buffer transactions; /* Of struct esk_plan_transaction. */
     struct esk_error error;
 };
-/* Starts the operation. `done` may receive these errors:
- * - ESK_ERR_NOT_FOUND: the topic or partition does not exist.
- * - ESK_ERR_CONFLICT: the partition has an intact majority, or has no replica on a live node.
- * - ESK_ERR_UNAVAILABLE: a live node or the catalogue does not respond. */
-void esk_broker_accept_loss(struct esk_broker_shard *shard, struct esk_loss_acceptance *acceptance);
+void esk_partition_loss_fini(struct esk_partition_loss *loss);
 
-extern const struct esk_rpc_kind esk_replica_inspection_rpc;
+/* Returns ESK_ERR_UNAVAILABLE with the remedy if this node's catalogue is lost. */
+enum esk_err esk_broker_may_accept_loss(const struct esk_broker_shard *shard,
+                                        struct esk_error *error);
+/* Asks the live replicas, and changes nothing. Fails with ESK_ERR_UNAVAILABLE if one of them does
+ * not respond. */
+void esk_broker_inspect_loss(struct esk_broker_shard *shard, struct esk_partition_loss *loss);
+/* Applies ESK_LOSS_SURVIVOR or ESK_LOSS_HOLES. Fails with ESK_ERR_UNAVAILABLE if the placement has
+ * changed since the inspection. */
+void esk_broker_accept_loss(struct esk_broker_shard *shard, struct esk_partition_loss *loss);
+
+/* Returns where the last gap in the partition's offsets ends, or 0. */
+static inline uint64_t esk_placement_gap_end(const struct esk_placement *placement) {
+    return placement->restart_offset > placement->gap_end_offset ? placement->restart_offset
+                                                                 : placement->gap_end_offset;
+}
+
+/* The second RPC also reports damage and transactions, and replaces the first at ESK_LEVEL_HOLES.
+ */
+extern const struct esk_rpc_kind esk_replica_inspection_rpc, esk_replica_loss_rpc;

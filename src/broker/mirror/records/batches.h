@@ -47,6 +47,10 @@ struct esk_mirror_comparison {
     uint64_t counted_offset;      /* Records below it have been compared, and only change `keys`. */
     uint64_t stable_offset;       /* The copy knows the outcomes of transactions only below it. */
     struct esk_mirror_keys *keys; /* nullptr unless the topic is compacted. */
+    /* Retention makes holes at different times and places on both sides. So one side may lack a
+     * record that is below this offset, or whose timestamp is positive and below expired_ms. */
+    uint64_t holes_end_offset;
+    int64_t expired_ms;
     uint64_t *fault_offsets;
     uint32_t faults_max;
     uint32_t fault_count; /* Output. */

@@ -123,6 +123,13 @@ void esk_mirror_compare_end(struct esk_mirror_comparison *comparison) {
     }
 }
 
+static bool may_be_in_hole(const struct esk_mirror_comparison *comparison,
+                           const struct side *side) {
+    const int64_t timestamp_ms = esk_record_timestamp_ms(&side->header, &side->record);
+    return side->offset < comparison->holes_end_offset ||
+           (timestamp_ms > 0 && timestamp_ms < comparison->expired_ms);
+}
+
 void esk_mirror_compare(const struct esk_mirror_batches *source,
                         const struct esk_mirror_batches *copy,
                         struct esk_mirror_comparison *comparison) {
@@ -135,8 +142,9 @@ void esk_mirror_compare(const struct esk_mirror_batches *source,
                                : theirs.offset != offset ? COPY
                                                          : BOTH;
         bool is_new = offset >= comparison->counted_offset;
-        bool is_fault = comparison->keys == nullptr ||
-                        !follow_record(comparison, holders == COPY ? &ours : &theirs, holders);
+        const struct side *holder = holders == COPY ? &ours : &theirs;
+        bool is_fault = comparison->keys == nullptr ? !may_be_in_hole(comparison, holder)
+                                                    : !follow_record(comparison, holder, holders);
         if (holders == BOTH && is_new) {
             comparison->records += !(ours.header.attributes & ESK_BATCH_CONTROL);
             is_fault = !have_equal_records(&theirs, &ours) ||

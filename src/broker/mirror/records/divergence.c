@@ -151,8 +151,9 @@ static bool is_compacted(const struct eski_feed_view *view) {
     return (view->topic->config.cleanup_policy & ESK_CLEANUP_COMPACT) != 0;
 }
 
-/* Returns whether the batches begin with the last copied batch, or with what compaction can have
- * made of it. The source's replicas compact independently, so a batch may also have grown. */
+/* Returns whether the batches begin with the last copied batch, or with what compaction or a
+ * hole can have made of it. The source's replicas compact independently, so a batch may also have
+ * grown. */
 static bool has_last_batch(const struct eski_feed_view *view,
                            const struct esk_mirror_batches *batches) {
     const struct esk_mirrored_last_batch *last = &view->state->last;
@@ -162,8 +163,7 @@ static bool has_last_batch(const struct eski_feed_view *view,
     }
     if ((uint64_t)first.base_offset >= last->end_offset) {
         /* An Esker source that has lost the batch in a recovery continues after a wide gap. */
-        return is_compacted(view) &&
-               (uint64_t)first.base_offset - last->end_offset < ESK_RESTORE_GAP / 2;
+        return (uint64_t)first.base_offset - last->end_offset < ESK_RESTORE_GAP / 2;
     }
     bool is_rewritten = is_compacted(view) && first.leader_epoch == last->source_epoch &&
                         (uint64_t)first.base_offset >= last->base_offset &&

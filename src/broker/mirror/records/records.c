@@ -58,6 +58,10 @@ static void tend_leader(struct eski_mirror_records *records, struct esk_partitio
             esk_u64_map_put(&records->upstreams, feed->mirror_id, upstream);
         }
         upstream->feed_count++;
+        struct eski_feed_view view;
+        if (eski_feed_find(records, group_id, &view)) {
+            eski_feed_probe_holes(&view);
+        }
     }
 }
 

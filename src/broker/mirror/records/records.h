@@ -51,6 +51,10 @@ struct esk_mirror_verify_call {
     bool is_done;
     uint32_t fault_count;
     uint64_t fault_offsets[ESK_MIRROR_VERIFY_FAULTS_MAX]; /* The first differences of this call. */
-    struct esk_link link;                                 /* Internal. */
+    /* Internal. A call with on_probed is local, and only finds where the source's next record from
+     * from_offset on is (hole_probes.c). */
+    struct esk_link link;
+    void (*on_probed)(struct esk_mirror_verify_call *call, enum esk_err err);
+    uint64_t hole_end_offset;
 };
 extern const struct esk_rpc_kind esk_mirror_verify_rpc;

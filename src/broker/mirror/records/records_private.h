@@ -32,6 +32,7 @@ struct eski_mirror_records {
     uint64_t request_count;
     struct eski_verifier *verifiers[ESKI_VERIFIERS_MAX];
     struct esk_link scans; /* The unfinished comparisons of compacted logs, oldest first. */
+    struct esk_mirror_verify_call probe; /* In use while its on_probed is set. */
 };
 
 /* What a feed asks the source next. Every error leads back to the first step. */
@@ -79,6 +80,7 @@ struct eski_feed {
     char *error;     /* Why the feed is not advancing, or nullptr. */
     bool is_blocked; /* That error shows as a failure, although the feed keeps trying. */
     struct eski_feed_lag lag;
+    uint64_t probe_offset, probe_ns, probe_pause_ns; /* Where and when to look for a hole next. */
 
     bool is_writing;
     struct esk_mirrored_write write;
@@ -216,8 +218,15 @@ const void *eski_source_request(struct esk_arena *arena, enum esk_source_api api
 
 /* --- verifier.c --- */
 
+void eski_verifier_enqueue(struct eski_mirror_records *records,
+                           struct esk_mirror_verify_call *call);
 /* Closes the connections of idle verifiers. During a stop, also ends their calls. */
 void eski_verifier_tidy(struct eski_mirror_records *records);
+
+/* --- hole_probes.c --- */
+
+/* Starts to look for a hole in the source's log, if that is due. */
+void eski_feed_probe_holes(const struct eski_feed_view *view);
 
 /* --- scans.c: what the comparison of a compacted log keeps between calls --- */
 

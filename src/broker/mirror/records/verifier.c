@@ -5,6 +5,7 @@
 #include "broker/mirror/records/records_private.h"
 
 #include "base/min_max.h"
+#include "partition/holes.h"
 #include "partition/read.h"
 #include "partition/span.h"
 #include "partition/transactions.h"
@@ -13,6 +14,7 @@
 
 #define STEP_BYTES ESK_MIB
 #define VERIFIER_BYTES (4 * STEP_BYTES) /* Both sides' batches, and a copy of each. */
+#define PROBE_BYTES 65536
 #define ATTEMPTS_MAX 4
 #define TIMEOUT_MS 5000
 #define IDLE_NS (5 * ESK_NS_PER_S)
@@ -74,7 +76,11 @@ static void finish(struct eski_verifier *verifier, enum esk_err err, const char 
     if (!esk_list_empty(&verifier->queue)) {
         eski_post(verifier->records->shard, &verifier->mail, begin_attempt);
     }
-    esk_rpc_respond(&call->rpc, err);
+    if (call->on_probed != nullptr) {
+        call->on_probed(call, err);
+    } else {
+        esk_rpc_respond(&call->rpc, err);
+    }
     eski_operation_end(verifier->records->shard);
 }
 
@@ -196,6 +202,29 @@ static void on_read(struct esk_read *read, enum esk_err err) {
     finish(verifier, err, err != ESK_OK ? read->error.text : nullptr);
 }
 
+static void on_probe_read(struct esk_mail *mail) {
+    struct eski_verifier *verifier = ESK_CONTAINER(mail, struct eski_verifier, mail);
+    finish(verifier, verifier->error.code, nullptr);
+}
+
+/* The source makes up the markers of the aborted transactions in a hole. */
+static void read_probe_on_helper(struct esk_mail *mail) {
+    struct eski_verifier *verifier = ESK_CONTAINER(mail, struct eski_verifier, mail);
+    struct esk_mirror_verify_call *call = current(verifier);
+    struct esk_mirror_batches source = {0};
+    verifier->error.code =
+        esk_mirror_batches_read(verifier->data, call->from_offset, &source, &verifier->error);
+    call->hole_end_offset = source.end_offset;
+    for (size_t i = source.count; i-- > 0;) {
+        const struct esk_batch_header header = esk_mirror_batch_header(&source, i);
+        if (!(header.attributes & ESK_BATCH_CONTROL)) {
+            call->hole_end_offset = (uint64_t)header.base_offset;
+        }
+    }
+    esk_mirror_batches_fini(&source);
+    eski_post(verifier->records->shard, mail, on_probe_read);
+}
+
 /* --- Asking the source --- */
 
 static void ask_leader(struct eski_verifier *verifier, const struct eski_feed_view *view,
@@ -206,8 +235,9 @@ static void ask_leader(struct eski_verifier *verifier, const struct eski_feed_vi
                                                         : ESKI_EARLIEST_TIMESTAMP};
     esk_arena_reset(&verifier->upstream->arena);
     verifier->call.api = api;
-    verifier->call.request = eski_source_request(&verifier->upstream->arena, api, &partition, 1,
-                                                 ESKI_FETCH_WAIT_MS, STEP_BYTES);
+    verifier->call.request =
+        eski_source_request(&verifier->upstream->arena, api, &partition, 1, ESKI_FETCH_WAIT_MS,
+                            current(verifier)->on_probed != nullptr ? PROBE_BYTES : STEP_BYTES);
     verifier->call.done = done;
     verifier->is_calling = true;
     esk_source_send(verifier->upstream->source, &verifier->call);
@@ -250,7 +280,19 @@ static void on_fetched(struct esk_source_call *call) {
         ask_leader(verifier, &view, ESK_SOURCE_LIST_OFFSETS, on_log_start);
     } else if (verifier->data->error_code != ESK_KAFKA_ERR_NONE) {
         retry_refused(verifier, verifier->data->error_code);
+    } else if (current(verifier)->on_probed != nullptr) {
+        verifier->mail.run = read_probe_on_helper;
+        esk_compute_pool_post(verifier->records->shard->broker->compute, ESK_WORK_RECORDS,
+                              ESK_NO_CLIENT, &verifier->mail);
     } else {
+        const struct esk_offset_set *holes = esk_partition_holes(view.partition);
+        const struct esk_topic_config *config = &view.topic->config;
+        verifier->comparison.holes_end_offset =
+            holes->count > 0 ? holes->at[holes->count - 1].end : 0;
+        if (!esk_retention_is_chosen(config) && config->retention_ms >= 0) {
+            verifier->comparison.expired_ms =
+                esk_partition_mirrored_time_ms(view.partition) - config->retention_ms;
+        }
         verifier->comparison.stable_offset = esk_partition_stable_offset(view.partition);
         verifier->aborted = esk_aborted_view(esk_partition_aborted(view.partition), 0);
         verifier->read = (struct esk_read){.offset = verifier->comparison.from_offset,
@@ -390,14 +432,20 @@ static struct eski_verifier *choose_verifier(struct eski_mirror_records *records
     return *best;
 }
 
-static void serve_verify(struct esk_rpc *rpc, struct esk_partition *) {
-    struct eski_verifier *verifier = choose_verifier(eski_records_of(rpc->server));
+void eski_verifier_enqueue(struct eski_mirror_records *records,
+                           struct esk_mirror_verify_call *call) {
+    struct eski_verifier *verifier = choose_verifier(records);
     if (verifier->queued_count++ == 0) {
-        eski_post(rpc->server, &verifier->mail, begin_attempt);
+        eski_post(records->shard, &verifier->mail, begin_attempt);
     }
-    esk_list_append(&verifier->queue,
-                    &ESK_CONTAINER(rpc, struct esk_mirror_verify_call, rpc)->link);
-    eski_operation_begin(rpc->server);
+    esk_list_append(&verifier->queue, &call->link);
+    eski_operation_begin(records->shard);
+}
+
+static void serve_verify(struct esk_rpc *rpc, struct esk_partition *) {
+    struct esk_mirror_verify_call *call = ESK_CONTAINER(rpc, struct esk_mirror_verify_call, rpc);
+    call->on_probed = nullptr;
+    eski_verifier_enqueue(eski_records_of(rpc->server), call);
 }
 
 static void serde_request(struct esk_serde *serde, struct esk_rpc *rpc) {

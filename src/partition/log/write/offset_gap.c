@@ -12,7 +12,7 @@
 #include "base/min_max.h"
 
 void esk_partition_require_gap(struct esk_partition *partition, uint64_t end_offset) {
-    partition->gap_end_offset = end_offset;
+    partition->gap_end_offset = partition->machine == nullptr ? end_offset : 0;
 }
 
 /* The batch passes the watermark, because the partition would otherwise not even serve reads. */

@@ -36,7 +36,7 @@ void eski_write_texts(struct esk_json_writer *writer, const char *key,
 struct esk_problems;
 void eski_write_problems(struct esk_json_writer *writer, struct esk_problems *problems);
 
-/* partial.c: interprets the query parameter `partial`. */
+/* partial.c: interprets a query parameter that is a flag, such as `partial`. */
 enum esk_err eski_partial_read(const struct esk_query_parameter *given, bool *is_partial,
                                struct esk_error *error);
 /* Writes partition numbers, given as an array of uint32_t, as an array member. */

@@ -14,7 +14,7 @@ enum esk_err eski_partial_read(const struct esk_query_parameter *given, bool *is
     *is_partial = given->is_given && is_either(given->text, "true", "1");
     return !given->is_given || *is_partial || is_either(given->text, "false", "0")
                ? ESK_OK
-               : esk_fail(error, ESK_ERR_INVALID, "partial must be true or false");
+               : esk_fail(error, ESK_ERR_INVALID, "%s must be true or false", given->name);
 }
 
 void eski_write_partitions(struct esk_json_writer *writer, const char *name,

@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reports the state of one replica for a plan, and adds the holes of an accepted plan. */
+#include "broker/cluster/integrity/loss_rpc_private.h"
+
+#include "broker/cluster/integrity/integrity_private.h"
+#include "partition/replicas.h"
+#include "partition/span.h"
+
+static struct eski_loss_rpc *call_of(struct esk_rpc *rpc) {
+    return ESK_CONTAINER(rpc, struct eski_loss_rpc, rpc);
+}
+
+static void serde_replica(struct esk_serde *serde, struct esk_rpc *rpc) {
+    struct eski_inventoried_replica *replica = &call_of(rpc)->replica;
+    ESK_SERDE(serde, replica->is_lost);
+    ESK_SERDE(serde, replica->votes);
+    ESK_SERDE(serde, replica->voter_count);
+    ESK_SERDE(serde, replica->end);
+}
+
+static void serde_holes(struct esk_serde *serde, struct esk_rpc *rpc) {
+    esk_serde_bytes(serde, &call_of(rpc)->holes);
+}
+
+static void serde_loss(struct esk_serde *serde, struct esk_rpc *rpc) {
+    struct eski_loss_rpc *call = call_of(rpc);
+    serde_replica(serde, rpc);
+    ESK_SERDE(serde, call->start_offset);
+    esk_serde_bytes(serde, &call->damaged);
+    ESK_SERDE_ARRAY(serde, call->transactions, call->transaction_count);
+    for (size_t i = 0; i < call->transaction_count; i++) {
+        ESK_SERDE(serde, call->transactions[i].producer_id);
+        ESK_SERDE(serde, call->transactions[i].first_offset);
+    }
+}
+
+static void on_searched(struct esk_damage_search *search, enum esk_err err) {
+    struct eski_loss_rpc *call = ESK_CONTAINER(search, struct eski_loss_rpc, search);
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer encoded = {0};
+    esk_offset_set_encode(&search->lost, &encoded);
+    esk_offset_set_fini(&search->lost);
+    call->damaged = esk_arena_copy(call->rpc.arena, esk_buffer_slice(&encoded));
+    call->rpc.error = search->error;
+    esk_rpc_respond(&call->rpc, err);
+}
+
+static void inspect_records(struct eski_loss_rpc *call, struct esk_partition *partition) {
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer open = {0};
+    esk_partition_list_undecided(partition, &open);
+    call->start_offset = esk_partition_start_offset(partition);
+    call->transaction_count = open.size / sizeof(*call->transactions);
+    if (open.size > 0) {
+        call->transactions =
+            memcpy(esk_arena_alloc(call->rpc.arena, open.size), open.data, open.size);
+    }
+    call->search = (struct esk_damage_search){.done = on_searched};
+    esk_partition_search_damage(partition, &call->search);
+}
+
+static void serve_inspection(struct esk_rpc *rpc, struct esk_partition *) {
+    struct eski_loss_rpc *call = call_of(rpc);
+    struct esk_partition *partition = esk_log_shard_find(rpc->server->owned->log, rpc->group_id);
+    if (partition != nullptr) {
+        const struct esk_configuration members =
+            esk_raft_group_configuration(esk_partition_raft_group(partition));
+        call->replica = (struct eski_inventoried_replica){
+            .is_lost = esk_partition_is_lost(partition),
+            .votes = esk_configuration_has_voter(&members, esk_partition_replica(partition)),
+            .voter_count = esk_configuration_voter_count(&members),
+            .end = esk_partition_stored_end(partition),
+        };
+    }
+    if (partition != nullptr && rpc->kind == &esk_replica_loss_rpc &&
+        rpc->group_id >= rpc->server->catalogue.first_topic_group) {
+        inspect_records(call, partition);
+    } else {
+        esk_rpc_respond(rpc, ESK_OK);
+    }
+}
+
+static void on_added(struct esk_submit *submit, enum esk_err err) {
+    esk_rpc_respond(&ESK_CONTAINER(submit, struct eski_loss_rpc, submit)->rpc, err);
+}
+
+static void serve_loss(struct esk_rpc *rpc, struct esk_partition *partition) {
+    struct eski_loss_rpc *call = call_of(rpc);
+    ESK_CLEANUP(esk_offset_set_fini) struct esk_offset_set holes = {0};
+    if (partition == nullptr) {
+        serve_inspection(rpc, partition);
+    } else if (!esk_offset_set_decode(call->holes, &holes) || holes.count == 0 ||
+               rpc->group_id < rpc->server->catalogue.first_topic_group ||
+               holes.at[holes.count - 1].end > esk_partition_end_offset(partition)) {
+        esk_rpc_respond(rpc, esk_fail(&rpc->error, ESK_ERR_CONFLICT,
+                                      "the leader's log lacks the damaged offsets; try again"));
+    } else {
+        call->submit.done = on_added;
+        esk_partition_add_holes(partition, &holes, &call->submit);
+    }
+}
+
+const struct esk_rpc_kind esk_replica_inspection_rpc = {
+    .number = ESK_RPC_REPLICA_INSPECTION,
+    .size = sizeof(struct eski_loss_rpc),
+    .is_idempotent = true,
+    .answer = serde_replica,
+    .serve = serve_inspection,
+};
+
+const struct esk_rpc_kind esk_replica_loss_rpc = {
+    .number = ESK_RPC_REPLICA_LOSS,
+    .size = sizeof(struct eski_loss_rpc),
+    .is_idempotent = true,
+    .request = serde_holes,
+    .answer = serde_loss,
+    .serve = serve_loss,
+};

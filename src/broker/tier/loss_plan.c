@@ -1,0 +1,275 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements loss_plan.h. The callbacks stand for this code:
+ *
+ *   for each chosen partition, those of $offsets first:
+ *       inspect its replicas                                      (integrity/accept_loss.c)
+ *       if it has lost its majority: read its stored manifest     (restart.c)
+ *       add what it keeps and loses to the plan
+ *   if the request has the plan's id:
+ *       for each partition of the plan: apply its remedy
+ *
+ * A plan is never stored. Its id covers each placement's version, which a remedy raises. */
+#include "broker/tier/loss_plan.h"
+
+#include "broker/tier/restart.h"
+#include "broker/tier/tier_manager_private.h"
+
+#include <stdlib.h>
+
+struct job {
+    struct esk_broker_shard *home;
+    struct esk_loss_acceptance *acceptance;
+    struct esk_buffer group_ids; /* The chosen partitions. */
+    struct esk_buffer losses;    /* Of struct esk_partition_loss, one for each in the plan. */
+    size_t next;                 /* The next partition to inspect, or the next loss to accept. */
+    struct esk_restart current;
+    struct esk_mail mail;
+    enum esk_err err;
+};
+
+static struct job *job_of(struct esk_partition_loss *loss) {
+    return ESK_CONTAINER(loss, struct job, current.loss);
+}
+
+static void answer(struct esk_mail *mail) {
+    struct job *job = ESK_CONTAINER(mail, struct job, mail);
+    struct esk_loss_acceptance *acceptance = job->acceptance;
+    struct esk_partition_loss *losses = (void *)job->losses.data;
+    const enum esk_err err = job->err;
+    for (size_t i = 0; i < job->losses.size / sizeof(*losses); i++) {
+        esk_partition_loss_fini(&losses[i]);
+    }
+    esk_buffer_fini(&job->losses);
+    esk_buffer_fini(&job->group_ids);
+    eski_operation_end(job->home);
+    free(job);
+    acceptance->done(acceptance, err);
+}
+
+static void finish(struct job *job, enum esk_err err) {
+    job->err = err;
+    eski_post(job->home, &job->mail, answer);
+}
+
+struct name {
+    const struct esk_topic *topic; /* nullptr for an offset partition, or after a deletion. */
+    const char *text;
+    uint32_t partition;
+};
+
+static struct name name_of(const struct job *job, uint64_t group_id) {
+    struct name name = {esk_catalogue_topic_of(&job->home->catalogue, group_id), ESK_OFFSETS_TOPIC,
+                        (uint32_t)(group_id - ESK_FIRST_OFFSET_GROUP)};
+    if (name.topic != nullptr) {
+        name.text = name.topic->name;
+        esk_group_partition(&name.topic->groups, group_id, &name.partition);
+    }
+    return name;
+}
+
+static void fail_at(struct job *job, const struct esk_partition_loss *loss, enum esk_err err) {
+    const struct name name = name_of(job, loss->group_id);
+    job->acceptance->error = loss->error;
+    esk_wrap(&job->acceptance->error, "partition %u of %s", name.partition, name.text);
+    finish(job, err);
+}
+
+/* --- Applying the plan --- */
+
+static void accept_next(struct job *job);
+
+static void on_accepted(struct esk_partition_loss *loss, enum esk_err err) {
+    if (err == ESK_OK) {
+        accept_next(job_of(loss));
+    } else {
+        fail_at(job_of(loss), loss, err);
+    }
+}
+
+static void accept_next(struct job *job) {
+    const struct esk_partition_loss *losses = (const void *)job->losses.data;
+    if (job->next == job->losses.size / sizeof(*losses)) {
+        finish(job, ESK_OK);
+        return;
+    }
+    job->current = (struct esk_restart){.loss = losses[job->next++]};
+    job->current.loss.done = on_accepted;
+    if (job->current.loss.remedy == ESK_LOSS_RESTART) {
+        esk_broker_restart(job->home, &job->current);
+    } else {
+        esk_broker_accept_loss(job->home, &job->current.loss);
+    }
+}
+
+static void on_planned(struct job *job) {
+    struct esk_loss_acceptance *acceptance = job->acceptance;
+    char id[ESK_PLAN_ID_BYTES];
+    esk_plan_id(&acceptance->plan, id);
+    job->next = 0;
+    if (acceptance->plan_id.size == 0) {
+        finish(job, ESK_OK);
+    } else if (job->losses.size == 0) {
+        finish(job, esk_fail(&acceptance->error, ESK_ERR_CONFLICT, "there is no loss to accept"));
+    } else if (!esk_slice_equal(acceptance->plan_id, esk_slice_text(id))) {
+        finish(job, esk_fail(&acceptance->error, ESK_ERR_CONFLICT,
+                             "the current plan has another id, so nothing has changed; read it "
+                             "with the same arguments"));
+    } else {
+        accept_next(job);
+    }
+}
+
+/* --- Describing one partition's loss --- */
+
+static void describe_holes(struct job *job, struct name name) {
+    const struct esk_partition_loss *loss = &job->current.loss;
+    struct esk_plan *plan = &job->acceptance->plan;
+    struct esk_plan_partition *row = esk_plan_partition(plan, name.text, name.partition);
+    esk_plan_keep(row, loss->start_offset, ESK_PLAN_UNKNOWN_END); /* Producers may go on. */
+    for (size_t i = 0; i < loss->damaged.count; i++) {
+        esk_plan_lose(row, loss->damaged.at[i].first, loss->damaged.at[i].end);
+    }
+    if (loss->dead_node != 0) {
+        esk_plan_note(plan, "The damaged records of %s may be intact on %s, which is down.",
+                      name.text, esk_broker_node_label(job->home, loss->dead_node).text);
+    }
+}
+
+static void describe_log(struct job *job, struct name name) {
+    const struct esk_restart *uploads = &job->current;
+    const struct esk_partition_loss *loss = &uploads->loss;
+    const struct esk_plan_transaction *open = (const void *)loss->transactions.data;
+    struct esk_plan *plan = &job->acceptance->plan;
+    struct esk_plan_partition *row = esk_plan_partition(plan, name.text, name.partition);
+    const bool has_records = loss->start_offset < loss->end_offset;
+    esk_plan_keep(row, loss->start_offset, loss->end_offset);
+    esk_plan_lose(row, has_records ? loss->end_offset : loss->start_offset, ESK_PLAN_UNKNOWN_END);
+    if (loss->is_node_lost && uploads->start_offset < uploads->end_offset) {
+        esk_plan_lose(row, uploads->start_offset, loss->start_offset);
+    }
+    for (size_t i = 0; i < loss->transactions.size / sizeof(*open); i++) {
+        esk_plan_add_transaction(row, open[i]);
+    }
+    if (uploads->start_offset < uploads->end_offset && uploads->end_offset > loss->end_offset) {
+        esk_plan_note(plan,
+                      "The uploads of partition %u of %s reach to offset %llu. They stay in the "
+                      "object store, but are not served.",
+                      name.partition, name.text, (unsigned long long)uploads->end_offset - 1);
+    }
+    if (name.topic == nullptr) {
+        esk_plan_note(plan, "Groups in these partitions of $offsets may return to older commits, "
+                            "and their transactional producers must restart.");
+    } else if (!esk_broker_has_level(job->home->broker, ESK_LEVEL_HOLES)) {
+        esk_plan_note(plan, "Until all nodes are upgraded, a plan shows neither undecided "
+                            "transactions nor where a log starts.");
+    }
+    if (loss->awaits_gap && loss->remedy == ESK_LOSS_SURVIVOR) {
+        esk_plan_note(plan, "Partition %u of %s needs a second plan, which ends its restart.",
+                      name.partition, name.text);
+    }
+}
+
+static void add_to_plan(struct job *job, struct name name) {
+    struct esk_partition_loss *loss = &job->current.loss;
+    struct esk_plan *plan = &job->acceptance->plan;
+    const uint64_t version[] = {loss->group_id, loss->placement.serial, loss->remedy,
+                                loss->without_uploads};
+    esk_plan_bind(plan, version, sizeof(version));
+    (loss->remedy == ESK_LOSS_HOLES ? describe_holes : describe_log)(job, name);
+    esk_plan_partition(plan, name.text, name.partition)->revives_values =
+        name.topic != nullptr && (name.topic->config.cleanup_policy & ESK_CLEANUP_COMPACT) &&
+        loss->start_offset < loss->end_offset;
+    esk_buffer_append(&job->losses, loss, sizeof(*loss));
+}
+
+/* --- Inspecting the chosen partitions --- */
+
+static void inspect_next(struct job *job);
+
+static void on_examined(struct esk_partition_loss *loss, enum esk_err err) {
+    struct job *job = job_of(loss);
+    const struct name name = name_of(job, loss->group_id);
+    const bool is_deleted =
+        name.topic == nullptr && loss->group_id >= job->home->catalogue.first_topic_group;
+    if (err == ESK_OK && loss->remedy != ESK_LOSS_NONE && !is_deleted) {
+        add_to_plan(job, name);
+        inspect_next(job);
+        return;
+    }
+    esk_partition_loss_fini(loss);
+    if (err == ESK_ERR_CONFLICT && !is_deleted) {
+        esk_plan_note(&job->acceptance->plan, "Partition %u of %s is left out: %s.", name.partition,
+                      name.text, loss->error.text);
+    } else if (err != ESK_OK && !is_deleted) {
+        fail_at(job, loss, err);
+        return;
+    }
+    inspect_next(job);
+}
+
+static void on_inspected(struct esk_partition_loss *loss, enum esk_err err) {
+    if (err == ESK_OK && (loss->remedy == ESK_LOSS_SURVIVOR || loss->remedy == ESK_LOSS_RESTART)) {
+        loss->done = on_examined;
+        esk_broker_plan_restart(job_of(loss)->home, &job_of(loss)->current);
+    } else {
+        on_examined(loss, err);
+    }
+}
+
+static void inspect_next(struct job *job) {
+    const uint64_t *group_ids = (const void *)job->group_ids.data;
+    if (job->next == job->group_ids.size / sizeof(*group_ids)) {
+        on_planned(job);
+        return;
+    }
+    job->current =
+        (struct esk_restart){.loss = {.group_id = group_ids[job->next++],
+                                      .without_uploads = job->acceptance->without_uploads,
+                                      .done = on_inspected}};
+    esk_broker_inspect_loss(job->home, &job->current.loss);
+}
+
+/* `topic` is nullptr for $offsets. */
+static void choose_in(struct job *job, const struct esk_topic *topic) {
+    const uint32_t count =
+        topic != nullptr ? topic->partition_count : job->home->broker->options.offset_partitions;
+    for (uint32_t i = 0; i < count; i++) {
+        const uint64_t group_id =
+            topic != nullptr ? esk_partition_group(&topic->groups, i) : ESK_FIRST_OFFSET_GROUP + i;
+        if (job->acceptance->partition == ESK_EVERY_PARTITION || job->acceptance->partition == i) {
+            esk_buffer_append(&job->group_ids, &group_id, sizeof(group_id));
+        }
+    }
+}
+
+static enum esk_err choose_partitions(struct job *job) {
+    struct esk_loss_acceptance *acceptance = job->acceptance;
+    const struct esk_slice name = acceptance->topic;
+    const struct esk_topic *topic = eski_serving_topic(job->home, name);
+    if (topic == nullptr && name.size > 0 &&
+        !esk_slice_equal(name, esk_slice_text(ESK_OFFSETS_TOPIC))) {
+        return eski_unknown_topic(name, &acceptance->error);
+    }
+    choose_in(job, topic);
+    void *other;
+    for (size_t position = 0; name.size == 0 && esk_map_next(&job->home->catalogue.by_name,
+                                                             &position, nullptr, &other);) {
+        choose_in(job, other);
+    }
+    return job->group_ids.size > 0
+               ? ESK_OK
+               : eski_unknown_partition(name, acceptance->partition, &acceptance->error);
+}
+
+void esk_broker_plan_loss(struct esk_broker_shard *shard, struct esk_loss_acceptance *acceptance) {
+    struct job *job = esk_alloc(sizeof(*job));
+    *job = (struct job){.home = shard, .acceptance = acceptance};
+    eski_operation_begin(shard);
+    enum esk_err err = esk_broker_may_accept_loss(shard, &acceptance->error);
+    err = err ? err : choose_partitions(job);
+    if (err == ESK_OK) {
+        inspect_next(job);
+    } else {
+        finish(job, err);
+    }
+}

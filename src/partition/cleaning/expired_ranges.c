@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Lists the expired parts of a log that could become holes. A part is a segment or an object. The
+ * objects of a manifest page are not in memory, so equal slices of the page stand for them.
+ *
+ * A compacted log gets no such holes, because a kept segment may have a key's older value. */
+#include "partition/holes.h"
+
+#include "partition/cleaning/cleaning.h"
+#include "partition/cleaning/tier_retention_private.h"
+#include "partition/log/gaps.h"
+#include "partition/transactions.h"
+
+struct listing {
+    const struct esk_partition *partition;
+    uint64_t from;
+    size_t most;
+    struct esk_buffer *ranges;
+};
+
+static bool is_full(const struct listing *listing) {
+    return listing->most == 0 ||
+           listing->ranges->size / sizeof(struct esk_offset_range) >= listing->most;
+}
+
+static void add(struct listing *listing, uint64_t first, uint64_t end) {
+    const struct esk_offset_range range = {
+        esk_offset_set_skip(&listing->partition->producers.holes,
+                            ESK_MAX(first, listing->partition->log_start)),
+        end};
+    if (range.first < end && end > listing->from && !is_full(listing)) {
+        esk_buffer_append(listing->ranges, &range, sizeof(range));
+    }
+}
+
+/* Sets *end to the end of the expired objects. Returns whether all objects have expired. */
+static bool add_objects(struct listing *listing, uint64_t *end) {
+    const struct esk_manifest *manifest = eski_manifest_of(listing->partition);
+    const struct esk_manifest_item *item = nullptr;
+    while (manifest != nullptr && (item = esk_manifest_item_at(manifest, *end)) != nullptr &&
+           !manifest->is_borrowed && eski_remote_is_old(listing->partition, item)) {
+        const uint64_t step =
+            (item->end_offset - item->name.base_offset) / ESK_MAX(item->object_count, 1u) + 1;
+        for (uint64_t at = item->name.base_offset; at < item->end_offset && !is_full(listing);
+             at += step) {
+            add(listing, at, ESK_MIN(at + step, item->end_offset));
+        }
+        *end = item->end_offset;
+    }
+    return item == nullptr;
+}
+
+uint64_t esk_partition_list_expired(const struct esk_partition *partition, uint64_t from,
+                                    size_t most, struct esk_buffer *ranges) {
+    struct listing listing = {partition, from, most, ranges};
+    const int64_t now_ms = esk_partition_time_ms(partition);
+    uint64_t end = partition->log_start;
+    if (partition->settings.cleanup_policy != ESK_CLEANUP_DELETE ||
+        !esk_log_shard_has_level(partition->shard, ESK_LEVEL_HOLES) ||
+        !add_objects(&listing, &end)) {
+        return end;
+    }
+    for (size_t i = 0; i + 1 < partition->segment_count; i++) {
+        const struct eski_segment *segment = partition->segments[i];
+        if (segment->end_offset <= end || segment->bytes == 0 || eski_segment_is_gap(segment)) {
+            continue;
+        }
+        if (!eski_segment_is_old(partition, segment, now_ms) ||
+            segment->end_offset > esk_partition_stable_offset(partition)) {
+            break;
+        }
+        add(&listing, ESK_MAX(segment->base_offset, end), segment->end_offset);
+        end = segment->end_offset;
+    }
+    return end;
+}

@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A hole is a range of offsets inside a log that has given up its records, while its neighbours
+ * stay. Retention makes holes behind an unfinished job, and an accepted plan makes them of damage.
+ *
+ * An entry adds holes to the replicated state. Each replica then empties the segments that lie in a
+ * hole, and rewrites the damaged ones that reach into one (cleaning/compact_holes.c). The leader
+ * drops the objects that lie in a hole (tier/hole_objects.c). Readers know nothing of holes: they
+ * pass an emptied segment as after compaction, and may still get a record that a hole has left in
+ * its segment. Holes need ESK_LEVEL_HOLES. */
+#pragma once
+
+#include "model/offset_set.h"
+#include "partition/partition.h"
+#include "recovery/plan.h"
+
+/* --- In the shard's loop --- */
+
+/* Returns the partition's holes, borrowed for this loop iteration. */
+const struct esk_offset_set *esk_partition_holes(const struct esk_partition *partition);
+/* Submits the entry that adds holes, which must lie below the log end. Only submit->done must be
+ * set, and `submit` may be nullptr. */
+void esk_partition_add_holes(struct esk_partition *partition, const struct esk_offset_set *holes,
+                             struct esk_submit *submit);
+/* Appends a struct esk_offset_range for each segment or object that ends after `from`, has expired
+ * and could become a hole. Stops when `ranges` has `most`. Returns the end of all such ranges. */
+uint64_t esk_partition_list_expired(const struct esk_partition *partition, uint64_t from,
+                                    size_t most, struct esk_buffer *ranges);
+
+struct esk_damage_search {
+    /* May be called before the function returns. */
+    void (*done)(struct esk_damage_search *search, enum esk_err err);
+    struct esk_offset_set lost; /* Output, which the caller frees. */
+    struct esk_error error;
+};
+/* Reads the segments that are known to be damaged, and finds the offsets that they have lost. */
+void esk_partition_search_damage(struct esk_partition *partition, struct esk_damage_search *search);
+/* Appends a struct esk_plan_transaction for each transaction that is open after the last stored
+ * entry, whether or not that entry is applied. */
+void esk_partition_list_undecided(const struct esk_partition *partition, struct esk_buffer *out);
+
+/* --- For a stopped node. These functions block, and are called like those of gap.h. --- */
+
+/* Reads all local segments, and adds the offsets whose batches are damaged or missing to `lost`.
+ * Changes nothing. */
+enum esk_err esk_partition_find_lost(const struct esk_partition *partition,
+                                     struct esk_offset_set *lost, struct esk_error *error);
+/* Rewrites each segment that has offsets of `lost`, so that it keeps only its intact batches. The
+ * old file is first copied to lost/. Returns ESK_ERR_CORRUPT if such a segment has other damage. */
+enum esk_err esk_partition_make_holes(struct esk_partition *partition,
+                                      const struct esk_offset_set *lost, struct esk_error *error);

@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds what a plan must say about a replica: the offsets that its damaged segments have lost, and
+ * the transactions that its log does not decide. */
+#include "partition/holes.h"
+
+#include "partition/cleaning/compact_private.h"
+#include "partition/log/tier.h"
+#include "partition/repair/repair_private.h"
+#include "partition/transactions.h"
+#include "storage/repair/holes.h"
+
+#include <stdlib.h>
+
+struct scan {
+    struct eski_job job;
+    struct esk_damage_search *search;
+    struct esk_buffer inputs; /* An array of struct esk_compaction_input. */
+    enum esk_err err;
+};
+
+static void scan_files(struct eski_job *job) {
+    struct scan *scan = ESK_CONTAINER(job, struct scan, job);
+    const struct esk_compaction_input *inputs = (const void *)scan->inputs.data;
+    for (size_t i = 0; scan->err == ESK_OK && i < scan->inputs.size / sizeof(*inputs); i++) {
+        scan->err = esk_segment_find_lost(job->shard->options.storage, job->partition->group_id,
+                                          &inputs[i], &scan->search->lost, &scan->search->error);
+    }
+}
+
+/* A file that was replaced during the scan looks lost. Tiered storage repairs what it has. */
+static void on_scanned(struct eski_job *job) {
+    struct scan *scan = ESK_CONTAINER(job, struct scan, job);
+    const struct esk_partition *partition = job->partition;
+    const struct esk_manifest *manifest = eski_manifest_of(partition);
+    const struct esk_compaction_input *inputs = (const void *)scan->inputs.data;
+    struct esk_damage_search *search = scan->search;
+    const enum esk_err err = scan->err;
+    for (size_t i = 0; i < scan->inputs.size / sizeof(*inputs); i++) {
+        const struct eski_file_name file = {partition->group_id, inputs[i].base_offset,
+                                            .revision = inputs[i].revision};
+        if (!eski_is_serving(partition) || eski_segment_named(partition, file) == nullptr) {
+            esk_offset_set_remove(&search->lost, inputs[i].base_offset, inputs[i].end_offset);
+        }
+    }
+    for (size_t i = 0; manifest != nullptr && i < manifest->items.count; i++) {
+        esk_offset_set_remove(&search->lost, manifest->items.at[i].name.base_offset,
+                              manifest->items.at[i].end_offset);
+    }
+    esk_offset_set_remove(&search->lost, 0, partition->log_start);
+    esk_buffer_fini(&scan->inputs);
+    free(scan);
+    search->done(search, err);
+}
+
+void esk_partition_search_damage(struct esk_partition *partition,
+                                 struct esk_damage_search *search) {
+    struct esk_log_shard *shard = partition->shard;
+    struct esk_buffer inputs = {0};
+    for (size_t i = 0; i < partition->segment_count && !eski_cleaning_is_stopping(shard); i++) {
+        if (shard->repairer->is_damaged(partition, partition->segments[i])) {
+            const struct esk_compaction_input input =
+                eski_segment_written_part(partition, partition->segments[i]);
+            esk_buffer_append(&inputs, &input, sizeof(input));
+        }
+    }
+    if (inputs.size == 0) {
+        search->done(search, ESK_OK);
+        return;
+    }
+    struct scan *scan = esk_alloc(sizeof(*scan));
+    *scan = (struct scan){eski_partition_job(partition), search, .inputs = inputs};
+    eski_job_start(&scan->job, eski_compactor_of(shard), scan_files, on_scanned);
+}
+
+void esk_partition_list_undecided(const struct esk_partition *partition, struct esk_buffer *out) {
+    struct esk_participants open;
+    esk_participants_init(&open);
+    ESK_PARTICIPANTS_EACH(row, &esk_partition_participants(partition)->open) {
+        esk_participants_put(&open, row);
+    }
+    for (const struct eski_pending_entry *pending =
+             eski_pending_at(partition, partition->unapplied);
+         pending != nullptr; pending = eski_pending_at(partition, pending->link.next)) {
+        if (pending->entry.entry.kind != ESK_ENTRY_IDEMPOTENT_BATCH) {
+            continue;
+        }
+        const uint8_t *batch = pending->entry.block->data;
+        const uint16_t attributes = esk_load_u16(batch + ESK_BATCH_AT_ATTRIBUTES);
+        const struct esk_participant row = {.producer_id =
+                                                esk_load_u64(batch + ESK_BATCH_AT_PRODUCER_ID),
+                                            .is_open = !(attributes & ESK_BATCH_CONTROL),
+                                            .first_offset = pending->entry.base_offset};
+        if ((attributes & ESK_BATCH_TRANSACTIONAL) &&
+            (!row.is_open || esk_participants_find_open(&open, row.producer_id) == nullptr)) {
+            esk_participants_put(&open, &row);
+        }
+    }
+    ESK_PARTICIPANTS_EACH(row, &open.open) {
+        const struct esk_plan_transaction transaction = {row->producer_id, row->first_offset};
+        esk_buffer_append(out, &transaction, sizeof(transaction));
+    }
+    esk_participants_fini(&open);
+}
