@@ -112,6 +112,7 @@ function keyDialog(key, changed) {
   const revoke = () => removalDialog({
     label: isUser(key) ? 'Delete user' : 'Revoke key',
     effect,
+    warnsItself: true,
     name: key.name,
     warning: key.key_id === session.identity.key?.key_id
       ? 'You are signed in with it, and will be signed out.'

@@ -63,6 +63,7 @@ struct contents {
     struct user reserved;  /* The ACLs that give a name, or all names, to some user. */
     struct user anybody;   /* All ACLs, once esk_acl_table_is_open has needed them. */
     bool has_anybody;
+    struct esk_map removed_super_users; /* A set of names; see removed_users.h. */
 };
 
 struct esk_acl_table {
@@ -261,6 +262,7 @@ void esk_acl_table_destroy(struct esk_acl_table *table) {
         release_acl(stored);
     }
     esk_map_fini(&table->contents.all);
+    esk_map_fini(&table->contents.removed_super_users);
     esk_acl_snapshot_release(table->snapshot);
     esk_map_fini(&table->decisions);
     pthread_mutex_destroy(&table->lock);
@@ -371,6 +373,23 @@ void esk_acl_table_list_removed_users(const struct esk_acl_table *table, struct 
         if (((const struct user *)user)->is_removed) {
             esk_buffer_append(names, &name, sizeof name);
         }
+    }
+}
+
+void esk_acl_table_mark_removed_super_user(struct esk_acl_table *table, struct esk_slice name) {
+    esk_map_put(&table->contents.removed_super_users, name, table);
+}
+
+bool esk_acl_table_is_super_user_removed(const struct esk_acl_table *table, struct esk_slice name) {
+    return esk_map_get(&table->contents.removed_super_users, name) != nullptr;
+}
+
+void esk_acl_table_list_removed_super_users(const struct esk_acl_table *table,
+                                            struct esk_buffer *names) {
+    struct esk_slice name;
+    void *value;
+    for (size_t at = 0; esk_map_next(&table->contents.removed_super_users, &at, &name, &value);) {
+        esk_buffer_append(names, &name, sizeof name);
     }
 }
 

@@ -12,6 +12,7 @@ import pytest
 from harness import logins, oidc
 from harness.access import Admin, User
 from harness.broker import Broker
+from harness.kafka import batch
 from harness.kafka_errors import Errors
 
 HOUR_MS = 3_600_000
@@ -103,6 +104,48 @@ def test_a_removed_name_gives_its_acls_only_on_request(admin: Admin) -> None:
     assert ann.fetch("pay")["ErrorCode"] == Errors.NONE
 
 
+def test_a_removed_super_user_gives_its_rights_only_on_request(admin: Admin) -> None:
+    create(admin, "root")
+    assert "--super-users" in esk(admin, "user", "delete", "root").stderr
+    other = create(admin, "other")["key_id"]
+    for end in admin.broker.kill9, admin.broker.stop:
+        end()
+        admin = Admin(admin.broker.start())
+        for path, fields in (("keys", {}), ("keys", {"replaces": other}),
+                             ("users", {"password": "x"})):
+            refused = admin.http.post(f"/admin/{path}", {"name": "root", **fields})
+            assert refused.status == 409 and "--super-users" in refused.error
+    assert reads(admin.add_user("root", inherit_acls=True))
+
+
+def test_a_removal_or_a_new_name_mentions_the_acls_of_the_old_name(admin: Admin) -> None:
+    admin.allow("ann", "Read", "topic", "pay")
+    first = create(admin, "ann")["key_id"]
+    assert "warning" not in create(admin, "ann", replaces=first)
+    assert "do not apply to the new name" in create(admin, "bob", replaces=first)["warning"]
+    assert esk(admin, "key", "revoke", first).stderr == ""
+    assert "the ACLs for this name stay" in esk(admin, "user", "delete", "ann").stderr
+    assert esk(admin, "user", "delete", "bob").stderr == ""
+
+
+def test_a_renamed_replacement_shares_the_quota_of_a_user_and_a_client(admin: Admin) -> None:
+    def is_throttled(user: User) -> bool:
+        records = [{"Name": "pay", "PartitionData": [{"Index": 0, "Records": batch(b"x" * 3000)}]}]
+        return user.kafka.call("Produce", 9, Acks=1, TimeoutMs=9000,
+                               TopicData=records)["ThrottleTimeMs"] > 0
+
+    def limit(name: str, rate: int) -> None:
+        assert admin.http.put("/admin/quotas", {"user": name, "client_id": "<default>",
+                                                "produce_bytes_per_sec": rate}).status == 200
+
+    first = admin.add_user("shop", "write:pay")
+    limit("shop", 100)
+    second = admin.add_user("shop-2", "write:pay", replaces=first.key_id)
+    assert is_throttled(admin.add_user("shop-3", "write:pay", replaces=second.key_id))
+    limit("shop-2", 10 ** 9)
+    assert not is_throttled(second) and not is_throttled(admin.add_user("other", "write:pay"))
+
+
 def test_a_key_takes_the_rights_of_an_oidc_user_only_on_request(
         make_broker: Callable[..., Broker], tmp_path: pathlib.Path) -> None:
     (tmp_path / "keys").write_text(json.dumps({"keys": [oidc.public_jwk("first")]}))
@@ -169,3 +212,6 @@ def test_a_password_user_is_not_told_about_a_key(admin: Admin,
         refused = admin.broker.esk("--login", "ann", *command.split(), check=False)
         assert refused.returncode == 1 and "403" in refused.stderr, refused.stderr
         assert "the key" not in refused.stderr
+    monkeypatch.setenv("ESK_PASSWORD", "wrong")
+    said = admin.broker.esk("--login", "ann", "topic", "list", check=False).stderr
+    assert "password is wrong" in said and "key" not in said.lower(), said

@@ -2,6 +2,8 @@
 /* Reference counting and names of callers, however they were authenticated. */
 #include "broker/access/caller.h"
 
+#include "security/key_grants.h"
+
 struct esk_caller esk_caller_retain(const struct esk_caller *caller) {
     if (caller->key != nullptr) {
         esk_key_retain(caller->key);
@@ -45,6 +47,11 @@ enum esk_err esk_caller_ended_error(const struct esk_caller *caller, struct esk_
     if (caller->key != nullptr && caller->key->about.expires_ms != 0) {
         return esk_fail(error, ESK_ERR_UNAUTHENTICATED,
                         "the key has expired or was revoked; use another key");
+    }
+    /* A user who logs in with a password is stored as a key without grants. */
+    if (caller->key != nullptr && !esk_key_has_grants(caller->key)) {
+        return esk_fail(error, ESK_ERR_UNAUTHENTICATED,
+                        "the login was revoked, or its password was changed; log in again");
     }
     const struct esk_expiry *expiry = caller->expiry;
     if (expiry == nullptr || !expiry->has_passed) {

@@ -6,6 +6,7 @@
 #include "broker/core/broker_private.h"
 #include "broker/metadata/change_batch.h"
 #include "observe/limits.h"
+#include "security/principal.h"
 
 /* Kafka's order of precedence, for the user and then for the client id. */
 static const enum esk_quota_match precedence[ESK_QUOTA_MATCH_COUNT] = {
@@ -13,6 +14,29 @@ static const enum esk_quota_match precedence[ESK_QUOTA_MATCH_COUNT] = {
 
 const struct esk_client_quotas *esk_broker_client_quotas(const struct esk_broker_shard *shard) {
     return &shard->catalogue.client_quotas;
+}
+
+static const struct esk_client_quota *find_rate(const struct esk_client_quotas *quotas,
+                                                const struct esk_quota_entity *entity,
+                                                enum esk_quota quota) {
+    const struct esk_client_quota *found = esk_client_quotas_find(quotas, entity);
+    return found != nullptr && found->rates[quota] != 0 ? found : nullptr;
+}
+
+/* A quota follows a key through its rotations, as a DENY does. The latest name decides. */
+static const struct esk_client_quota *find_inherited(const struct esk_client_quotas *quotas,
+                                                     const struct esk_key *key,
+                                                     struct esk_quota_entity entity,
+                                                     enum esk_quota quota) {
+    const struct esk_client_quota *latest = nullptr;
+    uint64_t id;
+    for (struct esk_slice rest = key->about.former_names;
+         esk_former_name_next(&rest, &entity.user);) {
+        const struct esk_client_quota *found =
+            esk_key_id_parse(entity.user, &id) ? nullptr : find_rate(quotas, &entity, quota);
+        latest = found != nullptr ? found : latest;
+    }
+    return latest;
 }
 
 const struct esk_client_quota *esk_client_quota_find(const struct esk_broker_shard *shard,
@@ -32,8 +56,12 @@ const struct esk_client_quota *esk_client_quota_find(const struct esk_broker_sha
                 entity.client_match == ESK_QUOTA_MATCH_NONE && esk_quota_applies(caller, quota)) {
                 return nullptr;
             }
-            const struct esk_client_quota *found = esk_client_quotas_find(quotas, &entity);
-            if (found != nullptr && found->rates[quota] != 0) {
+            const struct esk_client_quota *found = find_rate(quotas, &entity, quota);
+            if (found == nullptr && caller->key != nullptr &&
+                entity.user_match == ESK_QUOTA_MATCH_NAME) {
+                found = find_inherited(quotas, caller->key, entity, quota);
+            }
+            if (found != nullptr) {
                 return found;
             }
         }

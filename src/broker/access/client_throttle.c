@@ -34,6 +34,7 @@ struct account {
  * or client id a budget of its own, and a part that the entity lacks does not separate budgets. */
 static uint64_t budget_id(const struct esk_quota_entity *entity, struct esk_slice user,
                           struct esk_slice client_id, enum esk_quota quota) {
+    user = entity->user_match == ESK_QUOTA_MATCH_NAME ? entity->user : user; /* It may be former. */
     const uint64_t parts[] = {
         quota,
         entity->user_match == ESK_QUOTA_MATCH_NONE ? 0 : esk_hash64(user.data, user.size),

@@ -4,7 +4,9 @@
 #include "broker/access/keys_private.h"
 
 #include "broker/access/namesakes.h"
+#include "catalogue/access/removed_names.h"
 #include "observe/limits.h"
+#include "security/removed_users.h"
 
 #include <stdckdint.h>
 #include <stdlib.h>
@@ -96,6 +98,9 @@ static enum esk_err create_decide(struct esk_change *change, const struct esk_ca
     creation->namesake_id = namesake != nullptr ? namesake->about.id : 0;
     creation->takes_name = namesake != nullptr &&
                            (namesake->shares_name || namesake->about.owner != description.owner);
+    creation->loses_allows = replaced != nullptr && !replaced->shares_name &&
+                             !esk_slice_equal(replaced->about.name, creation->name) &&
+                             esk_acl_table_allows_user(catalogue->acls.table, replaced->about.name);
     if (namesake != nullptr && creation->needs_new_name) {
         return esk_fail(error, ESK_ERR_CONFLICT,
                         "a key with this name exists; choose another name, or replace that key");
@@ -116,16 +121,24 @@ static enum esk_err create_decide(struct esk_change *change, const struct esk_ca
     return ESK_OK;
 }
 
-static void create_done(struct esk_change *change, enum esk_err err) {
-    struct esk_key_creation *creation = ESK_CONTAINER(change, struct esk_key_creation, change);
-    esk_buffer_fini(&creation->grant_bytes);
-    creation->error = change->error;
+static void finish_creation(struct esk_key_creation *creation, enum esk_err err) {
     if (err != ESK_OK) {
         esk_secret_wipe(creation->secret, sizeof(creation->secret));
     }
     struct esk_arena inherited = creation->inherited; /* `done` may free the creation. */
     creation->done(creation, err);
     esk_arena_fini(&inherited);
+}
+
+static void create_done(struct esk_change *change, enum esk_err err) {
+    struct esk_key_creation *creation = ESK_CONTAINER(change, struct esk_key_creation, change);
+    esk_buffer_fini(&creation->grant_bytes);
+    creation->error = change->error;
+    if (err == ESK_OK && creation->replaces != 0) {
+        eski_key_copy_allows(creation, finish_creation);
+    } else {
+        finish_creation(creation, err);
+    }
 }
 
 /* Derives the verifiers of the secret. One that is set already keeps its salt and iterations. */
@@ -210,7 +223,7 @@ enum esk_err eski_keys_check_other_admin(const struct esk_keys *keys, const stru
 
 static enum esk_err revoke_decide(struct esk_change *change, const struct esk_catalogue *catalogue,
                                   struct esk_catalogue_change *entry, struct esk_error *error) {
-    const struct esk_key_revocation *revocation =
+    struct esk_key_revocation *revocation =
         ESK_CONTAINER(change, struct esk_key_revocation, change);
     uint64_t id = revocation->key_id;
     const struct esk_key *key = esk_keys_find(&catalogue->keys, id);
@@ -220,6 +233,12 @@ static enum esk_err revoke_decide(struct esk_change *change, const struct esk_ca
     if (eski_keys_check_other_admin(&catalogue->keys, key, revocation->now_ms, error) != ESK_OK) {
         return ESK_ERR_CONFLICT;
     }
+    const bool is_last = esk_list_empty(&key->same_name_link);
+    revocation->leaves_allows =
+        is_last && esk_acl_table_allows_user(catalogue->acls.table, key->about.name);
+    revocation->leaves_super_user =
+        is_last &&
+        esk_is_named_super_user(revocation->shard->broker->options.super_users, key->about.name);
     *entry = (struct esk_catalogue_change){.kind = ESK_CATALOGUE_KEY_REVOKED, .key_revoked = {id}};
     return ESK_OK;
 }
@@ -230,12 +249,60 @@ static void revoke_done(struct esk_change *change, enum esk_err err) {
     revocation->done(revocation, err);
 }
 
-void esk_broker_key_revoke(struct esk_broker_shard *shard, struct esk_key_revocation *revocation) {
-    revocation->now_ms = esk_wall_ms(shard->broker->options.platform);
+/* A mark counts only while no key has the name, so it does no harm if the revocation fails. */
+static enum esk_err mark_decide(struct esk_change *change, const struct esk_catalogue *catalogue,
+                                struct esk_catalogue_change *entry, struct esk_error *error) {
+    struct esk_key_revocation *revocation =
+        ESK_CONTAINER(change, struct esk_key_revocation, change);
+    const struct esk_key *key = esk_keys_find(&catalogue->keys, revocation->key_id);
+    if (key == nullptr) {
+        return unknown_key(revocation->key_id, error);
+    }
+    struct esk_buffer *name = &revocation->marked_name;
+    name->size = 0;
+    esk_buffer_append(name, key->about.name.data, key->about.name.size);
+    esk_buffer_u8(name, 0);
+    if (esk_is_named_super_user(revocation->shard->broker->options.super_users, key->about.name)) {
+        *entry = (struct esk_catalogue_change){
+            .kind = ESK_CATALOGUE_KEY_FORMER_NAMES,
+            .key_former_names = {ESK_REMOVED_SUPER_USERS, esk_buffer_slice(name)}};
+    }
+    return ESK_OK;
+}
+
+static void submit_revocation(struct esk_key_revocation *revocation) {
     revocation->change = (struct esk_change){.decide = revoke_decide,
                                              .done = revoke_done,
                                              .frees_room = true,
                                              .reach = ESK_REACH_ALL_NODES};
+    esk_change_submit(revocation->shard, &revocation->change);
+}
+
+static void mark_done(struct esk_change *change, enum esk_err err) {
+    struct esk_key_revocation *revocation =
+        ESK_CONTAINER(change, struct esk_key_revocation, change);
+    esk_buffer_fini(&revocation->marked_name);
+    if (err == ESK_OK) {
+        submit_revocation(revocation);
+    } else {
+        revocation->done(revocation, err);
+    }
+}
+
+void esk_broker_key_revoke(struct esk_broker_shard *shard, struct esk_key_revocation *revocation) {
+    const char *super_users = shard->broker->options.super_users;
+    const struct esk_key *key = esk_keys_find(&shard->catalogue.keys, revocation->key_id);
+    revocation->shard = shard;
+    revocation->now_ms = esk_wall_ms(shard->broker->options.platform);
+    /* This shard may not know a new key yet. */
+    if (super_users == nullptr || !esk_broker_has_level(shard->broker, ESK_LEVEL_REMOVED_NAMES) ||
+        (key != nullptr && !esk_is_named_super_user(super_users, key->about.name))) {
+        submit_revocation(revocation);
+        return;
+    }
+    revocation->marked_name = (struct esk_buffer){0};
+    revocation->change = (struct esk_change){
+        .decide = mark_decide, .done = mark_done, .frees_room = true, .reach = ESK_REACH_THIS_NODE};
     esk_change_submit(shard, &revocation->change);
 }
 

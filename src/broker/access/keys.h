@@ -5,6 +5,7 @@
 
 #include "broker/access/caller.h"
 #include "broker/metadata/changes.h"
+#include "security/acl.h"
 
 #define ESK_COLON_IN_NAME_WARNING                                                                  \
     "HTTP Basic cannot carry a name with a colon; log in there with the key's id"
@@ -26,9 +27,12 @@ struct esk_key_creation {
     bool needs_new_name; /* Fail with ESK_ERR_CONFLICT if a key has the name. */
     bool checks_name;    /* Apply esk_namesakes_check, with `inherits_acls`. */
     bool inherits_acls;
+    /* May be nullptr. Called before `done` for each ALLOW that was copied to the new key's id. */
+    void (*allowed)(struct esk_key_creation *creation, const struct esk_acl *acl);
     void (*done)(struct esk_key_creation *creation, enum esk_err err);
     /* Outputs: */
     uint64_t namesake_id; /* An earlier key with the same name; 0 if none. */
+    bool loses_allows;    /* ALLOWs name the replaced key, and the new key has another name. */
     bool takes_name;      /* Not all such keys are rotations of this key, so ALLOWs match none. */
     uint64_t key_id;
     int64_t created_ms;
@@ -43,7 +47,8 @@ struct esk_key_creation {
     struct esk_arena inherited; /* Holds the inherited grants. */
     struct esk_change change;
 };
-/* Creates an API key. `done` receives ESK_ERR_INVALID for an invalid field (the message names it),
+/* Creates an API key. A replacement's id gets a copy of each ALLOW for the replaced key's id.
+ * `done` receives ESK_ERR_INVALID for an invalid field (the message names it),
  * ESK_ERR_NOT_FOUND if the key to replace does not exist, and ESK_ERR_CONFLICT if ESK_KEYS_MAX keys
  * exist already or the name is refused. */
 void esk_broker_key_create(struct esk_broker_shard *shard, struct esk_key_creation *creation);
@@ -54,7 +59,11 @@ enum esk_err esk_key_creation_check(const struct esk_key_creation *creation,
 struct esk_key_revocation {
     uint64_t key_id;
     void (*done)(struct esk_key_revocation *revocation, enum esk_err err);
+    /* Outputs: no key has the name any more, and it still has these rights. */
+    bool leaves_allows, leaves_super_user;
     /* Internal state, except for the outputs of `change`: */
+    struct esk_broker_shard *shard;
+    struct esk_buffer marked_name; /* With a zero byte at its end. */
     int64_t now_ms;
     struct esk_change change;
 };

@@ -12,6 +12,10 @@ enum esk_err eski_keys_check_room(const struct esk_keys *keys,
 /* Generates the key's id, secret, hash and SCRAM verifiers. This takes milliseconds, so it must not
  * run in a loop. The next step is esk_change_submit. */
 void eski_key_creation_prepare(struct esk_broker_shard *shard, struct esk_key_creation *creation);
+/* Gives a replacement that has just been created the ALLOWs for the replaced key's id, or else
+ * revokes it and fills in creation->error (key_allows.c). `done` may run before this returns. */
+void eski_key_copy_allows(struct esk_key_creation *creation,
+                          void (*done)(struct esk_key_creation *creation, enum esk_err err));
 
 /* Creates the first admin key if the broker needs one, and warns of access settings without effect
  * (keys_bootstrap.c). Runs on the main thread after the loops have started. `may_create` is false

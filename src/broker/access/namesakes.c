@@ -5,12 +5,15 @@
 #include "broker/access/keys_private.h"
 #include "security/removed_users.h"
 
+bool esk_is_named_super_user(const char *super_users, struct esk_slice name) {
+    return esk_super_users_have(super_users, name) &&
+           !esk_super_users_have(super_users, esk_slice("", 0));
+}
+
 /* A shared or taken name matches no ALLOW, and no super user except through "*". */
 static bool has_rights(const struct esk_acl_table *acls, const char *super_users,
                        struct esk_slice name) {
-    return esk_acl_table_allows_user(acls, name) ||
-           (esk_super_users_have(super_users, name) &&
-            !esk_super_users_have(super_users, esk_slice("", 0)));
+    return esk_acl_table_allows_user(acls, name) || esk_is_named_super_user(super_users, name);
 }
 
 enum esk_err esk_namesakes_check_token(const struct esk_broker_shard *shard, struct esk_slice name,
@@ -33,6 +36,13 @@ enum esk_err esk_namesakes_check(const struct esk_catalogue *catalogue, const ch
                                  struct esk_error *error) {
     const struct esk_key *namesake = esk_map_get(&catalogue->keys.by_name, key->name);
     const struct esk_acl_table *acls = catalogue->acls.table;
+    if (namesake == nullptr && !inherits_acls && esk_is_named_super_user(super_users, key->name) &&
+        esk_acl_table_is_super_user_removed(acls, key->name)) {
+        return esk_fail(error, ESK_ERR_CONFLICT,
+                        "a removed user or key had this name, which --super-users still makes an "
+                        "admin; choose another name, or ask for those rights with inherit_acls "
+                        "(--inherit-acls)");
+    }
     if (namesake == nullptr) {
         return inherits_acls || !esk_acl_table_is_user_removed(acls, key->name)
                    ? ESK_OK

@@ -9,9 +9,11 @@
 struct esk_broker_shard;
 struct esk_catalogue;
 
+/* Works like esk_super_users_have, but the list "*" names nobody. */
+bool esk_is_named_super_user(const char *super_users, struct esk_slice name);
 /* Returns ESK_ERR_CONFLICT if a new key would take the ACLs or the super user's rights from the key
  * that has its name. Unless `inherits_acls` is set, does the same if the new key would get the
- * ALLOWs of a removed key. `super_users` is as for esk_super_users_have. */
+ * ALLOWs or the super user's rights of a removed key. */
 enum esk_err esk_namesakes_check(const struct esk_catalogue *catalogue, const char *super_users,
                                  const struct esk_key_description *key, bool inherits_acls,
                                  struct esk_error *error);

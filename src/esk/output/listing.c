@@ -188,6 +188,7 @@ int esk_listing_delete_each(struct esk_session *session, const char *before, con
         int code =
             esk_listing_do(session, "DELETE", path, esk_slice(nullptr, 0), "%s %s", name, done);
         free(path);
+        esk_session_print_warning(session);
         if (session->has_no_reader) {
             return code;
         }

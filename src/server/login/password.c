@@ -39,8 +39,9 @@ static enum esk_err refuse(const struct esk_login *login) {
     if (login->is_refused_token) {
         return ESK_ERR_UNAUTHENTICATED;
     }
-    return esk_fail(login->error, ESK_ERR_UNAUTHENTICATED,
-                    "the key is unknown or was revoked, or the user or password is wrong");
+    const bool may_be_key = login->secret.size > 4 && memcmp(login->secret.data, "esk_", 4) == 0;
+    return esk_fail(login->error, ESK_ERR_UNAUTHENTICATED, "%sthe user or password is wrong",
+                    may_be_key ? "the key is unknown or was revoked, or " : "");
 }
 
 static struct eski_digest digest_of(const struct esk_login *login,

@@ -6,6 +6,7 @@
 #include "broker/access/refusals.h"
 #include "model/names.h"
 #include "server/connection/connection.h"
+#include "server/http/calls/admin/keys_private.h"
 
 #define ADDED_MAX 10000
 #define FILTERS_MAX 1000
@@ -304,15 +305,18 @@ static bool fill_rows(struct esk_request *request, struct esk_buffer *out) {
     return true;
 }
 
-static void audit_row(struct esk_acl_change *change, const struct esk_acl_row *row) {
-    struct esk_request *request = ESK_CONTAINER(change, struct acl_call, change)->request;
+void eski_acl_audit(struct esk_request *request, const struct esk_acl *acl) {
     const struct esk_peer peer = esk_connection_peer(request->connection);
     char text[ESK_ACL_FORMATTED_BYTES];
-    esk_acl_format(&row->acl, text);
+    esk_acl_format(acl, text);
     const struct esk_audit_line line = {&request->caller, peer.bytes,
                                         esk_operation_names[request->route->operation],
                                         esk_slice_text(text), 200};
     esk_audit_action(&line, esk_request_options(request)->log);
+}
+
+static void audit_row(struct esk_acl_change *change, const struct esk_acl_row *row) {
+    eski_acl_audit(ESK_CONTAINER(change, struct acl_call, change)->request, &row->acl);
 }
 
 static void changed(struct esk_acl_change *change) {

@@ -261,6 +261,10 @@ static void created(struct esk_key_creation *creation, enum esk_err err) {
         return;
     }
     warn_of_namesake(request, creation);
+    if (creation->loses_allows) {
+        esk_request_warn(request, "the ACLs that allow the replaced key's name do not apply to the "
+                                  "new name; keep the name, or add them for the new one");
+    }
     eski_warn_of_login_name(request, creation->name);
     const struct esk_key_description key = {
         .id = creation->key_id,
@@ -299,9 +303,14 @@ bool eski_admit_key_name(struct esk_request *request, bool inherits_acls) {
     return false;
 }
 
+static void audit_allow(struct esk_key_creation *creation, const struct esk_acl *acl) {
+    eski_acl_audit(ESK_CONTAINER(creation, struct create_call, creation)->request, acl);
+}
+
 void eski_key_create_run(struct esk_request *request) {
     struct create_call *call = esk_request_call(request, sizeof *call);
     request->target = call->creation.name;
+    call->creation.allowed = audit_allow;
     call->creation.done = created;
     if (eski_admit_key_name(request, call->creation.inherits_acls)) {
         esk_broker_key_create(request->broker, &call->creation);
@@ -402,9 +411,22 @@ void eski_respond_to_change(struct esk_request *request, const struct esk_change
     esk_respond(request, missing->count > 0 ? 202 : 200);
 }
 
+void eski_respond_to_revocation(struct esk_request *request,
+                                const struct esk_key_revocation *revocation, enum esk_err err) {
+    if (err == ESK_OK && revocation->leaves_super_user) {
+        esk_request_warn(request, "--super-users still makes a certificate or token with this name "
+                                  "an admin; remove the name there unless one needs it");
+    } else if (err == ESK_OK && revocation->leaves_allows) {
+        esk_request_warn(request,
+                         "the ACLs for this name stay, and apply to a certificate or token "
+                         "with the name; remove them with `esk acl remove` unless one needs them");
+    }
+    eski_respond_to_change(request, &revocation->change, err);
+}
+
 static void revoked(struct esk_key_revocation *revocation, enum esk_err err) {
-    eski_respond_to_change(ESK_CONTAINER(revocation, struct revoke_call, revocation)->request,
-                           &revocation->change, err);
+    eski_respond_to_revocation(ESK_CONTAINER(revocation, struct revoke_call, revocation)->request,
+                               revocation, err);
 }
 
 void eski_key_revoke_run(struct esk_request *request) {

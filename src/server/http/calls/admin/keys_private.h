@@ -23,3 +23,8 @@ void eski_write_warning(struct esk_json_writer *writer, const struct esk_request
 /* Responds with the change's error, with 202 and the nodes that lack the change, or with 200. */
 void eski_respond_to_change(struct esk_request *request, const struct esk_change *change,
                             enum esk_err err);
+/* Works like eski_respond_to_change, and warns of the rights that the key's name keeps. */
+void eski_respond_to_revocation(struct esk_request *request,
+                                const struct esk_key_revocation *revocation, enum esk_err err);
+/* Records in the audit trail that the request has added or removed the ACL (acls.c). */
+void eski_acl_audit(struct esk_request *request, const struct esk_acl *acl);

@@ -168,8 +168,8 @@ struct delete_call {
 };
 
 static void on_revoked(struct esk_key_revocation *revocation, enum esk_err err) {
-    eski_respond_to_change(ESK_CONTAINER(revocation, struct delete_call, revocation)->request,
-                           &revocation->change, err);
+    eski_respond_to_revocation(ESK_CONTAINER(revocation, struct delete_call, revocation)->request,
+                               revocation, err);
 }
 
 void eski_user_delete_run(struct esk_request *request) {
