@@ -85,7 +85,7 @@ def test_a_deny_of_describe_configs_hides_the_settings_in_every_response(admin):
 
 
 def test_acknowledging_a_whole_lease_needs_read_on_its_topic(admin):
-    worker = admin.add_user("worker", "read:hidden")
+    worker = admin.add_user("worker", "write:hidden")
     admin.allow("worker", "All", "topic", "orders")
     leases = {topic: worker.http.post("/groups/q/take", {
         "topic": topic, "from": "earliest", "lease_ms": 600000}).json["lease"]

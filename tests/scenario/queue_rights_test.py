@@ -11,6 +11,7 @@ from harness.access import Admin, User
 from harness.broker import Broker
 from harness.es01 import Es01Client, Es01Error
 from harness.kafka_errors import Errors
+from harness.members import commit
 from harness.releases import PREVIOUS_RELEASE, released_broker
 
 REMEDY = "esk queue create GROUP TOPIC --worker NAME"
@@ -146,8 +147,70 @@ def test_an_admin_adds_no_topic_to_the_queue_of_its_reader(admin: Admin) -> None
     assert admin.http.get("/topics/new").status == 404
     assert worker.http.post("/groups/q/take", {"topic": "jobs"}).status == 403
     assert esk(admin, "queue create q mine").stderr == ""
+
+
+def test_an_owner_adds_no_topic_that_it_may_only_read(admin: Admin) -> None:
+    admin.http.create_topic("mine")
+    owner = admin.add_user("x", acls=[{"action": "write", "topic_prefix": "mine"},
+                                      {"action": "read", "topic_prefix": "jobs"}])
+    worker = admin.add_user("w", "read:jobs")
+    assert owner.http.post("/groups/q/take", {"topic": "mine"}).status == 200
+    admin.allow("w", "Read", "group", "q")
+    for user in owner, worker, admin:
+        for take in over_http, over_es01:
+            assert "does not read the topic 'jobs'" in (take(admin, user) or "")
+        assert not share_fetch(user)
+    owner.kafka.call("AlterShareGroupOffsets", 0, GroupId="q", Topics=[
+        {"TopicName": "jobs", "Partitions": [{"PartitionIndex": 0, "StartOffset": 0}]}])
+    assert owner.http.post("/groups/q/seek", {"topic": "jobs", "to": "start"}).status == 403
+    assert over_http(admin, owner) is not None
+    admin.allow("x", "Read", "group", "q")
     assert over_http(admin, owner) is None
+    admin.remove("q")
     assert f"the key x ({owner.key_id})" in esk(admin, "queue create q jobs --worker w").stderr
+    assert admin.http.delete("/topics/jobs").status == 200
+    secure(admin.broker)
+    assert over_http(admin, owner) is None
+
+
+def test_only_a_worker_claims_the_group_of_the_redrives(admin: Admin) -> None:
+    esk(admin, "queue create q jobs --worker worker")
+    reader, worker = admin.add_user("reader", "read:*"), admin.add_user("worker", "write:*")
+    position = {"topic": "dlq.jobs", "partition": 0, "offset": 99}
+    for _ in "before an admin's commit", "after it":
+        assert "redrives" in reader.http.post("/groups/q.redrive/commit", position).error
+        assert reader.http.post("/groups/q.redrive/join", {"topics": ["jobs"]}).status == 403
+        assert commit(reader.kafka, "q.redrive", {0: 99}, topic="dlq.jobs") == [
+            Errors.GROUP_AUTHORIZATION_FAILED]
+        admin.http.produce("dlq.jobs", "no letter")
+        assert admin.http.post("/groups/q/redrive", {}).status == 200
+    assert worker.http.post("/groups/q/redrive", {}).status == 200
+    assert reader.http.post("/groups/other.redrive/commit", position).status == 200
+
+
+def test_a_reader_that_claimed_that_group_first_does_not_keep_it(admin: Admin) -> None:
+    reader = admin.add_user("reader", "read:*")
+    position = {"topic": "jobs", "partition": 0, "offset": 0}
+    assert reader.http.post("/groups/q.redrive/commit", position).status == 200
+    for line in "queue create q jobs", "queue config q errors.deadletterqueue.topic.name=dlq.x":
+        assert "esk group delete" in esk(admin, line, check=False).stderr
+    assert admin.http.get("/groups/q").status == 404
+    esk(admin, "group delete q.redrive")
+    esk(admin, "queue create q jobs")
+    assert reader.http.post("/groups/q.redrive/commit", position).status == 403
+
+
+def test_a_worker_that_is_named_by_its_id_outlasts_a_rotation(admin: Admin) -> None:
+    old = admin.add_user("twin")
+    admin.add_user("twin")
+    assert esk(admin, f"queue create q jobs --worker {old.key_id}").stderr == ""
+    for name in "twin", "renamed":
+        new = admin.add_user(name, replaces=old.key_id)
+        assert over_http(admin, old) is None
+        assert admin.http.delete(f"/admin/keys/{old.key_id}").status == 200
+        assert over_http(admin, new) is None
+        old = new
+    assert "no key or user is named typo" in esk(admin, "queue create q jobs --worker typo").stderr
 
 
 def test_a_workers_heartbeat_creates_no_queue_for_a_reader(admin: Admin) -> None:

@@ -225,6 +225,9 @@ def test_a_redrive_has_only_the_caller_s_rights_and_quota(make_broker):
     for topic in "jobs", "pay", "secret":
         admin.create_topic(topic, max_message_bytes=1024)
     take(worker)
+    named = {"permission": "allow", "principal": "User:w", "operation": "read",
+             "resource_type": "group", "resource_name": "workers"}
+    assert admin.post("/admin/acls", {"acls": [named]}).status == 200
     take(worker, topic="pay")
     enable(admin)
     admin.produce("dlq.jobs", *(letter(0, "x", topic) for topic in ("pay", "secret", "unknown")),

@@ -15,6 +15,7 @@
 #include "base/mutation.h"
 #include "broker/groups/dismissal_private.h"
 #include "broker/groups/forward_private.h"
+#include "broker/groups/queue_rights.h"
 #include "broker/groups/redrive_groups.h"
 #include "broker/groups/server_assigned_private.h"
 #include "broker/offsets/offsets_view.h"
@@ -212,6 +213,11 @@ static enum esk_err plan_item(struct plan *plan, struct esk_commit_item *item,
             error, ESK_ERR_CONFLICT,
             "the commit of %s/%u has changed since the preview; preview the change again",
             topic->name, item->partition);
+    }
+    if (plan->batch->rule == ESK_COMMIT_SEEK && eski_is_queue(plan->state, plan->group) &&
+        esk_queue_check_topic(plan->shard, &plan->batch->request, plan->state, topic->topic_id) !=
+            ESK_OK) {
+        return plan->batch->request.error.code;
     }
     const struct esk_slice member_id = plan->batch->member.id;
     if ((plan->batch->rule == ESK_COMMIT_PLAIN &&

@@ -140,6 +140,9 @@ enum esk_err eski_consumer_group_authorize(const struct esk_broker_shard *coordi
         return esk_queue_is_open(coordinator, group) ? ESK_OK
                                                      : esk_queue_refuse_claim(group, error);
     }
+    if (esk_queue_check_redrive_claim(coordinator, group, owner, error) != ESK_OK) {
+        return ESK_ERR_FORBIDDEN;
+    }
     if (may_be_used_through_acl(coordinator, group)) {
         return esk_fail(error, ESK_ERR_FORBIDDEN,
                         "group '%.*s' has no owner, and an ACL lets another user use it; you "

@@ -4,6 +4,11 @@
 #include "broker/groups/queue_rights.h"
 
 #include "broker/groups/coordinator_private.h"
+#include "broker/groups/redrive_groups.h"
+#include "broker/groups/settings.h"
+#include "groups/offsets/awaited_topics.h"
+
+#include <stdlib.h>
 
 bool esk_queue_is_prepared(const struct esk_broker_shard *coordinator, struct esk_slice group) {
     if (esk_owners_find(&coordinator->catalogue.owners, group) != 0) {
@@ -23,14 +28,40 @@ bool esk_queue_is_open(const struct esk_broker_shard *shard, struct esk_slice gr
 }
 
 /* During a rotation, either key's right is enough, so that a new key takes nothing from the old. */
-static bool owner_writes(const struct esk_catalogue *catalogue, uint64_t owner,
-                         struct esk_slice topic) {
+static bool owner_may(const struct esk_catalogue *catalogue, uint64_t owner,
+                      enum esk_acl_operation operation, enum esk_acl_resource resource,
+                      struct esk_slice name) {
     void *value;
     for (size_t at = 0; esk_u64_map_next(&catalogue->keys.by_id, &at, nullptr, &value);) {
         struct esk_key *key = value;
         const struct esk_caller caller = {
             .key_id = key->about.id, .key = key, .acls = catalogue->acls.table};
-        if (key->about.owner == owner && esk_caller_may(&caller, ESK_ACTION_WRITE, topic)) {
+        if (key->about.owner == owner &&
+            esk_rule_permits(esk_authorize(&caller, operation, resource, name, nullptr))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_worker(const struct esk_catalogue *catalogue, uint64_t owner,
+                      struct esk_slice queue) {
+    return owner_may(catalogue, owner, ESK_ACL_READ, ESK_RESOURCE_GROUP, queue);
+}
+
+/* The right to create the topic is that to set up its queue. */
+static bool may_get_jobs(const struct esk_catalogue *catalogue, uint64_t owner,
+                         struct esk_slice queue, struct esk_slice topic) {
+    return owner_may(catalogue, owner, ESK_ACL_WRITE, ESK_RESOURCE_TOPIC, topic) ||
+           owner_may(catalogue, owner, ESK_ACL_CREATE, ESK_RESOURCE_TOPIC, topic) ||
+           owner_may(catalogue, owner, ESK_ACL_CREATE, ESK_RESOURCE_CLUSTER, topic) ||
+           is_worker(catalogue, owner, queue);
+}
+
+static bool has_key(const struct esk_catalogue *catalogue, uint64_t owner) {
+    void *value;
+    for (size_t at = 0; esk_u64_map_next(&catalogue->keys.by_id, &at, nullptr, &value);) {
+        if (((const struct esk_key *)value)->about.owner == owner) {
             return true;
         }
     }
@@ -42,16 +73,8 @@ bool esk_queue_is_claimed_by_reader(const struct esk_broker_shard *shard,
                                     struct esk_slice topic) {
     const struct esk_catalogue *catalogue = &shard->catalogue;
     const uint64_t owner = esk_owners_find(&catalogue->owners, request->group);
-    if (owner == 0 || owner == request->owner || esk_queue_is_open(shard, request->group)) {
-        return false;
-    }
-    void *value;
-    for (size_t at = 0; esk_u64_map_next(&catalogue->keys.by_id, &at, nullptr, &value);) {
-        if (((const struct esk_key *)value)->about.owner == owner) {
-            return !owner_writes(catalogue, owner, topic);
-        }
-    }
-    return false;
+    return owner != 0 && owner != request->owner && !esk_queue_is_open(shard, request->group) &&
+           has_key(catalogue, owner) && !may_get_jobs(catalogue, owner, request->group, topic);
 }
 
 enum esk_err esk_queue_check_creation(const struct esk_broker_shard *coordinator,
@@ -70,10 +93,84 @@ enum esk_err esk_queue_check_creation(const struct esk_broker_shard *coordinator
         return esk_fail(&request->error, ESK_ERR_UNAVAILABLE,
                         "the queue's coordinator does not know the topic yet; try again");
     }
-    return topic != nullptr &&
-                   owner_writes(catalogue, request->owner, esk_slice(topic->name, topic->name_size))
+    return topic != nullptr && may_get_jobs(catalogue, request->owner, request->group,
+                                            esk_slice(topic->name, topic->name_size))
                ? ESK_OK
                : esk_queue_refuse_creation(request->group, &request->error);
+}
+
+/* A topic that was created again under its name is no new topic of the queue. */
+static bool is_awaited(const struct esk_consumer_group_state *state,
+                       const struct esk_topic *topic) {
+    for (struct esk_slice names = esk_awaited_topics(state), name; esk_texts_next(&names, &name);) {
+        if (esk_slice_equal(name, esk_slice(topic->name, topic->name_size))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum esk_err esk_queue_check_topic(const struct esk_broker_shard *coordinator,
+                                   struct esk_group_request *request,
+                                   const struct esk_consumer_group_state *state,
+                                   uint64_t topic_id) {
+    if (state != nullptr && !esk_topic_is_new_to(state, topic_id)) {
+        return ESK_OK;
+    }
+    const struct esk_topic *topic = esk_catalogue_topic(&coordinator->catalogue, topic_id);
+    const bool is_gone =
+        topic != nullptr ? topic->deleted : topic_id < coordinator->catalogue.next_group;
+    if (is_gone || (topic != nullptr && state != nullptr && is_awaited(state, topic))) {
+        return ESK_OK;
+    }
+    const enum esk_err err = esk_queue_check_creation(coordinator, request, topic_id);
+    return err != ESK_ERR_FORBIDDEN || topic == nullptr
+               ? err
+               : esk_fail(
+                     &request->error, err,
+                     "the queue does not read the topic '%.100s', and adding it needs write on "
+                     "that topic for the queue's owner; ask an admin to set up another queue "
+                     "with " ESK_WORKER_COMMAND,
+                     topic->name);
+}
+
+static bool may_record_redrives(const struct esk_broker_shard *shard, struct esk_slice queue,
+                                uint64_t owner) {
+    const uint64_t queue_owner = esk_owners_find(&shard->catalogue.owners, queue);
+    return queue_owner == owner || (queue_owner == 0 && esk_queue_is_open(shard, queue)) ||
+           is_worker(&shard->catalogue, owner, queue);
+}
+
+enum esk_err esk_queue_check_redrive_claim(const struct esk_broker_shard *shard,
+                                           struct esk_slice group, uint64_t owner,
+                                           struct esk_error *error) {
+    const struct esk_slice queue = esk_redrive_group_queue(group);
+    return !esk_queue_has_letter_settings(shard, queue) || may_record_redrives(shard, queue, owner)
+               ? ESK_OK
+               : esk_fail(error, ESK_ERR_FORBIDDEN,
+                          "the group records the redrives of the queue '%.*s'; using it needs that "
+                          "queue's owner, a worker, or an ACL on the group",
+                          (int)queue.size, (const char *)queue.data);
+}
+
+enum esk_err esk_queue_check_redrive_owner(const struct esk_broker_shard *shard,
+                                           const struct esk_group_request *request,
+                                           struct esk_error *error) {
+    const struct esk_slice queue = request->group;
+    char *name =
+        esk_text_format("%.*s" ESK_REDRIVE_SUFFIX, (int)queue.size, (const char *)queue.data);
+    const uint64_t owner = esk_owners_find(&shard->catalogue.owners, esk_slice_text(name));
+    enum esk_err err = ESK_OK;
+    if (owner != 0 && owner != request->owner && has_key(&shard->catalogue, owner) &&
+        esk_broker_dead_letter_topic(shard, queue).size == 0 &&
+        !may_record_redrives(shard, queue, owner)) {
+        err = esk_fail(error, ESK_ERR_CONFLICT,
+                       "the group '%s' would record the queue's redrives, but belongs to another "
+                       "key; choose another name, or free that one with `esk group delete`",
+                       name);
+    }
+    free(name);
+    return err;
 }
 
 enum esk_err esk_queue_refuse_creation(struct esk_slice group, struct esk_error *error) {

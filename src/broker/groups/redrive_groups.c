@@ -25,7 +25,7 @@ struct deletion {
 };
 
 /* The setting for copies stays when dead letters are turned off, and both outlive the queue. */
-static bool has_letter_settings(const struct esk_broker_shard *shard, struct esk_slice queue) {
+bool esk_queue_has_letter_settings(const struct esk_broker_shard *shard, struct esk_slice queue) {
     const struct esk_group_settings *settings = &shard->catalogue.group_settings;
     return queue.size > 0 &&
            (esk_group_setting_text(settings, queue, ESK_GROUP_ERRORS_DEADLETTERQUEUE_TOPIC_NAME)
@@ -38,7 +38,8 @@ static bool has_letter_settings(const struct esk_broker_shard *shard, struct esk
 bool esk_is_redrive_group(const struct esk_broker_shard *shard,
                           const struct esk_consumer_group_state *state) {
     return state != nullptr && state->generation == 0 && !state->is_queue &&
-           has_letter_settings(shard, esk_redrive_group_queue(esk_consumer_group_name(state)));
+           esk_queue_has_letter_settings(shard,
+                                         esk_redrive_group_queue(esk_consumer_group_name(state)));
 }
 
 enum esk_err esk_redrive_group_refuse(struct esk_slice name, struct esk_error *error) {
@@ -99,7 +100,7 @@ static void on_named_deleted(struct esk_member_operation *operation, enum esk_er
     deletion->asked->error = operation->error;
     deletion->err = err;
     if ((err != ESK_OK && err != ESK_ERR_NOT_FOUND) ||
-        !has_letter_settings(deletion->shard, name)) {
+        !esk_queue_has_letter_settings(deletion->shard, name)) {
         finish(deletion, err);
         return;
     }
@@ -132,7 +133,7 @@ void esk_broker_group_delete(struct esk_broker_shard *shard,
                              struct esk_member_operation *operation) {
     struct deletion *deletion = esk_alloc(sizeof *deletion);
     *deletion = (struct deletion){.shard = shard, .asked = operation};
-    if (!has_letter_settings(shard, esk_redrive_group_queue(operation->group))) {
+    if (!esk_queue_has_letter_settings(shard, esk_redrive_group_queue(operation->group))) {
         delete_named(deletion);
         return;
     }

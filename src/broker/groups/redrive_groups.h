@@ -22,6 +22,8 @@ static inline struct esk_slice esk_redrive_group_queue(struct esk_slice name) {
                : esk_slice(nullptr, 0);
 }
 
+/* Returns false for an empty name. */
+bool esk_queue_has_letter_settings(const struct esk_broker_shard *shard, struct esk_slice queue);
 /* Returns whether the group has only commits, and is named after a queue with dead-letter settings.
  * `state` may be nullptr. */
 bool esk_is_redrive_group(const struct esk_broker_shard *shard,

@@ -6,6 +6,7 @@
 #include "broker/access/authorizer.h"
 #include "broker/access/stored_caller.h"
 #include "broker/groups/membership_private.h"
+#include "broker/groups/queue_rights.h"
 #include "broker/groups/views.h"
 #include "broker/metadata/change_batch.h"
 #include "catalogue/settings/queue_settings.h"
@@ -108,6 +109,9 @@ static enum esk_err check_dead_letters(const struct esk_broker_shard *shard,
         return esk_fail(error, ESK_ERR_FORBIDDEN,
                         "the caller may not write to the dead-letter topic '%.*s'", (int)name.size,
                         (const char *)name.data);
+    }
+    if (esk_queue_check_redrive_owner(shard, &asked->request, error) != ESK_OK) {
+        return error->code;
     }
     esk_caller_store(asked->caller, &job->caller);
     return asked->checks_dead_letter_topic && asked->is_named[TOPIC_NAME]

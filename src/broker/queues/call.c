@@ -110,12 +110,29 @@ static enum esk_err check_creation(struct eski_coordinator_op *op,
     return err ? err : eski_queue_check_room(op->coordinator, &op->request->error);
 }
 
+static enum esk_err check_topics(struct eski_coordinator_op *op,
+                                 const struct esk_queue_call *call) {
+    enum esk_err err = ESK_OK;
+    if (!op->coordinator->broker->options.auth_required && op->request->admin) {
+        return ESK_OK;
+    }
+    const struct esk_consumer_group_state *state = eski_coordinator_op_group_state(op);
+    for (size_t i = 0; i < call->item_count && err == ESK_OK; i++) {
+        if (i == 0 || call->items[i].topic != call->items[i - 1].topic) {
+            err = esk_queue_check_topic(op->coordinator, op->request, state, call->items[i].topic);
+        }
+    }
+    return err;
+}
+
 void eski_queue_enqueue(struct eski_coordinator_op *op) {
     const struct esk_queue_call *call = ESK_CONTAINER(op->request, struct esk_queue_call, request);
     bool creates = call->action <= ESK_QUEUE_MOVE || call->action == ESK_QUEUE_ACK_AND_ACQUIRE;
     enum esk_err err = eski_queue_check(op);
     if (err == ESK_ERR_NOT_FOUND && creates) {
         err = check_creation(op, call);
+    } else if (err == ESK_OK && creates) {
+        err = check_topics(op, call);
     }
     if (err == ESK_OK && call->action == ESK_QUEUE_SCAN) {
         const struct eski_consumer_group *group =

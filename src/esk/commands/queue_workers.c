@@ -42,6 +42,13 @@ static int ask_about_topic(struct esk_session *session, const char *principal, b
         return code;
     }
     const struct esk_json_value allowed = esk_listing_find(&root, "allowed");
+    if (esk_json_field_text(&root, "key_id").size == 0) {
+        const char *name = principal + strlen(USER);
+        (void)esk_print_error(0,
+                              "warning: no key or user is named %s; unless a certificate, a token "
+                              "or a listener's user has that name, correct it",
+                              name);
+    }
     *may_read = allowed.type == ESK_JSON_BOOL && allowed.boolean;
     return esk_slice_equal(esk_json_field_text(&root, "rule"), esk_slice_text("deny"))
                ? esk_print_error(ESK_EXIT_FAILED,

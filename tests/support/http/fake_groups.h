@@ -120,6 +120,10 @@ bool esk_queue_is_claimed_by_reader(const struct esk_broker_shard *,
                                     const struct esk_group_request *, struct esk_slice) {
     return false;
 }
+enum esk_err esk_queue_check_redrive_owner(const struct esk_broker_shard *,
+                                           const struct esk_group_request *, struct esk_error *) {
+    return ESK_OK;
+}
 bool esk_request_memory_acquire(struct esk_broker_shard *shard, enum esk_memory_budget,
                                 uint64_t bytes) {
     return esk_broker_memory_acquire(shard, bytes);

@@ -33,9 +33,10 @@ static const struct {
     [ESK_RULE_RESERVED] = {"reserved", "An ACL gives the group to another user or host."},
     [ESK_RULE_ACLS_ONLY] = {"acls_only",
                             "The group has been used through an ACL, so no key can claim it."},
-    [ESK_RULE_UNCLAIMABLE] = {"unclaimable", "The group has no owner, but it is a queue, or an ACL "
-                                             "lets another user use it, or the key may not read "
-                                             "all of its topics."},
+    [ESK_RULE_UNCLAIMABLE] =
+        {"unclaimable",
+         "The group has no owner, but it is a queue or records a queue's redrives, or an ACL lets "
+         "another user use it, or the key may not read all of its topics."},
     [ESK_RULE_OWNERSHIP] = {"ownership", "The group has no owner, so the key can claim it."},
     [ESK_RULE_ADMIN] = {"admin", "An admin key may do everything."},
     [ESK_RULE_ALLOW] = {"allow", "An ACL allows the operation."},

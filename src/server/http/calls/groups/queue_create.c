@@ -352,6 +352,11 @@ void eski_queue_create_run(struct esk_request *request) {
     }
     call->queue_call = (struct esk_queue_call){
         .rpc.done = on_group, .request = group_request_of(request), .action = ESK_QUEUE_CREATE};
+    if (esk_queue_check_redrive_owner(request->broker, &call->queue_call.request, &error) !=
+        ESK_OK) {
+        esk_respond_error(request, error.code, &error);
+        return;
+    }
     if (esk_queue_is_claimed_by_reader(request->broker, &call->queue_call.request, call->topic)) {
         call->queue_call.action = ESK_QUEUE_DESCRIBE; /* It keeps a queue that exists. */
         call->first_partition.topic = has_topic ? esk_partition_group(&jobs.groups, 0) : 0;
