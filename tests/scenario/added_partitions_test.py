@@ -38,8 +38,10 @@ def test_only_a_group_with_commits_on_all_partitions_reads_added_ones(broker, cl
         assert fetch(kafka, "unknown", 5) == [-1] * 5
 
 
-def test_a_group_of_release_0_10_gets_no_records_from_before_its_time(make_broker, data_root,
-                                                                      monkeypatch):
+def test_a_group_of_an_earlier_release_skips_no_added_partition(make_broker, data_root,
+                                                                monkeypatch):
+    """The group "later" has committed since partition 1 got its first record. So has a running
+    group that has not noticed the partition yet, and the stored data is the same."""
     unpack_case("0_10_added_partitions", data_root, monkeypatch)
     broker = make_broker(data_dir=data_root / "data")
     client = broker.client()
@@ -47,5 +49,5 @@ def test_a_group_of_release_0_10_gets_no_records_from_before_its_time(make_broke
     client.produce("orders", *({"value": "new", "partition": p} for p in (1, 2, 3)))
     for restarts in False, True:
         kafka = (broker.restart() if restarts else broker).kafka()
-        assert fetch(kafka, "later", 4) == [2, -1, 0, 0]
+        assert fetch(kafka, "later", 4) == [2, 0, 0, 0]
         assert fetch(kafka, "stopped", 4) == [0, 0, 0, 0]

@@ -8,12 +8,9 @@
  * commit before that time first stores the topic's present count as the known one, if it is higher.
  * So nothing is written when a topic grows, and the coordinator may be down at that time.
  *
- * Releases before 0.11 stored no such count, so their groups look as if they had begun before the
- * topic grew. Where that is possible, a partition counts as added only if the group has not
- * committed on all other partitions since the partition got its first record. */
+ * Releases before 0.11 stored no such count. A group of theirs that began after a growth cannot be
+ * told from one that has not noticed the growth yet, so it gets old records, and misses none. */
 #include "broker/groups/coordinator_private.h"
-
-#include "base/min_max.h"
 
 #include <stdlib.h>
 
@@ -43,22 +40,6 @@ uint32_t eski_first_added_partition(const struct esk_consumer_group_state *state
                    !state->is_queue
                ? count
                : topic->groups.count;
-}
-
-int64_t eski_added_partition_since_ms(const struct esk_consumer_group_state *state,
-                                      const struct esk_topic *topic, uint32_t partition) {
-    const uint64_t id = topic->topic_id;
-    if ((topic->growth_count > 0 && partition >= topic->growths[0].count_before) ||
-        (topic->config.given & ESK_SETTING_BIT(ESK_SETTING_DEFAULT_RETENTION_MS)) ||
-        esk_commits_find(&state->started_topics, id, 0) != nullptr) {
-        return 0; /* Only 0.11 and later releases store any of these. */
-    }
-    int64_t oldest_ms = INT64_MAX;
-    const size_t first = esk_commits_position(&state->commits, id, 0);
-    for (size_t i = first; i < first + topic->groups.first_count; i++) {
-        oldest_ms = ESK_MIN(state->commits.items[i].time_ms, oldest_ms);
-    }
-    return oldest_ms;
 }
 
 /* If the entry fails, so does the commit that follows it. */

@@ -183,9 +183,6 @@ eski_consumer_group_get_state(const struct eski_consumer_group *group) {
  * partition count if there are none (added_partitions.c). `state` may be nullptr. */
 uint32_t eski_first_added_partition(const struct esk_consumer_group_state *state,
                                     const struct esk_topic *topic);
-/* For such a partition, returns the time before which it must have got no record, or 0. */
-int64_t eski_added_partition_since_ms(const struct esk_consumer_group_state *state,
-                                      const struct esk_topic *topic, uint32_t partition);
 /* Must be called before a commit on the topic is submitted. */
 void eski_store_partition_count(const struct eski_consumer_group *group, uint64_t topic_id);
 

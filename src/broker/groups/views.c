@@ -287,14 +287,12 @@ static struct esk_buffer find_added(const struct viewing *viewing) {
         const struct esk_topic *topic = eski_serving_topic(viewing->shard, name);
         for (uint32_t p = topic ? eski_first_added_partition(viewing->state, topic) : 0;
              topic != nullptr && p < topic->groups.count; p++) {
+            const struct esk_offset_view offset = {.topic = view->topics[t],
+                                                   .partition = p,
+                                                   .leader_epoch = -1,
+                                                   .metadata = esk_slice("", 0),
+                                                   .is_added = true};
             if (esk_group_view_offset(view, name, p) == nullptr) {
-                const struct esk_offset_view offset = {
-                    .topic = view->topics[t],
-                    .partition = p,
-                    .leader_epoch = -1,
-                    .time_ms = eski_added_partition_since_ms(viewing->state, topic, p),
-                    .metadata = esk_slice("", 0),
-                    .is_added = true};
                 esk_buffer_append(&added, &offset, sizeof(offset));
             }
         }

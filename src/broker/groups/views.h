@@ -92,8 +92,7 @@ struct esk_view_scope {
     bool negative_offsets;
     bool offsets_view; /* Include __consumer_offsets among the topics. Needs no_forwarding. */
     /* Include the partitions without a commit that the group begins at their log start
-     * (added_partitions.c). They have is_added, and the offset 0. A partition does not count if it
-     * has a record from before its time_ms. Needs no_forwarding. */
+     * (added_partitions.c). They have is_added, and the offset 0. Needs no_forwarding. */
     bool added_partitions;
     struct esk_slice topic; /* Restricts topics and offsets to this topic; empty selects all. */
     /* Restricts topics and offsets to those that this caller may see; nullptr selects all. */

@@ -6,11 +6,8 @@
 #include "broker/offsets/offsets_view.h"
 #include "broker/offsets/queries.h"
 #include "broker/topics/topics.h"
-#include "model/timeline.h"
 #include "server/kafka/groups/translation_private.h"
 #include "server/kafka/protocol/topic_lookup.h"
-
-#include <stdlib.h>
 
 /* Before this version, a group's error is repeated in each partition. */
 #define GROUP_CODE_VERSION 2
@@ -179,15 +176,6 @@ static void show_group(struct group_read *own, enum esk_err err) {
     esk_kafka_read_end(&own->read, err);
 }
 
-static bool has_record_before(const struct esk_offset_query *query, int64_t time_ms) {
-    if (query->err != ESK_OK || query->backlog == nullptr) {
-        return false;
-    }
-    const struct esk_unread unread =
-        esk_backlog_unread(query->backlog, &query->gaps, query->start_offset);
-    return unread.records > 0 && query->backlog->now_ms - unread.age_ms < time_ms;
-}
-
 /* A partition without a leader keeps the offset 0, so that it does not hold up the others. */
 static void on_log_starts(struct esk_offset_queries *queries) {
     struct group_read *own = ESK_CONTAINER(queries, struct group_read, log_starts);
@@ -197,11 +185,6 @@ static void on_log_starts(struct esk_offset_queries *queries) {
             offset++;
         }
         offset->offset = queries->items[i].err == ESK_OK ? queries->items[i].start_offset : 0;
-        if (has_record_before(&queries->items[i], offset->time_ms)) {
-            offset->offset = ESK_NO_COMMIT;
-            offset->negative_offset = -1;
-        }
-        free(queries->items[i].backlog);
     }
     show_group(own, ESK_OK);
 }
@@ -223,10 +206,10 @@ static void fetched(struct esk_group_request *request, enum esk_err err) {
         .done = on_log_starts};
     for (const struct esk_offset_view *offset = view->offsets; queries->count < count; offset++) {
         if (offset->is_added) {
-            queries->items[queries->count++] = (struct esk_offset_query){
-                .topic = esk_slice_text(offset->topic),
-                .partition = offset->partition,
-                .kind = offset->time_ms > 0 ? ESK_OFFSET_BACKLOG : ESK_OFFSET_START};
+            queries->items[queries->count++] =
+                (struct esk_offset_query){.topic = esk_slice_text(offset->topic),
+                                          .partition = offset->partition,
+                                          .kind = ESK_OFFSET_START};
         }
     }
     esk_broker_query_offsets(own->read.call->broker, queries);
