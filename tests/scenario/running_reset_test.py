@@ -76,8 +76,47 @@ def test_the_page_that_an_http_member_has_in_work_is_not_committed(broker: Broke
     assert commit_over_http(client, **member) == commit_over_http(client) == 409
     assert client.post("/groups/g/heartbeat", member).json["status"] == "unknown_member"
     assert committed(broker.kafka(), "g") == AT_START
-    assert commit_over_http(client, **join(client)) == commit_over_http(client) == 200
+    assert commit_over_http(client, **join(client)) == 200
     assert commit_over_http(client, **member) == 409
+
+
+def join_again(client: HttpClient, member: dict[str, Any]) -> dict[str, Any]:
+    assert client.post("/groups/g/heartbeat", member).json["status"] == "unknown_member"
+    return join(client)
+
+
+def test_a_member_that_has_joined_again_commits_only_after_a_read(make_cluster: Any) -> None:
+    cluster = make_cluster(3)
+    clients = [node.client() for node in cluster]
+    clients[0].create_topic("orders", 2)
+    member = join(clients[0])
+    for client in clients:
+        assert reset(client).json["groups"] == 1
+        assert client.get("/groups/g/offsets").json["offsets"] == {"orders": {"0": 0, "1": 0}}
+        member = join_again(client, member)
+        assert commit_over_http(client) == 409
+        assert client.get("/groups/g/consume?topic=orders&partition=1").status == 200
+        assert [commit_over_http(client, partition=p) for p in (0, 1)] == [409, 200]
+        assert client.get("/groups/g/offsets").json["offsets"] == {"orders": {"0": 0, "1": 7}}
+        assert commit_over_http(client) == 200
+
+
+def test_one_members_read_does_not_count_for_the_next(broker: Broker) -> None:
+    client = broker.client()
+    members = [join(client), join(client)]
+    assert reset(client).json["groups"] == 1
+    for member in members:
+        join_again(client, member)
+        assert commit_over_http(client) == 409
+        assert client.get("/groups/g/offsets").status == 200
+    assert commit_over_http(client) == 200
+
+
+def test_a_member_that_never_reads_its_commits_goes_on_in_the_end(make_broker: Any) -> None:
+    client = make_broker("--coord-member-timeout", "1s").client()
+    client.create_topic("orders", 2)
+    until(lambda: join(client) and reset(client).json["groups"] == 1)
+    until(lambda: join(client) and commit_over_http(client) == 200)
 
 
 def test_a_reset_refuses_no_commit_for_another_topic(broker: Broker) -> None:
@@ -105,7 +144,7 @@ def test_a_removed_member_cannot_commit_before_it_joins(broker: Broker, farewell
             join(client)
         else:
             client.post("/groups/g/leave", {"member_id": member["member_id"]})
-    assert committed(broker.kafka(), "g") == AT_START
+    assert client.get("/groups/g/offsets").json["offsets"] == {"orders": {"0": 0, "1": 0}}
     assert commit_over_http(client) == 200
 
 

@@ -221,7 +221,8 @@ static enum esk_err plan_item(struct plan *plan, struct esk_commit_item *item,
     }
     const struct esk_slice member_id = plan->batch->member.id;
     if ((plan->batch->rule == ESK_COMMIT_PLAIN &&
-         (eski_dismissal_check_commit(plan->group, topic->topic_id, member_id, error) != ESK_OK ||
+         (eski_dismissal_check_commit(plan->group, topic->topic_id, item->partition, member_id,
+                                      error) != ESK_OK ||
           eski_dismissal_check_mark(plan->shard, plan->state, old, member_id, error) != ESK_OK)) ||
         check_former_owner(plan, topic, item, old, error) != ESK_OK) {
         return ESK_ERR_NOT_HELD;

@@ -2,6 +2,7 @@
 /* Convenience wrappers: commit one offset that never expires, and fetch only a group's commits. */
 #include "broker/groups/commits.h"
 
+#include "broker/core/broker_private.h"
 #include "broker/groups/commit_batch.h"
 
 #include <stdlib.h>
@@ -62,7 +63,11 @@ void esk_broker_offset_fetch(struct esk_broker_shard *shard, struct esk_offset_f
     job->fetch = fetch;
     job->description = (struct esk_group_description){
         .request = {fetch->group, fetch->owner, fetch->admin, .done = described},
-        .scope = {.offsets = true, .topic = fetch->topic, .caller = fetch->caller},
+        .scope = {.offsets = true,
+                  .is_consumer = esk_broker_has_level(shard->broker, ESK_LEVEL_RESET_MARKS),
+                  .partition = fetch->has_partition ? (int32_t)fetch->partition : -1,
+                  .topic = fetch->topic,
+                  .caller = fetch->caller},
     };
     esk_broker_group_describe(shard, &job->description);
 }

@@ -27,7 +27,10 @@ void esk_broker_offset_commit(struct esk_broker_shard *shard, struct esk_offset_
 struct esk_offset_fetch {
     struct esk_slice group;
     struct esk_slice topic; /* Empty selects all topics. */
-    uint64_t owner;         /* As in struct esk_offset_commit. */
+    /* The caller goes on to consume this partition of `topic`, and no other. */
+    bool has_partition;
+    uint32_t partition;
+    uint64_t owner; /* As in struct esk_offset_commit. */
     bool admin;
     /* Only topics that this caller may read are returned; nullptr returns all. */
     const struct esk_caller *caller;

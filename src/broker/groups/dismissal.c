@@ -7,6 +7,12 @@
  * commits for those topics are refused until each dismissed member has left, has learnt of its
  * removal and joined again, or would have expired.
  *
+ * A member that has joined again may still have its old page in work. So while the group has
+ * members, a partition stays *fenced* against such commits until a consumer has read its commit. A
+ * read of all commits does not say whose it is, so it counts only until the next member returns. A
+ * member may keep its positions elsewhere and never read them, so a fence also ends one member
+ * timeout after its first refusal.
+ *
  * A later coordinator knows none of this, so the reset's commits have its time as their metadata,
  * called a mark. Members' commits pass the mark on for a day. Where that coordinator finds a mark,
  * it refuses every id that is not a member's, and refuses commits without an id until the dismissed
@@ -30,8 +36,11 @@ struct eski_dismissals {
     struct esk_u64_map topics;  /* The topics, each with its last reset. */
     struct esk_u64_map unaware; /* The members that have not called since their removal. */
     struct esk_u64_map aware;   /* Those that have, but have neither left nor joined again. */
-    uint64_t expired_ms;        /* When the sessions of all these would have expired. */
-    uintptr_t first_reset;      /* The reset that dismissed the first of these. */
+    /* The fenced partitions, each with the time at which its fence ends, or UINTPTR_MAX. */
+    struct esk_u64_map fences;
+    bool has_read_all;     /* Since the last reset, and since the last return of a member. */
+    uint64_t expired_ms;   /* When the sessions of all these would have expired. */
+    uintptr_t first_reset; /* The reset that dismissed the first of these. */
     uintptr_t last_reset;
 };
 
@@ -51,8 +60,16 @@ void eski_dismissals_destroy(struct eski_dismissals *dismissals) {
         esk_u64_map_fini(&dismissals->topics);
         esk_u64_map_fini(&dismissals->unaware);
         esk_u64_map_fini(&dismissals->aware);
+        esk_u64_map_fini(&dismissals->fences);
         free(dismissals);
     }
+}
+
+/* Returns whether a dismissed member may still be at work without having joined again. */
+static bool has_absent(const struct eski_consumer_group *group) {
+    const struct eski_dismissals *dismissals = group->dismissals;
+    return dismissals->unaware.count + dismissals->aware.count > 0 &&
+           eski_now_ms(group->coordinator->shard) < dismissals->expired_ms;
 }
 
 static void remember(struct eski_consumer_group *group, uint64_t member_id) {
@@ -61,6 +78,9 @@ static void remember(struct eski_consumer_group *group, uint64_t member_id) {
     struct eski_dismissals *dismissals = group->dismissals;
     if (dismissals == nullptr) {
         dismissals = group->dismissals = esk_alloc_zeroed(1, sizeof(*dismissals));
+    }
+    if (dismissals->has_read_all && !has_absent(group)) {
+        clear(&dismissals->fences);
     }
     if (dismissals->expired_ms <= now_ms) {
         clear(&dismissals->unaware);
@@ -95,10 +115,58 @@ void eski_members_dismiss(struct eski_consumer_group *group) {
     }
 }
 
-void eski_dismissal_note_reset(struct eski_consumer_group *group, uint64_t topic) {
-    if (group != nullptr && group->dismissals != nullptr) {
-        esk_u64_map_put(&group->dismissals->topics, topic, (void *)++group->dismissals->last_reset);
+void eski_dismissal_note_reset(struct eski_consumer_group *group, uint64_t topic_id) {
+    if (group == nullptr || group->dismissals == nullptr) {
+        return;
     }
+    const struct esk_broker_shard *shard = group->coordinator->shard;
+    const struct esk_topic *topic = esk_catalogue_topic(&shard->catalogue, topic_id);
+    struct eski_dismissals *dismissals = group->dismissals;
+    esk_u64_map_put(&dismissals->topics, topic_id, (void *)++dismissals->last_reset);
+    /* Below this level, other nodes do not report their reads. */
+    if (topic == nullptr || !has_absent(group) ||
+        !esk_broker_has_level(shard->broker, ESK_LEVEL_RESET_MARKS)) {
+        return;
+    }
+    dismissals->has_read_all = false;
+    for (uint32_t p = 0; p < topic->groups.count; p++) {
+        esk_u64_map_put(&dismissals->fences, esk_topic_partition_pack(topic_id, p),
+                        (void *)UINTPTR_MAX);
+    }
+}
+
+void eski_dismissal_note_read(const struct eski_consumer_group *group, struct esk_slice name,
+                              int32_t partition) {
+    if (group == nullptr || group->dismissals == nullptr) {
+        return;
+    }
+    struct eski_dismissals *dismissals = group->dismissals;
+    const struct esk_topic *topic = eski_serving_topic(group->coordinator->shard, name);
+    if (partition < 0) {
+        dismissals->has_read_all = true;
+    } else if (topic != nullptr && (uint32_t)partition < topic->groups.count) {
+        esk_u64_map_remove(&dismissals->fences,
+                           esk_topic_partition_pack(topic->topic_id, (uint32_t)partition));
+    }
+}
+
+/* Starts the fence's time with its first refusal. */
+static bool is_fenced(const struct eski_consumer_group *group, uint64_t topic, uint32_t partition) {
+    const struct esk_broker_shard *shard = group->coordinator->shard;
+    const struct esk_consumer_group_state *state = eski_consumer_group_get_state(group);
+    struct eski_dismissals *dismissals = group->dismissals;
+    const uint64_t place = esk_topic_partition_pack(topic, partition);
+    const uint64_t end_ms = (uintptr_t)esk_u64_map_get(&dismissals->fences, place);
+    if (dismissals->has_read_all || state == nullptr || state->membership.member_count == 0 ||
+        end_ms <= eski_now_ms(shard)) {
+        return false;
+    }
+    if (end_ms == UINTPTR_MAX) {
+        esk_u64_map_put(
+            &dismissals->fences, place,
+            (void *)(uintptr_t)(eski_now_ms(shard) + shard->broker->options.member_timeout_ms));
+    }
+    return true;
 }
 
 bool eski_dismissal_is_pending(const struct eski_consumer_group *group) {
@@ -130,8 +198,9 @@ void eski_dismissal_note_call(struct eski_consumer_group *group,
         void *value;
         (void)esk_u64_map_next(&dismissals->aware, &position, &id, &value); /* There may be none. */
     }
-    if (job->action == ESKI_JOIN || job->action == ESKI_LEAVE) {
-        esk_u64_map_remove(&dismissals->aware, id);
+    if ((job->action == ESKI_JOIN || job->action == ESKI_LEAVE) &&
+        esk_u64_map_remove(&dismissals->aware, id) != nullptr && job->action == ESKI_JOIN) {
+        dismissals->has_read_all = false;
     }
 }
 
@@ -143,19 +212,20 @@ static enum esk_err refuse_commit(struct esk_error *error) {
 }
 
 enum esk_err eski_dismissal_check_commit(const struct eski_consumer_group *group, uint64_t topic,
-                                         struct esk_slice member_id, struct esk_error *error) {
+                                         uint32_t partition, struct esk_slice member_id,
+                                         struct esk_error *error) {
     const struct eski_dismissals *dismissals = group != nullptr ? group->dismissals : nullptr;
     if (dismissals == nullptr) {
         return ESK_OK;
     }
-    const bool has_absent = dismissals->unaware.count + dismissals->aware.count > 0 &&
-                            eski_now_ms(group->coordinator->shard) < dismissals->expired_ms;
     const uintptr_t dismissal = member_id.size > 0
                                     ? reset_of(&dismissals->ids, eski_member_id_parse(member_id))
-                                : has_absent ? dismissals->first_reset
-                                             : 0;
+                                : has_absent(group) ? dismissals->first_reset
+                                                    : 0;
     const bool is_stale = dismissal != 0 && reset_of(&dismissals->topics, topic) >= dismissal;
-    return is_stale ? refuse_commit(error) : ESK_OK;
+    return is_stale || (member_id.size == 0 && is_fenced(group, topic, partition))
+               ? refuse_commit(error)
+               : ESK_OK;
 }
 
 /* --- Marks, which outlast the coordinator --- */

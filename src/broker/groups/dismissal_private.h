@@ -20,10 +20,15 @@ bool eski_dismissal_is_pending(const struct eski_consumer_group *group);
 
 /* Notes that an HTTP or ES01 client learns of its removal, leaves or joins again. */
 void eski_dismissal_note_call(struct eski_consumer_group *group, const struct eski_member_job *job);
+/* Notes that a consumer has read the commit of a partition, or all commits if `partition` is -1.
+ * `group` may be nullptr. */
+void eski_dismissal_note_read(const struct eski_consumer_group *group, struct esk_slice topic,
+                              int32_t partition);
 /* Returns ESK_ERR_NOT_HELD if a commit over HTTP or ES01 may be for records that a dismissed member
  * has read before the topic's reset. `group` may be nullptr, and `member_id` empty. */
 enum esk_err eski_dismissal_check_commit(const struct eski_consumer_group *group, uint64_t topic,
-                                         struct esk_slice member_id, struct esk_error *error);
+                                         uint32_t partition, struct esk_slice member_id,
+                                         struct esk_error *error);
 void eski_dismissals_destroy(struct eski_dismissals *dismissals);
 
 #define ESKI_MARK_BYTES 40

@@ -15,8 +15,13 @@ static void serde_scope(struct esk_serde *serde, struct esk_view_scope *scope) {
     ESK_SERDE(serde, scope->offsets);
     ESK_SERDE(serde, scope->marks_unstable);
     esk_serde_bytes(serde, &scope->topic);
-    if (esk_serde_is_decoding(serde) ? esk_reader_left(&serde->in) > 0 : scope->signs) {
+    if (esk_serde_is_decoding(serde) ? esk_reader_left(&serde->in) > 0
+                                     : scope->signs || scope->is_consumer) {
         ESK_SERDE(serde, scope->signs);
+    }
+    if (esk_serde_is_decoding(serde) ? esk_reader_left(&serde->in) > 0 : scope->is_consumer) {
+        scope->is_consumer = true;
+        ESK_SERDE(serde, scope->partition);
     }
 }
 

@@ -119,8 +119,9 @@ static void dismiss_latecomers(void *context, const struct esk_consumer_group_st
     if (state->membership.member_count > 0 && esk_consumer_group_reads(state, job->reset->topic) &&
         subscribes(job, group_of(job, state))) {
         eski_members_dismiss(group_of(job, state));
-        eski_dismissal_note_reset(group_of(job, state), job->reset->topic);
     }
+    /* A consumer that has read its commits meanwhile got those from before the reset. */
+    eski_dismissal_note_reset(group_of(job, state), job->reset->topic);
 }
 
 static void resume_queues(struct reset_job *job) {

@@ -9,6 +9,7 @@
 #include "base/prefetch.h"
 #include "broker/access/authorizer.h"
 #include "broker/core/steps.h"
+#include "broker/groups/dismissal_private.h"
 #include "broker/groups/forward_private.h"
 #include "broker/groups/redrive_groups.h"
 #include "broker/groups/server_assigned_private.h"
@@ -431,6 +432,9 @@ static enum esk_err describe_group(struct eski_coordinator_op *op) {
         is_fenced ? eski_server_assigned_check_epoch(viewing.state, &description->member) : ESK_OK;
     if (err == ESK_OK) {
         view_group(&viewing, request->group);
+    }
+    if (err == ESK_OK && description->scope.is_consumer) {
+        eski_dismissal_note_read(group, description->scope.topic, description->scope.partition);
     }
     return err;
 }

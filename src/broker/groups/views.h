@@ -94,6 +94,10 @@ struct esk_view_scope {
     /* Include the partitions without a commit that the group begins at their log start
      * (added_partitions.c). They have is_added, and the offset 0. Needs no_forwarding. */
     bool added_partitions;
+    /* A consumer asks where to go on, which matters after a reset (dismissal.c). If `partition` is
+     * not -1, it asks only about that partition of `topic`. */
+    bool is_consumer;
+    int32_t partition;
     struct esk_slice topic; /* Restricts topics and offsets to this topic; empty selects all. */
     /* Restricts topics and offsets to those that this caller may see; nullptr selects all. */
     const struct esk_caller *caller;

@@ -251,6 +251,8 @@ void eski_group_consume_run(struct esk_request *request) {
     fetch->owner = request->group_access.owner;
     fetch->admin = request->group_access.admin;
     fetch->topic = call->consume.topic;
+    fetch->has_partition = true;
+    fetch->partition = call->consume.partition;
     fetch->done = fetched;
     esk_broker_offset_fetch(request->broker, fetch);
 }
