@@ -11,6 +11,7 @@ const PAGE_RECORDS = 50;
 const KEPT_RECORDS_MAX = 1000;
 const KEPT_BYTES_MAX = 16 * 2 ** 20;
 const CURSOR_IN_ADDRESS_MAX = 4000;
+const ID_LENGTH_MAX = 8000; // A proxy may refuse a longer header.
 const BACKLOG_RECORDS_MAX = 100 * KEPT_RECORDS_MAX;
 const RETRY_MS_MAX = 4000;
 
@@ -195,7 +196,7 @@ export class Feed {
   async #stream(signal) {
     const topic = await call({ path: this.#topicPath, query: { partial: true } }, signal);
     this.#checkPosition(topic.partitions);
-    const headers = this.#position?.[1] && { 'Last-Event-ID': this.#position };
+    const headers = this.#position?.length <= ID_LENGTH_MAX && { 'Last-Event-ID': this.#position };
     const response = await send({ ...this.tailRequest, more: headers }, signal).catch(error => {
       if (!headers || error.status !== 400) throw error;
     });

@@ -57,7 +57,8 @@ static void check_coding(struct esk_slice body) {
 
 static void check_head(struct esk_slice input) {
     struct esk_slice bytes = esk_slice(input.data, head.size);
-    ESK_ASSERT(head.size <= input.size && head.size <= ESK_HTTP_HEAD_BYTES_MAX);
+    ESK_ASSERT(head.size <= input.size &&
+               head.size <= ESK_HTTP_HEAD_BYTES_MAX + ESK_HTTP_EVENT_ID_BYTES_MAX);
     ESK_ASSERT(head.header_count <= ESK_HTTP_HEADERS_MAX);
     ESK_ASSERT(!head.is_chunked || head.content_length == 0);
     check_inside(head.path, bytes);

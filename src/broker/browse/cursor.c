@@ -4,13 +4,27 @@
  * which are usually small. If any partition has postponed offsets, those of all follow. Each
  * character holds five bits of a number, lowest bits first; a character from the second half of the
  * alphabet means that more follow. A cursor carries no authority, so a forged cursor only starts
- * the scan elsewhere. */
-#include "broker/browse/partition_cursor_private.h"
+ * the scan elsewhere.
+ *
+ * A packed cursor has no timestamps. It is PACKED, the numbers of struct packing, and then `width`
+ * bits for each partition, six in each character. Those bits are the distance from the lowest
+ * position, without its last `shift` bits. They are all 1 for a partition that begins at its end.
+ */
+#include "broker/browse/cursor.h"
 
+#include "base/assert.h"
 #include "base/min_max.h"
+#include "broker/browse/partition_cursor_private.h"
 
 #define DIGIT_BITS 5
 #define MORE (1u << DIGIT_BITS)
+#define PACKED '~'
+#define PACKED_BITS 6
+#define PACKING_BYTES_MAX 50
+
+struct packing {
+    uint64_t query_hash, count, lowest, width, shift;
+};
 
 static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
@@ -87,9 +101,98 @@ void eski_browse_cursor_write(uint64_t query_hash, const struct eski_partition_c
     }
 }
 
+/* --- Packed cursors --- */
+
+static uint64_t mask_of(uint64_t width) {
+    return (UINT64_C(1) << width) - 1;
+}
+
+static void plan_packing(struct esk_slice positions, size_t bytes_max, struct packing *packing) {
+    uint64_t highest = 0;
+    packing->count = positions.size / sizeof(uint64_t);
+    ESK_ASSERT(packing->count > 0 && bytes_max >= packing->count + PACKING_BYTES_MAX);
+    for (size_t at = 0; at < positions.size; at += sizeof(uint64_t)) {
+        const uint64_t position = esk_load_u64(positions.data + at);
+        packing->lowest = ESK_MIN(position, packing->lowest);
+        highest = position < INT64_MAX ? ESK_MAX(position, highest) : highest;
+    }
+    const uint64_t spread = highest - ESK_MIN(packing->lowest, highest);
+    const uint64_t width_max = (bytes_max - PACKING_BYTES_MAX) * PACKED_BITS / packing->count;
+    while (spread >> packing->shift >= mask_of(packing->width)) {
+        *(packing->width < width_max ? &packing->width : &packing->shift) += 1;
+    }
+}
+
+void esk_browse_cursor_pack(struct esk_slice cursor, size_t bytes_max, struct esk_buffer *text) {
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer positions = {0};
+    struct packing packing = {eski_browse_cursor_positions(cursor, &positions), .lowest = INT64_MAX,
+                              .width = 1};
+    plan_packing(esk_buffer_slice(&positions), bytes_max, &packing);
+    esk_buffer_u8(text, PACKED);
+    write_number(text, packing.query_hash);
+    write_number(text, packing.count);
+    write_number(text, packing.lowest);
+    write_number(text, packing.width);
+    write_number(text, packing.shift);
+    unsigned __int128 bits = 0;
+    uint64_t bit_count = 0;
+    for (uint64_t i = 0; i < packing.count; i++) {
+        const uint64_t position = esk_load_u64(positions.data + i * sizeof position);
+        const uint64_t code = position < INT64_MAX ? (position - packing.lowest) >> packing.shift
+                                                   : mask_of(packing.width);
+        bits |= (unsigned __int128)code << bit_count;
+        for (bit_count += packing.width; bit_count >= PACKED_BITS; bit_count -= PACKED_BITS) {
+            esk_buffer_u8(text, (uint8_t)alphabet[bits & mask_of(PACKED_BITS)]);
+            bits >>= PACKED_BITS;
+        }
+    }
+    if (bit_count > 0) {
+        esk_buffer_u8(text, (uint8_t)alphabet[bits]);
+    }
+}
+
+static bool read_packed(struct esk_reader *reader, uint64_t query_hash,
+                        struct eski_partition_cursor *cursors, uint32_t count) {
+    struct packing packing;
+    packing.query_hash = read_number(reader);
+    packing.count = read_number(reader);
+    packing.lowest = read_number(reader);
+    packing.width = read_number(reader);
+    packing.shift = read_number(reader);
+    if (packing.query_hash != query_hash || packing.count > count || packing.width > 63 ||
+        packing.shift > 63) {
+        return false;
+    }
+    unsigned __int128 bits = 0;
+    uint64_t bit_count = 0;
+    for (uint64_t i = 0; i < packing.count; i++) {
+        for (; bit_count < packing.width; bit_count += PACKED_BITS) {
+            const char *letter = memchr(alphabet, esk_read_u8(reader), sizeof alphabet - 1);
+            if (letter == nullptr) {
+                return false;
+            }
+            bits |= (unsigned __int128)(letter - alphabet) << bit_count;
+        }
+        const uint64_t code = (uint64_t)bits & mask_of(packing.width);
+        bits >>= packing.width;
+        bit_count -= packing.width;
+        eski_partition_cursor_seek(&cursors[i],
+                                   code == mask_of(packing.width)
+                                       ? INT64_MAX
+                                       : (packing.lowest + (code << packing.shift)) & INT64_MAX);
+    }
+    return !reader->failed && esk_reader_left(reader) == 0;
+}
+
+/* --- Reading either form --- */
+
 bool eski_browse_cursor_read(struct esk_slice text, uint64_t query_hash,
                              struct eski_partition_cursor *cursors, uint32_t count) {
     struct esk_reader reader = esk_reader(text);
+    if (text.size > 0 && text.data[0] == PACKED) {
+        esk_read_u8(&reader);
+        return read_packed(&reader, query_hash, cursors, count);
+    }
     uint64_t last_position = 0;
     uint64_t last_ms = 0;
     uint64_t its_query_hash = read_number(&reader);

@@ -20,9 +20,9 @@ static bool line_is_clean(const uint8_t *line, size_t size) {
 
 /* Scans the lines from *scanned onwards. On ESK_OK, *end is the offset after the final empty
  * line. */
-static enum esk_err find_end(struct esk_slice input, size_t *scanned, size_t *end,
+static enum esk_err find_end(struct esk_slice input, size_t bytes_max, size_t *scanned, size_t *end,
                              struct esk_error *error) {
-    size_t bound = ESK_MIN(input.size, ESK_HTTP_HEAD_BYTES_MAX);
+    size_t bound = ESK_MIN(input.size, bytes_max);
     bool empty_before = true; /* Only empty lines have been seen so far. */
     for (size_t i = 0; i < *scanned && empty_before; i++) {
         empty_before = input.data[i] == '\r' || input.data[i] == '\n';
@@ -51,11 +51,28 @@ static enum esk_err find_end(struct esk_slice input, size_t *scanned, size_t *en
             empty_before = false;
         }
     }
-    if (input.size >= ESK_HTTP_HEAD_BYTES_MAX) {
+    if (input.size >= bytes_max) {
         return esk_fail(error, ESK_ERR_HEADERS_TOO_LARGE,
                         "request line and headers are over %d bytes", ESK_HTTP_HEAD_BYTES_MAX);
     }
     return ESK_ERR_AGAIN;
+}
+
+/* Returns the bytes of a Last-Event-ID that do not count towards the head's limit. The header may
+ * be incomplete. */
+static size_t count_exempt_bytes(struct esk_slice input) {
+    static const char name[] = "\nlast-event-id:";
+    const uint8_t *end = input.data + input.size;
+    for (size_t at = 0; at + strlen(name) <= ESK_MIN(input.size, ESK_HTTP_HEAD_BYTES_MAX); at++) {
+        if (input.data[at] == '\n' &&
+            strncasecmp((const char *)input.data + at, name, strlen(name)) == 0) {
+            const uint8_t *line = input.data + at + 1;
+            const uint8_t *feed = memchr(line, '\n', (size_t)(end - line));
+            return ESK_MIN((size_t)((feed != nullptr ? feed : end) - line),
+                           ESK_HTTP_EVENT_ID_BYTES_MAX);
+        }
+    }
+    return 0;
 }
 
 /* --- Parsing the head with llhttp --- */
@@ -320,7 +337,11 @@ static enum esk_err split_target(struct esk_slice target, struct esk_http_head *
 enum esk_err esk_http_head_parse(struct esk_slice input, size_t *scanned,
                                  struct esk_http_head *head, struct esk_error *error) {
     head->size = 0;
-    enum esk_err err = find_end(input, scanned, &head->size, error);
+    enum esk_err err = find_end(input, ESK_HTTP_HEAD_BYTES_MAX, scanned, &head->size, error);
+    if (err == ESK_ERR_HEADERS_TOO_LARGE) {
+        err = find_end(input, ESK_HTTP_HEAD_BYTES_MAX + count_exempt_bytes(input), scanned,
+                       &head->size, error);
+    }
     if (err) {
         return err;
     }

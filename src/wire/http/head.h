@@ -10,6 +10,8 @@
 
 /* The limit for the request line and headers together. */
 #define ESK_HTTP_HEAD_BYTES_MAX (16 * 1024)
+/* So much of the header Last-Event-ID does not count. A head still fits a connection's window. */
+#define ESK_HTTP_EVENT_ID_BYTES_MAX (48 * 1024)
 #define ESK_HTTP_HEADERS_MAX 100
 /* Chunk sizes, extensions and trailers may take this many bytes, plus ESK_HTTP_CHUNK_FRAMING_FACTOR
  * bytes for each byte of the body. */

@@ -103,7 +103,7 @@ static bool begin_request(struct esk_connection *connection) {
         return false;
     }
     struct esk_error error;
-    size_t scanned = 0; /* Rescanning at most 16 KiB is cheaper than storing the position. */
+    size_t scanned = 0; /* Rescanning at most 64 KiB is cheaper than storing the position. */
     enum esk_err err = esk_http_head_parse(input, &scanned, &shard->head, &error);
     if (err != ESK_OK && begins_kafka_request(input)) {
         err = esk_fail(&error, ESK_ERR_INVALID,

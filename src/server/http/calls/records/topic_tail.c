@@ -9,6 +9,7 @@
 
 #include "base/min_max.h"
 #include "base/time_units.h"
+#include "broker/browse/cursor.h"
 #include "broker/browse/follower.h"
 #include "model/limits.h"
 
@@ -17,11 +18,8 @@
 /* After this long without an event, the stream sends an SSE comment, which prevents proxy
  * timeouts. */
 #define COMMENT_NS UINT64_C(15000000000)
-/* A longer cursor is not sent as the event id, because it would not fit into a Last-Event-ID
- * header. Without any id, a browser would reconnect at the log end and miss records unnoticed, so
- * the event gets an id that cannot resume. */
-#define ID_BYTES_MAX 8000
-#define NO_CURSOR_ID "~"
+/* A longer cursor is packed, because proxies commonly limit a header to 8 KiB. */
+#define PLAIN_ID_BYTES_MAX 8000
 #define RECORDS_PER_BROWSE 1000
 
 struct tail_call {
@@ -82,12 +80,6 @@ enum esk_err eski_tail_read(struct esk_request *request, const struct esk_json_v
     if (browse->offset < 0 && browse->timestamp_ms < 0) {
         browse->offset = INT64_MAX;
     }
-    if (err == ESK_OK && esk_slice_equal(request->last_event_id, esk_slice_text(NO_CURSOR_ID))) {
-        err = esk_fail(error, ESK_ERR_INVALID,
-                       "the tail cannot resume, because the positions of so many partitions do not "
-                       "fit into an event's id; start again with timestamp_ms, follow the "
-                       "partitions separately, or use a consumer group");
-    }
     if (request->last_event_id.size > 0) {
         browse->cursor = request->last_event_id;
     }
@@ -138,13 +130,13 @@ static void keep_events(struct tail_call *call) {
         drop_events(call);
         return;
     }
-    if (browse->next.size <= ID_BYTES_MAX) {
-        esk_buffer_format(&browse->records, "id: %.*s\n", (int)browse->next.size,
-                          (const char *)browse->next.data);
+    esk_buffer_append_text(&browse->records, "id: ");
+    if (browse->next.size <= PLAIN_ID_BYTES_MAX) {
+        esk_buffer_append(&browse->records, browse->next.data, browse->next.size);
     } else {
-        esk_buffer_append_text(&browse->records, "id: " NO_CURSOR_ID "\n");
+        esk_browse_cursor_pack(browse->cursor, ESK_HTTP_EVENT_ID_BYTES_MAX, &browse->records);
     }
-    esk_buffer_u8(&browse->records, '\n');
+    esk_buffer_append_text(&browse->records, "\n\n");
     call->spoke_ns = now_ns;
 }
 
