@@ -121,6 +121,16 @@ def pasted(data):
     }
 
 
+def test_the_hex_of_a_response_names_its_message(client):
+    command = [esk_binary(), "kafka", "show", "Metadata", "--version", "12", "--response", "--hex"]
+    shown = subprocess.run(command, capture_output=True, text=True, check=True).stdout
+    assert shown.startswith("# MetadataResponse v12\n")
+    assert decode(client, hex=shown)["messages"][0]["title"] == "Metadata response v12"
+    assert "MetadataResponse v12" in subprocess.run(
+        [esk_binary(), "kafka", "decode"], input=shown, capture_output=True, text=True,
+        check=True).stdout
+
+
 def test_hex_in_any_form(client, data_root):
     """Alike by the broker and the tool, from a file and from the command line."""
     command = [esk_binary(), "kafka", "show", "Metadata", "--version", "12", "--request"]

@@ -38,7 +38,8 @@ def test_ordinary_csv_needs_no_option(broker: Broker) -> None:
 @pytest.mark.parametrize("text", [
     "setting,value\nhost,localhost\nport,80\nretries,3\n", "login,admin\nroot,admin\nbob,user\n",
     "Setting,Value\nhost,localhost\nport,80\nretries,3\n", "Name,Admin\nAnn,Admin\nBob,no\n",
-    "user,score\nann,pending\nbob,3\ncid,4\n", "name,size\nshirt,m\nshoe,42\n"])
+    "user,score\nann,pending\nbob,3\ncid,4\n", "name,size\nshirt,m\nshoe,42\n",
+    "Vorname,Stadt\nAnn,Bonn\n", "who,active\nann,yes\nbob,no\n", "id,paid\nx,pending\ny,failed\n"])
 def test_a_header_of_words_needs_no_option(broker: Broker, text: str) -> None:
     assert load(broker, text, "--csv").returncode == 0
     names, *rows = (line.split(",") for line in text.splitlines())
@@ -49,7 +50,8 @@ def test_a_header_of_words_needs_no_option(broker: Broker, text: str) -> None:
 @pytest.mark.parametrize("text", [
     "depth,temp\nm,degC\n1,2\n", "station,depth\n,m\nA,1\n", "name,weight\ntext,kg\na,1\nb,2\n",
     "name,speed\ntext,km/h\na,1\nb,2\n", "Stock,North\narticle,left\ntea,3\nrum,4\n",
-    "login,ann\nlogout,bob\nlogin,cy\n", "ann,paid\nbob,paid\n"])
+    "login,ann\nlogout,bob\nlogin,cy\n", "ann,paid\nbob,paid\n", "ann,yes\nbob,no\n",
+    "Monday,soup\nTuesday,fish\n", "tea,shipped\nrum,pending\n"])
 def test_units_titles_and_data_stay_in_doubt(broker: Broker, text: str) -> None:
     refused = load(broker, text, "--csv")
     assert refused.returncode == 1 and "--header-line" in refused.stderr
@@ -150,12 +152,42 @@ def test_an_import_copies_a_subjects_mode_alias_and_normalize(make_broker) -> No
 
 def test_a_first_row_of_words_is_named_or_refused(broker: Broker) -> None:
     said = load(broker, "Ann,Bonn\nBob,Graz\n", "--csv").stderr
-    assert "line 1 (Ann, Bonn) names the columns" in said
+    assert "line 1 (Ann, Bonn) names the columns" in said and "--header-line 1" in said
     assert load(broker, "name,city\nBob,Graz\n", "--csv").stderr == ""
     assert load(broker, "who,where\nBob,Graz\n", "--csv", "--header-line", "1").stderr == ""
     assert load(broker, "who,where\nBob,Graz\nwho,where\nCy,Bern\n", "--csv").returncode == 0
     refused = load(broker, "Ann,Bonn\nBob,Graz\nCy,Bern\nDi,Bonn\n", "--csv")
     assert refused.returncode == 1 and "--header-line 1" in refused.stderr
+
+
+def test_lines_with_keys_tell_null_from_empty_or_are_refused(broker: Broker) -> None:
+    def copied(topic: str) -> list[tuple[str | None, str | None]]:
+        return [(record.get("key"), record["value"]) for record in client.consume(topic)["records"]]
+
+    client = broker.client()
+    records = [(None, "v"), ("", "v"), ("k", None), ("k", ""), (None, None)]
+    for topic in "source", "t":
+        client.create_topic(topic)
+    client.produce("source", *({"key": key, "value": value} for key, value in records))
+    refused = load(broker, broker.esk("consume", "source", "-k", ":").stdout, "-k", ":")
+    assert refused.returncode == 1 and refused.stderr.count("may stand for null") == 5
+    options = "-k", ":", "--null", "-"
+    assert load(broker, broker.esk("consume", "source", *options).stdout, *options).returncode == 0
+    assert copied("t") == copied("source") == records
+    client.create_topic("table", cleanup_policy="compact")
+    broker.esk("produce", "table", *options, stdin="kept:\n")
+    broker.esk("produce", "table", "-k", ":", "--null", "", stdin="gone:\n")
+    assert broker.esk("consume", "table", *options).stdout == "kept:\ngone:-\n"
+
+
+@pytest.mark.parametrize("record", [{"key": "a:b", "value": "v"}, {"key": "-", "value": "v"},
+                                    {"key": "k", "value": "-"}, {"key": "k", "value": "a\nb"}])
+def test_a_line_that_would_be_read_differently_is_not_printed(broker: Broker,
+                                                              record: dict[str, str]) -> None:
+    broker.client().create_topic("t")
+    broker.client().produce("t", {"key": "k", "value": "a:b"}, record)
+    result = broker.esk("consume", "t", "-k", ":", "--null", "-", check=False)
+    assert (result.returncode, result.stdout) == (1, "k:a:b\n") and "--json" in result.stderr
 
 
 def test_comments_and_fences_around_json_lines_are_no_records(broker: Broker) -> None:

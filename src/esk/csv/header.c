@@ -8,6 +8,7 @@
 
 #include <ctype.h>
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -35,6 +36,25 @@ static const char *const units[] = {
     "pa",  "hpa", "kpa",  "bar", "v",       "a",     "w",      "kw",      "kwh",    "hz",
     "rpm", "ppm", "mph",  "kb",  "mb",      "gb",    "bytes",  "pcs",     "eur",    "usd",
     "gbp", "$",   "unit", "int", "integer", "float", "double", "decimal", "number", nullptr};
+
+/* A column that is named by one of these words does not have the others of its kind below it. */
+static const char *const *const kinds_of_values[] = {
+    (const char *const[]){"true", "false", "yes", "no", "on", "off", nullptr},
+    (const char *const[]){"male", "female", nullptr},
+    (const char *const[]){"active", "inactive", "enabled", "disabled", "open", "closed", "new",
+                          "pending", "paid", "unpaid", "shipped", "cancelled", "done", "failed",
+                          "ok", nullptr},
+    (const char *const[]){"debug", "info", "warn", "warning", "error", "fatal", nullptr},
+    (const char *const[]){"low", "medium", "high", "small", "large", nullptr},
+    (const char *const[]){"north", "south", "east", "west", nullptr},
+    (const char *const[]){"red", "green", "blue", "yellow", "black", "white", nullptr},
+    (const char *const[]){"monday", "tuesday", "wednesday", "thursday", "friday", "saturday",
+                          "sunday", "mon", "tue", "wed", "thu", "fri", "sat", "sun", nullptr},
+    (const char *const[]){"january", "february", "march",     "april",   "may",      "june",
+                          "july",    "august",   "september", "october", "november", "december",
+                          "jan",     "feb",      "mar",       "apr",     "jun",      "jul",
+                          "aug",     "sep",      "oct",       "nov",     "dec",      nullptr},
+};
 
 static bool is_one_of(struct esk_slice cell, const char *const *words) {
     for (; *words != nullptr; words++) {
@@ -101,6 +121,15 @@ static bool are_alike(struct esk_slice one, struct esk_slice other) {
     return a == one.size && b == other.size;
 }
 
+/* Returns whether two cells are words of one kind, as Monday and Tuesday are. */
+static bool are_of_one_kind(struct esk_slice one, struct esk_slice other) {
+    bool are_related = false;
+    for (size_t i = 0; i < countof(kinds_of_values); i++) {
+        are_related |= is_one_of(one, kinds_of_values[i]) && is_one_of(other, kinds_of_values[i]);
+    }
+    return are_related;
+}
+
 /* A row that is wholly like the header is a repeated header, or has a number. Next to a known name,
  * a word may both name a column and be one of its values. */
 static bool resembles(const struct esk_csv_row *header, const struct esk_csv_row *row) {
@@ -111,6 +140,7 @@ static bool resembles(const struct esk_csv_row *header, const struct esk_csv_row
         has_alike |= !esk_text_is_blank(name) && !is_one_of(name, usual_names) &&
                      are_alike(name, row->cells[i]) &&
                      !(is_named && esk_slice_equal(name, row->cells[i]));
+        has_alike |= !is_named && are_of_one_kind(name, row->cells[i]);
         is_repeated &= esk_slice_equal(name, esk_text_without_bom(row->cells[i]));
     }
     return has_alike && !is_repeated;

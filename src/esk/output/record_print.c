@@ -134,12 +134,44 @@ static void put_plain(const struct esk_printer *printer, const struct esk_tool_r
                           record->offset);
         esk_session_colour(session, ESK_COLOUR_END);
     }
+    const char *null_text = printer->null_text != nullptr ? printer->null_text : "";
     if (printer->separator) {
         put_key(printer, record);
+        esk_buffer_append_text(&session->out, record->key.data == nullptr ? null_text : "");
         esk_buffer_append_text(&session->out, printer->separator);
     }
     put_bytes(printer, record->value);
+    esk_buffer_append_text(&session->out, record->value.data == nullptr ? null_text : "");
     esk_buffer_u8(&session->out, '\n');
+}
+
+/* Prints the record's line, reads it as `esk produce --null` would, and removes it again. */
+static const char *find_ambiguity(const struct esk_printer *printer,
+                                  const struct esk_tool_record *record) {
+    struct esk_buffer *out = &printer->session->out;
+    const struct esk_slice null_text = esk_slice_text(printer->null_text);
+    const size_t start = out->size;
+    put_key(printer, record);
+    esk_buffer_append_text(out, record->key.data == nullptr ? printer->null_text : "");
+    const size_t key_size = out->size - start;
+    esk_buffer_append_text(out, printer->separator);
+    const size_t value_start = out->size;
+    put_bytes(printer, record->value);
+    const struct esk_slice line = esk_slice(out->data + start, out->size - start);
+    const struct esk_slice value = esk_slice(out->data + value_start, out->size - value_start);
+    out->size = start;
+    if (memmem(line.data, line.size, printer->separator, strlen(printer->separator)) !=
+        line.data + key_size) {
+        return "has the separator in its key; choose another --key-separator, or use --json";
+    }
+    if (memchr(line.data, '\n', line.size) != nullptr) {
+        return "has a line feed, and would be read as several; use --json";
+    }
+    return (record->key.data && esk_slice_equal(esk_slice(line.data, key_size), null_text)) ||
+                   (record->value.data && esk_slice_equal(value, null_text))
+               ? "has a key or value that would be read as null; choose another --null, or use "
+                 "--json"
+               : nullptr;
 }
 
 const char *esk_printer_find_fault(const struct esk_printer *printer,
@@ -170,7 +202,7 @@ const char *esk_printer_find_fault(const struct esk_printer *printer,
                    "print it";
         }
     }
-    return nullptr;
+    return printer->null_text != nullptr ? find_ambiguity(printer, record) : nullptr;
 }
 
 void esk_printer_put(const struct esk_printer *printer, const struct esk_tool_record *record) {
@@ -318,6 +350,10 @@ int esk_printer_init(struct esk_printer *printer, struct esk_session *session) {
 int esk_printer_set_decoding(struct esk_printer *printer) {
     const struct esk_arguments *arguments = printer->session->arguments;
     printer->key_format = (enum esk_key_format)esk_arguments_number(arguments, "key-format");
+    printer->null_text = esk_arguments_text(arguments, "null");
+    if (printer->null_text != nullptr && *printer->separator == '\0') {
+        return esk_print_error(ESK_EXIT_USAGE, "with --null, --key-separator must not be empty");
+    }
     printer->decodes = esk_arguments_number(arguments, "decode") != 0;
     if (printer->decodes) {
         printer->encoding =

@@ -17,6 +17,7 @@ struct esk_printer {
     const char *encoding;  /* The encoding to request, with any further query parameter. */
     const char *format;    /* The --format pattern; nullptr for plain lines. */
     const char *separator; /* nullptr if plain lines omit the key. */
+    const char *null_text; /* From --null; nullptr if null is printed as empty. */
     bool decodes;          /* The broker decodes the records with their schemas. */
     bool shows_position;   /* Plain lines begin with the time, partition and offset. */
     enum esk_key_format key_format;
@@ -28,8 +29,7 @@ struct esk_printer {
 /* Validates the output options and returns an enum esk_exit. Call esk_printer_fini even after a
  * failure. */
 int esk_printer_init(struct esk_printer *printer, struct esk_session *session);
-/* Applies --decode and --key-format, for the commands that have them, and returns an enum esk_exit.
- */
+/* Applies --decode, --key-format and --null, if the command has them. Returns an enum esk_exit. */
 int esk_printer_set_decoding(struct esk_printer *printer);
 void esk_printer_fini(struct esk_printer *printer);
 

@@ -148,6 +148,9 @@ int eski_kafka_show(int argc, char **argv) {
             continue;
         if (show.form == FORM_ALL)
             esk_atlas_text(&sink, i == 0 ? "\nRequest\n\n" : "\nResponse\n\n");
+        /* Unlike a request, a response does not say what it is. */
+        if (show.form == FORM_HEX && sides[0] == nullptr)
+            esk_atlas_format(&sink, "# %s v%d\n", sides[i]->name, version);
         show_one(sides[i], (int16_t)version, show.form, &sink);
     }
     esk_atlas_sink_fini(&sink);

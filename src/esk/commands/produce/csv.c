@@ -186,11 +186,11 @@ static void name_header(const struct eski_csv_input *input, const struct esk_csv
         esk_buffer_append(&names, row->cells[i].data,
                           ESK_MIN(row->cells[i].size, NAMES_SHOWN_BYTES));
     }
-    (void)esk_print_error(0,
-                          "%s: line %" PRIu64 " (%.*s) names the columns, and is no record; if it "
-                          "is data, the file needs a header",
-                          input->current.name, row->line, (int)names.size,
-                          (const char *)names.data);
+    (void)esk_print_error(
+        0,
+        "%s: line %" PRIu64 " (%.*s) names the columns, and is no record; if it "
+        "is data, the file needs a header, and otherwise --header-line %" PRIu64 " confirms it",
+        input->current.name, row->line, (int)names.size, (const char *)names.data, row->line);
     esk_buffer_fini(&names);
 }
 

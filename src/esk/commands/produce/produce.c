@@ -28,6 +28,7 @@ struct command {
     const char *separator;
     const char *record_key;
     const char *key_field;
+    const char *null_text; /* nullptr without --null */
     bool takes_records;
     bool keeps_partitions;
     bool drops_failure_headers;
@@ -84,6 +85,34 @@ static enum esk_err split(const char *separator, struct esk_slice line,
     return ESK_OK;
 }
 
+/* `esk consume` prints null as empty by default, so only --null can tell which is meant. With
+ * --encode, an empty key is null, and JSON spells the rest. */
+static enum esk_err read_nulls(const struct command *command, struct esk_tool_record *record,
+                               struct esk_error *error) {
+    if (command->producer.request.encodes) {
+        return ESK_OK;
+    }
+    if (command->null_text == nullptr) {
+        return record->key.size > 0 && record->value.size > 0
+                   ? ESK_OK
+                   : esk_fail(error, ESK_ERR_INVALID,
+                              "the empty %s may stand for null; add --null '' if it does, or "
+                              "--null NULL to keep it empty",
+                              record->key.size == 0 ? "key" : "value");
+    }
+    if (esk_slice_equal(record->key, esk_slice_text(command->null_text))) {
+        record->key = esk_slice(nullptr, 0);
+    }
+    if (esk_slice_equal(record->value, esk_slice_text(command->null_text))) {
+        record->value = esk_slice(nullptr, 0);
+    }
+    record->keeps_empty = record->key.data && record->value.data && record->value.size == 0;
+    return command->producer.binary != nullptr && record->value.size == 0
+               ? esk_fail(error, ESK_ERR_INVALID,
+                          "--binary sends a null value and an empty one alike; leave it out")
+               : ESK_OK;
+}
+
 /* Returns whether the object has all the fields that `esk consume --json` writes for a record. */
 static bool is_consumed(const struct esk_json_value *root) {
     static const char *const fields[] = {"partition", "offset", "timestamp_ms", "key", "value"};
@@ -116,8 +145,12 @@ static enum esk_err read_line(struct command *command, struct esk_slice line,
     if (command->record_key) {
         record->key = esk_slice_text(command->record_key);
     }
+    if (command->separator) {
+        const enum esk_err err = split(command->separator, line, record, error);
+        return err ? err : read_nulls(command, record, error);
+    }
     if (!command->key_field && !command->takes_records) {
-        return command->separator ? split(command->separator, line, record, error) : ESK_OK;
+        return ESK_OK;
     }
     enum esk_err err = esk_json_document_parse(producer->document, line, &root, error);
     if (err != ESK_OK) {
@@ -380,7 +413,8 @@ static int report_skipped_lines(const struct command *command) {
     }
     if (refused > 1 && command->csv != nullptr) {
         (void)esk_print_error(0, "%" PRIu64 " rows were not sent", refused);
-    } else if (refused > 1 && command->partition_header != nullptr) {
+    } else if (refused > 1 &&
+               (command->partition_header != nullptr || command->separator != nullptr)) {
         (void)esk_print_error(0, "%" PRIu64 " lines were not sent", refused);
     } else if (refused > 1) {
         (void)esk_print_error(0, "%" PRIu64 " lines without a %s were not sent", refused,
@@ -525,9 +559,9 @@ static int check_options(const struct esk_arguments *arguments) {
     }
     if (wants_encoding(arguments) &&
         (esk_arguments_given(arguments, "records") || esk_arguments_number(arguments, "binary") ||
-         esk_arguments_number(arguments, "raw"))) {
+         esk_arguments_number(arguments, "raw") || esk_arguments_given(arguments, "null"))) {
         return esk_print_error(ESK_EXIT_USAGE,
-                               "--encode cannot be used with --records, --binary or --raw");
+                               "--encode cannot be used with --records, --binary, --null or --raw");
     }
     if (esk_arguments_given(arguments, "unions") && !wants_encoding(arguments)) {
         return esk_print_error(ESK_EXIT_USAGE, "--unions needs --encode");
@@ -592,6 +626,7 @@ int esk_produce(struct esk_session *session) {
         .separator = esk_separator(arguments),
         .record_key = esk_arguments_text(arguments, "record-key"),
         .key_field = esk_arguments_text(arguments, "key-field"),
+        .null_text = esk_arguments_text(arguments, "null"),
         .takes_records = esk_arguments_given(arguments, "records"),
         .keeps_partitions = esk_arguments_given(arguments, "keep-partitions"),
         .drops_failure_headers = esk_arguments_given(arguments, "drop-failure-headers"),
