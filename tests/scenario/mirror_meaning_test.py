@@ -140,6 +140,29 @@ def test_a_conflicting_id_is_found_between_the_samples(source, target):
     assert answer.status == 409 and "id 1, which means another" in answer.error, answer
 
 
+@pytest.mark.hooks
+def test_a_topic_that_is_not_read_in_time_may_have_any_id(source, make_broker, tmp_path):
+    gate, partitions = tmp_path / "slow", range(8)
+    target = Admin(make_broker("--auth", "required", "--mirror-credentials", str(tmp_path),
+                               environment={"ESKER_FAULTS": f"?open:@{gate}:slow:*.segment"}))
+    for side, schema in (source, '"int"'), (target, '"long"'):
+        assert side.http.post("/subjects/other-value/versions", {"schema": schema}).json["id"] == 1
+    for topic, value in ("framed", "\0\0\0\0\2\2"), ("plain", "text"):
+        source.http.create_topic(topic, len(partitions))
+        source.http.produce(topic, *({"value": value, "partition": p} for p in partitions))
+    mirror = follow(source, target)
+    for topic in "framed", "plain":
+        mirror.await_copy(topic, [1] * len(partitions))
+    assert mirror.act("promote", topics=["framed", "plain"], dry_run=True).status == 200
+    mirror_copies_test.restart(target, mirror)
+    mirror.refresh()
+    gate.touch()  # The search has time to open five of the segments.
+    answer = mirror.act("promote", topics=["framed"])
+    assert answer.status == 409 and "not read may have the schema id 1" in answer.error, answer
+    answer = mirror.act("promote", topics=["plain"])
+    assert answer.status == 200 and "no time to read all records" in str(answer.json), answer
+
+
 def test_a_queue_without_a_position_gets_its_settings(source, target):
     def configure(side, group, limit):
         answer = side.http.put(f"/groups/{group}/config", {"share.delivery.count.limit": limit})
