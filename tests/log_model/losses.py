@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Destroys random files, volumes, mounts and objects under a transactional load. Another copy always
-remains, so the model allows no loss, and every open transaction goes on."""
+"""Destroys random files, volumes, mounts and objects under a transactional load. Another copy
+always remains, so the model allows no loss, and every open transaction goes on."""
 
 import os
 import pathlib

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The join request and its response. The release fc3bc13 ignores the fields that were appended
- * since, and its own messages decode with those fields empty. The functions are pure. */
+/* The join request and its response. Release 0.11 ignores `has_data`, and does not send it. The
+ * functions are pure. */
 #pragma once
 
 #include "base/serde.h"
