@@ -3,7 +3,7 @@
 import { call, isAdmin, session } from './api.js';
 import { fill, h } from './dom.js';
 import { actionDialog, actionForm, dialog } from './forms.js';
-import { listPanel } from './list.js';
+import { actionColumn, listPanel } from './list.js';
 import {
   badge, button, field, heading, input, select, soft, warning, writeButton,
 } from './widgets.js';
@@ -118,9 +118,7 @@ export function aclsPage(page) {
       { title: 'Operation', sort: 'operation', width: 10 },
       { title: 'Resource', sort: 'resource_name', cell: resourceOf },
       { title: 'Host', width: 10, field: 'host' },
-      { title: 'Action', kind: 'bare', width: 7,
-        cell: acl => isAdmin() &&
-          writeButton('Remove…', () => removeDialog(acl, list.refresh), 'link') },
+      actionColumn('Remove…', acl => removeDialog(acl, list.refresh)),
     ],
     keyOf: acl => `${textOf(acl)} ${acl.key_id ?? ''}`,
     sort: 'principal',

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // #/clients: the clients of the last 15 minutes, and #/clients/details: the accounts of one client.
-import { isAdmin, queryText } from './api.js';
+import { queryText } from './api.js';
 import { h, update } from './dom.js';
 import { byteRate, count, duration, rate, size } from './format.js';
-import { ownWarnings, remarkNotices, withCode } from './health.js';
-import { bytesColumn, listPanel, missedNodes } from './list.js';
+import { adminNotices, ownWarnings, remarkNotices, withCode } from './health.js';
+import { TRAFFIC, listPanel, missedNodes, sortable } from './list.js';
 import { panel } from './panel.js';
 import { Table } from './table.js';
 import { badge, curlBox, facts, heading, legible, link, soft, warning } from './widgets.js';
@@ -25,33 +25,24 @@ const omissions = ({ truncated, nodes_missed }) => [
 ];
 
 /** Notices about the clients that a `topic` or a `group` has refused. Only admins see them. */
-export function refusedClients(page, query) {
-  if (!isAdmin()) return null;
-  const notices = h('div.stack');
-  const show = ({ clients }) =>
-    update(notices, clients.map(client => refusalsOf(client, linkTo(client, 'Show the client'))));
-  panel(page, { request: { path: PATH, query: { ...query, limit: 5 } }, show, polls: true });
-  return notices;
-}
+export const refusedClients = (page, query) =>
+  adminNotices(page, 'div.stack', { path: PATH, query: { ...query, limit: 5 } }, ({ clients }) =>
+    clients.map(client => refusalsOf(client, linkTo(client, 'Show the client'))));
 
 export function clientsPage(page) {
-  const notices = h('div');
   const list = listPanel(page, {
     label: 'Clients',
     request: { path: PATH, query: { limit: 1000 } },
-    rowsOf(answer) {
-      update(notices, omissions(answer));
-      return answer.clients;
-    },
+    rowsOf: answer => answer.clients,
+    noticesOf: omissions,
     columns: [
       { title: 'Client id', kind: 'main', sort: 'client_id',
         cell: row => linkTo(row, legible(nameOf(row))) },
       { title: 'User', sort: 'user' },
       { title: 'Address', sort: 'address' },
       { title: 'Software', kind: 'minor', field: 'software' },
-      { title: 'Requests', kind: 'number minor', sort: 'requests_per_sec', width: 6, format: rate },
-      bytesColumn('In', 'bytes_received_per_sec'),
-      bytesColumn('Out', 'bytes_sent_per_sec'),
+      sortable('Requests', 'requests_per_sec', rate, 6, 'number minor'),
+      ...TRAFFIC,
       { title: 'Throttled', kind: 'number', sort: 'throttled_ms', width: 6,
         cell: row => row.throttled_ms ? duration(row.throttled_ms) : soft('–') },
       { title: 'Refusals', kind: 'number', sort: 'refusals', width: 6,
@@ -62,15 +53,15 @@ export function clientsPage(page) {
     sort: '-refusals',
     empty: () => 'No client was active in the last 15 minutes.',
   });
-  return [heading('Clients'), notices, list];
+  return [heading('Clients'), list];
 }
 
 const TOPIC_COLUMNS = [
   { title: 'Topic', kind: 'main', sort: 'topic' },
-  bytesColumn('Producing', 'bytes_produced_per_sec'),
-  bytesColumn('Consuming', 'bytes_consumed_per_sec'),
-  bytesColumn('Produced', 'bytes_produced', size),
-  bytesColumn('Consumed', 'bytes_consumed', size),
+  sortable('Producing', 'bytes_produced_per_sec', byteRate),
+  sortable('Consuming', 'bytes_consumed_per_sec', byteRate),
+  sortable('Produced', 'bytes_produced', size),
+  sortable('Consumed', 'bytes_consumed', size),
 ];
 const ERROR_COLUMNS = [
   { title: 'Error', kind: 'main', sort: 'kind' },

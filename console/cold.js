@@ -5,7 +5,7 @@ import { h, update } from './dom.js';
 import { count, partitionName, size } from './format.js';
 import { dialog } from './forms.js';
 import { panel } from './panel.js';
-import { Table, figure } from './table.js';
+import { PARTITION, Table, figure } from './table.js';
 import { second, zone } from './time.js';
 import { badge, button, curlBox, facts, soft } from './widgets.js';
 
@@ -66,9 +66,8 @@ export function coldPanel(page) {
   const summary = h('div.card');
   const table = new Table(page, {
     label: 'Partitions in tiered storage',
-    keyOf: partitionName,
     columns: [
-      { title: 'Partition', kind: 'main', cell: partitionName },
+      PARTITION,
       figure('In the store', 'cold_bytes', size), figure('On disk', 'local_bytes', size),
       figure('To upload', 'pending_bytes', size),
       figure('On disk from', 'local_start_offset', String),

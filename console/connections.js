@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // #/connections: the client connections of all nodes, the busiest first.
 import { nodeLabel } from './api.js';
-import { h, update } from './dom.js';
 import { count, duration, rate } from './format.js';
-import { bytesColumn, listPanel, missedNodes } from './list.js';
+import { TRAFFIC, listPanel, missedNodes, sortable } from './list.js';
 import { heading, warning } from './widgets.js';
 
 const addressOf = ({ address, port }) =>
@@ -17,14 +16,11 @@ const omissions = ({ connections: { length }, total, nodes_missed }) => [
 ];
 
 export function connectionsPage(page) {
-  const notices = h('div');
   const list = listPanel(page, {
     label: 'Connections',
     request: { path: '/admin/connections' },
-    rowsOf(answer) {
-      update(notices, omissions(answer));
-      return answer.connections;
-    },
+    rowsOf: answer => answer.connections,
+    noticesOf: omissions,
     columns: [
       { title: 'Address', kind: 'main', sort: 'address', cell: addressOf },
       { title: 'User', sort: 'user' },
@@ -32,15 +28,14 @@ export function connectionsPage(page) {
       { title: 'Software', kind: 'minor', field: 'software' },
       { title: 'Listener', kind: 'minor', sort: 'listener', width: 6 },
       { title: 'Node', kind: 'minor', sort: 'node', format: nodeLabel },
-      { title: 'Open for', kind: 'number minor', sort: 'open_ms', width: 6, format: duration },
-      { title: 'Requests', kind: 'number', sort: 'requests_per_sec', width: 6, format: rate },
-      bytesColumn('In', 'bytes_received_per_sec'),
-      bytesColumn('Out', 'bytes_sent_per_sec'),
+      sortable('Open for', 'open_ms', duration, 6, 'number minor'),
+      sortable('Requests', 'requests_per_sec', rate, 6),
+      ...TRAFFIC,
     ],
     keyOf: row => `${row.node} ${row.listener} ${addressOf(row)}`,
     textOf: row => [addressOf(row), row.user, row.client_id, row.software, row.listener].join(' '),
     sort: '-bytes_received_per_sec',
     empty: () => 'No client is connected.',
   });
-  return [heading('Connections'), notices, list];
+  return [heading('Connections'), list];
 }

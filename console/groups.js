@@ -3,10 +3,10 @@
 import { call, isAdmin, isReachable, path } from './api.js';
 import { refusedClients } from './clients.js';
 import { h, update } from './dom.js';
-import { count, duration, partitionName, ranges, rate } from './format.js';
+import { count, duration, ranges, rate } from './format.js';
 import { removalDialog } from './forms.js';
 import { STATUS, problemNotice, remarkNotices } from './health.js';
-import { listPanel } from './list.js';
+import { listPanel, sortable } from './list.js';
 import { Trends, panel } from './panel.js';
 import { sparkline } from './plot.js';
 import { effectOnJobs, jobsPanel } from './queue.js';
@@ -14,7 +14,7 @@ import { seekDialog } from './seek.js';
 import { Table } from './table.js';
 import { second } from './time.js';
 import {
-  announce, badge, curlBox, facts, field, heading, legible, link, soft, writeButton,
+  badge, curlBox, facts, field, heading, legible, link, select, soft, writeButton,
 } from './widgets.js';
 
 export const GROUPS = { path: '/groups', query: { totals: 1 } };
@@ -93,7 +93,7 @@ export const groupColumns = {
   lag: { title: 'Lag', kind: 'number', sort: 'lag', width: 9, cell: lagOf },
   trend: { title: 'Trend', kind: 'bare', width: 11, cell: trendOf },
   age: { title: 'Age', kind: 'number', sort: 'lag_ms', width: 8, cell: ageOf },
-  members: { title: 'Members', kind: 'number', sort: 'members', width: 7, format: count },
+  members: sortable('Members', 'members', count),
   state: { title: 'State', kind: 'minor', width: 7,
     cell: group => group.has_warnings ? badge('warn', 'warning') : stateOf(group) },
   topics: { title: 'Topics', kind: 'minor', cell: group => group.topics.join(', ') },
@@ -161,7 +161,7 @@ export function groupPage(page) {
   const members = new Table(page,
     { label: 'Members', columns: MEMBER_COLUMNS, keyOf: member => member.member_id });
   const partitions = new Table(page, { label: 'Partitions', columns: PARTITION_COLUMNS,
-    keyOf: partitionName, sort: '-lag' });
+    sort: '-lag' });
 
   const rebalances = new Table(page, { label: 'Last rebalances', columns: REBALANCE_COLUMNS,
     keyOf: event => `${event.time_ms} ${event.cause} ${event.member_id}` });
@@ -184,11 +184,11 @@ export function groupPage(page) {
     label: 'Delete offsets',
     name: page.name,
     warning: 'The group loses its position in this topic. No member may subscribe to it.',
-    fields: field('Topic', h('select', { name: 'topic' }, topics.map(each => h('option', each)))),
+    fields: field('Topic', select('topic', topics)),
     request: ({ topic }) =>
       ({ method: 'DELETE', path: path`/groups/${page.name}/offsets/${topic}` }),
+    success: 'The offsets are deleted.',
     done() {
-      announce('The offsets are deleted.');
       if (topics.length > 1) body.refresh();
       else page.go('/groups'); // The group may have gone with its last offsets.
     },

@@ -58,14 +58,18 @@ export const silencesNotice = ({ silences, silenced_warnings }) => silences &&
 
 export const STATUS = { path: '/status', query: { stuck_after_ms: 300000 } };
 
-/** For admins, the warnings that the status selects for `query` and that `isWanted` accepts. */
-export function ownWarnings(page, query, isWanted) {
+/** For admins, a node that keeps showing `noticesOf(answer)`, and says nothing of a failure. */
+export function adminNotices(page, selector, request, noticesOf) {
   if (!isAdmin()) return null;
-  const lines = h('div.warnings');
-  const show = ({ health }) => update(lines, health.problems?.filter(isWanted).map(warningLine));
-  panel(page, { request: { ...STATUS, query: { ...STATUS.query, ...query } }, show, polls: true });
-  return lines;
+  const node = h(selector);
+  panel(page, { request, show: answer => update(node, noticesOf(answer)), polls: true });
+  return node;
 }
+
+/** The warnings that the status selects for `query` and that `isWanted` accepts. */
+export const ownWarnings = (page, query, isWanted) =>
+  adminNotices(page, 'div.warnings', { ...STATUS, query: { ...STATUS.query, ...query } },
+    ({ health }) => health.problems?.filter(isWanted).map(warningLine));
 
 const banner = ([worst, ...others], close) => worst && h(`p.notice.summary.${toneOf(worst)}`,
   h('span', h('b', worst.cause), ' ', h('span.effect', withCode(worst.effect))),

@@ -6,7 +6,7 @@ import { fill, h } from './dom.js';
 import { counted, readSpan } from './format.js';
 import { actionDialog, dialog, removalDialog, rowList } from './forms.js';
 import { listPanel } from './list.js';
-import { quotaLines, readQuota } from './quotas.js';
+import { quotaLines, rateFields, readQuota } from './quotas.js';
 import { second, zone } from './time.js';
 import {
   badge, button, copyButton, facts, field, heading, input, legible, select, soft, writeButton,
@@ -32,8 +32,6 @@ function grantEditor(acl) {
 
 function createDialog(old, changed) {
   const grants = rowList('grant', old?.acls ?? [null], grantEditor);
-  const quota = name =>
-    input(name, { value: old?.[`${name}_bytes_per_sec`], placeholder: 'not set' });
   function expiryOf(text) {
     if (text.trim() === 'never') return null;
     const ms = text.trim() ? readSpan(text) : old?.expires_ms && old.expires_ms - old.created_ms;
@@ -48,8 +46,7 @@ function createDialog(old, changed) {
         field('Expires after', input('lifetime',
           { placeholder: old?.expires_ms ? 'the old key’s lifetime' : 'never, or 90d' }))),
       grants.node,
-      h('div.fields', field('Produce quota per second', quota('produce')),
-        field('Consume quota per second', quota('consume'))),
+      rateFields(old),
     ],
     label: 'Create key',
     request: ({ name, lifetime, produce, consume }) => ({ method: 'POST', ...KEYS, body: {

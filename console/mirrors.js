@@ -2,9 +2,9 @@
 // Mirrors on #/cluster: the progress and warnings of each, and the state of their partitions.
 import { call, path } from './api.js';
 import { h, update } from './dom.js';
-import { count, duration, partitionName } from './format.js';
+import { count, duration } from './format.js';
 import { panel } from './panel.js';
-import { Table, figure } from './table.js';
+import { PARTITION, Table, figure } from './table.js';
 import { badge, facts, soft } from './widgets.js';
 
 const TONES = { following: 'plain', failed: 'bad', promoted: 'good' };
@@ -46,9 +46,8 @@ function summaryOf(mirror) {
 export function mirrorsPanel(page) {
   const table = new Table(page, {
     label: 'Mirrored partitions',
-    keyOf: partitionName,
     columns: [
-      { title: 'Partition', kind: 'main', cell: partitionName },
+      PARTITION,
       { title: 'State', width: 8, cell: ({ state }) => badge(TONES[state], state) },
       figure('Copied to', 'copied_offset', String, 8),
       figure('Source end', 'source_end_offset', String, 8),

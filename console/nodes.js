@@ -2,9 +2,9 @@
 // The nodes of a cluster, and their problems, as /cluster reports them.
 import { nodeLabel, session } from './api.js';
 import { h, update } from './dom.js';
-import { count, counted, partitionName, size } from './format.js';
+import { count, counted, size } from './format.js';
 import { panel } from './panel.js';
-import { Table, figure } from './table.js';
+import { PARTITION, Table, figure } from './table.js';
 import { badge, curlBox, facts, link } from './widgets.js';
 
 export const CLUSTER = { path: '/cluster' };
@@ -73,9 +73,8 @@ export function nodesPanel(page) {
   const blockers = h('div.stack');
   const moves = new Table(page, {
     label: 'Moves',
-    keyOf: partitionName,
     columns: [
-      { title: 'Moving', kind: 'main', cell: partitionName },
+      { ...PARTITION, title: 'Moving' },
       { title: 'From', cell: ({ leaving }) => leaving.map(nodeLabel).join(', ') || '–' },
       { title: 'To', cell: ({ adding }) => adding.map(nodeLabel).join(', ') || '–' },
       figure('Size', 'size_bytes', size, 8),

@@ -4,10 +4,11 @@ import { call, isAdmin, mayWrite, path } from './api.js';
 import { h, update } from './dom.js';
 import { count, counted, partitionName } from './format.js';
 import { dialog } from './forms.js';
+import { jobDialog, orderLine } from './job.js';
 import { panel } from './panel.js';
 import { redriveDialog } from './redrive.js';
 import { Table } from './table.js';
-import { facts, link, problem, soft, writeButton } from './widgets.js';
+import { button, facts, link, problem, soft, writeButton } from './widgets.js';
 
 const STATES = { waiting: 'Waiting', in_flight: 'In flight', delayed: 'Delayed' };
 
@@ -34,12 +35,12 @@ export async function effectOnJobs(group, moves) {
 export function jobsPanel(page) {
   const summary = h('div.card');
   const notices = h('div');
-  let topic, refusal;
+  const order = h('p.row');
+  let topic, refusal, topics;
   const redrive = writeButton('Send dead jobs back', () => redriveDialog(page.name, topic,
     node.refresh).catch(error => dialog('Send dead jobs back', problem(error))));
   redrive.hidden = true;
-  const table = new Table(page, { label: 'Jobs', columns: COLUMNS,
-    keyOf: partitionName });
+  const table = new Table(page, { label: 'Jobs', columns: COLUMNS });
 
   async function expand(queue, signal) {
     const [jobs] = queue.partitions;
@@ -51,11 +52,14 @@ export function jobsPanel(page) {
       refusal ??= await call({ method: 'POST', path: path`/groups/${page.name}/redrive`, body })
         .then(() => '', error => error.status === 403 ? error.message : null);
     }
-    return { ...queue, mayRedrive };
+    const config = await call({ path: path`/groups/${page.name}/config` }, signal)
+      .catch(() => null);
+    return { ...queue, mayRedrive, config };
   }
 
   function show(queue) {
     topic = queue.dead_letter_topic;
+    topics = [...new Set(queue.partitions.map(row => row.topic))];
     const total = number => number === null ? soft('unknown')
       : `${queue.unavailable_partitions ? '≥ ' : ''}${count(number)}`;
     redrive.hidden = !queue.mayRedrive || Boolean(refusal);
@@ -71,11 +75,15 @@ export function jobsPanel(page) {
     update(notices, refusal && soft(`You may not send dead jobs back: ${refusal}.`),
       queue.dead_letter_error &&
       h('p.notice.bad', `Dead letters cannot be written: ${queue.dead_letter_error}.`));
+    update(order, queue.config && orderLine(page.name, queue.config, node.refresh));
     table.show(queue.partitions, { empty: 'The group has not read a topic that you may read.' });
   }
 
   const node = panel(page,
     { request: { path: path`/groups/${page.name}/queue` }, expand, show, polls: true },
-    h('div.heading', h('h2', 'Jobs'), redrive), notices, summary, table.node);
+    h('div.heading', h('h2', 'Jobs'),
+      h('div.row', button('Find a job…', () => jobDialog(page.name, topics, node.refresh)),
+        redrive)),
+    notices, summary, order, table.node);
   return node;
 }

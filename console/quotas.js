@@ -4,7 +4,7 @@ import { call, isAdmin } from './api.js';
 import { h } from './dom.js';
 import { byteRate, readSize } from './format.js';
 import { actionDialog } from './forms.js';
-import { listPanel } from './list.js';
+import { actionColumn, listPanel } from './list.js';
 import { button, field, heading, input, writeButton } from './widgets.js';
 
 const QUOTAS = { path: '/admin/quotas' };
@@ -23,23 +23,29 @@ export function readQuota(text) {
 const nameOf = ({ user, client_id }) => [user != null && `user ${user}`,
   client_id != null && `client id ${client_id}`].filter(Boolean).join(', ');
 
-const ratesOf = quota => RATES.filter(name => quota[`${name}_bytes_per_sec`] !== null);
+const rateOf = (quota, name) => quota?.[`${name}_bytes_per_sec`];
+const ratesOf = quota => RATES.filter(name => rateOf(quota, name) !== null);
 
 /** Resolves to a line for each quota with a rate that `isWanted` accepts. */
 export const quotaLines = async isWanted => (await call(QUOTAS)).quotas.filter(isWanted)
   .flatMap(quota => ratesOf(quota).map(name =>
-    `${nameOf(quota)}: ${name} ${quotaOf(quota[`${name}_bytes_per_sec`])}`));
+    `${nameOf(quota)}: ${name} ${quotaOf(rateOf(quota, name))}`));
 
 /** `rates` has pairs such as ['produce', 1024]. The rate null means no limit. */
 const quotaRequest = ({ user, client_id }, rates) => ({ method: 'PUT', path: '/admin/quotas',
   body: { user, client_id,
     ...Object.fromEntries(rates.map(([name, rate]) => [`${name}_bytes_per_sec`, rate])) } });
 
+/** The fields `produce` and `consume`, with the rates of `old`, which may be null. */
+export const rateFields = old => h('div.fields', ['Produce', 'Consume'].map((label, index) =>
+  field(`${label} quota per second`,
+    input(RATES[index], { value: rateOf(old, RATES[index]), placeholder: 'not set' }))));
+
 function removeDialog(quota, changed) {
   const shown = ratesOf(quota);
   actionDialog(`Remove the quota of ${quota.name}`, {
     fields: shown.map(name =>
-      h('p', `The ${name} rate of ${quotaOf(quota[`${name}_bytes_per_sec`])} is removed.`)),
+      h('p', `The ${name} rate of ${quotaOf(rateOf(quota, name))} is removed.`)),
     label: 'Remove',
     kind: 'danger',
     request: () => quotaRequest(quota, shown.map(name => [name, null])),
@@ -50,8 +56,6 @@ function removeDialog(quota, changed) {
 
 function quotaDialog(old, changed) {
   const name = (label, name) => field(label, input(name, { placeholder: 'any' }));
-  const rate = (label, name) => field(`${label} quota per second`,
-    input(name, { value: old?.[`${name}_bytes_per_sec`], placeholder: 'not set' }));
   const entityOf = ({ user, client_id }) =>
     ({ user: user.trim() || undefined, client_id: client_id || undefined });
   async function effect(values) {
@@ -61,7 +65,7 @@ function quotaDialog(old, changed) {
   actionDialog(old ? `Quota of ${nameOf(old)}` : 'New quota', {
     fields: [
       !old && h('div.fields', name('User', 'user'), name('Client id', 'client_id')),
-      h('div.fields', rate('Produce', 'produce'), rate('Consume', 'consume')),
+      rateFields(old),
       h('p', 'Each node applies the rates separately. ', old ? 'An empty rate is removed.'
         : 'The name <default> stands for each user or client id without a quota of its own.'),
     ],
@@ -70,7 +74,7 @@ function quotaDialog(old, changed) {
     request(values) {
       // Somebody else may have changed the other rate meanwhile.
       const edited = RATES.filter(name =>
-        values[name].trim() !== String(old?.[`${name}_bytes_per_sec`] ?? ''));
+        values[name].trim() !== String(rateOf(old, name) ?? ''));
       if (!edited.length) throw new Error(old ? 'No rate was changed.' : 'Enter a rate.');
       return quotaRequest(old ?? entityOf(values),
         edited.map(name => [name, readQuota(values[name].trim())]));
@@ -94,9 +98,8 @@ export function quotasPage(page) {
       rate('Produce', 'produce_bytes_per_sec'),
       rate('Consume', 'consume_bytes_per_sec'),
       { title: 'Not enforced', kind: 'minor', cell: quota => quota.not_enforced ?? '' },
-      { title: 'Action', kind: 'bare', width: 7,
-        cell: quota => isAdmin() && (quota.produce_bytes_per_sec || quota.consume_bytes_per_sec) &&
-          writeButton('Remove…', () => removeDialog(quota, list.refresh), 'link') },
+      actionColumn('Remove…', quota => removeDialog(quota, list.refresh),
+        quota => ratesOf(quota).length > 0),
     ],
     keyOf: quota => quota.name,
     sort: 'name',

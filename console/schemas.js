@@ -8,7 +8,7 @@ import { fill, h } from './dom.js';
 import { counted } from './format.js';
 import { actionDialog, removalDialog } from './forms.js';
 import { indent, isJson } from './json.js';
-import { listPanel } from './list.js';
+import { listPanel, sortable } from './list.js';
 import { panel } from './panel.js';
 import {
   announce, copyButton, curlBox, facts, field, heading, input, legible, link, select, writeButton,
@@ -64,8 +64,8 @@ export function subjectsPage(page) {
         { title: 'Subject', kind: 'main', sort: 'subject',
           cell: ({ subject }) => link(path`/schemas/${subject}`, legible(subject)) },
         { title: 'Type', width: 10, field: 'type' },
-        { title: 'Version', kind: 'number', sort: 'version', width: 8 },
-        { title: 'Id', kind: 'number', sort: 'id', width: 8 },
+        sortable('Version', 'version', String, 8),
+        sortable('Id', 'id', String, 8),
       ],
       keyOf: row => row.subject,
       sort: 'subject',

@@ -3,10 +3,10 @@
 // question, so the group lands there however the topic has grown since.
 import { path } from './api.js';
 import { fill, h } from './dom.js';
-import { count, counted, partitionName } from './format.js';
+import { count, counted } from './format.js';
 import { actionForm, dialog } from './forms.js';
 import { effectOnJobs } from './queue.js';
-import { Table } from './table.js';
+import { PARTITION, Table } from './table.js';
 import { readMoment, zone } from './time.js';
 import { button, field, input, select, soft, warning } from './widgets.js';
 
@@ -22,7 +22,7 @@ function effectOf({ from, to }) {
 }
 
 const COLUMNS = [
-  { title: 'Partition', kind: 'main', cell: partitionName },
+  PARTITION,
   { title: 'Old', kind: 'number', cell: move => move.from ?? soft('none') },
   { title: 'New', kind: 'number', cell: move => h('b', move.to) },
   { title: 'Effect', kind: 'number bare', cell: effectOf },
@@ -60,7 +60,7 @@ export function seekDialog(page, group, moved) {
   }
 
   function preview({ moves }) {
-    const table = new Table(page, { label: 'Moves', columns: COLUMNS, keyOf: partitionName });
+    const table = new Table(page, { label: 'Moves', columns: COLUMNS });
     const list = h('div.scroll', { tabindex: 0, role: 'group', 'aria-label': 'Moves' }, table.node);
     fill(step, actionForm({
       fields: [h('div.heading', 'Nothing has moved yet.', button('Back', chooseAgain, 'small')),

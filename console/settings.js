@@ -79,8 +79,7 @@ export function settingsPage(page) {
   let isSaved = false;
 
   function show({ config, defaults = {} }) {
-    const settings = SETTINGS.filter(row => row.name !== 'default_retention_ms')
-      .map(row => setting(row, config, defaults));
+    const settings = SETTINGS.map(row => setting(row, config, defaults));
     const grid = isNamed => h('div.settings',
       settings.filter(({ name }) => name in config === isNamed).map(each => each.node));
     const fields = h('div.stack', grid(true),

@@ -2,6 +2,7 @@
 // A real table of any length. In a short table, long names wrap. In a long table, only the rows
 // near the window are in the page, so all rows are equally high and a name has at most two lines.
 import { h, update } from './dom.js';
+import { partitionName } from './format.js';
 import { button, soft } from './widgets.js';
 
 const WHOLE_ROWS_MAX = 100;
@@ -14,7 +15,7 @@ const TARGET = 'a, button';
  * shows the row's `field`, by default that of `sort`, through `format`. Kinds are classes:
  * number; and for a phone main (a line of its own), bare (needs no label), minor (left out).
  * A row with a `note` is one line of text. With `onslice` the owner sorts and gives slices.
- * With `isDense`, no cell wraps.
+ * `keyOf(row)` identifies a row, by default by its partition. With `isDense`, no cell wraps.
  */
 export class Table {
   #rows = [];
@@ -28,7 +29,7 @@ export class Table {
   #frame;
   total = 0;
 
-  constructor(page, { label, columns, keyOf, sort, onslice, isDense }) {
+  constructor(page, { label, columns, keyOf = partitionName, sort, onslice, isDense }) {
     Object.assign(this, { page, columns, keyOf, onslice, isDense });
     this.sort = sort && (page.query.sort ?? sort);
     const widths = columns.map(({ width }) => {
@@ -138,6 +139,8 @@ export class Table {
     row?.querySelector(TARGET).focus();
   }
 }
+
+export const PARTITION = { title: 'Partition', kind: 'main', cell: partitionName };
 
 export const figure = (title, field, format, width) =>
   ({ title, kind: 'number', field, format, width });

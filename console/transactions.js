@@ -4,8 +4,8 @@ import { call, isAdmin, isReachable, path } from './api.js';
 import { h } from './dom.js';
 import { duration, ranges } from './format.js';
 import { removalDialog } from './forms.js';
-import { listPanel } from './list.js';
-import { badge, heading, link, soft, writeButton } from './widgets.js';
+import { actionColumn, listPanel, sortable } from './list.js';
+import { badge, heading, link, soft } from './widgets.js';
 
 const OPEN = { path: '/admin/transactions' };
 const DESCRIBED_MAX = 50; // the list has no partitions, so the oldest are asked for one by one
@@ -51,12 +51,11 @@ export function transactionsPage(page) {
         cell: row => row.transactional_id ?? soft('none') },
       { title: 'State', kind: 'minor', width: 8,
         cell: ({ state }) => badge(state === 'orphaned' ? 'warn' : 'plain', state) },
-      { title: 'Open for', kind: 'number', sort: 'open_ms', width: 7, format: duration },
+      sortable('Open for', 'open_ms', duration),
       { title: 'Timeout', kind: 'number minor', width: 7, cell: row => duration(row.timeout_ms) },
       { title: 'Producer', kind: 'number minor', width: 12, field: 'producer_id' },
       { title: 'Partitions', kind: 'minor', cell: row => written(row) ?? soft('not loaded') },
-      { title: 'Action', kind: 'bare', width: 6, cell: row => row.state === 'ongoing' &&
-        isAdmin() && hasPath(row) && writeButton('Abort…', () => abort(row), 'link') },
+      actionColumn('Abort…', abort, row => row.state === 'ongoing' && hasPath(row)),
     ],
     keyOf: row => `${row.producer_id} ${row.topic} ${row.partition}`,
     textOf: row => [row.transactional_id, row.topics?.map(each => each.topic)].join(' '),

@@ -24,10 +24,10 @@ def row(name: str, content: bytes) -> str:
 
 
 def setting_table(definitions: str) -> bytes:
-    """The settings that have an effect. Defaults are texts, since some pass 2^53."""
+    """The settings that the console offers. Defaults are texts, since some pass 2^53."""
     lines = ""
     for setting in tomllib.loads(definitions)["setting"]:
-        if not setting.get("kept"):
+        if not setting.get("kept") and setting["name"] != "default_retention_ms":
             fields = {name: setting[name] for name in SETTING_FIELDS if name in setting}
             fields["default"] = json.dumps(setting.get("null", setting["default"])).strip('"')
             lines += f"  {json.dumps(fields)},\n"

@@ -120,7 +120,7 @@ def test_a_reader_cannot_move_or_delete_a_prepared_queue(make_broker, visit):
         "name": "reader", "acls": [{"action": "read", "topic_prefix": "*"}]}).json["secret"]
     broker.esk("--key", admin.key, "acl", "add", "--allow-principal", "User:reader", "--group", "*",
                "--operation", "Describe")
-    for secret, count in (admin.key, 3), (key, 0):
+    for secret, count in (admin.key, 4), (key, 0):
         tab = visit(broker, "/groups/workers", key=secret)
         tab.rows("Jobs", 1)
         assert tab.run("all('.writes').length") == count
