@@ -99,9 +99,19 @@ enum esk_err esk_queue_check_creation(const struct esk_broker_shard *coordinator
                : esk_queue_refuse_creation(request->group, &request->error);
 }
 
-/* A topic that was created again under its name is no new topic of the queue. */
-static bool is_awaited(const struct esk_consumer_group_state *state,
+/* A topic that was created again under its name is no new topic of the queue. Until the deletion
+ * reaches the offset partition, the queue still has its positions in the old topic. */
+static bool is_awaited(const struct esk_catalogue *catalogue,
+                       const struct esk_consumer_group_state *state,
                        const struct esk_topic *topic) {
+    const struct esk_commits *commits = &state->commits;
+    for (size_t i = 0; i < commits->count;
+         i = esk_commits_position(commits, commits->items[i].topic + 1, 0)) {
+        const struct esk_topic *old = esk_catalogue_topic(catalogue, commits->items[i].topic);
+        if (old != nullptr && strcmp(old->name, topic->name) == 0) {
+            return true;
+        }
+    }
     for (struct esk_slice names = esk_awaited_topics(state), name; esk_texts_next(&names, &name);) {
         if (esk_slice_equal(name, esk_slice(topic->name, topic->name_size))) {
             return true;
@@ -120,7 +130,8 @@ enum esk_err esk_queue_check_topic(const struct esk_broker_shard *coordinator,
     const struct esk_topic *topic = esk_catalogue_topic(&coordinator->catalogue, topic_id);
     const bool is_gone =
         topic != nullptr ? topic->deleted : topic_id < coordinator->catalogue.next_group;
-    if (is_gone || (topic != nullptr && state != nullptr && is_awaited(state, topic))) {
+    if (is_gone || (topic != nullptr && state != nullptr &&
+                    is_awaited(&coordinator->catalogue, state, topic))) {
         return ESK_OK;
     }
     const enum esk_err err = esk_queue_check_creation(coordinator, request, topic_id);
