@@ -145,6 +145,7 @@ def test_one_plan_has_all_partitions_and_can_leave_the_uploads_out(make_cluster,
     cluster = make_cluster(3, "--tier", f"file://{store}", *QUICK)
     holder, other = prepare(cluster, **COLD)
     client = other.client()
+    other.esk("cluster", "move", "t", "0", str(holder.node), "--wait")  # Pins it for the balancer.
     client.create_topic("plain", replicas=1)
     other.esk("cluster", "move", "plain", "0", str(holder.node), "--wait")
     fill(client, 0, 12)
