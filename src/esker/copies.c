@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "broker/lifecycle/copies/declare.h"
 #include "broker/tier/place.h"
+#include "esker/recover.h"
 #include "runtime/data_directory.h"
 
 #include <fcntl.h>
@@ -122,22 +123,15 @@ enum esk_err esk_declare_and_start(const struct esk_options *given,
                                    struct esk_broker_options *options,
                                    struct esk_tier_options *tier, struct esk_broker **broker,
                                    struct esk_error *error) {
-    struct esk_copy_outcome outcome = {0};
-    enum esk_err err = ESK_OK;
     tier->locate = locate;
-    if (options->is_restored) { /* A backup is never the original. */
-        err = esk_tier_place_store(options->platform, options->data_folder,
-                                   (struct esk_tier_place){0}, error);
-    } else if (!options->founds_new_cluster) {
-        err =
-            esk_copy_declare(options, given->values[ESK_OPTION_DECLARE_COPY].text, &outcome, error);
+    if (given->is_recovery) {
+        return esk_recover_run(given, options, error);
     }
-    if (err != ESK_OK) {
-        return err;
-    }
-    if (outcome.founds_cluster) {
-        options->join = nullptr;
-    }
-    tier->is_rehearsal = outcome.is_rehearsal;
-    return esk_broker_start(options, broker, error);
+    /* A backup is never the original. */
+    enum esk_err err = options->is_restored
+                           ? esk_tier_place_store(options->platform, options->data_folder,
+                                                  (struct esk_tier_place){0}, error)
+                           : esk_copy_declare(options, given->values[ESK_OPTION_DECLARE_COPY].text,
+                                              &tier->is_rehearsal, error);
+    return err ? err : esk_broker_start(options, broker, error);
 }

@@ -15,8 +15,7 @@
 #define WALK_DESCRIPTORS 8
 
 enum esk_err esk_ephemeral_check(const struct esk_options *options, struct esk_error *error) {
-    static const enum esk_option refused[] = {ESK_OPTION_DATA_DIR, ESK_OPTION_RESTORE,
-                                              ESK_OPTION_NEW_CLUSTER_FROM};
+    static const enum esk_option refused[] = {ESK_OPTION_DATA_DIR, ESK_OPTION_RESTORE};
     for (size_t i = 0; i < countof(refused); i++) {
         const struct esk_option_value *value = &options->values[refused[i]];
         if (options->values[ESK_OPTION_EPHEMERAL].number && value->text && !value->is_default) {

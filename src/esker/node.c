@@ -21,28 +21,34 @@ bool esk_node_has_data(const char *folder) {
     return access(meta, F_OK) == 0;
 }
 
-static enum esk_err check_survivor(const struct esk_option_value *values, struct esk_error *error) {
-    const char *folder = values[ESK_OPTION_NEW_CLUSTER_FROM].text;
-    if (values[ESK_OPTION_RESTORE].text != nullptr) {
-        return esk_fail(
-            error, ESK_ERR_INVALID,
-            "--new-cluster-from cannot be used with --restore, which already starts a new cluster");
-    }
-    return esk_node_has_data(folder)
-               ? ESK_OK
-               : esk_fail(error, ESK_ERR_INVALID,
-                          "--new-cluster-from %.300s: no data directory can be read there", folder);
-}
-
-static enum esk_err check_declaration(const struct esk_option_value *values,
-                                      struct esk_error *error) {
-    if (values[ESK_OPTION_RESTORE].text != nullptr ||
-        values[ESK_OPTION_NEW_CLUSTER_FROM].text != nullptr) {
+static enum esk_err check_recovery(const struct esk_options *options, struct esk_error *error) {
+    const struct esk_option_value *values = options->values;
+    const bool is_restore = values[ESK_OPTION_RESTORE].text != nullptr;
+    const char *folder = values[ESK_OPTION_DATA_DIR].text;
+    if (options->is_recovery && is_restore) {
         return esk_fail(error, ESK_ERR_INVALID,
-                        "--declare-copy cannot be used with --restore or --new-cluster-from; give "
-                        "it to the start that follows");
+                        "esker recover cannot be used with --restore; name the backup as a source");
     }
-    return esk_copy_declaration_check(values[ESK_OPTION_DECLARE_COPY].text, error);
+    if (options->is_recovery && options->source_count == 0 && access(folder, F_OK) != 0) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "--data-dir %.300s: no data directory can be read there", folder);
+    }
+    if (!options->is_recovery &&
+        (values[ESK_OPTION_APPLY].text != nullptr || values[ESK_OPTION_JSON].number != 0)) {
+        return esk_fail(error, ESK_ERR_INVALID, "--apply and --json are only for esker recover");
+    }
+    if (!options->is_recovery && !is_restore &&
+        (values[ESK_OPTION_NO_GAP].number != 0 || values[ESK_OPTION_WITHOUT_UPLOADS].number != 0)) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "--no-gap and --without-uploads are only for --restore and esker recover");
+    }
+    if (values[ESK_OPTION_DECLARE_COPY].text == nullptr) {
+        return ESK_OK;
+    }
+    return is_restore ? esk_fail(error, ESK_ERR_INVALID,
+                                 "--declare-copy cannot be used with --restore; give it to the "
+                                 "start that follows")
+                      : esk_copy_declaration_check(values[ESK_OPTION_DECLARE_COPY].text, error);
 }
 
 enum esk_err esk_node_options_check(const struct esk_options *options, struct esk_error *error) {
@@ -53,18 +59,8 @@ enum esk_err esk_node_options_check(const struct esk_options *options, struct es
     const char *bind = values[ESK_OPTION_CLUSTER_BIND].text;
     const char *advertised = values[ESK_OPTION_CLUSTER_ADVERTISE].text;
     const char *rack = values[ESK_OPTION_RACK].text;
-    bool declares_copy = values[ESK_OPTION_DECLARE_COPY].text != nullptr;
-    if (declares_copy && check_declaration(values, error) != ESK_OK) {
+    if (check_recovery(options, error) != ESK_OK) {
         return ESK_ERR_INVALID;
-    }
-    if (values[ESK_OPTION_NEW_CLUSTER_FROM].text != nullptr) {
-        return check_survivor(values, error);
-    }
-    if (values[ESK_OPTION_NO_GAP].number != 0 && values[ESK_OPTION_RESTORE].text == nullptr &&
-        values[ESK_OPTION_ACCEPT_DATA_LOSS].number == 0 && !declares_copy) {
-        return esk_fail(error, ESK_ERR_INVALID,
-                        "--no-gap is given without --restore, --new-cluster-from, "
-                        "--declare-copy or --accept-data-loss");
     }
     for (size_t i = 0; bind == nullptr && i < countof(dependent); i++) {
         if (values[dependent[i]].text != nullptr) {

@@ -10,7 +10,8 @@
 #define HELP_COLUMN 34 /* The column at which descriptions begin. */
 #define DISTANCE_MAX 3 /* The largest edit distance for a suggestion. */
 #define INTRODUCTION                                                                               \
-    "Usage: esker [--option VALUE | --option=VALUE]...\n\n"                                        \
+    "Usage: esker [--option VALUE | --option=VALUE]...\n"                                          \
+    "       esker recover [SOURCE]... [--apply PLAN] [--option VALUE]...\n\n"                      \
     "The broker of Esker, an event-streaming log.\n\n"
 
 enum esk_option eski_option_nearest(struct esk_slice name) {

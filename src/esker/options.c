@@ -68,6 +68,12 @@ enum esk_err eski_option_set(struct esk_options *options, enum esk_option option
 
 enum esk_err eski_option_unknown(const char *where, struct esk_slice name,
                                  struct esk_error *error) {
+    if (esk_slice_equal(name, esk_slice_text("accept-data-loss")) ||
+        esk_slice_equal(name, esk_slice_text("new-cluster-from"))) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "%s%.*s: unknown option; remove it, and run esker recover after a loss",
+                        where, (int)name.size, (const char *)name.data);
+    }
     enum esk_option nearest = eski_option_nearest(name);
     int size = name.size > 100 ? 100 : (int)name.size;
     if ((unsigned)nearest == ESK_OPTION_COUNT) {
@@ -80,12 +86,28 @@ enum esk_err eski_option_unknown(const char *where, struct esk_slice name,
                     where, size, (const char *)name.data, esk_option_table[nearest].name);
 }
 
+static enum esk_err read_operand(struct esk_options *options, char *text, struct esk_error *error) {
+    if (options->is_recovery) {
+        options->sources =
+            esk_realloc(options->sources, (options->source_count + 1) * sizeof(text));
+        options->sources[options->source_count++] = text;
+        return ESK_OK;
+    }
+    options->is_recovery = strcmp(text, "recover") == 0;
+    return options->is_recovery
+               ? ESK_OK
+               : esk_fail(
+                     error, ESK_ERR_INVALID,
+                     "'%.100s': esker takes options only, or the command recover; esker --help "
+                     "lists them",
+                     text);
+}
+
 static enum esk_err read_word(struct esk_options *options, struct esk_words *words,
                               const struct esk_word *word, struct esk_error *error) {
     const char *text = words->texts[word->position];
     if (word->kind == ESK_WORD_OPERAND) {
-        return esk_fail(error, ESK_ERR_INVALID,
-                        "'%.100s': esker takes options only; esker --help lists them", text);
+        return read_operand(options, words->texts[word->position], error);
     }
     if (word->kind == ESK_WORD_UNKNOWN) {
         return text[1] == '-'
@@ -202,4 +224,6 @@ void esk_options_fini(struct esk_options *options) {
         free(options->values[i].text);
         options->values[i].text = nullptr;
     }
+    free(options->sources);
+    options->sources = nullptr;
 }

@@ -26,6 +26,10 @@ struct esk_option_value {
 struct esk_options {
     struct esk_option_value values[ESK_OPTION_COUNT];
     bool is_help_short; /* The command line has -h. */
+    /* The command line has the word `recover`. The words that follow it point into argv. */
+    bool is_recovery;
+    char **sources;
+    size_t source_count;
 };
 
 /* Parses the options from all sources. argv[0] is skipped, and `environment` has the form of

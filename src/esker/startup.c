@@ -118,15 +118,13 @@ static uint64_t number(const struct startup *startup, enum esk_option option) {
 }
 
 static const char *data_folder(const struct startup *startup) {
-    const char *survivor = startup->options->values[ESK_OPTION_NEW_CLUSTER_FROM].text;
-    return survivor ? survivor : startup->options->values[ESK_OPTION_DATA_DIR].text;
+    return startup->options->values[ESK_OPTION_DATA_DIR].text;
 }
 
-/* Returns whether this run has --restore or --new-cluster-from. Such a run only converts the data
+/* Returns whether this run is a restore or `esker recover`. Such a run only converts the data
  * folder into that of a single broker, and then exits. */
 static bool is_offline(const struct startup *startup) {
-    return startup->options->values[ESK_OPTION_NEW_CLUSTER_FROM].text ||
-           startup->options->values[ESK_OPTION_RESTORE].text;
+    return startup->options->is_recovery || startup->options->values[ESK_OPTION_RESTORE].text;
 }
 
 /* Returns the path of --ready-file, or nullptr if this run has no such file. */
@@ -379,10 +377,9 @@ static enum esk_err start_broker(struct startup *startup, struct esk_error *erro
     options.cluster_address = startup->node_address;
     esk_node_options_apply(startup->options, &options);
     options.has_listeners = true;
-    options.founds_new_cluster = is_offline(startup);
-    options.accepts_data_loss =
-        number(startup, ESK_OPTION_ACCEPT_DATA_LOSS) != 0 || startup->restores_partial_backup;
-    options.is_restored = backup_to_restore(startup) != nullptr;
+    options.founds_new_cluster = options.is_restored = backup_to_restore(startup) != nullptr;
+    options.is_partial_backup = startup->restores_partial_backup;
+    options.recovers_without_uploads = number(startup, ESK_OPTION_WITHOUT_UPLOADS) != 0;
     options.recovers_without_gap = number(startup, ESK_OPTION_NO_GAP) != 0;
     options.tier = startup->tier.store != nullptr ? &startup->tier : nullptr;
     if (number(startup, ESK_OPTION_EPHEMERAL)) {
@@ -788,6 +785,8 @@ int esk_startup_run(const struct esk_options *options, const struct esk_listener
     if (esk_stop_wait()) {
         return failure_code;
     }
-    esk_log_line(log, ESK_LOG_INFO, "stopped", "all data is written to disk", nullptr, 0);
+    if (!options->is_recovery) {
+        esk_log_line(log, ESK_LOG_INFO, "stopped", "all data is written to disk", nullptr, 0);
+    }
     return ESK_EXIT_CLEAN;
 }

@@ -196,6 +196,9 @@ struct eski_journal_group *eski_journal_group_find(const struct eski_journal_gro
                                                    uint64_t id);
 struct eski_journal_group *eski_journal_group_obtain(struct eski_journal_groups *groups,
                                                      uint64_t id);
+/* Makes the group need no file for its entries. */
+void eski_journal_group_release(struct eski_journal_groups *groups,
+                                struct eski_journal_group *group);
 void eski_journal_group_remove(struct eski_journal_groups *groups,
                                struct eski_journal_group *group);
 /* Records a group's newest state, or a part of it, and drops the holds up to its checkpoint. A

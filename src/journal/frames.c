@@ -197,8 +197,8 @@ static enum esk_err check_end(struct eski_journal_scan *scan, struct place *plac
     return check_tail(scan, place, done, error);
 }
 
-static struct eski_file *file_of(struct esk_journal_recovery *recovery,
-                                 const struct eski_file_header *header) {
+struct eski_file *eski_recovery_file(struct esk_journal_recovery *recovery,
+                                     const struct eski_file_header *header) {
     if (recovery->file_count > 0 &&
         recovery->files[recovery->file_count - 1]->number == header->file) {
         return recovery->files[recovery->file_count - 1];
@@ -220,7 +220,7 @@ enum esk_err eski_scan_frames(struct eski_journal_scan *scan, struct esk_error *
             return ESK_OK;
         }
         const struct eski_file_header *header = &scan->files[place.index].header;
-        struct eski_file *file = file_of(recovery, header);
+        struct eski_file *file = eski_recovery_file(recovery, header);
         struct eski_read_window window;
         enum esk_err err = eski_read_window_open(&window, recovery->platform, recovery->folder,
                                                  header->file, ESKI_CHUNK_BYTES, error);

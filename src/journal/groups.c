@@ -73,6 +73,11 @@ static void release_upto(struct eski_journal_groups *groups, struct eski_journal
     }
 }
 
+void eski_journal_group_release(struct eski_journal_groups *groups,
+                                struct eski_journal_group *group) {
+    release_upto(groups, group, UINT64_MAX);
+}
+
 void eski_journal_group_remove(struct eski_journal_groups *groups,
                                struct eski_journal_group *group) {
     release_upto(groups, group, UINT64_MAX);

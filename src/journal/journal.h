@@ -41,6 +41,11 @@ enum esk_err esk_journal_recover(const struct esk_journal_options *options,
  * first damage. */
 enum esk_err esk_journal_salvage(const struct esk_journal_options *options,
                                  struct esk_journal_recovery **recovery, struct esk_error *error);
+/* Does the same, but keeps every intact frame. A group's entries may then have gaps. The journal
+ * opens without any of them, so the caller must first checkpoint what it keeps. */
+enum esk_err esk_journal_salvage_all(const struct esk_journal_options *options,
+                                     struct esk_journal_recovery **recovery,
+                                     struct esk_error *error);
 /* Copies the journal's files into the folder `target`, whose parent must exist. */
 enum esk_err esk_journal_recovery_preserve(const struct esk_journal_recovery *recovery,
                                            const char *target, struct esk_error *error);

@@ -242,6 +242,14 @@ static void start(struct esk_journal *journal, struct esk_journal_recovery *reco
     esk_post(&journal->options.loop->executor, &journal->start_mail);
 }
 
+/* No later start could read the files around the damage, so none of them may stay in use. */
+static void forget_entries(struct eski_journal_groups *groups) {
+    size_t position = 0;
+    for (void *group; esk_u64_map_next(&groups->map, &position, nullptr, &group);) {
+        eski_journal_group_release(groups, group);
+    }
+}
+
 static struct esk_journal *create(const struct esk_journal_options *options,
                                   struct esk_journal_recovery *recovery) {
     struct esk_journal *journal = esk_alloc_zeroed(1, sizeof(*journal));
@@ -319,6 +327,9 @@ enum esk_err esk_journal_open(const struct esk_journal_options *options,
     struct head head = {.entries = esk_buffer_slice(&recovery->added)};
     size_t forgets;
     uint64_t spare = 0;
+    if (recovery->passes_damage) {
+        forget_entries(&journal->groups);
+    }
     uint64_t *forgotten = adopt_states(journal, states, count, &forgets);
     enum esk_err err = recovery->folder_exists ? ESK_OK : make_folder(journal, error);
     journal->evidence.is_enabled = recovery->has_evidence || options->creates_evidence;

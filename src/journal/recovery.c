@@ -179,7 +179,7 @@ static void forget_duplicate_spares(const struct eski_journal_scan *scan) {
 
 /* One attempt to read a journal. */
 struct attempt {
-    bool salvages;
+    bool salvages, passes_damage;
     size_t oldest_left_out, newest_left_out; /* Numbers of files. */
     size_t file_count;                       /* Output: all numbered files. */
 };
@@ -197,6 +197,11 @@ static enum esk_err read_files(struct esk_journal_recovery *recovery, struct att
     recovery->folder_exists = err == ESK_OK;
     attempt->file_count = scan.count;
     forget_duplicate_spares(&scan);
+    if (attempt->passes_damage) {
+        err = err == ESK_OK ? eski_scan_past_damage(&scan, error) : err;
+        free(scan.files);
+        return err;
+    }
     leave_out_oldest(&scan, attempt->oldest_left_out);
     leave_out_newest(&scan, attempt->newest_left_out, &generation);
     for (size_t i = 0; err == ESK_OK && i < scan.count; i++) {
@@ -239,6 +244,7 @@ static enum esk_err recover_journal(const struct esk_journal_options *options,
                                     struct esk_error *error) {
     struct esk_journal_recovery *recovery = esk_alloc_zeroed(1, sizeof(*recovery));
     recovery->is_salvaged = attempt->salvages;
+    recovery->passes_damage = attempt->passes_damage;
     recovery->platform = options->platform;
     recovery->log = options->log;
     recovery->folder = esk_text_copy(options->folder);
@@ -293,4 +299,11 @@ enum esk_err esk_journal_salvage(const struct esk_journal_options *options,
         err = recover_journal(options, &attempt, result, error);
     }
     return err;
+}
+
+enum esk_err esk_journal_salvage_all(const struct esk_journal_options *options,
+                                     struct esk_journal_recovery **result,
+                                     struct esk_error *error) {
+    return recover_journal(options, &(struct attempt){.salvages = true, .passes_damage = true},
+                           result, error);
 }

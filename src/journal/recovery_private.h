@@ -30,6 +30,7 @@ struct esk_journal_recovery {
     bool folder_exists;
     bool has_evidence;        /* The evidence file exists. */
     bool is_salvaged;         /* The journal is taken to end at its first damage. */
+    bool passes_damage;       /* The frames after the damage are taken too. */
     bool next_exists;         /* The previous run left an ESKI_NEXT_NAME file. */
     struct eski_file **files; /* The live files, ordered by number. */
     size_t file_count;
@@ -86,3 +87,15 @@ void eski_numbers_add(uint64_t **numbers, size_t *count, uint64_t number);
 /* Accepts the frames of all live files, and adds the files after the journal's end to the
  * recovery's discarded_files. */
 enum esk_err eski_scan_frames(struct eski_journal_scan *scan, struct esk_error *error);
+/* Returns the recovery's last live file, after adding one for the header if that is another's. */
+struct eski_file *eski_recovery_file(struct esk_journal_recovery *recovery,
+                                     const struct eski_file_header *header);
+
+/* Accepts all intact frames of the scan's files, whose headers it reads itself (past_damage.c). */
+enum esk_err eski_scan_past_damage(struct eski_journal_scan *scan, struct esk_error *error);
+/* Moves *position to the file's next intact frame below `end`. Sets *frame to nullptr if there is
+ * none. */
+enum esk_err eski_read_window_next_frame(struct eski_read_window *window,
+                                         const struct eski_file *file, uint64_t end,
+                                         struct eski_frame_header *header, const uint8_t **frame,
+                                         uint64_t *position, struct esk_error *error);

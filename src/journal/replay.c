@@ -235,8 +235,11 @@ static enum esk_err replay_from_disk(struct replay *replay, const struct eski_fi
     while (err == ESK_OK && position < file->position) {
         struct eski_frame_header header;
         const uint8_t *frame;
-        err = eski_read_window_frame(&window, position, file->generation, file->number, &header,
-                                     &frame, error);
+        err = recovery->passes_damage
+                  ? eski_read_window_next_frame(&window, file, file->position, &header, &frame,
+                                                &position, error)
+                  : eski_read_window_frame(&window, position, file->generation, file->number,
+                                           &header, &frame, error);
         if (err == ESK_OK && !frame) {
             err = esk_fail(error, ESK_ERR_CORRUPT,
                            "%s at %" PRIu64 ": a frame changed between two reads; check the disk",

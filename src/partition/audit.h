@@ -58,9 +58,9 @@ enum esk_err esk_run_read(const struct esk_journal_options *journal,
                           const struct esk_run *part, struct esk_buffer *out,
                           struct esk_error *error);
 
-/* Extends the log of a partition that has been replayed as its group's only member. The file has a
- * log start and a highest epoch (8 bytes each), and then the batches from the log's end on. The
- * state of transactions and Kafka's producers is derived from them. As in a replay, nothing below
- * the stored checkpoint changes, so the call may be repeated after a crash. */
+/* Extends a verified log with the batches that follow a lost entry in its journal, and with those
+ * of `file`, which may be nullptr. The file has a log start and a highest epoch (8 bytes each), and
+ * then batches in ascending order. The state of transactions and Kafka's producers is derived from
+ * the batches. The call may be repeated after a crash. */
 enum esk_err esk_partition_complete(struct esk_partition *partition, struct esk_file *file,
                                     struct esk_error *error);

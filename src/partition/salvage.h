@@ -23,6 +23,10 @@ struct esk_salvage {
     /* A damaged replica at once becomes its group's only member, instead of being marked as
      * lost. */
     bool accepts_loss;
+    /* No other node will fill the replicas, so they keep all that is intact: the journal's frames
+     * after its damage, and the segments on both sides of a missing one. The caller must call
+     * esk_partition_complete for each, and esk_partition_mend before it is read. */
+    bool keeps_all;
     bool needs_another_pass;
     /* Maps a group id to the data that the group is loaded from, as an integer cast to a
      * pointer. */
@@ -44,6 +48,19 @@ bool esk_log_shard_drops_entries(const struct esk_log_shard *shard);
 /* Copies the journal into the folder `target`, whose parent must exist. */
 enum esk_err esk_log_shard_preserve_journal(const struct esk_log_shard *shard, const char *target,
                                             struct esk_error *error);
+
+/* These two are for a record partition, like the functions of gap.h. The first turns missing
+ * segments into holes, and with `verifies` reads the other segments to do the same with their
+ * damage. It adds the lost offsets to the plan, and the transactions whose markers they may have
+ * had. */
+struct esk_plan_partition;
+enum esk_err esk_partition_mend(struct esk_partition *partition, bool verifies,
+                                struct esk_plan_partition *planned, struct esk_error *error);
+/* Adds the log's other offsets between these bounds, its lost end, and its open transactions. */
+void esk_partition_plan_kept(const struct esk_partition *partition, uint64_t start_offset,
+                             uint64_t end_offset, struct esk_plan_partition *planned);
+/* Returns whether the replica lacks entries that it had stored. */
+bool esk_partition_lacks_entries(const struct esk_partition *partition);
 
 /* --- Handling lost replicas in the running shard's loop --- */
 

@@ -245,7 +245,8 @@ static enum esk_err file_read(struct esk_file *file, void *buffer, size_t size, 
     memset(buffer, 0, size);
     enum esk_err err = ESK_OK;
     for (size_t i = first_after(node, position);
-         err == ESK_OK && i < node->extents.size / sizeof(*all) && all[i].position < position + size;
+         err == ESK_OK && i < node->extents.size / sizeof(*all) &&
+         all[i].position < position + size;
          i++) {
         const uint64_t start = ESK_MAX(position, all[i].position);
         const size_t count = ESK_MIN(position + size, all[i].position + all[i].size) - start;
@@ -271,8 +272,9 @@ static enum esk_err file_write(struct esk_file *file, const struct esk_slice *sl
     for (const struct esk_slice *bytes = slices; bytes < slices + count && !err; bytes++) {
         struct extent extent = {.position = position + *written, .size = bytes->size};
         const uint64_t end = extent.position + extent.size;
-        bool is_zeros = bytes->size == 0 || (bytes->data[0] == 0 &&
-                                             !memcmp(bytes->data, bytes->data + 1, bytes->size - 1));
+        bool is_zeros =
+            bytes->size == 0 ||
+            (bytes->data[0] == 0 && !memcmp(bytes->data, bytes->data + 1, bytes->size - 1));
         err = is_zeros ? ESK_OK : store_bytes(overlay, *bytes, &extent, error);
         if (err == ESK_OK && bytes->size > 0) {
             replace(node, extent.position, end, is_zeros ? nullptr : &extent);
@@ -284,7 +286,8 @@ static enum esk_err file_write(struct esk_file *file, const struct esk_slice *sl
 }
 
 static enum esk_err file_truncate(struct esk_file *file, uint64_t size, struct esk_error *) {
-    [[maybe_unused]] ESK_CLEANUP(unlock) struct overlay *overlay = lock(file_of(file)->overlay);
+    [[maybe_unused]]
+    ESK_CLEANUP(unlock) struct overlay *overlay = lock(file_of(file)->overlay);
     replace(file_of(file)->node, size, UINT64_MAX, nullptr);
     file_of(file)->node->size = size;
     return ESK_OK;
@@ -292,13 +295,15 @@ static enum esk_err file_truncate(struct esk_file *file, uint64_t size, struct e
 
 static enum esk_err file_allocate(struct esk_file *file, uint64_t position, uint64_t size,
                                   struct esk_error *) {
-    [[maybe_unused]] ESK_CLEANUP(unlock) struct overlay *overlay = lock(file_of(file)->overlay);
+    [[maybe_unused]]
+    ESK_CLEANUP(unlock) struct overlay *overlay = lock(file_of(file)->overlay);
     file_of(file)->node->size = ESK_MAX(file_of(file)->node->size, position + size);
     return ESK_OK;
 }
 
 static enum esk_err file_size(struct esk_file *file, uint64_t *size, struct esk_error *) {
-    [[maybe_unused]] ESK_CLEANUP(unlock) struct overlay *overlay = lock(file_of(file)->overlay);
+    [[maybe_unused]]
+    ESK_CLEANUP(unlock) struct overlay *overlay = lock(file_of(file)->overlay);
     *size = file_of(file)->node->size;
     return ESK_OK;
 }
@@ -331,7 +336,8 @@ static const struct esk_file_ops file_ops = {
 
 void esk_overlay_map(struct esk_file *file, uint64_t position, uint64_t size, const char *origin,
                      uint64_t origin_position) {
-    [[maybe_unused]] ESK_CLEANUP(unlock) struct overlay *overlay = lock(file_of(file)->overlay);
+    [[maybe_unused]]
+    ESK_CLEANUP(unlock) struct overlay *overlay = lock(file_of(file)->overlay);
     struct node *node = file_of(file)->node;
     node->origin = node->origin != nullptr ? node->origin : esk_text_copy(origin);
     node->size = ESK_MAX(node->size, position + size);
@@ -561,8 +567,9 @@ struct esk_platform *esk_overlay_create(struct esk_platform *inner, size_t memor
 
 void esk_overlay_cover(struct esk_platform *platform, const char *folder, bool is_empty) {
     struct overlay *overlay = overlay_of(platform);
-    const struct root root = {esk_text_copy(folder),
-                              node_create(overlay, true, is_empty ? nullptr : esk_text_copy(folder))};
+    const struct root root = {
+        esk_text_copy(folder),
+        node_create(overlay, true, is_empty ? nullptr : esk_text_copy(folder))};
     for (size_t size = strlen(folder); size > 0 && folder[size - 1] == '/'; size--) {
         root.path[size - 1] = '\0';
     }

@@ -116,6 +116,20 @@ void esk_plan_lose(struct esk_plan_partition *partition, uint64_t start_offset,
     }
 }
 
+void esk_plan_regain(struct esk_plan_partition *partition, uint64_t start_offset,
+                     uint64_t end_offset) {
+    if (start_offset < end_offset) {
+        remove_range(&partition->lost, (struct esk_plan_range){start_offset, end_offset});
+    }
+}
+
+void esk_plan_omit(struct esk_plan_partition *partition, uint64_t start_offset,
+                   uint64_t end_offset) {
+    if (start_offset < end_offset) {
+        remove_range(&partition->kept, (struct esk_plan_range){start_offset, end_offset});
+    }
+}
+
 void esk_plan_add_transaction(struct esk_plan_partition *partition,
                               struct esk_plan_transaction transaction) {
     size_t index = 0;
@@ -148,6 +162,16 @@ void esk_plan_note(struct esk_plan *plan, const char *format, ...) {
 
 void esk_plan_bind(struct esk_plan *plan, const void *bytes, size_t size) {
     plan->binding += esk_hash64(bytes, size);
+}
+
+uint64_t esk_plan_count_kept(const struct esk_plan *plan) {
+    uint64_t count = 0;
+    EACH(struct esk_plan_partition *, partition, &plan->partitions) {
+        EACH(struct esk_plan_range, range, &(*partition)->kept) {
+            count += range->end_offset - range->start_offset;
+        }
+    }
+    return count;
 }
 
 /* --- Printing a plan --- */

@@ -51,6 +51,12 @@ void esk_plan_keep(struct esk_plan_partition *partition, uint64_t start_offset,
                    uint64_t end_offset);
 void esk_plan_lose(struct esk_plan_partition *partition, uint64_t start_offset,
                    uint64_t end_offset);
+/* Takes offsets off the lost ones, because another source has them. */
+void esk_plan_regain(struct esk_plan_partition *partition, uint64_t start_offset,
+                     uint64_t end_offset);
+/* Takes offsets off the kept ones, because an earlier recovery has skipped them. */
+void esk_plan_omit(struct esk_plan_partition *partition, uint64_t start_offset,
+                   uint64_t end_offset);
 void esk_plan_add_transaction(struct esk_plan_partition *partition,
                               struct esk_plan_transaction transaction);
 /* Adds a sentence about something other than offsets. The id covers it, so it must not vary between
@@ -61,6 +67,8 @@ void esk_plan_note(struct esk_plan *plan, const char *format, ...);
  * from. If applying the plan changes those bytes, the id cannot be used twice. */
 void esk_plan_bind(struct esk_plan *plan, const void *bytes, size_t size);
 
+/* Returns the number of kept offsets in all partitions. */
+uint64_t esk_plan_count_kept(const struct esk_plan *plan);
 void esk_plan_id(const struct esk_plan *plan, char id[ESK_PLAN_ID_BYTES]);
 /* Appends a table with a line for each partition, and then the notes. It does not show the id. */
 void esk_plan_write_text(const struct esk_plan *plan, struct esk_buffer *text);

@@ -210,10 +210,11 @@ def test_a_survivor_becomes_a_new_cluster(cluster, make_cluster, make_broker):
     assert client.post("/topics", {"name": "more"}).status == 503
     assert cluster[3].stop() == 0
     folder = cluster[3].data_dir
-    assert "--new-cluster-from" in refusal(make_broker(data_dir=folder, start=False))
+    assert "esker recover" in refusal(make_broker(data_dir=folder, start=False))
 
-    task = make_broker("--new-cluster-from", str(folder), start=False).start(ready=False)
-    assert task.wait_exit() == 0 and task.events("new-cluster")
+    task = make_broker(data_dir=folder, start=False)
+    task.recover()
+    assert task.events("new-cluster")
     lost = [(line["topic"], line["partition"]) for line in task.events("partition-lost")]
     assert lost == [("cheap", p) for p in range(3) if p not in kept]
 

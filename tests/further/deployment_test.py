@@ -323,11 +323,14 @@ def test_a_single_pod_is_listed_for_the_pods_that_are_added(render):
 
 def test_a_recovery_runs_one_pod_that_joins_nobody(render):
     objects = render("recovery.from=volume,recovery.pod=2,recovery.extraArgs={--no-gap}",
+                     "recovery.claims={data-esker-0},recovery.plan=abc",
                      "recovery.podsAreGone=true")
     spec = objects["StatefulSet", "esker"]["spec"]
     assert (spec["replicas"], spec["ordinals"]) == (1, {"start": 2})
     assert pod_of(objects)["initContainers"][0]["args"] == [
-        "--new-cluster-from=/var/lib/esker", "--no-gap"]
+        "recover", "/sources/data-esker-0", "--apply=abc", "--no-gap"]
+    assert {"name": "source-0", "persistentVolumeClaim": {
+        "claimName": "data-esker-0", "readOnly": True}} in pod_of(objects)["volumes"]
     assert objects["ConfigMap", "esker-nodes"]["data"]["join"] == ""
 
 
@@ -412,8 +415,9 @@ def test_the_chart_limits_host_names_without_authentication_or_when_asked(render
 
 
 @pytest.mark.parametrize("purpose, namespace, gaps", [
-    ("restore", "shop", 1), ("rehearsal", "trial", 1), ("move", "market", 0)])
-def test_the_chart_declares_a_copy_once(render, make_network, data_root, purpose, namespace, gaps):
+    ("rehearsal", "trial", 1), ("move", "market", 0)])
+def test_the_chart_declares_a_copy_once(render, make_network, make_broker, data_root, purpose,
+                                        namespace, gaps):
     tool("helm", "version")
     machines, cluster, containers = make_network()
     (data_root / "secret").mkdir()
@@ -445,6 +449,9 @@ def test_the_chart_declares_a_copy_once(render, make_network, data_root, purpose
     if purpose == "move":
         assert [pod.stop() for pod in pods] == [0, 0, 0]
     volumes, setting = [snapshot(pod) for pod in pods], f"declareCopy={purpose}:2027-01-02"
+    if purpose == "rehearsal":
+        make_broker(data_dir=volumes[0], start=False).recover(*volumes[1:])
+        volumes[1:] = data_root / "empty-1", data_root / "empty-2"
     pods = install(namespace, volumes, setting)
     offset = pods[0].client().produce("orders", "new")[0]["offset"]
     assert offset // GAP == gaps

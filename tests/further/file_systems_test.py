@@ -60,7 +60,7 @@ def expect_refusal(broker, path):
     broker.start(ready=False)
     assert broker.wait_exit() == 1
     text = broker.events("failed")[0]["text"]
-    assert path.name in text and "Input/output error" in text and "--accept-data-loss" in text
+    assert path.name in text and "Input/output error" in text and "esker recover" in text
 
 
 def checkpointed_segment(broker):
@@ -145,7 +145,7 @@ def test_an_unreadable_frame_is_not_taken_for_the_end_of_the_journal(btrfs, make
     os.truncate(path, position - position % BLOCK + BLOCK)
     btrfs.make_unreadable(path, position)
     expect_refusal(broker, path)
-    assert broker.start("--accept-data-loss").client().values("log")[:19] == VALUES[:19]
+    assert broker.start_recovered().client().values("log")[:19] == VALUES[:19]
     assert any(b"value-18" in copy.read_bytes() for copy in broker.data_dir.glob("lost/journal*/*"))
     broker.kill9()
     assert broker.start().client().values("log")[:19] == VALUES[:19]
@@ -158,11 +158,12 @@ def test_a_single_broker_gets_past_unreadable_blocks_of_its_active_segment(btrfs
     btrfs.make_unreadable(path, len(path.read_bytes().rstrip(b"\0")))
     btrfs.make_unreadable(path, 8 * BLOCK)
     expect_refusal(broker, path)
-    produce(broker.start("--accept-data-loss"), VALUES * 2)  # These seal the segment.
-    until(path.with_suffix(".index").exists, "the segment's index")
+    produce(broker.start_recovered(), VALUES * 2)
     client = broker.restart().client()
-    assert client.post("/admin/scrub").json["files_damaged"] == 1
-    assert client.consume("log", offset=59)["records"][0]["value"] == VALUES[-1]
+    assert client.post("/admin/scrub").json["files_damaged"] == 0
+    values = client.values("log")
+    assert values[-40:] == VALUES * 2
+    assert len(values) >= 55 and values[:-40] == sorted({*values[:-40]} & {*VALUES})
 
 
 @pytest.mark.parametrize("name", ["frame", "header", "evidence"])

@@ -188,14 +188,12 @@ def test_a_backup_and_a_surviving_volume_each_restore_the_cluster(release):
     release.fill()
     release.follow("Taking a backup")
     release.esk("topic delete orders")
-    release.follow("Restoring a backup")
-    release.follow("Ending a recovery")
+    release.follow("On Kubernetes", 0, 1)
     release.settle()
     release.check_records()
     assert release.attempt("helm rollback esker 1").returncode != 0
 
-    release.follow("When the majority is lost")
-    release.follow("Ending a recovery")
+    release.follow("On Kubernetes", 0, 2, 3)
     release.settle()
     release.check_records()
 
@@ -220,10 +218,9 @@ def test_snapshots_restore_the_cluster_in_another_namespace(release, kubernetes,
                 "spec": {key: claim["spec"][key] for key in ("accessModes", "resources")}}))
             copy.run(f"cp -a {volumes / claim['spec']['volumeName']} {name}\n"
                      "kubectl create --filename claim.json")
-        for block in 0, 1:
-            copy.follow("Snapshots and other namespaces", block)
-            copy.settle()
-            copy.check_records()
+        copy.follow("On Kubernetes", 2, 3)
+        copy.settle()
+        copy.check_records()
 
 
 def test_the_pod_of_a_dead_machine_is_replaced(release, kubernetes):
@@ -262,10 +259,9 @@ def test_the_previous_release_is_upgraded_under_load_and_restored_from_its_backu
     print(release.run(f"kubectl get pods {PODS}"))
     assert json.loads(release.esk("cluster nodes --json"))["feature_level"] == 11
 
-    release.follow("Restoring a backup", 0)
-    release.run(release.commands("Restoring a backup", 1).replace(
+    release.follow("On Kubernetes", 0)
+    release.run(release.commands("On Kubernetes", 1).replace(
         "=backup", "=backup,image.tag=0.11.0,rollingUpdate.leadDelaySeconds=1"))
-    release.follow("Ending a recovery")
     release.settle()
     assert json.loads(release.esk("cluster nodes --json"))["feature_level"] == 10
     release.check_records()

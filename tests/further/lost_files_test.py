@@ -143,7 +143,7 @@ def test_a_member_that_cannot_be_rebuilt_does_not_accept_its_own_loss(cluster):
     (broker.data_dir / "node.copy").unlink()
     path = newest_journal(broker.data_dir, 1)
     damage.zero_tail(path, damage.frames(path)[-1][0])
-    broker.start("--accept-data-loss", ready=False)
+    broker.start(ready=False)
     assert broker.wait_exit() == 1
     assert "docs/guides/recovery.md" in broker.events("failed")[0]["text"]
 

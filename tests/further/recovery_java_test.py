@@ -68,7 +68,7 @@ def test_after_a_restore(make_broker, data_root, options):
 
 
 @WITH_AND_WITHOUT_GAP
-def test_after_a_new_cluster_from_one_node(make_broker, make_cluster, options):
+def test_after_a_recovery_from_one_node(make_broker, make_cluster, options):
     """Partition 1 is on the survivor, and the other two are lost."""
     cluster = make_cluster(3, *OPTIONS)
     cluster[1].client().create_topic("orders", PARTITIONS, replicas=1)
@@ -85,7 +85,7 @@ def test_after_a_new_cluster_from_one_node(make_broker, make_cluster, options):
         "$offsets", offset_partition(GROUP)).values()}), "the survivor has the commits")
     for broker in cluster:
         broker.kill9()
-    recover(make_broker, "--new-cluster-from", cluster[1].data_dir, *options)
+    cluster[1].recover(*options)
     expect_reading_on(make_broker(*OPTIONS, data_dir=cluster[1].data_dir), unread)
 
 

@@ -109,7 +109,7 @@ def test_a_single_broker_refuses_to_start_and_names_the_file(make_broker, harm):
     refusal = broker.events("failed")[0]["text"]
     assert path.name in refusal
     # A directory means that the segment is gone, whereas an error on opening may be temporary.
-    assert ("--accept-data-loss" in refusal) == (harm is replace_with_directory)
+    assert ("esker recover" in refusal) == (harm is replace_with_directory)
     assert not (broker.data_dir / "lost").exists()
 
 

@@ -91,5 +91,5 @@ def test_a_single_broker_sets_a_journal_file_aside_only_to_accept_the_loss(make_
     path = min(broker.data_dir.glob("journal/*-0/*.journal"))
     replace_with_link_loop(path)
     assert path.name in refusal_of(broker)
-    broker.start("--accept-data-loss")
+    broker.start_recovered()
     assert broker.events("journal-lost") and set_aside(broker) == [path.name]

@@ -10,6 +10,7 @@ import os
 import pathlib
 import signal
 import subprocess
+import tempfile
 import threading
 import time
 
@@ -85,7 +86,7 @@ class Broker:
 
     # Life
 
-    def start(self, *more_options, ready=True):
+    def start(self, *more_options, ready=True, stdout=subprocess.DEVNULL):
         """Starts the process and, unless told otherwise, waits until /readyz is 200."""
         assert self.process is None or self.process.poll() is not None, "it runs already"
         command = [
@@ -110,7 +111,7 @@ class Broker:
         self.process = BrokerProcess(
             command,
             stdin=subprocess.DEVNULL,
-            stdout=subprocess.DEVNULL,
+            stdout=stdout,
             stderr=subprocess.PIPE,
             env=environment,
         )
@@ -129,6 +130,28 @@ class Broker:
                 or not needs_join(self.program or esker_binary())):
             return {}
         return {"ESKER_JOIN": values.get("--cluster-advertise", values["--cluster-bind"])}
+
+    def plan(self, *words):
+        """Runs `esker recover` with the broker's options, and returns its plan."""
+        with tempfile.TemporaryFile() as output:
+            self.start("recover", "--json", *map(str, words), ready=False, stdout=output)
+            assert self.wait_exit() == 0, self.log_text()
+            output.seek(0)
+            return json.load(output)
+
+    def recover(self, *words):
+        """Applies the plan of `esker recover`, and returns it."""
+        plan = self.plan(*words)
+        assert self.plan(*words, "--apply", plan["id"]) == {**plan, "applied": True}
+        return plan
+
+    def start_recovered(self, *words):
+        """Recovers and starts. The events of the recovery count as those of the start."""
+        self.recover(*words)
+        first = self._first
+        self.start()
+        self._first = first
+        return self
 
     def wait_ready(self):
         try:

@@ -11,7 +11,7 @@ OFFSET_PARTITIONS = 16
 
 
 def recover(make_broker, *options):
-    """Runs --restore or --new-cluster-from to its end, and returns the data folder it was given."""
+    """Runs --restore to its end, and returns the data folder it was given."""
     task = make_broker(start=False).start(*map(str, options), ready=False)
     assert task.wait_exit() == 0, task.log_text()
     return task.data_dir
@@ -23,6 +23,19 @@ def restored(make_broker, broker, *options):
     broker.esk("backup", backup)
     broker.stop()
     return make_broker(*options, data_dir=recover(make_broker, "--restore", backup))
+
+
+def ranges(plan, topic, kind, partition=0):
+    """The "kept" or "lost" offsets of a plan, as (start, end). An unknown end is None."""
+    [row] = [row for row in plan["partitions"]
+             if (row["topic"], row["partition"]) == (topic, partition)]
+    return [(each["start_offset"], each["end_offset"]) for each in row[kind]]
+
+
+def contents(*folders):
+    """Changes with any change of the files."""
+    return {path: path.is_file() and hash(path.read_bytes())
+            for folder in folders for path in [folder, *folder.rglob("*")]}
 
 
 def record_count(client, topic):

@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Clusters whose volumes are damaged, and their restore with --declare-copy."""
+"""Clusters whose volumes are damaged, and their recovery."""
 import json
 import os
 
 from harness.copies import SMALL, kill_all
 from harness.founding import listed_nodes, start_together
+from harness.recovery import contents
 from harness.waiting import until
 
-RESTORE = ["--declare-copy", "restore:monday"]
 QUICK = (*SMALL, "--lead-delay", "0s", "--stop-delay", "0s")
 
 
@@ -93,14 +93,24 @@ def salvage(*brokers):
         assert broker.stop() == 0
 
 
-def restore(cluster, brokers, *options):
-    """Returns the collector."""
-    kill_all(cluster, brokers)
+def rejoin(cluster, brokers, first, *options):
+    """Starts the recovered node, and the others with empty directories."""
     for broker in brokers:
-        broker.start(*RESTORE, *options, ready=False)
-    start_together(cluster, brokers)
-    collector, = (broker for broker in brokers if broker.events("reconciled"))
-    return collector
+        if broker is not first:
+            broker.data_dir = broker.data_dir.with_name(f"{broker.data_dir.name}+")
+        broker.start(*options, ready=False)
+    return start_together(cluster, brokers)
+
+
+def restore(cluster, brokers, *options, into=0):
+    """Recovers one node from all volumes, and starts the cluster. Returns the plan."""
+    kill_all(cluster, brokers)
+    others = [broker.data_dir for broker in brokers if broker is not brokers[into]]
+    before = contents(*others)
+    plan = brokers[into].recover(*others)
+    assert contents(*others) == before
+    rejoin(cluster, brokers, brokers[into], *options)
+    return plan
 
 
 def set_aside(broker):

@@ -13,7 +13,7 @@ from harness.broker import ROOT
 from harness.waiting import attempts
 
 CHART = "packaging/helm/esker"
-GUIDES = [ROOT / "docs/guides" / name for name in ("kubernetes.md", "kubernetes-recovery.md")]
+GUIDES = [ROOT / "docs/guides" / name for name in ("kubernetes.md", "recovery.md")]
 PODS = "--selector app.kubernetes.io/name=esker"
 WAIT_S = 900
 SMALL = {'{cpu: "1", memory: 2Gi}': "{cpu: 50m, memory: 256Mi}"}

@@ -11,6 +11,7 @@ Besides the model's usual checks and the rule of remedies.py, it requires after 
 import collections
 import copy
 import dataclasses
+import functools
 import itertools
 import json
 import random
@@ -156,7 +157,7 @@ def restore_snapshots(run, _log):
     holdings = remedies.Holdings(run, snapshots.groups)
     if run.random.random() < 0.6:
         holdings.damage_block(run.random.choice(site.brokers))
-    site.start(site.brokers, *run.labelled(["--declare-copy", "restore:LABEL"]), lists_all=True)
+    site.recover(choices=["--without-uploads"])  # The snapshots' logs know of no later record.
     remedies.adopt_what_remains(run, holdings, snapshots.certain_ends)
     run.paths["restored_snapshots"] += 1
 
@@ -242,9 +243,9 @@ def start_clone(run, _log):
         await_newer_run(run, broker, snapshots.machines[site.brokers.index(broker)].volume)
         site.stop(broker, kills=run.random.random() < 0.5)
     trial.launch(trial.brokers)
-    option = advised(await_undeclared(trial), "rehearsal")
+    assert "esker recover" in await_undeclared(trial)
     trial.stop_all(kills=True)
-    trial.start(trial.brokers, *run.labelled(option), lists_all=True)
+    trial.recover(*run.labelled(["--declare-copy", "rehearsal:LABEL"]))
     trial.await_tier_state("rehearsal")
     vandalize(run, trial)
     site.start(down)
@@ -277,8 +278,10 @@ def displace(run, _log):
     trial, is_in_place = clone(run, take(run, prepare=lambda: site.stop_all(kills)))
     run.snapshots.pop()
     is_declared = site.is_cluster or run.random.random() < 0.3
-    option = run.labelled(["--declare-copy", "restore:LABEL"]) if is_declared else []
-    trial.start(trial.brokers, *option, lists_all=True)
+    if is_declared:
+        trial.recover()
+    else:
+        trial.start(trial.brokers)
     trial.await_tier_state("claimed")
     how = run.random.choice(["restart", "reboot", "volume attached again"])
     renew_machines(run, site.brokers, how)
@@ -358,6 +361,11 @@ class CopiesRun(Run):
     def discard(self, machines):
         for machine in machines:
             self.erase(machine.volume)
+
+    @functools.cached_property
+    def former_volumes(self):
+        """The other sources of the recoveries so far."""
+        return []
 
     def labelled(self, option):
         return [option[0], f"{option[1].split(':')[0]}:{next(self.numbers)}"]

@@ -55,7 +55,7 @@ class MachineSite(Site):
 
     def __init__(self, run, machines, original=None):
         super().__init__(run.make_cluster(0), len(machines) > 1, None, run.paths)
-        self.run, self.hosts = run, run.new_path("hosts")
+        self.run, self.hosts, self.is_refounding = run, run.new_path("hosts"), False
         self.key_file = original.key_file if original else self.cluster.key_file
         self.port = original.port if original else self.cluster.reserve_address().split(":")[1]
         for number, machine in enumerate(machines):
@@ -68,7 +68,8 @@ class MachineSite(Site):
         count = len(self.brokers) if lists_all or self.run.join == "all" else 1
         if count == 1 and self.run.join == "seed, which has none" and broker is self.brokers[0]:
             return []
-        hosts = [each.machine.ip if self.run.has_names else f"esker-{number}"
+        # A recovered node founds the cluster only if the list has the address that it advertises.
+        hosts = [each.machine.ip if self.run.has_names or self.is_refounding else f"esker-{number}"
                  for number, each in enumerate(self.brokers[:count])]
         return ["--join", ",".join(f"{host}:{self.port}" for host in hosts)]
 
@@ -116,6 +117,22 @@ class MachineSite(Site):
         self.launch(brokers, *options, lists_all=lists_all)
         self.await_ready(brokers)
         self.settle()
+
+    def recover(self, *options, choices=()):
+        """Recovers the first node from all volumes, and starts the others with empty ones. A single
+        broker's volume is a source too, so that it becomes a new cluster."""
+        sources = []
+        for broker in self.brokers[self.is_cluster:]:
+            sources.append(copy_files(broker.machine.volume, self.run.new_path("former")))
+            self.run.erase(broker.machine.volume)
+        self.run.former_volumes += sources
+        self.hosts.touch()
+        self.configure(self.brokers[0], False)
+        plan = self.brokers[0].recover(*sources, *choices)
+        self.is_refounding = True
+        self.start(self.brokers, *options, lists_all=True)
+        self.is_refounding = False
+        return plan
 
     def stop_all(self, kills):
         for broker in self.running:

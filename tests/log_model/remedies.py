@@ -8,10 +8,8 @@ or its bytes must still be in some file."""
 import contextlib
 import os
 import pathlib
-import re
 
 from harness import damage
-from harness.copies import advised
 from harness.journal import searchable_bytes
 from harness.plans import accept_loss
 from harness.waiting import attempts, until
@@ -79,7 +77,8 @@ class Holdings:
                 run.paths["bad_blocks"] += 1
 
     def is_in_some_file(self, batch):
-        roots = [self.run.store.path, *(broker.data_dir for broker in self.run.site.brokers)]
+        roots = [self.run.store.path, *self.run.former_volumes,
+                 *(broker.data_dir for broker in self.run.site.brokers)]
         for path in [pathlib.Path(folder, name) for root in roots
                      for folder, _, names in os.walk(root) for name in names]:
             with contextlib.suppress(FileNotFoundError):
@@ -184,10 +183,10 @@ def lose_most_journals(run, _log):
     if run.random.random() < 0.6:
         holdings.damage_block(intact)
     site.launch(site.brokers)
-    said = until(lambda: "--declare-copy" in (text := status_text(intact)) and text,
+    until(lambda: "esker recover" in status_text(intact),
                  lambda: f"a remedy in: {status_text(intact)}")
     site.stop_all(kills=run.random.random() < 0.5)
-    site.start(site.brokers, *run.labelled(advised(said, "restore")), lists_all=True)
+    site.recover()
     adopt_what_remains(run, holdings, ends)
     run.paths["advised_restores"] += 1
 
@@ -216,8 +215,14 @@ def lose_most_replicas(run, log):
     run.paths["accepted_partitions"] += 1
 
 
+def recover_as_advised(site, broker):
+    assert "esker recover" in broker.log_text()
+    broker.recover()
+    site.start([broker])
+
+
 def lose_only_journal(run, _log):
-    """A single broker loses its journals, and names the option with which it starts."""
+    """A single broker loses its journals, and names the command that recovers it."""
     site = run.site
     if site.is_cluster:
         return
@@ -227,7 +232,7 @@ def lose_only_journal(run, _log):
     lose_journals(broker)
     site.launch([broker])
     assert broker.wait_exit() == 1
-    site.start([broker], re.search("--accept-[a-z-]+", broker.log_text())[0])
+    recover_as_advised(site, broker)
     adopt_what_remains(run, holdings, ends)
     run.paths["accepted_journals"] += 1
 
@@ -247,7 +252,7 @@ def lose_log_end(run, log):
     holdings = Holdings(run, groups)
     site.launch([broker])
     assert broker.wait_exit() == 1
-    site.start([broker], re.search("--accept-[a-z-]+", broker.log_text())[0])
+    recover_as_advised(site, broker)
     adopt_what_remains(run, holdings, ends)
     run.paths["lost_ends"] += 1
 

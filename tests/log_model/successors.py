@@ -62,7 +62,7 @@ def found_new_cluster(run, _log):
     broker, no_gap = run.any_broker(), draw_gap(run)
     run.await_replicas()
     run.site.close()
-    recover(run.make_broker, "--new-cluster-from", broker.data_dir, *no_gap)
+    broker.recover(*no_gap)
     continue_on(run, broker.data_dir, not no_gap)
     run.paths["new_clusters"] += 1
 
@@ -78,10 +78,9 @@ def accept_loss(run, log):
     run.site.stop(broker)
     for path in folder.glob("*.snapshot"):
         damage.flip(path, path.stat().st_size - 1)
-    broker.start("--accept-data-loss", *no_gap).wait_for_event("ready")
-    if broker.events("replica-damaged"):  # A slow stop may have left no snapshot.
-        adopt_ends(run, not no_gap)
-        run.paths["accepted_losses"] += 1
+    broker.start_recovered(*no_gap).wait_for_event("ready")
+    adopt_ends(run, not no_gap)
+    run.paths["accepted_losses"] += 1
 
 
 def restore_tier(run, log):

@@ -94,7 +94,7 @@ def test_a_topic_has_the_replicas_that_it_asks_for(cluster):
     ("--cluster-bind 127.0.0.1:0", "without --cluster-key"),
     ("--cluster-bind 0.0.0.0:0 --cluster-key k", "--cluster-advertise"),
     ("--cluster-bind 127.0.0.1:0 --cluster-key k --join 127.0.0.1:1,second", "not an address"),
-    ("--new-cluster-from nowhere", "no data directory"),
+    ("recover --data-dir nowhere", "no data directory"),
 ])
 def test_options_that_do_not_go_together_are_named(data_root, options, cause):
     result = subprocess.run([esker_binary(), *options.split()], cwd=data_root, text=True,

@@ -13,11 +13,12 @@ from harness.copies import SMALL, advised, await_waiting, cluster_id, elsewhere,
 from harness.founding import listed_nodes, members, start_together
 from harness.kafka_errors import Errors
 from harness.losses import wait_until_remembered
-from harness.recovery import GAP, recover
+from harness.recovery import GAP, contents, ranges, recover
+from harness.restores import rejoin, restore
 from harness.transactions import Producer, committed_values
 from harness.waiting import until
 
-RESTORE = ["--declare-copy", "restore:monday"]
+REHEARSAL = ["--declare-copy", "rehearsal:monday"]
 
 
 def found(make_cluster, size=3, *options):
@@ -85,7 +86,7 @@ def test_snapshots_of_different_moments_restore_a_cluster_once(make_cluster, siz
     assert producer.send("paid", b"open") == Errors.NONE
     lose_after_snapshots(cluster, brokers)
 
-    declare(cluster, brokers, RESTORE)
+    restore(cluster, brokers)
     expect_all_volumes_used(cluster)
     client, new_id = brokers[0].client(), cluster_id(brokers[0])
     assert new_id != old_id
@@ -97,11 +98,11 @@ def test_snapshots_of_different_moments_restore_a_cluster_once(make_cluster, siz
     assert committed_values(kafka, "paid") == ["committed", "new"]
     assert Producer(kafka, "other").id > producer.id + GAP // 2
 
-    declare(cluster, brokers, [])  # The option is forgotten in the configuration.
+    declare(cluster, brokers, [])
     assert cluster_id(brokers[0]) == new_id
     assert brokers[0].client().produce("paid", "later")[0]["offset"] == offset + 1
     expected = read(cluster, "orders")
-    cluster[1].kill9()  # The other nodes have the same records as the collector.
+    cluster[1].kill9()  # The other nodes have the same records as the recovered one.
     until(lambda: all(cluster.leader("orders", n) for n in range(size)))
     assert read(cluster, "orders") == expected
 
@@ -120,10 +121,14 @@ def test_a_start_without_the_step_destroys_nothing_and_names_it(make_cluster, si
     for broker in brokers[0], brokers[-1]:
         said = until(lambda b=broker: "lost data" in (text := " ".join(
             b.esk("status", check=False).stdout.split())) and text)
-        assert "accept-loss" not in said and "never used before" in said
-        refusal = broker.esk("cluster", "accept-loss", "$offsets", "0", check=False)
-        assert advised(refusal.stderr, "restore") == advised(said, "restore")
-    expect_all_volumes_used(declare(cluster, brokers, advised(said, "restore")))
+        assert "accept-loss" not in said and "esker recover" in said
+        words = "cluster", "accept-loss", "$offsets", "0"
+        refusal = broker.esk(*words, check=False)
+        if refusal.returncode == 0:  # A plan needs no leader of the catalogue.
+            refusal = broker.esk(*words, "--apply", refusal.stdout.split()[-1], check=False)
+        assert "esker recover" in refusal.stderr
+    restore(cluster, brokers)
+    expect_all_volumes_used(cluster)
 
 
 @pytest.mark.slow
@@ -131,14 +136,13 @@ def test_a_missing_volume_is_never_accepted_silently(make_cluster):
     cluster, brokers = found(make_cluster)
     lose_after_snapshots(cluster, brokers)
     shutil.rmtree(brokers[0].data_dir)
-    for broker in brokers:
-        broker.start(*RESTORE, ready=False)
-    collector = await_waiting(brokers, "has the volume of node 1")
-    await_waiting([collector], "add --accept-data-loss")
-    assert not (collector.data_dir / "declarations").exists()
-    declare(cluster, brokers, [*RESTORE, "--accept-data-loss"])
-    assert collector.events("copy-incomplete", node=1)
-    assert [line["topic"] for line in collector.events("partition-lost")] == ["single"]
+    brokers[0].data_dir.mkdir()
+    brokers[1].start("recover", brokers[0].data_dir, brokers[2].data_dir, ready=False)
+    assert brokers[1].wait_exit() == 1 and "has no broker's data" in brokers[1].log_text()
+    plan = restore(cluster, brokers)  # The empty directory gets the others' replicas.
+    assert any("node 1 is no source" in note for note in plan["notes"])
+    assert sorted(ranges(plan, "single", "lost", n) for n in range(3)) == [
+        [(0, None)], [(2, None)], [(3, None)]]
     assert sorted(map(len, read(cluster, "single"))) == [0, 2, 3]
 
 
@@ -158,7 +162,7 @@ def test_an_intact_replica_beats_a_newer_one_that_was_salvaged(make_cluster):
     damaged.start().wait_for_event("replica-damaged")
     assert damaged.stop() == 0
     brokers[0].data_dir, brokers[1].data_dir = volumes
-    declare(cluster, brokers, RESTORE)
+    restore(cluster, brokers, into=2)
     assert brokers[0].client().values("t") == [value(n) for n in range(12)]
 
 
@@ -171,47 +175,49 @@ def test_an_interrupted_restore_continues(make_cluster):
     for text in large:
         write(cluster, text, ["large"])
     lose_after_snapshots(cluster, brokers)
-    for fault in ("sync:3:EIO:*/collected.parts/*", "rename:2:EIO:*/declarations*",
+    first, sources = brokers[0], [broker.data_dir for broker in brokers[1:]]
+    plan = first.plan(*sources)
+    for fault in ("sync:3:EIO:*/collected.parts/*", "rename:3:EIO:*/declarations*",
                   "sync:1:EIO:*/journal/2-0/*", "rename:2:EIO:*/esker.meta*",
-                  "remove:2:EIO:*/collected.parts/*", "remove:1:EIO:*/tier.place"):
-        for broker in brokers:
-            broker.environment = {"ESKER_FAULTS": fault}
-            broker.start(*RESTORE, ready=False).allow_exit(1)
-        failed = until(lambda: [broker for broker in brokers if not broker.running], fault)[0]
-        kill_all(cluster, brokers)
-        assert failed.start(ready=False).wait_exit() == 1
-        assert f"{' '.join(RESTORE)} to finish it" in failed.log_text()
-    for broker in brokers:
-        broker.environment = {}
-    expect_all_volumes_used(declare(cluster, brokers, RESTORE))
+                  "remove:2:EIO:*/collected.parts/*"):
+        first.environment = {"ESKER_FAULTS": fault}
+        assert first.start("recover", *sources, "--apply", plan["id"], ready=False).wait_exit() == 1
+        assert "Input/output error" in first.log_text(), fault
+        first.environment = {}
+        assert first.start(ready=False).wait_exit() == 1
+        assert f"--apply {plan['id']}" in first.log_text()
+    assert first.plan(*sources, "--apply", plan["id"])["applied"]
+    expect_all_volumes_used(rejoin(cluster, brokers, first))
     assert read(cluster, "large") == [large] * 3
 
 
 @pytest.mark.slow
 @pytest.mark.root
-def test_a_collector_without_room_changes_nothing(make_disk, make_cluster):
+def test_a_recovery_without_room_changes_nothing(make_disk, make_cluster):
     cluster, brokers = found(make_cluster)
     lose_after_snapshots(cluster, brokers)
-    collector, disk = brokers[-1], make_disk(400)
-    collector.data_dir = shutil.copytree(collector.data_dir, disk.folder / "data")
+    first, disk = brokers[-1], make_disk(400)
+    first.data_dir = shutil.copytree(first.data_dir, disk.folder / "data")
     disk.take(shutil.disk_usage(disk.folder).free - 2**20)
-    files = set(collector.data_dir.rglob("*"))
-    for broker in brokers:
-        broker.start(*RESTORE, ready=False)
-    assert collector.wait_exit() == 1
-    assert set(collector.data_dir.rglob("*")) == files
-    lacking_mib = int(re.search(r"volume by at least (\d+) MiB", collector.log_text())[1])
+    before = contents(first.data_dir)
+    first.start("recover", *(broker.data_dir for broker in brokers[:-1]), ready=False)
+    assert first.wait_exit() == 1 and contents(first.data_dir) == before
+    lacking_mib = int(re.search(r"volume by at least (\d+) MiB", first.log_text())[1])
     taken = disk.folder / "taken"
     os.truncate(taken, taken.stat().st_size - lacking_mib * 2**20)
-    expect_all_volumes_used(declare(cluster, brokers, RESTORE))
+    restore(cluster, brokers, into=-1)
+    expect_all_volumes_used(cluster)
 
 
 @pytest.mark.slow
 def test_a_declaration_on_one_node_of_a_running_cluster_changes_nothing(make_cluster):
     cluster, brokers = found(make_cluster)
-    brokers[2].restart(*RESTORE, ready=False)
+    brokers[2].restart("--declare-copy", "move:monday", ready=False)
     await_waiting([brokers[2]], "start this node without the option")
-    brokers[2].restart()
+    for text in "rehearsal:monday", "restore:monday":
+        brokers[2].restart("--declare-copy", text, ready=False).allow_exit(1)
+        assert brokers[2].wait_exit() == 1 and "esker recover" in brokers[2].log_text()
+    brokers[2].start()
     assert read(cluster.settle(), "single") == [["first"]] * 3
 
 
@@ -297,7 +303,7 @@ def test_a_copy_of_a_stopped_cluster_stays_apart_although_its_first_node_has_no_
     await_finding(brokers[0].start(ready=False), "another node with a new address waits")
     original[1].start()
     assert "--join must list all new addresses" in brokers[0].log_text()
-    declare(cluster, brokers, [*join, *advised(brokers[0].log_text(), "rehearsal")])
+    restore(cluster, brokers, *join, *REHEARSAL)
     assert cluster_id(brokers[0]) != cluster_id(original.settle()[1])
 
 
@@ -390,7 +396,7 @@ def test_a_rehearsal_touches_neither_its_original_nor_the_source_of_a_mirror(
         broker.start(ready=False)
     for broker in brokers:
         broker.wait_for_event("copy-undeclared")
-    declare(cluster, brokers, advised(brokers[0].log_text(), "rehearsal"))
+    restore(cluster, brokers, *REHEARSAL)
     old[2].start()
     original.settle()
     assert not any(line.get("address") == copy.cluster_address or line["event"] == "other-cluster"
@@ -421,7 +427,7 @@ def test_a_backup_is_rehearsed_with_empty_nodes(make_broker, make_cluster, data_
     volumes = [data_root / "a", recover(make_broker, "--restore", data_root / "backup"),
                data_root / "c"]
     cluster, brokers = elsewhere(make_cluster, original, volumes)
-    declare(cluster, brokers, ["--declare-copy", "rehearsal:monday"])
+    declare(cluster, brokers, REHEARSAL)
     assert read(cluster, "single") == [["first"]] * 3
 
 
@@ -430,7 +436,7 @@ def test_a_single_broker_is_restored_from_a_snapshot(make_broker, options, offse
     broker = make_broker(*SMALL)
     broker.client().create_topic("t")
     broker.client().produce("t", "old")
-    client = make_broker(*RESTORE, *options, data_dir=snapshot(broker)).client()
+    client = make_broker(data_dir=snapshot(broker), start=False).start_recovered(*options).client()
     assert client.produce("t", "new")[0]["offset"] == offset
     assert client.values("t") == ["old", "new"]
 
@@ -439,7 +445,7 @@ def test_a_single_broker_is_restored_from_a_snapshot(make_broker, options, offse
 def test_a_malformed_declaration_is_refused(make_broker, text):
     broker = make_broker("--declare-copy", text, start=False).start(ready=False)
     assert broker.wait_exit() == 2
-    assert "must be restore:LABEL" in broker.log_text()
+    assert "must be move:LABEL" in broker.log_text()
 
 
 def test_a_start_without_the_volume_loses_no_sole_replica(make_cluster, data_root):
@@ -483,7 +489,8 @@ def test_a_refused_volume_says_how_to_save_its_records(make_broker, make_cluster
     assert cluster[1].wait_exit() == 1
     cluster[1].data_dir = volume
     assert cluster[1].start(ready=False).wait_exit() == 1
-    recover(make_broker, *re.search("`esker (.*?)`", cluster[1].log_text())[1].split())
+    assert f"`esker recover --data-dir {volume}`" in cluster[1].log_text()
+    cluster[1].recover()
     make_broker(data_dir=volume).esk("topic", "export", "orders", str(data_root / "export"))
     assert '"saved"' in (data_root / "export").read_text()
 

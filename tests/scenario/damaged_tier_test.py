@@ -10,7 +10,6 @@ from harness.bucket import QUICK, figures, fill, freeze, value, wait_until_liste
 from harness.kafka import batch, batches
 from harness.kafka_errors import Errors
 from harness.plans import accept_loss
-from harness.recovery import recover
 from harness.transactions import Producer, committed_values
 from harness.waiting import until
 
@@ -66,7 +65,7 @@ def test_accepting_a_loss_keeps_the_uploaded_records(make_broker, options, store
     objects = set(store.glob("**/*.records"))
     broker.stop()
     harm(folder_of(broker))
-    broker.start("--accept-data-loss")
+    broker.start_recovered()
     kept = [value(number) for number in range(40 if harm is shutil.rmtree else 44)]
     expect_values(broker, kept)
     broker.kill9()
@@ -99,7 +98,7 @@ def test_a_damaged_snapshot_costs_no_record_and_revives_no_abort(make_broker):
     broker.client().produce("t", {"key": "last", "value": "only in the journal"})
     broker.kill9()
     flip_snapshot(folder_of(broker))
-    client = broker.start("--accept-data-loss").client()
+    client = broker.start_recovered().client()
     for _ in range(3):
         assert client.values("t") == ["", "committed", "committed", "only in the journal"]
         assert client.post("/admin/run-compaction").status == 200
@@ -114,7 +113,7 @@ def test_a_rebuilt_open_transaction_is_not_taken_for_an_earlier_one(broker, clie
     assert producer.send("t", "open") == Errors.NONE
     broker.stop()
     flip_snapshot(max(broker.data_dir.glob("groups/*/*.segment")).parent)
-    broker.start("--accept-data-loss").wait_for_event("transaction-recovered", outcome="aborted")
+    broker.start_recovered().wait_for_event("transaction-recovered", outcome="aborted")
     Producer(broker.kafka(), protocol=1).run(True, "t", "after")
     assert committed_values(broker.kafka(), "t") == ["after"]
 
@@ -194,8 +193,7 @@ def test_a_new_cluster_whose_uploads_end_inside_an_abort(make_cluster, make_brok
     wait_until_listed(store, client)
     for node in cluster:
         node.kill9()
-    recover(make_broker, "--new-cluster-from", other.data_dir, *options)
-    heir = make_broker(*options, data_dir=other.data_dir)
+    heir = make_broker(*options, data_dir=other.data_dir, start=False).start_recovered()
     heir.wait_for_event("partition-from-tier")
     Producer(heir.kafka()).run(True, "t", "after")
     expect_values(heir, ["after"])

@@ -9,7 +9,6 @@ from damaged_tier_test import TIERED, flip_snapshot, folder_of, upload_part_of_a
 from harness import damage, mirrors
 from harness.bucket import QUICK
 from harness.kafka_errors import Errors
-from harness.recovery import recover
 from harness.transactions import Producer, committed_values
 from harness.waiting import until
 
@@ -25,7 +24,7 @@ def test_new_records_avoid_an_aborted_range_beyond_a_truncation(broker, client):
     segment = max(folder_of(broker).glob("*.segment"))
     os.truncate(segment, segment.read_bytes().index(b"CUT"))
     shutil.rmtree(next((broker.data_dir / "journal").glob("*-1")))
-    broker.start("--accept-data-loss", "--no-gap")
+    broker.start_recovered("--no-gap")
     Producer(broker.kafka(), protocol=1).run(True, "t", "after")
     for _ in range(2):
         assert broker.client().values("t") == ["before", "after"]
@@ -51,7 +50,7 @@ def test_a_rebuild_continues_after_a_damaged_batch(broker, client, position):
     segment = min(folder_of(broker).glob("*.segment"))
     damage.flip(segment, segment.read_bytes().index(b"VICTIM") - 67 + position)
     flip_snapshot(segment.parent)
-    broker.start("--accept-data-loss").wait_for_event("rebuild-skipped-damage", topic="t")
+    broker.start_recovered().wait_for_event("rebuild-skipped-damage", topic="t")
     values = committed_values(broker.kafka(), "t", offset=22)
     assert [value for value in values if value[0] != "."] == ["committed"]
 
@@ -62,7 +61,7 @@ def values_of_rebuilt_mirror(make_broker, source):
     mirrors.catch_up(target)
     target.stop()
     flip_snapshot(folder_of(target))
-    return target.start("--accept-data-loss").client().values("t")
+    return target.start_recovered().client().values("t")
 
 
 def test_a_filler_for_lost_records_ends_no_transaction(make_broker, data_root):
@@ -115,6 +114,6 @@ def test_a_follower_that_missed_an_abort_and_its_compaction_rebuilds_it(cluster,
         cluster[node].kill9()
     for path in folder.glob("*.snapshot"):
         damage.flip(path, path.stat().st_size - 1)
-    recover(make_broker, "--new-cluster-from", cluster[3].data_dir, "--accept-data-loss")
+    cluster[3].recover()
     values = make_broker(data_dir=cluster[3].data_dir).client().values("t")
     assert [value[:7] for value in values] == ["b" * 7, "c" * 7]

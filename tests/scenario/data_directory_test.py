@@ -138,9 +138,10 @@ def test_root_restores_and_converts_as_the_owner_of_the_data(make_broker, data_r
     data.mkdir()
     os.chown(data, OTHER_USER, 0)
     broker = make_broker("--shards", "1", data_dir=data, start=False)
-    for options in ("--restore", str(backup)), ("--new-cluster-from", str(data)):
-        assert broker.start(*options, ready=False).wait_exit() == 0, broker.log_text()
-        assert {path.stat().st_uid for path in data.rglob("*")} == {OTHER_USER}
+    assert broker.start("--restore", str(backup), ready=False).wait_exit() == 0, broker.log_text()
+    assert {path.stat().st_uid for path in data.rglob("*")} == {OTHER_USER}
+    broker.recover()
+    assert {path.stat().st_uid for path in data.rglob("*")} == {OTHER_USER}
     assert broker.start().client().values("t") == ["kept"]
     assert broker.events("data-of-root", level="warn", user=OTHER_USER)
 

@@ -160,8 +160,7 @@ def clock(monkeypatch, tmp_path):
 
 
 @pytest.mark.parametrize("is_cluster, way", [
-    (False, "--restore"), (True, "--restore"), (True, "--new-cluster-from"),
-    (False, "--declare-copy")])
+    (False, "--restore"), (True, "--restore"), (True, "recover"), (False, "recover")])
 def test_a_default_retention_ignores_the_time_since_a_backup(clock, make_broker, make_cluster,
                                                              tmp_path, is_cluster, way):
     broker = make_cluster(1)[1] if is_cluster else make_broker()
@@ -171,13 +170,12 @@ def test_a_default_retention_ignores_the_time_since_a_backup(clock, make_broker,
     broker.restart().esk("backup", tmp_path / "backup")
     broker.stop()
     pass_days(clock, 9)
-    if way == "--declare-copy":
-        heir = make_broker(way, "restore:monday", data_dir=snapshot(broker))
+    if way == "recover":
+        heir = make_broker(data_dir=snapshot(broker), start=False).start_recovered()
     else:
-        source = tmp_path / "backup" if way == "--restore" else broker.data_dir
-        folder = recover(make_broker, way, source)
+        folder = recover(make_broker, way, tmp_path / "backup")
         pass_days(clock, 9)
-        heir = make_broker(data_dir=folder if way == "--restore" else source)
+        heir = make_broker(data_dir=folder)
     check_that_the_default_has_waited(heir, clock)
 
 
@@ -191,7 +189,7 @@ def test_a_lost_journal_does_not_bring_the_ignored_time_back(clock, make_broker,
     fill(heir.client(), 0, 12)
     heir.stop()
     shutil.rmtree(heir.data_dir / "journal")
-    client = heir.start("--accept-data-loss").client()
+    client = heir.start_recovered().client()
     for _ in range(2):
         assert client.post("/admin/run-retention").status == 200
     assert len(client.values("t")) == 12

@@ -134,7 +134,7 @@ def test_a_recovery_forgets_the_producers_of_lost_records(make_broker, options):
     values = broker.client().values("t")
     broker.stop()
     cut_log_before(broker, "keyed 7")
-    broker.start("--accept-data-loss", *options)
+    broker.start_recovered(*options)
     expected = [*range(16), *(offset + (0 if options else GAP) for offset in range(16, 25))]
     assert send_all() == expected
     broker.restart()

@@ -66,8 +66,8 @@ def test_a_salvage_keeps_the_frames_around_a_damaged_one_readable(make_broker):
     broker.kill9()
     path, position = place_of(broker, VALUES[10])
     damage.flip(path, position + 72)
-    [line] = broker.start("--accept-data-loss").events("journal-preserved")
-    assert broker.client().values("log")[:11] == ["plain", *VALUES[:10]]
+    [line] = broker.start_recovered().events("journal-preserved")
+    assert broker.client().values("log") == ["plain", *VALUES[:10], *VALUES[11:], "plain too"]
     paths = sorted(map(str, pathlib.Path(line["directory"]).glob("*.journal")))
     result = broker.esk("admin", "read-segment", *paths, "--json")
     assert f"the compressed batches at byte {position} are damaged" in result.stderr

@@ -38,10 +38,10 @@ def test_a_journal_that_lost_its_end_is_refused_until_the_loss_is_accepted(writt
     path, position = damage.place_of(journal(written), VALUES[20])
     harm(path, position)
     text = refusal(written)
-    assert "missing" in text and "1-0" in text and "--accept-data-loss" in text, text
+    assert "missing" in text and "1-0" in text and "esker recover" in text, text
     assert refusal(written) == text, "a refusal changes nothing"
 
-    written.start("--accept-data-loss")
+    written.start_recovered()
     assert written.events("journal-lost")
     client = written.client()
     if harm is damage.delete_newest and client.get("/topics/log").status == 404:
@@ -63,7 +63,7 @@ def test_a_group_that_is_ahead_of_an_accepted_loss_skips_no_new_record(written, 
     damage.wait_for_evidence(written)
     written.kill9()
     damage.zero_tail(*damage.place_of(journal(written), "lost"))
-    client = written.start("--accept-data-loss", *options).client()
+    client = written.start_recovered(*options).client()
     assert client.values("log") == VALUES
     offset = client.produce("log", "new")[0]["offset"]
     assert (offset == len(VALUES)) == bool(options)
@@ -71,8 +71,10 @@ def test_a_group_that_is_ahead_of_an_accepted_loss_skips_no_new_record(written, 
     assert [record["value"] for record in page["records"]] == ["new"]
 
 
-def test_accepting_a_loss_does_nothing_to_a_sound_folder(written):
-    client = written.restart("--accept-data-loss").client()
+def test_a_plan_does_nothing_to_a_sound_folder(written):
+    written.stop()
+    written.plan()
+    client = written.start().client()
     assert client.produce("log", "new")[0]["offset"] == len(VALUES)
 
 
@@ -80,7 +82,7 @@ def test_records_that_reached_their_segments_outlive_the_journal(written):
     assert written.stop() == 0
     damage.flip(damage.journal_files(journal(written))[0], 20)
     assert ".journal" in refusal(written)
-    written.start("--accept-data-loss")
+    written.start_recovered()
     written.client().produce("log", "later")
     assert written.restart().client().values("log") == [*VALUES, "later"]
     assert list(written.data_dir.glob("lost/journal-0-*/*.journal"))
@@ -92,12 +94,13 @@ def test_the_log_names_the_copy_that_has_the_records_after_the_damage(written):
     damage.wait_for_evidence(written)
     written.kill9()
     damage.flip(*damage.place_of(journal(written), VALUES[20]))
-    [line] = written.start("--accept-data-loss").events("journal-preserved")
+    [line] = written.start_recovered().events("journal-preserved")
     paths = sorted(map(str, pathlib.Path(line["directory"]).glob("*.journal")))
     said = written.esk("admin", "read-segment", *paths, "--json").stdout
     assert [json.loads(text)["value"] for text in said.splitlines()] == [
         *VALUES, "of another topic"]
-    assert written.client().values("log") == VALUES[:20]
+    assert written.client().values("log") == VALUES[:20] + VALUES[21:]
+    assert written.client().values("other") == ["of another topic"]
 
 
 def test_the_evidence_is_exact_after_a_clean_stop(written):
@@ -118,27 +121,24 @@ def test_a_damaged_evidence_file_does_not_stop_a_start(written):
     assert written.events("journal-evidence-damaged")
 
 
-def test_segments_before_a_missing_one_are_set_aside_and_can_be_read(make_broker):
+def test_a_damaged_segment_is_set_aside_and_can_be_read(make_broker):
     broker = make_broker("--shards", "1")
-    broker.client().create_topic("log", segment_bytes=4096)
-    values = [f"{number}" * 3000 for number in range(5)]
+    broker.client().create_topic("log", segment_bytes=8192)
+    values = [f"{number}" * 3000 for number in range(7)]
     for value in values:
         broker.client().produce("log", value)
     assert broker.stop() == 0
     segments = sorted(broker.data_dir.glob("groups/*/*.segment"))
+    damage.flip(segments[0], 4096 + 5000)
     segments[1].unlink()
     assert segments[1].name in refusal(broker)
-    broker.start("--accept-data-loss")
-    assert broker.client().values("log") == values[int(segments[2].stem):]
-    aside = [str(path) for path in broker.data_dir.glob("lost/*/*.segment")]
-    lines = broker.esk("admin", "read-segment", *aside, "--json").stdout.splitlines()
-    assert [json.loads(line)["value"] for line in lines] == values[:int(segments[1].stem)]
-    assert broker.restart().client().values("log") == values[int(segments[2].stem):]
-
-    damage.flip(next(broker.data_dir.glob("lost/*/*.segment")), 5000)
-    for path, why in (aside[0], "is damaged"), (broker.data_dir, "is not a segment file"):
+    assert broker.start_recovered().client().values("log") == [values[0], *values[4:]]
+    assert broker.restart().client().values("log") == [values[0], *values[4:]]
+    [aside] = broker.data_dir.glob("lost/*/*.segment")
+    for path, why in (aside, "is damaged"), (broker.data_dir, "is not a segment file"):
         result = broker.esk("admin", "read-segment", str(path), check=False)
         assert result.returncode == 1 and why in result.stderr, result
+        assert (values[0] in result.stdout) == (path is aside)
 
 
 def test_a_file_that_is_cut_behind_the_recorded_position_is_noticed_by_its_size(written):

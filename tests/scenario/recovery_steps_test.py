@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A start that accepts a loss takes all its steps, whatever else it has to do."""
+"""A recovery takes all its steps, whatever else it has to do."""
 
 import pytest
 
@@ -28,10 +28,9 @@ def test_segments_before_a_missing_one_are_kept_also_if_the_journals_change(make
         client.produce("t", letter * 4000)
     assert broker.stop() == 0
     remove(segments_of(broker)[1])
-    broker.start("--accept-data-loss", "--no-gap", "--journals", journals)
-    assert [value[0] for value in broker.client().values("t")] == ["c", "d"]
-    kept = [path.read_bytes() for path in broker.data_dir.glob("lost/**/*.segment")]
-    assert any(b"a" * 4000 in data for data in kept)
+    broker.options += ["--journals", journals]
+    broker.start_recovered("--no-gap")
+    assert [value[0] for value in broker.client().values("t")] == ["a", "c", "d"]
 
 
 def test_offsets_that_are_used_again_are_compacted_again(broker):
@@ -50,7 +49,7 @@ def test_offsets_that_are_used_again_are_compacted_again(broker):
     assert broker.stop() == 0
     for segment in segments_of(broker)[2:]:
         remove(segment)
-    client = broker.start("--accept-data-loss", "--no-gap").client()
+    client = broker.start_recovered("--no-gap").client()
     client.produce("t", {"key": "a", "value": None})
     fill(*"ghijk")
     for _ in attempts(keys):
@@ -72,7 +71,7 @@ def test_a_commit_whose_marker_was_compacted_away_before_a_gap_stays(make_broker
     assert broker.stop() == 0
     for path in segments_of(broker)[0].parent.glob("*.snapshot"):
         damage.flip(path, path.stat().st_size - 1)
-    broker.start("--accept-data-loss").wait_for_event("replica-damaged")
+    broker.start_recovered().wait_for_event("replica-damaged")
     values = until(lambda: broker.client().values("t"), "the end of the recovery")
     assert values == ["committed", "later"]
 

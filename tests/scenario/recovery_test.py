@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The reconciliation that follows --restore, --new-cluster-from and esk tier restore."""
+"""The reconciliation that follows --restore, esker recover and esk tier restore."""
 import shutil
 
 import pytest
@@ -153,10 +153,9 @@ def test_a_lost_partition_gets_its_cold_records_back(make_broker, make_cluster, 
         node.kill9()
 
     folder = cluster[1].data_dir
-    recover(make_broker, "--new-cluster-from", folder, *options)
-    refused = make_broker(data_dir=folder, start=False).start(ready=False)
+    refused = make_broker(data_dir=folder, start=False).start("recover", ready=False)
     assert refused.wait_exit() == 1 and "may be in tiered storage" in refused.log_text()
-    survivor = make_broker(*tier, data_dir=folder)
+    survivor = make_broker(*tier, data_dir=folder, start=False).start_recovered(*options)
     client = survivor.client()
     assert client.produce("t", *NEW)[0]["offset"] == (8 if options else 11 + GAP)
     assert record_count(client, "t") == 8 + len(NEW)
@@ -289,7 +288,8 @@ def test_verify_names_the_objects_that_a_recovery_has_abandoned(make_broker, dat
     broker.stop()
     later = set(store.rglob("*.records")) - known
 
-    copy = make_broker(*tier, data_dir=recover(make_broker, "--restore", data_root / "backup"))
+    folder = recover(make_broker, "--restore", data_root / "backup", "--without-uploads")
+    copy = make_broker(*tier, data_dir=folder)
     verified = copy.esk("tier", "verify", check=False)
     assert verified.returncode == 1 and "sound" not in verified.stdout
     assert f"abandoned: {len(later)} object" in verified.stderr
@@ -301,4 +301,4 @@ def test_verify_names_the_objects_that_a_recovery_has_abandoned(make_broker, dat
 
 def test_no_gap_needs_a_recovery(make_broker):
     broker = make_broker("--no-gap", start=False).start(ready=False)
-    assert broker.wait_exit() != 0 and "without --restore" in broker.log_text()
+    assert broker.wait_exit() != 0 and "only for --restore" in broker.log_text()

@@ -1,22 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A restore or a salvage destroys no record that a volume has intact, and a long one shows its
+"""A recovery or a salvage destroys no record that a volume has intact, and a long one shows its
 progress."""
-import socket
-
 import pytest
 
 from harness import bucket, damage
 from harness.bucket import COLD, freeze, value
-from harness.copies import advised, kill_all
+from harness.copies import kill_all
 from harness.founding import listed_nodes, members, start_together
 from harness.kafka_errors import Errors
+from harness.recovery import ranges
 from harness.restores import (
     QUICK,
-    RESTORE,
     empty_journals,
     found,
     record,
     records,
+    rejoin,
     restore,
     salvage,
     segment_with,
@@ -31,16 +30,13 @@ from harness.transactions import Producer, committed_values
 from harness.waiting import until
 
 
-def expect_whole(brokers, values):
+def expect_whole(brokers, plan, values):
     assert brokers[0].client().values("t") == values
-    assert [path for broker in brokers for path in broker.data_dir.glob("lost/*/*.segment")] == []
+    assert [end for _, end in ranges(plan, "t", "lost")] == [None]
+    assert not [note for note in plan["notes"] if "do not fit" in note]
     for broker in brokers:
-        assert not broker.events("copy-set-aside") and not broker.events("segment-damaged")
-        assert not {"uncollected", "collected.own"} & {p.name for p in broker.data_dir.iterdir()}
-
-
-def spans(broker, event):
-    return sorted((line["start"], line["end"]) for line in broker.events(event) if "start" in line)
+        assert not broker.events("segment-damaged")
+        assert not list(broker.data_dir.glob("collected.*"))
 
 
 def test_replicas_that_are_damaged_in_different_places_repair_each_other(make_cluster):
@@ -52,9 +48,8 @@ def test_replicas_that_are_damaged_in_different_places_repair_each_other(make_cl
         damage.flip(segment_with(broker, 0), 100)  # The file's header.
         spoil(broker, 1 + number, before=200, size=400, byte=b"\0")  # Two batches, and a header.
         segment_with(broker, 5 + 5 * number).unlink()
-    collector = restore(cluster, brokers)
-    assert collector.events("copy-repaired") and not collector.events("copy-incomplete")
-    expect_whole(brokers, records(0, 23))
+    plan = restore(cluster, brokers)
+    expect_whole(brokers, plan, records(0, 23))
 
 
 @pytest.mark.slow
@@ -80,20 +75,17 @@ def test_the_printed_remedy_keeps_the_records_of_nodes_that_lost_their_journals(
     for broker in brokers:
         broker.start(ready=False)
     brokers[2].wait_for_event("ready")
-    said = until(lambda: "--declare-copy" in (text := " ".join(
+    said = until(lambda: "esker recover" in (text := " ".join(
         brokers[2].esk("status", check=False).stdout.split())) and text)
-    assert advised(said, "restore")[0] == RESTORE[0]
-    assert "copy their data directories" in said and "do not return" in said
+    assert "do not return" in said
 
-    collector = restore(cluster, brokers)
+    plan = restore(cluster, brokers)
     assert committed_values(cluster.leader("t").kafka(), "t") == [*records(0, 18), "committed"]
-    [line] = collector.events("copy-incomplete", topic="t", partition=0)
-    assert line["offset"] == 18 + 5 and "only in lost journals" in line["text"]
-    assert collector.events("copy-incomplete", topic="$catalogue")
-    assert collector.events("copy-incomplete", topic="$offsets")
-    assert "are lost" not in collector.events("new-cluster")[0]["text"]
-    assert [text for broker in brokers for text in set_aside(broker)] == [
-        "of a topic that the catalogue has lost"]
+    assert ranges(plan, "t", "lost") == [(18 + 5, None)]
+    assert [row["first_offset"] for each in plan["partitions"]
+            for row in each["undecided_transactions"]] == [18 + 4]
+    assert any("no known topic" in note for note in plan["notes"])
+    assert "of a topic that the catalogue has lost" in set_aside(brokers[0])
 
 
 @pytest.mark.slow
@@ -101,9 +93,6 @@ def test_the_printed_remedy_keeps_the_records_of_nodes_that_lost_their_journals(
 def test_the_next_best_catalogue_replaces_one_that_cannot_be_loaded(make_cluster, stale):
     cluster, brokers = found(make_cluster, 3)
     client = brokers[0].client()
-    client.create_topic("busy", replicas=1)
-    brokers[0].esk("cluster", "move", "busy", "0", str(brokers[0].node), "--wait")
-    write(brokers[0], 100, 130, "busy")  # The first node has the most entries, and so collects.
     wait_until_equal(cluster)
     brokers[stale].kill9()
     until(lambda: "dead" in {row["health"] for row in client.get("/cluster").json["nodes"]})
@@ -122,13 +111,13 @@ def test_the_next_best_catalogue_replaces_one_that_cannot_be_loaded(make_cluster
 def test_a_salvaged_log_that_ends_with_an_offset_gap_is_not_set_aside(make_cluster):
     cluster, brokers = found(make_cluster, 3)
     stop_all(cluster, brokers)
-    assert not restore(cluster, brokers).events("copy-incomplete")
+    restore(cluster, brokers)
     write(cluster.settle()[1], 3, 4)
     wait_until_equal(cluster)
     kill_all(cluster, brokers)  # No node has been idle for long enough to write a segment.
     salvage(*brokers[:2])
-    restore(cluster, brokers, "--declare-copy", "restore:tuesday")
-    expect_whole(brokers, records(0, 4))
+    plan = restore(cluster, brokers)
+    expect_whole(brokers, plan, records(0, 4))
 
 
 @pytest.mark.slow
@@ -140,8 +129,8 @@ def test_a_damaged_segment_is_repaired_from_a_journal(make_cluster):
     wait_for_segments(brokers[0], record(2))
     assert brokers[0].stop() == 0
     spoil(brokers[0], 1)
-    assert spans(restore(cluster, brokers), "copy-repaired") == [(1, 2)]
-    expect_whole(brokers, records(0, 3))
+    plan = restore(cluster, brokers)
+    expect_whole(brokers, plan, records(0, 3))
 
 
 @pytest.mark.slow
@@ -162,10 +151,9 @@ def test_a_newest_replica_that_cannot_be_loaded_completes_an_older_one(make_clus
         else:
             segment.unlink()
             segment.with_suffix(".index").unlink()
-    older = brokers[2].node
-    assert restore(cluster, brokers).events("copy-incomplete", node=older)
+    plan = restore(cluster, brokers)
     assert brokers[0].client().consume("t", 0, 2)["records"][0]["value"] == record(2)
-    expect_whole(brokers, records(2, 20))
+    expect_whole(brokers, plan, records(2, 20))
 
 
 @pytest.mark.slow
@@ -184,7 +172,7 @@ def test_a_damaged_epoch_does_not_let_a_stale_replica_win(make_cluster):
 
 
 @pytest.mark.slow
-def test_records_that_do_not_fit_are_set_aside_and_reported(make_cluster):
+def test_the_records_on_both_sides_of_a_lost_segment_return(make_cluster):
     cluster, brokers = found(make_cluster, 10)
     wait_until_equal(cluster)
     assert brokers[2].stop() == 0
@@ -196,19 +184,14 @@ def test_records_that_do_not_fit_are_set_aside_and_reported(make_cluster):
             segment.unlink()
             segment.with_suffix(".index").unlink()
     salvage(*brokers[:2])
-    collector = restore(cluster, brokers)
-    assert committed_values(cluster.leader("t").kafka(), "t", offset=15) == records(15, 18)
-    assert spans(collector, "copy-incomplete") == [(0, 10)]
-    assert set(set_aside(brokers[2])) == set(records(0, 10))
+    assert ranges(restore(cluster, brokers), "t", "lost") == [(10, 15), (18, None)]
+    assert committed_values(cluster.leader("t").kafka(), "t") == records(0, 10) + records(15, 18)
 
 
 @pytest.mark.slow
 @pytest.mark.hooks
-def test_an_interrupted_repair_keeps_the_collectors_own_records_and_its_files(make_cluster):
+def test_an_interrupted_repair_keeps_the_directorys_own_records_and_its_files(make_cluster):
     cluster, brokers = found(make_cluster, 12)
-    brokers[2].client().create_topic("busy", replicas=1)
-    brokers[2].esk("cluster", "move", "busy", "0", str(brokers[2].node), "--wait")
-    write(brokers[2], 100, 200, "busy")  # The third node has the most entries, and so collects.
     wait_for_segments(brokers[2], record(11))
     assert brokers[2].stop() == 0
     until(lambda: cluster.leader("t"))
@@ -216,37 +199,33 @@ def test_an_interrupted_repair_keeps_the_collectors_own_records_and_its_files(ma
     stop_all(cluster, brokers)
     for broker in brokers[:2]:
         spoil(broker, 3)
-    collector, first = brokers[2], segment_with(brokers[2], 0)
-    inodes = []
+    own, first = brokers[2], segment_with(brokers[2], 0)
+    sources, inodes = [broker.data_dir for broker in brokers[:2]], []
+    plan = own.plan(*sources)
     for fault in ("folder:1:EIO:*/cleared", "rename:3:EIO:*/groups/*", "sync:1:EIO:*0.segment",
-                  "rename:1:EIO:*/uncollected*", "remove:1:EIO:*/uncollected",
-                  "remove:1:EIO:*/collected.own/*/*", "rename:1:EIO:*/data*/esker.meta*"):
-        collector.environment = {"ESKER_FAULTS": fault}
-        for broker in brokers:
-            if not broker.running:
-                broker.start(*RESTORE, ready=False)
-        until(lambda: not collector.running, lambda f=fault: f + collector.log_text())
-        assert collector.wait_exit() == 1
-        inodes += [(first.stat().st_ino, first.stat().st_mtime_ns)] if "uncol" in fault else []
+                  "rename:3:EIO:*/declarations*", "rename:3:EIO:*/declarations*",
+                  "folder:1:EIO:*/lost", "rename:1:EIO:*/data*/esker.meta*"):
+        own.environment = {"ESKER_FAULTS": fault}
+        own.start("recover", *sources, "--apply", plan["id"], ready=False)
+        assert own.wait_exit() == 1 and "Input/output error" in own.log_text(), fault
+        inodes += [(first.stat().st_ino, first.stat().st_mtime_ns)] if "decl" in fault else []
     assert inodes[0] == inodes[1]
-    collector.environment = {}
-    restore(cluster, brokers)
-    expect_whole(brokers, records(0, 17))
+    own.environment = {}
+    assert own.plan(*sources, "--apply", plan["id"])["applied"]
+    rejoin(cluster, brokers, own)
+    expect_whole(brokers, plan, records(0, 17))
 
 
 @pytest.mark.slow
-def test_a_volume_with_a_damaged_journal_takes_part_after_the_printed_step(make_cluster):
+@pytest.mark.parametrize("into", [0, 1])
+def test_a_volume_with_a_damaged_journal_takes_part(make_cluster, into):
     cluster, brokers = found(make_cluster, 8)
     stop_all(cluster, brokers)
     for broker in brokers[1:]:
         spoil(broker, 2)
     empty_journals(brokers[0])
-    assert brokers[0].start(*RESTORE, ready=False).wait_exit() == 1
-    assert "start this node once without --declare-copy" in brokers[0].log_text()
-    brokers[0].start(ready=False).wait_for_event("ready")
-    assert brokers[0].stop() == 0
-    restore(cluster, brokers)
-    expect_whole(brokers, records(0, 8))
+    plan = restore(cluster, brokers, into=into)
+    expect_whole(brokers, plan, records(0, 8))
 
 
 @pytest.mark.slow
@@ -277,7 +256,7 @@ def test_the_survivors_of_a_lost_majority_restore_what_any_of_them_has(make_clus
     survivors = [cluster.settle()[1], cluster[2]]
     kill_all(cluster, brokers)
     join = ",".join(broker.cluster_address for broker in survivors)
-    restore(cluster, survivors, "--join", join, "--accept-data-loss")
+    restore(cluster, survivors, "--join", join)
     assert [survivors[0].client().values(f"on-{node}") for node in (1, 2)] == [["kept"]] * 2
 
 
@@ -306,9 +285,8 @@ def test_a_healthy_restore_sets_nothing_aside_that_was_removed_or_uploaded(make_
     brokers[0].esk("topic", "trim", "trimmed", "--partition", "0", "--before", "12")
     client.delete("/topics/deleted")
     until(lambda: record(0) not in client.values("keys"))
-    collector = restore(cluster, brokers)
-    assert not collector.events("copy-incomplete") and not collector.events("copy-repaired")
-    expect_whole(brokers, [value(number) for number in range(20)])
+    plan = restore(cluster, brokers)
+    expect_whole(brokers, plan, [value(number) for number in range(20)])
     assert not any((broker.data_dir / "lost").exists() for broker in brokers)
 
 
@@ -320,14 +298,14 @@ def test_a_salvage_keeps_the_records_after_a_damaged_batch(make_broker):
     assert broker.stop() == 0
     spoil(broker, 2, before=200, size=400, byte=b"\0")
     empty_journals(broker)
-    broker.start("--accept-data-loss")
+    broker.start_recovered()
     assert set(set_aside(broker)) >= {record(0), *records(3, 6)}
 
 
 @pytest.mark.slow
 @pytest.mark.hooks
 @pytest.mark.parametrize("options, step", [
-    (RESTORE, "reading its journals"), ([], "recovering its partitions"),
+    (["recover"], "recovering its partitions"), ([], "recovering its partitions"),
     (["--shards", "2", "--journals", "2"], "changing the number of journals")])
 def test_a_long_start_logs_its_step(make_broker, data_root, options, step):
     broker = make_broker("--shards", "1", *QUICK[:2])
@@ -337,52 +315,26 @@ def test_a_long_start_logs_its_step(make_broker, data_root, options, step):
     broker.environment = {"ESKER_FAULTS": f"read:@{gate}:stall:*.journal"}
     assert broker.start(*options, ready=False).wait_for_event("start-progress")["step"] == step
     gate.unlink()
-    broker.wait_for_event("ready")
+    assert broker.wait_exit() == 0 if "recover" in options else broker.wait_for_event("ready")
 
 
 @pytest.mark.slow
 @pytest.mark.hooks
-def test_a_long_transfer_logs_its_bytes_and_keeps_the_client_port_closed(make_cluster, data_root):
-    cluster, brokers = found(make_cluster)
-    brokers[0].client().create_topic("single", 3, replicas=1)
-    brokers[0].client().produce(
-        "single", *({"value": "the only copy", "partition": n} for n in range(3)))
-    for broker in brokers:
-        wait_for_segments(broker, "the only copy")
-    stop_all(cluster, brokers)
-    gate, addresses = data_root / "gate", [cluster.reserve_address() for _ in brokers]
+def test_a_long_transfer_logs_its_bytes(make_broker, data_root):
+    source = make_broker(*QUICK[:2])
+    source.client().create_topic("t")
+    source.client().produce("t", "the only copy")
+    assert source.stop() == 0
+    gate, heir = data_root / "gate", make_broker(*QUICK[:2], start=False)
+    plan = heir.plan(source.data_dir)
     gate.touch()
-    for broker, address in zip(brokers, addresses, strict=True):
-        broker.environment = {"ESKER_FAULTS": f"sync:@{gate}:stall:*.segment.fetched.new"}
-        broker.start(*RESTORE, "--bind", address, ready=False)
-    line = until(lambda: [line for broker in brokers for line in broker.events("start-progress")
+    heir.environment = {"ESKER_FAULTS": f"sync:@{gate}:stall:*.segment.fetched.new"}
+    heir.start("recover", source.data_dir, "--apply", plan["id"], ready=False)
+    line = until(lambda: [line for line in heir.events("start-progress")
                           if "fetching" in line["step"]])[0]
-    assert 0 < line["done_bytes"] < line["total_bytes"]
-    for address in addresses:
-        with socket.socket() as probe:
-            assert probe.connect_ex(("127.0.0.1", int(address.split(":")[1]))) != 0
+    assert 0 < line["done_bytes"] <= line["total_bytes"]
     gate.unlink()
-    start_together(cluster, brokers)
-
-
-@pytest.mark.slow
-@pytest.mark.hooks
-def test_a_donor_without_its_list_keeps_all_its_records(make_cluster):
-    """That is also the state in which a collector of release 0.9 leaves it."""
-    cluster, brokers = found(make_cluster, 7)
-    wait_until_equal(cluster)
-    brokers[2].kill9()  # Its records are in its journal, and it has the fewest entries.
-    write(cluster.settle()[1], 7, 8)
-    stop_all(cluster, brokers[:2])
-    donor = brokers[2]
-    donor.environment = {"ESKER_FAULTS": "open:1:EIO:*/uncollected"}
-    for broker in brokers:
-        broker.start(*RESTORE, ready=False)
-    assert donor.wait_exit() == 1
-    (donor.data_dir / "uncollected").unlink()
-    donor.environment = {}
-    donor.start(*RESTORE).wait_for_event("copy-set-aside")
-    assert set_aside(donor) == records(0, 7)
+    assert heir.wait_exit() == 0
 
 
 @pytest.mark.slow
@@ -394,4 +346,4 @@ def test_one_partition_without_a_majority_is_no_reason_for_a_new_cluster(make_cl
     until(lambda: members(cluster, "health")[dead.node] == "dead")
     said = until(lambda: "has no majority" in (text := other.esk(
         "cluster", "remove", str(dead.node), "--yes", check=False).stderr) and text)
-    assert "accept-loss for partition 0" in said and "--new-cluster-from" not in said
+    assert "accept-loss for partition 0" in said and "esker recover" not in said

@@ -53,8 +53,11 @@ def make_copy(make_broker, options, original):
             folder = recover(make_broker, "--restore", backup)
         else:
             folder = snapshot(original, name)
-        declaration = ("--declare-copy", "restore:a") if kind == "new cluster" else ()
-        return make_broker(*options, *declaration, data_dir=folder, start=False)
+        if kind != "new cluster":
+            return make_broker(*options, data_dir=folder, start=False)
+        copy = make_broker(*options, start=False)
+        copy.recover(folder)
+        return copy
     return make
 
 
@@ -152,15 +155,16 @@ def test_a_second_restore_yields_to_the_first(original, make_copy):
 
 
 @pytest.mark.slow
-def test_a_rehearsal_stays_one_until_it_is_declared_a_restore(original, make_copy):
+def test_a_rehearsal_stays_one_until_it_is_recovered(original, make_copy):
     copy = make_copy("snapshot")
     original.kill9()
     await_state(copy.start("--declare-copy", "rehearsal:a").restart(), "rehearsal")
     said = copy.esk("tier", "claim", check=False).stderr
-    assert "--declare-copy restore:" in said and "fresh copies of the snapshots" in said
+    assert "esker recover" in said and "fresh copies of the snapshots" in said
     assert "is a rehearsal" in copy.esk("tier", "check", check=False).stderr
     assert int(copy.esk("tier", "verify").stdout.removeprefix("sound:").split()[0]) > 0
-    expect_unharmed(copy.restart("--declare-copy", "restore:a"))
+    copy.stop()
+    expect_unharmed(copy.start_recovered())
 
 
 def test_a_clean_reboot_needs_no_wait_and_stale_clones_still_yield(original, make_copy):

@@ -297,8 +297,7 @@ def test_a_refounded_cluster_without_lists_gets_its_forebears(start, make_cluste
     client.create_topic("t", 2, **COLD)
     freeze(client, 0, 12)
     first = lose(broker, store)
-    task = start("--new-cluster-from", str(broker.data_dir), start=False).start(ready=False)
-    assert task.wait_exit() == 0
+    broker.recover("--no-gap")
     second = lose(broker.start(), store)
     assert second != first
     shutil.rmtree(store / second / "topics")

@@ -145,16 +145,18 @@ serviceAccount:
 # The pods' user and group id. With `auto`, the platform chooses them, as OpenShift requires.
 userId: 10001
 
-# Says that the volumes are copies: restore:LABEL, rehearsal:LABEL or move:LABEL, with a new label
-# such as the date. Each value acts only once. See docs/guides/kubernetes-recovery.md.
+# Says that the volumes are copies: rehearsal:LABEL or move:LABEL, with a new label
+# such as the date. Each value acts only once. See docs/guides/recovery.md.
 declareCopy: ""
 
-# Runs only one pod, which founds a new cluster. See docs/guides/kubernetes-recovery.md.
+# Runs only one pod, which founds a new cluster. See docs/guides/recovery.md.
 recovery:
-  # "backup" restores a file into an empty volume, and "volume" keeps what the pod's volume has.
+  # "backup" restores a file into an empty volume, and "volume" runs `esker recover`.
   from: ""
   pod: 0
-  extraArgs: []  # Such as --no-gap or --accept-data-loss.
+  claims: []  # For "volume": other claims with data directories, which are only read.
+  plan: ""  # For "volume": the id of the plan that the container `recovery` has printed.
+  extraArgs: []  # Such as --no-gap or --without-uploads.
   # `helm template` cannot see the cluster, and refuses `from` until this says that no pod runs.
   podsAreGone: false
 

@@ -58,8 +58,12 @@ struct esk_broker_options {
     /* The node takes part only after esk_broker_advertise has named its listeners. */
     bool has_listeners;
     bool founds_new_cluster; /* The other nodes of the folder's cluster are permanently gone. */
-    /* A broker without peers starts with what is left of a damaged folder. */
-    bool accepts_data_loss;
+    bool is_partial_backup;  /* The restore continues with what is left of damaged replicas. */
+    /* These are set in a run of `esker recover`, which has locked the folder. It keeps all that is
+     * intact, and adds to the plan what that is. */
+    struct esk_plan *plan;
+    bool only_plans;      /* The run ends once the plan is whole. */
+    bool salvages_source; /* The run only makes the folder readable, and marks its lost replicas. */
 
     /* Reaches the sources of mirrors (platform/stream.h). If nullptr, all are unreachable. */
     struct esk_dialer *dialer;
@@ -69,6 +73,8 @@ struct esk_broker_options {
     /* --no-gap: after a restore or an accepted data loss, partitions continue at their end offsets
      * instead of skipping the offsets that lost records may have had. */
     bool recovers_without_gap;
+    /* --without-uploads: a log does not get what was uploaded beyond its end. */
+    bool recovers_without_uploads;
     struct esk_backups *backups; /* See backup/backup.h. If nullptr, no backups can be taken. */
 
     uint32_t flush_every_records;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Handles damage found during a start. A node with peers keeps what is left, marks the replicas as
  * lost and has them rebuilt. A standalone broker has nothing to rebuild from, so it refuses to
- * start unless the operator accepts the loss. Everything blocks and runs in the starting thread. */
+ * start until `esker recover` has run. Everything blocks and runs in the starting thread. */
 #include "base/hash.h"
 #include "broker/cluster/integrity/integrity_private.h"
 #include "broker/lifecycle/start_private.h"
@@ -94,7 +94,7 @@ enum esk_err eski_layout_load_or_restore(struct esk_broker *broker, struct eski_
          (err != ESK_ERR_NOT_FOUND && has_lost_all_journals(broker)))) {
         err = restore_layout(broker, &state, layout, error);
     }
-    if (broker->options.network == nullptr) {
+    if (broker->options.network == nullptr && !broker->options.salvages_source) {
         return err;
     }
     struct eski_integrity *integrity = broker->integrity = esk_alloc_zeroed(1, sizeof(*integrity));
@@ -138,18 +138,19 @@ enum esk_err eski_node_state_renew(struct esk_broker *broker, struct esk_error *
 bool eski_damage_is_tolerated(const struct esk_broker *broker, struct esk_salvage *salvage) {
     const struct eski_integrity *integrity = broker->integrity;
     bool has_peers = integrity != nullptr && eski_node_state_peer_count(&integrity->state) > 0;
-    salvage->accepts_loss = !has_peers;
+    salvage->accepts_loss = !has_peers && !broker->options.salvages_source;
+    salvage->keeps_all = broker->options.plan != nullptr;
     /* A member that cannot be rebuilt must not continue either, because it would vote with
      * incomplete data. */
-    return has_peers || (broker->options.accepts_data_loss && broker->options.network == nullptr);
+    return has_peers || salvage->keeps_all || broker->options.is_partial_backup;
 }
 
 enum esk_err eski_damage_explain(const struct esk_broker *broker, struct esk_error *error) {
-    bool is_member = !esk_uuid_is_none(broker->uuid.bytes) && !broker->is_refounding;
     const struct esk_error cause = *error;
     return esk_fail(error, ESK_ERR_CORRUPT, "%s; %s", cause.text,
-                    is_member ? "see docs/guides/recovery.md"
-                              : "restore a backup, or see --accept-data-loss");
+                    broker->options.plan != nullptr
+                        ? "see docs/guides/recovery.md"
+                        : "put the file back, or run esker recover (docs/guides/recovery.md)");
 }
 
 bool eski_is_marked_lost(const struct esk_broker *broker, uint64_t group_id) {
@@ -239,7 +240,8 @@ enum esk_err eski_journals_preserve(struct esk_broker *broker, struct esk_error 
     struct esk_platform *platform = broker->options.platform;
     enum esk_err err = ESK_OK;
     for (uint32_t i = 0; i < broker->journal_count && err == ESK_OK; i++) {
-        if (!esk_log_shard_drops_entries(broker->shards[i].owned->log)) {
+        if (!esk_log_shard_drops_entries(broker->shards[i].owned->log) ||
+            broker->options.only_plans) {
             continue;
         }
         char *lost = esk_text_format("%s/lost", broker->data_folder);

@@ -11,6 +11,8 @@
 #include "broker/lifecycle/reconcile_private.h"
 #include "broker/lifecycle/start_private.h"
 #include "partition/audit.h"
+#include "partition/salvage.h"
+#include "recovery/plan.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -80,7 +82,7 @@ static enum esk_err add_part(void *context, const char *name, bool is_folder) {
         err = esk_raft_group_files_list(&storage, &part.group_ids, &part.group_count, nullptr,
                                         nullptr, merge->error);
     }
-    if (is_collected(merge) && part.layout.node == merge->own->node) {
+    if (is_collected(merge) && strcmp(name, "0") == 0) {
         free(part.folder);
         part.folder = esk_text_copy(merge->broker->data_folder);
     }
@@ -114,63 +116,51 @@ static enum esk_err recover_replica(struct merge *merge, struct esk_log_shard *l
     } else {
         return ESK_OK;
     }
+    if (spec.machine != nullptr) { /* A salvage may load it again, from less of its data. */
+        spec.machine->ops->clear(spec.machine);
+    }
     return esk_log_shard_recover_partition(log, &spec, nullptr, nullptr, merge->error);
 }
 
+static char *completion_path(const struct merge *merge, uint64_t group_id, const char *suffix) {
+    return esk_text_format("%s/" ESKI_COMPLETIONS_FOLDER "/%016" PRIx64 "%s", merge->folder,
+                           group_id, suffix);
+}
+
+static enum esk_err mend_replica(struct merge *merge, struct esk_partition *partition) {
+    const struct esk_broker_options *options = &merge->broker->options;
+    const uint64_t group_id = esk_partition_group_id(partition);
+    const struct esk_topic *topic = esk_catalogue_topic_of(&merge->catalogue, group_id);
+    ESK_CLEANUP_FREE char *mark = completion_path(merge, group_id, ESKI_DAMAGED_SUFFIX);
+    uint32_t number = 0;
+    if (topic == nullptr) {
+        return ESK_OK;
+    }
+    esk_group_partition(&topic->groups, group_id, &number);
+    bool is_damaged = esk_folder_list(options->platform, mark, ignore_name, nullptr, nullptr) !=
+                      ESK_ERR_NOT_FOUND;
+    return esk_partition_mend(partition, is_damaged,
+                              esk_plan_partition(options->plan, topic->name, number), merge->error);
+}
+
 static enum esk_err complete_replica(struct merge *merge, struct esk_partition *partition) {
-    uint64_t group_id = esk_partition_group_id(partition);
-    char *path =
-        esk_text_format("%s/" ESKI_COMPLETIONS_FOLDER "/%016" PRIx64, merge->folder, group_id);
+    const uint64_t group_id = esk_partition_group_id(partition);
+    ESK_CLEANUP_FREE char *path = completion_path(merge, group_id, "");
     struct esk_file *file = nullptr;
     enum esk_err err =
         esk_file_open(merge->broker->options.platform, path, ESK_FILE_READ, &file, merge->error);
-    if (err == ESK_OK) {
-        err = esk_partition_complete(partition, file, merge->error);
-        if (err != ESK_OK) {
-            esk_wrap(merge->error, "%s", path);
-        } else {
-            err = eski_reconcile_record_completed(merge->broker, group_id, merge->error);
-        }
-    } else if (err == ESK_ERR_NOT_FOUND) {
-        err = ESK_OK;
+    if (err != ESK_OK && err != ESK_ERR_NOT_FOUND) {
+        return err;
+    }
+    eski_plan_lost_entries(merge->broker, partition);
+    err = esk_partition_complete(partition, file, merge->error);
+    if (err == ESK_OK &&
+        (file != nullptr || esk_partition_lacks_entries(partition) ||
+         esk_partition_rebuilt_transactions(partition) != ESK_TRANSACTIONS_AS_STORED)) {
+        err = eski_reconcile_record_completed(merge->broker, group_id, merge->error);
     }
     esk_file_close(file);
-    free(path);
-    return err;
-}
-
-static bool is_uncertain(const struct merge *merge, uint64_t group_id) {
-    char *path = esk_text_format("%s/" ESKI_COMPLETIONS_FOLDER "/%016" PRIx64 ESKI_UNCERTAIN_SUFFIX,
-                                 merge->folder, group_id);
-    enum esk_err err =
-        esk_folder_list(merge->broker->options.platform, path, ignore_name, nullptr, nullptr);
-    free(path);
-    return err != ESK_ERR_NOT_FOUND;
-}
-
-static void report_uncertain(const struct merge *merge, const struct esk_raft_group_state *state) {
-    const struct esk_log *log = merge->broker->options.log;
-    const struct esk_topic *topic = esk_catalogue_topic_of(&merge->catalogue, state->group_id);
-    uint32_t partition = 0;
-    if (state->group_id == ESK_CATALOGUE_GROUP) {
-        ESK_LOG(log, ESK_LOG_WARN, "copy-incomplete",
-                "the cluster's metadata had replicas that lost data; its latest changes may be "
-                "lost if they were only in lost journals, so check the topics, keys and ACLs",
-                esk_field_text("topic", "$catalogue"), esk_field_u64("partition", 0));
-    } else if (state->group_id < merge->catalogue.first_topic_group) {
-        ESK_LOG(log, ESK_LOG_WARN, "copy-incomplete",
-                "this partition had replicas that lost data; the latest commits of its consumer "
-                "groups may be lost if they were only in lost journals",
-                esk_field_text("topic", "$offsets"),
-                esk_field_u64("partition", state->group_id - ESK_FIRST_OFFSET_GROUP));
-    } else if (topic != nullptr) {
-        esk_group_partition(&topic->groups, state->group_id, &partition);
-        ESK_LOG(log, ESK_LOG_WARN, "copy-incomplete",
-                "this partition had replicas that lost data, and continues from this offset; "
-                "acknowledged records from there on may be lost if they were only in lost journals",
-                esk_field_text("topic", topic->name), esk_field_u64("partition", partition),
-                esk_field_u64("offset", state->checkpoint.next_offset));
-    }
+    return err ? err : mend_replica(merge, partition);
 }
 
 static enum esk_err keep_replica(struct merge *merge, const struct part *part,
@@ -180,9 +170,6 @@ static enum esk_err keep_replica(struct merge *merge, const struct part *part,
         esk_buffer_append(merge->states, state, sizeof(*state));
     }
     if (is_collected(merge)) {
-        if (is_uncertain(merge, state->group_id)) {
-            report_uncertain(merge, state);
-        }
         return ESK_OK;
     }
     ESK_CLEANUP_FREE char *from =
@@ -192,12 +179,31 @@ static enum esk_err keep_replica(struct merge *merge, const struct part *part,
     return esk_path_rename(broker->options.platform, from, to, merge->error);
 }
 
+/* Replays the Raft groups at the indexes [first, end) of part->group_ids that the journal has. */
+static enum esk_err replay_journal(struct merge *merge, const struct part *part,
+                                   const struct esk_log_shard_options *options, size_t first,
+                                   size_t end, struct esk_log_shard **log) {
+    enum esk_err err = esk_log_shard_recover(options, log, merge->error);
+    for (size_t i = first; i < end && err == ESK_OK; i++) {
+        if (part->group_ids[i] % part->layout.journal_count == options->journal.shard) {
+            err = recover_replica(merge, *log, part->group_ids[i]);
+        }
+    }
+    if (err == ESK_OK) {
+        esk_log_shard_ignore_downtime(*log);
+        err = esk_log_shard_replay(*log, UINT64_MAX, merge->error);
+    }
+    return err ? err : esk_log_shard_verify(*log, merge->error);
+}
+
 /* Recovers and checkpoints those Raft groups at the indexes [first, end) of part->group_ids that
  * belong to the journal of shard `index`. */
 static enum esk_err checkpoint_journal(struct merge *merge, const struct part *part, uint32_t index,
                                        size_t first, size_t end) {
     struct esk_broker *broker = merge->broker;
     struct esk_storage storage = broker->storage;
+    struct esk_salvage salvage = {
+        .accepts_loss = true, .keeps_all = true, .naming_context = &broker->shards[0]};
     struct esk_log_shard_options options;
     struct esk_log_shard *log = nullptr;
     struct esk_raft_group_state *states = nullptr;
@@ -207,19 +213,16 @@ static enum esk_err checkpoint_journal(struct merge *merge, const struct part *p
     eski_shard_options(broker, 0, journal, &options);
     options.journal.shard = index;
     options.storage = &storage;
-    enum esk_err err = esk_log_shard_recover(&options, &log, merge->error);
-    for (size_t i = first; i < end && err == ESK_OK; i++) {
-        if (part->group_ids[i] % part->layout.journal_count == index) {
-            err = recover_replica(merge, log, part->group_ids[i]);
-        }
+    options.salvage = is_collected(merge) ? &salvage : nullptr;
+    esk_u64_map_init(&salvage.failures);
+    enum esk_err err = replay_journal(merge, part, &options, first, end, &log);
+    while (err == ESK_OK && salvage.needs_another_pass) {
+        salvage.needs_another_pass = false;
+        esk_log_shard_destroy(log);
+        log = nullptr;
+        err = replay_journal(merge, part, &options, first, end, &log);
     }
-    if (err == ESK_OK) {
-        esk_log_shard_ignore_downtime(log);
-        err = esk_log_shard_replay(log, UINT64_MAX, merge->error);
-    }
-    if (err == ESK_OK) {
-        err = esk_log_shard_verify(log, merge->error);
-    }
+    esk_u64_map_fini(&salvage.failures);
     size_t position = 0;
     for (struct esk_partition *partition;
          err == ESK_OK && is_collected(merge) &&
@@ -311,9 +314,9 @@ static enum esk_err report_absent_partitions(struct merge *merge) {
          id = esk_catalogue_next_group(&merge->catalogue, id)) {
         const struct esk_raft_group_state key = {.group_id = id};
         if (bsearch(&key, states, count, sizeof(key), compare_group_states) == nullptr) {
-            err = eski_report_lost(merge->broker, &merge->catalogue, id,
-                                   "a partition is missing from the backup, so it starts empty",
-                                   merge->error);
+            err =
+                eski_report_lost(merge->broker, &merge->catalogue, id,
+                                 "no source has this partition, so it starts empty", merge->error);
         }
     }
     return err;

@@ -6,17 +6,17 @@
 #include "broker/core/broker_private.h"
 #include "broker/lifecycle/layout.h"
 
-/* The parts that a restore of volumes has collected (copies/collector.c) are in LAYOUT/NODE below
+/* The parts that a recovery has collected (copies/collector.c) are in LAYOUT/SOURCE below
  * this folder of the data directory. LAYOUT is that of esker.meta, so storing the next layout
  * completes the merge atomically. Such a part has only an empty folder for each of its replicas,
- * whose files are in the data directory already. So are the journals of the collector's part. */
+ * whose files are in the data directory already. So are the journals of source 0. */
 #define ESKI_COLLECTED_PARTS_FOLDER "collected.parts"
 /* This folder, beside those parts, has a file for each log that esk_partition_complete extends. Its
- * name is the group id. Release 0.9 takes the folder for a damaged part, and so loses no record. */
+ * name is the group id. */
 #define ESKI_COMPLETIONS_FOLDER "completions"
-/* An empty folder in there, named after the group id and this suffix, says that lost replicas may
- * have had later entries. The merge reports that, because only it knows the partitions' names. */
-#define ESKI_UNCERTAIN_SUFFIX ".uncertain"
+/* An empty folder in there, named after the group id and this suffix, says that the replica has
+ * damage which no source could repair. */
+#define ESKI_DAMAGED_SUFFIX ".damaged"
 
 /* Returns whether this start merges parts, which are folders with one node's data each. For
  * collected parts, sets *own to the data directory's layout. For a cluster backup, zeroes it. */

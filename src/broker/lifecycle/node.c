@@ -100,7 +100,7 @@ static void node_expelled(void *context) {
         "node %u was removed from its cluster; with an empty data directory it can join as a "
         "new node. If it was replaced by a start without this volume, keep the directory "
         "below the mount point, and start the node with that. To save this directory's "
-        "records, run `esker --new-cluster-from %s`, start a single broker on it, and use "
+        "records, run `esker recover --data-dir %s`, start a single broker on it, and use "
         "`esk topic export`",
         shard0->broker->node, shard0->broker->data_folder);
     eski_broker_fail(shard0->broker, "node-removed", &error);

@@ -41,8 +41,8 @@ enum esk_err eski_node_identity_load(struct esk_broker *broker, const struct esk
         return begin_refounding(broker, *layout, error);
     }
     if (layout->is_refounding) {
-        return esk_fail(error, ESK_ERR_CONFLICT,
-                        "%s: --new-cluster-from did not finish; run it again", broker->data_folder);
+        return esk_fail(error, ESK_ERR_CONFLICT, "%s: a recovery did not finish; run esker recover",
+                        broker->data_folder);
     }
     if (!is_of_cluster && joins && !eski_is_listed(options)) {
         return esk_fail(

@@ -4,7 +4,7 @@
  * the real cluster never gets. A file keeps the node from serving again after a restart.
  *
  * A node that has other members never stops for a caller. Neither does a node whose caller belongs
- * to the cluster that an operator gave up with --new-cluster-from or --restore. */
+ * to the cluster that an operator gave up in a recovery. */
 #include "broker/cluster/integrity/integrity_private.h"
 #include "broker/cluster/joining/cluster_file.h"
 #include "broker/lifecycle/start_private.h"

@@ -19,7 +19,7 @@
 #define COMMITS_PER_ENTRY 1000
 
 void eski_reconcile_clocks(struct esk_broker *broker) {
-    if (broker->is_refounding || broker->options.is_restored ||
+    if (broker->is_refounding || broker->options.is_restored || broker->options.plan != nullptr ||
         eski_reconcile_is_requested(broker)) {
         for (uint32_t i = 0; i < broker->journal_count; i++) {
             esk_log_shard_ignore_downtime(broker->shards[i].owned->log);
@@ -108,8 +108,11 @@ static enum esk_err resume_log(const struct eski_reconciliation *work,
     esk_recovered_log_choose_resume(&row->log, has_gap);
     esk_partition_raise_epoch(row->partition, row->log.highest_epoch);
     enum esk_err err = row->is_damaged ? eski_reconcile_take_uploads(work, row, error) : ESK_OK;
+    if (err == ESK_OK && work->broker->options.plan != nullptr) {
+        err = eski_plan_log(work, row, error);
+    }
     /* A log that is rebuilt from a manifest gets its offset gap from that manifest. */
-    if (err == ESK_OK && row->manifest.size == 0 &&
+    if (err == ESK_OK && row->manifest.size == 0 && !work->broker->options.only_plans &&
         row->log.resume_offset > esk_partition_end_offset(row->partition)) {
         err = esk_partition_skip_to(row->partition, row->log.resume_offset, error);
     }
@@ -120,23 +123,26 @@ static enum esk_err resume_log(const struct eski_reconciliation *work,
 }
 
 enum esk_err eski_reconcile_logs(struct esk_broker *broker, struct esk_error *error) {
-    /* A run with --restore or --new-cluster-from may lack the cluster's usual options, so it leaves
-     * the reconciliation to the next start. */
-    if (broker->options.founds_new_cluster) {
-        bool has_lost_data = broker->is_refounding || broker->options.is_restored;
-        return has_lost_data ? eski_reconcile_request(broker, error) : ESK_OK;
+    const bool has_plan = broker->options.plan != nullptr;
+    enum esk_err err = has_plan || broker->is_refounding || broker->options.is_restored
+                           ? eski_reconcile_request(broker, error)
+                           : ESK_OK;
+    /* A run with --restore may lack the cluster's usual options, so it leaves the reconciliation to
+     * the next start. */
+    if (err != ESK_OK || (broker->options.founds_new_cluster && !has_plan)) {
+        return err;
     }
     struct eski_reconciliation *work = broker->reconciliation = esk_alloc_zeroed(1, sizeof(*work));
     work->broker = broker;
     esk_u64_map_init(&work->lost);
     esk_u64_map_init(&work->completed);
     esk_u64_map_init(&work->by_group);
-    enum esk_err err = eski_reconcile_request_read(work, error);
+    err = eski_reconcile_request_read(work, error);
     if (err == ESK_ERR_NOT_FOUND) {
         eski_reconciliation_destroy(broker);
         return ESK_OK;
     }
-    if (err == ESK_OK && broker->shards[0].catalogue.nodes.count > 1) {
+    if (err == ESK_OK && !has_plan && broker->shards[0].catalogue.nodes.count > 1) {
         return esk_fail(error, ESK_ERR_CONFLICT,
                         "%s/reconcile is left from a recovery, but other nodes have joined since; "
                         "remove that folder",
@@ -146,6 +152,10 @@ enum esk_err eski_reconcile_logs(struct esk_broker *broker, struct esk_error *er
         list_logs(work);
         record_all_commits(work);
         err = eski_reconcile_read_manifests(work, error);
+    }
+    if (has_plan) {
+        esk_progress_begin("verifying its segments", 0);
+        eski_plan_cluster(work);
     }
     for (size_t i = 0; i < work->log_count && err == ESK_OK; i++) {
         err = resume_log(work, &work->logs[i], error);

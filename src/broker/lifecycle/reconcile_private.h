@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reconciliation: after --restore or --new-cluster-from, the first start makes everything that
+/* Reconciliation: `esker recover`, or the first start after --restore, makes everything that
  * refers to a log agree with what is left of that log (docs/reference/failures.md).
  *
  * The recovery leaves the folder `reconcile` in the data directory, and the start removes it when
@@ -30,6 +30,7 @@ struct eski_reconciled_log {
 struct eski_reconciliation {
     struct esk_broker *broker;
     bool has_gap;
+    bool takes_later_uploads;
     /* The ids of the Raft groups of which the restore or refounding found no replica. */
     struct esk_u64_map lost;
     struct esk_u64_map completed; /* The group ids of the logs that a restore has extended. */
@@ -57,17 +58,17 @@ enum esk_err eski_reconcile_record_lost(struct esk_broker *broker, uint64_t grou
 enum esk_err eski_reconcile_record_completed(struct esk_broker *broker, uint64_t group_id,
                                              struct esk_error *error);
 bool eski_reconcile_is_requested(const struct esk_broker *broker);
-/* Reads the request into has_gap and `lost`. Returns ESK_ERR_NOT_FOUND if there is no request. */
+/* Reads the request into `work`. Returns ESK_ERR_NOT_FOUND if there is no request. */
 enum esk_err eski_reconcile_request_read(struct eski_reconciliation *work, struct esk_error *error);
 enum esk_err eski_reconcile_request_remove(struct esk_broker *broker, struct esk_error *error);
 
 /* --- The phases of a reconciliation, if one was requested (reconcile.c) --- */
 
 /* Makes the partitions ignore the time since their data was stored (partition/gap.h), both in the
- * run of --restore or --new-cluster-from and at the first start. Called before the replay. */
+ * run of a recovery and at the first start. Called before the replay. */
 void eski_reconcile_clocks(struct esk_broker *broker);
 /* Raises leader epochs and skips the offsets that lost records may have had, before the journals
- * are opened. In the run of --restore or --new-cluster-from itself, it only writes the
+ * are opened. In the run of --restore itself, it only writes the
  * reconciliation request instead. */
 enum esk_err eski_reconcile_logs(struct esk_broker *broker, struct esk_error *error);
 /* Submits the entries that correct manifests, transactions and committed offsets. Called once this
@@ -110,6 +111,17 @@ enum esk_err eski_reconcile_take_uploads(const struct eski_reconciliation *work,
 /* Attaches to each lost partition the records that it has in tiered storage. */
 enum esk_err eski_reconcile_attach_manifests(struct eski_reconciliation *work,
                                              struct esk_error *error);
+
+/* --- Filling the plan of `esker recover` (recovery_plan.c) --- */
+
+void eski_plan_cluster(const struct eski_reconciliation *work);
+/* Turns the partition's damage into holes, and adds what it keeps and loses. */
+enum esk_err eski_plan_log(const struct eski_reconciliation *work,
+                           const struct eski_reconciled_log *row, struct esk_error *error);
+/* Returns whether there is a plan, and the partition has lost some of these offsets so far. */
+bool eski_plan_loses_any(const struct eski_reconciliation *work,
+                         const struct eski_reconciled_log *row, uint64_t start_offset,
+                         uint64_t end_offset);
 
 /* --- Ending open transactions (reconcile_transactions.c) --- */
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The request for a reconciliation is a folder of empty files whose names hold all the information:
- * `no-gap`, `lost-ID` for each group that begins empty, and `completed-ID` for each log that a
- * restore has extended with the batches of other replicas. */
+ * `no-gap`, `without-uploads`, `lost-ID` for each group that begins empty, and `completed-ID` for
+ * each log that a recovery has extended with the batches of other replicas. */
 #include "broker/lifecycle/reconcile_private.h"
 
 #include <inttypes.h>
@@ -10,6 +10,7 @@
 #define FOLDER "%s/reconcile"
 #define REMOVED_FOLDER "%s/reconcile.done"
 #define NO_GAP "no-gap"
+#define WITHOUT_UPLOADS "without-uploads"
 #define LOST "lost-"
 #define COMPLETED "completed-"
 
@@ -45,6 +46,9 @@ enum esk_err eski_reconcile_request(struct esk_broker *broker, struct esk_error 
     enum esk_err err = broker->options.recovers_without_gap
                            ? add_name(broker, NO_GAP, error)
                            : esk_folder_make(platform, folder, error);
+    if (err == ESK_OK && broker->options.recovers_without_uploads) {
+        err = add_name(broker, WITHOUT_UPLOADS, error);
+    }
     err = err ? err : esk_folder_sync(platform, folder, error);
     free(folder);
     return err ? err : esk_folder_sync(platform, broker->data_folder, error);
@@ -67,6 +71,8 @@ static enum esk_err read_name(void *context, const char *name, bool) {
     struct eski_reconciliation *work = context;
     if (strcmp(name, NO_GAP) == 0) {
         work->has_gap = false;
+    } else if (strcmp(name, WITHOUT_UPLOADS) == 0) {
+        work->takes_later_uploads = false;
     } else if (strncmp(name, LOST, strlen(LOST)) == 0) {
         esk_u64_map_put(&work->lost, strtoull(name + strlen(LOST), nullptr, 16), work);
     } else if (strncmp(name, COMPLETED, strlen(COMPLETED)) == 0) {
@@ -78,7 +84,7 @@ static enum esk_err read_name(void *context, const char *name, bool) {
 enum esk_err eski_reconcile_request_read(struct eski_reconciliation *work,
                                          struct esk_error *error) {
     ESK_CLEANUP_FREE char *folder = esk_text_format(FOLDER, work->broker->data_folder);
-    work->has_gap = true;
+    work->has_gap = work->takes_later_uploads = true;
     return esk_folder_list(work->broker->options.platform, folder, read_name, work, error);
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reconciles recovered partitions with tiered storage. A lost or damaged partition gets back the
- * records that it had uploaded, as with `esk tier restore`. Any other partition continues above the
- * uploaded offsets. The object store is only read here. */
+/* Reconciles recovered partitions with tiered storage. A partition gets back the uploaded records
+ * that it lacks, as with `esk tier restore`, and in any case continues above the uploaded offsets.
+ * The object store is only read here. */
 #include "broker/lifecycle/reconcile_private.h"
 
 #include "base/min_max.h"
@@ -24,6 +24,24 @@ static void extend_by_uploads(struct esk_recovered_log *log, const struct esk_re
     log->highest_epoch = ESK_MAX(epoch, log->highest_epoch);
 }
 
+/* Returns whether the uploads go on from the end of the partition's log. They do not if they are of
+ * an earlier recovery, which has skipped that end. A mirror copies its later records again. */
+static bool has_later_uploads(const struct eski_reconciled_log *row,
+                              const struct esk_recovered_log *stored,
+                              const struct esk_manifest *manifest) {
+    const uint64_t end = row->log.end_offset;
+    if (stored->end_offset <= ESK_MAX(end, stored->start_offset) ||
+        row->topic->config.mirror_phase == ESK_MIRROR_FOLLOWING) {
+        return false;
+    }
+    if (end <= stored->start_offset) {
+        return true;
+    }
+    const struct esk_manifest_item *item = esk_manifest_item_at(manifest, end - 1);
+    return item != nullptr && item->name.base_offset < end &&
+           (item->end_offset == end || item->end_offset - item->name.base_offset < ESK_RESTORE_GAP);
+}
+
 static enum esk_err read_manifest(const struct eski_reconciliation *work, struct esk_tier *tier,
                                   struct eski_reconciled_log *row, struct esk_error *error) {
     const struct esk_remote_owner owner = {row->topic->uuid, row->number};
@@ -38,7 +56,11 @@ static enum esk_err read_manifest(const struct eski_reconciliation *work, struct
         row->log.highest_offset = stored.end_offset;
     }
     row->is_damaged =
-        err == ESK_OK && !is_lost(work, row) && esk_partition_lacks_uploads(row->partition, &copy);
+        err == ESK_OK && !is_lost(work, row) &&
+        (esk_partition_lacks_uploads(row->partition, &copy) ||
+         (work->takes_later_uploads && has_later_uploads(row, &stored, copy.manifest)) ||
+         (stored.end_offset > stored.start_offset &&
+          eski_plan_loses_any(work, row, stored.start_offset, stored.end_offset)));
     if (row->is_damaged || (is_lost(work, row) && stored.end_offset > stored.start_offset)) {
         extend_by_uploads(&row->log, &stored, copy.manifest);
     } else {
@@ -67,16 +89,15 @@ enum esk_err eski_reconcile_read_manifests(struct eski_reconciliation *work,
     enum esk_err err = ESK_OK;
     for (size_t i = 0; i < work->log_count && err == ESK_OK; i++) {
         struct eski_reconciled_log *row = &work->logs[i];
-        if (esk_tier_state_find(tier_state, row->topic->uuid) == nullptr) {
-            continue;
-        }
-        if (tier != nullptr) {
+        /* A topic's first upload may have followed the backup. */
+        const bool has_uploads = esk_tier_state_find(tier_state, row->topic->uuid) != nullptr;
+        if (tier != nullptr && (has_uploads || row->topic->config.tiered)) {
             err = read_manifest(work, tier, row, error);
-        } else if (is_lost(work, row)) {
+        } else if (has_uploads && (is_lost(work, row) || options->plan != nullptr)) {
             err = esk_fail(
                 error, ESK_ERR_CONFLICT,
-                "it was lost, and its records may be in tiered storage. Start with the old "
-                "cluster's --tier, or with an empty directory as --tier to give them up");
+                "its records may be in tiered storage. Give the old cluster's --tier, or an empty "
+                "directory as --tier to give them up");
         }
         if (err != ESK_OK) {
             esk_wrap(error, "topic %s, partition %u", row->topic->name, row->number);

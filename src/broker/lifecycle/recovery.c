@@ -151,7 +151,7 @@ void eski_shard_options(struct esk_broker *broker, uint32_t index, const char *j
         .log = given->log,
         .failed = shard_failed,
         .context = broker,
-        .peers = given->network != nullptr ? &eski_peer_ops : nullptr,
+        .peers = given->network != nullptr || given->salvages_source ? &eski_peer_ops : nullptr,
         .peers_context = &broker->shards[index],
         .links = broker->links,
         .topic_of = topic_of,
@@ -356,10 +356,10 @@ static enum esk_err recover_catalogue(struct esk_broker *broker, const struct ca
     eski_broker_update_level(broker);
     bool has_others = catalogue->nodes.count > 1 || err == ESK_ERR_VERSION;
     if (has_others && !esk_uuid_is_none(broker->uuid.bytes) && broker->options.network == nullptr &&
-        !broker->is_refounding) {
+        !broker->is_refounding && !broker->options.salvages_source) {
         return esk_fail(error, ESK_ERR_CONFLICT,
                         "%s belongs to node %u of a cluster: start it with --cluster-bind, or, if "
-                        "the other nodes are lost for good, see --new-cluster-from",
+                        "the other nodes are lost for good, run esker recover",
                         broker->data_folder, broker->node);
     }
     return err;
@@ -448,28 +448,29 @@ static bool has_accepted_loss(const struct esk_broker *broker, const struct esk_
     return salvage->accepts_loss && has_lost;
 }
 
+/* The shards refer to the zeroed `salvage` until they are opened. */
 static enum esk_err recover(struct esk_broker *broker, bool founded, const struct carried *carried,
-                            struct esk_error *error) {
-    struct esk_salvage salvage = {0};
-    bool salvages = founded && eski_damage_is_tolerated(broker, &salvage);
-    esk_u64_map_init(&salvage.failures);
+                            struct esk_salvage *salvage, struct esk_error *error) {
+    bool salvages = founded && eski_damage_is_tolerated(broker, salvage);
+    esk_u64_map_init(&salvage->failures);
     broker->storage.keeps_io_errors = !salvages;
     enum esk_err err = salvages ? eski_unopenable_journal_files_set_aside(broker, error) : ESK_OK;
     if (err == ESK_OK) {
-        err = recover_once(broker, founded, carried, salvages ? &salvage : nullptr, error);
+        err = recover_once(broker, founded, carried, salvages ? salvage : nullptr, error);
     }
-    while (err == ESK_OK && salvage.needs_another_pass) {
+    while (err == ESK_OK && salvage->needs_another_pass) {
         uint32_t journal_count = broker->journal_count;
-        salvage.needs_another_pass = false;
+        salvage->needs_another_pass = false;
         eski_shards_destroy(broker);
         eski_shards_create(broker, journal_count);
-        err = recover_once(broker, founded, carried, &salvage, error);
+        err = recover_once(broker, founded, carried, salvage, error);
     }
-    if (err == ESK_OK && has_accepted_loss(broker, &salvage)) {
+    if (err == ESK_OK && has_accepted_loss(broker, salvage)) {
         err = eski_reconcile_request(broker, error);
     }
-    esk_u64_map_fini(&salvage.failures);
-    return err == ESK_OK ? eski_journals_preserve(broker, error) : err;
+    esk_u64_map_fini(&salvage->failures);
+    err = err == ESK_OK ? eski_journals_preserve(broker, error) : err;
+    return err == ESK_OK && salvage->keeps_all ? eski_replicas_complete(broker, error) : err;
 }
 
 /* --- Checkpointing the old journals before the journal count changes --- */
@@ -507,7 +508,8 @@ static enum esk_err checkpoint_layout(struct esk_broker *broker, const struct es
     ESK_REACHED(SHARDS_CHANGED);
     broker->layout = old->layout;
     eski_shards_create(broker, old->journal_count);
-    enum esk_err err = recover(broker, true, nullptr, error);
+    struct esk_salvage salvage = {0};
+    enum esk_err err = recover(broker, true, nullptr, &salvage, error);
     if (err == ESK_OK) {
         err = checkpoint_all(broker, carried, error);
     }
@@ -552,6 +554,7 @@ static enum esk_err set_leftovers_aside(struct esk_broker *broker, struct esk_er
             ESK_LOG(broker->options.log, ESK_LOG_WARN, "unknown-group",
                     "the directory of a Raft group that is not in the catalogue is moved to lost/",
                     esk_field_u64("group", ids[i]));
+            eski_plan_unknown_group(broker, ids[i]);
             err = esk_raft_group_files_set_aside(&broker->storage, ids[i], error);
         }
     }
@@ -610,17 +613,18 @@ static enum esk_err open_journals(struct esk_broker *broker, uint64_t layout, ui
                                   struct esk_error *error) {
     broker->layout = layout;
     eski_shards_create(broker, count);
-    enum esk_err err = recover(broker, founded, carried, error);
+    struct esk_salvage salvage = {0};
+    enum esk_err err = recover(broker, founded, carried, &salvage, error);
     if (err == ESK_OK) {
         err = eski_start_room_reserve(broker, error);
     }
     if (err == ESK_OK && eski_trusts_catalogue(broker)) {
         err = set_leftovers_aside(broker, error);
     }
-    if (err == ESK_OK) {
+    if (err == ESK_OK && !broker->options.salvages_source) {
         err = eski_reconcile_logs(broker, error);
     }
-    for (uint32_t i = 0; i < broker->journal_count && err == ESK_OK; i++) {
+    for (uint32_t i = 0; i < broker->journal_count && !err && !broker->options.only_plans; i++) {
         if (carried != nullptr) {
             err = esk_log_shard_unpack_open_entries(broker->shards[i].owned->log,
                                                     esk_buffer_slice(&carried->entries), error);
@@ -744,6 +748,11 @@ enum esk_err eski_layout_recover(struct esk_broker *broker, struct esk_error *er
     struct eski_layout layout = {0};
     enum esk_err err = eski_layout_load_or_restore(broker, &layout, error);
     bool is_new = err == ESK_ERR_NOT_FOUND;
+    if (is_new && broker->options.plan != nullptr) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "%s has no broker's data; check --data-dir, or name a source",
+                        broker->data_folder);
+    }
     if (is_new) {
         err = eski_layout_check_fresh(platform, broker->data_folder, error);
     }
@@ -763,13 +772,15 @@ enum esk_err eski_layout_recover(struct esk_broker *broker, struct esk_error *er
     if (is_new) {
         return found_layout(broker, error);
     }
-    if (layout.journal_count != journals_wanted(&broker->options)) {
+    /* A recovery leaves that change to the next start, which finds no damage. */
+    if (layout.journal_count != journals_wanted(&broker->options) &&
+        broker->options.plan == nullptr) {
         esk_progress_begin("changing the number of journals", 0);
         err = change_layout(broker, &layout, error);
     } else {
         const bool founded = true;
         esk_progress_begin("recovering its partitions", 0);
-        err = open_layout(broker, layout.layout, founded, nullptr, error);
+        err = open_journals(broker, layout.layout, layout.journal_count, founded, nullptr, error);
     }
     if (err == ESK_ERR_CORRUPT || err == ESK_ERR_NOT_FOUND) {
         return eski_damage_explain(broker, error);

@@ -248,8 +248,7 @@ static enum esk_err complete_start(struct esk_broker *broker, struct esk_error *
 
 static enum esk_err end_service(struct esk_broker *broker, struct esk_error *error);
 
-enum esk_err esk_broker_start(const struct esk_broker_options *options, struct esk_broker **made,
-                              struct esk_error *error) {
+static struct esk_broker *create(const struct esk_broker_options *options) {
     ESK_ASSERT(options->shard_count > 0);
     struct esk_broker *broker = esk_alloc_zeroed(1, sizeof(*broker));
     broker->options = *options;
@@ -269,13 +268,38 @@ enum esk_err esk_broker_start(const struct esk_broker_options *options, struct e
     broker->helpers = esk_worker_create(broker->guard, "helper", options->helper_threads);
     uint64_t jobs_max = ESK_MIN(options->shard_count, options->memory_bytes / MEMORY_BYTES_PER_JOB);
     broker->compute = esk_compute_pool_create(broker->guard, (uint32_t)jobs_max);
-    enum esk_err err = eski_layout_lock(broker->guard, broker->data_folder, &broker->lock, error);
+    return broker;
+}
+
+static enum esk_err open_folder(struct esk_broker *broker, struct esk_error *error) {
+    enum esk_err err =
+        broker->options.plan != nullptr
+            ? ESK_OK
+            : eski_layout_lock(broker->guard, broker->data_folder, &broker->lock, error);
     if (err == ESK_OK) {
         eski_last_stop_record(&broker->options);
         err = eski_layout_recover(broker, error);
         esk_progress_end();
         broker->storage.keeps_io_errors = false;
     }
+    return err;
+}
+
+enum esk_err esk_broker_salvage(const struct esk_broker_options *options, struct esk_error *error) {
+    struct esk_broker *broker = create(options);
+    struct esk_error later; /* The first error is the one reported. */
+    enum esk_err err = open_folder(broker, error);
+    enum esk_err close_err = close_journals(broker, err == ESK_OK ? error : &later);
+    if (close_err == ESK_OK) {
+        destroy(broker);
+    }
+    return err ? err : close_err;
+}
+
+enum esk_err esk_broker_start(const struct esk_broker_options *options, struct esk_broker **made,
+                              struct esk_error *error) {
+    struct esk_broker *broker = create(options);
+    enum esk_err err = open_folder(broker, error);
     if (err == ESK_OK) {
         err = eski_node_identity_found_cluster(broker, error);
     }

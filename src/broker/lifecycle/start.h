@@ -11,6 +11,9 @@ struct esk_broker;
  * thread or a worker, never in a loop. The loops must be able to run meanwhile. */
 enum esk_err esk_broker_start(const struct esk_broker_options *options, struct esk_broker **broker,
                               struct esk_error *error);
+/* Recovers the data directory like a start with options->only_plans or options->salvages_source,
+ * and serves nothing. Blocks likewise. */
+enum esk_err esk_broker_salvage(const struct esk_broker_options *options, struct esk_error *error);
 /* Publishes the addresses of the node's main listeners, each HOST:PORT or empty, and the list that
  * catalogue/nodes/node_listeners.h describes. A node with
  * options.has_listeners calls it once, when the listeners are open. Blocks until the other nodes

@@ -67,6 +67,13 @@ enum esk_err eski_recover_without_catalogue(struct esk_broker *broker,
 /* Copies into lost/ each journal from which this start drops entries. */
 enum esk_err eski_journals_preserve(struct esk_broker *broker, struct esk_error *error);
 
+/* --- The steps of `esker recover` (recovery_plan.c) --- */
+/* Appends to each replica the batches that follow a lost entry in its journal. */
+enum esk_err eski_replicas_complete(struct esk_broker *broker, struct esk_error *error);
+/* These two add a note to the plan, if there is something to say. */
+void eski_plan_lost_entries(const struct esk_broker *broker, const struct esk_partition *partition);
+void eski_plan_unknown_group(const struct esk_broker *broker, uint64_t group_id);
+
 /* --- Moving files that cannot be opened to lost/ (unopenable.c) --- */
 /* Covers esker.node, node.copy and esker.meta. Call it only if the node's state was loaded. */
 enum esk_err eski_unopenable_node_files_set_aside(const struct esk_broker *broker,

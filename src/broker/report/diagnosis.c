@@ -140,8 +140,8 @@ static const char *detail_of(const struct eski_health_job *job, enum esk_reason 
         return list->count == 2 ? "either node" : "any of them";
     }
     if (reason == ESK_REASON_REPLICAS_LOST && are_losses_stuck(job)) {
-        return "if none is, stop all nodes, copy their data directories, and restart them with "
-               "`--declare-copy restore:LABEL` and a label that was never used before. Records "
+        return "if none is, stop all nodes, and run `esker recover` on their data directories. "
+               "Records "
                "that were only in lost journals do not return";
     }
     if (reason == ESK_REASON_KAFKA_ADDRESS_SHARED && !query->hides_addresses) {

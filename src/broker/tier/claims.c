@@ -287,7 +287,7 @@ enum esk_err eski_tier_manager_claim(struct eski_tier_manager *tier_manager,
         err = esk_fail(
             error, ESK_ERR_CONFLICT,
             "this cluster is a rehearsal, and only reads the store. Only if its original is gone "
-            "for good, restart all nodes with --declare-copy restore:LABEL and a new label. What "
+            "for good, stop all nodes, run esker recover, and remove --declare-copy. What "
             "the rehearsal has deleted or trimmed is then deleted from the original's objects too, "
             "so prefer to restore fresh copies of the snapshots");
     } else if (esk_uuid_is_none(claiming.catalogue_view.cluster.bytes)) {

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Extends a replayed log with batches from other replicas. Each batch is replayed as the next Raft
- * entry. Its original entry is gone, so the trailer is derived from the batch, as in rebuild.c, and
- * the sequence numbers of HTTP and ES01 producers are not recorded. Blocks. */
+/* Extends a replayed log with the batches that its replay could not reach: those of other replicas,
+ * and those that follow a lost entry in its own journal. Each batch is replayed as the next Raft
+ * entry. Its trailer is derived from the batch, as in rebuild.c, so the sequence numbers of HTTP
+ * and ES01 producers are not recorded. Offsets that no batch has become a missing segment, which
+ * mend.c turns into a hole. Blocks. */
 #include "partition/audit.h"
 
 #include "base/min_max.h"
@@ -10,6 +12,74 @@
 #include "partition/recovery/recovery.h"
 
 #define TRAILER_ROOM_BYTES 64
+
+/* A batch of the journal, whose bytes follow this struct in the recovery's `later_batches`. */
+struct later_batch {
+    struct esk_batch_header header;
+    uint64_t serial; /* That of its transaction; 0 if it is unknown. */
+};
+
+struct completion {
+    struct esk_partition *partition;
+    size_t later_position; /* The next of the later batches. */
+    /* The snapshot's transactions include the batches below this offset. */
+    uint64_t known_offset;
+    struct esk_error *error;
+};
+
+/* --- Putting entries aside during the replay --- */
+
+static void put_aside(struct eski_partition_recovery *recovery, const struct esk_entry *entry) {
+    struct eski_producer_state_trailer trailer = {0};
+    struct later_batch later = {0};
+    if (entry->kind == ESK_ENTRY_LOG_START && entry->payload.size == sizeof(uint64_t)) {
+        recovery->later_log_start = esk_load_u64(entry->payload.data);
+    }
+    /* A mirror's trailers cannot be derived, and it copies the records again. */
+    if (!esk_entry_has_batch(entry->kind) || entry->kind == ESK_ENTRY_MIRRORED_BATCH ||
+        esk_batch_parse(entry->payload, &later.header, nullptr) != ESK_OK) {
+        return;
+    }
+    if (entry->kind == ESK_ENTRY_IDEMPOTENT_BATCH &&
+        eski_producer_state_entry_read(entry->payload, later.header.size_bytes, &later.header,
+                                       &trailer, nullptr) == ESK_OK) {
+        later.serial = trailer.serial;
+    }
+    esk_buffer_append(&recovery->later_batches, &later, sizeof(later));
+    esk_buffer_append(&recovery->later_batches, entry->payload.data, later.header.size_bytes);
+}
+
+bool eski_complete_put_aside(struct esk_partition *partition, const struct esk_entry *entry) {
+    struct eski_partition_recovery *recovery = partition->recovery;
+    const struct esk_log_shard *shard = partition->shard;
+    if (!eski_keeps_all(shard) || recovery->is_completing) {
+        return false;
+    }
+    if (shard->is_salvaged) { /* A lost frame may have had the term. */
+        partition->recovered.term = ESK_MAX(partition->recovered.term, entry->term);
+        recovery->lacks_entry |= entry->index > partition->durable_index + 1;
+    }
+    if (partition->machine == nullptr && (recovery->lacks_entry || recovery->is_from_files)) {
+        put_aside(recovery, entry);
+        return true;
+    }
+    return recovery->lacks_entry;
+}
+
+/* Returns false after the last batch. Otherwise advances *position to the next one. */
+static bool read_later(const struct completion *work, size_t *position, struct later_batch *later,
+                       const uint8_t **bytes) {
+    const struct esk_buffer *all = &work->partition->recovery->later_batches;
+    if (*position == all->size) {
+        return false;
+    }
+    memcpy(later, all->data + *position, sizeof(*later));
+    *bytes = all->data + *position + sizeof(*later);
+    *position += sizeof(*later) + later->header.size_bytes;
+    return true;
+}
+
+/* --- Appending batches --- */
 
 static enum esk_err replay_next(struct esk_partition *partition, enum esk_entry_kind kind,
                                 int32_t epoch, struct esk_slice payload, struct esk_error *error) {
@@ -30,89 +100,202 @@ static enum esk_err replay_offset(struct esk_partition *partition, enum esk_entr
 }
 
 static struct eski_producer_state_trailer derive_trailer(struct esk_partition *partition,
-                                                         const struct esk_batch_header *header,
+                                                         const struct later_batch *later,
                                                          struct esk_slice batch) {
+    const struct esk_batch_header *header = &later->header;
     struct eski_producer_state_trailer trailer = {.used_ms = esk_partition_time_ms(partition)};
     if (header->attributes & ESK_BATCH_CONTROL) {
-        uint32_t serial = esk_marker_batch_serial(batch);
-        trailer.serial = ESK_MAX(serial, (uint32_t)ESK_REBUILT_SERIAL);
+        uint64_t serial = later->serial > 0 ? later->serial : esk_marker_batch_serial(batch);
+        trailer.serial = ESK_MAX(serial, (uint64_t)ESK_REBUILT_SERIAL);
         trailer.commits = esk_marker_batch_commits(batch);
         return trailer;
     }
     const struct eski_producer_state *state =
         esk_u64_map_get(&partition->producers.states_by_id, (uint64_t)header->producer_id);
-    trailer.serial = header->attributes & ESK_BATCH_TRANSACTIONAL ? ESK_REBUILT_SERIAL : 0;
+    if (header->attributes & ESK_BATCH_TRANSACTIONAL) {
+        trailer.serial = ESK_MAX(later->serial, (uint64_t)ESK_REBUILT_SERIAL);
+    }
     trailer.begins_anew = state == nullptr || state->applied.epoch != header->producer_epoch;
     trailer.owner = state != nullptr ? state->owner : 0;
     return trailer;
 }
 
-static enum esk_err replay_batch(struct esk_partition *partition, struct esk_block *batch,
-                                 const struct esk_batch_header *header, struct esk_error *error) {
+/* Appends a batch that begins at the log's end. */
+static enum esk_err append(struct completion *work, const struct later_batch *later,
+                           const uint8_t *bytes) {
+    struct esk_partition *partition = work->partition;
     const struct eski_segment *active = eski_active_segment(partition);
-    size_t size = batch->size;
+    const struct esk_batch_header *header = &later->header;
+    size_t size = header->size_bytes;
     enum esk_err err = ESK_OK;
-    if (active->bytes > 0 && active->bytes + size > (uint64_t)partition->settings.segment_bytes) {
-        err = replay_offset(partition, ESK_ENTRY_SEGMENT_ROLL, partition->next_offset, error);
+    /* An empty value may be a Kafka client's, which compaction must not take for a tombstone. */
+    if (partition->producers.empty_stays_from == UINT64_MAX) {
+        err = replay_offset(partition, ESK_ENTRY_KEEP_EMPTY_VALUES, partition->next_offset,
+                            work->error);
     }
-    if (header->producer_id >= 0) {
+    if (err == ESK_OK && active->bytes > 0 &&
+        active->bytes + size > (uint64_t)partition->settings.segment_bytes) {
+        err = replay_offset(partition, ESK_ENTRY_SEGMENT_ROLL, partition->next_offset, work->error);
+    }
+    struct esk_block *batch = esk_block_create(header->size_bytes + TRAILER_ROOM_BYTES);
+    memcpy(batch->data, bytes, batch->size = header->size_bytes);
+    const bool has_trailer =
+        header->producer_id >= 0 && partition->next_offset >= work->known_offset;
+    if (has_trailer) {
         const struct eski_producer_state_trailer trailer =
-            derive_trailer(partition, header, esk_slice(batch->data, size));
+            derive_trailer(partition, later, esk_slice(batch->data, size));
         size += eski_producer_state_trailer_write(batch, &trailer);
     }
-    enum esk_entry_kind kind =
-        header->producer_id >= 0 ? ESK_ENTRY_IDEMPOTENT_BATCH : ESK_ENTRY_BATCH;
-    return err == ESK_OK ? replay_next(partition, kind, header->leader_epoch,
-                                       esk_slice(batch->data, size), error)
-                         : err;
+    if (err == ESK_OK) {
+        err = replay_next(partition, has_trailer ? ESK_ENTRY_IDEMPOTENT_BATCH : ESK_ENTRY_BATCH,
+                          header->leader_epoch, esk_slice(batch->data, size), work->error);
+    }
+    esk_block_release(batch);
+    return err;
 }
 
-/* Replays the batch at *position of a file of `size` bytes, and advances the position. */
-static enum esk_err take_batch(struct esk_partition *partition, struct esk_file *file,
-                               uint64_t size, uint64_t epoch_max, uint64_t *position,
+/* Returns whether the producer's next batch belongs to a later transaction than `open`. */
+static bool has_lost_marker(const struct completion *work, const struct esk_participant *open,
+                            uint64_t offset) {
+    struct later_batch later;
+    const uint8_t *bytes;
+    for (size_t position = 0; !open->is_rebuilt && read_later(work, &position, &later, &bytes);) {
+        if ((uint64_t)later.header.base_offset >= offset &&
+            (uint64_t)later.header.producer_id == open->producer_id) {
+            return later.serial > open->serial;
+        }
+    }
+    return false;
+}
+
+/* Skips the lost offsets up to end_offset. A transaction whose marker was among them is aborted
+ * there, because the marker of its producer's next transaction would otherwise decide it. */
+static enum esk_err pass_lost(struct completion *work, uint64_t end_offset, int32_t epoch) {
+    struct esk_partition *partition = work->partition;
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer ended = {0};
+    uint64_t offset = end_offset;
+    if (end_offset > work->known_offset) {
+        eski_mend_note_open_transactions(partition);
+        ESK_PARTICIPANTS_EACH(open, &partition->producers.transactions.participants.open) {
+            if (offset > partition->next_offset && has_lost_marker(work, open, end_offset)) {
+                const struct esk_marker marker = {open->producer_id, open->serial, open->epoch,
+                                                  false};
+                esk_buffer_append(&ended, &marker, sizeof(marker));
+                offset--;
+            }
+        }
+    }
+    enum esk_err err = offset > partition->next_offset
+                           ? eski_partition_skip_missing(partition, offset, work->error)
+                           : ESK_OK;
+    for (const struct esk_marker *marker = (const void *)ended.data;
+         err == ESK_OK && offset < end_offset; marker++) {
+        struct esk_block *batch = esk_marker_batch(marker, esk_wall_ms(partition->shard->platform));
+        struct later_batch later = {.serial = marker->serial};
+        esk_marker_batch_set_serial(batch, marker->serial);
+        esk_batch_patch(batch->data, (int64_t)offset++, epoch);
+        err = esk_batch_parse(esk_slice(batch->data, batch->size), &later.header, work->error);
+        err = err ? err : append(work, &later, batch->data);
+        esk_block_release(batch);
+    }
+    return err;
+}
+
+static enum esk_err take_batch(struct completion *work, const struct later_batch *later,
+                               const uint8_t *bytes) {
+    const uint64_t offset = (uint64_t)later->header.base_offset;
+    if (offset < work->partition->next_offset) {
+        return ESK_OK;
+    }
+    enum esk_err err = offset > work->partition->next_offset
+                           ? pass_lost(work, offset, later->header.leader_epoch)
+                           : ESK_OK;
+    return err ? err : append(work, later, bytes);
+}
+
+/* Takes the journal's batches that begin at or below `offset`. */
+static enum esk_err take_later_batches(struct completion *work, uint64_t offset) {
+    struct later_batch later;
+    const uint8_t *bytes;
+    enum esk_err err = ESK_OK;
+    for (size_t next = work->later_position;
+         err == ESK_OK && read_later(work, &next, &later, &bytes) &&
+         (uint64_t)later.header.base_offset <= offset;
+         work->later_position = next) {
+        err = take_batch(work, &later, bytes);
+    }
+    return err;
+}
+
+/* Reads the batch at `position` of a file of `size` bytes. */
+static enum esk_err read_batch(struct esk_file *file, uint64_t size, uint64_t position,
+                               struct esk_batch_header *header, struct esk_buffer *batch,
                                struct esk_error *error) {
     uint8_t head[ESK_BATCH_HEADER_BYTES];
-    struct esk_batch_header header;
-    enum esk_err err = esk_file_read_exactly(file, head, sizeof(head), *position, error);
+    enum esk_err err = esk_file_read_exactly(file, head, sizeof(head), position, error);
     if (err != ESK_OK) {
         return err;
     }
-    const char *fault = esk_batch_parse_stored(head, size - *position, &header);
+    const char *fault = esk_batch_parse_stored(head, size - position, header);
     if (fault != nullptr) {
         return esk_fail(error, ESK_ERR_CORRUPT, "it has %s", fault);
     }
-    struct esk_block *batch = esk_block_create(header.size_bytes + TRAILER_ROOM_BYTES);
-    batch->size = header.size_bytes;
-    err = esk_file_read_exactly(file, batch->data, batch->size, *position, error);
-    if (err == ESK_OK && !esk_batch_crc_valid(batch->data, &header)) {
-        err = esk_fail(error, ESK_ERR_CORRUPT, "it has a batch whose checksum is wrong");
+    err = esk_file_read_exactly(file, esk_buffer_grow(batch, header->size_bytes),
+                                header->size_bytes, position, error);
+    return err == ESK_OK && !esk_batch_crc_valid(batch->data, header)
+               ? esk_fail(error, ESK_ERR_CORRUPT, "it has a batch whose checksum is wrong")
+               : err;
+}
+
+static enum esk_err take_file(struct completion *work, struct esk_file *file, uint64_t *log_start) {
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer batch = {0};
+    uint8_t head[16] = {0};
+    uint64_t size = 0;
+    enum esk_err err = esk_file_size(file, &size, work->error);
+    err = err ? err : esk_file_read_exactly(file, head, sizeof(head), 0, work->error);
+    *log_start = ESK_MAX(*log_start, esk_load_u64(head));
+    const uint64_t epoch_max = esk_load_u64(head + 8);
+    struct later_batch other = {0};
+    for (uint64_t position = sizeof(head); err == ESK_OK && position < size;
+         position += other.header.size_bytes) {
+        err = read_batch(file, size, position, &other.header, &batch, work->error);
+        /* No checksum covers the epoch, and it becomes the group's term. */
+        if (!err &&
+            (other.header.leader_epoch < 0 || (uint64_t)other.header.leader_epoch > epoch_max)) {
+            other.header.leader_epoch = (int32_t)epoch_max;
+            esk_store_u32(batch.data + ESK_BATCH_AT_LEADER_EPOCH, (uint32_t)epoch_max);
+        }
+        err = err ? err : take_later_batches(work, (uint64_t)other.header.base_offset);
+        err = err ? err : take_batch(work, &other, batch.data);
     }
-    /* No checksum covers the epoch, and it becomes the group's term. */
-    if (header.leader_epoch < 0 || (uint64_t)header.leader_epoch > epoch_max) {
-        header.leader_epoch = (int32_t)epoch_max;
-        esk_store_u32(batch->data + ESK_BATCH_AT_LEADER_EPOCH, (uint32_t)epoch_max);
-    }
-    err = err == ESK_OK ? replay_batch(partition, batch, &header, error) : err;
-    *position += batch->size;
-    esk_block_release(batch);
     return err;
 }
 
 enum esk_err esk_partition_complete(struct esk_partition *partition, struct esk_file *file,
                                     struct esk_error *error) {
-    uint8_t head[16];
-    uint64_t size = 0, position = sizeof(head);
-    ESK_ASSERT(partition->machine == nullptr);
-    ESK_ASSERT(esk_raft_group_state_is_alone(&partition->recovered));
-    enum esk_err err = esk_file_size(file, &size, error);
-    err = err == ESK_OK ? esk_file_read_exactly(file, head, sizeof(head), 0, error) : err;
-    /* An empty value may be a Kafka client's, which compaction must not take for a tombstone. */
-    if (err == ESK_OK && position < size && partition->producers.empty_stays_from == UINT64_MAX) {
-        err = replay_offset(partition, ESK_ENTRY_KEEP_EMPTY_VALUES, partition->next_offset, error);
+    struct eski_partition_recovery *recovery = partition->recovery;
+    struct esk_raft_group_state *state = &partition->recovered;
+    uint64_t log_start = recovery->later_log_start;
+    /* The journal's states may refer to entries that the replay has not reached. */
+    state->commit_index = ESK_MIN(state->commit_index, partition->durable_index);
+    state->configuration.index = ESK_MIN(state->configuration.index, partition->durable_index);
+    recovery->cut.reference_index =
+        ESK_MIN(recovery->cut.reference_index, partition->durable_index);
+    if (partition->machine != nullptr) {
+        return ESK_OK;
     }
-    while (err == ESK_OK && position < size) {
-        err = take_batch(partition, file, size, esk_load_u64(head + 8), &position, error);
+    struct completion work = {partition, .known_offset = eski_rebuild_known_offset(partition),
+                              .error = error};
+    recovery->is_completing = true;
+    enum esk_err err = file != nullptr ? take_file(&work, file, &log_start) : ESK_OK;
+    err = err ? err : take_later_batches(&work, UINT64_MAX);
+    esk_buffer_fini(&recovery->later_batches);
+    recovery->later_batches = (struct esk_buffer){0};
+    if (err == ESK_OK && log_start > partition->log_start) {
+        err = replay_offset(partition, ESK_ENTRY_LOG_START, log_start, error);
     }
-    return err == ESK_OK ? replay_offset(partition, ESK_ENTRY_LOG_START, esk_load_u64(head), error)
-                         : err;
+    if (esk_partition_lacks_entries(partition)) { /* See esk_state_may_be_salvaged. */
+        state->configuration.index = partition->durable_index;
+    }
+    return err;
 }

@@ -99,6 +99,18 @@ static enum esk_err add_gap_segment(struct esk_partition *partition, uint64_t en
     return err;
 }
 
+static void continue_at(struct esk_partition *partition, uint64_t offset) {
+    struct esk_checkpoint checkpoint = partition->checkpoint;
+    checkpoint.next_offset = checkpoint.segment_offset = offset;
+    checkpoint.log_start_offset = partition->log_start;
+    checkpoint.segment_bytes = 0;
+    checkpoint.segment_timestamp_ms = -1;
+    eski_partition_reset_to(partition, &checkpoint);
+    eski_segment_add(partition, offset)->begun_ms = esk_partition_time_ms(partition);
+    esk_deadlines_remove(&partition->shard->segment_writer.oldest, &partition->flush.oldest);
+    eski_partition_check(partition);
+}
+
 enum esk_err esk_partition_skip_to(struct esk_partition *partition, uint64_t offset,
                                    struct esk_error *error) {
     ESK_ASSERT(partition->machine == nullptr);
@@ -109,17 +121,24 @@ enum esk_err esk_partition_skip_to(struct esk_partition *partition, uint64_t off
     err = err ? err : eski_partition_checkpoint_all(partition, &checkpointed, error);
     err = err ? err : close_open_segment(partition, error);
     err = err ? err : add_gap_segment(partition, offset, error);
+    if (err == ESK_OK) {
+        continue_at(partition, offset);
+    }
+    return err;
+}
+
+enum esk_err eski_partition_skip_missing(struct esk_partition *partition, uint64_t offset,
+                                         struct esk_error *error) {
+    struct esk_raft_group_state checkpointed;
+    enum esk_err err = eski_partition_checkpoint_all(partition, &checkpointed, error);
     if (err != ESK_OK) {
         return err;
     }
-    struct esk_checkpoint checkpoint = partition->checkpoint;
-    checkpoint.next_offset = checkpoint.segment_offset = offset;
-    checkpoint.log_start_offset = partition->log_start;
-    checkpoint.segment_bytes = 0;
-    checkpoint.segment_timestamp_ms = -1;
-    eski_partition_reset_to(partition, &checkpoint);
-    eski_segment_add(partition, offset)->begun_ms = esk_partition_time_ms(partition);
-    esk_deadlines_remove(&partition->shard->segment_writer.oldest, &partition->flush.oldest);
-    eski_partition_check(partition);
+    err = close_open_segment(partition, error);
+    if (err != ESK_OK && err != ESK_ERR_CORRUPT) { /* A damaged segment gets its index in mend.c. */
+        return err;
+    }
+    eski_segment_add_missing(partition, partition->next_offset, offset);
+    continue_at(partition, offset);
     return ESK_OK;
 }

@@ -102,6 +102,8 @@ static void take_batch(void *context, const struct esk_batch_header *header,
     uint64_t offset = (uint64_t)header->base_offset;
     if (shows_compaction(scan, header)) {
         note_removal_below(scan, offset);
+    } else if (offset > scan->next_offset && offset > scan->known_offset) {
+        eski_mend_note_open_transactions(scan->partition);
     }
     scan->next_offset = esk_batch_end_offset(header);
     if (header->producer_id < 0 || header->record_count == 0) {
@@ -113,8 +115,8 @@ static void take_batch(void *context, const struct esk_batch_header *header,
     take_sequence(scan, header);
 }
 
-/* Returns the offset after the last batch that has left a trace in the transactions. */
-static uint64_t transactions_end(const struct eski_transactions *transactions) {
+uint64_t eski_rebuild_known_offset(const struct esk_partition *partition) {
+    const struct eski_transactions *transactions = &partition->producers.transactions;
     const struct esk_aborted *aborted = &transactions->aborted;
     uint64_t end = aborted->count > 0 ? aborted->ranges[aborted->count - 1].marker_offset + 1 : 0;
     size_t position = 0;
@@ -139,7 +141,8 @@ static uint64_t choose_scan_start(const struct esk_partition *partition, uint64_
             ESK_CONTAINER(link, struct eski_producer_state, in_partition);
         start = ESK_MAX(start, state->applied.batches[0].base_offset);
     }
-    return partition->shard->options.salvage->accepts_loss || count < 2
+    return partition->shard->options.salvage->accepts_loss || eski_keeps_all(partition->shard) ||
+                   count < 2
                ? start
                : ESK_MAX(start, partition->segments[count - 2]->base_offset);
 }
@@ -157,7 +160,7 @@ static void warn_of_damage(const struct esk_partition *partition, const struct e
 
 enum esk_err eski_rebuild_producers(struct esk_partition *partition, struct esk_error *error) {
     struct eski_producers *producers = &partition->producers;
-    struct scan scan = {partition, .known_offset = transactions_end(&producers->transactions)};
+    struct scan scan = {partition, .known_offset = eski_rebuild_known_offset(partition)};
     uint64_t start = choose_scan_start(partition, scan.known_offset);
     enum esk_err err = ESK_OK;
     scan.next_offset = eski_segment_at(partition, start)->base_offset;
@@ -177,7 +180,11 @@ enum esk_err eski_rebuild_producers(struct esk_partition *partition, struct esk_
         }
         if (segment->revision > 0 && scan.next_offset < segment->end_offset) {
             note_removal_below(&scan, segment->end_offset); /* No batch may follow, or a gap. */
+        } else if (scan.next_offset < segment->end_offset &&
+                   segment->end_offset > ESK_MAX(start, scan.known_offset)) {
+            eski_mend_note_open_transactions(partition);
         }
+        scan.next_offset = ESK_MAX(scan.next_offset, segment->end_offset);
     }
     if (partition->settings.mirror_phase == ESK_MIRROR_FOLLOWING) {
         drop_open_below(producers, UINT64_MAX); /* No coordinator here would end them. */
@@ -275,6 +282,7 @@ static void restart_log_at(struct esk_partition *partition, uint64_t offset) {
     eski_segment_add(partition, offset)->begun_ms = esk_partition_time_ms(partition);
     esk_deadlines_remove(&partition->shard->segment_writer.oldest, &partition->flush.oldest);
     partition->recovery->has_strays = true;
+    partition->recovery->is_salvaged |= eski_keeps_all(partition->shard);
 }
 
 enum esk_err esk_partition_take_uploads(struct esk_partition *partition,
@@ -283,7 +291,8 @@ enum esk_err esk_partition_take_uploads(struct esk_partition *partition,
     struct eski_producers *producers = &partition->producers;
     struct eski_partition_recovery *recovery = partition->recovery;
     struct esk_manifest *manifest = stored->manifest;
-    bool is_start_true = recovery->is_salvaged && !recovery->has_raised_log_start;
+    bool is_start_true = (recovery->is_salvaged || producers->manifest != nullptr) &&
+                         !recovery->has_raised_log_start;
     uint64_t start = ESK_MAX(ESK_MAX(stored->start_offset, recovery->true_log_start),
                              is_start_true ? partition->log_start : 0);
     struct esk_raft_group_state state;

@@ -35,9 +35,40 @@ static void leave_gap(struct esk_partition *partition, uint64_t missing_offset) 
     partition->recovery->missing_offset = missing_offset;
 }
 
+static bool keeps_neighbours(const struct esk_partition *partition) {
+    return partition->recovery->may_lack_files && eski_keeps_all(partition->shard);
+}
+
 static void check_gap(struct esk_partition *partition, uint64_t base_offset) {
-    if (partition->segment_count > 0 && eski_active_segment(partition)->end_offset != base_offset) {
-        leave_gap(partition, eski_active_segment(partition)->end_offset);
+    struct eski_segment *last =
+        partition->segment_count > 0 ? eski_active_segment(partition) : nullptr;
+    if (last == nullptr || last->end_offset == base_offset) {
+        return;
+    }
+    if (!keeps_neighbours(partition) || base_offset <= partition->log_start ||
+        base_offset < last->end_offset) {
+        leave_gap(partition, last->end_offset);
+    } else if (last->end_offset == last->base_offset) {
+        last->end_offset = base_offset;
+    } else {
+        eski_segment_add_missing(partition, last->end_offset, base_offset);
+    }
+}
+
+/* Adds a segment whose index can neither be read nor rebuilt. check_gap ends it at the next one. */
+static void add_unindexed(struct esk_partition *partition, const struct esk_segment_file *file) {
+    const struct esk_segment_summary summary = {
+        .base_offset = file->base_offset,
+        .end_offset = file->base_offset,
+        .bytes =
+            esk_segment_sealed_bytes(partition->shard->options.storage, partition->group_id, file),
+        .timestamp_ms = INT64_MAX, /* The load clamps it to the current time. */
+        .horizon_ms = ESK_HORIZON_NONE,
+        .revision = file->revision,
+        .largest_ms = INT64_MIN};
+    if (summary.bytes > 0) {
+        check_gap(partition, summary.base_offset);
+        eski_segment_add_stored(partition, &summary);
     }
 }
 
@@ -50,8 +81,13 @@ static enum esk_err recover_sealed(struct esk_partition *partition,
     size_t named = 0;
     enum esk_err err = esk_segment_load(partition->shard->options.storage, partition->group_id,
                                         base_offset, &summary, nullptr, error);
-    if (err == ESK_ERR_NOT_FOUND || (partition->recovery->may_lack_files &&
-                                     (err == ESK_ERR_CORRUPT || err == ESK_ERR_VERSION))) {
+    bool is_damaged = err == ESK_ERR_NOT_FOUND || err == ESK_ERR_CORRUPT || err == ESK_ERR_VERSION;
+    if (is_damaged && keeps_neighbours(partition)) {
+        partition->recovery->has_strays = true;
+        add_unindexed(partition, &files[0]);
+        return ESK_OK;
+    }
+    if (err == ESK_ERR_NOT_FOUND || (is_damaged && partition->recovery->may_lack_files)) {
         leave_gap(partition, base_offset);
         return ESK_OK;
     }
@@ -63,7 +99,10 @@ static enum esk_err recover_sealed(struct esk_partition *partition,
     }
     partition->recovery->has_strays |= count > 1;
     if (named == count) {
-        leave_gap(partition, base_offset);
+        partition->recovery->has_strays = true;
+        if (!keeps_neighbours(partition)) {
+            leave_gap(partition, base_offset);
+        }
         return ESK_OK;
     }
     check_gap(partition, base_offset);
@@ -424,6 +463,8 @@ static enum esk_err check_state(const struct esk_log_shard *shard,
 void eski_partition_recovery_end(struct esk_partition *partition) {
     if (partition->recovery != nullptr) {
         esk_buffer_fini(&partition->recovery->cut.edge);
+        esk_buffer_fini(&partition->recovery->later_batches);
+        esk_buffer_fini(&partition->recovery->undecided);
         free(partition->recovery);
         partition->recovery = nullptr;
     }

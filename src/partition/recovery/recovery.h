@@ -5,6 +5,7 @@
 
 #include "model/record_batch.h"
 #include "partition/log/raft/raft.h"
+#include "partition/salvage.h"
 
 /* A placeholder configuration index for a replica that is forced to continue as the only member. It
  * keeps replayed entries from replacing that configuration. */
@@ -48,7 +49,21 @@ struct eski_partition_recovery {
     uint64_t true_log_start;
     /* Tiered storage gives these offsets back, although the local files may lack them. */
     uint64_t uploaded_start, uploaded_end;
+    /* The replay has ended at a lost entry. complete.c appends what it has put aside since. */
+    bool lacks_entry, is_completing;
+    struct esk_buffer later_batches;
+    uint64_t later_log_start;
+    struct esk_buffer undecided; /* The struct esk_plan_transaction that were open at damage. */
 };
+
+static inline bool eski_keeps_all(const struct esk_log_shard *shard) {
+    return shard->options.salvage != nullptr && shard->options.salvage->keeps_all;
+}
+
+static inline bool eski_segment_is_missing(const struct eski_segment *segment) {
+    return segment->revision == 0 && segment->bytes == 0 &&
+           segment->end_offset > segment->base_offset;
+}
 
 /* Frees partition->recovery, if the partition has one. */
 void eski_partition_recovery_end(struct esk_partition *partition);
@@ -96,6 +111,8 @@ enum esk_err eski_salvage_record_failure(struct esk_partition *partition, enum e
 
 /* Adds to the producer state the batches of the segments that it lacks. Precedes the replay. */
 enum esk_err eski_rebuild_producers(struct esk_partition *partition, struct esk_error *error);
+/* Returns the offset after the last batch that has left a trace in the transactions. */
+uint64_t eski_rebuild_known_offset(const struct esk_partition *partition);
 /* Leaves missing segments to tiered storage, or else moves the log start past them. */
 void eski_rebuild_log_start(struct esk_partition *partition);
 /* Makes the producer state forget the records that the log has lost. Follows the replay. */
@@ -103,6 +120,18 @@ void eski_rebuild_forget_lost(struct esk_partition *partition);
 /* Writes the rebuilt state as the snapshot of the checkpoint, which must cover all applied entries.
  */
 enum esk_err eski_rebuild_store(struct esk_partition *partition, struct esk_error *error);
+
+/* --- complete.c, gap.c and mend.c: keeping what follows damage, with `keeps_all` --- */
+
+/* Returns true if the entry must not be replayed, because the log lacks an earlier one. */
+bool eski_complete_put_aside(struct esk_partition *partition, const struct esk_entry *entry);
+/* Continues the log at `offset`, after a missing segment. */
+enum esk_err eski_partition_skip_missing(struct esk_partition *partition, uint64_t offset,
+                                         struct esk_error *error);
+void eski_segment_add_missing(struct esk_partition *partition, uint64_t base_offset,
+                              uint64_t end_offset);
+/* Records that the markers of the open transactions may be lost. */
+void eski_mend_note_open_transactions(struct esk_partition *partition);
 
 /* --- direct_writes.c: recovering batches from their references in the journal --- */
 

@@ -77,7 +77,8 @@ static enum esk_err make_room(struct esk_partition *partition, uint32_t size,
     /* A salvaged shard must not flush: a flush truncates files, which may hold more than the
      * damaged journal does. */
     while (err == ESK_OK && shard->admission.tail_bytes + size > shard->options.tail_bytes_max &&
-           !shard->is_salvaged && shard->admission.no_room_count == 0 &&
+           (!shard->is_salvaged || partition->recovery->is_completing) &&
+           shard->admission.no_room_count == 0 &&
            (oldest = esk_deadlines_min(&shard->segment_writer.oldest)) != nullptr) {
         ESK_REACHED(REPLAY_MOVES);
         err = flush_tail(ESK_CONTAINER(oldest, struct esk_partition, flush.oldest), error);
@@ -134,6 +135,7 @@ static enum esk_err take_batch(struct esk_partition *partition, struct eski_entr
 
 static bool is_committed(const struct esk_partition *partition, uint64_t index) {
     return index <= partition->recovered.commit_index ||
+           (partition->shard->is_salvaged && eski_keeps_all(partition->shard)) ||
            (partition->recovered.voted_for == ESK_VOTE_LOST && !partition->applies_durably) ||
            esk_raft_group_state_is_alone(&partition->recovered) || ESK_MUTATED(REPLAY_APPLIES_ALL);
 }
@@ -170,7 +172,7 @@ enum esk_err eski_replay_entry(void *context, uint64_t group_id, const struct es
     struct esk_log_shard *shard = context;
     struct esk_partition *partition = esk_log_shard_find(shard, group_id);
     if (partition == nullptr || partition->recovery->has_failed_to_load ||
-        entry->index <= partition->durable_index) {
+        eski_complete_put_aside(partition, entry) || entry->index <= partition->durable_index) {
         /* The partition is deleted or failed to load, or an earlier pass replayed the entry. */
         return ESK_OK;
     }
@@ -203,7 +205,9 @@ enum esk_err eski_replay_entry(void *context, uint64_t group_id, const struct es
     if (err != ESK_OK) {
         esk_wrap(error, "replay group %016llx", (unsigned long long)group_id);
         esk_deadlines_remove(&shard->segment_writer.oldest, &partition->flush.oldest);
-        return eski_salvage_record_failure(partition, err, error);
+        return partition->recovery->is_completing
+                   ? err
+                   : eski_salvage_record_failure(partition, err, error);
     }
     partition->durable_index = entry->index;
     partition->durable_term = entry->term;

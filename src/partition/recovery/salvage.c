@@ -50,8 +50,8 @@ static enum source next_source(const struct esk_partition *partition) {
         !partition->recovery->is_salvaged && !salvage->accepts_loss) {
         return FROM_PADDED_SEGMENTS;
     }
-    if (source == FROM_JOURNAL && partition->machine == nullptr && salvage->accepts_loss &&
-        !partition->recovery->is_from_files) {
+    if (source == FROM_JOURNAL && partition->machine == nullptr &&
+        (salvage->accepts_loss || salvage->keeps_all) && !partition->recovery->is_from_files) {
         return FROM_REMAINING_FILES;
     }
     return source == FROM_FILES || partition->recovery->is_from_files ? FROM_NOTHING : FROM_FILES;
@@ -100,7 +100,12 @@ enum esk_err eski_journal_load(struct esk_log_shard *shard, struct esk_error *er
                 esk_field_text("detail", error->text));
     }
     shard->is_salvaged = true;
-    return esk_journal_salvage(&options->journal, &shard->recovery, error);
+    return (eski_keeps_all(shard) ? esk_journal_salvage_all : esk_journal_salvage)(
+        &options->journal, &shard->recovery, error);
+}
+
+bool esk_partition_lacks_entries(const struct esk_partition *partition) {
+    return partition->recovery->lacks_entry || partition->recovery->is_from_files;
 }
 
 bool esk_log_shard_is_salvaged(const struct esk_log_shard *shard) {
@@ -212,7 +217,8 @@ static enum esk_err find_files_end(const struct esk_partition *partition, uint64
             break;
         }
         *base_offset = file->base_offset;
-        err = esk_segment_find_end(storage, partition->group_id, file->base_offset, end, error);
+        err = esk_segment_find_end(storage, partition->group_id, file->base_offset,
+                                   eski_keeps_all(partition->shard), end, error);
     }
     free(files);
     return err;
@@ -237,8 +243,16 @@ static enum esk_err find_snapshot(struct esk_partition *partition, uint64_t *ind
     return err;
 }
 
-/* Builds `state` from the partition's files. The checkpoint is placed after all of the group's
- * journal entries, so that none of them is replayed. */
+/* Returns whether a state machine has lost only its state, and not the snapshot that its entries in
+ * the journal follow. */
+static bool continues_snapshot(const struct esk_partition *partition, enum source source,
+                               const struct esk_raft_group_state *state, uint64_t snapshot_index) {
+    return partition->machine != nullptr && source == FROM_FILES && partition->shard->is_salvaged &&
+           eski_keeps_all(partition->shard) && snapshot_index >= state->checkpoint.snapshot_index;
+}
+
+/* Builds `state` from the partition's files. The checkpoint is usually placed after all of the
+ * group's journal entries, so that none of them is replayed. */
 static enum esk_err derive_state(struct esk_partition *partition, enum source source,
                                  struct esk_raft_group_state *state, struct esk_error *error) {
     const struct esk_log_shard *shard = partition->shard;
@@ -271,8 +285,12 @@ static enum esk_err derive_state(struct esk_partition *partition, enum source so
     checkpoint.segment_timestamp_ms = end.bytes > 0 ? INT64_MAX : -1;
     checkpoint.log_start_offset = ESK_MIN(state->checkpoint.log_start_offset, end.next_offset);
     checkpoint.applied_index =
-        ESK_MAX(ESK_MAX(checkpoint.snapshot_index, ESK_MAX(state->checkpoint.applied_index, 1)),
-                esk_journal_recovery_last_index(shard->recovery, partition->group_id));
+        ESK_MAX(checkpoint.snapshot_index, ESK_MAX(state->checkpoint.applied_index, 1));
+    if (!continues_snapshot(partition, source, state, checkpoint.snapshot_index)) {
+        checkpoint.applied_index =
+            ESK_MAX(checkpoint.applied_index,
+                    esk_journal_recovery_last_index(shard->recovery, partition->group_id));
+    }
     checkpoint.applied_term = state->term = ESK_MAX(ESK_MAX(state->term, end.leader_epoch), 1);
     state->commit_index = checkpoint.applied_index;
     state->configuration.index = checkpoint.applied_index;

@@ -138,6 +138,10 @@ enum esk_err esk_log_shard_open(struct esk_log_shard *shard, struct esk_error *e
     while (err == ESK_OK &&
            esk_u64_map_next(&shard->partitions, &position, &group_id, &partition)) {
         err = eski_partition_ready(partition, error);
+        /* Completed logs have entries that are in no journal, and a damaged journal keeps none. */
+        if (err == ESK_OK && eski_keeps_all(shard)) {
+            err = eski_partition_checkpoint_all(partition, &states[i], error);
+        }
         if (err == ESK_OK) {
             eski_partition_set_state(partition, ESKI_PARTITION_STARTING);
             eski_partition_create_raft_group(partition, &states[i++]);

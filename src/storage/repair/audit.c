@@ -336,18 +336,3 @@ enum esk_err esk_run_file_mend(const struct esk_storage *storage, uint64_t group
     free(folder);
     return err;
 }
-
-enum esk_err esk_batches_store(struct esk_platform *platform, const char *folder, uint64_t group_id,
-                               struct esk_slice batches, struct esk_error *error) {
-    static const uint8_t end_mark[ESKI_END_MARK_BYTES];
-    const struct esk_run run = {.segment_offset = esk_load_u64(batches.data)};
-    uint8_t header[ESK_SEGMENT_HEADER_BYTES];
-    const struct esk_slice slices[] = {
-        {header, sizeof(header)}, batches, {end_mark, sizeof(end_mark)}};
-    char *path = esk_text_format("%s/%020" PRIu64 ESKI_SEGMENT_SUFFIX, folder, run.segment_offset);
-    encode_header(header, group_id, &run);
-    enum esk_err err = esk_file_replace(
-        platform, &(struct esk_replacement){.path = path, .slices = slices, .count = 3}, error);
-    free(path);
-    return err == ESK_OK ? esk_folder_sync(platform, folder, error) : err;
-}

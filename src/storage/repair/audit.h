@@ -66,6 +66,3 @@ char *esk_run_path(const struct esk_storage *storage, uint64_t group_id, const s
 enum esk_err esk_run_file_mend(const struct esk_storage *storage, uint64_t group_id,
                                const struct esk_run *run, struct esk_file **file,
                                struct esk_error *error);
-/* Atomically and durably writes a segment file that has these batches into `folder`. */
-enum esk_err esk_batches_store(struct esk_platform *platform, const char *folder, uint64_t group_id,
-                               struct esk_slice batches, struct esk_error *error);

@@ -8,9 +8,25 @@
 
 #include <stdlib.h>
 
+/* Returns whether an intact batch follows exactly where the damaged one at `end` says. A reused
+ * file has other segments' batches behind its end, so no other batch can be trusted. */
+static bool pass_damage(struct eski_scan *scan, struct esk_segment_end *end,
+                        struct esk_slice *batch, struct esk_batch_header *header) {
+    const struct esk_batch_header damaged = *header;
+    if ((uint64_t)damaged.base_offset != end->next_offset || damaged.size_bytes == 0) {
+        return false;
+    }
+    eski_scan_resume(scan, batch, header);
+    bool follows = batch->size > 0 &&
+                   scan->cursor.position == end->bytes + damaged.size_bytes + batch->size &&
+                   (uint64_t)header->base_offset == esk_batch_end_offset(&damaged);
+    end->bytes += follows ? damaged.size_bytes : 0;
+    return follows;
+}
+
 enum esk_err esk_segment_find_end(const struct esk_storage *storage, uint64_t group_id,
-                                  uint64_t base_offset, struct esk_segment_end *end,
-                                  struct esk_error *error) {
+                                  uint64_t base_offset, bool passes_damage,
+                                  struct esk_segment_end *end, struct esk_error *error) {
     const struct esk_compaction_input input = {.base_offset = base_offset,
                                                .end_offset = UINT64_MAX};
     struct esk_compaction_progress progress = {0};
@@ -19,8 +35,11 @@ enum esk_err esk_segment_find_end(const struct esk_storage *storage, uint64_t gr
     enum esk_err err = eski_scan_begin(&scan, storage, group_id, &input, &progress, error);
     while (err == ESK_OK) {
         struct esk_slice batch;
-        struct esk_batch_header header;
+        struct esk_batch_header header = {0};
         err = eski_scan_next(&scan, &batch, &header, error);
+        if (err == ESK_ERR_CORRUPT && passes_damage && pass_damage(&scan, end, &batch, &header)) {
+            err = ESK_OK;
+        }
         if (err != ESK_OK || batch.size == 0) {
             break;
         }
@@ -31,6 +50,20 @@ enum esk_err esk_segment_find_end(const struct esk_storage *storage, uint64_t gr
     eski_scan_fini(&scan);
     bool is_damage = err == ESK_ERR_CORRUPT || err == ESK_ERR_NOT_FOUND || err == ESK_ERR_VERSION;
     return is_damage ? ESK_OK : err;
+}
+
+uint64_t esk_segment_sealed_bytes(const struct esk_storage *storage, uint64_t group_id,
+                                  const struct esk_segment_file *segment) {
+    const uint64_t other_bytes = ESK_SEGMENT_HEADER_BYTES + ESKI_END_MARK_BYTES;
+    ESK_CLEANUP_FREE char *path =
+        eski_segment_path(storage, group_id, segment->base_offset, segment->revision);
+    struct esk_file *file = nullptr;
+    uint64_t size = 0;
+    bool is_known =
+        esk_file_open(storage->platform, path, ESK_FILE_READ, &file, nullptr) == ESK_OK &&
+        esk_file_size(file, &size, nullptr) == ESK_OK;
+    esk_file_close(file);
+    return is_known && size > other_bytes ? size - other_bytes : 0;
 }
 
 enum esk_err esk_segment_visit_batches(

@@ -13,10 +13,14 @@ struct esk_segment_end {
 };
 /* Finds the end of the valid batches in a never-compacted segment, stopping at the first batch that
  * is damaged or has an unexpected offset. A missing file or one with a damaged header counts as
- * empty. Changes nothing. */
+ * empty. With passes_damage, goes on after a damaged batch whose header leads to the next one.
+ * Changes nothing. */
 enum esk_err esk_segment_find_end(const struct esk_storage *storage, uint64_t group_id,
-                                  uint64_t base_offset, struct esk_segment_end *end,
-                                  struct esk_error *error);
+                                  uint64_t base_offset, bool passes_damage,
+                                  struct esk_segment_end *end, struct esk_error *error);
+/* Returns the size of a sealed segment's batches as its file shows it, or 0 if that is unknown. */
+uint64_t esk_segment_sealed_bytes(const struct esk_storage *storage, uint64_t group_id,
+                                  const struct esk_segment_file *file);
 
 /* Calls `visit` for each intact batch of the segment. Returns ESK_ERR_CORRUPT if it skipped any. */
 enum esk_err esk_segment_visit_batches(

@@ -90,13 +90,44 @@ spec:
         - name: recovery
           {{- include "esker.image" . | nindent 10 }}
           {{- $isBackup := eq $recovery.from "backup" }}
-          args: {{ prepend ($recovery.extraArgs | default list) (ternary "--restore=-" "--new-cluster-from=/var/lib/esker" $isBackup) | toJson }}
+          args:
+            {{- if $isBackup }}
+            - --restore=-
+            {{- else }}
+            - recover
+            {{- range $recovery.claims }}
+            - /sources/{{ . }}
+            {{- end }}
+            # Without the plan's id, the container prints the plan and fails.
+            - --apply={{ $recovery.plan | default "none" }}
+            {{- range include "esker.tierArguments" . | fromYamlArray }}
+            - {{ quote . }}
+            {{- end }}
+            {{- end }}
+            {{- range $recovery.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          {{- if not $isBackup }}
+          env: {{- toYaml (.Values.extraEnv | default list) | nindent 12 }}
+          envFrom: {{- toYaml .Values.extraEnvFrom | nindent 12 }}
+          {{- end }}
           stdin: {{ $isBackup }}
           stdinOnce: {{ $isBackup }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           securityContext: {{- include "esker.containerSecurity" . | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/esker}
+            {{- if not $isBackup }}
+            {{- range $index, $claim := $recovery.claims }}
+            - {name: source-{{ $index }}, mountPath: /sources/{{ $claim }}, readOnly: true}
+            {{- end }}
+            {{- if (.Values.tier).existingSecret }}
+            - {name: tier-keys, mountPath: /run/secrets/tier-keys, readOnly: true}
+            {{- end }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+            {{- end }}
         {{- end }}
         {{- if $zoneImage }}
         # Writes a configuration file with the image's options and the rack.
@@ -277,6 +308,12 @@ spec:
           secret:
             secretName: {{ quote . }}
             defaultMode: 288  # 0440
+        {{- end }}
+        {{- if eq ($recovery.from | default "") "volume" }}
+        {{- range $index, $claim := $recovery.claims }}
+        - name: source-{{ $index }}
+          persistentVolumeClaim: {claimName: {{ $claim }}, readOnly: true}
+        {{- end }}
         {{- end }}
         {{- with (.Values.tier).existingSecret }}
         - name: tier-keys

@@ -10,8 +10,6 @@
 #include <stdlib.h>
 
 #define DESCRIBE_MS 5000
-/* A volume may fetch each block from its snapshot on the first read. */
-#define TRANSFER_MS 120000
 #define RETRY_MS 100
 #define REMINDER_MS 10000
 /* A waiting node repeats its requests within this time, even if some addresses are silent. */
@@ -19,15 +17,10 @@
 
 /* The error makes an empty broker repeat its join request. */
 static void refuse_join(struct esk_buffer *out) {
-    struct eski_join_response response = {
-        .err = ESK_ERR_UNAVAILABLE,
-        .text = "that node waits for a restore or a move; see its log",
-        .offset_partitions = 1};
+    struct eski_join_response response = {.err = ESK_ERR_UNAVAILABLE,
+                                          .text = "that node may be a copy, and waits; see its log",
+                                          .offset_partitions = 1};
     eski_join_response_serde(&(struct esk_serde){.out = out}, &response);
-}
-
-static bool is_for_donor(enum eski_copy_verb verb) {
-    return verb != ESKI_COPY_DESCRIBE && verb != ESKI_COPY_COUNTERS;
 }
 
 /* A request with this node's id has come through an alias of its address. If the table is full, the
@@ -62,20 +55,11 @@ bool eski_copy_port_has_doubtful_asker(const struct eski_copy_port *port) {
 static void answer_copy_request(struct eski_copy_port *port,
                                 const struct eski_copy_request *request, struct esk_buffer *out) {
     struct eski_copy_response response = port->own;
-    struct esk_buffer payload = {0};
-    struct esk_error error;
     response.has_declaration = strcmp(request->declaration, port->declaration) == 0;
     note_asker(port, request);
     response.has_new_address = port->is_renamed && !eski_copy_port_has_doubtful_asker(port);
-    if (!is_for_donor(request->verb)) {
-        esk_buffer_append_text(&payload, port->options->cluster_address);
-    } else if (response.has_declaration && port->serve != nullptr &&
-               port->serve(port, request, &payload, &error) != ESK_OK) {
-        response.failure = error.text;
-    }
-    response.payload = esk_buffer_slice(&payload);
+    response.payload = esk_slice_text(port->options->cluster_address);
     eski_copy_response_serde(&(struct esk_serde){.out = out}, &response);
-    esk_buffer_fini(&payload);
 }
 
 static void answer_request(void *port, struct esk_slice bytes, struct esk_buffer *out) {
@@ -145,7 +129,6 @@ static enum esk_err decode_reply(struct esk_slice reply, struct esk_arena *arena
 enum esk_err eski_copy_port_ask(struct eski_copy_port *port, const char *address,
                                 struct eski_copy_request request,
                                 struct eski_copy_response *response, struct esk_error *error) {
-    uint32_t timeout_ms = is_for_donor(request.verb) ? TRANSFER_MS : DESCRIBE_MS;
     struct esk_buffer bytes = {0};
     struct esk_arena arena;
     esk_arena_init(&arena, 0);
@@ -156,7 +139,7 @@ enum esk_err eski_copy_port_ask(struct eski_copy_port *port, const char *address
     port->reply.size = 0;
     *response = (struct eski_copy_response){0};
     enum esk_err err = esk_join_port_request(port->join_port, address, esk_buffer_slice(&bytes),
-                                             timeout_ms, &port->reply, error);
+                                             DESCRIBE_MS, &port->reply, error);
     if (err == ESK_OK) {
         err = decode_reply(esk_buffer_slice(&port->reply), &arena, response, error);
     }
@@ -179,9 +162,8 @@ static void log_waiting(const struct eski_copy_port *port, const char *detail) {
     ESK_LOG(port->options->log, ESK_LOG_ERROR, "copy-undeclared",
             "this node has a new address, and --join leads to no running node of its cluster, so "
             "its data directory may be a copy. Start all nodes with --declare-copy move:LABEL if "
-            "the stopped cluster has moved, --declare-copy restore:LABEL if snapshots replace a "
-            "lost cluster, or --declare-copy rehearsal:LABEL beside a cluster that is in use. The "
-            "label must be new, and --join must list all new addresses. "
+            "the stopped cluster has moved. The label must be new, and --join must list all new "
+            "addresses. If these are snapshots, stop all nodes and run esker recover. "
             "If only this node has moved, add another node's address to --join",
             esk_field_text("detail", detail));
 }

@@ -8,13 +8,10 @@
 #include "broker/core/options.h"
 
 struct eski_copy_port {
-    /* The caller sets the members up to `serve`, and zeroes the others. */
+    /* The caller sets the members up to `own`, and zeroes the others. */
     const struct esk_broker_options *options;
     const char *declaration;       /* Empty if this node has none to carry out. */
     struct eski_copy_response own; /* Describes this node to the others. */
-    /* Serves a request to a donor from a node with the same declaration. May be nullptr. */
-    enum esk_err (*serve)(struct eski_copy_port *port, const struct eski_copy_request *request,
-                          struct esk_buffer *payload, struct esk_error *error);
 
     char **addresses; /* Those of --join, except this node's own. */
     size_t address_count;

@@ -24,6 +24,32 @@ bool eski_declarations_have(const struct eski_declarations *declarations, const 
     return false;
 }
 
+bool eski_declarations_are_unfinished(const struct eski_declarations *declarations) {
+    return declarations->stage != ESKI_RESTORE_NONE && declarations->stage != ESKI_RESTORE_FOUNDING;
+}
+
+bool eski_declarations_have_recovery(const struct eski_declarations *declarations) {
+    return strncmp(declarations->texts[0], ESKI_RECOVERY_PREFIX, strlen(ESKI_RECOVERY_PREFIX)) == 0;
+}
+
+enum esk_err eski_declarations_check_finished(const struct eski_declarations *declarations,
+                                              const char *folder, struct esk_error *error) {
+    if (!eski_declarations_are_unfinished(declarations)) {
+        return ESK_OK;
+    }
+    if (!eski_declarations_have_recovery(declarations)) {
+        return esk_fail(
+            error, ESK_ERR_CONFLICT,
+            "%s is part of an unfinished restore; finish it with the release that began "
+            "it, and --declare-copy %s",
+            folder, declarations->texts[0]);
+    }
+    const char *id = declarations->texts[0] + strlen(ESKI_RECOVERY_PREFIX);
+    return esk_fail(error, ESK_ERR_CONFLICT,
+                    "%s has an unfinished recovery; repeat esker recover with --apply %.*s", folder,
+                    (int)strcspn(id, ":"), id);
+}
+
 void eski_declarations_add(struct eski_declarations *declarations, const char *text) {
     if (eski_declarations_have(declarations, text)) {
         return;
@@ -60,7 +86,7 @@ static bool serde_declarations(struct esk_serde *serde, struct eski_declarations
         ESK_SERDE(serde, moved->node);
         serde_array_text(serde, moved->address, sizeof(moved->address));
     }
-    return esk_serde_require(serde, declarations->stage <= ESKI_RESTORE_EMPTYING);
+    return esk_serde_require(serde, declarations->stage <= ESKI_RESTORE_ACCEPTED);
 }
 
 void eski_declarations_encode(const struct eski_declarations *declarations,
@@ -92,7 +118,7 @@ enum esk_err eski_declarations_load(struct esk_platform *platform, const char *f
     enum esk_err err = esk_file_load(platform, path, FILE_BYTES_MAX, &bytes, &size, error);
     if (err == ESK_OK && !eski_declarations_decode(esk_slice(bytes, size), declarations)) {
         err = esk_fail(error, ESK_ERR_CORRUPT,
-                       "%s is damaged. If this is a rehearsal or an unfinished restore, begin "
+                       "%s is damaged. If this is a rehearsal or an unfinished recovery, begin "
                        "again from the snapshots. Otherwise, remove both that file and the option "
                        "--declare-copy",
                        path);

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The file `declarations` records the values of --declare-copy that a data directory has carried
- * out, so that none acts twice, and how far an unfinished restore has come.
+/* The file `declarations` records the values of --declare-copy and the plans that a data
+ * directory has carried out, so that none acts twice, and how far an unfinished recovery has come.
  * docs/internals/copies.md has the design and the bytes. The functions that take a folder block. */
 #pragma once
 
 #include "base/error.h"
+#include "base/memory.h"
 #include "model/limits.h"
 #include "platform/network.h"
 
@@ -13,16 +14,19 @@
 
 struct esk_platform;
 
-/* A node's progress in a restore or rehearsal. One node, the collector, fetches the best replicas
- * from the others, the donors. The values are stored on disk, and sent between nodes. */
+/* The progress of `esker recover`. The values are stored on disk. Release 0.11 has also stored 4
+ * and 5 during a restore of volumes. */
 enum eski_restore_stage : uint8_t {
     ESKI_RESTORE_NONE = 0,
-    ESKI_RESTORE_COLLECTING = 1, /* The collector has begun to replace its own replicas. */
+    ESKI_RESTORE_COLLECTING = 1, /* It has begun to replace replicas by those of other sources. */
     ESKI_RESTORE_COLLECTED = 2,  /* It has all files, and turns them into a single broker's. */
-    ESKI_RESTORE_FOUNDING = 3,   /* It is a single broker, and founds a cluster despite --join. */
-    ESKI_RESTORE_DONATED = 4,    /* The collector needs nothing more from this donor. */
-    ESKI_RESTORE_EMPTYING = 5,   /* The new cluster runs, and the donor deletes its replicas. */
+    ESKI_RESTORE_FOUNDING = 3,   /* Release 0.11 may leave this after a restore has ended. */
+    ESKI_RESTORE_ACCEPTED = 6,   /* The plan is accepted, and any file may have changed. */
 };
+
+/* A recovery's declaration is this prefix, its plan's id, a colon and its number of kept offsets.
+ */
+#define ESKI_RECOVERY_PREFIX "recover:"
 
 struct eski_moved_node {
     uint32_t node;
@@ -41,6 +45,12 @@ struct eski_declarations {
 };
 
 bool eski_declarations_have(const struct eski_declarations *declarations, const char *text);
+bool eski_declarations_are_unfinished(const struct eski_declarations *declarations);
+/* Returns whether the newest declaration is a recovery's. */
+bool eski_declarations_have_recovery(const struct eski_declarations *declarations);
+/* Returns ESK_ERR_CONFLICT, with the remedy, if a recovery of this folder is unfinished. */
+enum esk_err eski_declarations_check_finished(const struct eski_declarations *declarations,
+                                              const char *folder, struct esk_error *error);
 /* Adds `text` as the newest declaration, unless it is recorded already. */
 void eski_declarations_add(struct eski_declarations *declarations, const char *text);
 

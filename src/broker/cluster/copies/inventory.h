@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* An inventory describes the data directory of a stopped node: how far each replica's log reaches,
- * and which files hold it. A restore chooses its replicas from the inventories of all nodes. Pure.
- */
+ * and which files hold it. A recovery chooses its replicas from those of all sources. Pure. */
 #pragma once
 
-#include "base/serde.h"
+#include "model/uuid.h"
 
-/* The group id of esker.meta and the journals' files, which all replicas need. */
+#include <stddef.h>
+
+/* The group id of the journals' files, which all replicas need. */
 #define ESKI_INVENTORY_ALL_GROUPS UINT64_MAX
 
 struct eski_volume_replica {
@@ -23,19 +24,15 @@ struct eski_volume_replica {
 struct eski_volume_file {
     const char *path; /* Relative to the data directory. */
     uint64_t group_id, size;
-    uint64_t position; /* The sum of the earlier files' sizes. It is not encoded. */
 };
 
 struct eski_inventory {
-    uint32_t *members; /* The cluster's nodes, according to the replica of the catalogue. */
+    struct esk_uuid cluster; /* Unset if it is unknown. */
+    uint32_t *members;       /* The cluster's nodes, according to the replica of the catalogue. */
     struct eski_volume_replica *replicas;
     struct eski_volume_file *files;
     size_t member_count, replica_count, file_count;
 };
-
-/* Encodes or decodes an inventory, and sets the files' positions. Returns false if a decoded
- * inventory is invalid, as with a path that leads out of the data directory. */
-bool eski_inventory_serde(struct esk_serde *serde, struct eski_inventory *inventory);
 
 /* Returns whether a restore prefers `one`. As in an election (Raft thesis, 3.6.1), the later term
  * wins and then the higher index, so the best of a majority's logs has every committed entry. */

@@ -142,14 +142,15 @@ void eski_restore_plan_fini(struct eski_restore_plan *plan) {
 /* --- Finding the pieces --- */
 
 /* Cuts `run` down to what lies within `wanted`. Returns false if nothing does, or if the replicas
- * have rolled their segments at different offsets, so that their positions differ. */
+ * have rolled their segments at different offsets, so that their positions differ. A run that
+ * extends a log then stays whole, and the completion skips the batches that the log has. */
 static bool intersect(const struct esk_run *run, const struct esk_run *wanted,
                       struct esk_run *part) {
     bool is_aligned = run->segment_offset == wanted->segment_offset;
     *part = *run;
     if (run->start_offset < wanted->start_offset) {
         if (!is_aligned || run->position > wanted->position) {
-            return false;
+            return wanted->kind != ESK_RUN_HOLE && run->end_offset > wanted->start_offset;
         }
         part->start_offset = wanted->start_offset;
         part->position = wanted->position;
@@ -236,16 +237,23 @@ void eski_restore_plan_build(struct eski_restore_plan *plan, size_t base, uint32
     struct esk_run end = {.start_offset = audit->end_offset,
                           .segment_offset = audit->end_segment_offset,
                           .position = audit->end_position};
-    while (is_extensible && find_piece(plan, &end, extenders, &piece) &&
-           piece.part.start_offset == end.start_offset) {
+    while (is_extensible && find_piece(plan, &end, extenders, &piece)) {
         take_piece(plan, &piece, &end);
-    }
-    if (!audit->is_loadable) {
-        plan->held.size = 0;
     }
 }
 
 /* --- Finding what is left --- */
+
+/* Appends the range, or extends the last one if they are adjacent. */
+static void add_range(struct esk_buffer *ranges, struct eski_record_range range) {
+    struct eski_record_range *last =
+        ranges->size > 0 ? (void *)(ranges->data + ranges->size - sizeof(range)) : nullptr;
+    if (last != nullptr && last->end_offset == range.start_offset) {
+        last->end_offset = range.end_offset;
+    } else {
+        esk_buffer_append(ranges, &range, sizeof(range));
+    }
+}
 
 /* Appends the parts of `span` that the restored log lacks. */
 static void list_unheld(const struct eski_restore_plan *plan, size_t index, struct span span,
@@ -263,9 +271,8 @@ static void list_unheld(const struct eski_restore_plan *plan, size_t index, stru
             }
         }
         if (next.start_offset > span.start_offset) {
-            eski_record_ranges_add(ranges, (struct eski_record_range){replica->audit->group_id,
-                                                                      span.start_offset,
-                                                                      next.start_offset});
+            add_range(ranges, (struct eski_record_range){replica->audit->group_id,
+                                                         span.start_offset, next.start_offset});
         }
         span.start_offset = next.end_offset;
     }
@@ -302,13 +309,11 @@ void eski_restore_plan_list_left(const struct eski_restore_plan *plan, size_t in
 /* --- Choosing the base --- */
 
 /* Counts the offsets that a replica has and the restored log would lack, except superseded ones.
- * Several replicas may have the same offset, so only the replica with the most counts. */
+ * Several replicas may have the same offset, so only the replica with the most counts. The count is
+ * doubled, so that a base that needs a salvage loses a tie. */
 static uint64_t count_left(struct eski_restore_plan *plan, size_t base) {
     struct esk_buffer ranges = {0};
     uint64_t most = 0;
-    if (!plan->replicas[base].audit->is_loadable) {
-        return UINT64_MAX;
-    }
     eski_restore_plan_build(plan, base, UINT32_MAX, UINT32_MAX);
     for (size_t i = 0; i < ESKI_PLAN_REPLICAS_MAX; i++) {
         uint64_t count = 0;
@@ -324,7 +329,7 @@ static uint64_t count_left(struct eski_restore_plan *plan, size_t base) {
         most = ESK_MAX(most, count);
     }
     esk_buffer_fini(&ranges);
-    return most;
+    return 2 * most + !plan->replicas[base].audit->is_loadable;
 }
 
 /* An intact replica knows its producers and transactions better than a salvaged one. */

@@ -1,22 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Plans the restore of one Raft group from the audits of its replicas. One replica is the base,
  * whose files and journal the restore takes. Pieces of the other replicas fill its holes and extend
- * its end. The records that the result still lacks are left, and their volumes set them aside.
+ * its end. The records that the result still lacks are left.
  *
  * For example, with x for a damaged batch, and each other batch shown by its leader epoch:
  *
  *     offset      0 1 2 3 4 5 6 7
  *     base        1 x 1 2
- *     salvaged    1 1 1 2 2 2 x 2     gives the pieces [1, 2) and [4, 6), and has [7, 8) left
+ *     salvaged    1 1 1 2 2 2 x 2     gives the pieces [1, 2), [4, 6) and [7, 8)
  *     stale       1 1 1 1 1           is superseded from offset 3 on
  *
  * The functions are pure. */
 #pragma once
 
-#include "broker/cluster/copies/audit_message.h"
 #include "model/limits.h"
+#include "partition/audit.h"
 
 #define ESKI_PLAN_REPLICAS_MAX (ESK_NODES_MAX + 1) /* The collector's copy counts too. */
+
+struct eski_record_range {
+    uint64_t group_id, start_offset, end_offset;
+};
 
 struct eski_piece {
     size_t replica;

@@ -134,13 +134,13 @@ static void holes_are_filled_from_several_replicas(void **) {
 
 static void salvaged_replicas_extend_the_intact_one(void **) {
     expect(LOGS(INTACT("11", 1), SALVAGED(".112"), SALVAGED("...222")), 0, "--1122", "------");
-    expect(LOGS(INTACT("111", 1), SALVAGED("....22")), 1, "------", "111---");
+    expect(LOGS(INTACT("111", 1), SALVAGED("....22")), 0, "----11", "------");
 }
 
 static void the_replica_that_keeps_the_most_becomes_the_base(void **) {
     expect(LOGS(INTACT("1111", 1), SALVAGED("11222")), 1, "-----", "-----");
-    expect(LOGS(INTACT("1", 1), SALVAGED("...222")), 1, "------", "1-----");
-    expect(LOGS(INTACT("1x12", 2), SALVAGED("111222x2"), INTACT("11111", 1)), 1, "--------",
+    expect(LOGS(INTACT("1", 1), SALVAGED("...222")), 0, "---111", "------");
+    expect(LOGS(INTACT("1x12", 2), SALVAGED("111222x2"), INTACT("11111", 1)), 0, "-1--11-1",
            "--------");
     expect(LOGS(INTACT("cd112", 2), INTACT("cc1", 1)), 1, "---00", "-----");
     expect(LOGS({"1122", 2, .is_unloadable = true}, SALVAGED("1122"), INTACT("11", 1)), 2, "--00",

@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests the bytes of the files `declarations` and `uncollected`, and the order in which a restore
- * ranks replicas. */
-#include "broker/cluster/copies/audit_message.h"
+/* Tests the bytes of the file `declarations`, and the order in which a recovery ranks replicas. */
 #include "broker/cluster/copies/declarations.h"
 #include "broker/cluster/copies/inventory.h"
 
@@ -41,32 +39,6 @@ static void the_file_has_its_golden_bytes(void **) {
     esk_buffer_fini(&written);
 }
 
-static void the_uncollected_records_have_their_golden_bytes(void **) {
-    struct eski_record_range ranges[] = {{17, 5, 9}, {18, 0, UINT64_C(1) << 33}};
-    struct eski_uncollected uncollected = {1000, ranges, 2};
-    struct esk_buffer written = {0};
-    struct esk_arena arena;
-    uint8_t stored[64];
-    FILE *golden = fopen("tests/golden/uncollected-v1.bin", "rb");
-    assert_non_null(golden);
-    size_t size = fread(stored, 1, sizeof(stored), golden);
-    fclose(golden);
-    eski_uncollected_encode(&uncollected, &written);
-    assert_int_equal(written.size, size);
-    assert_memory_equal(written.data, stored, size);
-    esk_arena_init(&arena, 0);
-    assert_true(eski_uncollected_decode(esk_slice(stored, size), &arena, &uncollected));
-    assert_int_equal(uncollected.count, 2);
-    assert_memory_equal(uncollected.ranges, ranges, sizeof(ranges));
-    for (size_t at = 0; at < size; at++) {
-        stored[at] ^= 1;
-        assert_false(eski_uncollected_decode(esk_slice(stored, size), &arena, &uncollected));
-        stored[at] ^= 1;
-    }
-    esk_arena_fini(&arena);
-    esk_buffer_fini(&written);
-}
-
 static void a_later_term_beats_a_longer_log(void **) {
     static const struct eski_volume_replica best_first[] = {
         {.last_term = 3, .last_index = 6, .is_lost = true},
@@ -96,7 +68,6 @@ static void salvaged_replicas_count_only_as_a_majority_with_more_entries(void **
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_file_has_its_golden_bytes),
-        cmocka_unit_test(the_uncollected_records_have_their_golden_bytes),
         cmocka_unit_test(a_later_term_beats_a_longer_log),
         cmocka_unit_test(salvaged_replicas_count_only_as_a_majority_with_more_entries),
     };

@@ -14,9 +14,7 @@
 #include <stdlib.h>
 
 /* The remedy if no loss can be accepted, because the catalogue cannot change. */
-#define WITHOUT_CATALOGUE                                                                          \
-    "restart all nodes with --declare-copy restore:LABEL and a new label. If some are gone for "   \
-    "good, list only the others in --join, and add --accept-data-loss"
+#define WITHOUT_CATALOGUE "stop all nodes, and run esker recover on their data directories"
 
 struct job {
     struct esk_partition_loss *loss;

@@ -276,8 +276,8 @@ static void check_remembered(struct eski_integrity *integrity, size_t slot,
                     : "this node's data directory is an older copy, and the node voted before that "
                       "was detected: acknowledged records may be lost",
                 esk_field_u64("witness", integrity->state.peers[slot].node),
-                esk_field_text("detail", "if all nodes were started from snapshots, restart them "
-                                         "with --declare-copy restore:LABEL and a new label"));
+                esk_field_text("detail", "if all nodes were started from snapshots, stop them, "
+                                         "and run esker recover"));
     }
     exchange->has_answered = true;
     exchange->remembers_more = is_older && !integrity->is_muted;

@@ -13,7 +13,7 @@
 #define ESKI_PROMISED_CLUSTER_FILE "promised.cluster"
 /* The cluster that expects a member at this node's address, and the node of it that called. */
 #define ESKI_OTHER_CLUSTER_FILE "other.cluster"
-/* The cluster that the folder belonged to before --new-cluster-from or --restore; no address. */
+/* The cluster that the folder belonged to before a recovery; no address. */
 #define ESKI_FORMER_CLUSTER_FILE "former.cluster"
 
 struct eski_cluster_file {

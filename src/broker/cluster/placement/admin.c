@@ -44,9 +44,8 @@ static enum esk_err check_dispensable(const struct esk_broker_shard *shard0, uin
         if (id == ESK_CATALOGUE_GROUP) {
             return esk_fail(error, ESK_ERR_CONFLICT,
                             "%s is dead, and the catalogue has no majority without it: start a "
-                            "dead node; if all of them are gone for good, restart the others with "
-                            "--declare-copy restore:LABEL and --accept-data-loss, and list only "
-                            "them in --join",
+                            "dead node; if all of them are gone for good, stop the others, and run "
+                            "esker recover on their data directories",
                             esk_broker_node_label(shard0, node).text);
         }
         if (topic == nullptr) {

@@ -1,30 +1,34 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Replaces the collector's replicas in `groups` with the chosen ones. The donors' journals go into
+/* Replaces the collector's replicas in `groups` with the chosen ones. The other journals go into
  * parts, from which merge.c replays the chosen replicas' last entries.
  *
- * A file gets its name only when it is whole and synced, so a resumed restore keeps it. */
+ * A file gets its name only when it is whole and synced, so a resumed recovery keeps it. */
 #include "broker/lifecycle/copies/collector_private.h"
 
-#include "base/min_max.h"
+#include "backup/cluster.h"
+#include "platform/overlay.h"
 
 #include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
+
+#define COPY_BYTES (1u << 20)
 
 /* --- Making room --- */
 
 static enum esk_err hold_own_replica(const struct eski_collector *collector,
                                      const struct eski_choice *choice) {
-    const struct eski_declaring *declaring = collector->declaring;
     const struct esk_replica_audit *own = choice->audits[ESKI_OWN];
-    char *from = esk_text_format("%s/%016" PRIx64 "%s", declaring->groups_folder, choice->group_id,
+    char *from = esk_text_format("%s/%016" PRIx64 "%s", collector->groups_folder, choice->group_id,
                                  own != nullptr && own->is_incoming ? ".incoming" : "");
-    char *to = esk_text_format("%s/%016" PRIx64, declaring->held_folder, choice->group_id);
+    char *to = esk_text_format("%s/%016" PRIx64, collector->held_folder, choice->group_id);
     enum esk_err err = eski_collector_make_folders(collector, to);
     if (err == ESK_OK && !eski_collector_has_folder(collector, to)) {
-        err = esk_path_rename(declaring->platform, from, to, collector->error);
+        err = esk_path_rename(collector->platform, from, to, collector->error);
     }
     if (err == ESK_ERR_NOT_FOUND) { /* All its records are in the journal. */
-        err = esk_folder_make(declaring->platform, to, collector->error);
+        err = esk_folder_make(collector->platform, to, collector->error);
     }
     free(from);
     free(to);
@@ -35,9 +39,11 @@ static enum esk_err remove_outdated_replicas(const struct eski_collector *collec
     const struct eski_source *own = &collector->sources[ESKI_OWN];
     enum esk_err err = ESK_OK;
     for (size_t i = 0; i < own->inventory.file_count && err == ESK_OK; i++) {
-        if (!eski_is_chosen(collector, own, own->inventory.files[i].group_id)) {
+        const struct eski_choice *choice =
+            esk_u64_map_get(&collector->choices, own->inventory.files[i].group_id);
+        if (choice != nullptr && choice->chosen != ESKI_OWN) {
             char *folder = esk_folder_of(own->inventory.files[i].path);
-            err = eski_declaring_remove_folder(collector->declaring, folder, collector->error);
+            err = eski_collector_remove_folder(collector, folder);
             free(folder);
         }
     }
@@ -45,7 +51,6 @@ static enum esk_err remove_outdated_replicas(const struct eski_collector *collec
 }
 
 enum esk_err eski_own_replicas_clear(struct eski_collector *collector) {
-    const struct eski_declaring *declaring = collector->declaring;
     enum esk_err err = ESK_OK;
     ESKI_CHOICES_EACH (choice, collector) {
         if (choice->holds_own && !collector->is_cleared && err == ESK_OK) {
@@ -57,131 +62,150 @@ enum esk_err eski_own_replicas_clear(struct eski_collector *collector) {
     if (collector->is_cleared) {
         return ESK_OK;
     }
-    char *mark = esk_text_format(ESKI_CLEARED_FOLDER, declaring->folder);
+    char *mark = esk_text_format(ESKI_CLEARED_FOLDER, collector->folder);
     err = err == ESK_OK ? remove_outdated_replicas(collector) : err;
     if (err == ESK_OK) {
-        err = esk_path_sync_all(declaring->platform, declaring->folder, collector->error);
+        err = esk_path_sync_all(collector->platform, collector->folder, collector->error);
     }
     err = err == ESK_OK ? eski_collector_make_folders(collector, mark) : err;
     if (err == ESK_OK) { /* Otherwise a fetched file could later pass for the collector's own. */
-        err = esk_path_sync_all(declaring->platform, declaring->folder, collector->error);
+        err = esk_path_sync_all(collector->platform, collector->folder, collector->error);
     }
     free(mark);
     return err;
 }
 
+enum esk_err eski_held_replicas_set_aside(const struct eski_collector *collector) {
+    const struct esk_storage storage = {.platform = collector->platform,
+                                        .folder = collector->held_folder};
+    ESK_CLEANUP_FREE uint64_t *ids = nullptr;
+    size_t count = 0;
+    if (!eski_collector_has_folder(collector, collector->held_folder)) {
+        return ESK_OK;
+    }
+    enum esk_err err =
+        esk_raft_group_files_list(&storage, &ids, &count, nullptr, nullptr, collector->error);
+    for (size_t i = 0; i < count && err == ESK_OK; i++) {
+        err = esk_raft_group_files_set_aside(&storage, ids[i], collector->error);
+    }
+    return err ? err : eski_collector_remove_folder(collector, ESKI_HELD_FOLDER);
+}
+
 /* --- Fetching the files --- */
 
-/* Reads from `position` in the file `index` on, and through the following files if they are
- * needed too. */
-static void read_ahead(struct eski_collector *collector, struct eski_source *source, size_t index,
-                       uint64_t position) {
-    const struct eski_volume_file *files = source->inventory.files;
-    struct eski_copy_request request = {.verb = ESKI_COPY_READ, .position = position};
-    for (; index < source->inventory.file_count && request.size < ESKI_COPY_READ_BYTES_MAX &&
-           eski_is_chosen(collector, source, files[index].group_id);
-         index++) {
-        request.size = ESK_MIN(files[index].position + files[index].size - position,
-                               (uint64_t)ESKI_COPY_READ_BYTES_MAX);
+/* Journal files and active segments are allocated ahead, so most of their bytes may be zeros. What
+ * cannot be read is repaired like other damage. */
+static enum esk_err copy_bytes(struct esk_file *from, struct esk_file *to,
+                               struct esk_error *error) {
+    ESK_CLEANUP_FREE uint8_t *block = esk_alloc_uninitialized(COPY_BYTES);
+    uint64_t size = 0;
+    size_t got = 1;
+    enum esk_err err = esk_file_size(from, &size, error);
+    err = err ? err : esk_file_truncate(to, 0, error);
+    err = err ? err : esk_file_truncate(to, size, error);
+    for (uint64_t at = 0; at < size && got > 0 && err == ESK_OK; at += got) {
+        err = esk_file_read(from, block, COPY_BYTES, at, ESK_READ_FILL_UNREADABLE, &got, error);
+        if (err == ESK_OK && got > 0 && (block[0] != 0 || memcmp(block, block + 1, got - 1) != 0)) {
+            err = esk_file_write(to, &(struct esk_slice){block, got}, 1, at, error);
+        }
+        esk_progress_advance(got);
     }
-    source->read_bytes = eski_collector_call(collector, source->peer, request);
-    source->read_position = position;
-    source->read_end = position + request.size;
+    return err ? err : esk_file_sync(to, error);
 }
 
-static enum esk_err fill_file(struct eski_collector *collector, struct eski_source *source,
-                              size_t index, struct esk_file *file) {
-    const struct eski_volume_file *row = &source->inventory.files[index];
-    uint64_t end = row->position + row->size;
-    enum esk_err err = esk_file_truncate(file, 0, collector->error);
-    err = err == ESK_OK ? esk_file_truncate(file, row->size, collector->error) : err;
-    for (uint64_t at = row->position; at < end && err == ESK_OK; at = source->read_end) {
-        if (at >= source->read_end) {
-            read_ahead(collector, source, index, at);
-        }
-        uint64_t skipped = at - source->read_position;
-        if (skipped < source->read_bytes.size) {
-            const struct esk_slice bytes = {source->read_bytes.data + skipped,
-                                            ESK_MIN(source->read_bytes.size - skipped, end - at)};
-            err = esk_file_write(file, &bytes, 1, at - row->position, collector->error);
-        }
-        esk_progress_advance(ESK_MIN(source->read_end, end) - at);
+enum esk_err eski_file_fetch(const struct eski_collector *collector, const char *from, char *to) {
+    struct esk_platform *platform = collector->platform;
+    struct esk_error *error = collector->error;
+    enum esk_err err = eski_collector_make_folders(collector, to);
+    if (err != ESK_OK || collector->options.only_plans) {
+        return err ? err : esk_overlay_copy(platform, from, to, error);
     }
-    if (err == ESK_OK) {
-        err = esk_file_sync(file, collector->error);
-    }
-    return err;
+    ESK_CLEANUP_FREE char *temporary = esk_text_format("%s.fetched" ESK_FILE_TEMP_SUFFIX, to);
+    struct esk_file *original = nullptr, *copy = nullptr;
+    err = esk_file_open(platform, from, ESK_FILE_READ, &original, error);
+    err = err ? err
+              : esk_file_open(platform, temporary, ESK_FILE_WRITE | ESK_FILE_CREATE, &copy, error);
+    err = err ? err : copy_bytes(original, copy, error);
+    esk_file_close(original);
+    esk_file_close(copy);
+    return err ? err : esk_path_rename(platform, temporary, to, error);
 }
 
-static bool is_fetched(struct esk_platform *platform, const char *path) {
+static bool has_file(struct esk_platform *platform, const char *path) {
     struct esk_file *file = nullptr;
     bool is_there = esk_file_open(platform, path, ESK_FILE_READ, &file, nullptr) == ESK_OK;
     esk_file_close(file);
     return is_there;
 }
 
-static enum esk_err fetch_file(struct eski_collector *collector, struct eski_source *source,
-                               size_t index, const char *part) {
-    const struct eski_declaring *declaring = collector->declaring;
-    const struct eski_volume_file *row = &source->inventory.files[index];
-    ESK_CLEANUP_FREE char *path = esk_text_format(
-        "%s/%s", row->group_id == ESKI_INVENTORY_ALL_GROUPS ? part : declaring->folder, row->path);
-    if (collector->is_cleared && is_fetched(declaring->platform, path)) {
+char *eski_parts_path(const struct eski_collector *collector, const char *name, ...) {
+    char text[64];
+    va_list arguments;
+    va_start(arguments, name);
+    vsnprintf(text, sizeof(text), name, arguments);
+    va_end(arguments);
+    return esk_text_format("%s/" ESKI_COLLECTED_PARTS_FOLDER "/%" PRIu64 "/%s", collector->folder,
+                           collector->sources[ESKI_OWN].layout.layout, text);
+}
+
+static enum esk_err fetch_listed(const struct eski_collector *collector, size_t index,
+                                 const struct eski_volume_file *row, const char *part) {
+    ESK_CLEANUP_FREE char *from =
+        esk_text_format("%s/%s", collector->sources[index].folder, row->path);
+    ESK_CLEANUP_FREE char *to = esk_text_format(
+        "%s/%s", row->group_id == ESKI_INVENTORY_ALL_GROUPS ? part : collector->folder, row->path);
+    if (collector->is_cleared && has_file(collector->platform, to)) {
         esk_progress_advance(row->size);
         return ESK_OK;
     }
-    ESK_CLEANUP_FREE char *temporary = esk_text_format("%s.fetched" ESK_FILE_TEMP_SUFFIX, path);
-    struct esk_file *file = nullptr;
-    enum esk_err err = eski_collector_make_folders(collector, path);
-    if (err == ESK_OK) {
-        err = esk_file_open(declaring->platform, temporary, ESK_FILE_WRITE | ESK_FILE_CREATE, &file,
-                            collector->error);
-    }
-    err = err == ESK_OK ? fill_file(collector, source, index, file) : err;
-    esk_file_close(file);
-    return err != ESK_OK ? err
-                         : esk_path_rename(declaring->platform, temporary, path, collector->error);
+    return eski_file_fetch(collector, from, to);
 }
 
-char *eski_part_folder(const struct eski_collector *collector, const struct eski_source *source) {
-    const struct eski_declaring *declaring = collector->declaring;
-    return esk_text_format("%s/" ESKI_COLLECTED_PARTS_FOLDER "/%" PRIu64 "/%u", declaring->folder,
-                           declaring->layout.layout, source->node);
-}
-
-static enum esk_err make_part(struct eski_collector *collector, struct eski_source *source) {
-    const struct eski_declaring *declaring = collector->declaring;
+static enum esk_err make_part(struct eski_collector *collector, size_t index) {
+    const struct eski_source *source = &collector->sources[index];
     const struct eski_inventory *inventory = &source->inventory;
-    char *part = eski_part_folder(collector, source);
+    ESK_CLEANUP_FREE char *part = eski_parts_path(collector, "%zu", index);
     enum esk_err err = ESK_OK;
     for (size_t i = 0; i < inventory->replica_count && err == ESK_OK; i++) {
         uint64_t group_id = inventory->replicas[i].group_id;
-        if (eski_is_chosen(collector, source, group_id)) {
+        if (eski_is_chosen(collector, index, group_id)) {
             char *path = esk_text_format("%s/groups/%016" PRIx64 "/", part, group_id);
             err = eski_collector_make_folders(collector, path);
             free(path);
         }
     }
-    if (err == ESK_OK && source->peer == nullptr) {
-        err = eski_layout_store(declaring->platform, part, &declaring->layout, collector->error);
-    }
-    for (size_t i = 0; source->peer != nullptr && i < inventory->file_count && err == ESK_OK; i++) {
-        if (eski_is_chosen(collector, source, inventory->files[i].group_id)) {
-            err = fetch_file(collector, source, i, part);
+    err =
+        err ? err : eski_layout_store(collector->platform, part, &source->layout, collector->error);
+    for (size_t i = 0; index != ESKI_OWN && i < inventory->file_count && err == ESK_OK; i++) {
+        if (eski_is_chosen(collector, index, inventory->files[i].group_id)) {
+            err = fetch_listed(collector, index, &inventory->files[i], part);
         }
     }
-    free(part);
     return err;
 }
 
+/* A cluster's backup has no replicas of the offset partitions, but only their contents. */
+static enum esk_err fetch_offsets(const struct eski_collector *collector, uint64_t group_id) {
+    ESK_CLEANUP_FREE char *from = esk_text_format("%s/" ESK_BACKUP_OFFSETS_PREFIX "%" PRIu64,
+                                                  collector->offsets_folder, group_id);
+    ESK_CLEANUP_FREE char *to =
+        eski_parts_path(collector, ESK_BACKUP_OFFSETS_PREFIX "%" PRIu64, group_id);
+    return esk_u64_map_get(&collector->choices, group_id) == nullptr &&
+                   has_file(collector->platform, from)
+               ? eski_file_fetch(collector, from, to)
+               : ESK_OK;
+}
+
 enum esk_err eski_parts_fetch(struct eski_collector *collector) {
+    const uint32_t offset_partitions = collector->sources[ESKI_OWN].layout.offset_partitions;
     enum esk_err err = ESK_OK;
-    esk_progress_begin("fetching replicas from the other volumes", collector->fetched_bytes);
+    esk_progress_begin("fetching replicas from its sources", collector->fetched_bytes);
     for (size_t i = 0; i < collector->source_count && err == ESK_OK; i++) {
-        if (collector->sources[i].chosen_count > 0) {
-            err = make_part(collector, &collector->sources[i]);
-        }
+        err = collector->sources[i].chosen_count > 0 ? make_part(collector, i) : ESK_OK;
     }
-    esk_progress_end();
+    for (uint32_t i = 0; collector->offsets_folder != nullptr && i < offset_partitions && !err;
+         i++) {
+        err = fetch_offsets(collector, ESK_FIRST_OFFSET_GROUP + (uint64_t)i);
+    }
     return err;
 }

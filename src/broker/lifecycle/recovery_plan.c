@@ -1,0 +1,111 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The steps that only a run of `esker recover` takes, and what they add to its plan. They block,
+ * and run in the starting thread. */
+#include "broker/lifecycle/reconcile_private.h"
+#include "broker/lifecycle/start_private.h"
+
+#include "partition/audit.h"
+#include "partition/salvage.h"
+#include "partition/span.h"
+#include "recovery/plan.h"
+
+#include <inttypes.h>
+
+void eski_plan_lost_entries(const struct esk_broker *broker,
+                            const struct esk_partition *partition) {
+    const uint64_t group_id = esk_partition_group_id(partition);
+    if (broker->options.salvages_source || !esk_partition_lacks_entries(partition)) {
+        return;
+    }
+    if (group_id == ESK_CATALOGUE_GROUP) {
+        esk_plan_note(broker->options.plan, "The catalogue is damaged, so the latest changes of "
+                                            "topics, keys, ACLs and schemas may be lost.");
+    } else if (group_id - ESK_FIRST_OFFSET_GROUP < broker->options.offset_partitions) {
+        esk_plan_note(broker->options.plan,
+                      "Partition %" PRIu64 " of $offsets is damaged, so the latest commits of its "
+                      "groups and transactions may be lost.",
+                      group_id - ESK_FIRST_OFFSET_GROUP);
+    }
+}
+
+void eski_plan_unknown_group(const struct esk_broker *broker, uint64_t group_id) {
+    if (broker->options.plan != nullptr && !broker->options.salvages_source) {
+        esk_plan_note(broker->options.plan,
+                      "Raft group %" PRIu64 " belongs to no known topic, and goes to lost/.",
+                      group_id);
+    }
+}
+
+enum esk_err eski_replicas_complete(struct esk_broker *broker, struct esk_error *error) {
+    enum esk_err err = ESK_OK;
+    for (uint32_t i = 0; i < broker->journal_count; i++) {
+        struct esk_log_shard *log = broker->shards[i].owned->log;
+        size_t position = 0;
+        if (esk_log_shard_is_salvaged(log) && !broker->options.salvages_source) {
+            esk_plan_note(broker->options.plan, "Journal %u is damaged, and is copied to lost/.",
+                          i);
+        }
+        for (struct esk_partition *partition;
+             err == ESK_OK &&
+             (partition = esk_log_shard_next_partition(log, &position)) != nullptr;) {
+            eski_plan_lost_entries(broker, partition);
+            err = esk_partition_complete(partition, nullptr, error);
+        }
+    }
+    return err;
+}
+
+void eski_plan_cluster(const struct eski_reconciliation *work) {
+    const struct esk_broker *broker = work->broker;
+    const struct esk_catalogue *catalogue = &broker->shards[0].catalogue;
+    struct esk_plan *plan = broker->options.plan;
+    esk_plan_bind(plan, &catalogue->uuid, sizeof(catalogue->uuid));
+    if (broker->is_refounding) {
+        esk_plan_note(plan,
+                      "This directory becomes the first node of a new cluster. Keys that were "
+                      "revoked after the sources' last changes are valid again.");
+    }
+    if (catalogue->nodes.count > 1 && !broker->options.is_restored) {
+        esk_plan_note(plan,
+                      "The cluster had %u nodes, whose other directories are no sources and may "
+                      "have later records.",
+                      catalogue->nodes.count);
+    }
+    for (uint32_t i = 0; i < broker->options.offset_partitions; i++) {
+        if (esk_u64_map_get(&work->lost, ESK_FIRST_OFFSET_GROUP + (uint64_t)i) != nullptr) {
+            esk_plan_note(plan, "No source has partition %u of $offsets, with its groups' commits.",
+                          i);
+        }
+    }
+}
+
+bool eski_plan_loses_any(const struct eski_reconciliation *work,
+                         const struct eski_reconciled_log *row, uint64_t start_offset,
+                         uint64_t end_offset) {
+    struct esk_plan *plan = work->broker->options.plan;
+    if (plan == nullptr) {
+        return false;
+    }
+    const struct esk_buffer *lost = &esk_plan_partition(plan, row->topic->name, row->number)->lost;
+    const struct esk_plan_range *ranges = (const void *)lost->data;
+    for (size_t i = 0; i < lost->size / sizeof(*ranges); i++) {
+        if (ranges[i].start_offset < end_offset && ranges[i].end_offset > start_offset) {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum esk_err eski_plan_log(const struct eski_reconciliation *work,
+                           const struct eski_reconciled_log *row, struct esk_error *error) {
+    const struct esk_broker_options *options = &work->broker->options;
+    struct esk_plan_partition *planned =
+        esk_plan_partition(options->plan, row->topic->name, row->number);
+    const bool is_verified = options->is_restored; /* The collector has audited it. */
+    enum esk_err err = esk_partition_mend(row->partition, !is_verified, planned, error);
+    esk_partition_plan_kept(row->partition,
+                            row->manifest.size > 0 ? row->log.start_offset
+                                                   : esk_partition_start_offset(row->partition),
+                            row->log.end_offset, planned);
+    return err;
+}

@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Runs a recovery, and prints its plan and outcome on standard output. */
+#include "esker/recover.h"
+
+#include "broker/lifecycle/copies/recover.h"
+#include "wire/json/writer.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+static void write_json(const struct esk_plan *plan, bool is_applied, struct esk_buffer *out) {
+    struct esk_json_writer writer = esk_json_writer(out);
+    esk_json_open_object(&writer);
+    esk_plan_write_json(plan, &writer);
+    esk_json_write_key(&writer, "applied");
+    esk_json_write_bool(&writer, is_applied);
+    esk_json_close_object(&writer);
+    esk_buffer_u8(out, '\n');
+}
+
+static void write_text(const struct esk_plan *plan, bool is_applied, struct esk_buffer *out) {
+    char id[ESK_PLAN_ID_BYTES];
+    esk_plan_id(plan, id);
+    esk_plan_write_text(plan, out);
+    if (!is_applied) {
+        esk_buffer_format(
+            out, "Nothing has changed. To accept this plan, repeat the command with --apply %s\n",
+            id);
+    } else {
+        esk_buffer_append_text(out, "The plan is applied. Start the broker.\n");
+    }
+}
+
+enum esk_err esk_recover_run(const struct esk_options *given,
+                             const struct esk_broker_options *options, struct esk_error *error) {
+    const struct esk_recover_request request = {given->sources, given->source_count,
+                                                given->values[ESK_OPTION_APPLY].text};
+    ESK_CLEANUP(esk_plan_fini) struct esk_plan plan = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer out = {0};
+    bool is_applied;
+    enum esk_err err = esk_recover(options, &request, &plan, &is_applied, error);
+    if (err != ESK_OK) {
+        return err;
+    }
+    (given->values[ESK_OPTION_JSON].number != 0 ? write_json : write_text)(&plan, is_applied, &out);
+    if (fwrite(out.data, 1, out.size, stdout) != out.size || fflush(stdout) != 0) {
+        return esk_fail_errno(error, ESK_ERR_IO, errno, "write the plan");
+    }
+    return !is_applied && request.accepted_id != nullptr
+               ? esk_fail(error, ESK_ERR_CONFLICT,
+                          "--apply %.40s is not the id of the present plan; read that plan first",
+                          request.accepted_id)
+               : ESK_OK;
+}

@@ -1,0 +1,141 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds what a salvaged partition keeps and loses, and turns its damage into holes. The load and
+ * the completion leave a segment without bytes where a file is missing, so that the neighbours
+ * stay. Blocks. */
+#include "partition/salvage.h"
+
+#include "base/min_max.h"
+#include "partition/holes.h"
+#include "partition/log/gaps.h"
+#include "partition/log/tier.h"
+#include "partition/recovery/recovery.h"
+#include "recovery/plan.h"
+#include "storage/repair/audit.h"
+
+void eski_segment_add_missing(struct esk_partition *partition, uint64_t base_offset,
+                              uint64_t end_offset) {
+    const struct esk_segment_summary summary = {
+        .base_offset = base_offset,
+        .end_offset = end_offset,
+        .timestamp_ms =
+            partition->segment_count > 0 ? eski_active_segment(partition)->timestamp_ms : -1,
+        .horizon_ms = ESK_HORIZON_NONE,
+        .largest_ms = -1};
+    eski_segment_add_stored(partition, &summary);
+}
+
+void eski_mend_note_open_transactions(struct esk_partition *partition) {
+    ESK_PARTICIPANTS_EACH(open, &partition->producers.transactions.participants.open) {
+        const struct esk_plan_transaction noted = {open->producer_id, open->first_offset};
+        esk_buffer_append(&partition->recovery->undecided, &noted, sizeof(noted));
+    }
+}
+
+/* The batches behind a damaged file header are intact. */
+static enum esk_err mend_header(const struct esk_partition *partition,
+                                const struct eski_segment *segment, struct esk_error *error) {
+    const struct esk_storage *storage = partition->shard->options.storage;
+    const struct esk_run run = {.segment_offset = segment->base_offset,
+                                .revision = segment->revision};
+    struct esk_segment *opened = nullptr;
+    struct esk_file *file = nullptr;
+    enum esk_err err = esk_segment_open_revision(storage, partition->group_id, run.segment_offset,
+                                                 run.revision, &opened, error);
+    esk_segment_release(opened);
+    if (err != ESK_ERR_CORRUPT && err != ESK_ERR_VERSION) {
+        return ESK_OK; /* The search for damage meets any other failure. */
+    }
+    err = esk_run_file_mend(storage, partition->group_id, &run, &file, error);
+    if (file == nullptr) {
+        return err == ESK_ERR_IO ? ESK_OK : err;
+    }
+    err = err ? err : esk_file_sync(file, error);
+    esk_file_close(file);
+    return err;
+}
+
+static enum esk_err find_lost(const struct esk_partition *partition, bool verifies,
+                              struct esk_offset_set *lost, struct esk_error *error) {
+    enum esk_err err = ESK_OK;
+    for (size_t i = 0; i < partition->segment_count && err == ESK_OK; i++) {
+        const struct eski_segment *segment = partition->segments[i];
+        if (eski_segment_is_missing(segment)) {
+            esk_offset_set_add(lost, segment->base_offset, segment->end_offset);
+        } else if (verifies && segment->written > 0) {
+            err = mend_header(partition, segment, error);
+        }
+    }
+    esk_offset_set_remove(lost, 0, partition->log_start);
+    return err == ESK_OK && verifies ? esk_partition_find_lost(partition, lost, error) : err;
+}
+
+/* Gives up the local segments up to the last damaged one that tiered storage has. */
+static void leave_to_store(struct esk_partition *partition,
+                           const struct esk_plan_partition *planned, struct esk_offset_set *lost) {
+    const struct esk_manifest *manifest = eski_manifest_of(partition);
+    const struct esk_plan_range *holes = (const void *)planned->lost.data;
+    ESK_CLEANUP(esk_offset_set_fini) struct esk_offset_set all = {0};
+    size_t count = 0;
+    esk_offset_set_add_all(&all, lost);
+    for (size_t i = 0; i < planned->lost.size / sizeof(*holes); i++) { /* A merge has made these. */
+        esk_offset_set_add(&all, holes[i].start_offset, holes[i].end_offset);
+    }
+    for (size_t i = 0; manifest != nullptr && i + 1 < partition->segment_count; i++) {
+        const struct eski_segment *segment = partition->segments[i];
+        if (segment->end_offset <= manifest->end_offset &&
+            esk_manifest_item_at(manifest, segment->base_offset) != nullptr &&
+            esk_offset_set_count_in(&all, segment->base_offset, segment->end_offset) > 0) {
+            count = i + 1;
+        }
+    }
+    if (count > 0) {
+        eski_segments_drop(partition, count);
+        partition->recovery->is_salvaged = partition->recovery->has_strays = true;
+        eski_rebuild_log_start(partition);
+        esk_offset_set_remove(lost, 0, partition->segments[0]->base_offset);
+    }
+}
+
+enum esk_err esk_partition_mend(struct esk_partition *partition, bool verifies,
+                                struct esk_plan_partition *planned, struct esk_error *error) {
+    const struct eski_partition_recovery *recovery = partition->recovery;
+    ESK_CLEANUP(esk_offset_set_fini) struct esk_offset_set lost = {0};
+    enum esk_err err = find_lost(partition, verifies, &lost, error);
+    if (err != ESK_OK) {
+        return err;
+    }
+    leave_to_store(partition, planned, &lost);
+    for (size_t i = 0; i < lost.count; i++) {
+        esk_plan_lose(planned, lost.at[i].first, lost.at[i].end);
+        planned->revives_values |= (partition->settings.cleanup_policy & ESK_CLEANUP_COMPACT) != 0;
+    }
+    if (recovery->has_raised_log_start || recovery->is_from_files) {
+        esk_plan_lose(planned, recovery->true_log_start, partition->log_start);
+    }
+    const struct esk_plan_transaction *undecided = (const void *)recovery->undecided.data;
+    for (size_t i = 0; i < recovery->undecided.size / sizeof(*undecided); i++) {
+        esk_plan_add_transaction(planned, undecided[i]);
+    }
+    return lost.count > 0 ? esk_partition_make_holes(partition, &lost, error) : ESK_OK;
+}
+
+void esk_partition_plan_kept(const struct esk_partition *partition, uint64_t start_offset,
+                             uint64_t end_offset, struct esk_plan_partition *planned) {
+    struct esk_offset_gaps gaps = {0};
+    const uint64_t local_start = partition->segments[0]->base_offset;
+    eski_gaps_find(partition, &gaps);
+    esk_plan_regain(planned, start_offset, ESK_MIN(local_start, end_offset));
+    esk_plan_keep(planned, start_offset, end_offset);
+    for (uint32_t i = 0; i < gaps.count; i++) {
+        if (gaps.at[i].skipped == gaps.at[i].end - gaps.at[i].first) {
+            esk_plan_omit(planned, gaps.at[i].first, gaps.at[i].end);
+        }
+    }
+    esk_plan_lose(planned, end_offset, ESK_PLAN_UNKNOWN_END);
+    ESK_PARTICIPANTS_EACH(open, &partition->producers.transactions.participants.open) {
+        if (open->first_offset < end_offset) {
+            esk_plan_add_transaction(
+                planned, (struct esk_plan_transaction){open->producer_id, open->first_offset});
+        }
+    }
+}
