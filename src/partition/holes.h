@@ -15,8 +15,6 @@
 
 /* --- In the shard's loop --- */
 
-/* Returns the partition's holes, borrowed for this loop iteration. */
-const struct esk_offset_set *esk_partition_holes(const struct esk_partition *partition);
 /* Submits the entry that adds holes, which must lie below the log end. Only submit->done must be
  * set, and `submit` may be nullptr. */
 void esk_partition_add_holes(struct esk_partition *partition, const struct esk_offset_set *holes,
@@ -25,6 +23,10 @@ void esk_partition_add_holes(struct esk_partition *partition, const struct esk_o
  * and could become a hole. Stops when `ranges` has `most`. Returns the end of all such ranges. */
 uint64_t esk_partition_list_expired(const struct esk_partition *partition, uint64_t from,
                                     size_t most, struct esk_buffer *ranges);
+
+/* Returns an offset below which another copy of this log may have holes, because the records there
+ * are given up here too, or their segment began longer ago than the retention. */
+uint64_t esk_partition_holes_bound(const struct esk_partition *partition);
 
 struct esk_damage_search {
     /* May be called before the function returns. */

@@ -109,7 +109,7 @@ class HolesRun(QueueRun):
             client = self.standby.client()
             assert set(mirrors.states(mirrors.catch_up(self.standby)).values()) == {"following"}
             self.expect_unfinished_jobs(lambda path: client.get(path).json, "the mirror")
-            assert mirrors.verify(client)[1] == []
+            assert not (faults := mirrors.verify(client)[1]), faults
             assert self.standby.stop() == 0
             self.paths["mirrors"] += 1
         super().finish()

@@ -15,7 +15,7 @@ from log_model.queue_holes import HolesRun
 # poll, 35 runs an aborted job, 42 loses jobs to retention, and 136 gives jobs up in an outage.
 QUICK_SEEDS = {7: {"clock_steps", "delayed_jobs", "foreign_redrives", "http_workers"},
                66: {"deleted_segments", "downtimes", "kafka_workers", "kills"}}
-SLOW_SEEDS = {8: {"mirrors"}, 9: {"full_disks"}, 13: {"sixth_deliveries"},
+SLOW_SEEDS = {18: {"mirrors"}, 9: {"full_disks"}, 13: {"sixth_deliveries"},
               35: {"aborts", "new_coordinators"}, 42: {"clock_steps"},
               54: {"floods"}, 136: {"sixth_deliveries", "new_coordinators"},
               1011: {"ordered_retries", "cancellations"}, 1012: {"rounds_of_postponements"}}

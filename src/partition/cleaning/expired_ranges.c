@@ -73,3 +73,19 @@ uint64_t esk_partition_list_expired(const struct esk_partition *partition, uint6
     }
     return end;
 }
+
+uint64_t esk_partition_holes_bound(const struct esk_partition *partition) {
+    const struct esk_offset_set *holes = &partition->producers.holes;
+    const struct esk_topic_config *settings = &partition->settings;
+    uint64_t end = 0;
+    if (!esk_retention_is_chosen(settings) && settings->retention_ms >= 0) {
+        end = esk_partition_list_expired(partition, 0, 0, nullptr);
+        const struct eski_segment *next = eski_segment_at(partition, end);
+        const bool began_long_ago =
+            next->begun_ms > 0
+                ? esk_partition_time_ms(partition) - next->begun_ms > settings->retention_ms
+                : end > partition->log_start;
+        end = began_long_ago && next->base_offset <= end ? next->end_offset : end;
+    }
+    return holes->count > 0 ? ESK_MAX(end, holes->at[holes->count - 1].end) : end;
+}

@@ -5,10 +5,6 @@
 #include "partition/log/log.h"
 #include "storage/compaction/compaction.h"
 
-const struct esk_offset_set *esk_partition_holes(const struct esk_partition *partition) {
-    return &partition->producers.holes;
-}
-
 struct esk_compaction_input eski_segment_written_part(const struct esk_partition *partition,
                                                       const struct eski_segment *segment) {
     return (struct esk_compaction_input){

@@ -130,6 +130,13 @@ static bool may_be_in_hole(const struct esk_mirror_comparison *comparison,
            (timestamp_ms > 0 && timestamp_ms < comparison->expired_ms);
 }
 
+/* A fetch makes up the abort markers in a hole, without a time (broker/consume/fetch_item.c). */
+static bool is_made_up(const struct side *theirs, const struct side *ours) {
+    return (theirs->header.attributes & ours->header.attributes & ESK_BATCH_CONTROL) &&
+           theirs->header.max_timestamp_ms == -1 &&
+           are_equal_or_null(theirs->record.key, ours->record.key);
+}
+
 void esk_mirror_compare(const struct esk_mirror_batches *source,
                         const struct esk_mirror_batches *copy,
                         struct esk_mirror_comparison *comparison) {
@@ -147,7 +154,7 @@ void esk_mirror_compare(const struct esk_mirror_batches *source,
                                                     : !follow_record(comparison, holder, holders);
         if (holders == BOTH && is_new) {
             comparison->records += !(ours.header.attributes & ESK_BATCH_CONTROL);
-            is_fault = !have_equal_records(&theirs, &ours) ||
+            is_fault = (!have_equal_records(&theirs, &ours) && !is_made_up(&theirs, &ours)) ||
                        (offset < comparison->stable_offset && theirs.is_aborted != ours.is_aborted);
         }
         if (is_fault && is_new) {

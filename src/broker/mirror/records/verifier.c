@@ -285,10 +285,8 @@ static void on_fetched(struct esk_source_call *call) {
         esk_compute_pool_post(verifier->records->shard->broker->compute, ESK_WORK_RECORDS,
                               ESK_NO_CLIENT, &verifier->mail);
     } else {
-        const struct esk_offset_set *holes = esk_partition_holes(view.partition);
         const struct esk_topic_config *config = &view.topic->config;
-        verifier->comparison.holes_end_offset =
-            holes->count > 0 ? holes->at[holes->count - 1].end : 0;
+        verifier->comparison.holes_end_offset = esk_partition_holes_bound(view.partition);
         if (!esk_retention_is_chosen(config) && config->retention_ms >= 0) {
             verifier->comparison.expired_ms =
                 esk_partition_mirrored_time_ms(view.partition) - config->retention_ms;
