@@ -1,19 +1,51 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Destroys random files, volumes, mounts and objects under a transactional load. Another copy
-always remains, so the model allows no loss, and every open transaction goes on."""
+"""Destroys random files, volumes, mounts and objects under a transactional load, and applies the
+remedy that the brokers print. Afterwards:
 
+- Every acknowledged record is readable, or on the plan's list. Without a plan, the list is empty.
+- No record is invented or doubled.
+- The list has no record of which a participating volume has an intact batch or journal frame. A
+  recovery does not search the frames below a checkpoint, so they replace no damaged segment.
+- A transaction that the plan does not list keeps its outcome. One that was open is aborted."""
+
+import dataclasses
+import math
 import os
 import pathlib
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any
 
-from harness import damage
-from harness.waiting import until
-from log_model import readers, remedies, upkeep, writers
-from log_model.copies import CopiesRun, draw_operations
-from log_model.log import Log
+from harness import damage, journal
+from harness.copies import confirm_claim
+from harness.waiting import attempts, until
+from log_model import readers, remedies, upkeep, wire, writers
+from log_model.copies import CopiesRun, draw_operations, take_store_back
+from log_model.log import Log, Transaction
 
+FRAME_AT_SIZE = 8
+GUIDE = "docs/guides/recovery.md"
 KEPT_BYTES = 1 << 40
+VALUE_PREFIX_BYTES = 20  # The shortest value, which begins with its serial number.
+
+type Intact = dict[Log, set[int]]
+
+
+@dataclasses.dataclass
+class Plan:
+    """The rows of a printed plan."""
+    partitions: list[dict[str, Any]] = dataclasses.field(default_factory=list)
+
+    def listed(self, log: Log, kind: str) -> list[dict[str, Any]]:
+        return [item for row in self.partitions for item in row[kind]
+                if (row["topic"], row["partition"]) == (log.topic, log.partition)]
+
+    def loses(self, log: Log, offset: int) -> bool:
+        return any(lost["start_offset"] <= offset < (lost["end_offset"] or math.inf)
+                   for lost in self.listed(log, "lost"))
+
+    def decides(self, log: Log, part: Transaction) -> bool:
+        own = {record.offset for record in log.records if record.transaction is part}
+        return any(row["first_offset"] in own for row in self.listed(log, "undecided_transactions"))
 
 
 # --- The load ---
@@ -43,16 +75,117 @@ def harm_file(run: CopiesRun, path: pathlib.Path) -> None:
         damage.flip(path, int(position * used))
 
 
-def harm_files(run: CopiesRun, volume: pathlib.Path, groups: list[pathlib.Path]) -> None:
+def harm_files(run: CopiesRun, volume: pathlib.Path,
+               groups: list[pathlib.Path]) -> list[pathlib.Path]:
     """Spares the catalogue's snapshot, without which the model's topics would be gone."""
+    harmed = []
     for _ in range(run.random.randint(1, 3)):
         group = run.random.choice(groups)
         pattern = run.random.choice(["journal/*/*.journal", f"{group}/*.segment",
                                      f"{group}/*.segment", f"{group}/*.index",
                                      f"{group}/*.snapshot"])
         if paths := sorted(volume.glob(pattern)):
-            harm_file(run, run.random.choice(paths))
-            run.paths["harmed_files"] += 1
+            harmed.append(run.random.choice(paths))
+            harm_file(run, harmed[-1])
+    return harmed
+
+
+# --- What is still intact ---
+
+
+def intact_offsets(folder: pathlib.Path) -> set[int]:
+    found = set()
+    for path in folder.glob("*.segment"):
+        data = path.read_bytes()
+        for position, size, end in upkeep.stored_batches(path):
+            batch = data[position:position + size]
+            if wire.crc32c(batch[21:]) == int.from_bytes(batch[17:21]):
+                found.update(range(int.from_bytes(batch[:8]), end))
+    return found
+
+
+def intact_frames(volume: pathlib.Path) -> bytes:
+    frames = []
+    for path in volume.glob("journal/*/*.journal"):
+        data = path.read_bytes()
+        for at in range(journal.BLOCK, len(data), journal.BLOCK):
+            if data.startswith(b"ESKF", at):
+                frame = data[at:at + int.from_bytes(data[at + FRAME_AT_SIZE:][:4])]
+                if wire.crc32c(frame[FRAME_AT_SIZE:]) == int.from_bytes(frame[4:FRAME_AT_SIZE]):
+                    frames += [frame, *(records for _, records in journal.compressed_frames(frame))]
+    return b"".join(frames)
+
+
+def find_intact(run: CopiesRun, volumes: Iterable[pathlib.Path], groups: list[pathlib.Path],
+                harmed: list[pathlib.Path]) -> Intact:
+    """Returns the offsets of the records that the stopped nodes' volumes have."""
+    found: Intact = {log: set() for log in run.logs}
+    for volume in volumes:
+        frames = intact_frames(volume)
+        for log, group in zip(run.logs, groups, strict=True):
+            found[log] |= intact_offsets(volume / group)
+            if not any(path.match(f"{group}/*.segment") for path in harmed):
+                found[log] |= {record.offset for record in log.between(log.start, log.end)
+                               if record.offset not in found[log] and record.key != b"repeatable"
+                               and record.value[:VALUE_PREFIX_BYTES] in frames}
+    return found
+
+
+# --- The remedy and its outcome ---
+
+
+def recover(run: CopiesRun, broker: Any) -> Plan:
+    plan = broker.recover()
+    run.note(f"the plan is {plan}")
+    again = broker.start("recover", "--apply", plan["id"], ready=False)
+    assert again.wait_exit() == 1, "a plan has applied twice"
+    run.paths["plans"] += 1
+    return Plan(plan["partitions"])
+
+
+def read_all(run: CopiesRun, log: Log, start: int, end: int, committed: bool) -> list[wire.Seen]:
+    seen, offset = [], start
+    for _ in attempts(f"the records of {log}"):
+        if offset >= end:
+            return seen
+        page = run.site.call("GET", readers.query(log, "consume", committed, offset=offset,
+                                                  max_records=1000, max_bytes=8 << 20))
+        seen += map(readers.from_json, page["records"])
+        offset = page["next_offset"]
+    return seen
+
+
+def adopt_outcome(run: CopiesRun, plan: Plan, intact: Intact) -> None:
+    until(lambda: run.site.tier_states() <= {"claimed", "contested"}, "the first listing")
+    if plan.partitions and not confirm_claim(run.site.running[0], run.store.path):
+        take_store_back(run)  # The last claim was only in a lost journal.
+    run.restart_clients()
+    for log in run.logs:
+        for _ in attempts(f"the end of the transactions in {log}"):
+            start, stable, end = run.site.bounds(log)
+            if stable == end:
+                break
+        seen, committed = (read_all(run, log, start, end, each) for each in (False, True))
+        offsets, visible = ({got.offset for got in each} for each in (seen, committed))
+        gone = {record.offset for record in log.required(0, log.end, False)} - offsets
+        unlisted = sorted(offset for offset in gone if not plan.loses(log, offset))
+        assert not unlisted, f"{log} has lost offsets that no plan lists: {unlisted[:10]}"
+        wasted = sorted(gone & intact[log])
+        assert not wasted, f"{log} has lost the intact offsets {wasted[:10]}"
+        assert not [offset for offset in offsets if plan.loses(log, offset)], "the plan is wrong"
+        for part in log.transactions:
+            if plan.decides(log, part):
+                part.commits = any(record.offset in visible for record in log.records
+                                   if record.transaction is part)
+                run.paths["decided_transactions"] += 1
+        remedies.abort_open_transactions(log)
+        log.records = [record for record in log.records if record.offset not in gone]
+        log.start, log.end = start, end
+        log.check(seen, start, end, committed=False)
+        log.check(committed, start, end, committed=True)
+        run.paths["lost_records"] += len(gone)
+    for log in run.logs:
+        writers.repeat_all(run, log, may_refuse="sequence")  # Those before a hole are too low.
 
 
 def stop_under_load(run: CopiesRun, late: Any = None) -> list[pathlib.Path]:
@@ -70,19 +203,60 @@ def stop_under_load(run: CopiesRun, late: Any = None) -> list[pathlib.Path]:
     return groups
 
 
+def has_started(broker: Any) -> bool:
+    until(lambda: broker.events("ready") or not broker.running, broker.log_text)
+    if not broker.events("ready"):
+        assert broker.wait_exit() == 1, broker.log_text()
+    return broker.running
+
+
 # --- The operations ---
 
 
 def lose_files(run: CopiesRun, _log: Log) -> None:
-    """One node loses parts of its volume, and may have missed the last transactions."""
-    site, broker = run.site, run.any_broker()
+    """One node loses parts of its volume. Only a single broker may need a plan for that."""
+    site, broker, plan = run.site, run.any_broker(), Plan()
+    lags = run.random.random() < 0.3 and site.is_cluster
+    groups = stop_under_load(run, broker if lags else None)
+    harmed = harm_files(run, broker.machine.volume, groups)
+    intact = find_intact(run, [each.machine.volume for each in site.brokers], groups, harmed)
+    site.launch(site.brokers)
+    if not site.is_cluster:
+        if has_started(broker):
+            said = "" if site.call("POST", "/admin/scrub")["files_damaged"] == 0 else (
+                remedies.status_text(broker) + broker.log_text())
+        else:
+            said = broker.log_text()
+        if said:
+            assert "esker recover" in said or GUIDE in said, said
+            site.stop_all(kills=False)
+            plan = recover(run, broker)
+            site.launch(site.brokers)
+    site.await_ready(site.brokers)
+    site.settle()
+    upkeep.scrub(run)
+    adopt_outcome(run, plan, intact)
+    run.paths["lost_files"] += 1
+
+
+def lose_most_volumes(run: CopiesRun, _log: Log) -> None:
+    """All nodes but one lose their volumes. The survivor may lag, and may have lost files too."""
+    site, survivor = run.site, run.any_broker()
     if not site.is_cluster:
         return
-    groups = stop_under_load(run, broker if run.random.random() < 0.3 else None)
-    harm_files(run, broker.machine.volume, groups)
+    groups = stop_under_load(run, survivor if run.random.random() < 0.7 else None)
+    run.discard(broker.machine for broker in site.brokers if broker is not survivor)
+    site.launch([survivor])
+    survivor.wait_for_event("listening", door="http")
+    until(lambda: GUIDE in remedies.status_text(survivor),
+          lambda: f"a remedy in: {remedies.status_text(survivor)}")
+    site.stop_all(kills=True)
+    harmed = harm_files(run, survivor.machine.volume, groups) if run.random.random() < 0.5 else []
+    intact = find_intact(run, [survivor.machine.volume], groups, harmed)
+    plan = recover(run, survivor)
     site.start(site.brokers)
-    upkeep.scrub(run)
-    run.paths["lost_files"] += 1
+    adopt_outcome(run, plan, intact)
+    run.paths["lost_majorities"] += 1
 
 
 def lose_volume(run: CopiesRun, _log: Log) -> None:
@@ -144,7 +318,8 @@ def lose_object(run: CopiesRun, _log: Log) -> None:
 
 
 OPERATIONS: dict[Callable[[CopiesRun, Log], None], float] = {
-    lose_files: 1.5, lose_volume: 0.5, lose_mounts: 0.5, lose_object: 0.5, upkeep.kill: 0.3}
+    lose_files: 1.5, lose_most_volumes: 0.8, lose_volume: 0.5, lose_mounts: 0.5, lose_object: 0.5,
+    upkeep.kill: 0.3}
 
 
 class LossRun(CopiesRun):

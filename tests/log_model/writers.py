@@ -127,10 +127,12 @@ def write_named(run, log):
     append(run, log, records, results[0]["offset"])
 
 
-def send_repeatable(run, log, body, record):
+def send_repeatable(run, log, body, record, may_refuse=None):
     """Sends a record that may be stored already. A duplicate must be in the log, or trimmed."""
     path = f"/topics/{log.topic}/produce"
-    [result] = run.site.call("POST", path, body, run.site.leader(log))["results"]
+    if not (answer := run.site.call("POST", path, body, run.site.leader(log), may_refuse)):
+        return False
+    [result] = answer["results"]
     offset = result["offset"]
     if not result.get("duplicate"):
         append(run, log, [copy.copy(record)], offset)
@@ -152,11 +154,12 @@ def write_repeatable(run, log):
         assert send_repeatable(run, log, *sent[-1])
 
 
-def repeat_all(run, log):
+def repeat_all(run, log, may_refuse=None):
     """Repairs a loss as an application would. The second round must write nothing."""
     sent = run.repeatable[log.topic, log.partition]
-    run.paths["rewritten_repeats"] += sum(send_repeatable(run, log, *each) for each in sent)
-    assert not any(send_repeatable(run, log, *each) for each in sent)
+    run.paths["rewritten_repeats"] += sum(send_repeatable(run, log, *each, may_refuse)
+                                          for each in sent)
+    assert not any(send_repeatable(run, log, *each, may_refuse) for each in sent)
 
 
 def write_es01(run, log):

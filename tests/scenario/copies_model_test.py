@@ -24,7 +24,10 @@ SEEDS = {
     29: {"declared_moves", "displacements", "restored_snapshots", "running_snapshots"},
 }
 LOSS_SEEDS = {
-    21: {"lost_mounts", "lost_objects"},
+    21: {"lost_mounts", "lost_objects", "plans"},
+    5: {"lost_majorities"},
+    10: {"rewritten_repeats"},
+    41: {"plans"},  # A segment is truncated.
     42: {"lost_files", "lost_objects", "lost_volumes"},
 }
 
