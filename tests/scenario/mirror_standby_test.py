@@ -2,6 +2,7 @@
 """Whatever happens on a standby, its mirror keeps copying the source's positions."""
 import pytest
 
+from harness.limits import used
 from harness.mirrors import PATH, catch_up, create, make_source
 from harness.waiting import until
 
@@ -59,6 +60,19 @@ def test_a_drill_after_the_loss_of_the_source_keeps_its_last_position(source, br
     commit(broker, "billing", 5)
     broker.esk("mirror", "failover", "prod", "--offsets", "source")
     assert positions(broker, "billing") == {"0": 1}
+
+
+def test_the_source_s_position_takes_no_memory_after_the_switch(source, make_broker):
+    standby = make_broker("--shards", "1", "--journals", "1", "--offsets-retention", "1s")
+    commit(source, "billing", 1)
+    create(standby, source)
+    catch_up(standby)
+    before = used(standby.client(), "group_memory")
+    commit(standby, "billing", 5)
+    assert used(standby.client(), "group_memory") > before
+    standby.esk("mirror", "promote", "prod", "--offsets", "local")
+    until(lambda: used(standby.client(), "group_memory") == before)
+    assert positions(standby, "billing") == {"0": 5}
 
 
 def test_a_drill_s_commit_goes_where_the_source_has_none(source, make_cluster):
