@@ -274,20 +274,42 @@ size_t eski_keys_expire(struct eski_producers *producers, uint32_t expired_s, si
     return count;
 }
 
+struct later_key {
+    struct eski_key key;
+    uint64_t owner; /* The key's own pointer ends with the owner's last key. */
+};
+
+/* The queue changes only at its ends, so the keys after the lost ones leave it and return. */
+static void drop_from(struct eski_producers *producers, uint64_t first, uint64_t end) {
+    struct eski_key_window *window = producers->keys;
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer later = {};
+    while (window->first < window->end && eski_key_at(window, window->end - 1)->offset >= first) {
+        const struct eski_key *key = eski_key_at(window, window->end - 1);
+        if (key->offset >= end) {
+            esk_buffer_append(&later, &(struct later_key){*key, key->owner->id},
+                              sizeof(struct later_key));
+        }
+        drop_last(window);
+    }
+    const struct later_key *keys = (const void *)later.data;
+    for (size_t i = later.size / sizeof(*keys); i-- > 0;) {
+        eski_keys_add(producers, keys[i].owner, &keys[i].key.hash, keys[i].key.offset,
+                      keys[i].key.time_s);
+    }
+}
+
 bool eski_keys_forget_lost(struct eski_producers *producers, uint64_t first, uint64_t end) {
     struct eski_key_window *window = producers->keys;
     const uint64_t count = eski_keys_count(producers);
     if (window == nullptr) {
         return false;
     }
-    while (window->first < window->end) {
-        if (end == UINT64_MAX && eski_key_at(window, window->end - 1)->offset >= first) {
-            drop_last(window);
-        } else if (end < UINT64_MAX && eski_key_at(window, window->first)->offset < end) {
-            drop_first(window);
-        } else {
-            break;
-        }
+    if (first > 0) {
+        drop_from(producers, first, end);
+    }
+    while (first == 0 && window->first < window->end &&
+           eski_key_at(window, window->first)->offset < end) {
+        drop_first(window);
     }
     window->applied_end = window->end;
     shrink(window);

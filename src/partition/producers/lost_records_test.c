@@ -69,6 +69,17 @@ static void end(struct fixture *fixture) {
     eski_producer_index_fini(&fixture->index);
 }
 
+static void a_hole_takes_only_its_own_keys(void **) {
+    struct fixture fixture;
+    begin(&fixture);
+    assert_true(eski_producers_forget_lost(&fixture.producers, offset_of(2), offset_of(5)));
+    reload(&fixture);
+    for (uint32_t i = 0; i < RECORDS; i++) {
+        assert_int_equal(has_key(&fixture.producers, i), i < 2 || i >= 5);
+    }
+    end(&fixture);
+}
+
 static void check_loss(uint64_t first, uint64_t end_offset) {
     struct fixture fixture;
     uint32_t kept = 0;
@@ -110,6 +121,7 @@ static void keys_that_release_0_10_kept_at_reused_offsets_are_dropped(void **) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_hole_takes_only_its_own_keys),
         cmocka_unit_test(exactly_the_lost_records_are_forgotten),
         cmocka_unit_test(keys_that_release_0_10_kept_at_reused_offsets_are_dropped),
     };

@@ -71,6 +71,11 @@ enum esk_err esk_partition_make_holes(struct esk_partition *partition,
     esk_offset_set_add_all(&holes, lost);
     esk_offset_set_add(&holes, 0, partition->log_start);
     enum esk_err err = eski_partition_ready(partition, error);
+    /* A producer that repeats a lost record must not be told that it is stored. */
+    for (size_t i = 0; err == ESK_OK && i < lost->count; i++) {
+        partition->recovery->has_rebuilt_state |=
+            eski_producers_forget_lost(&partition->producers, lost->at[i].first, lost->at[i].end);
+    }
     err = err ? err : eski_partition_checkpoint_all(partition, &checkpointed, error);
     for (size_t i = 0; err == ESK_OK && i < partition->segment_count; i++) {
         const struct eski_segment *segment = partition->segments[i];
