@@ -13,9 +13,10 @@ struct eski_scan {
     struct esk_compaction_progress *progress;
     uint8_t *buffer;
     size_t capacity;
-    size_t held;      /* The number of bytes in `buffer`. */
-    size_t at;        /* How many of those bytes were already returned. */
-    bool to_end_mark; /* The input's size is unknown, so the scan stops at the end mark. */
+    size_t held;           /* The number of bytes in `buffer`. */
+    size_t at;             /* How many of those bytes were already returned. */
+    bool to_end_mark;      /* The input's size is unknown, so the scan stops at the end mark. */
+    bool reads_short_file; /* The batches before a premature end of the file are returned. */
     /* Loaded only for a compacted segment, for its batch header checksums. */
     struct esk_index index;
     size_t entry;      /* The index entry that covers the next batch. */

@@ -138,7 +138,7 @@ static enum esk_err fill(struct eski_scan *scan, size_t needed, struct esk_error
             esk_segment_read(scan->segment, scan->buffer + scan->held, scan->capacity - scan->held,
                              scan->cursor.position + scan->held, scan->cursor.end_position,
                              ESK_READ_FILL_UNREADABLE, &got, error);
-        if (err != ESK_OK) {
+        if (err != ESK_OK && !(err == ESK_ERR_CORRUPT && got > 0 && scan->reads_short_file)) {
             return unreadable(err, error);
         }
         if (got == 0) {

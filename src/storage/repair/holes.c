@@ -12,7 +12,7 @@ static enum esk_err walk(const struct esk_storage *storage, uint64_t group_id,
                          const struct esk_compaction_input *input, struct esk_rewriter *rewriter,
                          struct esk_offset_set *lost, struct esk_error *error) {
     struct esk_compaction_progress progress = {0};
-    struct eski_scan scan = {0};
+    struct eski_scan scan = {.reads_short_file = true};
     uint64_t next_offset = input->base_offset;
     enum esk_err err = eski_scan_begin(&scan, storage, group_id, input, &progress, error);
     if (err == ESK_ERR_CORRUPT || err == ESK_ERR_NOT_FOUND || err == ESK_ERR_VERSION) {
