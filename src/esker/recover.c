@@ -8,7 +8,8 @@
 #include <errno.h>
 #include <stdio.h>
 
-static void write_json(const struct esk_plan *plan, bool is_applied, struct esk_buffer *out) {
+static void write_json(const struct esk_recovery_plan *plan, bool is_applied,
+                       struct esk_buffer *out) {
     struct esk_json_writer writer = esk_json_writer(out);
     esk_json_open_object(&writer);
     esk_plan_write_json(plan, &writer);
@@ -18,7 +19,8 @@ static void write_json(const struct esk_plan *plan, bool is_applied, struct esk_
     esk_buffer_u8(out, '\n');
 }
 
-static void write_text(const struct esk_plan *plan, bool is_applied, struct esk_buffer *out) {
+static void write_text(const struct esk_recovery_plan *plan, bool is_applied,
+                       struct esk_buffer *out) {
     char id[ESK_PLAN_ID_BYTES];
     esk_plan_id(plan, id);
     esk_plan_write_text(plan, out);
@@ -35,7 +37,7 @@ enum esk_err esk_recover_run(const struct esk_options *given,
                              const struct esk_broker_options *options, struct esk_error *error) {
     const struct esk_recover_request request = {given->sources, given->source_count,
                                                 given->values[ESK_OPTION_APPLY].text};
-    ESK_CLEANUP(esk_plan_fini) struct esk_plan plan = {0};
+    ESK_CLEANUP(esk_plan_fini) struct esk_recovery_plan plan = {0};
     ESK_CLEANUP(esk_buffer_fini) struct esk_buffer out = {0};
     bool is_applied;
     enum esk_err err = esk_recover(options, &request, &plan, &is_applied, error);

@@ -28,7 +28,7 @@ static void insert(struct esk_buffer *buffer, size_t index, const void *item, si
     buffer->size += size;
 }
 
-void esk_plan_fini(struct esk_plan *plan) {
+void esk_plan_fini(struct esk_recovery_plan *plan) {
     EACH(struct esk_plan_partition *, partition, &plan->partitions) {
         esk_buffer_fini(&(*partition)->kept);
         esk_buffer_fini(&(*partition)->lost);
@@ -41,12 +41,12 @@ void esk_plan_fini(struct esk_plan *plan) {
     }
     esk_buffer_fini(&plan->partitions);
     esk_buffer_fini(&plan->notes);
-    *plan = (struct esk_plan){0};
+    *plan = (struct esk_recovery_plan){0};
 }
 
 /* --- Filling a plan --- */
 
-struct esk_plan_partition *esk_plan_partition(struct esk_plan *plan, const char *topic,
+struct esk_plan_partition *esk_plan_partition(struct esk_recovery_plan *plan, const char *topic,
                                               uint32_t number) {
     struct esk_plan_partition **all = (void *)plan->partitions.data;
     size_t low = 0, high = plan->partitions.size / sizeof(struct esk_plan_partition *);
@@ -142,7 +142,7 @@ void esk_plan_add_transaction(struct esk_plan_partition *partition,
     insert(&partition->transactions, index, &transaction, sizeof(transaction));
 }
 
-void esk_plan_note(struct esk_plan *plan, const char *format, ...) {
+void esk_plan_note(struct esk_recovery_plan *plan, const char *format, ...) {
     char text[NOTE_BYTES_MAX];
     va_list arguments;
     va_start(arguments, format);
@@ -160,11 +160,11 @@ void esk_plan_note(struct esk_plan *plan, const char *format, ...) {
     insert(&plan->notes, index, &copy, sizeof(copy));
 }
 
-void esk_plan_bind(struct esk_plan *plan, const void *bytes, size_t size) {
+void esk_plan_bind(struct esk_recovery_plan *plan, const void *bytes, size_t size) {
     plan->binding += esk_hash64(bytes, size);
 }
 
-uint64_t esk_plan_count_kept(const struct esk_plan *plan) {
+uint64_t esk_plan_count_kept(const struct esk_recovery_plan *plan) {
     uint64_t count = 0;
     EACH(struct esk_plan_partition *, partition, &plan->partitions) {
         EACH(struct esk_plan_range, range, &(*partition)->kept) {
@@ -213,7 +213,7 @@ static void write_partition(const struct esk_plan_partition *partition, int topi
     }
 }
 
-void esk_plan_write_text(const struct esk_plan *plan, struct esk_buffer *text) {
+void esk_plan_write_text(const struct esk_recovery_plan *plan, struct esk_buffer *text) {
     size_t topic_width = strlen("TOPIC");
     EACH(struct esk_plan_partition *, partition, &plan->partitions) {
         topic_width = ESK_MAX(topic_width, strlen((*partition)->topic));
@@ -230,7 +230,7 @@ void esk_plan_write_text(const struct esk_plan *plan, struct esk_buffer *text) {
     }
 }
 
-void esk_plan_id(const struct esk_plan *plan, char id[ESK_PLAN_ID_BYTES]) {
+void esk_plan_id(const struct esk_recovery_plan *plan, char id[ESK_PLAN_ID_BYTES]) {
     ESK_CLEANUP(esk_buffer_fini) struct esk_buffer text = {0};
     esk_buffer_u64(&text, plan->binding);
     esk_plan_write_text(plan, &text);
@@ -281,7 +281,7 @@ static void write_json_partition(const struct esk_plan_partition *partition,
     esk_json_close_object(writer);
 }
 
-void esk_plan_write_json(const struct esk_plan *plan, struct esk_json_writer *writer) {
+void esk_plan_write_json(const struct esk_recovery_plan *plan, struct esk_json_writer *writer) {
     char id[ESK_PLAN_ID_BYTES];
     esk_plan_id(plan, id);
     esk_json_write_key(writer, "id");

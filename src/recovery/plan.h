@@ -34,16 +34,16 @@ struct esk_plan_partition {
     bool revives_values;
 };
 
-struct esk_plan {
+struct esk_recovery_plan {
     struct esk_buffer partitions; /* Pointers to struct esk_plan_partition, by topic and number. */
     struct esk_buffer notes;      /* Pointers to texts, in alphabetical order. */
     uint64_t binding;             /* The sum of the hashes that esk_plan_bind has added. */
 };
 
-void esk_plan_fini(struct esk_plan *plan);
+void esk_plan_fini(struct esk_recovery_plan *plan);
 
 /* Returns the partition's part of the plan, which is added if necessary. The plan owns it. */
-struct esk_plan_partition *esk_plan_partition(struct esk_plan *plan, const char *topic,
+struct esk_plan_partition *esk_plan_partition(struct esk_recovery_plan *plan, const char *topic,
                                               uint32_t number);
 /* These two add the offsets [start_offset, end_offset), and ignore an empty range. An offset that
  * is added as both is lost, so a caller may keep a whole log and then lose its holes. */
@@ -62,15 +62,15 @@ void esk_plan_add_transaction(struct esk_plan_partition *partition,
 /* Adds a sentence about something other than offsets. The id covers it, so it must not vary between
  * two runs on the same data. A repeated sentence is added once. */
 [[gnu::format(printf, 2, 3)]]
-void esk_plan_note(struct esk_plan *plan, const char *format, ...);
+void esk_plan_note(struct esk_recovery_plan *plan, const char *format, ...);
 /* Makes the id depend on bytes that the plan does not show, such as the version of what it was made
  * from. If applying the plan changes those bytes, the id cannot be used twice. */
-void esk_plan_bind(struct esk_plan *plan, const void *bytes, size_t size);
+void esk_plan_bind(struct esk_recovery_plan *plan, const void *bytes, size_t size);
 
 /* Returns the number of kept offsets in all partitions. */
-uint64_t esk_plan_count_kept(const struct esk_plan *plan);
-void esk_plan_id(const struct esk_plan *plan, char id[ESK_PLAN_ID_BYTES]);
+uint64_t esk_plan_count_kept(const struct esk_recovery_plan *plan);
+void esk_plan_id(const struct esk_recovery_plan *plan, char id[ESK_PLAN_ID_BYTES]);
 /* Appends a table with a line for each partition, and then the notes. It does not show the id. */
-void esk_plan_write_text(const struct esk_plan *plan, struct esk_buffer *text);
+void esk_plan_write_text(const struct esk_recovery_plan *plan, struct esk_buffer *text);
 /* Writes the members "id", "partitions" and "notes" into an object that the caller has opened. */
-void esk_plan_write_json(const struct esk_plan *plan, struct esk_json_writer *writer);
+void esk_plan_write_json(const struct esk_recovery_plan *plan, struct esk_json_writer *writer);

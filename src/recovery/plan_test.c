@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-static void fill(struct esk_plan *plan) {
+static void fill(struct esk_recovery_plan *plan) {
     struct esk_plan_partition *orders = esk_plan_partition(plan, "orders", 10);
     esk_plan_lose(orders, 7, 8);
     esk_plan_keep(orders, 20, 30);
@@ -21,7 +21,7 @@ static void fill(struct esk_plan *plan) {
 }
 
 static void the_text_is_ordered_and_a_loss_overrides_a_kept_range(void **) {
-    struct esk_plan plan = {0};
+    struct esk_recovery_plan plan = {0};
     struct esk_buffer text = {0};
     fill(&plan);
     fill(&plan);
@@ -40,7 +40,7 @@ static void the_text_is_ordered_and_a_loss_overrides_a_kept_range(void **) {
 }
 
 static void another_loss_or_binding_gives_another_id(void **) {
-    struct esk_plan plan = {0};
+    struct esk_recovery_plan plan = {0};
     char ids[4][ESK_PLAN_ID_BYTES];
     fill(&plan);
     esk_plan_id(&plan, ids[0]);
@@ -57,7 +57,7 @@ static void another_loss_or_binding_gives_another_id(void **) {
 }
 
 static void json_has_exclusive_ends_and_null_for_an_unknown_one(void **) {
-    struct esk_plan plan = {0};
+    struct esk_recovery_plan plan = {0};
     struct esk_buffer json = {0};
     struct esk_json_writer writer = esk_json_writer(&json);
     fill(&plan);

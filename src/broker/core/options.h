@@ -61,7 +61,7 @@ struct esk_broker_options {
     bool is_partial_backup;  /* The restore continues with what is left of damaged replicas. */
     /* These are set in a run of `esker recover`, which has locked the folder. It keeps all that is
      * intact, and adds to the plan what that is. */
-    struct esk_plan *plan;
+    struct esk_recovery_plan *plan;
     bool only_plans;      /* The run ends once the plan is whole. */
     bool salvages_source; /* The run only makes the folder readable, and marks its lost replicas. */
 

@@ -58,7 +58,7 @@ enum esk_err eski_replicas_complete(struct esk_broker *broker, struct esk_error 
 void eski_plan_cluster(const struct eski_reconciliation *work) {
     const struct esk_broker *broker = work->broker;
     const struct esk_catalogue *catalogue = &broker->shards[0].catalogue;
-    struct esk_plan *plan = broker->options.plan;
+    struct esk_recovery_plan *plan = broker->options.plan;
     esk_plan_bind(plan, &catalogue->uuid, sizeof(catalogue->uuid));
     if (broker->is_refounding) {
         esk_plan_note(plan,
@@ -82,7 +82,7 @@ void eski_plan_cluster(const struct eski_reconciliation *work) {
 bool eski_plan_loses_any(const struct eski_reconciliation *work,
                          const struct eski_reconciled_log *row, uint64_t start_offset,
                          uint64_t end_offset) {
-    struct esk_plan *plan = work->broker->options.plan;
+    struct esk_recovery_plan *plan = work->broker->options.plan;
     if (plan == nullptr) {
         return false;
     }

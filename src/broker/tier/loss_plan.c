@@ -123,7 +123,7 @@ static void on_planned(struct job *job) {
 
 static void describe_holes(struct job *job, struct name name) {
     const struct esk_partition_loss *loss = &job->current.loss;
-    struct esk_plan *plan = &job->acceptance->plan;
+    struct esk_recovery_plan *plan = &job->acceptance->plan;
     struct esk_plan_partition *row = esk_plan_partition(plan, name.text, name.partition);
     esk_plan_keep(row, loss->start_offset, ESK_PLAN_UNKNOWN_END); /* Producers may go on. */
     for (size_t i = 0; i < loss->damaged.count; i++) {
@@ -139,7 +139,7 @@ static void describe_log(struct job *job, struct name name) {
     const struct esk_restart *uploads = &job->current;
     const struct esk_partition_loss *loss = &uploads->loss;
     const struct esk_plan_transaction *open = (const void *)loss->transactions.data;
-    struct esk_plan *plan = &job->acceptance->plan;
+    struct esk_recovery_plan *plan = &job->acceptance->plan;
     struct esk_plan_partition *row = esk_plan_partition(plan, name.text, name.partition);
     const bool has_records = loss->start_offset < loss->end_offset;
     esk_plan_keep(row, loss->start_offset, loss->end_offset);
@@ -171,7 +171,7 @@ static void describe_log(struct job *job, struct name name) {
 
 static void add_to_plan(struct job *job, struct name name) {
     struct esk_partition_loss *loss = &job->current.loss;
-    struct esk_plan *plan = &job->acceptance->plan;
+    struct esk_recovery_plan *plan = &job->acceptance->plan;
     const uint64_t version[] = {loss->group_id, loss->placement.serial, loss->remedy,
                                 loss->without_uploads};
     esk_plan_bind(plan, version, sizeof(version));

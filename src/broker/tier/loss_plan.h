@@ -18,7 +18,7 @@ struct esk_loss_acceptance {
     bool without_uploads;
     struct esk_slice plan_id; /* If it is empty, nothing changes. */
     void (*done)(struct esk_loss_acceptance *acceptance, enum esk_err err);
-    struct esk_plan plan; /* Output, which the caller frees, also after an error. */
+    struct esk_recovery_plan plan; /* Output, which the caller frees, also after an error. */
     struct esk_error error;
 };
 /* Starts the operation. `done` may receive these errors:

@@ -67,7 +67,7 @@ static enum esk_err run_steps(struct eski_collector *collector,
 static enum esk_err run(const struct esk_broker_options *options,
                         const struct esk_recover_request *request,
                         const struct eski_declarations *declarations, bool only_plans,
-                        struct esk_plan *plan, struct esk_error *error) {
+                        struct esk_recovery_plan *plan, struct esk_error *error) {
     ESK_CLEANUP_FREE char *spill = esk_text_format("%s/overlay.tmp", options->data_folder);
     ESK_CLEANUP_FREE char *groups = esk_text_format("%s/groups", options->data_folder);
     ESK_CLEANUP_FREE char *held = esk_text_format("%s/" ESKI_HELD_FOLDER, options->data_folder);
@@ -108,7 +108,7 @@ static enum esk_err apply(const struct esk_broker_options *options,
                           const struct esk_recover_request *request,
                           struct eski_declarations *declarations, uint64_t kept_count,
                           struct esk_error *error) {
-    ESK_CLEANUP(esk_plan_fini) struct esk_plan repeated = {0};
+    ESK_CLEANUP(esk_plan_fini) struct esk_recovery_plan repeated = {0};
     char text[ESKI_DECLARATION_BYTES];
     snprintf(text, sizeof(text), ESKI_RECOVERY_PREFIX "%s:%" PRIu64, request->accepted_id,
              kept_count);
@@ -122,8 +122,9 @@ static enum esk_err apply(const struct esk_broker_options *options,
 }
 
 static enum esk_err plan_and_apply(const struct esk_broker_options *options,
-                                   const struct esk_recover_request *request, struct esk_plan *plan,
-                                   bool *is_applied, struct esk_error *error) {
+                                   const struct esk_recover_request *request,
+                                   struct esk_recovery_plan *plan, bool *is_applied,
+                                   struct esk_error *error) {
     const char *accepted = request->accepted_id != nullptr ? request->accepted_id : "";
     struct eski_declarations declarations;
     char id[ESK_PLAN_ID_BYTES];
@@ -156,7 +157,7 @@ static enum esk_err plan_and_apply(const struct esk_broker_options *options,
 }
 
 enum esk_err esk_recover(const struct esk_broker_options *options,
-                         const struct esk_recover_request *request, struct esk_plan *plan,
+                         const struct esk_recover_request *request, struct esk_recovery_plan *plan,
                          bool *is_applied, struct esk_error *error) {
     struct esk_file *lock = nullptr;
     *is_applied = false;

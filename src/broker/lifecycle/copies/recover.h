@@ -15,5 +15,5 @@ struct esk_recover_request {
  * like esk_broker_start. The process may end at any point, and the same call then continues.
  * Returns ESK_ERR_CONFLICT if the accepted plan was applied before. */
 enum esk_err esk_recover(const struct esk_broker_options *options,
-                         const struct esk_recover_request *request, struct esk_plan *plan,
+                         const struct esk_recover_request *request, struct esk_recovery_plan *plan,
                          bool *is_applied, struct esk_error *error);

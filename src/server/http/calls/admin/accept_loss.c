@@ -72,7 +72,7 @@ enum esk_err eski_accept_loss_read(struct esk_request *request, const struct esk
 static void on_planned(struct esk_loss_acceptance *acceptance, enum esk_err err) {
     struct esk_request *request =
         ESK_CONTAINER(acceptance, struct acceptance_call, acceptance)->request;
-    ESK_CLEANUP(esk_plan_fini) struct esk_plan plan = acceptance->plan;
+    ESK_CLEANUP(esk_plan_fini) struct esk_recovery_plan plan = acceptance->plan;
     ESK_CLEANUP(esk_buffer_fini) struct esk_buffer text = {0};
     if (err != ESK_OK) {
         esk_respond_error(request, err, &acceptance->error);
