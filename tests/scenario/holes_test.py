@@ -10,6 +10,7 @@ from harness.broker import esker_binary
 from harness.dead_letters import counts
 from harness.es01 import Es01Client
 from harness.kafka_admin import metric
+from harness.losses import reasons
 from harness.queues import ack, take
 from harness.releases import PREVIOUS_RELEASE, released_broker
 from harness.transactions import Producer, committed_values
@@ -188,9 +189,12 @@ def test_a_mirror_copies_the_holes(make_broker, make_cluster):
 
 
 @pytest.mark.slow
-def test_a_job_that_awaits_its_letter_lets_a_full_disk_recover(make_disk, make_broker):
-    broker = make_broker(*OFTEN, data_dir=make_disk(96).data_dir)
-    client = broker.client()
+@pytest.mark.parametrize("nodes", [1, 3])
+def test_a_job_that_awaits_its_letter_lets_a_full_disk_recover(make_disk, make_cluster, nodes):
+    cluster = make_cluster(0, *OFTEN)
+    for _ in range(nodes):
+        cluster.add(data_dir=make_disk(128).data_dir)
+    client = cluster.settle()[1].client()
     client.create_topic("jobs", segment_bytes=small_disks.MIB, default_retention_ms=0)
     assert client.put("/groups/workers/queue", {"topic": "jobs"}).status in {200, 201}
     small_disks.write_until(client, "jobs", 507)
@@ -199,6 +203,7 @@ def test_a_job_that_awaits_its_letter_lets_a_full_disk_recover(make_disk, make_b
     finish_all(client)
     small_disks.write_until(client, "jobs", 200)
     until(lambda: client.values("dlq.jobs"))
+    until(lambda: not reasons(cluster[1]))
 
 
 @pytest.mark.slow
