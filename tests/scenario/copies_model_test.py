@@ -27,6 +27,7 @@ LOSS_SEEDS = {
     21: {"lost_mounts", "lost_objects", "plans"},
     5: {"lost_majorities"},
     10: {"rewritten_repeats"},
+    219: {"plans"},  # A segment's header and the snapshot are damaged.
     41: {"plans"},  # A segment is truncated.
     42: {"lost_files", "lost_objects", "lost_volumes"},
 }

@@ -32,11 +32,10 @@ void eski_mend_note_open_transactions(struct esk_partition *partition) {
 }
 
 /* The batches behind a damaged file header are intact. */
-static enum esk_err mend_header(const struct esk_partition *partition,
-                                const struct eski_segment *segment, struct esk_error *error) {
+static enum esk_err mend_header(const struct esk_partition *partition, uint64_t base_offset,
+                                uint32_t revision, struct esk_error *error) {
     const struct esk_storage *storage = partition->shard->options.storage;
-    const struct esk_run run = {.segment_offset = segment->base_offset,
-                                .revision = segment->revision};
+    const struct esk_run run = {.segment_offset = base_offset, .revision = revision};
     struct esk_segment *opened = nullptr;
     struct esk_file *file = nullptr;
     enum esk_err err = esk_segment_open_revision(storage, partition->group_id, run.segment_offset,
@@ -54,6 +53,25 @@ static enum esk_err mend_header(const struct esk_partition *partition,
     return err;
 }
 
+enum esk_err eski_mend_headers(const struct esk_partition *partition,
+                               const struct esk_checkpoint *checkpoint, struct esk_error *error) {
+    ESK_CLEANUP_FREE struct esk_segment_file *files = nullptr;
+    size_t count = 0;
+    enum esk_err err = ESK_OK;
+    if (esk_segment_list(partition->shard->options.storage, partition->group_id, &files, &count,
+                         nullptr) != ESK_OK) {
+        return ESK_OK; /* The load reports it. */
+    }
+    /* A later file may still have the header and the batches of its earlier use. */
+    const uint64_t end = checkpoint->segment_offset + (checkpoint->segment_bytes > 0);
+    for (size_t i = 0; i < count && err == ESK_OK; i++) {
+        if (!files[i].lone_index && files[i].base_offset < end) {
+            err = mend_header(partition, files[i].base_offset, files[i].revision, error);
+        }
+    }
+    return err;
+}
+
 static enum esk_err find_lost(const struct esk_partition *partition, bool verifies,
                               struct esk_offset_set *lost, struct esk_error *error) {
     enum esk_err err = ESK_OK;
@@ -62,7 +80,7 @@ static enum esk_err find_lost(const struct esk_partition *partition, bool verifi
         if (eski_segment_is_missing(segment)) {
             esk_offset_set_add(lost, segment->base_offset, segment->end_offset);
         } else if (verifies && segment->written > 0) {
-            err = mend_header(partition, segment, error);
+            err = mend_header(partition, segment->base_offset, segment->revision, error);
         }
     }
     esk_offset_set_remove(lost, 0, partition->log_start);

@@ -123,6 +123,9 @@ enum esk_err eski_rebuild_store(struct esk_partition *partition, struct esk_erro
 
 /* --- complete.c, gap.c and mend.c: keeping what follows damage, with `keeps_all` --- */
 
+/* Rewrites the damaged headers of checkpointed segments, before any state is rebuilt from them. */
+enum esk_err eski_mend_headers(const struct esk_partition *partition,
+                               const struct esk_checkpoint *checkpoint, struct esk_error *error);
 /* Returns true if the entry must not be replayed, because the log lacks an earlier one. */
 bool eski_complete_put_aside(struct esk_partition *partition, const struct esk_entry *entry);
 /* Continues the log at `offset`, after a missing segment. */

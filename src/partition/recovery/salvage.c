@@ -309,6 +309,10 @@ enum esk_err eski_salvage_state(struct esk_partition *partition,
     if (salvage == nullptr) {
         return ESK_OK;
     }
+    if (eski_keeps_all(shard) && partition->machine == nullptr &&
+        eski_mend_headers(partition, &state->checkpoint, error) != ESK_OK) {
+        return error->code;
+    }
     enum source source = source_of(salvage, partition->group_id);
     bool is_unknown = state->term == 0 || (spec->replica != 0 && spec->replica != state->replica);
     if (source == FROM_JOURNAL && !shard->is_salvaged && !spec->is_lost) {
