@@ -118,6 +118,9 @@ static enum esk_err recover_replica(struct merge *merge, struct esk_log_shard *l
     }
     if (spec.machine != nullptr) { /* A salvage may load it again, from less of its data. */
         spec.machine->ops->clear(spec.machine);
+        if (spec.machine->ops->restored != nullptr) { /* Its log may have no snapshot. */
+            spec.machine->ops->restored(spec.machine);
+        }
     }
     return esk_log_shard_recover_partition(log, &spec, nullptr, nullptr, merge->error);
 }
