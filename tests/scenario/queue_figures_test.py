@@ -113,6 +113,20 @@ def test_only_a_limit_that_unfinished_jobs_exceed_is_refused(client, name):
     assert client.put(SETTINGS, {name: 0}).status == 200
 
 
+def test_a_size_limit_is_refused_beside_a_delayed_job(client):
+    client.create_topic("jobs")
+    client.produce("jobs", {"value": "job", "delay_ms": DAY_MS})
+    assert take(client)["records"] == []
+    assert "default_retention_ms" in client.put(SETTINGS, {"retention_bytes": 1 << 30}).error
+
+
+def test_a_retention_that_spares_jobs_gets_no_warning(broker, client):
+    client.create_topic("spared", default_retention_ms=2000)
+    client.create_topic("chosen", retention_ms=2000)
+    assert ["deletes jobs" in broker.esk("queue", "create", topic, topic).stderr
+            for topic in ("spared", "chosen")] == [False, True]
+
+
 def test_a_queue_is_not_set_up_on_a_compacted_topic(broker, client):
     client.create_topic("jobs", cleanup_policy="compact,delete")
     refused = broker.esk("queue", "create", "workers", "jobs", check=False)

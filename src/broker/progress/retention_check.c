@@ -95,8 +95,8 @@ static const char *risk_of(const struct place *place, struct esk_offset_query *q
     if (unfinished.retention_percent >= 100) {
         return "unfinished jobs that this retention would delete";
     }
-    return unfinished.records > 0 && place->has_delays && place->limits.age_ms >= 0
-               ? "delayed jobs, which this retention deletes even if they are not due"
+    return unfinished.records > 0 && place->has_delays
+               ? "delayed jobs, which this retention may delete even if they are not due"
                : nullptr;
 }
 
@@ -114,7 +114,9 @@ static void on_backlogs(struct esk_offset_queries *queries) {
         if (risk == nullptr) {
             continue;
         }
-        esk_error_set(error, ESK_ERR_CONFLICT, "%s %s; let the workers finish them, or " REMEDY,
+        esk_error_set(error, ESK_ERR_CONFLICT,
+                      "%s %s; let the workers finish them, use default_retention_ms, which spares "
+                      "them, or " REMEDY,
                       job->check->names_objects ? "there are" : "a queue has", risk);
         if (job->check->names_objects) {
             esk_wrap(error, "queue '%s' in topic '%.*s'", places[i].queue, (int)query->topic.size,

@@ -85,7 +85,8 @@ static uint64_t retry_ms_of(const struct esk_request *request) {
 static void warn_of_topic(const struct create_call *call, uint64_t retry_ms) {
     struct esk_topic_view jobs;
     if (esk_broker_topic_find(call->request->broker, call->topic, &jobs) &&
-        jobs.config.retention_ms >= 0 && (uint64_t)jobs.config.retention_ms < retry_ms) {
+        esk_retention_is_chosen(&jobs.config) && jobs.config.retention_ms >= 0 &&
+        (uint64_t)jobs.config.retention_ms < retry_ms) {
         esk_request_warn(call->request,
                          "the topic deletes jobs after %" PRId64
                          " s, before their retries end; raise its retention_ms",
