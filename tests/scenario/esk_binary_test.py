@@ -32,7 +32,7 @@ def good(broker, *arguments, **more):
 @pytest.mark.parametrize("way", [["--binary"], ["-bz"]], ids=["plain", "gzip"])
 def test_records_go_the_same_over_both_ways(broker, client, way):
     client.create_topic("t", partitions=2)
-    lines = b"".join(b"key%d:%s\n" % (i, b"\xff\x00value" * i) for i in range(200))
+    lines = b"".join(b"key%d:%s\n" % (i, b"\xff\x00value" * i) for i in range(1, 201))
     assert good(broker, "produce", "t", "-k:", *way, stdin=lines) == b"200 records written\n"
     for options in (["-e", "raw", "-k:"], ["-e", "base64"], ["--json", "-e", "base64"],
                     ["-p1", "-o", "3", "-n", "4", "-e", "raw"]):
@@ -46,11 +46,12 @@ def test_records_go_the_same_over_both_ways(broker, client, way):
 
 def test_what_is_no_text_stops_and_empty_keys_stay_keys(broker, client):
     client.create_topic("t", partitions=1)
-    good(broker, "produce", "t", "-b", "-k:", stdin=b":empty key\n:\n")
+    assert b"alike" in run(broker, "produce", "t", "-b", "-k:", "--null=NULL", stdin=b":\n").stderr
+    good(broker, "produce", "t", "-b", "-k:", "--null=NULL", stdin=b":empty key\n:b\n")
     assert [r["key"] for r in client.consume("t")["records"]] == ["", ""]
     good(broker, "produce", "t", "-b", stdin=b"\xff\n")
     result = run(broker, "consume", "t", "-b")
-    assert (result.returncode, result.stdout) == (1, b"empty key\n\n")
+    assert (result.returncode, result.stdout) == (1, b"empty key\nb\n")
     assert b"partition 0 is read up to offset 2" in result.stderr
 
 

@@ -107,11 +107,11 @@ def test_lines_without_a_key_are_listed_and_the_others_sent(broker, topic, clien
     assert result.stderr.decode() == (
         "esk: standard input, line 2: no ':' between key and value; it was not sent\n"
         "esk: standard input, line 4: no ':' between key and value; it was not sent\n"
-        "esk: 2 lines without a key were not sent\n")
+        "esk: 2 lines were not sent\n")
     assert records(client) == [("a", "1"), ("b", "2")]
     many = produce(broker, "-k:", stdin=b"none\n" * 1000)
     assert len(many.stderr.splitlines()) == 21
-    assert many.stderr.endswith(b"esk: 1000 lines without a key were not sent\n")
+    assert many.stderr.endswith(b"esk: 1000 lines were not sent\n")
 
 
 def start(url, *arguments):
