@@ -388,13 +388,6 @@ static int take_csv_end(struct eski_produce_state *producer) {
     return eski_csv_input_end(ESK_CONTAINER(producer, struct command, producer)->csv);
 }
 
-static const char *name_of_required_part(const struct command *command) {
-    if (command->takes_records) {
-        return "record";
-    }
-    return command->producer.request.encodes ? "JSON value" : "key";
-}
-
 /* Reports the skipped lines. Returns ESK_EXIT_FAILED if any non-blank line was rejected. */
 static int report_skipped_lines(const struct command *command) {
     uint64_t refused = command->producer.refused;
@@ -418,7 +411,7 @@ static int report_skipped_lines(const struct command *command) {
         (void)esk_print_error(0, "%" PRIu64 " lines were not sent", refused);
     } else if (refused > 1) {
         (void)esk_print_error(0, "%" PRIu64 " lines without a %s were not sent", refused,
-                              name_of_required_part(command));
+                              command->takes_records ? "record" : "JSON value");
     }
     return refused ? ESK_EXIT_FAILED : ESK_EXIT_DONE;
 }
