@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 static void write_json(const struct esk_recovery_plan *plan, bool is_applied,
                        struct esk_buffer *out) {
@@ -33,14 +34,33 @@ static void write_text(const struct esk_recovery_plan *plan, bool is_applied,
     }
 }
 
+/* Nothing is written below a source, so such a data directory would stay as it is. */
+static enum esk_err check_sources(const struct esk_options *given, const char *data_folder,
+                                  struct esk_error *error) {
+    ESK_CLEANUP_FREE char *own = realpath(data_folder, nullptr);
+    for (size_t i = 0; own != nullptr && i < given->source_count; i++) {
+        ESK_CLEANUP_FREE char *source = realpath(given->sources[i], nullptr);
+        if (source != nullptr && strncmp(own, source, strlen(source)) == 0 &&
+            own[strlen(source)] == '/') {
+            return esk_fail(error, ESK_ERR_INVALID,
+                            "%.200s lies inside the source %.200s; choose another --data-dir",
+                            data_folder, given->sources[i]);
+        }
+    }
+    return ESK_OK;
+}
+
 enum esk_err esk_recover_run(const struct esk_options *given,
                              const struct esk_broker_options *options, struct esk_error *error) {
-    const struct esk_recover_request request = {given->sources, given->source_count,
-                                                given->values[ESK_OPTION_APPLY].text};
+    const char *declared = given->values[ESK_OPTION_DECLARE_COPY].text;
+    const struct esk_recover_request request = {
+        given->sources, given->source_count, given->values[ESK_OPTION_APPLY].text,
+        .keeps_rehearsal = declared != nullptr && strstr(declared, "rehearsal:") == declared};
     ESK_CLEANUP(esk_plan_fini) struct esk_recovery_plan plan = {0};
     ESK_CLEANUP(esk_buffer_fini) struct esk_buffer out = {0};
-    bool is_applied;
-    enum esk_err err = esk_recover(options, &request, &plan, &is_applied, error);
+    bool is_applied = false;
+    enum esk_err err = check_sources(given, options->data_folder, error);
+    err = err ? err : esk_recover(options, &request, &plan, &is_applied, error);
     if (err != ESK_OK) {
         return err;
     }

@@ -192,6 +192,7 @@ def test_the_code_of_the_paths_reads_no_setting_that_claims_to_bind_none():
             read.update(re.findall(r"config(?:->|\.)(\w+)", file.read_text("utf-8")))
     assert {"timestamp_type", "partitioner"} <= read
     read.remove("tombstone_retention_ms")  # It tells a mirror whether it missed a tombstone.
+    read.remove("retention_ms")  # It tells a mirror's verification where holes may be.
     read.remove("idempotency_window_ms")  # It limits the search in former partitions.
     read.remove("write_caching")  # It changes only when the response is sent.
     assert not read & {row["name"] for row in TABLE if row.get("binds") == []}

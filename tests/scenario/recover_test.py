@@ -184,7 +184,13 @@ def test_a_clusters_backup_gives_what_the_surviving_node_lacks(
     assert "is in use" in heir.log_text()
     for node in brokers:
         node.kill9()
-    client = heir.start_recovered(survivor.data_dir, data_root / "backup").client()
+    inside = make_broker(*SMALL, start=False, data_dir=survivor.data_dir / "new")
+    assert inside.start("recover", survivor.data_dir, ready=False).wait_exit() == 1
+    assert "lies inside the source" in inside.log_text()
+    shutil.rmtree(inside.data_dir)
+    plan = heir.recover(survivor.data_dir, data_root / "backup")
+    assert any("commits come from the directories" in note for note in plan["notes"])
+    client = heir.start().client()
     assert [client.values("single", n) for n in range(3)] == [["saved"]] * 3
     assert client.values("t") == records(0, 5)
 
@@ -226,3 +232,22 @@ def test_an_interrupted_recovery_is_repeated_with_its_id(broker: Broker, fault: 
     assert broker.start(ready=False).wait_exit() == 1 and plan["id"] in broker.log_text()
     assert broker.plan("--apply", plan["id"])["applied"]
     assert broker.start().client().values("t")[:11] == records(0, 11)
+
+
+def test_a_rehearsal_ends_only_without_its_option_and_with_a_note(broker: Broker) -> None:
+    def ends(*words: str) -> bool:
+        return any("stops being a rehearsal" in note for note in broker.recover(*words)["notes"])
+
+    declared = "--declare-copy", "rehearsal:a"
+    assert broker.stop() == broker.start(*declared).stop() == 0
+    assert [ends(*declared), ends(), ends()] == [False, True, False]
+
+
+def test_a_single_broker_keeps_its_acls_from_another_source(make_broker: MakeBroker) -> None:
+    old = make_broker("--auth", "required")
+    admin = old.admin()
+    old.esk("acl", "add", "--deny-principal", "User:eve", "--topic", "t", "--key", admin.key)
+    acls = admin.get("/admin/acls").json
+    assert old.stop() == 0 and "User:eve" in str(acls)
+    heir = make_broker("--auth", "required", start=False).start_recovered(old.data_dir)
+    assert heir.client(key=admin.key).get("/admin/acls").json == acls

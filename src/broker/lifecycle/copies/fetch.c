@@ -203,6 +203,12 @@ enum esk_err eski_parts_fetch(struct eski_collector *collector) {
     for (size_t i = 0; i < collector->source_count && err == ESK_OK; i++) {
         err = collector->sources[i].chosen_count > 0 ? make_part(collector, i) : ESK_OK;
     }
+    if (collector->offsets_folder != nullptr &&
+        esk_u64_map_get(&collector->choices, ESK_FIRST_OFFSET_GROUP) != nullptr) {
+        esk_plan_note(collector->options.plan,
+                      "The groups' commits come from the directories. If a backup is newer than "
+                      "all of them, leave them out, or the groups lose its later commits.");
+    }
     for (uint32_t i = 0; collector->offsets_folder != nullptr && i < offset_partitions && !err;
          i++) {
         err = fetch_offsets(collector, ESK_FIRST_OFFSET_GROUP + (uint64_t)i);

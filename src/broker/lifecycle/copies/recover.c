@@ -59,7 +59,12 @@ static enum esk_err run_steps(struct eski_collector *collector,
     }
     err = err ? err : run_broker(collector);
     err = err ? err : eski_collector_remove_folder(collector, ESKI_COLLECTED_PARTS_FOLDER);
-    declarations->is_rehearsal = false;
+    if (declarations->is_rehearsal && !request->keeps_rehearsal) {
+        declarations->is_rehearsal = false;
+        esk_plan_note(collector->options.plan,
+                      "This directory stops being a rehearsal, and takes over its original's "
+                      "objects in tiered storage. To prevent that, keep --declare-copy.");
+    }
     declarations->moved_count = 0;
     return err ? err : eski_collector_record(collector, ESKI_RESTORE_NONE);
 }

@@ -9,6 +9,7 @@ struct esk_recover_request {
     char *const *sources; /* The paths of backups and of other nodes' data directories. */
     size_t source_count;
     const char *accepted_id; /* The plan to apply, or nullptr. */
+    bool keeps_rehearsal;    /* The options still declare a rehearsal. */
 };
 
 /* Fills the empty `plan`, and applies it to options->data_folder if it is the accepted one. Blocks
