@@ -19,10 +19,14 @@
  * set, and `submit` may be nullptr. */
 void esk_partition_add_holes(struct esk_partition *partition, const struct esk_offset_set *holes,
                              struct esk_submit *submit);
-/* Appends a struct esk_offset_range for each segment or object that ends after `from`, has expired
- * and could become a hole. Stops when `ranges` has `most`. Returns the end of all such ranges. */
+/* Appends a struct esk_offset_range for each expired segment or object that ends after `from`, and
+ * that a hole could delete. Stops when `ranges` has `most`. Returns the end of the expired ones. */
 uint64_t esk_partition_list_expired(const struct esk_partition *partition, uint64_t from,
                                     size_t most, struct esk_buffer *ranges);
+/* `unheld` has those of the listed ranges in which no queue has an unfinished job. Reduces it to
+ * the new holes, which cause the deletion of no other records. */
+void esk_partition_choose_holes(const struct esk_partition *partition,
+                                struct esk_offset_set *unheld);
 
 /* Returns an offset below which another copy of this log may have holes, because the records there
  * are given up here too, or their segment began longer ago than the retention. */

@@ -55,7 +55,7 @@ struct search {
     size_t count;
     struct esk_slice *queues; /* Indexed like `places`. */
     struct esk_arena arena;
-    bool lacks_response;
+    bool lacks_response, notes_space;
 };
 
 static struct holds_rpc *call_of(struct esk_rpc *rpc) {
@@ -107,15 +107,22 @@ static void hold_ranges(struct holds_rpc *call, const struct esk_consumer_group_
     call->step_count += place->range_count;
 }
 
-/* A queue holds all records of the partitions in which it has yet to start. */
+/* A queue holds all records of the partitions in which it has yet to start. A position that still
+ * follows a mirror's source holds nothing, because the source's queue does so. */
 static void hold_topic(struct holds_rpc *call, const struct esk_consumer_group_state *group,
                        uint64_t topic) {
+    const struct esk_topic *known = esk_catalogue_topic(&call->rpc.server->catalogue, topic);
+    const bool is_following = known != nullptr && esk_topic_is_following(known);
     struct esk_slice name = {0};
     for (size_t i = first_place_of(call, topic); i < call->count && call->places[i].topic == topic;
          i++, call->step_count++) {
         const struct esk_committed *start =
             esk_commits_find(&group->commits, topic, call->places[i].partition);
         uint64_t offset = start != nullptr ? start->offset : 0;
+        if (is_following && start != nullptr &&
+            esk_committed_origin(start) == ESK_COMMIT_MIRRORED) {
+            continue;
+        }
         if (offset < job_at(call, i)->offset) {
             name = name.size > 0 ? name
                                  : esk_arena_copy(call->rpc.arena, esk_consumer_group_name(group));
@@ -312,7 +319,9 @@ static void note_held_space(const struct search *search, size_t index) {
 static void finish_search(struct esk_rpc_round *round) {
     struct search *search = ESK_CONTAINER(round, struct search, round);
     struct esk_hold_query *query = search->query;
-    search->shard->owned->held_space = (struct eski_held_space){0};
+    if (search->notes_space) {
+        search->shard->owned->held_space = (struct eski_held_space){0};
+    }
     for (size_t i = 0; i < search->count; i++) {
         const struct place *place = &search->places[i];
         for (size_t k = 0; !search->lacks_response && k < place->range_count; k++) {
@@ -321,7 +330,9 @@ static void finish_search(struct esk_rpc_round *round) {
                                    place->ranges[k].end);
             }
         }
-        note_held_space(search, i);
+        if (search->notes_space) {
+            note_held_space(search, i);
+        }
         if (search->lacks_response) {
             search->places[i].hold->offset = 0;
         }
@@ -336,8 +347,8 @@ static int compare_places(const void *a, const void *b) {
     return (left->topic > right->topic) - (left->topic < right->topic);
 }
 
-void esk_broker_find_holds(void *context, struct esk_hold_query *query) {
-    struct esk_broker_shard *shard = context;
+static void begin_search(struct esk_broker_shard *shard, struct esk_hold_query *query,
+                         bool notes_space) {
     struct search *search = esk_alloc(sizeof(*search));
     *search = (struct search){.round = {.kind = &esk_holds_rpc,
                                         .count = shard->broker->options.offset_partitions,
@@ -345,7 +356,8 @@ void esk_broker_find_holds(void *context, struct esk_hold_query *query) {
                                         .collect = collect_jobs,
                                         .done = finish_search},
                               .shard = shard,
-                              .query = query};
+                              .query = query,
+                              .notes_space = notes_space};
     search->places = esk_arena_alloc_array(&search->arena, query->count, sizeof(*search->places));
     search->queues = esk_arena_alloc_array(&search->arena, query->count, sizeof(*search->queues));
     for (size_t i = 0; i < query->count; i++) {
@@ -369,4 +381,12 @@ void esk_broker_find_holds(void *context, struct esk_hold_query *query) {
     }
     qsort(search->places, search->count, sizeof(*search->places), compare_places);
     esk_rpc_round_start(shard, &search->round);
+}
+
+void esk_broker_find_holds(void *context, struct esk_hold_query *query) {
+    begin_search(context, query, true);
+}
+
+void esk_broker_find_unheld(void *context, struct esk_hold_query *query) {
+    begin_search(context, query, false);
 }

@@ -7,6 +7,8 @@
 /* Implements esk_log_shard_options.find_holds, and updates the shard's `held_space`. `context` is
  * the broker shard. */
 void esk_broker_find_holds(void *context, struct esk_hold_query *query);
+/* Does the same for a query outside a retention pass, and leaves `held_space` as it is. */
+void esk_broker_find_unheld(void *context, struct esk_hold_query *query);
 
 /* Only the second RPC has ranges. It replaces the first at ESK_LEVEL_HOLES. */
 extern const struct esk_rpc_kind esk_holds_rpc, esk_held_ranges_rpc;

@@ -573,9 +573,8 @@ static void make_holes(struct eski_retention *retention, struct esk_partition *p
         esk_partition_is_mirrored(partition)) {
         return;
     }
+    esk_partition_choose_holes(partition, &hold->unheld);
     esk_offset_set_remove(&hold->unheld, 0, hold->offset);
-    esk_offset_set_remove(&hold->unheld, esk_partition_list_expired(partition, 0, 0, nullptr),
-                          UINT64_MAX);
     if (hold->unheld.count > 0) {
         esk_partition_add_holes(partition, &hold->unheld,
                                 begin_entry(retention, partition, ESK_ENTRY_HOLES));

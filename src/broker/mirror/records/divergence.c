@@ -169,8 +169,12 @@ static bool has_last_batch(const struct eski_feed_view *view,
                         (uint64_t)first.base_offset >= last->base_offset &&
                         ((uint32_t)first.record_count != last->record_count ||
                          (first.attributes & ESK_BATCH_DELETE_HORIZON));
+    /* A fetch makes up the abort markers in a hole, without a time or an epoch. */
+    const bool is_made_up = (first.attributes & ESK_BATCH_CONTROL) &&
+                            (uint64_t)first.base_offset == last->base_offset &&
+                            (first.max_timestamp_ms == -1 || last->source_epoch < 0);
     return esk_batch_end_offset(&first) == last->end_offset &&
-           (first.crc == last->crc || is_rewritten);
+           (first.crc == last->crc || is_rewritten || is_made_up);
 }
 
 static void drop_copied(struct esk_mirror_batches *batches, uint64_t end_offset) {
