@@ -1,10 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """A hole never costs a queue an unfinished job, or a mirror its source."""
-from holes_test import OFTEN, SMALL, YEAR_MS, expire, finish_all, make_queue, produce, stored
+import contextlib
+
+from holes_test import OFTEN, SMALL, YEAR_MS, expire, finish_all, job, make_queue, produce, stored
 
 from harness import mirrors
 from harness.kafka_admin import metric
 from harness.queues import ack, take
+from harness.recovery import GAP
+from harness.scripted_source import Log, ScriptedSource, await_partition
+from harness.scripted_source import stored as batch_at
 from harness.transactions import Producer
 from harness.waiting import until
 
@@ -89,3 +94,21 @@ def test_a_segment_that_awaits_its_upload_is_not_given_up(make_broker, data_root
     expire(client)
     await_passes(broker)
     assert 6 in stored(client) and "group-overtaken" not in broker.log_text()
+
+
+def test_a_mirror_keeps_what_a_restored_source_has_lost(make_broker) -> None:
+    client = make_broker(*OFTEN).client()
+    log = Log(*(batch_at(offset, job(offset)) for offset in range(6)),
+              config={"segment.bytes": "4096", "retention.ms": "0"})
+    with contextlib.closing(ScriptedSource()) as source:
+        source.logs["jobs"] = log
+        source.mirror_into(client)
+        await_partition(client, "jobs", copied_offset=6)
+        with source.lock:  # The source has a hole at 1, and has lost the records from 3 on.
+            log.batches = [log.batches[0], log.batches[2], batch_at(3 + GAP, job(6))]
+        await_partition(client, "jobs", copied_offset=4 + GAP)
+        until(lambda: 1 not in stored(client))
+        with source.lock:  # The mirror probes the later offsets before it returns to this one.
+            del log.batches[0]
+        until(lambda: 0 not in stored(client))
+        assert stored(client) == [2, 3, 4, 5, 6]

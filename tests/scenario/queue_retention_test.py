@@ -9,11 +9,13 @@ from harness.kafka_admin import metric
 from harness.kafka_errors import Errors
 from harness.queues import Sharer, ack, take
 from harness.status import group_warnings
+from harness.transactions import Producer
 from harness.waiting import until
 
 # Each job has a segment of its own, which expires at once.
 EXPIRING = {"default_retention_ms": 0, "segment_bytes": 4096}
 JOB = "j" * 4000
+DAY_MS = 86400000
 
 
 def starts(client):
@@ -128,3 +130,40 @@ def test_jobs_stay_while_their_coordinator_is_down(make_cluster):
     cluster[2].start()
     cluster.settle()
     assert [job["offset"] for job in take(client)["records"]] == [2, 3, 4]
+
+
+def test_a_delayed_job_that_no_queue_has_seen_refuses_a_retention(broker, client) -> None:
+    client.create_topic("jobs")
+    take(client)
+    producer = Producer(broker.kafka())
+    producer.send("jobs", "open")  # No queue searches beyond an open transaction.
+    produce(client, 1, delay_ms=30 * DAY_MS)
+    refused = client.put("/topics/jobs/config", {"retention_ms": DAY_MS})
+    assert refused.status == 409 and "delayed" in refused.error
+
+
+def test_jobs_without_delays_allow_a_retention_after_a_restart(make_cluster) -> None:
+    cluster = make_cluster(3).settle()
+    client = cluster[1].client()
+    client.create_topic("jobs", 3)
+    take(client)
+    for partition in range(3):
+        produce(client, 2, partition=partition)
+    for node in 1, 2, 3:
+        assert cluster[node].stop() == 0
+    for node in 1, 2, 3:
+        cluster[node].start()
+    cluster.settle()
+    for node in 1, 2, 3:
+        until(lambda node=node: cluster[node].client().put(
+            "/topics/jobs/config", {"retention_ms": DAY_MS - node}).status == 200)
+
+
+def test_compaction_is_refused_beside_unfinished_jobs(client) -> None:
+    client.create_topic("jobs")
+    take(client)
+    produce(client, 2, key="k")
+    refused = client.put("/topics/jobs/config", {"cleanup_policy": "compact"})
+    assert refused.status == 409 and "compaction deletes" in refused.error
+    assert ack(client, take(client)).status == 200
+    assert client.put("/topics/jobs/config", {"cleanup_policy": "compact"}).status == 200

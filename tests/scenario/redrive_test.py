@@ -77,7 +77,7 @@ def test_jobs_keep_their_bytes_whatever_the_clock_and_compaction_do(broker, clie
         {"key": "k"}, {"key": ""}, {"value": ""}, {"headers": [("only", "1")]},
         timestamp=int(time.time() * 1000) + 60000, attributes=1))
     change = {"cleanup_policy": "compact,delete", "min_compaction_lag_ms": 3600000}
-    assert client.put("/topics/jobs/config", change).status == 200
+    assert client.put("/topics/jobs/config?force=true", change).status == 200
     client.produce("jobs", {"key": "tombstone", "value": ""})
     jobs = stored(0)
     reject_all(client)

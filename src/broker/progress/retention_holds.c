@@ -11,6 +11,8 @@
 #include "broker/core/broker_private.h"
 #include "broker/core/coordinator_term.h"
 #include "broker/core/steps.h"
+#include "broker/groups/signs.h"
+#include "broker/queues/call.h"
 #include "broker/rpc/rpc.h"
 #include "groups/offsets/awaited_topics.h"
 #include "groups/offsets/queue_rows.h"
@@ -18,6 +20,8 @@
 #include "queues/unfinished.h"
 
 #include <stdlib.h>
+
+enum purpose { FOR_PASS, FOR_RANGES, FOR_DELAYS };
 
 struct place {
     uint64_t topic;
@@ -41,6 +45,7 @@ struct holds_rpc {
     size_t count;
     struct oldest_job *jobs; /* Indexed like `places`. It is empty if no queue reads any of them. */
     size_t job_count;
+    bool finds_delays;      /* See esk_broker_find_possible_delays. */
     struct esk_arena arena; /* The caller's. */
     struct esk_mail next_step;
     uint64_t cursor;
@@ -55,7 +60,8 @@ struct search {
     size_t count;
     struct esk_slice *queues; /* Indexed like `places`. */
     struct esk_arena arena;
-    bool lacks_response, notes_space;
+    enum purpose purpose;
+    bool lacks_response;
 };
 
 static struct holds_rpc *call_of(struct esk_rpc *rpc) {
@@ -107,6 +113,19 @@ static void hold_ranges(struct holds_rpc *call, const struct esk_consumer_group_
     call->step_count += place->range_count;
 }
 
+static uint64_t first_possible_delay(const struct holds_rpc *call,
+                                     const struct esk_consumer_group_state *group,
+                                     const struct place *place, uint64_t start) {
+    struct esk_partition_signs signs;
+    if (!esk_queue_signs_of(call->rpc.server, group, place->topic, place->partition, &signs) ||
+        signs.has_delays) {
+        return start;
+    }
+    const struct esk_stored_schedule *stored =
+        esk_stored_schedules_find(&group->schedules, place->topic, place->partition);
+    return ESK_MAX(signs.next_offset, stored != nullptr ? stored->schedule.scanned_offset : 0);
+}
+
 /* A queue holds all records of the partitions in which it has yet to start. A position that still
  * follows a mirror's source holds nothing, because the source's queue does so. */
 static void hold_topic(struct holds_rpc *call, const struct esk_consumer_group_state *group,
@@ -122,6 +141,9 @@ static void hold_topic(struct holds_rpc *call, const struct esk_consumer_group_s
         if (is_following && start != nullptr &&
             esk_committed_origin(start) == ESK_COMMIT_MIRRORED) {
             continue;
+        }
+        if (call->finds_delays) {
+            offset = first_possible_delay(call, group, &call->places[i], offset);
         }
         if (offset < job_at(call, i)->offset) {
             name = name.size > 0 ? name
@@ -217,6 +239,9 @@ static void serde_ranges(struct esk_serde *serde, struct esk_rpc *rpc) {
             esk_serde_require(serde, place->ranges[k].first < place->ranges[k].end);
         }
     }
+    if (esk_serde_is_decoding(serde) ? esk_reader_left(&serde->in) > 0 : call->finds_delays) {
+        ESK_SERDE(serde, call->finds_delays);
+    }
 }
 
 static void serde_jobs(struct esk_serde *serde, struct esk_rpc *rpc) {
@@ -271,6 +296,7 @@ static bool prepare_rpc(struct esk_rpc_round *round, size_t index, struct esk_rp
     const struct search *search = ESK_CONTAINER(round, struct search, round);
     call_of(rpc)->places = search->places;
     call_of(rpc)->count = search->count;
+    call_of(rpc)->finds_delays = search->purpose == FOR_DELAYS;
     rpc->arena = &call_of(rpc)->arena;
     rpc->group_id = ESK_FIRST_OFFSET_GROUP + index;
     return true;
@@ -319,7 +345,7 @@ static void note_held_space(const struct search *search, size_t index) {
 static void finish_search(struct esk_rpc_round *round) {
     struct search *search = ESK_CONTAINER(round, struct search, round);
     struct esk_hold_query *query = search->query;
-    if (search->notes_space) {
+    if (search->purpose == FOR_PASS) {
         search->shard->owned->held_space = (struct eski_held_space){0};
     }
     for (size_t i = 0; i < search->count; i++) {
@@ -330,7 +356,7 @@ static void finish_search(struct esk_rpc_round *round) {
                                    place->ranges[k].end);
             }
         }
-        if (search->notes_space) {
+        if (search->purpose == FOR_PASS) {
             note_held_space(search, i);
         }
         if (search->lacks_response) {
@@ -348,16 +374,17 @@ static int compare_places(const void *a, const void *b) {
 }
 
 static void begin_search(struct esk_broker_shard *shard, struct esk_hold_query *query,
-                         bool notes_space) {
+                         enum purpose purpose) {
     struct search *search = esk_alloc(sizeof(*search));
-    *search = (struct search){.round = {.kind = &esk_holds_rpc,
-                                        .count = shard->broker->options.offset_partitions,
-                                        .prepare = prepare_rpc,
-                                        .collect = collect_jobs,
-                                        .done = finish_search},
-                              .shard = shard,
-                              .query = query,
-                              .notes_space = notes_space};
+    *search = (struct search){
+        .round = {.kind = purpose == FOR_DELAYS ? &esk_held_ranges_rpc : &esk_holds_rpc,
+                  .count = shard->broker->options.offset_partitions,
+                  .prepare = prepare_rpc,
+                  .collect = collect_jobs,
+                  .done = finish_search},
+        .shard = shard,
+        .query = query,
+        .purpose = purpose};
     search->places = esk_arena_alloc_array(&search->arena, query->count, sizeof(*search->places));
     search->queues = esk_arena_alloc_array(&search->arena, query->count, sizeof(*search->queues));
     for (size_t i = 0; i < query->count; i++) {
@@ -384,9 +411,13 @@ static void begin_search(struct esk_broker_shard *shard, struct esk_hold_query *
 }
 
 void esk_broker_find_holds(void *context, struct esk_hold_query *query) {
-    begin_search(context, query, true);
+    begin_search(context, query, FOR_PASS);
 }
 
 void esk_broker_find_unheld(void *context, struct esk_hold_query *query) {
-    begin_search(context, query, false);
+    begin_search(context, query, FOR_RANGES);
+}
+
+void esk_broker_find_possible_delays(void *context, struct esk_hold_query *query) {
+    begin_search(context, query, FOR_DELAYS);
 }
