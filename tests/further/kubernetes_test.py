@@ -198,7 +198,8 @@ def test_a_backup_and_a_surviving_volume_each_restore_the_cluster(release):
     release.check_records()
 
 
-def test_snapshots_restore_the_cluster_in_another_namespace(release, kubernetes, tmp_path):
+@pytest.mark.parametrize("moves", [False, True])
+def test_snapshots_restore_the_cluster_in_another_namespace(release, kubernetes, tmp_path, moves):
     volumes = kubernetes.folder() / "volumes"
     release.install()
     release.fill()
@@ -218,7 +219,10 @@ def test_snapshots_restore_the_cluster_in_another_namespace(release, kubernetes,
                 "spec": {key: claim["spec"][key] for key in ("accessModes", "resources")}}))
             copy.run(f"cp -a {volumes / claim['spec']['volumeName']} {name}\n"
                      "kubectl create --filename claim.json")
-        copy.follow("On Kubernetes", 2, 3)
+        if moves:
+            copy.follow("Moving to another namespace")
+        else:
+            copy.follow("On Kubernetes", 2, 3)
         copy.settle()
         copy.check_records()
 

@@ -25,7 +25,8 @@ def guide_commands():
     sections = {}
     for guide in GUIDES:
         for section in guide.read_text().split("\n## ")[1:]:
-            if blocks := re.findall(r"\n\n((?: {4}.*\n)+)", section):
+            blocks = re.findall(r"\n\n((?: {4}.*\n)+)", section)
+            if blocks and (guide.stem == "kubernetes" or section.startswith("On Kubernetes")):
                 sections[section.partition("\n")[0]] = list(map(textwrap.dedent, blocks))
     return sections
 
