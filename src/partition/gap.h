@@ -32,7 +32,16 @@ enum esk_rebuilt_transactions {
 enum esk_rebuilt_transactions
 esk_partition_rebuilt_transactions(const struct esk_partition *partition);
 
+struct esk_manifest;
+struct esk_tier;
 struct esk_uploaded_manifest;
+/* Lets the partition look for its objects. Without a tier, it leaves no segment to the store. */
+void esk_partition_lend_tier(struct esk_partition *partition, struct esk_tier *tier);
+/* Reads the index of each object that has local records from start_offset on. Returns
+ * ESK_ERR_NOT_FOUND if the manifest or the store lacks one, and the store's other errors. */
+enum esk_err esk_partition_check_uploads(const struct esk_partition *partition,
+                                         const struct esk_manifest *manifest, uint64_t start_offset,
+                                         struct esk_error *error);
 /* Returns whether damage has cost the partition objects that the stored manifest lists. */
 bool esk_partition_lacks_uploads(const struct esk_partition *partition,
                                  const struct esk_uploaded_manifest *stored);

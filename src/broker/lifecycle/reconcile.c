@@ -11,6 +11,7 @@
 #include "partition/span.h"
 #include "partition/transactions.h"
 #include "queues/window.h"
+#include "tier/tier.h"
 
 #include <stdlib.h>
 
@@ -101,8 +102,8 @@ static void record_all_commits(struct eski_reconciliation *work) {
     }
 }
 
-static enum esk_err resume_log(const struct eski_reconciliation *work,
-                               struct eski_reconciled_log *row, struct esk_error *error) {
+static enum esk_err resume_log(struct eski_reconciliation *work, struct eski_reconciled_log *row,
+                               struct esk_error *error) {
     /* A mirror copies the lost records again, at the same offsets. */
     bool has_gap = work->has_gap && row->topic->config.mirror_phase != ESK_MIRROR_FOLLOWING;
     esk_recovered_log_choose_resume(&row->log, has_gap);
@@ -151,6 +152,10 @@ enum esk_err eski_reconcile_logs(struct esk_broker *broker, struct esk_error *er
     if (err == ESK_OK) {
         list_logs(work);
         record_all_commits(work);
+        const struct esk_broker_options *options = &broker->options;
+        if (options->tier != nullptr) {
+            work->tier = esk_tier_create(options->tier, options->platform, options->log);
+        }
         err = eski_reconcile_read_manifests(work, error);
     }
     if (has_plan) {
@@ -159,7 +164,10 @@ enum esk_err eski_reconcile_logs(struct esk_broker *broker, struct esk_error *er
     }
     for (size_t i = 0; i < work->log_count && err == ESK_OK; i++) {
         err = resume_log(work, &work->logs[i], error);
+        esk_partition_lend_tier(work->logs[i].partition, nullptr);
     }
+    esk_tier_destroy(work->tier);
+    work->tier = nullptr;
     return err;
 }
 
@@ -328,6 +336,7 @@ void eski_reconciliation_destroy(struct esk_broker *broker) {
     esk_u64_map_fini(&work->lost);
     esk_u64_map_fini(&work->completed);
     esk_u64_map_fini(&work->by_group);
+    esk_buffer_fini(&work->committed);
     esk_buffer_fini(&work->steps);
     free(work->logs);
     free(work);

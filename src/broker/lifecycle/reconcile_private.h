@@ -25,6 +25,11 @@ struct eski_reconciled_log {
     /* The manifest from tiered storage, if the log is rebuilt from there. */
     struct esk_buffer manifest;
     bool is_damaged; /* The partition takes that manifest in addition to its remaining segments. */
+    uint64_t uploads_start; /* The log start with which it takes that manifest. */
+};
+
+struct eski_transaction_key {
+    uint64_t producer_id, serial;
 };
 
 struct eski_reconciliation {
@@ -34,6 +39,9 @@ struct eski_reconciliation {
     /* The ids of the Raft groups of which the restore or refounding found no replica. */
     struct esk_u64_map lost;
     struct esk_u64_map completed; /* The group ids of the logs that a restore has extended. */
+    /* The struct eski_transaction_key of the transactions whose commit only an upload shows. */
+    struct esk_buffer committed;
+    struct esk_tier *tier; /* Exists only within eski_reconcile_logs, and only with --tier. */
     struct eski_reconciled_log *logs;
     size_t log_count;
     struct esk_u64_map by_group; /* Maps group ids to elements of `logs`. */
@@ -56,6 +64,10 @@ enum esk_err eski_reconcile_record_lost(struct esk_broker *broker, uint64_t grou
                                         struct esk_error *error);
 /* Records likewise that the serial numbers of the group's open transactions may be unknown. */
 enum esk_err eski_reconcile_record_completed(struct esk_broker *broker, uint64_t group_id,
+                                             struct esk_error *error);
+/* Adds a transaction to work->committed, and durably to the request. */
+enum esk_err eski_reconcile_record_committed(struct eski_reconciliation *work,
+                                             struct eski_transaction_key key,
                                              struct esk_error *error);
 bool eski_reconcile_is_requested(const struct esk_broker *broker);
 /* Reads the request into `work`. Returns ESK_ERR_NOT_FOUND if there is no request. */
@@ -102,11 +114,11 @@ enum esk_err eski_steps_run(struct eski_reconciliation *work, struct esk_error *
 
 /* --- Reconciling partitions with tiered storage (reconcile_tier.c) --- */
 
-/* Reads the manifests in tiered storage, and adds their offsets to work->logs. */
+/* Reads the manifests in work->tier, and adds their offsets to work->logs. */
 enum esk_err eski_reconcile_read_manifests(struct eski_reconciliation *work,
                                            struct esk_error *error);
 /* Gives a damaged partition its stored manifest, after the resume offset is chosen. */
-enum esk_err eski_reconcile_take_uploads(const struct eski_reconciliation *work,
+enum esk_err eski_reconcile_take_uploads(struct eski_reconciliation *work,
                                          struct eski_reconciled_log *row, struct esk_error *error);
 /* Attaches to each lost partition the records that it has in tiered storage. */
 enum esk_err eski_reconcile_attach_manifests(struct eski_reconciliation *work,

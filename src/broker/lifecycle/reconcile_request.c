@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The request for a reconciliation is a folder of empty files whose names hold all the information:
- * `no-gap`, `without-uploads`, `lost-ID` for each group that begins empty, and `completed-ID` for
- * each log that a recovery has extended with the batches of other replicas. */
+ * `no-gap`, `without-uploads`, `lost-ID` for each group that begins empty, `completed-ID` for each
+ * log that a recovery has extended with the batches of other replicas, and
+ * `committed-PRODUCER-SERIAL` for each transaction whose commit only an upload shows. */
 #include "broker/lifecycle/reconcile_private.h"
 
 #include <inttypes.h>
@@ -13,6 +14,7 @@
 #define WITHOUT_UPLOADS "without-uploads"
 #define LOST "lost-"
 #define COMPLETED "completed-"
+#define COMMITTED "committed-"
 
 /* Creates an empty file in the request. Its name is durable after the next sync of the folder. */
 static enum esk_err add_name(struct esk_broker *broker, const char *name, struct esk_error *error) {
@@ -38,6 +40,17 @@ enum esk_err eski_reconcile_record_completed(struct esk_broker *broker, uint64_t
                                              struct esk_error *error) {
     ESK_CLEANUP_FREE char *name = esk_text_format(COMPLETED "%016" PRIx64, group_id);
     return add_name(broker, name, error);
+}
+
+enum esk_err eski_reconcile_record_committed(struct eski_reconciliation *work,
+                                             struct eski_transaction_key key,
+                                             struct esk_error *error) {
+    ESK_CLEANUP_FREE char *folder = esk_text_format(FOLDER, work->broker->data_folder);
+    ESK_CLEANUP_FREE char *name =
+        esk_text_format(COMMITTED "%" PRIx64 "-%" PRIx64, key.producer_id, key.serial);
+    esk_buffer_append(&work->committed, &key, sizeof(key));
+    enum esk_err err = add_name(work->broker, name, error);
+    return err ? err : esk_folder_sync(work->broker->options.platform, folder, error);
 }
 
 enum esk_err eski_reconcile_request(struct esk_broker *broker, struct esk_error *error) {
@@ -77,6 +90,11 @@ static enum esk_err read_name(void *context, const char *name, bool) {
         esk_u64_map_put(&work->lost, strtoull(name + strlen(LOST), nullptr, 16), work);
     } else if (strncmp(name, COMPLETED, strlen(COMPLETED)) == 0) {
         esk_u64_map_put(&work->completed, strtoull(name + strlen(COMPLETED), nullptr, 16), work);
+    } else if (strncmp(name, COMMITTED, strlen(COMMITTED)) == 0) {
+        char *rest;
+        struct eski_transaction_key key = {strtoull(name + strlen(COMMITTED), &rest, 16), 0};
+        key.serial = *rest == '-' ? strtoull(rest + 1, nullptr, 16) : 0;
+        esk_buffer_append(&work->committed, &key, sizeof(key));
     }
     return ESK_OK;
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The reconciliation after a restore or a data loss ends every open transaction, because records
  * that were acknowledged to its producer may be lost. A transaction commits if its coordinator had
- * decided so, or if any partition holds its commit marker. Every other transaction is aborted.
+ * decided so, or if any partition holds its commit marker or has uploaded it as committed. Every
+ * other transaction is aborted.
  *
  * Decisions are stored at the coordinators before markers are written, as in normal operation. */
 #include "broker/lifecycle/reconcile_private.h"
@@ -12,12 +13,8 @@
 
 #include <stdlib.h>
 
-struct transaction_key {
-    uint64_t producer_id, serial;
-};
-
 struct open_transaction {
-    struct transaction_key key;
+    struct eski_transaction_key key;
     int16_t epoch;   /* The producer epoch for the markers. */
     bool is_decided; /* The coordinator has decided the outcome. */
     bool commits;
@@ -29,7 +26,7 @@ struct open_transaction {
 
 struct resolution {
     struct eski_reconciliation *work;
-    struct esk_map open; /* Maps a transaction_key to its struct open_transaction. */
+    struct esk_map open; /* Maps a key to its struct open_transaction. */
     /* For each producer id, the highest transaction serial number found in any partition. */
     struct esk_u64_map highest_serials;
     /* For each producer id, the serial number of the transaction that its coordinator has open. */
@@ -38,7 +35,7 @@ struct resolution {
 
 static struct open_transaction *find_open(const struct resolution *resolution, uint64_t producer_id,
                                           uint64_t serial) {
-    const struct transaction_key key = {producer_id, serial};
+    const struct eski_transaction_key key = {producer_id, serial};
     return esk_map_get(&resolution->open, esk_slice(&key, sizeof(key)));
 }
 
@@ -47,7 +44,7 @@ static struct open_transaction *obtain_open(struct resolution *resolution, uint6
     struct open_transaction *open = find_open(resolution, producer_id, serial);
     if (open == nullptr) {
         open = esk_alloc_zeroed(1, sizeof(*open));
-        open->key = (struct transaction_key){producer_id, serial};
+        open->key = (struct eski_transaction_key){producer_id, serial};
         esk_map_put(&resolution->open, esk_slice(&open->key, sizeof(open->key)), open);
     }
     return open;
@@ -202,6 +199,14 @@ static void search_earlier_markers(struct eski_reconciliation *work,
 static enum esk_err find_commit_markers(struct resolution *resolution, struct esk_error *error) {
     struct eski_reconciliation *work = resolution->work;
     struct open_transaction *open;
+    const struct eski_transaction_key *committed = (const void *)work->committed.data;
+    for (size_t i = 0; i < work->committed.size / sizeof(*committed); i++) {
+        const struct esk_participant row = {.producer_id = committed[i].producer_id,
+                                            .serial = committed[i].serial};
+        if ((open = record_ended(resolution, &row)) != nullptr) {
+            open->commits = true;
+        }
+    }
     for (size_t i = 0; i < work->log_count; i++) {
         const struct esk_partition *partition = work->logs[i].partition;
         ESK_PARTICIPANTS_EACH(row, &esk_partition_participants(partition)->ended) {

@@ -87,31 +87,50 @@ static enum esk_err find_lost(const struct esk_partition *partition, bool verifi
     return err == ESK_OK && verifies ? esk_partition_find_lost(partition, lost, error) : err;
 }
 
-/* Gives up the local segments up to the last damaged one that tiered storage has. */
-static void leave_to_store(struct esk_partition *partition,
-                           const struct esk_plan_partition *planned, struct esk_offset_set *lost) {
+/* Returns the number of segments up to the last of the first `limit` that is damaged and listed. */
+static size_t count_replaceable(const struct esk_partition *partition,
+                                const struct esk_offset_set *damaged, size_t limit) {
     const struct esk_manifest *manifest = eski_manifest_of(partition);
+    size_t count = 0;
+    for (size_t i = 0; i < limit; i++) {
+        const struct eski_segment *segment = partition->segments[i];
+        if (segment->end_offset <= manifest->end_offset &&
+            esk_manifest_item_at(manifest, segment->base_offset) != nullptr &&
+            esk_offset_set_count_in(damaged, segment->base_offset, segment->end_offset) > 0) {
+            count = i + 1;
+        }
+    }
+    return count;
+}
+
+/* Gives up the local segments up to the last damaged one that tiered storage has. A segment whose
+ * object is missing stays with all later ones, and their damage is then lost. */
+static enum esk_err leave_to_store(struct esk_partition *partition,
+                                   const struct esk_plan_partition *planned,
+                                   struct esk_offset_set *lost, struct esk_error *error) {
+    const struct esk_manifest *manifest = eski_manifest_of(partition);
+    if (manifest == nullptr || partition->recovery->tier == nullptr) {
+        return ESK_OK;
+    }
     const struct esk_plan_range *holes = (const void *)planned->lost.data;
     ESK_CLEANUP(esk_offset_set_fini) struct esk_offset_set all = {0};
-    size_t count = 0;
     esk_offset_set_add_all(&all, lost);
     for (size_t i = 0; i < planned->lost.size / sizeof(*holes); i++) { /* A merge has made these. */
         esk_offset_set_add(&all, holes[i].start_offset, holes[i].end_offset);
     }
-    for (size_t i = 0; manifest != nullptr && i + 1 < partition->segment_count; i++) {
-        const struct eski_segment *segment = partition->segments[i];
-        if (segment->end_offset <= manifest->end_offset &&
-            esk_manifest_item_at(manifest, segment->base_offset) != nullptr &&
-            esk_offset_set_count_in(&all, segment->base_offset, segment->end_offset) > 0) {
-            count = i + 1;
-        }
+    size_t count = count_replaceable(partition, &all, partition->segment_count - 1);
+    enum esk_err err = eski_objects_check(partition, manifest, partition->log_start, &count, error);
+    if (err != ESK_OK && err != ESK_ERR_NOT_FOUND && err != ESK_ERR_CORRUPT) {
+        return err;
     }
+    count = count_replaceable(partition, &all, count);
     if (count > 0) {
         eski_segments_drop(partition, count);
         partition->recovery->is_salvaged = partition->recovery->has_strays = true;
         eski_rebuild_log_start(partition);
         esk_offset_set_remove(lost, 0, partition->segments[0]->base_offset);
     }
+    return ESK_OK;
 }
 
 enum esk_err esk_partition_mend(struct esk_partition *partition, bool verifies,
@@ -119,10 +138,10 @@ enum esk_err esk_partition_mend(struct esk_partition *partition, bool verifies,
     const struct eski_partition_recovery *recovery = partition->recovery;
     ESK_CLEANUP(esk_offset_set_fini) struct esk_offset_set lost = {0};
     enum esk_err err = find_lost(partition, verifies, &lost, error);
+    err = err ? err : leave_to_store(partition, planned, &lost, error);
     if (err != ESK_OK) {
         return err;
     }
-    leave_to_store(partition, planned, &lost);
     for (size_t i = 0; i < lost.count; i++) {
         esk_plan_lose(planned, lost.at[i].first, lost.at[i].end);
         planned->revives_values |= (partition->settings.cleanup_policy & ESK_CLEANUP_COMPACT) != 0;

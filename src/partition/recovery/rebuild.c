@@ -282,7 +282,7 @@ static void restart_log_at(struct esk_partition *partition, uint64_t offset) {
     eski_segment_add(partition, offset)->begun_ms = esk_partition_time_ms(partition);
     esk_deadlines_remove(&partition->shard->segment_writer.oldest, &partition->flush.oldest);
     partition->recovery->has_strays = true;
-    partition->recovery->is_salvaged |= eski_keeps_all(partition->shard);
+    partition->recovery->is_salvaged = true;
 }
 
 enum esk_err esk_partition_take_uploads(struct esk_partition *partition,

@@ -49,6 +49,7 @@ struct eski_partition_recovery {
     uint64_t true_log_start;
     /* Tiered storage gives these offsets back, although the local files may lack them. */
     uint64_t uploaded_start, uploaded_end;
+    struct esk_tier *tier; /* Borrowed; see esk_partition_lend_tier. */
     /* The replay has ended at a lost entry. complete.c appends what it has put aside since. */
     bool lacks_entry, is_completing;
     struct esk_buffer later_batches;
@@ -135,6 +136,15 @@ void eski_segment_add_missing(struct esk_partition *partition, uint64_t base_off
                               uint64_t end_offset);
 /* Records that the markers of the open transactions may be lost. */
 void eski_mend_note_open_transactions(struct esk_partition *partition);
+
+/* --- objects.c --- */
+
+struct esk_manifest;
+/* Like esk_partition_check_uploads, for the first *count segments. After an error, *count is the
+ * number of those whose objects were read. */
+enum esk_err eski_objects_check(const struct esk_partition *partition,
+                                const struct esk_manifest *manifest, uint64_t start_offset,
+                                size_t *count, struct esk_error *error);
 
 /* --- direct_writes.c: recovering batches from their references in the journal --- */
 
