@@ -56,8 +56,10 @@ enum esk_err esk_log_shard_preserve_journal(const struct esk_log_shard *shard, c
 struct esk_plan_partition;
 enum esk_err esk_partition_mend(struct esk_partition *partition, bool verifies,
                                 struct esk_plan_partition *planned, struct esk_error *error);
-/* Adds the log's other offsets between these bounds, its lost end, and its open transactions. */
-void esk_partition_plan_kept(const struct esk_partition *partition, uint64_t start_offset,
+/* Adds the log's other offsets between these bounds, its lost end, and its open transactions. Call
+ * it after esk_partition_take_uploads: the offsets between the last upload and the first local
+ * segment are added as lost, and the producer state forgets them. */
+void esk_partition_plan_kept(struct esk_partition *partition, uint64_t start_offset,
                              uint64_t end_offset, struct esk_plan_partition *planned);
 /* Returns whether the replica lacks entries that it had stored. */
 bool esk_partition_lacks_entries(const struct esk_partition *partition);

@@ -149,6 +149,27 @@ def test_a_segment_keeps_the_batches_after_its_damage_without_a_journal(broker: 
     assert broker.start().client().values("t") == records(0, 6) + records(7, 9)
 
 
+def test_the_last_segment_outlives_its_header_and_the_journal(broker: Broker) -> None:
+    write(broker, 0, 9)
+    wait_for_segments(broker, "record-008")
+    assert broker.stop() == 0
+    damage.flip(segment_with(broker, 8), 100)
+    empty_journals(broker)
+    assert ranges(broker.recover(), "t", "lost") == [(9, None)]
+    assert broker.start().client().values("t") == records(0, 9)
+
+
+def test_a_source_without_a_journal_has_lost_its_first_segment(broker: Broker,
+                                                               make_broker: MakeBroker) -> None:
+    write(broker, 0, 9)
+    wait_for_segments(broker, "record-008")
+    assert broker.stop() == 0
+    lose_segment(broker, 0)
+    empty_journals(broker)
+    plan = make_broker(*SMALL, start=False).recover(broker.data_dir)
+    assert ranges(plan, "t", "lost") == [(0, 5), (9, None)]
+
+
 def test_a_backup_fills_the_damage_of_a_later_directory(broker: Broker, make_broker: MakeBroker,
                                                        data_root: pathlib.Path) -> None:
     backup, foreign = data_root / "backup", data_root / "foreign"
@@ -217,6 +238,49 @@ def test_the_uploads_after_a_backup_return(make_broker: MakeBroker, data_root: p
         heir = make_broker(*tier, data_dir=recover(make_broker, way, backup, *options))
     assert heir.client().produce("t", "new")[0]["offset"] > GAP
     assert heir.restart().client().values("t") == [*map(bucket.value, range(count)), "new"]
+
+
+@pytest.mark.parametrize("has_journal", [True, False])
+@pytest.mark.parametrize("is_source", [False, True])
+def test_a_first_local_segment_is_lost_unless_it_was_uploaded(
+        make_broker: MakeBroker, data_root: pathlib.Path, is_source: bool,
+        has_journal: bool) -> None:
+    store = data_root / "store"
+    tier = "--tier", f"file://{store}", *bucket.QUICK, *SMALL
+    broker = make_broker(*tier)
+    client = broker.client()
+    client.create_topic("t", **bucket.COLD)
+    bucket.freeze(client, 0, 8)
+    assert broker.stop() == 0  # The snapshot's manifest lacks the later uploads.
+    client = broker.start().client()
+    bucket.freeze(client, 8, 16)
+    bucket.wait_until_listed(store, client)
+    assert client.put("/topics/t/config", {"remote_log_copy_disable": True}).status == 200
+    repeated = {"value": bucket.value(16), "idempotency_key": "k"}
+    client.produce("t", repeated, *map(bucket.value, range(17, 20)))
+    bucket.fill(client, 20, 28)
+    wait_for_segments(broker, bucket.value(27))
+    assert broker.stop() == 0
+    for path in broker.data_dir.glob("groups/*/*"):
+        if path.suffix in {".segment", ".index"} and int(path.name[:20]) < 20:
+            path.unlink()
+    if not has_journal:
+        empty_journals(broker)
+    heir = make_broker(*tier, start=False) if is_source else broker
+    plan = heir.recover(*[broker.data_dir] * is_source)
+    assert (ranges(plan, "t", "kept"), ranges(plan, "t", "lost")) == (
+        [(0, 12), (20, 28)], [(12, 20), (28, None)])
+
+    kept = [*map(bucket.value, [*range(12), *range(20, 28)])]
+    client = heir.start().client()
+    assert client.values("t") == committed_values(heir.kafka(), "t", is_tiered=True) == kept
+    assert committed_values(heir.kafka(), "t", offset=14) == kept[12:]
+    assert client.produce("t", repeated)[0]["offset"] == GAP + 28
+    assert client.put("/topics/t/config", {"remote_log_copy_disable": False}).status == 200
+    until(lambda: bucket.figures(client)["local_start_offset"] >= 28, "the later uploads")
+    client = heir.restart().client()
+    assert client.values("t") == [*kept, bucket.value(16)]
+    assert client.consume("t", offset=14)["records"][0]["offset"] == 20
 
 
 @pytest.mark.hooks

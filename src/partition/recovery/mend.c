@@ -55,17 +55,21 @@ static enum esk_err mend_header(const struct esk_partition *partition, uint64_t 
 
 enum esk_err eski_mend_headers(const struct esk_partition *partition,
                                const struct esk_checkpoint *checkpoint, struct esk_error *error) {
+    const struct esk_storage *storage = partition->shard->options.storage;
     ESK_CLEANUP_FREE struct esk_segment_file *files = nullptr;
     size_t count = 0;
     enum esk_err err = ESK_OK;
-    if (esk_segment_list(partition->shard->options.storage, partition->group_id, &files, &count,
-                         nullptr) != ESK_OK) {
+    if (esk_segment_list(storage, partition->group_id, &files, &count, nullptr) != ESK_OK) {
         return ESK_OK; /* The load reports it. */
     }
-    /* A later file may still have the header and the batches of its earlier use. */
+    /* A later file may still have the valid header and the batches of its earlier use. */
     const uint64_t end = checkpoint->segment_offset + (checkpoint->segment_bytes > 0);
     for (size_t i = 0; i < count && err == ESK_OK; i++) {
-        if (!files[i].lone_index && files[i].base_offset < end) {
+        const struct esk_run run = {.segment_offset = files[i].base_offset,
+                                    .revision = files[i].revision};
+        if (!files[i].lone_index &&
+            (run.segment_offset < end ||
+             esk_run_header_is_damaged(storage, partition->group_id, &run))) {
             err = mend_header(partition, files[i].base_offset, files[i].revision, error);
         }
     }
@@ -146,7 +150,9 @@ enum esk_err esk_partition_mend(struct esk_partition *partition, bool verifies,
         esk_plan_lose(planned, lost.at[i].first, lost.at[i].end);
         planned->revives_values |= (partition->settings.cleanup_policy & ESK_CLEANUP_COMPACT) != 0;
     }
-    if (recovery->has_raised_log_start || recovery->is_from_files) {
+    if (recovery->was_lost) { /* Its files do not tell a missing first segment from a trim. */
+        esk_plan_lose(planned, 0, partition->log_start);
+    } else if (recovery->has_raised_log_start || recovery->is_from_files) {
         esk_plan_lose(planned, recovery->true_log_start, partition->log_start);
     }
     const struct esk_plan_transaction *undecided = (const void *)recovery->undecided.data;
@@ -156,12 +162,18 @@ enum esk_err esk_partition_mend(struct esk_partition *partition, bool verifies,
     return lost.count > 0 ? esk_partition_make_holes(partition, &lost, error) : ESK_OK;
 }
 
-void esk_partition_plan_kept(const struct esk_partition *partition, uint64_t start_offset,
+void esk_partition_plan_kept(struct esk_partition *partition, uint64_t start_offset,
                              uint64_t end_offset, struct esk_plan_partition *planned) {
     struct esk_offset_gaps gaps = {0};
     const uint64_t local_start = partition->segments[0]->base_offset;
     eski_gaps_find(partition, &gaps);
     esk_plan_regain(planned, start_offset, ESK_MIN(local_start, end_offset));
+    const uint64_t unlisted = eski_rebuild_unlisted_offset(partition);
+    if (unlisted < local_start) {
+        esk_plan_lose(planned, unlisted, local_start);
+        partition->recovery->has_rebuilt_state |=
+            eski_producers_forget_lost(&partition->producers, unlisted, local_start);
+    }
     esk_plan_keep(planned, start_offset, end_offset);
     for (uint32_t i = 0; i < gaps.count; i++) {
         if (gaps.at[i].skipped == gaps.at[i].end - gaps.at[i].first) {

@@ -209,7 +209,8 @@ esk_partition_rebuilt_transactions(const struct esk_partition *partition) {
 
 /* --- Keeping the records that tiered storage has --- */
 
-/* Makes the manifest responsible for all offsets below the first local segment. */
+/* Makes the manifest responsible for all offsets below the first local segment. Reads pass those
+ * for which it has no object, and eski_rebuild_unlisted_offset finds them again. */
 static void release_missing(struct esk_manifest *manifest, uint64_t local_start) {
     manifest->end_offset = ESK_MAX(manifest->end_offset, local_start);
     manifest->released_offset = ESK_MAX(manifest->released_offset, local_start);
@@ -233,6 +234,20 @@ void eski_rebuild_log_start(struct esk_partition *partition) {
     recovery->true_log_start = ESK_MAX(recovery->true_log_start, partition->log_start);
     recovery->has_raised_log_start = true;
     partition->log_start = local_start;
+}
+
+uint64_t eski_rebuild_unlisted_offset(const struct esk_partition *partition) {
+    const struct esk_manifest *manifest = eski_manifest_of(partition);
+    const uint64_t local_start = partition->segments[0]->base_offset;
+    if (manifest == nullptr) {
+        return local_start;
+    }
+    const struct esk_manifest_items *items = &manifest->items;
+    const uint64_t listed_end = items->count > 0 ? items->at[items->count - 1].end_offset : 0;
+    const uint64_t start =
+        ESK_MAX(ESK_MAX(listed_end, manifest->restored_offset), partition->log_start);
+    /* An earlier recovery has skipped at least ESK_RESTORE_GAP offsets, which had no records. */
+    return start < local_start && local_start - start != ESK_RESTORE_GAP ? start : local_start;
 }
 
 /* Adds the stored ranges to the partition's. A stored range replaces one with the same marker,
@@ -267,7 +282,12 @@ bool esk_partition_lacks_uploads(const struct esk_partition *partition,
     if (own == nullptr) {
         return partition->recovery->is_salvaged || partition->log_start > stored->start_offset;
     }
-    return partition->recovery->is_salvaged && own->index < stored->manifest->index;
+    /* An earlier salvage may have released missing segments that only the stored manifest lists. */
+    const uint64_t local_start = partition->segments[0]->base_offset;
+    const uint64_t unlisted = eski_rebuild_unlisted_offset(partition);
+    const struct esk_manifest_item *item = esk_manifest_item_at(stored->manifest, unlisted);
+    return (unlisted < local_start && item != nullptr && item->name.base_offset < local_start) ||
+           (partition->recovery->is_salvaged && own->index < stored->manifest->index);
 }
 
 /* Gives up the local segments, all of whose records are in tiered storage, and continues at

@@ -35,6 +35,7 @@ struct eski_partition_recovery {
     bool has_files_after_cut;
     uint64_t last_file_offset;
     bool is_salvaged;        /* This start found the replica to be lost. */
+    bool was_lost;           /* An earlier salvage may have moved the log start. */
     bool is_from_files;      /* The replica is loaded without its journal entries. */
     bool is_padded;          /* Bytes missing from segment files were replaced with zeros. */
     bool has_failed_to_load; /* Another salvage pass is needed. */
@@ -116,6 +117,9 @@ enum esk_err eski_rebuild_producers(struct esk_partition *partition, struct esk_
 uint64_t eski_rebuild_known_offset(const struct esk_partition *partition);
 /* Leaves missing segments to tiered storage, or else moves the log start past them. */
 void eski_rebuild_log_start(struct esk_partition *partition);
+/* Returns the first of the offsets that are missing between the manifest's last object and the
+ * first local segment, or that segment's base offset if no record can be missing there. */
+uint64_t eski_rebuild_unlisted_offset(const struct esk_partition *partition);
 /* Makes the producer state forget the records that the log has lost. Follows the replay. */
 void eski_rebuild_forget_lost(struct esk_partition *partition);
 /* Writes the rebuilt state as the snapshot of the checkpoint, which must cover all applied entries.
@@ -124,7 +128,7 @@ enum esk_err eski_rebuild_store(struct esk_partition *partition, struct esk_erro
 
 /* --- complete.c, gap.c and mend.c: keeping what follows damage, with `keeps_all` --- */
 
-/* Rewrites the damaged headers of checkpointed segments, before any state is rebuilt from them. */
+/* Rewrites the damaged headers of the segments, before any state is rebuilt from them. */
 enum esk_err eski_mend_headers(const struct esk_partition *partition,
                                const struct esk_checkpoint *checkpoint, struct esk_error *error);
 /* Returns true if the entry must not be replayed, because the log lacks an earlier one. */

@@ -313,6 +313,7 @@ enum esk_err eski_salvage_state(struct esk_partition *partition,
         eski_mend_headers(partition, &state->checkpoint, error) != ESK_OK) {
         return error->code;
     }
+    partition->recovery->was_lost = state->voted_for == ESK_VOTE_LOST;
     enum source source = source_of(salvage, partition->group_id);
     bool is_unknown = state->term == 0 || (spec->replica != 0 && spec->replica != state->replica);
     if (source == FROM_JOURNAL && !shard->is_salvaged && !spec->is_lost) {

@@ -55,6 +55,20 @@ static enum header_state examine_header(struct esk_file *file, uint64_t group_id
                : HEADER_FOREIGN;
 }
 
+bool esk_run_header_is_damaged(const struct esk_storage *storage, uint64_t group_id,
+                               const struct esk_run *run) {
+    char *path = esk_run_path(storage, group_id, run);
+    struct esk_file *file = nullptr;
+    uint64_t size = 0;
+    const bool is_damaged =
+        esk_file_open(storage->platform, path, ESK_FILE_READ, &file, nullptr) == ESK_OK &&
+        esk_file_size(file, &size, nullptr) == ESK_OK && size > ESK_SEGMENT_HEADER_BYTES &&
+        examine_header(file, group_id, run) == HEADER_DAMAGED;
+    esk_file_close(file);
+    free(path);
+    return is_damaged;
+}
+
 /* --- Reading one segment --- */
 
 struct reading {

@@ -66,3 +66,7 @@ char *esk_run_path(const struct esk_storage *storage, uint64_t group_id, const s
 enum esk_err esk_run_file_mend(const struct esk_storage *storage, uint64_t group_id,
                                const struct esk_run *run, struct esk_file **file,
                                struct esk_error *error);
+/* Returns whether the run's file has data behind an invalid header. The valid header of another
+ * segment or of a free file is not damaged. */
+bool esk_run_header_is_damaged(const struct esk_storage *storage, uint64_t group_id,
+                               const struct esk_run *run);
