@@ -93,9 +93,11 @@ def test_a_client_passes_the_empty_batch_that_release_0_9_leaves(make_broker, da
 
 def test_the_kafka_python_of_debian_12_gets_only_written_records(broker):
     """Release 2.0.2 gives the program every record of a response, even a marker."""
-    folder = installed("kafka-python-2.0.2", [*PIP, "kafka-python==2.0.2"])
+    folder = installed("kafka-python-2.0.2", [*PIP, "kafka-python==2.0.2", "six==1.17.0"])
     end_in_a_tombstone(broker)
     program = f"""
+import six, sys  # The client's own copy of six does not load in today's Python.
+sys.modules.update({{"kafka.vendor.six": six, "kafka.vendor.six.moves": six.moves}})
 import kafka
 consumer = kafka.KafkaConsumer(bootstrap_servers="{broker.door("kafka")}", api_version=(2, 5))
 consumer.assign([partition := kafka.TopicPartition("orders", 0)])
