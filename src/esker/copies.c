@@ -6,6 +6,7 @@
 #include "broker/lifecycle/copies/declare.h"
 #include "broker/tier/place.h"
 #include "esker/recover.h"
+#include "platform/descriptors.h"
 #include "runtime/data_directory.h"
 
 #include <fcntl.h>
@@ -119,6 +120,21 @@ static struct esk_tier_place locate(struct esk_platform *platform, const char *f
                                    .on_host = esk_hash64(on_host, sizeof(on_host)) | 1};
 }
 
+static bool has_nothing_to_close(void *) {
+    return false;
+}
+
+/* Like the broker, it waits if descriptors are short for a moment. */
+static enum esk_err declare(const struct esk_options *given, struct esk_broker_options options,
+                            bool *is_rehearsal, struct esk_error *error) {
+    options.platform =
+        esk_descriptors_guard_create(options.platform, has_nothing_to_close, nullptr);
+    const enum esk_err err = esk_copy_declare(&options, given->values[ESK_OPTION_DECLARE_COPY].text,
+                                              is_rehearsal, error);
+    esk_descriptors_guard_destroy(options.platform);
+    return err;
+}
+
 enum esk_err esk_declare_and_start(const struct esk_options *given,
                                    struct esk_broker_options *options,
                                    struct esk_tier_options *tier, struct esk_broker **broker,
@@ -131,7 +147,6 @@ enum esk_err esk_declare_and_start(const struct esk_options *given,
     enum esk_err err = options->is_restored
                            ? esk_tier_place_store(options->platform, options->data_folder,
                                                   (struct esk_tier_place){0}, error)
-                           : esk_copy_declare(options, given->values[ESK_OPTION_DECLARE_COPY].text,
-                                              &tier->is_rehearsal, error);
+                           : declare(given, *options, &tier->is_rehearsal, error);
     return err ? err : esk_broker_start(options, broker, error);
 }
