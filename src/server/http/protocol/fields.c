@@ -275,7 +275,7 @@ enum esk_err esk_request_group(struct esk_request *request, struct esk_error *er
 
 enum esk_err esk_request_keep(struct esk_request *request, struct esk_slice *text,
                               struct esk_error *error) {
-    if (request->keeps_document) {
+    if (request->keeps_document || text->data == nullptr) {
         return ESK_OK;
     }
     uint8_t *copy = esk_arena_alloc(&request->arena, text->size);
