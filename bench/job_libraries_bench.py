@@ -87,7 +87,7 @@ def main() -> int:
                 ratio = statistics.median(a / b for a, b in zip(ours, theirs, strict=True))
                 run.note(f"{at_once} at once: Esker {statistics.median(ours):,.0f} jobs/s, "
                          f"{peer} {statistics.median(theirs):,.0f}, ratio {ratio:.2f}")
-                run.headline(f"{LANGUAGES[peer]}, {at_once} at once: rate", ours, "jobs/s",
+                run.headline(f"{LANGUAGES[peer]}, {at_once} at once: rate", ours, " jobs/s",
                              {peer: theirs})
                 if peer == "BullMQ":
                     run.goal(f"{at_once} at once, against BullMQ", ratio, 2, at_least=True)

@@ -90,9 +90,9 @@ def main() -> int:
                 run.note(f"{workers} workers, {name}: {median(rounds):,.0f} jobs/s")
             beside = {name: rates[name] for name in (REDIS, NATS) if name in rates}
             load = "1 worker" if workers == 1 else f"{workers} workers"
-            run.headline(f"{load}: rate", rates["Esker"], "jobs/s", beside)
-            run.headline(f"{load}, `--shards 1`: rate", rates[ONE_SHARD], "jobs/s", beside)
-            run.headline(f"{load}, three nodes: rate", rates["Esker, three nodes"], "jobs/s")
+            run.headline(f"{load}: rate", rates["Esker"], " jobs/s", beside)
+            run.headline(f"{load}, `--shards 1`: rate", rates[ONE_SHARD], " jobs/s", beside)
+            run.headline(f"{load}, three nodes: rate", rates["Esker, three nodes"], " jobs/s")
             if REDIS in rates:
                 pairs = zip(rates["Esker"], rates[REDIS], strict=True)
                 ratios = [own / other for own, other in pairs]
