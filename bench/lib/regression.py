@@ -14,7 +14,8 @@ from lib import report, tables
 ROUNDS_MIN = 3
 MARGIN = 1.25
 TAIL_MARGIN = 2.0  # One stall of the machine can decide a p99.
-RATE_UNITS = ("records/s", "commits/s", "MB/s")  # For all other units, a lower figure is better.
+# For all other units, a lower figure is better.
+RATE_UNITS = ("records/s", "commits/s", "jobs/s", "MB/s")
 # A faster broker makes more device requests, and idle cores only explain a rate.
 UNJUDGED = ("device requests", report.IDLE)
 WORSE, DOUBTFUL, BETTER = "WORSE", "DOUBTFUL", "better"
