@@ -181,6 +181,8 @@ static void poll_some(struct esk_mail *mail) {
     }
 }
 
+/* Starts a shard's periodic work: it polls its tiered partitions for uploads and deletions. Shard 0
+ * also has the worker renew the cluster's claim on the store and upload the catalogue. */
 static void begin_tick(struct esk_timer *timer) {
     struct eski_tier_shard *tier_shard = ESK_CONTAINER(timer, struct eski_tier_shard, timer);
     struct esk_broker_shard *shard = tier_shard->shard;

@@ -76,7 +76,7 @@ static enum eski_visited compact(struct eski_visits *visits, struct esk_broker_s
 static void add_up(struct eski_visits *visits) {
     struct round *round = ESK_CONTAINER(visits, struct round, visits);
     struct esk_cleaning *cleaning = round->cleaning;
-    cleaning->segments = cleaning->records_removed = cleaning->bytes_freed = 0;
+    *cleaning = (struct esk_cleaning){.done = cleaning->done};
     for (uint32_t i = 0; i < visits->home->broker->journal_count; i++) {
         const struct esk_retention_pass *retention = &round->shares[i].retention;
         const struct esk_compaction_pass *compaction = &round->shares[i].compaction;
@@ -125,7 +125,11 @@ static void serde_pass(struct esk_serde *serde, struct esk_rpc *rpc) {
 
 static void serde_sums(struct esk_serde *serde, struct esk_rpc *rpc) {
     ESK_SERDE(serde, pass_of(rpc)->cleaning.segments);
-    ESK_SERDE(serde, pass_of(rpc)->cleaning.records_removed);
+    if (pass_of(rpc)->compacts) {
+        ESK_SERDE(serde, pass_of(rpc)->cleaning.records_removed);
+    } else {
+        ESK_SERDE(serde, pass_of(rpc)->cleaning.open_segments);
+    }
     ESK_SERDE(serde, pass_of(rpc)->cleaning.bytes_freed);
 }
 
@@ -158,6 +162,7 @@ static void collect_sums(struct esk_rpc_round *nodes, size_t, struct esk_rpc *rp
     if (err == ESK_OK) {
         sums->segments += pass_of(rpc)->cleaning.segments;
         sums->records_removed += pass_of(rpc)->cleaning.records_removed;
+        sums->open_segments += pass_of(rpc)->cleaning.open_segments;
         sums->bytes_freed += pass_of(rpc)->cleaning.bytes_freed;
     }
 }

@@ -11,14 +11,10 @@ struct esk_broker_shard;
 /* Owned by the caller, and must stay valid until `done`. */
 struct esk_cleaning {
     void (*done)(struct esk_cleaning *cleaning); /* Called once, in the caller's loop. */
-    uint64_t segments; /* Output: the segments that were deleted or compacted. */
-    /* Output. The two counts share one field in the RPC. */
-    union {
-        uint64_t records_removed; /* Set by compaction. */
-        /* Set by retention: expired active segments that wait to be sealed. */
-        uint64_t open_segments;
-    };
-    uint64_t bytes_freed; /* Output: how much the logs have shrunk. */
+    uint64_t segments;        /* Output: the segments that were deleted or compacted. */
+    uint64_t records_removed; /* Output of compaction. */
+    uint64_t open_segments;   /* Output of retention: expired active segments that await sealing. */
+    uint64_t bytes_freed;     /* Output: how much the logs have shrunk. */
 };
 void esk_broker_run_retention(struct esk_broker_shard *shard, struct esk_cleaning *cleaning);
 void esk_broker_run_compaction(struct esk_broker_shard *shard, struct esk_cleaning *cleaning);

@@ -52,8 +52,10 @@ static void store_bootstrap(struct esk_partition *partition, struct bootstrap *b
     esk_journal_append(partition->shard->journal, &bootstrap->append);
 }
 
-static void bootstrap_replica(struct esk_log_shard *shard, const struct esk_partition_spec *spec,
-                              struct esk_partition_creation *creation) {
+/* Creates the empty replica that `spec` describes, with its Raft group, and appends its first state
+ * to the journal. The replica counts for `creation` once that state is durable. */
+static void create_empty_replica(struct esk_log_shard *shard, const struct esk_partition_spec *spec,
+                                 struct esk_partition_creation *creation) {
     struct esk_partition *partition = eski_partition_create(shard, spec);
     partition->recovered = eski_first_state(shard, spec);
     eski_partition_raise_first_term(partition, spec);
@@ -79,7 +81,7 @@ void esk_log_shard_create_partitions(struct esk_log_shard *shard,
     ESK_ASSERT(creation->count > 0);
     creation->waiting = creation->count;
     for (size_t i = 0; i < creation->count; i++) {
-        bootstrap_replica(shard, &creation->specs[i], creation);
+        create_empty_replica(shard, &creation->specs[i], creation);
     }
 }
 

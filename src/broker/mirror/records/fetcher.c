@@ -282,9 +282,10 @@ static void take_fetch(struct eski_fetcher *fetcher) {
     }
 }
 
-/* Sends all feeds back to their first step, unless the response is from the expected cluster and on
- * the connection on which they were checked. */
-static void check_connection(struct eski_fetcher *fetcher) {
+/* Sends every feed back to comparing its log with the source's if the call failed, came from
+ * another cluster, or used a new connection. After a response that was too large, its partitions
+ * are fetched one at a time, and a partition that is too large alone is blocked. */
+static void restart_doubtful_feeds(struct eski_fetcher *fetcher) {
     const struct esk_source_call *call = &fetcher->call;
     bool is_oversized = call->api == ESK_SOURCE_FETCH && call->error.code == ESK_ERR_TOO_LARGE;
     struct eski_feed_view view;
@@ -328,7 +329,7 @@ static void on_response(struct esk_source_call *call) {
     if (call->error.code != ESK_OK || call->connection != fetcher->connection ||
         call->api == ESK_SOURCE_LIST_OFFSETS) {
         fetcher->connection = call->connection == fetcher->connection ? 0 : fetcher->connection;
-        check_connection(fetcher);
+        restart_doubtful_feeds(fetcher);
     }
     if (call->error.code == ESK_OK) {
         if (call->api == ESK_SOURCE_FETCH) {

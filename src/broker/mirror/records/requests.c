@@ -5,25 +5,36 @@
 #define READ_COMMITTED 1
 #define CONSUMER (-1) /* As a replica id. */
 
-static void *allocate(struct esk_arena *arena, size_t count, size_t size) {
-    return esk_arena_alloc_array(arena, count, size);
-}
-
 static bool begins_topic(const struct eski_source_partition *partitions, size_t i) {
     return i == 0 || partitions[i].topic != partitions[i - 1].topic;
 }
 
-/* The catalogue's own name may be freed before the request is sent. */
-static struct esk_slice copy_name(struct esk_arena *arena, const struct esk_topic *topic) {
-    return esk_arena_copy(arena, esk_slice(topic->name, topic->name_size));
-}
+/* Gives the request an entry for each topic, with its name in `field`, and evaluates to the
+ * zeroed items of all partitions. The name is copied, because the catalogue's own may be freed
+ * before the request is sent. */
+#define LIST_TOPICS(arena, request, field, sources, total)                                         \
+    ({                                                                                             \
+        typeof_unqual(*(request)->topics.items) *topic =                                           \
+            esk_arena_alloc_array(arena, total, sizeof(*topic));                                   \
+        typeof_unqual(*topic->partitions.items) *all =                                             \
+            esk_arena_alloc_array(arena, total, sizeof(*all));                                     \
+        (request)->topics.items = topic;                                                           \
+        for (size_t p = 0; p < (total); p++) {                                                     \
+            if (begins_topic(sources, p)) {                                                        \
+                const struct esk_topic *own = (sources)[p].topic;                                  \
+                topic += (request)->topics.count++ > 0;                                            \
+                topic->field = esk_arena_copy(arena, esk_slice(own->name, own->name_size));        \
+                topic->partitions.items = &all[p];                                                 \
+            }                                                                                      \
+            topic->partitions.count++;                                                             \
+        }                                                                                          \
+        all;                                                                                       \
+    })
 
 static const void *fetch_request(struct esk_arena *arena,
                                  const struct eski_source_partition *partitions, size_t count,
                                  int32_t wait_ms, int32_t bytes_max) {
-    struct esk_kafka_fetch_request *request = allocate(arena, 1, sizeof(*request));
-    struct esk_kafka_fetch_request_fetch_topic *topics = allocate(arena, count, sizeof(*topics));
-    struct esk_kafka_fetch_request_fetch_partition *items = allocate(arena, count, sizeof(*items));
+    struct esk_kafka_fetch_request *request = esk_arena_alloc_array(arena, 1, sizeof(*request));
     *request = (struct esk_kafka_fetch_request){.replica_id = CONSUMER,
                                                 .replica_state = {CONSUMER, -1, nullptr},
                                                 .max_wait_ms = wait_ms,
@@ -31,15 +42,13 @@ static const void *fetch_request(struct esk_arena *arena,
                                                 .max_bytes = bytes_max,
                                                 .isolation_level = READ_COMMITTED,
                                                 .session_epoch = -1,
-                                                .topics.items = topics,
                                                 .rack_id = esk_slice_text("")};
+    auto items = LIST_TOPICS(arena, request, topic, partitions, count);
+    auto topics = (struct esk_kafka_fetch_request_fetch_topic *)request->topics.items;
     for (size_t i = 0; i < count; i++) {
-        request->topics.count += begins_topic(partitions, i);
-        struct esk_kafka_fetch_request_fetch_topic *topic = &topics[request->topics.count - 1];
-        if (topic->partitions.count++ == 0) {
-            topic->topic = copy_name(arena, partitions[i].topic);
-            memcpy(topic->topic_id.bytes, partitions[i].topic->source_uuid.bytes, ESK_UUID_BYTES);
-            topic->partitions.items = &items[i];
+        if (begins_topic(partitions, i)) {
+            memcpy(topics++->topic_id.bytes, partitions[i].topic->source_uuid.bytes,
+                   ESK_UUID_BYTES);
         }
         items[i] = (struct esk_kafka_fetch_request_fetch_partition){
             .partition = (int32_t)partitions[i].number,
@@ -54,20 +63,11 @@ static const void *fetch_request(struct esk_arena *arena,
 
 static const void *offsets_request(struct esk_arena *arena,
                                    const struct eski_source_partition *partitions, size_t count) {
-    struct esk_kafka_list_offsets_request *request = allocate(arena, 1, sizeof(*request));
-    struct esk_kafka_list_offsets_request_list_offsets_topic *topics =
-        allocate(arena, count, sizeof(*topics));
-    struct esk_kafka_list_offsets_request_list_offsets_partition *items =
-        allocate(arena, count, sizeof(*items));
+    struct esk_kafka_list_offsets_request *request =
+        esk_arena_alloc_array(arena, 1, sizeof(*request));
     request->replica_id = CONSUMER;
-    request->topics.items = topics;
+    auto items = LIST_TOPICS(arena, request, name, partitions, count);
     for (size_t i = 0; i < count; i++) {
-        request->topics.count += begins_topic(partitions, i);
-        int32_t last = request->topics.count - 1;
-        if (topics[last].partitions.count++ == 0) {
-            topics[last].name = copy_name(arena, partitions[i].topic);
-            topics[last].partitions.items = &items[i];
-        }
         items[i].partition_index = (int32_t)partitions[i].number;
         items[i].current_leader_epoch = partitions[i].leader_epoch;
         items[i].timestamp = partitions[i].position;
@@ -78,20 +78,10 @@ static const void *offsets_request(struct esk_arena *arena,
 static const void *epoch_request(struct esk_arena *arena,
                                  const struct eski_source_partition *partitions, size_t count) {
     struct esk_kafka_offset_for_leader_epoch_request *request =
-        allocate(arena, 1, sizeof(*request));
-    struct esk_kafka_offset_for_leader_epoch_request_offset_for_leader_topic *topics =
-        allocate(arena, count, sizeof(*topics));
-    struct esk_kafka_offset_for_leader_epoch_request_offset_for_leader_partition *items =
-        allocate(arena, count, sizeof(*items));
+        esk_arena_alloc_array(arena, 1, sizeof(*request));
     request->replica_id = CONSUMER;
-    request->topics.items = topics;
+    auto items = LIST_TOPICS(arena, request, topic, partitions, count);
     for (size_t i = 0; i < count; i++) {
-        request->topics.count += begins_topic(partitions, i);
-        int32_t last = request->topics.count - 1;
-        if (topics[last].partitions.count++ == 0) {
-            topics[last].topic = copy_name(arena, partitions[i].topic);
-            topics[last].partitions.items = &items[i];
-        }
         items[i].partition = (int32_t)partitions[i].number;
         items[i].current_leader_epoch = partitions[i].leader_epoch;
         items[i].leader_epoch = (int32_t)partitions[i].position;

@@ -351,8 +351,9 @@ static bool is_worth_idle_checkpoint(const struct esk_partition *partition) {
 }
 
 /* Returns the partition that an idle shard should checkpoint now, or nullptr. An idle shard flushes
- * its tails, so that memory returns to the system and a restart has little to replay. */
-static struct esk_deadline *try_begin_idle_checkpoint(struct esk_log_shard *shard, uint64_t now) {
+ * its tails, so that memory returns to the system and a restart has little to replay. If the
+ * shard is not idle yet, this sets the timer. If nothing is left to flush, it frees the memory. */
+static struct esk_deadline *pick_idle_checkpoint(struct esk_log_shard *shard, uint64_t now) {
     const struct esk_deadlines *oldest = &shard->segment_writer.oldest;
     uint64_t idle_ns = shard->segment_writer.active_ns + IDLE_NS;
     uint64_t due_ns = ESK_MAX(idle_ns, shard->segment_writer.next_ns);
@@ -434,7 +435,7 @@ static struct esk_deadline *try_begin_checkpoint(struct esk_log_shard *shard) {
     double fullness = esk_journal_fullness(shard->journal);
     uint64_t now = esk_loop_now_ns(shard->loop);
     if (fullness < CHECKPOINT_FULLNESS) {
-        return try_begin_idle_checkpoint(shard, now);
+        return pick_idle_checkpoint(shard, now);
     }
     if (fullness >= URGENT_FULLNESS || now >= shard->segment_writer.next_ns) {
         shard->segment_writer.next_ns =

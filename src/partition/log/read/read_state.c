@@ -205,7 +205,8 @@ void eski_read_later(struct esk_read_queue *queue, struct esk_read *read) {
     post_queue(queue);
 }
 
-/* The extra bytes let a read of 1 MiB finish without waiting for another iteration. */
+/* A read that has begun to copy may exceed the loop's budget by a little. Otherwise a read of 1 MiB
+ * would wait a whole iteration for its last batch. */
 uint64_t eski_read_bytes_per_iteration(const struct esk_read *read) {
     return BYTES_PER_ITERATION + (read->bytes == 0 ? 0 : BYTES_BEYOND);
 }

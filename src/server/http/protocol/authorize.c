@@ -31,6 +31,9 @@ static enum esk_err check_login(const struct esk_request *request, struct esk_er
                : ESK_OK;
 }
 
+/* Checks a route that no grant except admin allows, but that an ACL may open to other keys. The ACL
+ * must be on the subject or topic in the path, or on the cluster if the route has neither. For a
+ * name in the body, it only checks that some ACL could allow the request. */
 static enum esk_err check_admin_route(const struct esk_request *request, struct esk_error *error) {
     const struct esk_need *need = need_of(request);
     const struct esk_caller *caller = &request->caller;

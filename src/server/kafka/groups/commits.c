@@ -11,6 +11,7 @@
 #include "model/client_id.h"
 #include "model/limits.h"
 #include "server/kafka/groups/translation_private.h"
+#include "server/kafka/protocol/arrays.h"
 #include "server/kafka/protocol/offsets_watch.h"
 #include "server/kafka/transactions/coordinator_call.h"
 
@@ -72,6 +73,35 @@ static void add_item(struct commit_call *own, struct esk_commit_item item, int16
     }
 }
 
+/* Adds the commits of the request's `topics` to the batch, and gives the response's array `answers`
+ * the same topics and partitions. OffsetCommit and TxnOffsetCommit have the same fields in
+ * different types, and name topics by their ids from `ids_version` on. */
+#define ADD_COMMITS(own, topics, answers, ids_version)                                             \
+    do {                                                                                           \
+        auto topic = ESK_KAFKA_ITEMS((own)->call, answers, (topics).count);                        \
+        for (int32_t t = 0; t < (topics).count; t++, topic++) {                                    \
+            auto commits = (topics).items[t].partitions;                                     \
+            auto partitions = ESK_KAFKA_ITEMS((own)->call, topic->partitions, commits.count);      \
+            topic->name = (topics).items[t].name;                                                  \
+            topic->topic_id = (topics).items[t].topic_id;                                          \
+            int16_t code = eski_kafka_commit_topic(                                                \
+                (own)->call, (own)->call->version >= (ids_version) ? &topic->topic_id : nullptr,   \
+                &topic->name);                                                                     \
+            for (int32_t p = 0; p < commits.count; p++) {                                          \
+                const struct esk_commit_item item = {                                              \
+                    .topic = topic->name,                                                          \
+                    .partition = (uint32_t)commits.items[p].partition_index,                       \
+                    .leader_epoch = commits.items[p].committed_leader_epoch,                       \
+                    .offset = (uint64_t)commits.items[p].committed_offset,                         \
+                    .metadata = commits.items[p].committed_metadata,                               \
+                };                                                                                 \
+                partitions[p].partition_index = commits.items[p].partition_index;                  \
+                partitions[p].error_code = code;                                                   \
+                add_item(own, item, &partitions[p].error_code);                                    \
+            }                                                                                      \
+        }                                                                                          \
+    } while (0)
+
 static void fill_codes(const struct commit_call *own, int16_t group_code) {
     for (size_t i = 0; i < own->batch.count; i++) {
         enum esk_err err = own->batch.items[i].err;
@@ -109,34 +139,6 @@ static void committed(struct esk_group_request *request, enum esk_err err) {
     esk_kafka_answer(own->call, &own->response.commit);
 }
 
-static void
-add_commits(struct commit_call *own,
-            const struct esk_kafka_offset_commit_request_offset_commit_request_topic *asked,
-            struct esk_kafka_offset_commit_response_offset_commit_response_topic *topic) {
-    struct esk_kafka_offset_commit_response_offset_commit_response_partition *partitions;
-    topic->name = asked->name;
-    topic->topic_id = asked->topic_id;
-    topic->partitions.count = asked->partitions.count;
-    topic->partitions.items = ESK_KAFKA_NEW(own->call, partitions, asked->partitions.count);
-    int16_t code = eski_kafka_commit_topic(
-        own->call, own->call->version >= ESKI_TOPIC_IDS_VERSION ? &asked->topic_id : nullptr,
-        &topic->name);
-    for (int32_t p = 0; p < asked->partitions.count; p++) {
-        const struct esk_kafka_offset_commit_request_offset_commit_request_partition *commit =
-            &asked->partitions.items[p];
-        const struct esk_commit_item item = {
-            .topic = topic->name,
-            .partition = (uint32_t)commit->partition_index,
-            .leader_epoch = commit->committed_leader_epoch,
-            .offset = (uint64_t)commit->committed_offset,
-            .metadata = commit->committed_metadata,
-        };
-        partitions[p].partition_index = commit->partition_index;
-        partitions[p].error_code = code;
-        add_item(own, item, &partitions[p].error_code);
-    }
-}
-
 /* Audits a commit from outside the group, which is how tools reset offsets. Consumers that assign
  * their own partitions commit in the same way, so repeats on one connection are left out. */
 static void moved(struct esk_group_request *request, enum esk_err err) {
@@ -158,21 +160,12 @@ static void moved(struct esk_group_request *request, enum esk_err err) {
 
 void esk_kafka_offset_commit(struct esk_kafka_call *call) {
     const struct esk_kafka_offset_commit_request *request = call->request;
-    size_t count = 0;
-    for (int32_t t = 0; t < request->topics.count; t++) {
-        count += (size_t)request->topics.items[t].partitions.count;
-    }
-    struct commit_call *own = create_commit_call(call, count);
-    struct esk_kafka_offset_commit_response_offset_commit_response_topic *topics;
+    struct commit_call *own = create_commit_call(call, ESK_KAFKA_PARTITION_COUNT(request->topics));
     bool is_from_outside =
         request->generation_id_or_member_epoch < 0 && request->member_id.size == 0;
     set_group(own, request->group_id,
               is_from_outside && esk_broker_auth_required(call->broker) ? moved : committed);
-    own->response.commit.topics.items = ESK_KAFKA_NEW(call, topics, request->topics.count);
-    own->response.commit.topics.count = request->topics.count;
-    for (int32_t t = 0; t < request->topics.count; t++) {
-        add_commits(own, &request->topics.items[t], &topics[t]);
-    }
+    ADD_COMMITS(own, request->topics, own->response.commit.topics, ESKI_TOPIC_IDS_VERSION);
     /* An admin who resets offsets must not take the group from the application that will use it. */
     if (call->caller->admin && is_from_outside) {
         own->batch.request.owner = 0;
@@ -222,53 +215,17 @@ static void on_staging_verified(struct esk_kafka_call *call,
     esk_broker_commit_batch(call->broker, &own->batch);
 }
 
-static void
-add_staged(struct commit_call *own,
-           const struct esk_kafka_txn_offset_commit_request_txn_offset_commit_request_topic *asked,
-           struct esk_kafka_txn_offset_commit_response_txn_offset_commit_response_topic *topic) {
-    struct esk_kafka_txn_offset_commit_response_txn_offset_commit_response_partition *partitions;
-    topic->name = asked->name;
-    topic->topic_id = asked->topic_id;
-    topic->partitions.count = asked->partitions.count;
-    topic->partitions.items = ESK_KAFKA_NEW(own->call, partitions, asked->partitions.count);
-    int16_t code = eski_kafka_commit_topic(
-        own->call, own->call->version >= STAGED_IDS_VERSION ? &asked->topic_id : nullptr,
-        &topic->name);
-    for (int32_t p = 0; p < asked->partitions.count; p++) {
-        const struct esk_kafka_txn_offset_commit_request_txn_offset_commit_request_partition
-            *commit = &asked->partitions.items[p];
-        const struct esk_commit_item item = {
-            .topic = topic->name,
-            .partition = (uint32_t)commit->partition_index,
-            .leader_epoch = commit->committed_leader_epoch,
-            .offset = (uint64_t)commit->committed_offset,
-            .metadata = commit->committed_metadata,
-        };
-        partitions[p].partition_index = commit->partition_index;
-        partitions[p].error_code = code;
-        add_item(own, item, &partitions[p].error_code);
-    }
-}
-
 void esk_kafka_txn_offset_commit(struct esk_kafka_call *call) {
     const struct esk_kafka_txn_offset_commit_request *request = call->request;
-    size_t count = 0;
-    for (int32_t t = 0; t < request->topics.count; t++) {
-        count += (size_t)request->topics.items[t].partitions.count;
-    }
-    struct commit_call *own = call->state = create_commit_call(call, count);
-    struct esk_kafka_txn_offset_commit_response_txn_offset_commit_response_topic *topics;
+    struct commit_call *own = call->state =
+        create_commit_call(call, ESK_KAFKA_PARTITION_COUNT(request->topics));
     struct esk_error error;
     if (esk_rule_refuses(
             esk_kafka_authorize_transactional_id(call, request->transactional_id, &error))) {
         own->refusal = esk_kafka_transaction_code(call, error.code, error.text);
     }
     set_group(own, request->group_id, on_staged);
-    own->response.staged.topics.items = ESK_KAFKA_NEW(call, topics, request->topics.count);
-    own->response.staged.topics.count = request->topics.count;
-    for (int32_t t = 0; t < request->topics.count; t++) {
-        add_staged(own, &request->topics.items[t], &topics[t]);
-    }
+    ADD_COMMITS(own, request->topics, own->response.staged.topics, STAGED_IDS_VERSION);
     if (own->refusal != 0) {
         esk_kafka_answer(call, &own->response.staged);
         return;
@@ -306,10 +263,8 @@ static void
 add_removals(struct commit_call *own,
              const struct esk_kafka_offset_delete_request_offset_delete_request_topic *asked,
              struct esk_kafka_offset_delete_response_offset_delete_response_topic *topic) {
-    struct esk_kafka_offset_delete_response_offset_delete_response_partition *partitions;
     topic->name = asked->name;
-    topic->partitions.count = asked->partitions.count;
-    topic->partitions.items = ESK_KAFKA_NEW(own->call, partitions, asked->partitions.count);
+    auto partitions = ESK_KAFKA_ITEMS(own->call, topic->partitions, asked->partitions.count);
     int16_t code = eski_kafka_commit_topic(own->call, nullptr, &topic->name);
     for (int32_t p = 0; p < asked->partitions.count; p++) {
         partitions[p].partition_index = asked->partitions.items[p].partition_index;
@@ -325,14 +280,8 @@ add_removals(struct commit_call *own,
 
 void esk_kafka_offset_delete(struct esk_kafka_call *call) {
     const struct esk_kafka_offset_delete_request *request = call->request;
-    size_t count = 0;
-    for (int32_t t = 0; t < request->topics.count; t++) {
-        count += (size_t)request->topics.items[t].partitions.count;
-    }
-    struct commit_call *own = create_commit_call(call, count);
-    struct esk_kafka_offset_delete_response_offset_delete_response_topic *topics;
-    own->response.removal.topics.items = ESK_KAFKA_NEW(call, topics, request->topics.count);
-    own->response.removal.topics.count = request->topics.count;
+    struct commit_call *own = create_commit_call(call, ESK_KAFKA_PARTITION_COUNT(request->topics));
+    auto topics = ESK_KAFKA_ITEMS(call, own->response.removal.topics, request->topics.count);
     for (int32_t t = 0; t < request->topics.count; t++) {
         add_removals(own, &request->topics.items[t], &topics[t]);
     }

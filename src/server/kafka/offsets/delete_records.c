@@ -10,9 +10,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-typedef struct esk_kafka_delete_records_response_delete_records_topic_result topic_answer;
 typedef struct esk_kafka_delete_records_response_delete_records_partition_result partition_answer;
-typedef struct esk_kafka_delete_records_request_delete_records_topic asked_topic;
+typedef struct esk_kafka_delete_records_request_delete_records_partition asked_partition;
 
 /* The response has no field for a message. */
 static void log_unfinished(struct esk_kafka_call *call, const struct esk_offset_query *result) {
@@ -29,7 +28,7 @@ static void log_unfinished(struct esk_kafka_call *call, const struct esk_offset_
     free(extent);
 }
 
-static partition_answer answer_partition(struct esk_kafka_call *call, int64_t asked_offset,
+static partition_answer answer_partition(struct esk_kafka_call *call, const asked_partition *asked,
                                          const struct esk_offset_query *result) {
     partition_answer answer = {
         .partition_index = (int32_t)result->partition,
@@ -40,7 +39,7 @@ static partition_answer answer_partition(struct esk_kafka_call *call, int64_t as
         log_unfinished(call, result);
         /* After a retriable error, the client would ask for the end again by itself, and so delete
          * the records for which this trim has made room. */
-        if (asked_offset == ESK_TRIM_TO_END) {
+        if (asked->offset == ESK_TRIM_TO_END) {
             answer.error_code = ESK_KAFKA_ERR_UNKNOWN_SERVER_ERROR;
         }
     }
@@ -63,44 +62,27 @@ static void audit_topic(struct esk_kafka_call *call, const struct esk_offset_que
 static void answer_delete_records(struct esk_kafka_call *call, struct esk_offset_query *results) {
     const struct esk_kafka_delete_records_request *request = call->request;
     bool has_refusal = false;
-    topic_answer *topics;
-    ESK_KAFKA_NEW(call, topics, request->topics.count);
+    const struct esk_offset_query *first = results;
     for (int32_t t = 0; t < request->topics.count; t++) {
-        int32_t count = request->topics.items[t].partitions.count;
-        audit_topic(call, results, count, &has_refusal);
-        partition_answer *partitions;
-        ESK_KAFKA_NEW(call, partitions, count);
-        for (int32_t p = 0; p < count; p++) {
-            partitions[p] = answer_partition(
-                call, request->topics.items[t].partitions.items[p].offset, results++);
-        }
-        topics[t] = (topic_answer){.name = request->topics.items[t].name,
-                                   .partitions = {partitions, count}};
+        audit_topic(call, first, request->topics.items[t].partitions.count, &has_refusal);
+        first += request->topics.items[t].partitions.count;
     }
-    const struct esk_kafka_delete_records_response response = {
-        .topics = {topics, request->topics.count}};
+    struct esk_kafka_delete_records_response response = {};
+    ESKI_OFFSET_QUERIES_ANSWER(call, request->topics, name, results, response.topics,
+                               answer_partition);
     esk_kafka_answer(call, &response);
+}
+
+static struct esk_offset_query query_of(const struct esk_kafka_call *,
+                                        const asked_partition *asked) {
+    return (struct esk_offset_query){.partition = (uint32_t)asked->partition_index,
+                                     .kind = ESK_OFFSET_END,
+                                     .value = asked->offset};
 }
 
 void esk_kafka_delete_records(struct esk_kafka_call *call) {
     const struct esk_kafka_delete_records_request *request = call->request;
-    size_t count = 0;
-    for (int32_t t = 0; t < request->topics.count; t++) {
-        count += (size_t)request->topics.items[t].partitions.count;
-    }
-    eski_offset_queries_begin(call, count);
-    for (int32_t t = 0; t < request->topics.count; t++) {
-        const asked_topic *topic = &request->topics.items[t];
-        for (int32_t p = 0; p < topic->partitions.count; p++) {
-            const struct esk_offset_query query = {
-                .topic = topic->name,
-                .partition = (uint32_t)topic->partitions.items[p].partition_index,
-                .kind = ESK_OFFSET_END,
-                .value = topic->partitions.items[p].offset,
-            };
-            eski_offset_queries_add(call, query);
-        }
-    }
+    ESKI_OFFSET_QUERIES_ADD(call, request->topics, name, query_of);
     const int32_t retry_ms = ESK_MAX(request->timeout_ms / 2, 0);
     eski_offset_queries_make_trim(call, (uint32_t)ESK_MIN(retry_ms, ESK_TRIM_RETRY_MS));
     eski_offset_queries_send(call, answer_delete_records);

@@ -62,16 +62,15 @@ void esk_kafka_describe_producers(struct esk_kafka_call *call) {
     for (int32_t t = 0; t < request->topics.count; t++) {
         count += (size_t)request->topics.items[t].partition_indexes.count;
     }
-    eski_offset_queries_begin(call, count);
+    struct esk_offset_query *query = eski_offset_queries_begin(call, count);
     for (int32_t t = 0; t < request->topics.count; t++) {
         const asked_topic *topic = &request->topics.items[t];
         for (int32_t p = 0; p < topic->partition_indexes.count; p++) {
-            const struct esk_offset_query query = {
+            *query++ = (struct esk_offset_query){
                 .topic = topic->name,
                 .partition = (uint32_t)topic->partition_indexes.items[p],
                 .kind = ESK_OFFSET_PRODUCERS,
             };
-            eski_offset_queries_add(call, query);
         }
     }
     eski_offset_queries_send(call, answer_describe_producers);

@@ -7,9 +7,7 @@
 
 #include <stdcountof.h>
 
-typedef struct esk_kafka_list_offsets_response_list_offsets_topic_response topic_answer;
 typedef struct esk_kafka_list_offsets_response_list_offsets_partition_response partition_answer;
-typedef struct esk_kafka_list_offsets_request_list_offsets_topic asked_topic;
 typedef struct esk_kafka_list_offsets_request_list_offsets_partition asked_partition;
 
 /* The meanings of the special timestamps -1, -2 and so on, in that order. */
@@ -32,11 +30,11 @@ static const struct special_time *special_time_of(int64_t timestamp) {
     return timestamp < 0 && timestamp >= -SPECIAL_TIMES ? &special_times[-timestamp - 1] : nullptr;
 }
 
-static struct esk_offset_query query_of(int16_t version, struct esk_slice topic,
+static struct esk_offset_query query_of(const struct esk_kafka_call *call,
                                         const asked_partition *asked) {
+    const int16_t version = call->version;
     const struct special_time *special = special_time_of(asked->timestamp);
     struct esk_offset_query query = {
-        .topic = topic,
         .partition = (uint32_t)asked->partition_index,
         .kind = special == nullptr ? ESK_OFFSET_TIME : special->kind,
         .value = asked->timestamp,
@@ -106,39 +104,15 @@ static partition_answer listed_offset(struct esk_kafka_call *call, const asked_p
 
 static void answer_list_offsets(struct esk_kafka_call *call, struct esk_offset_query *results) {
     const struct esk_kafka_list_offsets_request *request = call->request;
-    topic_answer *topics;
-    ESK_KAFKA_NEW(call, topics, request->topics.count);
-    for (int32_t t = 0; t < request->topics.count; t++) {
-        int32_t count = request->topics.items[t].partitions.count;
-        partition_answer *partitions;
-        ESK_KAFKA_NEW(call, partitions, count);
-        for (int32_t p = 0; p < count; p++) {
-            partitions[p] =
-                listed_offset(call, &request->topics.items[t].partitions.items[p], results++);
-        }
-        topics[t] = (topic_answer){.name = request->topics.items[t].name,
-                                   .partitions = {partitions, count}};
-    }
-    const struct esk_kafka_list_offsets_response response = {
-        .topics = {topics, request->topics.count}};
+    struct esk_kafka_list_offsets_response response = {};
+    ESKI_OFFSET_QUERIES_ANSWER(call, request->topics, name, results, response.topics,
+                               listed_offset);
     esk_kafka_answer(call, &response);
 }
 
 void esk_kafka_list_offsets(struct esk_kafka_call *call) {
     const struct esk_kafka_list_offsets_request *request = call->request;
-    size_t count = 0;
-    for (int32_t t = 0; t < request->topics.count; t++) {
-        count += (size_t)request->topics.items[t].partitions.count;
-    }
-    eski_offset_queries_begin(call, count);
-    for (int32_t t = 0; t < request->topics.count; t++) {
-        const asked_topic *topic = &request->topics.items[t];
-        for (int32_t p = 0; p < topic->partitions.count; p++) {
-            const struct esk_offset_query query =
-                query_of(call->version, topic->name, &topic->partitions.items[p]);
-            eski_offset_queries_add(call, query);
-        }
-    }
+    ESKI_OFFSET_QUERIES_ADD(call, request->topics, name, query_of);
     eski_offset_queries_refuse_repeats(call);
     eski_offset_queries_send(call, answer_list_offsets);
 }

@@ -3,12 +3,11 @@
  * the log was not truncated below their position (KIP-320). */
 #include "server/kafka/offsets/queries_private.h"
 
-typedef struct esk_kafka_offset_for_leader_epoch_response_offset_for_leader_topic_result
-    topic_answer;
 typedef struct esk_kafka_offset_for_leader_epoch_response_epoch_end_offset partition_answer;
-typedef struct esk_kafka_offset_for_leader_epoch_request_offset_for_leader_topic asked_topic;
+typedef struct esk_kafka_offset_for_leader_epoch_request_offset_for_leader_partition
+    asked_partition;
 
-static partition_answer epoch_end(struct esk_kafka_call *call,
+static partition_answer epoch_end(struct esk_kafka_call *call, const asked_partition *,
                                   const struct esk_offset_query *result) {
     bool is_known = result->err == ESK_OK && result->is_found && result->value != -1;
     return (partition_answer){
@@ -22,43 +21,24 @@ static partition_answer epoch_end(struct esk_kafka_call *call,
 static void answer_offset_for_leader_epoch(struct esk_kafka_call *call,
                                            struct esk_offset_query *results) {
     const struct esk_kafka_offset_for_leader_epoch_request *request = call->request;
-    topic_answer *topics;
-    ESK_KAFKA_NEW(call, topics, request->topics.count);
-    for (int32_t t = 0; t < request->topics.count; t++) {
-        int32_t count = request->topics.items[t].partitions.count;
-        partition_answer *partitions;
-        ESK_KAFKA_NEW(call, partitions, count);
-        for (int32_t p = 0; p < count; p++) {
-            partitions[p] = epoch_end(call, results++);
-        }
-        topics[t] = (topic_answer){.topic = request->topics.items[t].topic,
-                                   .partitions = {partitions, count}};
-    }
-    const struct esk_kafka_offset_for_leader_epoch_response response = {
-        .topics = {topics, request->topics.count}};
+    struct esk_kafka_offset_for_leader_epoch_response response = {};
+    ESKI_OFFSET_QUERIES_ANSWER(call, request->topics, topic, results, response.topics, epoch_end);
     esk_kafka_answer(call, &response);
+}
+
+static struct esk_offset_query query_of(const struct esk_kafka_call *call,
+                                        const asked_partition *asked) {
+    return (struct esk_offset_query){
+        .partition = (uint32_t)asked->partition,
+        .kind = ESK_OFFSET_EPOCH_END,
+        .value = asked->leader_epoch,
+        .checks_epoch = call->version >= 2,
+        .current_epoch = asked->current_leader_epoch,
+    };
 }
 
 void esk_kafka_offset_for_leader_epoch(struct esk_kafka_call *call) {
     const struct esk_kafka_offset_for_leader_epoch_request *request = call->request;
-    size_t count = 0;
-    for (int32_t t = 0; t < request->topics.count; t++) {
-        count += (size_t)request->topics.items[t].partitions.count;
-    }
-    eski_offset_queries_begin(call, count);
-    for (int32_t t = 0; t < request->topics.count; t++) {
-        const asked_topic *topic = &request->topics.items[t];
-        for (int32_t p = 0; p < topic->partitions.count; p++) {
-            const struct esk_offset_query query = {
-                .topic = topic->topic,
-                .partition = (uint32_t)topic->partitions.items[p].partition,
-                .kind = ESK_OFFSET_EPOCH_END,
-                .value = topic->partitions.items[p].leader_epoch,
-                .checks_epoch = call->version >= 2,
-                .current_epoch = topic->partitions.items[p].current_leader_epoch,
-            };
-            eski_offset_queries_add(call, query);
-        }
-    }
+    ESKI_OFFSET_QUERIES_ADD(call, request->topics, topic, query_of);
     eski_offset_queries_send(call, answer_offset_for_leader_epoch);
 }

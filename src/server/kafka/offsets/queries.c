@@ -2,7 +2,6 @@
 /* Runs the per-partition offset queries of one Kafka request; see queries_private.h. */
 #include "server/kafka/offsets/queries_private.h"
 
-#include "base/assert.h"
 #include "base/list.h"
 #include "broker/offsets/trim.h"
 #include "model/limits.h"
@@ -14,24 +13,17 @@
 struct queries_call {
     struct esk_offset_queries queries;
     struct esk_trim *trim; /* nullptr unless the queries are a trim's. */
-    size_t capacity;
     bool refuses_repeats;
     struct esk_kafka_call *call;
     eski_offset_queries_answer *answer;
 };
 
-void eski_offset_queries_begin(struct esk_kafka_call *call, size_t count) {
+struct esk_offset_query *eski_offset_queries_begin(struct esk_kafka_call *call, size_t count) {
     struct queries_call *queries_call = esk_kafka_alloc(call, 1, sizeof(*queries_call));
-    ESK_KAFKA_NEW(call, queries_call->queries.items, count);
-    queries_call->capacity = count;
+    queries_call->queries.count = count;
     queries_call->call = call;
     call->state = queries_call;
-}
-
-void eski_offset_queries_add(struct esk_kafka_call *call, struct esk_offset_query query) {
-    struct queries_call *queries_call = call->state;
-    ESK_ASSERT(queries_call->queries.count < queries_call->capacity);
-    queries_call->queries.items[queries_call->queries.count++] = query;
+    return ESK_KAFKA_NEW(call, queries_call->queries.items, count);
 }
 
 static void authorize(void *context, int32_t index) {

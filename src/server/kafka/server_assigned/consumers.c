@@ -49,7 +49,7 @@ static void respond_to_consumer(struct eski_heartbeat *heartbeat, struct eski_ou
         const struct eski_partition_lists runs = eski_topic_partition_lists(
             heartbeat->call, operation->directory, member_state.assigned);
         struct esk_kafka_consumer_group_heartbeat_response_topic_partitions *topics =
-            ESKI_ITEMS(heartbeat->call, assignment.topic_partitions, runs.count);
+            ESK_KAFKA_ITEMS(heartbeat->call, assignment.topic_partitions, runs.count);
         for (int32_t t = 0; t < runs.count; t++) {
             topics[t].topic_id = runs.items[t].uuid;
             topics[t].partitions.items = runs.items[t].partitions;
@@ -148,7 +148,7 @@ static shown_assignment show_partitions(struct esk_kafka_call *call,
         eski_topic_partition_lists(call, directory, partition_set);
     shown_assignment assignment = {0};
     struct esk_kafka_consumer_group_describe_response_topic_partitions *topics =
-        ESKI_ITEMS(call, assignment.topic_partitions, runs.count);
+        ESK_KAFKA_ITEMS(call, assignment.topic_partitions, runs.count);
     for (int32_t t = 0; t < runs.count; t++) {
         topics[t].topic_id = runs.items[t].uuid;
         topics[t].topic_name = runs.items[t].name;
@@ -190,7 +190,7 @@ static void show_members(struct esk_kafka_call *call,
                          shown_group *group) {
     const struct esk_membership *membership = &operation->membership;
     const struct esk_slice *shares = esk_membership_targets(membership, &call->arena);
-    shown_member *members = ESKI_ITEMS(call, group->members, membership->member_count);
+    shown_member *members = ESK_KAFKA_ITEMS(call, group->members, membership->member_count);
     for (uint32_t m = 0; m < membership->member_count; m++) {
         const struct esk_member_state member_state =
             shown_member_state(call, operation, &membership->members[m], shares[m]);

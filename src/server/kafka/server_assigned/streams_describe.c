@@ -143,7 +143,7 @@ static void show_group(struct esk_kafka_call *call,
     }
     const struct esk_group_metadata group_metadata = esk_group_metadata_of(membership);
     const struct esk_slice *shares = esk_membership_targets(membership, &call->arena);
-    shown_member *members = ESKI_ITEMS(call, group->members, membership->member_count);
+    shown_member *members = ESK_KAFKA_ITEMS(call, group->members, membership->member_count);
     group->group_epoch = group->assignment_epoch = esk_epoch_of(operation->generation);
     group->assignor_name = esk_slice_text(esk_group_metadata_assignor(&group_metadata));
     group->topology = show_topology(call, &group_metadata);

@@ -55,8 +55,9 @@ static const response_topic *fill_inputs(const struct eski_heartbeat *heartbeat,
 
 static void fill_endpoints(const struct eski_heartbeat *heartbeat, heartbeat_response *response) {
     const struct esk_membership *membership = &heartbeat->operation.membership;
-    struct esk_kafka_streams_group_heartbeat_response_endpoint_to_partitions *reported = ESKI_ITEMS(
-        heartbeat->call, response->partitions_by_user_endpoint, membership->member_count);
+    struct esk_kafka_streams_group_heartbeat_response_endpoint_to_partitions *reported =
+        ESK_KAFKA_ITEMS(heartbeat->call, response->partitions_by_user_endpoint,
+                        membership->member_count);
     for (uint32_t m = 0; m < membership->member_count; m++) {
         const struct esk_member_state member_state = esk_member_state_of(&membership->members[m]);
         struct esk_reader endpoint = esk_reader(member_state.attributes[ESK_ATTRIBUTE_ENDPOINT]);
@@ -90,9 +91,9 @@ static void fill_status(struct esk_kafka_call *call,
                         const struct esk_group_metadata *group_metadata,
                         struct eski_outcome refusal, heartbeat_response *response) {
     response_status *status =
-        ESKI_ITEMS(call, response->status,
-                   (group_metadata->streams_status != ESK_STREAMS_STATUS_NONE) +
-                       group_metadata->is_shutting_down);
+        ESK_KAFKA_ITEMS(call, response->status,
+                        (group_metadata->streams_status != ESK_STREAMS_STATUS_NONE) +
+                            group_metadata->is_shutting_down);
     struct esk_slice text = group_metadata->streams_status_text;
     if (refusal.code != 0) {
         text = esk_kafka_format(call, "%.*s; they cannot be created: %.*s", (int)text.size,

@@ -174,7 +174,7 @@ static struct eski_outcome prepare_topic(struct creations *own,
     int32_t count;
     const struct esk_slice *texts = eski_texts_of(call, row->configs, &count);
     struct esk_kafka_create_topics_request_creatable_topic_config *configs =
-        ESKI_ITEMS(call, topic.configs, count / 2);
+        ESK_KAFKA_ITEMS(call, topic.configs, count / 2);
     for (int32_t i = 0; i < count / 2; i++) {
         configs[i].name = *texts++;
         configs[i].value = *texts++;

@@ -173,11 +173,7 @@ static bool describe_group(struct esk_kafka_read *read) {
         esk_broker_group_describe(call->broker, &own->description);
         return true;
     }
-    size_t count = 0;
-    for (int32_t t = 0; t < asked->topics.count; t++) {
-        count += (size_t)asked->topics.items[t].partitions.count;
-    }
-    describe_windows(own, count);
+    describe_windows(own, ESK_KAFKA_PARTITION_COUNT(asked->topics));
     for (int32_t t = 0; t < asked->topics.count; t++) {
         for (int32_t p = 0; p < asked->topics.items[t].partitions.count; p++) {
             add_partition(own, asked->topics.items[t].topic_name,

@@ -6,6 +6,7 @@
 #include "broker/groups/settings.h"
 #include "broker/queues/take.h"
 #include "server/kafka/groups/translation_private.h"
+#include "server/kafka/protocol/arrays.h"
 #include "server/kafka/protocol/share_sessions.h"
 #include "server/kafka/shares/handlers.h"
 
@@ -62,11 +63,7 @@ int16_t eski_share_exchange_fail(struct eski_share_exchange *exchange, enum esk_
  * topic lists differ only in their C types. */
 #define ESKI_SHARE_READ_ROWS(exchange, topics)                                                     \
     do {                                                                                           \
-        size_t total = 0;                                                                          \
-        for (int32_t t = 0; t < (topics).count; t++) {                                             \
-            total += (size_t)(topics).items[t].partitions.count;                                   \
-        }                                                                                          \
-        ESK_KAFKA_NEW((exchange)->call, (exchange)->rows, total);                                  \
+        ESK_KAFKA_NEW((exchange)->call, (exchange)->rows, ESK_KAFKA_PARTITION_COUNT(topics));      \
         for (int32_t t = 0; t < (topics).count; t++) {                                             \
             for (int32_t p = 0; p < (topics).items[t].partitions.count; p++) {                     \
                 struct eski_share_row *row = &(exchange)->rows[(exchange)->count++];               \

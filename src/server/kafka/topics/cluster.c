@@ -22,7 +22,7 @@ static void fill_brokers(struct esk_kafka_call *call,
     const struct esk_kafka_nodes *nodes =
         request->include_fenced_brokers ? esk_kafka_registered_nodes(call) : esk_kafka_nodes(call);
     struct esk_kafka_describe_cluster_response_describe_cluster_broker *brokers =
-        ESKI_ITEMS(call, response->brokers, nodes->count);
+        ESK_KAFKA_ITEMS(call, response->brokers, nodes->count);
     for (int32_t i = 0; i < nodes->count; i++) {
         const struct esk_kafka_node *node = &nodes->items[i];
         brokers[i].broker_id = node->id;
@@ -102,10 +102,10 @@ static void fill_listeners(struct esk_kafka_call *call,
                            struct esk_kafka_describe_quorum_response *response) {
     const struct esk_kafka_nodes *nodes = esk_kafka_nodes(call);
     struct esk_kafka_describe_quorum_response_node *reported =
-        ESKI_ITEMS(call, response->nodes, nodes->count);
+        ESK_KAFKA_ITEMS(call, response->nodes, nodes->count);
     for (int32_t i = 0; i < nodes->count; i++) {
         struct esk_kafka_describe_quorum_response_listener *listener =
-            ESKI_ITEMS(call, reported[i].listeners, 1);
+            ESK_KAFKA_ITEMS(call, reported[i].listeners, 1);
         reported[i].node_id = nodes->items[i].id;
         listener->name = esk_slice_text("CONTROLLER");
         listener->host = nodes->items[i].host;
@@ -141,12 +141,12 @@ static void refuse_quorum(struct esk_kafka_call *call) {
     const struct eski_outcome outcome = eski_outcome_refused(
         call, ESK_KAFKA_ERR_UNKNOWN_TOPIC_OR_PARTITION, "only " METADATA_TOPIC "-0 is described");
     struct esk_kafka_describe_quorum_response response = {.error_message = esk_slice_text("")};
-    quorum_topic *topics = ESKI_ITEMS(call, response.topics, request->topics.count);
+    quorum_topic *topics = ESK_KAFKA_ITEMS(call, response.topics, request->topics.count);
     for (int32_t t = 0; t < request->topics.count; t++) {
         const struct esk_kafka_describe_quorum_request_topic_data *asked =
             &request->topics.items[t];
         quorum_partition *partitions =
-            ESKI_ITEMS(call, topics[t].partitions, asked->partitions.count);
+            ESK_KAFKA_ITEMS(call, topics[t].partitions, asked->partitions.count);
         topics[t].topic_name = asked->topic_name;
         for (int32_t p = 0; p < asked->partitions.count; p++) {
             partitions[p] =

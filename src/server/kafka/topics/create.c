@@ -244,7 +244,7 @@ static void record_creation(struct eski_topic_series *series, struct eski_outcom
     }
     const struct eski_configs configs = eski_topic_configs(call, &series->item->change.values);
     struct esk_kafka_create_topics_response_creatable_topic_configs *reported =
-        ESKI_ITEMS(call, result->configs, configs.count);
+        ESK_KAFKA_ITEMS(call, result->configs, configs.count);
     for (int32_t i = 0; i < configs.count; i++) {
         reported[i].name = esk_slice_text(configs.items[i].name);
         reported[i].value = configs.items[i].value;

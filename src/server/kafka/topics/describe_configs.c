@@ -287,8 +287,8 @@ void esk_kafka_list_config_resources(struct esk_kafka_call *call) {
     const struct esk_subscriptions *subscriptions = esk_broker_subscriptions(call->broker);
     size_t subscription_count = types & ESKI_CONFIG_OF_CLIENT_METRICS ? subscriptions->count : 0;
     listed_resource *listed =
-        ESKI_ITEMS(call, response.config_resources,
-                   topics->count + (int32_t)subscription_count + group_count + broker_count);
+        ESK_KAFKA_ITEMS(call, response.config_resources,
+                        topics->count + (int32_t)subscription_count + group_count + broker_count);
     struct esk_slice *groups = esk_group_settings_names(settings);
     for (int32_t g = 0; g < group_count; g++) {
         if (esk_caller_is_denied(call->caller, ESK_ACL_DESCRIBE, ESK_RESOURCE_GROUP, groups[g])) {

@@ -26,7 +26,7 @@ static void fill_page_topic(const struct eski_topic_listing *listing,
     reported->is_internal = topic->is_internal;
     reported->topic_authorized_operations =
         eski_topic_operations(call, topic->name, topic->code != ESK_KAFKA_ERR_INVALID_REQUEST);
-    page_partition *partitions = ESKI_ITEMS(call, reported->partitions, topic->count);
+    page_partition *partitions = ESK_KAFKA_ITEMS(call, reported->partitions, topic->count);
     for (uint32_t p = 0; p < topic->count; p++) {
         const struct eski_replicas replicas = eski_replicas_of(listing, &topic->rows[p]);
         partitions[p] = (page_partition){
@@ -44,7 +44,7 @@ static void fill_page_topic(const struct eski_topic_listing *listing,
 static void answer_page(struct eski_topic_listing *listing) {
     struct esk_kafka_call *call = listing->call;
     struct esk_kafka_describe_topic_partitions_response response = {.next_cursor = call->state};
-    page_topic *topics = ESKI_ITEMS(call, response.topics, listing->count);
+    page_topic *topics = ESK_KAFKA_ITEMS(call, response.topics, listing->count);
     for (int32_t t = 0; t < listing->count; t++) {
         fill_page_topic(listing, &listing->topics[t], &topics[t]);
     }

@@ -56,7 +56,7 @@ static void plan_named(struct elections *own,
                        struct eski_outcome of_request, topic_election *election) {
     struct esk_kafka_call *call = own->call;
     partition_election *results =
-        ESKI_ITEMS(call, election->partition_result, topic->partitions.count);
+        ESK_KAFKA_ITEMS(call, election->partition_result, topic->partitions.count);
     struct esk_topic_view view = {0};
     esk_kafka_find_topic(call, topic->topic, &view);
     election->topic = topic->topic;
@@ -76,11 +76,11 @@ static void plan_named(struct elections *own,
 static void plan_all(struct elections *own) {
     const struct eski_topic_listing *all = eski_listing_of_all(own->call);
     topic_election *elections =
-        ESKI_ITEMS(own->call, own->response.replica_election_results, all->count);
+        ESK_KAFKA_ITEMS(own->call, own->response.replica_election_results, all->count);
     for (int32_t t = 0; t < all->count; t++) {
         const struct eski_listed_topic *topic = &all->topics[t];
         partition_election *results =
-            ESKI_ITEMS(own->call, elections[t].partition_result, topic->count);
+            ESK_KAFKA_ITEMS(own->call, elections[t].partition_result, topic->count);
         int32_t count = 0;
         for (uint32_t p = 0; p < topic->count; p++) {
             results[count] = (partition_election){.partition_id = (int32_t)p};
@@ -129,8 +129,8 @@ void esk_kafka_elect_leaders(struct esk_kafka_call *call) {
     own->call = call;
     own->response.error_code = outcome.code;
     if (request->topic_partitions.count >= 0) {
-        topic_election *elections = ESKI_ITEMS(call, own->response.replica_election_results,
-                                               request->topic_partitions.count);
+        topic_election *elections = ESK_KAFKA_ITEMS(call, own->response.replica_election_results,
+                                                    request->topic_partitions.count);
         for (int32_t t = 0; t < request->topic_partitions.count; t++) {
             plan_named(own, &request->topic_partitions.items[t], outcome, &elections[t]);
         }

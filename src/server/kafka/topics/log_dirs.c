@@ -112,7 +112,7 @@ static void move_topic(struct esk_kafka_call *call, struct esk_slice path, const
             call, ESK_KAFKA_ERR_LOG_DIR_NOT_FOUND,
             "the path is not this node's data directory, and a node has only one");
     }
-    partition_move *moves = ESKI_ITEMS(call, move->partitions, topic->partitions.count);
+    partition_move *moves = ESK_KAFKA_ITEMS(call, move->partitions, topic->partitions.count);
     move->topic_name = topic->name;
     for (int32_t p = 0; p < topic->partitions.count; p++) {
         moves[p].partition_index = topic->partitions.items[p];
@@ -131,7 +131,7 @@ void esk_kafka_alter_replica_log_dirs(struct esk_kafka_call *call) {
     for (int32_t f = 0; f < request->dirs.count; f++) {
         count += request->dirs.items[f].topics.count;
     }
-    topic_move *move = ESKI_ITEMS(call, response.results, count);
+    topic_move *move = ESK_KAFKA_ITEMS(call, response.results, count);
     for (int32_t f = 0; f < request->dirs.count; f++) {
         const target_folder *folder = &request->dirs.items[f];
         for (int32_t t = 0; t < folder->topics.count; t++) {

@@ -30,7 +30,7 @@ static void fill_topic(const struct eski_topic_listing *listing,
         eski_topic_operations(call, topic->name,
                               request->include_topic_authorized_operations &&
                                   topic->code != ESK_KAFKA_ERR_TOPIC_AUTHORIZATION_FAILED);
-    response_partition *partitions = ESKI_ITEMS(call, reported->partitions, topic->count);
+    response_partition *partitions = ESK_KAFKA_ITEMS(call, reported->partitions, topic->count);
     for (uint32_t p = 0; p < topic->count; p++) {
         const struct eski_replicas replicas = eski_replicas_of(listing, &topic->rows[p]);
         partitions[p] = (response_partition){
@@ -107,7 +107,7 @@ static void answer_metadata(struct eski_topic_listing *listing) {
             eski_cluster_operations(call, request->include_cluster_authorized_operations),
     };
     ESK_KAFKA_FILL_NODES(call, own->response.brokers, node_id);
-    own->topics = ESKI_ITEMS(call, own->response.topics, listing->count);
+    own->topics = ESK_KAFKA_ITEMS(call, own->response.topics, listing->count);
     esk_kafka_each(call, listing->count, own, fill_next_topic, send_metadata);
 }
 

@@ -215,7 +215,7 @@ void esk_kafka_alter_partition_reassignments(struct esk_kafka_call *call) {
     struct reassigning *own = esk_kafka_alloc(call, 1, sizeof(*own));
     own->call = call;
     own->response.allow_replication_factor_change = request->allow_replication_factor_change;
-    own->topics = ESKI_ITEMS(call, own->response.responses, request->topics.count);
+    own->topics = ESK_KAFKA_ITEMS(call, own->response.responses, request->topics.count);
     ESK_KAFKA_NEW(call, own->has_logged_rounding, request->topics.count);
     int32_t count = 0;
     for (int32_t t = 0; t < request->topics.count; t++) {

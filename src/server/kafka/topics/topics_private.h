@@ -6,15 +6,11 @@
 #include "broker/metadata/catalogue_barrier.h"
 #include "broker/topics/partition_stats.h"
 #include "broker/topics/topics.h"
+#include "server/kafka/protocol/arrays.h"
 #include "server/kafka/protocol/entries.h"
 #include "server/kafka/protocol/nodes.h"
 #include "server/kafka/protocol/server.h"
 #include "server/kafka/topics/handlers.h"
-
-/* Allocates `size` zeroed items for a response array, and evaluates to a writable pointer to
- * them. */
-#define ESKI_ITEMS(call, array, size)                                                              \
-    ((array).count = (int32_t)(size), (void *)ESK_KAFKA_NEW(call, (array).items, (array).count))
 
 /* --- outcomes.c: the result of one item of a request --- */
 

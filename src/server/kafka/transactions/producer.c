@@ -5,6 +5,7 @@
 
 #include "broker/groups/request.h"
 #include "broker/topics/topics.h"
+#include "server/kafka/protocol/arrays.h"
 #include "server/kafka/protocol/offsets_watch.h"
 #include "server/kafka/transactions/coordinator_call.h"
 
@@ -112,11 +113,8 @@ static topic_result add_topic(struct esk_kafka_call *call, const asked_topic *as
 static transaction_result begin_addition(struct esk_kafka_call *call,
                                          const asked_transaction *asked) {
     struct addition *addition = call->state;
-    size_t count = 0;
+    const size_t count = ESK_KAFKA_PARTITION_COUNT(asked->topics);
     topic_result *topics;
-    for (int32_t t = 0; t < asked->topics.count; t++) {
-        count += (size_t)asked->topics.items[t].partitions.count;
-    }
     addition->count = 0;
     addition->command = (struct esk_transaction_command){
         .action = asked->verify_only ? ESK_TRANSACTION_VERIFY : ESK_TRANSACTION_ADD_PARTITIONS,
