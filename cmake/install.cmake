@@ -6,9 +6,9 @@ install(DIRECTORY docs examples monitoring DESTINATION share/doc/esker USE_SOURC
 install(DIRECTORY packaging/helm DESTINATION share/doc/esker/packaging COMPONENT manual)
 foreach(file README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE bench/README.md
         bench/peers/README.md bench/results.json clients/rust/examples/invoices.rs
-        definitions/openapi/README.md packaging/compose.yaml packaging/esker.conf
-        packaging/esker.service src/README.md tests/interop/README.md tests/promises.md
-        tests/sim/README.md console/README.md)
+        definitions/entries.toml definitions/openapi/README.md packaging/compose.yaml
+        packaging/esker.conf packaging/esker.service src/README.md tests/interop/README.md
+        tests/promises.md tests/sim/README.md console/README.md)
     get_filename_component(folder share/doc/esker/${file} DIRECTORY)
     install(FILES ${file} DESTINATION ${folder} COMPONENT manual)
 endforeach()

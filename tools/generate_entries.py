@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Makes model/entries.h, model/entries.c and docs/internals/format-entries.md from
-definitions/entries.toml."""
+"""Makes model/entries.h and model/entries.c from definitions/entries.toml."""
 import tomllib
 
 TYPES = {  # type -> (C type, reader, buffer appender)
@@ -163,32 +162,6 @@ def source(families):
     return "\n".join(out)
 
 
-def document(families):
-    out = ["# Log entries of the catalogue and the offsets topic", "",
-           "This page is generated from `definitions/entries.toml`. It lists the Raft log entries",
-           "of two state machines. The *catalogue* holds the cluster's metadata. The partitions",
-           "of the internal topic `$offsets` hold consumer groups, committed offsets and",
-           "transactions.", "",
-           "The payload of an entry is a `u8` kind, a `u8` version, and then the fields in order,",
-           "big-endian. A snapshot is a sequence of such payloads, each preceded by its `u32`",
-           "length. Applying these payloads in order rebuilds the state.", "",
-           "The fields `topic_id` and `topic` identify a topic by the Raft group id of its",
-           "partition 0. A `text` is a `u16` length and the bytes, and `bytes` is a `u32` length",
-           "and the bytes. An `i64` is in two's complement. A kind has",
-           "version 1 unless a field names a later version.",
-           ""]
-    for family in families:
-        out += [f"## {family['name']} (`{family['entry']}`)", "",
-                "| kind | name | fields | meaning |", "|---|---|---|---|"]
-        for kind in family["entry_kind"]:
-            fields = ", ".join(
-                f"`{type_} {field}`" + (f" (since version {later[0]})" if later else "")
-                for field, type_, *later in kind["fields"])
-            out += [f"| {kind['kind']} | `{kind['name']}` | {fields} | {kind['about']} |"]
-        out += [""]
-    return "\n".join(out)
-
-
 def check(families):
     """A version is the newest of its fields; those of a later version come last."""
     for family in families:
@@ -208,5 +181,4 @@ def check(families):
 def generate(root):
     families = tomllib.loads((root / "definitions/entries.toml").read_text("utf-8"))["family"]
     check(families)
-    return {"model/entries.h": header(families), "model/entries.c": source(families),
-            "docs/internals/format-entries.md": document(families)}
+    return {"model/entries.h": header(families), "model/entries.c": source(families)}

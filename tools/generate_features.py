@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Generates the names of the gated features, and their page, from definitions/features.toml."""
+"""Generates the names of the gated features from definitions/features.toml."""
 import pathlib
 import re
 import tomllib
@@ -14,17 +14,6 @@ enum esk_feature_level {{
 }};
 """
 
-PAGE = """\
-<!-- Made from definitions/features.toml by tools/generate_features.py; do not edit. -->
-# Feature levels
-
-Release {release} has feature level {highest}.
-[Upgrading](../guides/upgrading.md#feature-levels) explains what a level is.
-
-{features}"""
-FEATURES = "A cluster uses these features only when all its nodes run that release:\n\n"
-NO_FEATURES = "No feature waits for this level, so an upgraded node uses all features at once.\n"
-
 
 def render(text: str) -> dict[str, str]:
     table = tomllib.loads(text)
@@ -36,14 +25,10 @@ def render(text: str) -> dict[str, str]:
         if feature["level"] != len(releases):
             raise ValueError(f"{name}: only level {len(releases)} has gates; delete older gates, "
                              "or extend `releases`")
-    rows = "".join(f"- {each['about']}\n" for each in features)
     return {
         "model/feature_table.h": HEADER.format(
             highest=len(releases), baseline=len(releases) - 1, rows="".join(
                 f"    ESK_LEVEL_{each['name'].upper()} = {each['level']},\n" for each in features)),
-        "docs/reference/feature-levels.md": PAGE.format(
-            highest=len(releases), release=releases[-1],
-            features=FEATURES + rows if rows else NO_FEATURES),
     }
 
 

@@ -10,7 +10,8 @@ from typing import Any
 Row = dict[str, Any]
 
 REQUIRED = {"name", "severity", "cause", "effect", "remedy"}
-OPTIONAL = {"partitions", "nodes", "text", "follows", "outage_remedy", "reported_as", "silence"}
+OPTIONAL = {"partitions", "nodes", "text", "follows", "outage_remedy", "reported_as", "silence",
+            "exceptions"}
 SENTENCES = ("cause", "effect", "remedy", "outage_remedy")
 STATUSES = {"warning": "HEALTHY", "degraded": "DEGRADED", "unavailable": "UNAVAILABLE"}
 SILENCES = {"any": "; can be silenced", "named": "; can be silenced with `--reason`"}
@@ -49,7 +50,8 @@ DOCUMENT = """<!-- Made from definitions/health.toml by tools/generate_health.py
 A warning changes neither the verdict nor readiness, and ends with its cause. `esk status` shows the
 five worst; `--all` and the console show up to five of each row. Warnings about
 clients, groups, queues and transactions need an admin key. If a warning describes intended
-behaviour, you can [silence it](../guides/monitoring.md#silencing-a-warning).
+behaviour, you can [silence it](../guides/monitoring.md#silencing-a-warning). The metrics of lags
+and refusals keep their values under a silence.
 
 | reason | severity | cause | effect | remedy |
 |---|---|---|---|---|
@@ -125,6 +127,8 @@ def page_row(row: Row) -> str:
     cause, effect, remedy = (page_text(row, field) for field in SENTENCES[:3])
     if "outage_remedy" in row:
         remedy += f" **If writes fail:** {page_text(row, 'outage_remedy')}"
+    if "exceptions" in row:
+        cause += f" **Exceptions:** {row['exceptions']}"
     name = row.get("reported_as", row["name"])
     severity = row["severity"] + SILENCES.get(row.get("silence", ""), "")
     return f"| `{name}` | {severity} | {cause} | {effect} | {remedy} |\n"

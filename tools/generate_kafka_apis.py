@@ -6,6 +6,7 @@ import re
 import tomllib
 from typing import Any
 
+from generate_needs import rights
 from kafka_generate import read_objects
 
 PAGE = """\
@@ -20,14 +21,16 @@ A malformed request, or one with an unsupported API or version, closes its conne
 ApiVersions gets `UNSUPPORTED_VERSION` instead.
 
 *Flexible* versions use compact encodings and tagged fields (KIP-482). *Listeners* says whether
-Kafka accepts the API on brokers, on controllers, or on both.
+Kafka accepts the API on brokers, on controllers, or on both. With `--auth required`, a request
+*needs* [these operations](../guides/acls.md) on each resource that it names.
 
-| API | key | in Esker | in Kafka | flexible | listeners |
-|---|---|---|---|---|---|
+| API | key | in Esker | in Kafka | flexible | listeners | needs |
+|---|---|---|---|---|---|---|
 """
 
 
-def render(requests: list[dict[str, Any]], apis_source: str, notes_text: str) -> str:
+def render(requests: list[dict[str, Any]], apis_source: str, notes_text: str,
+           needs: dict[str, str]) -> str:
     served = {name: first if first == last else f"{first} to {last}"
               for name, first, last in re.findall(r'\{"(\w+)",\s+(\d+),\s+(\d+),', apis_source)}
     links: dict[str, str] = {}
@@ -45,7 +48,7 @@ def render(requests: list[dict[str, Any]], apis_source: str, notes_text: str) ->
         name = request["name"].removesuffix("Request")
         cells = [links.get(name, name), str(request["apiKey"]), served.get(name, "none"),
                  request["validVersions"].replace("-", " to "), request["flexibleVersions"],
-                 ", ".join(sorted(request["listeners"]))]
+                 ", ".join(sorted(request["listeners"])), needs.get(name, "")]
         rows += f"| {' | '.join(cells)} |\n"
     return PAGE + rows + sections
 
@@ -55,4 +58,4 @@ def generate(root: pathlib.Path) -> dict[str, str]:
                 for message, _ in read_objects(path) if message["type"] == "request"]
     return {"docs/reference/kafka-apis.md": render(
         requests, (root / "src/server/kafka/apis.c").read_text("utf-8"),
-        (root / "definitions/kafka_apis.toml").read_text("utf-8"))}
+        (root / "definitions/kafka_apis.toml").read_text("utf-8"), rights(root, "kafka"))}

@@ -1,11 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Generates the authorizer's table of requests, and its page, from definitions/needs.toml."""
+"""Generates the authorizer's table of requests from definitions/needs.toml, and the words in which
+the pages of HTTP routes and Kafka APIs give each request's rights."""
 import pathlib
 import re
 import tomllib
 from typing import Any
-
-import generate_routes
 
 PROTOCOLS = ("kafka", "http", "es01")
 RESOURCES = ("topic", "group", "transactional_id", "subject", "cluster", "or_cluster")
@@ -21,23 +20,6 @@ const struct esk_named_need esk_named_needs[] = {{
 {rows}    {{.name = nullptr}},
 }};
 """
-
-PAGE = """\
-<!-- Made from definitions/needs.toml by tools/generate_needs.py; do not edit. -->
-# The rights that requests need
-
-With `--auth required`, a request needs the listed operation on each resource that it names. The
-guide to [ACLs](../guides/acls.md) explains how ACLs, grants and ownership permit an operation. No
-ACL can replace an admin key. Every POST, PUT and DELETE under `/admin` and `/cluster` also needs
-[a login](access-rules.md#authentication-in-a-cluster).
-
-After an HTTP route, parentheses give the grant that lets an API key use the route without an ACL.
-`read` and `write` refer to the topic or subject in the path. On the other routes, a key's grants
-decide which topics, groups and subjects it can see or change.
-
-| purpose | needs | Kafka | HTTP | ES01 |
-|---|---|---|---|---|
-{rows}"""
 
 Need = dict[str, Any]
 
@@ -94,29 +76,32 @@ def table_rows(need: Need) -> str:
                    for protocol, name in requests_of(need))
 
 
-def route_text(route: dict[str, Any]) -> str:
-    grant = "" if route["access"] in ("none", "key") else f" ({route['access']})"
-    return f"`{route['method']} {route['path']}`{grant}"
-
-
-def page_row(need: Need, routes: dict[str, str]) -> str:
-    operations = need.get("rule") or ", ".join(
-        f"or {need[resource]} on the cluster" if resource == "or_cluster"
-        else f"{need[resource]} on the {resource.replace('_', ' ')}"
-        for resource in RESOURCES if resource in need)
+def needs_text(need: Need, protocol: str) -> str:
+    """Only Kafka's protocol has transactional ids."""
+    if "rule" in need:
+        return str(need["rule"])
+    operations = " and ".join(
+        f"{need[resource]} on the {resource.replace('_', ' ')}" for resource in RESOURCES[:-1]
+        if resource in need and (protocol == "kafka" or resource != "transactional_id"))
+    if "topic" in need and need["topic"] == need.get("group") == need.get("cluster"):
+        operations = f"{need['topic']} on the topic, group or cluster that it names"
+    if "or_cluster" in need:
+        operations += f", or {need['or_cluster']} on the cluster"
     if need.get("login"):
         login = "[a login](access-rules.md#authentication-in-a-cluster)"
-        operations = f"{login} and {operations}" if operations else login
-    requests = ["<br>".join(routes[name] if protocol == "http" else f"`{name}`"
-                            for name in need.get(protocol, [])) for protocol in PROTOCOLS]
-    return f"| {need['about']} | {operations} | {' | '.join(requests)} |\n"
+        operations = f"{login} with {operations or 'an admin key'}"
+    _, semicolon, exception = str(need["about"]).partition("; ")
+    return operations + semicolon + exception
+
+
+def rights(root: pathlib.Path, protocol: str) -> dict[str, str]:
+    """Returns what each of the protocol's requests needs, in the words of the manual."""
+    return {name: needs_text(need, protocol)
+            for need in load((root / "definitions/needs.toml").read_text("utf-8"))
+            for name in need.get(protocol, [])}
 
 
 def generate(root: pathlib.Path) -> dict[str, str]:
     needs = load((root / "definitions/needs.toml").read_text("utf-8"))
     check_complete(needs, served_requests(root))
-    routes = {route["operation"]: route_text(route) for route in
-              generate_routes.load((root / "definitions/routes.toml").read_text("utf-8"))}
-    rows = "".join(page_row(need, routes) for need in needs)
-    return {"broker/access/need_table.c": TABLE.format(rows="".join(map(table_rows, needs))),
-            "docs/reference/rights.md": PAGE.format(rows=rows)}
+    return {"broker/access/need_table.c": TABLE.format(rows="".join(map(table_rows, needs)))}

@@ -11,6 +11,7 @@ import re
 import tomllib
 
 from generate_console import embed
+from generate_needs import rights
 from openapi_pages import pages
 from openapi_types import (
     REFERENCE,
@@ -217,5 +218,7 @@ def generate(root: pathlib.Path) -> dict[str, str]:
     definitions = load_folder(root)
     version = (root / "VERSION").read_text("utf-8").strip()
     text = json.dumps(describe(version, routes, settings, definitions), separators=(",", ":"))
+    needs = rights(root, "http")
+    routes = [{"access": "admin", "needs": needs[route["operation"]]} | route for route in routes]
     return {"server/http/calls/openapi.inc": embed("../../../openapi.json"),
             "openapi.json": text + "\n", **pages(routes, definitions)}

@@ -13,10 +13,14 @@ HEAD = """\
 <!-- Made from definitions/openapi by tools/openapi_pages.py; do not edit. -->
 # {title}
 
-[The HTTP API](http-api.md) has the rules and errors that all routes share, and
-[the table of rights](rights.md) says who may use each route. In a type, `count` is an
+[The HTTP API](http-api.md) has the rules and errors that all routes share. In a type, `count` is an
 integer that is not negative, `1..100` is a range of integers, [T] is an array, and {{T}} is an
 object with arbitrary keys.
+
+With `--auth required`, a route *needs* [the listed operations](../guides/acls.md) on each resource
+that the request names. No ACL can replace an admin key. Every POST, PUT and DELETE under `/admin`
+and `/cluster` also needs [a login](access-rules.md#authentication-in-a-cluster). Unless a route
+names a grant, a key's grants decide which topics, groups and subjects it can see or change.
 """
 TITLES = {"records": "HTTP requests for records, topics and groups",
           "schemas": "HTTP requests of the schema registry",
@@ -40,7 +44,10 @@ def route_link(route: Table) -> str:
 
 
 def operating_notes(route: Table) -> str:
-    text = f"Metrics call this operation `{route['operation']}`."
+    text = f"The route needs {route['needs']}. " if "needs" in route else ""
+    if route["access"] not in ("none", "key") and "admin key" not in text:
+        text += f"A key with the grant `{route['access']}` needs no ACL. "
+    text += f"Metrics call this operation `{route['operation']}`."
     if route["method"] != "GET" and not route.get("audit", True):
         text += " It is audited only if it gets 403."
     if route.get("concurrency"):

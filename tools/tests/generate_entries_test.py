@@ -25,7 +25,6 @@ def test_a_later_field_has_its_value_in_older_entries(tmp_path):
     assert "made.id = esk_read_u64(&reader);" in code
     assert "made.age = version >= 2 ? esk_read_i64(&reader) : 70;" in code
     assert "made.note = version >= 2 ? esk_read_bytes(" in code
-    assert "since version 2" in files["docs/internals/format-entries.md"]
 
 
 @pytest.mark.parametrize("fields", ['["a", "u8", 2, 0], ["b", "u8"]', '["a", "u8", 3, 0]'])

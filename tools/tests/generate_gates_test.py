@@ -32,3 +32,15 @@ def test_a_need_that_lacks_a_column_is_refused(line):
 def test_a_feature_needs_a_name_and_the_level_of_a_release(right, wrong, words):
     with pytest.raises(ValueError, match=words):
         generate_features.render(FEATURES.replace(right, wrong))
+
+
+def test_the_manual_has_each_requests_rights_beside_it():
+    kafka, http = (generate_needs.rights(DEFINITIONS.parent, name) for name in ("kafka", "http"))
+    assert kafka["Produce"] == "Write on the topic and Write on the transactional id"
+    assert http["produce"] == "Write on the topic"
+    assert kafka["CreateTopics"] == "Create on the topic, or Create on the cluster"
+    assert kafka["InitProducerId"].endswith("Write on any topic is enough")
+    pages = DEFINITIONS.parent / "docs/reference"
+    assert f"| {kafka['Produce']} |" in (pages / "kafka-apis.md").read_text("utf-8")
+    assert ("The route needs Write on the topic. A key with the grant `write` needs no ACL."
+            in (pages / "http-records.md").read_text("utf-8"))

@@ -22,7 +22,7 @@ def test_the_committed_outputs_are_current():
 @pytest.mark.parametrize("notes", ["[Vote]", '[Fetch]\n["Produce Fetch"]'])
 def test_notes_on_an_unserved_or_repeated_kafka_api_are_refused(notes: str) -> None:
     with pytest.raises(ValueError, match=r"(Vote|Fetch) is not served, or is in two tables"):
-        generate_kafka_apis.render([], '{"Produce", 0, 13, {"Fetch", 0, 18,', notes)
+        generate_kafka_apis.render([], '{"Produce", 0, 13, {"Fetch", 0, 18,', notes, {})
 
 
 def test_only_changed_outputs_are_written(tmp_path):
