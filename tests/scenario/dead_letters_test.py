@@ -156,7 +156,7 @@ def test_only_a_topic_that_is_meant_for_letters_is_accepted(broker, jobs):
     assert len(broker.client().consume("failed", wait_ms=25000)["records"]) == 1
 
 
-def test_rights_are_checked_only_when_the_topic_is_set(make_broker):
+def test_letters_outlive_the_key_that_set_their_topic(make_broker):
     broker = make_broker("--auth", "required")
     admin = broker.admin()
     admin.create_topic("jobs")

@@ -13,6 +13,7 @@ from harness.es01 import Es01Client, Es01Error
 from harness.kafka_errors import Errors
 from harness.members import commit
 from harness.releases import PREVIOUS_RELEASE, released_broker
+from harness.waiting import until
 
 REMEDY = "esk queue create GROUP TOPIC --worker NAME"
 NO_LETTERS = {"errors.deadletterqueue.topic.name": ""}
@@ -88,6 +89,25 @@ def test_a_prepared_queue_has_only_named_workers(admin: Admin, take: Take,
     assert worker.http.put("/groups/q/config", NO_LETTERS).status == 403
     admin.allow("worker", "AlterConfigs", "group", "q")
     assert worker.http.put("/groups/q/config", NO_LETTERS).status == 200
+
+
+def test_letters_copy_no_topic_that_their_setter_may_not_read(admin: Admin) -> None:
+    esk(admin, "queue create q jobs")
+    admin.http.create_topic("dlq.team", errors_deadletterqueue_group_enable=True)
+    setter = admin.add_user("setter", "write:dlq.team")
+    admin.allow("setter", "Read", "topic", "jobs")
+    admin.allow("setter", "AlterConfigs", "group", "q")
+    setting = {"errors.deadletterqueue.topic.name": "dlq.team"}
+    assert setter.http.put("/groups/q/config", setting).status == 200
+
+    admin.http.create_topic("salaries")
+    admin.http.produce("salaries", "secret")
+    lease = admin.http.post("/groups/q/take", {"topic": "salaries"}).json["lease"]
+    assert admin.http.post("/groups/q/ack", {"lease": lease, "action": "reject"}).status == 200
+    blocked = admin.broker.wait_for_event("dead-letters-blocked")
+    assert "may not read 'salaries'" in blocked["error"] and not setter.http.values("dlq.team")
+    assert admin.http.put("/groups/q/config", setting).status == 200
+    until(lambda: admin.http.values("dlq.team") == ["secret"])
 
 
 def test_no_other_request_claims_a_prepared_queue(admin: Admin) -> None:

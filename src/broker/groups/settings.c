@@ -60,6 +60,16 @@ bool esk_mirrored_letters_may_use(const struct esk_broker_shard *shard, struct e
     return copy != nullptr && (copy->mirror_id != 0 || !esk_broker_auth_required(shard));
 }
 
+bool esk_dead_letters_would_leak(const struct esk_broker_shard *shard, struct esk_slice group,
+                                 struct esk_slice topic) {
+    const struct esk_slice caller = esk_group_settings_line(&shard->catalogue.group_settings, group,
+                                                            ESK_GROUP_DEAD_LETTER_CALLER);
+    const struct esk_slice letters = esk_broker_dead_letter_topic(shard, group);
+    return !esk_stored_caller_may(shard, caller, ESK_ACTION_READ, topic) &&
+           (esk_stored_caller_may(shard, caller, ESK_ACTION_READ, letters) ||
+            esk_stored_caller_may(shard, caller, ESK_ACTION_WRITE, letters));
+}
+
 bool esk_dead_letter_topic_is_hidden(const struct esk_caller *caller, struct esk_slice group,
                                      struct esk_slice topic) {
     return esk_caller_is_denied(caller, ESK_ACL_DESCRIBE_CONFIGS, ESK_RESOURCE_GROUP, group) ||

@@ -19,8 +19,8 @@ struct esk_consumer_group_configuration {
     struct esk_slice values[ESK_GROUP_SETTING_COUNT]; /* nullptr data restores the default. */
     bool is_dry_run;
     /* To change the dead-letter settings, it needs Write on the dead-letter topic, and for copies
-     * Read on the topics that the group reads now. The letters are then written whatever becomes of
-     * this caller. It is nullptr for a mirror. */
+     * Read on the topics that the group reads now. Removing this caller later does not stop the
+     * letters. It is nullptr for a mirror. */
     const struct esk_caller *caller;
     /* Refuses a dead-letter topic that cannot be used at present. Kafka accepts such a topic. */
     bool checks_dead_letter_topic;
@@ -40,6 +40,11 @@ struct esk_slice esk_broker_dead_letter_topic(const struct esk_broker_shard *sha
  * then, so the letters may copy from and to only the topics that the second function allows. */
 bool esk_dead_letters_are_mirrored(const struct esk_broker_shard *shard, struct esk_slice group);
 bool esk_mirrored_letters_may_use(const struct esk_broker_shard *shard, struct esk_slice topic);
+/* Returns whether a copy of a record of `topic` would reach the caller who set the group's
+ * dead-letter topic, although that caller may not read `topic`. A group can begin to read a topic
+ * after that caller's rights were checked. A caller without any right on the letters gets none. */
+bool esk_dead_letters_would_leak(const struct esk_broker_shard *shard, struct esk_slice group,
+                                 struct esk_slice topic);
 /* Returns whether a DENY keeps the caller from learning that `topic` is the group's dead-letter
  * topic, which is a setting of the group. */
 bool esk_dead_letter_topic_is_hidden(const struct esk_caller *caller, struct esk_slice group,

@@ -47,6 +47,16 @@ static enum esk_err check_mirror(const struct esk_broker_shard *shard, struct es
                           (int)topic.size, (const char *)topic.data);
 }
 
+static enum esk_err check_copy(const struct esk_broker_shard *shard, struct esk_slice group,
+                               const char *topic, struct esk_error *error) {
+    return esk_dead_letters_would_leak(shard, group, esk_slice_text(topic))
+               ? esk_fail(error, ESK_ERR_FORBIDDEN,
+                          "the caller who set the dead-letter topic may not read '%s'; allow "
+                          "that, or set the dead-letter topic again",
+                          topic)
+               : check_mirror(shard, group, esk_slice_text(topic), error);
+}
+
 enum esk_err eski_dead_letters_check(const struct esk_broker_shard *shard, struct esk_slice group,
                                      struct esk_error *error) {
     struct esk_slice topic = esk_broker_dead_letter_topic(shard, group);
@@ -221,7 +231,7 @@ enum esk_err eski_dead_letters_build(struct esk_broker_shard *shard, struct esk_
     }
     enum esk_err err = eski_dead_letters_check(shard, group, error);
     if (err == ESK_OK && letters.copies) {
-        err = check_mirror(shard, group, esk_slice_text(letters.source->name), error);
+        err = check_copy(shard, group, letters.source->name, error);
     }
     if (err != ESK_OK) {
         return err;

@@ -2,7 +2,7 @@
 /* Runs the rounds of a share group's dead-letter writer. A writer is separate from the group's
  * in-memory part, so a dead-letter topic that cannot be written does not prevent a seek or the
  * group's deletion. Between rounds the writer polls, because the lock of a last delivery may expire
- * when no worker calls any more. A writer checks no rights; see broker/groups/settings.h. */
+ * when no worker calls any more. A writer has no caller; see broker/groups/settings.h. */
 #include "broker/queues/dead_letters_private.h"
 
 #include "broker/consume/walk.h"
