@@ -18,6 +18,7 @@ APIS = {1: ("Fetch", 13), 2: ("ListOffsets", 7), 3: ("Metadata", 12), 9: ("Offse
         29: ("DescribeAcls", 3), 32: ("DescribeConfigs", 4)}
 TRANSACTIONAL, CONTROL = 0x10, 0x20
 BROKER = 4
+UNKNOWN, DEFAULT_CONFIG = -1, 5  # Sources of a setting.
 HUGE = b"a response with this value claims to have 1 GiB"
 DEFAULTS = {"retention.ms": "-1", "cleanup.policy": "delete"}
 
@@ -59,6 +60,7 @@ class Log:
         self.response_bytes = 1 << 20  # A response may end inside any batch but the first.
         self.local_start = 0  # Fetches below it stay empty, as with slow tiered storage.
         self.config_error = Errors.NONE
+        self.config_sources = {}
         vars(self).update(members)
 
     @property
@@ -168,8 +170,10 @@ class ScriptedSource:
                     {"Name": name, "Value": value} for name, value in self.broker_config.items()]}]}
             case "DescribeConfigs":
                 return {"Results": [
-                    resource | {"Configs": [{"Name": name, "Value": value} for name, value in
-                                            (DEFAULTS | self.find(resource).config).items()]}
+                    resource | {"Configs": [
+                        {"Name": name, "Value": value,
+                         "ConfigSource": self.find(resource).config_sources.get(name, UNKNOWN)}
+                        for name, value in (DEFAULTS | self.find(resource).config).items()]}
                     | {"ErrorCode": self.find(resource).config_error}
                     for resource in request["Resources"]]}
             case "Fetch" if self.throttled_fetches:

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A hole never costs a queue an unfinished job, or a mirror its source."""
 import contextlib
+import time
 
 from holes_test import OFTEN, SMALL, YEAR_MS, expire, finish_all, job, make_queue, produce, stored
 
@@ -8,7 +9,7 @@ from harness import mirrors
 from harness.kafka_admin import metric
 from harness.queues import ack, take
 from harness.recovery import GAP
-from harness.scripted_source import Log, ScriptedSource, await_partition
+from harness.scripted_source import DEFAULT_CONFIG, Log, ScriptedSource, await_partition
 from harness.scripted_source import stored as batch_at
 from harness.transactions import Producer
 from harness.waiting import until
@@ -112,3 +113,21 @@ def test_a_mirror_keeps_what_a_restored_source_has_lost(make_broker) -> None:
             del log.batches[0]
         until(lambda: 0 not in stored(client))
         assert stored(client) == [2, 3, 4, 5, 6]
+
+
+def test_a_verification_expects_holes_after_one_that_the_mirror_has_copied(make_broker) -> None:
+    client = make_broker(*OFTEN).client()
+    values = [job(0), job(1), job(2), "0003" * 50, "0004", "0005"]
+    tomorrow_ms = int(time.time() + 86400) * 1000  # Such records do not look expired.
+    log = Log(*(batch_at(offset, value, timestamp=tomorrow_ms)
+                for offset, value in enumerate(values)),
+              config={"segment.bytes": "4096", "retention.ms": "0"})
+    log.config_sources["retention.ms"] = DEFAULT_CONFIG
+    with contextlib.closing(ScriptedSource()) as source:
+        source.logs["jobs"] = log
+        source.mirror_into(client)
+        await_partition(client, "jobs", copied_offset=6)
+        with source.lock:
+            del log.batches[2:5]
+        until(lambda: stored(client) == [0, 1, 3, 4, 5])  # The active segment stays whole.
+        assert mirrors.verify(client, "/admin/mirrors/m")[1] == []

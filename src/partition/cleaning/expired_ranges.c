@@ -139,6 +139,12 @@ uint64_t esk_partition_holes_bound(const struct esk_partition *partition) {
     if (!esk_retention_is_chosen(settings) && settings->retention_ms >= 0) {
         end = esk_partition_list_expired(partition, 0, 0, nullptr);
         const struct eski_segment *next = eski_segment_at(partition, end);
+        /* The segments that holes have emptied have no age. */
+        while (next->sealed && next->bytes == 0 && next->base_offset <= end &&
+               end < next->end_offset) {
+            end = next->end_offset;
+            next = eski_segment_at(partition, end);
+        }
         const bool began_long_ago =
             next->begun_ms > 0
                 ? esk_partition_time_ms(partition) - next->begun_ms > settings->retention_ms
