@@ -78,7 +78,7 @@ CASES = {
     "20k": Case(Load("20,000/s, keyed, 100 partitions", 100, 20000, keyed=True), 0.3,
                 take_rounds=also_flushing),
     "fanout": Case(Load("20,000/s, 16 partitions, each read three times", 16, 20000, reads=3), 0.3),
-    "full": Case(Load("full speed, 16 partitions", 16), 0.6),
+    "full": Case(Load("full speed, 16 partitions", 16), 0.6, take_rounds=also_flushing),
     "behind": Case(Load("full speed, 16 partitions, consumers 2 s behind", 16, behind_seconds=2)),
     "keyed": Case(Load("full speed, keyed, 100 partitions", 100, keyed=True), 0.6,
                   take_rounds=also_flushing),
@@ -87,7 +87,8 @@ CASES = {
     "tls": Case(Load("full speed, 16 partitions, TLS", 16), 0.6, Setup(has_tls=True)),
     "cluster-5k": Case(Load("three nodes, 5,000/s, keyed, 100 partitions", 100, 5000, keyed=True),
                        0.3, THREE_NODES),
-    "cluster-full": Case(Load("three nodes, full speed, 16 partitions", 16), 0.4, THREE_NODES),
+    "cluster-full": Case(Load("three nodes, full speed, 16 partitions", 16), 0.4, THREE_NODES,
+                         also_flushing),
     **{f"volume-{rate // 1000}k": Case(
         Load(f"{rate:,}/s on a cloud volume", 100, rate, keyed=True, seconds=5),
         setup=dataclasses.replace(CLOUD_VOLUME, ready_bytes=rate << 16))

@@ -1,60 +1,55 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Draws the README's chart from the headlines of the step `mixed`.
+"""Draws the README's chart: Esker's rate divided by a peer's, with a bar for each workload.
 
-Each panel shows one figure for one workload, with a bar for Esker and for everything that it was
-compared with. Each panel has its own scale, which starts at zero.
+The scale is logarithmic, and every bar begins at 1, so that half a peer's rate is as long to the
+left as twice that rate is to the right.
 """
 import html
-from typing import Any
+import math
+from typing import NamedTuple
 
-# The headline, the panel's title, and the panel's subtitle.
-PANELS = [
-    ("20,000/s, keyed, 100 partitions: broker CPU per record",
-     "Broker CPU per record", "at 20,000 records/s; lower is better"),
-    ("20,000/s, keyed, 100 partitions: end-to-end p99",
-     "End-to-end latency, p99", "at 20,000 records/s; lower is better"),
-    ("full speed, keyed, 100 partitions: rate",
-     "Highest rate", "in records/s; higher is better"),
-]
-CAPTION = "One broker, Kafka's protocol, keyed 1 KiB records in 100 partitions"
-OURS = "Esker, with fsync"
-MARGIN, PANEL_WIDTH, BAR_WIDTH_MAX, FIRST_BAR_Y, ROW_HEIGHT = 16, 270, 175, 76, 40
-STYLE = ("text{font:13px sans-serif;fill:#1f2328}.title{font-size:15px;font-weight:bold}"
+TITLE = "Esker's rate divided by the other's, when both flush"
+WIDTH, MARGIN, AXIS_LEFT, AXIS_RIGHT, FIRST_ROW_Y, ROW_HEIGHT = 820, 16, 420, 770, 46, 42
+STYLE = ("text{font:14px sans-serif;fill:#1f2328}.title{font-size:16px;font-weight:bold}"
          ".note{font-size:12px;fill:#59636e}")
 
 
-def text(x: float, y: float, words: str, kind: str = "label") -> str:
-    return f'<text x="{x:.0f}" y="{y:.0f}" class="{kind}">{html.escape(words)}</text>'
+class Bar(NamedTuple):
+    label: str
+    peer: str
+    ratio: float
+    ratio_text: str
 
 
-def bars(x: int, headline: dict[str, Any]) -> list[str]:
-    values = {OURS: headline["value"], **headline["beside"]}
-    unit = headline["unit"].removesuffix(" records/s")
-    shapes = []
-    for row, (name, value) in enumerate(values.items()):
-        y = FIRST_BAR_Y + row * ROW_HEIGHT
-        width = BAR_WIDTH_MAX * value / max(values.values())
-        colour = "#0b6bcb" if name.startswith("Esker") else "#8c959f"
-        shapes += [text(x, y - 5, name),
-                   f'<rect x="{x}" y="{y}" width="{width:.1f}" height="16" fill="{colour}"/>',
-                   text(x + width + 6, y + 13, f"{value:,.{0 if value >= 100 else 1}f}{unit}")]
-    return shapes
+def text(x: float, y: float, words: str, kind: str = "label", anchor: str = "start") -> str:
+    return (f'<text x="{x:.0f}" y="{y:.0f}" class="{kind}" text-anchor="{anchor}">'
+            f"{html.escape(words)}</text>")
 
 
-def svg(run: dict[str, Any]) -> str:
-    """Returns the chart of a recorded run. Raises KeyError if the run lacks a panel's headline."""
-    headlines = {each["what"]: each for each in run["headlines"]}
-    rows = 1 + max(len(headlines[what]["beside"]) for what, _, _ in PANELS)
-    width, height = MARGIN + PANEL_WIDTH * len(PANELS), FIRST_BAR_Y + rows * ROW_HEIGHT + MARGIN
-    lines = [(f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" '
-              f'viewBox="0 0 {width} {height}">'), f"<style>{STYLE}</style>",
+def svg(bars: list[Bar]) -> str:
+    exponents = [0, *(math.log2(bar.ratio) for bar in bars)]
+    lowest, highest = math.floor(min(exponents)), max(math.ceil(max(exponents)), 1)
+    bottom = FIRST_ROW_Y + len(bars) * ROW_HEIGHT
+
+    def x_of(exponent: float) -> float:
+        return AXIS_LEFT + (AXIS_RIGHT - AXIS_LEFT) * (exponent - lowest) / (highest - lowest)
+
+    lines = [(f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{bottom + 32}" '
+              f'viewBox="0 0 {WIDTH} {bottom + 32}">'), f"<style>{STYLE}</style>",
              # The opaque background keeps the text readable on dark pages.
-             '<rect width="100%" height="100%" rx="6" fill="#fff"/>']
-    for column, (what, title, subtitle) in enumerate(PANELS):
-        x = MARGIN + column * PANEL_WIDTH
-        lines += [text(x, 28, title, "title"), text(x, 46, subtitle, "note"),
-                  *bars(x, headlines[what])]
-    origin = headlines[PANELS[0][0]]
-    caption = f"{CAPTION}, on {origin['machine'].partition(' (')[0]}. Esker {origin['release']}."
-    lines.append(text(MARGIN, height - 14, caption, "note"))
+             '<rect width="100%" height="100%" rx="6" fill="#fff"/>',
+             text(MARGIN, 28, TITLE, "title")]
+    for exponent in range(lowest, highest + 1):
+        x, colour = x_of(exponent), "#e3e7eb" if exponent else "#1f2328"
+        lines += [f'<path d="M{x:.0f} {FIRST_ROW_Y}V{bottom}" stroke="{colour}"/>',
+                  text(x, bottom + 18, f"{2 ** exponent:g}" if exponent else "equal", "note",
+                       "middle")]
+    for row, bar in enumerate(bars):
+        y = FIRST_ROW_Y + row * ROW_HEIGHT
+        left, right = sorted([x_of(0), x_of(math.log2(bar.ratio))])
+        lines += [text(MARGIN, y + 18, bar.label),
+                  text(MARGIN, y + 33, f"against {bar.peer}", "note"),
+                  (f'<rect x="{left:.1f}" y="{y + 11}" width="{right - left:.1f}" height="20" '
+                   f'fill="{"#0b6bcb" if bar.ratio > 1 else "#bc4c00"}"/>'),
+                  text(right + 6, y + 26, bar.ratio_text)]
     return "\n".join([*lines, "</svg>\n"])

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Generates docs/reference/performance.md, and the README's tables and chart.
+"""Generates docs/reference/performance.md, and the README's table and chart.
 
 bench/benchmarks.toml has the steps and the text. bench/results.json has the latest recorded run of
 each step, with these fields:
@@ -13,13 +13,14 @@ each step, with these fields:
                          disturbed; see lib/host.py
   results                all lines that the run printed, including its goals; not shown on the page
 """
+import collections
 import json
 import pathlib
 import re
 import tomllib
 from collections.abc import Mapping, Sequence
 from statistics import median
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 if TYPE_CHECKING or __package__:
     from . import chart, tables
@@ -31,11 +32,10 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 RESULTS = ROOT / "bench" / "results.json"
 PAGE = ROOT / "docs/reference/performance.md"
 README = ROOT / "README.md"
-CHART = ROOT / "docs/images/mixed-load.svg"
+CHART = ROOT / "docs/images/equal-guarantees.svg"
 TEXTS = tomllib.loads((ROOT / "bench" / "benchmarks.toml").read_text(encoding="utf-8"))
 STEPS = TEXTS["steps"]
 RELEASE = (ROOT / "VERSION").read_text(encoding="utf-8").strip()
-CHART_STEP = "mixed"
 
 Results = dict[str, dict[str, Any]]  # the latest run of each step, by the step's name
 
@@ -44,8 +44,19 @@ NOTICE = ("<!-- Made from bench/results.json and benchmarks.toml by bench/lib/re
 TAILS = {"p99.9": 0.999, "longest wait": 1}  # the share of the records that waited no longer
 IDLE = "idle cores"
 KAFKA = "Kafka, without fsync"
-SUMMARY_COLUMNS = ["rate", "broker CPU per record", "end-to-end p99", "memory"]
-RATE_MARGIN, LATENCY_MARGIN = 1.05, 1.25  # Within these factors, neither broker counts as faster.
+EARLIER_RELEASE = re.compile(r"Esker \d")  # A step may measure one, but the page leaves it out.
+README_PART = re.compile(r"(?s)(?<=<!-- Made by bench/lib/report.py -->\n).*(?=<!-- end -->)")
+
+
+class Comparison(NamedTuple):
+    """One of Esker's rates beside that of the fastest peer."""
+    workload: str
+    headline: tables.Headline
+    peer: str
+
+    @property
+    def ratio(self) -> float:
+        return median(tables.ratios(self.headline, self.peer))
 
 
 def step_of(command: list[str]) -> str | None:
@@ -68,46 +79,21 @@ def headlines_of(results: Results, names: Sequence[str]) -> list[dict[str, Any]]
     return [each for name in names for each in results.get(name, {}).get("headlines", [])]
 
 
+def shown_headlines(section: dict[str, Any], results: Results, step: str) -> list[tables.Headline]:
+    """Returns the step's figures of the section's workloads, beside the section's peers only."""
+    shown = []
+    for each in headlines_of(results, [step]):
+        peers = [name for name in each["beside"] if not EARLIER_RELEASE.match(name)]
+        beside = {name: each["beside"][name] for name in peers
+                  if re.search(section.get("peers", ""), name)}
+        if (beside or not peers) and re.search(section.get("workloads", ""), each["what"]):
+            shown.append(each | {"beside": beside})
+    return shown
+
+
 def rows_of(section: dict[str, Any], results: Results) -> tables.Rows:
-    return tables.by_workload(headlines_of(results, section["steps"]))
-
-
-def faster_broker(row: tables.Row) -> str:
-    """The rate decides. If the rates are similar, as under a fixed load, the latency does. A lead
-    does not count if the medians, which the page shows too, have the opposite order."""
-    for name, margin, higher, lower in (("rate", RATE_MARGIN, "Esker", "Kafka"),
-                                        ("end-to-end p99", LATENCY_MARGIN, "Kafka", "Esker")):
-        ratio = median(tables.ratios(row[name], KAFKA)) if name in row else 1
-        if not 1 / margin <= ratio <= margin and (
-                (ratio > 1) == (row[name]["value"] > row[name]["beside"][KAFKA])):
-            return higher if ratio > 1 else lower
-    return "neither"
-
-
-def summary_lines(results: Results) -> list[list[str]]:
-    """Returns the ratios to Kafka of the sections' chosen workloads, if those are recorded."""
-    lines = []
-    for section in TEXTS["section"]:
-        rows = rows_of(section, results)
-        anchor = re.sub(r"[^\w -]", "", section["title"].lower()).replace(" ", "-")
-        lines += [[f"[{label}](#{anchor})", faster_broker(row),
-                   *(tables.brief_ratio(row[name], KAFKA) if name in row else ""
-                     for name in SUMMARY_COLUMNS), tables.releases_of(row.values())]
-                  for workload, label in section.get("summary", {}).items()
-                  if KAFKA in tables.peers_of(row := rows.get(workload, {}))]
-    return lines
-
-
-def summary(results: Results) -> str:
-    return tables.markdown(["workload", "faster", *SUMMARY_COLUMNS, "release"],
-                           summary_lines(results))
-
-
-def tally(results: Results) -> str:
-    faster = [line[1] for line in summary_lines(results)]
-    return (f"Of [{len(faster)} workloads](docs/reference/performance.md), Esker is faster in "
-            f"{faster.count('Esker')}, Kafka in {faster.count('Kafka')}, and neither in "
-            f"{faster.count('neither')}.")
+    return tables.by_workload(each for step in section["steps"]
+                              for each in shown_headlines(section, results, step))
 
 
 def repeats_text(results: Results, names: Sequence[str]) -> str:
@@ -129,32 +115,76 @@ def hardware(headline: tables.Headline) -> str:
     return str(headline["machine"].partition(", load average")[0])
 
 
-def section_text(section: dict[str, Any], results: Results) -> str:
+def origin(headline: tables.Headline) -> str:
+    return f"Esker {headline['release']} on {hardware(headline)}"
+
+
+def section_text(section: dict[str, Any], results: Results, usual_origin: str) -> str:
     """A section is left out until one of its steps has a figure."""
-    names, rows = section["steps"], rows_of(section, results)
-    if not rows:
+    steps = collections.defaultdict(list)
+    for step in section["steps"]:
+        for each in sorted(set(map(origin, shown_headlines(section, results, step)))):
+            steps["" if each == usual_origin else f", with {each}"].append(step)
+    if not steps:
         return ""
-    machines = " or ".join(sorted(set(map(hardware, headlines_of(results, names)))))
-    source = (f"Measured with `--step {' '.join(names)}` on {machines}.\n"
-              + repeats_text(results, names) + warmup_text(results, names))
-    return "\n".join(filter(None, [f"\n## {section['title']}\n", section["text"],
-                                   *tables.layout(rows), source]))
+    names = [step for each in steps.values() for step in each]
+    source = "".join(f"Measured by `--step {' '.join(each)}`{note}.\n"
+                     for note, each in steps.items())
+    return "\n".join(filter(None, [
+        f"\n### {section['title']}\n", section["text"], *tables.layout(rows_of(section, results)),
+        source + repeats_text(results, names) + warmup_text(results, names)]))
 
 
 def page(results: Results) -> str:
-    sections = [section_text(section, results) for section in TEXTS["section"]]
-    return "".join([NOTICE, TEXTS["head"].format(summary=summary(results)), *sections, "\n",
-                    TEXTS["tail"]])
+    origins = collections.Counter(map(origin, headlines_of(results, list(results))))
+    [(usual, _)] = origins.most_common(1)
+    sentence = "All figures" if len(origins) == 1 else "Unless a section names others, the figures"
+    parts = [NOTICE, TEXTS["head"].format(origin=f"{sentence} are those of {usual}.")]
+    for group, title in TEXTS["groups"].items():
+        if text := "".join(section_text(section, results, usual) for section in TEXTS["section"]
+                           if section["group"] == group):
+            parts += [f"\n## {title}\n", text]
+    return "".join(parts)
+
+
+def flushed_rates(results: Results) -> list[Comparison]:
+    """Returns every rate at which both Esker and a peer flush."""
+    return [Comparison(workload, rate, max(rate["beside"], key=rate["beside"].get))
+            for section in TEXTS["section"] if section["group"] == "flushed"
+            for workload, row in rows_of(section, results).items()
+            if (rate := row.get("rate") or row.get("")) and rate["beside"]]
+
+
+def readme_rows(results: Results) -> dict[str, Comparison]:
+    """Returns the chosen rates that are recorded, and then Esker's worst, by their labels."""
+    rates, labels = flushed_rates(results), TEXTS["readme"]
+    worst = min(rates, key=lambda each: each.ratio)
+    chosen = {label: each for workload, label in labels.items() for each in rates
+              if each.workload == workload and each is not worst}
+    return chosen | {f"Esker's worst: {labels.get(worst.workload, worst.workload)}": worst}
+
+
+def readme_part(results: Results) -> str:
+    rates, rows = flushed_rates(results), readme_rows(results)
+    origins = [each.headline for each in rows.values()]
+    table = tables.markdown(["workload", "Esker", "compared with", "its rate", "ratio"], (
+        [label, f"**{tables.number(headline['value'])}**{headline['unit']}", peer,
+         tables.number(headline["beside"][peer]), tables.ratio_cell(headline, peer).split()[0]]
+        for label, (_, headline, peer) in rows.items()))
+    return str(TEXTS["verdict"]).format(
+        higher=sum(each.ratio > 1 for each in rates), count=len(rates), table=table,
+        releases=tables.releases_of(origins).replace(", ", " and "),
+        machines=" or ".join(sorted(set(map(hardware, origins)))))
 
 
 def readme(text: str, results: Results) -> str:
-    """Returns the README's text with current medians. A table is found by its first heading."""
-    for subject, table in TEXTS["readme"].items():
-        recorded = rows_of(table, results)
-        if rows := {name: recorded[name] for name in table["rows"] if name in recorded}:
-            before, after = re.split(rf"(?m)^\| {subject} \|.*\n(?:\|.*\n)*", text)
-            text = before + tables.broker_table(subject, rows, table["columns"]) + after
-    return re.sub(r"(?m)^Of \[\d+ workloads\].*$", tally(results), text)
+    return README_PART.sub(lambda _: readme_part(results), text)
+
+
+def readme_chart(results: Results) -> str:
+    return chart.svg([chart.Bar(label.replace("`", ""), each.peer, each.ratio,
+                                tables.ratio_cell(each.headline, each.peer).split()[0])
+                      for label, each in readme_rows(results).items()])
 
 
 def load() -> Results:
@@ -165,8 +195,7 @@ def make_pages() -> None:
     results = load()
     PAGE.write_text(page(results), encoding="utf-8")
     README.write_text(readme(README.read_text(encoding="utf-8"), results), encoding="utf-8")
-    if CHART_STEP in results:
-        CHART.write_text(chart.svg(results[CHART_STEP]), encoding="utf-8")
+    CHART.write_text(readme_chart(results), encoding="utf-8")
 
 
 def record(step: str, run: dict[str, Any]) -> None:

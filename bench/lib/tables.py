@@ -14,7 +14,7 @@ Headline = dict[str, Any]
 Row = dict[str, Headline]  # by the name of the figure
 Rows = dict[str, Row]  # by the name of the workload
 
-TEXT_COLUMNS = ["workload", "event", "broker", "compared with", "faster", "release"]
+TEXT_COLUMNS = ["workload", "compared with"]
 LAST_COLUMNS = ["memory", "idle cores"]
 SHOWN_SPREAD = 1.25  # The range is shown if the highest round exceeds the lowest by this factor.
 
@@ -108,37 +108,20 @@ def wide_table(rows: Rows) -> str:
 
     legend = f"The cells give {' / '.join(['**Esker**', *peers])}.\n\n" if peers else ""
     return legend + markdown(
-        ["workload", *(f"{name} ({units[name].strip()})".removesuffix(" ()") for name in columns),
-         "release"],
-        ([workload, *(cell(row[name], name) if name in row else "" for name in columns),
-          releases_of(row.values())] for workload, row in rows.items()))
+        ["workload", *(f"{name} ({units[name].strip()})".removesuffix(" ()") for name in columns)],
+        ([workload, *(cell(row[name], name) if name in row else "" for name in columns)]
+         for workload, row in rows.items()))
 
 
 def plain_table(rows: Rows) -> str:
     lines = [[f"{workload}: {figure}".removesuffix(": "), brief(each, None, each["unit"]),
               " / ".join(each["beside"]),
               " / ".join(brief(each, name, each["unit"]) for name in each["beside"]),
-              " / ".join(brief_ratio(each, name) for name in each["beside"]), each["release"]]
+              " / ".join(brief_ratio(each, name) for name in each["beside"])]
              for workload, row in rows.items() for figure, each in row.items()]
     width = 5 if any(cells[2] for cells in lines) else 2
     header = ["workload", "Esker", "compared with", "its figure", "ratio"]
-    return markdown([*header[:width], "release"], ([*cells[:width], cells[-1]] for cells in lines))
-
-
-def broker_table(subject: str, rows: Rows, columns: Sequence[str]) -> str:
-    """Each broker has its own line, so that a cell has one figure. Esker's names its release."""
-    units = {figure: each["unit"].strip() for row in rows.values() for figure, each in row.items()}
-    columns = [name for name in columns if name in units]
-
-    def cells(row: Row, peer: str | None) -> list[str]:
-        return [number(median(rounds_of(row[name], peer))) if name in row else ""
-                for name in columns]
-
-    lines = []
-    for workload, row in rows.items():
-        lines.append([workload, f"**Esker {releases_of(row.values())}**", *cells(row, None)])
-        lines += [["", peer, *cells(row, peer)] for peer in peers_of(row)]
-    return markdown([subject, "broker", *(f"{name} ({units[name]})" for name in columns)], lines)
+    return markdown(header[:width], (cells[:width] for cells in lines))
 
 
 def layout(rows: Rows) -> list[str]:

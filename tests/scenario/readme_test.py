@@ -4,10 +4,11 @@ import os
 import pathlib
 import re
 import subprocess
+import sys
 
 import pytest
 
-from harness.broker import esk_binary
+from harness.broker import TIMEOUT_S, esk_binary
 from harness.guides import all_steps, console_blocks, steps_of
 from harness.registries import required
 from harness.stock_host import has_stock_hosts
@@ -56,11 +57,24 @@ def test_the_first_session_answers_as_the_manual_says(reader):
     follow(reader[1], steps)
 
 
-def test_the_readme_s_first_record_arrives(reader):
-    follow(reader[1], all_steps((ROOT / "README.md").read_text(encoding="utf-8")))
+def run_job(shell, page, folder, line_count):
+    """Runs the page's Python program until it has printed that many lines, and returns them."""
+    (program,) = re.findall(r"(?s)```python\n(.*?)```", page)
+    (folder / "job.py").write_text(program)
+    os.mkfifo(folder / "output")
+    result = shell(f"cd {folder}; PYTHONPATH={ROOT}/clients/python {sys.executable} -Bu job.py "
+                   f">output 2>errors & timeout {TIMEOUT_S / 2} head -{line_count} output; kill $!")
+    assert result.returncode == 0, (folder / "errors").read_text()
+    return result.stdout.splitlines()
 
 
-def test_the_tutorial_prints_what_it_shows(reader):
+def test_the_readme_s_first_record_and_job_arrive(reader, tmp_path):
+    page = (ROOT / "README.md").read_text(encoding="utf-8")
+    follow(reader[1], all_steps(page))
+    assert run_job(reader[1], page, tmp_path, 1) == ["mail to ann@example.com"]
+
+
+def test_the_tutorial_prints_what_it_shows(reader, tmp_path):
     broker, shell = reader
     page = (ROOT / "docs/guides/tutorial.md").read_text(encoding="utf-8")
     before, after = page.split("`kill -9`")
@@ -68,6 +82,7 @@ def test_the_tutorial_prints_what_it_shows(reader):
     broker.kill9()
     broker.start(ready=False).wait_for_event("ready")
     follow(shell, all_steps(after))
+    assert run_job(shell, page, tmp_path, 2) == re.findall(r"`(attempt \d for \w+)`", page)
 
 
 PAGES = [*sorted(ROOT.glob("*.md")), *sorted(ROOT.glob("docs/**/*.md")),

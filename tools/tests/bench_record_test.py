@@ -40,9 +40,9 @@ def files(tmp_path, monkeypatch):
     monkeypatch.setattr(report, "STEPS", {name: {"command": name, "minutes": 1}
                                           for name in ("first", "mirror", "start")})
     monkeypatch.setitem(report.TEXTS, "section", [
-        {"title": "A", "steps": ["first"], "text": ""},
-        {"title": "B", "steps": ["mirror", "start"], "text": ""}])
-    report.README.write_text("before\n\n| workload |\n|---|\n\nafter\n")
+        {"group": "flushed", "title": "A", "steps": ["first"], "text": ""},
+        {"group": "flushed", "title": "B", "steps": ["mirror", "start"], "text": ""}])
+    report.README.write_text("before\n<!-- Made by bench/lib/report.py -->\n<!-- end -->\nafter\n")
     monkeypatch.setenv("BENCH_DIR", str(tmp_path / "data"))
     return results, page
 
@@ -64,10 +64,10 @@ def test_a_run_takes_the_place_of_the_last_one(files, monkeypatch):
     assert found["first"]["results"] == ["new", "latency: 3 ms (goal: at most 2 ms; missed)"]
     assert found["mirror"] == a_run(7, "kept")
     text = page.read_text(encoding="utf-8")
-    assert f"| 2,000 records/s | a peer | 500 records/s | 4.00 | {report.RELEASE} |" in text
+    assert "| 2,000 records/s | a peer | 500 records/s | 4.00 |" in text
     assert text.count("`--step first`") == 1
     assert "1,000 records/s" not in text
-    assert "| produce | 7 records/s | a peer | 500 records/s | 0.014 | 0.1.0 |" in text
+    assert "| produce | 7 records/s | a peer | 500 records/s | 0.014 |" in text
 
 
 def judged(monkeypatch, ours, theirs, *options, what="produce", unit=" records/s", machine="1 core",
@@ -172,7 +172,7 @@ def test_a_stall_in_one_round_shows_in_the_tail_beside_rows_without_one(files, m
     *_, header, _, old, new = tables.wide_table(
         tables.by_workload(each | ORIGIN for each in run.headlines)).splitlines()
     assert "| end-to-end p99 (ms) | p99.9 (ms) | longest wait (ms) | memory (MB) |" in header
-    assert old == "| old |  |  |  |  |  | **7** / 8 | 0.1.0 |"
+    assert old == "| old |  |  |  |  |  | **7** / 8 |"
     assert "| **4** / 4 | **300** / 4 | **329** / 4 |" in new
 
 
@@ -186,30 +186,54 @@ def test_a_cell_keeps_each_peers_place_and_names_other_comparisons():
     table, _ = tables.layout(rows_of(("a: x", 1, both | {"dd": 8}), ("a: y", [4, 5, 9], both),
                                      ("a: z", [20, 21, 22], {"F": 7})))
     assert table.startswith("The cells give **Esker** / K / F.")
-    assert "| a | **1** / 2 / 3; dd: 8 | **5 (4–9)** / 2 / 3 | **21** / – / 7 | 0.1.0 |" in table
+    assert "| a | **1** / 2 / 3; dd: 8 | **5 (4–9)** / 2 / 3 | **21** / – / 7 |" in table
 
 
-def test_the_summary_has_the_ratios_of_recorded_workloads():
-    rate = figure("defaults, ext4: rate", 30, " MB/s", {report.KAFKA: 40})
-    _, _, row = report.summary({"tools": {"headlines": [rate]}}).splitlines()
-    assert row.endswith("(#kafkas-own-performance-tests) | Kafka | 0.75 |  |  |  | 0.1.0 |")
-    for table in *report.TEXTS["section"], *report.TEXTS["readme"].values():
-        named = {*table.get("summary", ()), *table.get("rows", ())}
-        assert named <= report.rows_of(table, report.load()).keys()
+def test_the_page_names_a_release_once_and_the_steps_of_another(files):
+    results = report.load()
+    assert report.page(results).count("0.1.0") == 1
+    assert "All figures are those of Esker 0.1.0 on 1 core." in report.page(results)
+    results["start"] = {"headlines": [figure("ready", 1, " ms", {}) | {"release": "0.2.0"}]}
+    text = report.page(results)
+    assert "names others, the figures are those of Esker 0.1.0 on 1 core." in text
+    assert "`--step mirror`.\nMeasured by `--step start`, with Esker 0.2.0 on 1 core.\n" in text
 
 
-@pytest.mark.parametrize("rate, p99, faster", [(106, 600, "Esker"), (94, 10, "Kafka"),
-                                               (97, 600, "Kafka"), (97, 70, "Esker"),
-                                               (104, 120, "neither")])
-def test_the_latency_decides_who_is_faster_if_the_rates_are_similar(rate, p99, faster):
-    kafka = {report.KAFKA: 100}
-    rows = rows_of(("a: rate", rate, kafka), ("a: end-to-end p99", p99, kafka))
-    assert report.faster_broker(rows["a"]) == faster
+def with_jobs(results):
+    """Adds figures in the form of those of bench/single_jobs_bench.py."""
+    peers = {"Redis streams": 100, "NATS": 900}
+    return results | {"jobs": {"headlines": [
+        figure("1 worker: rate", 10, " jobs/s", peers),
+        figure("16 workers: rate", 300, " jobs/s", peers),
+        figure("16 workers, three nodes: rate", 50, " jobs/s", {})]}}
 
 
-def test_a_lead_in_most_rounds_does_not_count_against_the_medians():
-    rows = rows_of(("a: end-to-end p99", [25, 35, 485], {report.KAFKA: [33, 87, 17]}))
-    assert report.faster_broker(rows["a"]) == "neither"
+def test_every_recorded_comparison_is_in_one_section():
+    def pairs(headlines):
+        return [(each["what"], peer) for each in headlines for peer in
+                [name for name in each["beside"] if not report.EARLIER_RELEASE.match(name)] or [""]]
+
+    results = with_jobs(report.load())
+    for step, run in results.items():
+        shown = [each for section in report.TEXTS["section"] if step in section["steps"]
+                 for each in report.shown_headlines(section, results, step)]
+        assert sorted(pairs(shown)) == sorted(pairs(run["headlines"])), step
+    assert "Esker 0.10" not in report.page(results)
+
+
+def test_the_readme_compares_only_with_peers_that_flush_and_ends_with_the_worst_rate():
+    results = with_jobs(report.load())
+    assert not [each.peer for each in report.flushed_rates(results)
+                if each.peer in ("NATS", report.KAFKA) or each.workload.endswith("cached")]
+    rows = [line for line in report.readme_part(results).splitlines() if line.startswith("|")]
+    assert "| jobs over HTTP, 16 workers | **300** jobs/s | Redis streams | 100 | 3.00 |" in rows
+    assert rows[-1] == "| Esker's worst: 1 worker | **10** jobs/s | Redis streams | 100 | 0.10 |"
+
+
+def test_every_row_of_the_readme_is_a_workload_of_a_step():
+    results = with_jobs(report.load())
+    assert report.TEXTS["readme"].keys() <= tables.by_workload(
+        report.headlines_of(results, list(results))).keys()
 
 
 def test_the_page_names_the_cases_whose_warmup_reached_its_limit(files, monkeypatch):
@@ -279,19 +303,20 @@ if "--record" in sys.argv:
     assert steps_run("--step", "mirror") == (0, ["mirror"])
 
 
-def test_the_readme_has_one_figure_in_each_cell(files):
-    title = report.TEXTS["readme"]["workload"]["rows"][0]
-    text = report.readme(report.README.read_text(encoding="utf-8"), {"mixed": {"headlines": [
-        figure(f"{title}: memory", [1, 3, 9], " MB", {"Kafka": 2000}),
-        figure(f"{title}: rate", 4, "/s", {"Kafka": 5}), figure("another: rate", 6, "/s", {})]}})
-    assert text.splitlines() == [
-        "before", "", "| workload | broker | rate (/s) | memory (MB) |", "|---|---|---:|---:|",
-        f"| {title} | **Esker 0.1.0** | 4 | 3 |", "|  | Kafka | 5 | 2,000 |", "", "after"]
+def test_the_readme_counts_the_higher_rates_and_names_the_fastest_peer(files):
+    report.record("first", {"headlines": [figure("a: rate", 6, "/s", {"slow": 1, "fast": 8}),
+                                          figure("b: rate", 9, "/s", {"slow": 1}),
+                                          figure("b: memory", 1, " MB", {"slow": 9})]})
+    report.record("mirror", {"headlines": []})
+    text = report.README.read_text(encoding="utf-8")
+    assert text.startswith("before\n") and text.endswith("<!-- end -->\nafter\n")
+    assert "faster in 1 of the 2\n" in text
+    assert "| Esker's worst: a | **6**/s | fast | 8 | 0.75 |\n" in text
 
 
 def test_only_the_steps_are_published():
     shown = [step for section in report.TEXTS["section"] for step in section["steps"]]
-    assert sorted(shown) == sorted(report.STEPS)
+    assert set(shown) == report.STEPS.keys()
     assert report.load().keys() <= report.STEPS.keys()
 
 
@@ -320,22 +345,11 @@ def test_the_memory_cgroup_is_made_next_to_the_benchmarks(tmp_path, own, parent)
     assert cgroup.place(own, "memory", "memory", tmp_path) == tmp_path / parent
 
 
-def test_the_chart_has_a_bar_to_scale_for_each_series(files):
-    report.record("mixed", a_run(0, "") | {"headlines": [
-        figure(what, 1, " ms", {"a": 5, "<b>": 2}) for what, _, _ in chart.PANELS]})
-    text = report.CHART.read_text(encoding="utf-8")
-    assert re.findall(r'<rect x.* width="(.*?)"', text) == ["35.0", "175.0", "70.0"] * 3
-    assert ">&lt;b&gt;<" in text and ">5.0 ms<" in text and "Esker 0.1.0" in text
-
-
-def test_every_panel_of_the_chart_compares_with_kafka():
-    run = json.loads(report.RESULTS.read_text(encoding="utf-8"))["mixed"]
-    assert chart.svg(run).count(">Kafka, without fsync<") == len(chart.PANELS)
-
-
-def test_the_chart_is_made_of_the_results():
-    run = json.loads(report.RESULTS.read_text(encoding="utf-8"))["mixed"]
-    assert report.CHART.read_text("utf-8") == chart.svg(run), "python3 -B bench/lib/report.py"
+def test_the_charts_bars_begin_at_one_on_a_logarithmic_scale():
+    text = chart.svg([chart.Bar("a", "<b>", 16, "16"), chart.Bar("c", "d", 0.5, "0.50")])
+    assert re.findall(r'<rect x="(.*?)".* width="(.*?)"', text) == [("490.0", "280.0"),
+                                                                    ("420.0", "70.0")]
+    assert ">against &lt;b&gt;<" in text and ">0.50<" in text
 
 
 def test_every_benchmark_has_a_description():
@@ -364,3 +378,6 @@ def test_the_page_is_made_of_the_results():
         "python3 -B bench/lib/report.py"
     readme = report.README.read_text(encoding="utf-8")
     assert readme == report.readme(readme, results), "python3 -B bench/lib/report.py"
+    assert report.readme_part(results) in readme
+    assert report.CHART.read_text("utf-8") == report.readme_chart(results), \
+        "python3 -B bench/lib/report.py"
