@@ -4,6 +4,9 @@ generate_shell.py makes the manual pages and the completion of it."""
 import re
 import tomllib
 
+from esk_source import code, literal, literals, struct, symbol
+from option_types import UNITS, Invalid, check_entry, number, shown_value
+
 HEADER = """/* SPDX-License-Identifier: Apache-2.0 */
 /* Generated from definitions/esk.toml; do not edit. */
 #pragma once
@@ -54,9 +57,6 @@ struct esk_tool_command {{
 enum esk_tool_command_id {{
 {codes}    ESK_TOOL_COMMAND_COUNT,
 }};
-
-/* The initializers of an array of the commands' functions, by enum esk_tool_command_id. */
-#define ESK_TOOL_FUNCTIONS{functions}
 
 #define ESK_TOOL_GLOBAL_COUNT {globals}
 #define ESK_TOOL_OPTIONS_MAX {most} /* of a command, with the global ones */
@@ -161,53 +161,20 @@ in a profile that the command does not use.
     ESK_KEY=$(cat esker-data/bootstrap.key) esk key list
 """
 
-UNITS = {
-    "integer": {"": 1},
-    "size": {"": 1, "kB": 10**3, "MB": 10**6, "GB": 10**9,
-             "KiB": 2**10, "MiB": 2**20, "GiB": 2**30},
-    "duration": {"ms": 1, "s": 1000, "m": 60000, "h": 3600000, "d": 86400000},
-}
 KINDS = {"text", "choice", "flag", *UNITS}
 RELATIONS = {"needs": " It needs --{}.", "excludes": " It cannot be used with --{}."}
 COMMAND_FIELDS = {"name", "arguments", "summary", "detail", "examples"}
-
-
-class Invalid(ValueError):
-    """The table breaks one of its rules."""
-
-
-def number(entry, field):
-    """The value of a bound or default in the unit of its type, or raises Invalid."""
-    match = re.fullmatch(r"([0-9]+)([A-Za-z]*)", entry[field])
-    units = UNITS[entry["type"]]
-    if not match or match[2] not in units:
-        raise Invalid(f"{entry['name']}: {field} is no {entry['type']}")
-    return int(match[1]) * units[match[2]]
+ROW_FIELDS = {"route", "reads", "further_routes", "fields", "constants", "function", "prepare",
+              "question", "says", "done", "print", "conclude", "columns"}
 
 
 def check_option(entry, names, letters):
-    name, kind = entry.get("name", "?"), entry.get("type")
-    required = {"name", "type", "help"}
-    if kind not in KINDS:
-        raise Invalid(f"{name}: unknown type {kind}")
-    if kind != "flag":
-        required.add("automatic" if "automatic" in entry else "default")
-    required |= {"choices"} if kind == "choice" else {"value"} if kind != "flag" else set()
-    required |= {"min", "max"} if kind in UNITS else set()
-    if not required <= set(entry) <= required | {"letter", "repeats", *RELATIONS}:
-        raise Invalid(f"{name}: fields of a {kind} must be {', '.join(sorted(required))}")
-    if not re.fullmatch(r"[a-z]+(-[a-z]+)*", name) or name in names:
-        raise Invalid(f"{name}: not a new name in small letters and dashes")
+    check_entry(entry, KINDS, set(), {"letter", "repeats", "field", "always", "clears", *RELATIONS},
+                names)
+    name = entry["name"]
     letter = entry.get("letter", "")
     if not re.fullmatch(r"[a-z]?", letter) or letter and letter in letters:
         raise Invalid(f"{name}: -{letter} is not a new letter")
-    if kind in UNITS:
-        low, high = number(entry, "min"), number(entry, "max")
-        default = number(entry, "default") if "default" in entry else low
-        if not low <= default <= high < 2**63:
-            raise Invalid(f"{name}: default and bounds are out of order")
-    if kind == "choice" and entry["default"] not in entry["choices"]:
-        raise Invalid(f"{name}: the default is none of the choices")
     names.add(name)
     letters.add(letter)
 
@@ -221,10 +188,10 @@ def load(text):
         check_option(entry, names, letters)
     for command in commands:
         name = command.get("name", "?")
-        required = COMMAND_FIELDS | {"passes_on" if command.get("passes_on") else "function"}
+        required = COMMAND_FIELDS | ({"passes_on", "route"} & set(command) or {"function"})
         if missing := required - set(command):
             raise Invalid(f"{name}: the command needs the column `{min(missing)}`")
-        if not set(command) <= required | {"option", "heading"}:
+        if not set(command) <= required | {"option", "heading", *ROW_FIELDS}:
             raise Invalid(f"{name}: fields of a command must be {', '.join(sorted(required))}")
         words = re.fullmatch(r"([a-z]+)( [a-z-]+)?", name)
         if not words or name in seen or words[1] in seen:
@@ -251,37 +218,9 @@ def arguments_range(command):
     return low, high
 
 
-def symbol(command):
-    return re.sub("[ -]", "_", command["name"])
-
-
-def code(command):
-    return "ESK_TOOL_" + symbol(command).upper()
-
-
-def shown_value(entry):
-    return "|".join(entry["choices"]) if "choices" in entry else entry.get("value")
-
-
 def shown_help(entry):
     return entry["help"] + "".join(sentence.format(entry[each])
                                    for each, sentence in RELATIONS.items() if each in entry)
-
-
-def literal(text):
-    if text is None:
-        return "nullptr"
-    escaped = text.replace("\\", "\\\\").replace('"', '\\"')
-    return "\n        ".join(f'"{line}"' for line in escaped.replace("\n", "\\n\n").split("\n"))
-
-
-def literals(texts):
-    return f"(const char *const[]){{{', '.join([literal(text) for text in texts] + ['nullptr'])}}}"
-
-
-def struct(fields):
-    lines = "".join(f"        .{name} = {value},\n" for name, value in fields.items())
-    return f"{{\n{lines}    }},\n"
 
 
 def option_row(entry):
@@ -397,8 +336,6 @@ def render(global_options, commands):
     return {
         "esk/command_table.h": HEADER.format(
             codes="".join(f"    {code(command)},\n" for command in commands),
-            functions="".join(f" \\\n    [{code(command)}] = {command['function']},"
-                              for command in commands if "function" in command),
             globals=len(global_options), most=most),
         "esk/command_table.c": SOURCE.format(
             globals="".join(option_row(entry) for entry in global_options), options=arrays,

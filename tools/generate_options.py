@@ -3,6 +3,8 @@
 import re
 import tomllib
 
+from option_types import UNITS, Invalid, check_entry, number, shown_value
+
 HEADER = """/* SPDX-License-Identifier: Apache-2.0 */
 /* Generated from definitions/options.toml; do not edit. */
 #pragma once
@@ -114,41 +116,14 @@ GROUP = """
 |---|---|---|---|---|
 {rows}"""
 
-UNITS = {
-    "integer": {"": 1},
-    "size": {"": 1, "kB": 10**3, "MB": 10**6, "GB": 10**9,
-             "KiB": 2**10, "MiB": 2**20, "GiB": 2**30},
-    "duration": {"ms": 1, "s": 1000, "m": 60000, "h": 3600000, "d": 86400000},
-}
 SOURCES = {"all": "FILE", "no file": "ENVIRONMENT", "command line": "COMMAND_LINE"}
 KINDS = {"path", "text", "address", "choice", "origin", "hosts", "listener", "topics", "flag",
          "settings", *UNITS}
 
 
-class Invalid(ValueError):
-    """The table breaks one of its rules."""
-
-
-def number(entry, field):
-    """The value of a bound or default in the unit of its type, or raises Invalid."""
-    match = re.fullmatch(r"([0-9]+)([A-Za-z]*)", entry[field])
-    units = UNITS[entry["type"]]
-    if not match or match[2] not in units:
-        raise Invalid(f"{entry['name']}: {field} is no {entry['type']}")
-    return int(match[1]) * units[match[2]]
-
-
-def check_fields(entry):
-    name, kind = entry.get("name", "?"), entry.get("type")
-    required = {"name", "group", "type", "help"}
-    if kind not in KINDS:
-        raise Invalid(f"{name}: unknown type {kind}")
-    if kind != "flag":
-        required.add("automatic" if "automatic" in entry else "default")
-    required |= {"choices"} if kind == "choice" else {"value"} if kind != "flag" else set()
-    required |= {"min", "max"} if kind in UNITS else set()
-    if not required <= set(entry) <= required | {"sources", "details"}:
-        raise Invalid(f"{name}: fields of a {kind} must be {', '.join(sorted(required))}")
+def check(entry, seen, groups):
+    check_entry(entry, KINDS, {"group"}, {"sources", "details"}, seen)
+    name, kind = entry["name"], entry["type"]
     texts = [entry["help"], entry["group"], entry.get("default", ""), entry.get("automatic", "")]
     if any(re.search(r'["\\\n|]', text) for text in texts):
         raise Invalid(f"{name}: a quote, backslash or bar in a text")
@@ -156,22 +131,8 @@ def check_fields(entry):
         raise Invalid(f"{name}: unknown sources")
     if kind == "flag" and entry.get("sources") != "command line":
         raise Invalid(f"{name}: flags are for the command line")
-
-
-def check(entry, seen, groups):
-    check_fields(entry)
-    name = entry["name"]
-    if not re.fullmatch(r"[a-z]+(-[a-z]+)*", name) or name in seen:
-        raise Invalid(f"{name}: not a new name in small letters and dashes")
     if entry["group"] in groups[:-1]:
         raise Invalid(f"{name}: its group does not stand together")
-    if entry["type"] in UNITS:
-        low, high = number(entry, "min"), number(entry, "max")
-        default = number(entry, "default") if "default" in entry else low
-        if not low <= default <= high < 2**63:
-            raise Invalid(f"{name}: default and bounds are out of order")
-    if entry["type"] == "choice" and entry["default"] not in entry["choices"]:
-        raise Invalid(f"{name}: the default is none of the choices")
 
 
 def load(text):
@@ -192,10 +153,6 @@ def code(entry):
 
 def environment(entry):
     return "ESKER_" + entry["name"].upper().replace("-", "_")
-
-
-def shown_value(entry):
-    return "|".join(entry["choices"]) if "choices" in entry else entry.get("value")
 
 
 def literal(text):

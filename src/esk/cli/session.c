@@ -51,6 +51,11 @@ const char *esk_key_hint(const struct esk_client_identity *identity) {
                : "; give a key in ESK_KEY, --key or the profile, or log in with --login USER";
 }
 
+bool esk_json_field_bool(const struct esk_json_value *object, const char *key) {
+    struct esk_json_value value;
+    return esk_json_find(object, key, &value) && value.type == ESK_JSON_BOOL && value.boolean;
+}
+
 uint64_t esk_json_field_number(const struct esk_json_value *object, const char *key) {
     struct esk_json_value value;
     uint64_t number;
@@ -84,9 +89,10 @@ char *esk_path(const char *before, const char *name, const char *after) {
     return (char *)path.data;
 }
 
-void esk_session_print_warning(const struct esk_session *session) {
-    if (session->client.answer.warning[0] != '\0') {
-        esk_print_error(ESK_EXIT_DONE, "warning: %s", session->client.answer.warning);
+void esk_session_print_warning(struct esk_session *session, const struct esk_http_answer *answer) {
+    if (answer->warning[0] != '\0' && strcmp(answer->warning, session->warning) != 0) {
+        memcpy(session->warning, answer->warning, sizeof(session->warning));
+        esk_print_error(ESK_EXIT_DONE, "warning: %s", answer->warning);
     }
 }
 
@@ -97,6 +103,7 @@ int esk_session_read(struct esk_session *session, const struct esk_http_answer *
         esk_json_document_parse(session->document, esk_buffer_slice(&answer->body), root, &error);
     bool is_object = err == ESK_OK && root->type == ESK_JSON_OBJECT;
     session->is_unreachable = answer->status == 503 || answer->status == 504;
+    esk_session_print_warning(session, answer);
     if (answer->is_unconfirmed && !session->is_unconfirmed && !session->is_unreachable) {
         session->is_unconfirmed = true;
         esk_print_error(ESK_EXIT_DONE,
@@ -159,9 +166,8 @@ bool esk_session_try_get(struct esk_session *session, const char *path,
 }
 
 bool esk_session_is_admin(struct esk_session *session) {
-    struct esk_json_value root, admin;
-    return esk_session_try_get(session, "/whoami", &root) &&
-           esk_json_find(&root, "admin", &admin) && admin.type == ESK_JSON_BOOL && admin.boolean;
+    struct esk_json_value root;
+    return esk_session_try_get(session, "/whoami", &root) && esk_json_field_bool(&root, "admin");
 }
 
 int esk_session_print_error(const struct esk_session *session, enum esk_err err,
@@ -240,12 +246,16 @@ int esk_session_flush(struct esk_session *session) {
     return code;
 }
 
-int esk_session_print_answer(struct esk_session *session) {
+void esk_session_append_answer(struct esk_session *session, const struct esk_json_value *) {
     const struct esk_buffer *body = &session->client.answer.body;
     esk_buffer_append(&session->out, body->data, body->size);
     if (body->size == 0 || body->data[body->size - 1] != '\n') {
         esk_buffer_append_text(&session->out, "\n");
     }
+}
+
+int esk_session_print_answer(struct esk_session *session) {
+    esk_session_append_answer(session, nullptr);
     return esk_session_flush(session);
 }
 

@@ -14,8 +14,18 @@ enum esk_exit {
     ESK_EXIT_USAGE = 2,  /* the command line is wrong */
 };
 
+/* The request that is being built; see call.h. */
+struct esk_call {
+    const struct esk_tool_route *route;
+    char *path; /* owned */
+    struct esk_buffer query, body;
+    struct esk_json_writer writer; /* Writes the members of `body`. */
+};
+
 struct esk_session {
     struct esk_arguments *arguments;
+    const struct esk_row *row; /* What the command sends and prints; see row.h. */
+    struct esk_call call;
     struct esk_settings settings;
     struct esk_http_tls tls;
     struct esk_http_login login;
@@ -34,6 +44,7 @@ struct esk_session {
     /* The last call got no response, or a response that asks for a later retry. */
     bool is_unreachable;
     bool is_unconfirmed; /* No leader has confirmed some response, and the user has been told. */
+    char warning[ESK_ERROR_TEXT_BYTES]; /* The broker's warning that was printed last. */
     struct esk_node_names
         *node_names; /* See nodes.h; nullptr until it is needed. One allocation. */
 };
@@ -69,12 +80,12 @@ int esk_session_exchange(struct esk_session *session, const char *method, const 
  * error with the broker's message. */
 int esk_session_call(struct esk_session *session, const char *method, const char *path,
                      struct esk_slice body, struct esk_json_value *root);
-/* Checks and parses a response as esk_session_call does. The response may come from
- * esk_http_client_receive on any connection. */
+/* Checks and parses a response as esk_session_call does, and prints its warning. The response may
+ * come from esk_http_client_receive on any connection. */
 int esk_session_read(struct esk_session *session, const struct esk_http_answer *answer,
                      struct esk_json_value *root);
-/* Prints the last response's X-Es-Warning header, if it has one. */
-void esk_session_print_warning(const struct esk_session *session);
+/* Prints the response's X-Es-Warning header, unless it repeats the previous warning. */
+void esk_session_print_warning(struct esk_session *session, const struct esk_http_answer *answer);
 static inline int esk_session_get(struct esk_session *session, const char *path,
                                   struct esk_json_value *root) {
     return esk_session_call(session, "GET", path, esk_slice(nullptr, 0), root);
@@ -91,11 +102,15 @@ void esk_session_colour(struct esk_session *session, const char *colour);
 int esk_session_pause(struct esk_session *session, int pause_ms);
 /* Records that the reader of stdout has exited, and returns ESK_EXIT_FAILED. */
 int esk_session_stdout_closed(struct esk_session *session);
-/* Writes the body of the last response to stdout unchanged, followed by a newline. */
+/* Appends the body of the last response to session->out unchanged, followed by a newline. It can
+ * serve as the `print` of a row. */
+void esk_session_append_answer(struct esk_session *session, const struct esk_json_value *);
+/* Does the same, and writes the output. */
 int esk_session_print_answer(struct esk_session *session);
 
-/* These functions return a field of a JSON object, or 0 or an empty slice if the field is
+/* These functions return a field of a JSON object, or false, 0 or an empty slice if the field is
  * missing. */
+bool esk_json_field_bool(const struct esk_json_value *object, const char *key);
 uint64_t esk_json_field_number(const struct esk_json_value *object, const char *key);
 struct esk_slice esk_json_field_text(const struct esk_json_value *object, const char *key);
 

@@ -21,8 +21,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-static esk_command_function *const functions[ESK_TOOL_COMMAND_COUNT] = {ESK_TOOL_FUNCTIONS};
-
 /* Reports an unknown command and suggests the most similar name. */
 static int unknown_command(const char *const *words, uint32_t count) {
     struct esk_buffer given;
@@ -208,6 +206,7 @@ static int run_command(struct esk_session *session, esk_command_function *functi
                              (uint32_t)session->settings.timeout_ms);
         session->document = esk_json_document_create();
         code = function(session);
+        esk_call_fini(session);
         free(session->node_names);
         esk_json_document_destroy(session->document);
         esk_http_client_fini(&session->client);
@@ -290,7 +289,8 @@ static int run_line(struct esk_session *session, int argc, char **argv) {
     session->is_json = esk_arguments_number(arguments, "json") != 0;
     session->shows_progress = isatty(STDERR_FILENO) != 0;
     session->has_colours = esk_terminal_has_colours(STDOUT_FILENO);
-    return run_command(session, functions[arguments->command - esk_tool_commands]);
+    session->row = &esk_rows[arguments->command - esk_tool_commands];
+    return run_command(session, esk_row_start);
 }
 
 int esk_tool_run(int argc, char **argv) {

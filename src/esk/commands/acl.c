@@ -26,15 +26,6 @@ static const struct resource_type {
 #define CLUSTER (&types[TYPE_COUNT - 1])
 #define CLUSTER_NAME "kafka-cluster"
 
-static void warn_unless_enforced(const struct esk_json_value *root) {
-    struct esk_json_value enforced;
-    if (esk_json_find(root, "enforced", &enforced) && enforced.type == ESK_JSON_BOOL &&
-        !enforced.boolean) {
-        esk_print_error(ESK_EXIT_DONE,
-                        "warning: ACLs are not enforced until the broker has --auth required");
-    }
-}
-
 static int print_acls(struct esk_session *session, const struct esk_json_value *root) {
     static const struct esk_column columns[] = {
         {"PERMISSION", "permission", false},
@@ -47,7 +38,6 @@ static int print_acls(struct esk_session *session, const struct esk_json_value *
         {"GRANT OF", "key_id", false},
         {0},
     };
-    warn_unless_enforced(root);
     if (session->is_json) {
         return esk_session_print_answer(session);
     }
@@ -391,7 +381,6 @@ int esk_acl_check_command(struct esk_session *session) {
     const bool is_known =
         esk_json_find(&root, "allowed", &allowed) && allowed.type == ESK_JSON_BOOL;
     const bool is_allowed = is_known && allowed.boolean;
-    warn_unless_enforced(&root);
     if (session->is_json) {
         code = esk_session_print_answer(session);
     } else {

@@ -41,7 +41,6 @@ int esk_cluster_defaults(struct esk_session *session) {
                    : esk_session_get(session, "/cluster/defaults", &root);
     }
     esk_buffer_fini(&body);
-    esk_session_print_warning(session);
     if (code != ESK_EXIT_DONE || session->is_json) {
         return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
     }

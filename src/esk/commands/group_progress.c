@@ -376,7 +376,6 @@ int esk_group_seek(struct esk_session *session) {
     }
     code = code == ESK_EXIT_DONE ? esk_session_read(session, answer, &root) : code;
     if (code == ESK_EXIT_DONE) {
-        esk_session_print_warning(session);
         warn_of_clamping(arguments->arguments[1], &root);
         code = session->is_json ? esk_session_print_answer(session)
                                 : confirm_moves(session, path, &root);

@@ -105,11 +105,6 @@ int esk_key_post(struct esk_session *session, const char *path, struct esk_slice
     }
     struct esk_slice id = esk_json_field_text(&root, "key_id");
     struct esk_slice secret = esk_json_field_text(&root, "secret");
-    struct esk_slice warning = esk_json_field_text(&root, "warning");
-    if (warning.size > 0) {
-        esk_print_error(ESK_EXIT_DONE, "warning: %.*s", (int)warning.size,
-                        (const char *)warning.data);
-    }
     const struct esk_json_value matches = esk_listing_find(&root, "password_matches");
     if (matches.type == ESK_JSON_BOOL && !matches.boolean) {
         return esk_print_error(ESK_EXIT_FAILED,

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements `esk queue create`, `describe`, `config`, `take` and `ack`. */
+/* Implements `esk queue create`, `describe` and `config`. */
 #include "esk/commands/commands.h"
 #include "esk/commands/queue_workers.h"
 #include "esk/output/listing.h"
@@ -37,7 +37,6 @@ static int set_up(struct esk_session *session) {
     write_option(&writer, session, "partitions", "partitions");
     esk_json_close_object(&writer);
     int code = call_group(session, "PUT", "/queue", &body, &root);
-    esk_session_print_warning(session);
     esk_buffer_fini(&body);
     if (code != ESK_EXIT_DONE || session->is_json) {
         return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
@@ -59,40 +58,28 @@ int esk_queue_create(struct esk_session *session) {
     return code;
 }
 
-int esk_queue_describe(struct esk_session *session) {
-    static const struct esk_column columns[] = {
-        {"TOPIC", "topic", false},
-        {">PARTITION", "partition", false},
-        {">WAITING", "waiting", false},
-        {">IN-FLIGHT", "in_flight", false},
-        {">DELAYED", "delayed", false},
-        {">ARCHIVING", "archiving", false},
-        {">DEAD", "dead", false},
-        {">REMOVED", "removed", false},
-        {0},
-    };
-    struct esk_json_value root;
-    int code = call_group(session, "GET", "/queue", nullptr, &root);
-    if (code != ESK_EXIT_DONE || session->is_json) {
-        return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
-    }
-    struct esk_slice topic = esk_json_field_text(&root, "dead_letter_topic");
-    struct esk_slice error = esk_json_field_text(&root, "dead_letter_error");
-    esk_warn_of_lag(&root);
-    esk_listing_table(&session->out, &root, "partitions", columns);
+void esk_queue_describe_print(struct esk_session *session, const struct esk_json_value *root) {
+    struct esk_slice topic = esk_json_field_text(root, "dead_letter_topic");
+    esk_warn_of_lag(root);
+    esk_listing_print(&session->out, root, &esk_listing_queue_describe_partitions);
     if (topic.size > 0) {
         esk_buffer_format(&session->out, "\ndead letters go to %.*s\n", (int)topic.size,
                           (const char *)topic.data);
     }
-    const uint64_t awaiting = esk_json_field_number(&root, "awaiting_redrive");
+    const uint64_t awaiting = esk_json_field_number(root, "awaiting_redrive");
     if (awaiting > 0) {
         esk_buffer_format(&session->out, "%" PRIu64 " dead %s a redrive\n", awaiting,
                           awaiting == 1 ? "job awaits" : "jobs await");
     }
-    code = esk_session_flush(session);
-    return error.size == 0 ? code
-                           : esk_print_error(code, "dead letters cannot be written: %.*s",
-                                             (int)error.size, (const char *)error.data);
+}
+
+int esk_queue_describe_conclude(struct esk_session *session, const struct esk_json_value *root,
+                                int code) {
+    struct esk_slice error = esk_json_field_text(root, "dead_letter_error");
+    return error.size == 0 || session->is_json
+               ? code
+               : esk_print_error(code, "dead letters cannot be written: %.*s", (int)error.size,
+                                 (const char *)error.data);
 }
 
 int esk_queue_config(struct esk_session *session) {
@@ -114,42 +101,6 @@ int esk_queue_config(struct esk_session *session) {
     esk_json_close_object(&writer);
     int code = arguments->count > 1 ? call_group(session, "PUT", "/config", &body, &root)
                                     : call_group(session, "GET", "/config", nullptr, &root);
-    esk_buffer_fini(&body);
-    return code == ESK_EXIT_DONE ? esk_listing_fields(session, &root) : code;
-}
-
-int esk_queue_take(struct esk_session *session) {
-    struct esk_buffer body = {0};
-    struct esk_json_writer writer = esk_json_writer(&body);
-    struct esk_json_value root;
-    esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "topic");
-    esk_json_write_text(&writer, session->arguments->arguments[1]);
-    write_option(&writer, session, "count", "max_records");
-    write_option(&writer, session, "lease", "lease_ms");
-    esk_json_close_object(&writer);
-    int code = call_group(session, "POST", "/take", &body, &root);
-    esk_buffer_fini(&body);
-    return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
-}
-
-int esk_queue_ack(struct esk_session *session) {
-    struct esk_buffer body = {0};
-    struct esk_json_writer writer = esk_json_writer(&body);
-    struct esk_json_value root;
-    esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "lease");
-    esk_json_write_text(&writer, session->arguments->arguments[1]);
-    esk_json_write_key(&writer, "action");
-    esk_json_write_text(&writer, esk_arguments_text(session->arguments, "action"));
-    write_option(&writer, session, "delay", "delay_ms");
-    if (esk_arguments_given(session->arguments, "reason")) {
-        esk_json_write_key(&writer, "reason");
-        esk_json_write_text(&writer, esk_arguments_text(session->arguments, "reason"));
-    }
-    esk_json_close_object(&writer);
-    int code = call_group(session, "POST", "/ack", &body, &root);
-    esk_session_print_warning(session);
     esk_buffer_fini(&body);
     return code == ESK_EXIT_DONE ? esk_listing_fields(session, &root) : code;
 }

@@ -44,6 +44,7 @@ static int exchange(struct esk_session *session, const char *method, const char 
 /* Prints an error unless the exchange that returned `code` has succeeded. */
 static int check_response(struct esk_session *session, int code, struct esk_json_value *root) {
     const struct esk_http_answer *answer = &session->client.answer;
+    esk_session_print_warning(session, answer);
     return code != ESK_EXIT_DONE || (answer->status == 200 && root->type != ESK_JSON_NULL)
                ? code
                : esk_session_read(session, answer, root);

@@ -89,7 +89,6 @@ int esk_topic_create(struct esk_session *session) {
     }
     struct esk_json_value root;
     code = code == ESK_EXIT_DONE ? esk_session_read(session, &session->client.answer, &root) : code;
-    esk_session_print_warning(session);
     if (code != ESK_EXIT_DONE) {
         return code;
     }
@@ -370,7 +369,6 @@ int esk_topic_config_command(struct esk_session *session) {
                    ? esk_session_call(session, "PUT", put_path, esk_buffer_slice(&body), &root)
                    : esk_session_get(session, path, &root);
     }
-    esk_session_print_warning(session);
     free(put_path);
     free(path);
     esk_buffer_fini(&body);
@@ -393,7 +391,6 @@ int esk_topic_add_partitions(struct esk_session *session) {
                         esk_arguments_given(session->arguments, "force") ? ",\"force\":true" : "");
     struct esk_json_value root;
     int code = esk_session_call(session, "PUT", path, esk_slice_text(body), &root);
-    esk_session_print_warning(session);
     free(path);
     free(body);
     if (code != ESK_EXIT_DONE) {

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "esk/http/refusal.h"
 
-static bool is_true(const struct esk_json_value *root, const char *name) {
-    struct esk_json_value value;
-    return esk_json_find(root, name, &value) && value.type == ESK_JSON_BOOL && value.boolean;
-}
-
 /* Returns -1 if the member is missing. */
 static int64_t number_of(const struct esk_json_value *root, const char *name) {
     struct esk_json_value value;
@@ -28,7 +23,7 @@ static void read_fields(const struct esk_json_value *root, struct esk_http_refus
             refusal->resource = i;
         }
     }
-    refusal->is_maybe_written = is_true(root, "maybe_written");
+    refusal->is_maybe_written = esk_json_field_bool(root, "maybe_written");
     refusal->record =
         (struct esk_refused_record){number_of(root, "record"), number_of(root, "partition"),
                                     number_of(root, "expected_sequence")};

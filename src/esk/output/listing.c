@@ -188,7 +188,6 @@ int esk_listing_delete_each(struct esk_session *session, const char *before, con
         int code =
             esk_listing_do(session, "DELETE", path, esk_slice(nullptr, 0), "%s %s", name, done);
         free(path);
-        esk_session_print_warning(session);
         if (session->has_no_reader) {
             return code;
         }
@@ -204,17 +203,26 @@ int esk_listing_delete_each(struct esk_session *session, const char *before, con
     return worst;
 }
 
-int esk_listing_fields(struct esk_session *session, const struct esk_json_value *root) {
-    if (session->is_json) {
-        return esk_session_print_answer(session);
-    }
+void esk_listing_print(struct esk_buffer *out, const struct esk_json_value *root,
+                       const struct esk_listing *listing) {
+    esk_listing_table(out, root, listing->array, listing->columns);
+}
+
+void esk_listing_print_fields(struct esk_buffer *out, const struct esk_json_value *root) {
     struct esk_json_iterator each = esk_json_each(root);
     struct esk_json_value value;
     struct esk_slice key;
     while (root->type == ESK_JSON_OBJECT && esk_json_next_field(&each, &key, &value)) {
-        esk_buffer_format(&session->out, "%-22.*s  ", (int)key.size, (const char *)key.data);
-        esk_listing_field(&session->out, key, &value);
-        esk_buffer_append_text(&session->out, "\n");
+        esk_buffer_format(out, "%-22.*s  ", (int)key.size, (const char *)key.data);
+        esk_listing_field(out, key, &value);
+        esk_buffer_append_text(out, "\n");
     }
+}
+
+int esk_listing_fields(struct esk_session *session, const struct esk_json_value *root) {
+    if (session->is_json) {
+        return esk_session_print_answer(session);
+    }
+    esk_listing_print_fields(&session->out, root);
     return esk_session_flush(session);
 }

@@ -13,6 +13,12 @@ struct esk_column {
     bool is_time;
 };
 
+/* A table of the elements of an array. The rows of definitions/esk.toml describe them. */
+struct esk_listing {
+    const char *array;
+    const struct esk_column *columns; /* The last one has no head. */
+};
+
 /* Returns the object's field, or JSON null if the field is missing. */
 struct esk_json_value esk_listing_find(const struct esk_json_value *object, const char *name);
 
@@ -33,6 +39,12 @@ void esk_listing_duration(struct esk_buffer *out, const struct esk_json_value *v
 /* Appends the array `name` as a table. `columns` ends with an entry whose head is nullptr. */
 void esk_listing_table(struct esk_buffer *out, const struct esk_json_value *root, const char *name,
                        const struct esk_column *columns);
+
+/* Appends the table of an array that is a field of `root`. */
+void esk_listing_print(struct esk_buffer *out, const struct esk_json_value *root,
+                       const struct esk_listing *listing);
+/* Appends the object's fields as "name value" lines. */
+void esk_listing_print_fields(struct esk_buffer *out, const struct esk_json_value *root);
 
 /* GETs `path` and prints the response's array `name` as a table. */
 int esk_listing_get(struct esk_session *session, const char *path, const char *name,

@@ -50,11 +50,6 @@ bool esk_schema_list_add(struct esk_schema_list *list, struct esk_tool_schema *s
 
 /* --- Reading --- */
 
-static bool is_true(const struct esk_json_value *object, const char *name) {
-    struct esk_json_value value;
-    return esk_json_find(object, name, &value) && value.type == ESK_JSON_BOOL && value.boolean;
-}
-
 /* Returns 0 unless the field is a valid id or version. */
 static uint32_t number_of(const struct esk_json_value *object, const char *name) {
     uint64_t number = esk_json_field_number(object, name);
@@ -84,9 +79,9 @@ struct esk_tool_schema *esk_schema_list_parse(struct esk_schema_list *list,
         .subject = (const char *)text_of(list, object, "subject").data,
         .version = number_of(object, "version"),
         .id = number_of(object, "id"),
-        .is_deleted = is_true(object, "deleted"),
-        .is_of_keys = is_true(object, "of_keys"),
-        .is_of_values = is_true(object, "of_values"),
+        .is_deleted = esk_json_field_bool(object, "deleted"),
+        .is_of_keys = esk_json_field_bool(object, "of_keys"),
+        .is_of_values = esk_json_field_bool(object, "of_values"),
         .settings = {.compatibility = (const char *)text_of(list, object, "compatibility").data,
                      .mode = (const char *)text_of(list, object, "mode").data,
                      .normalize = esk_tool_normalize_of(object)},

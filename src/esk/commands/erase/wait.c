@@ -39,15 +39,10 @@ int eski_erase_check(struct eski_erase *erase) {
     return code;
 }
 
-static bool is_true(const struct esk_json_value *object, const char *name) {
-    const struct esk_json_value value = esk_listing_find(object, name);
-    return value.type == ESK_JSON_BOOL && value.boolean;
-}
-
 static bool has_work(const struct esk_json_value *root) {
     struct esk_json_iterator each = esk_json_field_elements(root, "waits");
     for (struct esk_json_value wait; esk_json_next_element(&each, &wait);) {
-        if (!is_true(&wait, "blocked")) {
+        if (!esk_json_field_bool(&wait, "blocked")) {
             return true;
         }
     }
@@ -75,7 +70,7 @@ static int poll_until_erased(struct eski_erase *erase, struct esk_slice body) {
     while (code == ESK_EXIT_DONE) {
         struct esk_json_value root;
         code = esk_retry_call(&erase->retry, "POST", ROUTE, body, &root);
-        if (code != ESK_EXIT_DONE || is_true(&root, "done")) {
+        if (code != ESK_EXIT_DONE || esk_json_field_bool(&root, "done")) {
             return code;
         }
         const uint64_t elapsed_ms = esk_steady_ms() - begun_ms;

@@ -64,7 +64,7 @@ struct eski_produce_state {
     uint64_t keyed_count;   /* The records that got a key from it. */
     uint64_t first_place;   /* Identifies the first record's partition and offset; 0 at first. */
     bool offers_from_line;  /* The command has --from-line. */
-    bool has_sent_binary_key, has_warned_of_keys;
+    bool has_sent_binary_key;
     uint64_t batch;
     bool merges_batches; /* A request may carry several batches; see run.c. */
     size_t merged_bytes; /* The size of the pending request's complete batches. */

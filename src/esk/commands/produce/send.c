@@ -130,14 +130,6 @@ static bool name_line(const struct eski_produce_state *producer, int64_t index, 
 
 /* --- Sending requests and counting their results --- */
 
-static void warn_of_split_keys(struct eski_produce_state *producer) {
-    const char *warning = strstr(producer->session->client.answer.warning, "keys_split");
-    if (warning != nullptr && !producer->has_warned_of_keys) {
-        producer->has_warned_of_keys = true;
-        (void)esk_print_error(0, "warning: %s", warning);
-    }
-}
-
 void eski_produce_fetch_warning(struct eski_produce_state *producer) {
     struct esk_session *session = producer->session;
     if (!producer->has_sent_binary_key || !eski_produce_knows_http_server(producer)) {
@@ -149,7 +141,7 @@ void eski_produce_fetch_warning(struct eski_produce_state *producer) {
     session->client.timeout_ms = WARNING_TIMEOUT_MS;
     if (esk_session_try(session, "POST", path, esk_slice_text("{\"records\":[]}"), &was_sent,
                         &error) == ESK_OK) {
-        warn_of_split_keys(producer);
+        esk_session_print_warning(session, &session->client.answer);
     }
     free(path);
 }
@@ -296,7 +288,6 @@ static int count_results(struct eski_produce_state *producer, const struct esk_j
         count_result(producer, esk_json_field_number(&result, "partition"),
                      esk_json_field_number(&result, "offset"));
     }
-    warn_of_split_keys(producer);
     producer->requests++;
     return ESK_EXIT_DONE;
 }

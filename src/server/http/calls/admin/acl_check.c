@@ -191,6 +191,7 @@ static void write_decision(struct check_call *call, struct esk_json_writer *writ
 
 static void respond(struct check_call *call) {
     struct esk_request *request = call->request;
+    eski_acl_warn_unless_enforced(request);
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
     write_decision(call, &writer);

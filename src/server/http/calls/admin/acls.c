@@ -354,8 +354,15 @@ static bool is_stopping(struct esk_acl_change *change) {
     return esk_connection_stopping(own->request->connection);
 }
 
+void eski_acl_warn_unless_enforced(struct esk_request *request) {
+    if (!esk_broker_auth_required(request->broker)) {
+        esk_request_warn(request, "ACLs are not enforced until the broker has --auth required");
+    }
+}
+
 static struct acl_call *begin(struct esk_request *request) {
     struct acl_call *call = esk_request_call(request, sizeof *call);
+    eski_acl_warn_unless_enforced(request);
     esk_arena_init(&call->arena, 0);
     request->clean = clean;
     call->change = (struct esk_acl_change){.caller = &request->caller,
@@ -384,9 +391,6 @@ void eski_acl_list_run(struct esk_request *request) {
 
 void eski_acl_create_run(struct esk_request *request) {
     struct acl_call *call = begin(request);
-    if (!esk_broker_auth_required(request->broker)) {
-        esk_request_warn(request, "ACLs are not enforced until the broker has --auth required");
-    }
     call->change.rows = call->given;
     esk_broker_acl_change(request->broker, &call->change);
 }
