@@ -97,7 +97,8 @@ class Layers:
 
 def generated_headers(root):
     """The headers that the generators name."""
-    found = set()
+    found = {f"server/http/calls/api_{table.stem}.h"
+             for table in root.glob("definitions/openapi/*.toml")}
     for hook in [*root.glob("tools/generate_*.py"), *root.glob("tools/kafka_*.py")]:
         found.update(re.findall(r"[\w/]+\.(?:h|inc)\b", hook.read_text(encoding="utf-8")))
     return found

@@ -45,8 +45,9 @@ ERRORS = {
 
 
 def load(files: dict[str, str]) -> dict[str, Table]:
-    """Merges the files, given by name and text. An operation's tag is the name of its file."""
-    merged: dict[str, Table] = {section: {} for section in (*SECTIONS, "tag")}
+    """Merges the files, given by name and text. An operation's tag is the name of its file,
+    and "file" has that name for each object."""
+    merged: dict[str, Table] = {section: {} for section in (*SECTIONS, "tag", "file")}
     for file, text in sorted(files.items()):
         for section, entries in tomllib.loads(text).items():
             if section not in SECTIONS:
@@ -54,8 +55,8 @@ def load(files: dict[str, str]) -> dict[str, Table]:
             if repeated := entries.keys() & merged[section].keys():
                 raise Invalid(f"{file}: {section}.{min(repeated)} is defined twice")
             merged[section] |= entries
-            if section == "operation":
-                merged["tag"] |= dict.fromkeys(entries, file.removesuffix(".toml"))
+            merged["tag" if section == "operation" else "file"] |= dict.fromkeys(
+                entries, file.removesuffix(".toml"))
     return merged
 
 

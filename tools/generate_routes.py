@@ -14,6 +14,7 @@ HEADER = """/* SPDX-License-Identifier: Apache-2.0 */
 #include "wire/http/head.h"
 #include "wire/json/document.h"
 
+struct esk_input_shape;
 struct esk_request;
 
 /* Labels of the metrics. */
@@ -44,12 +45,14 @@ struct esk_route {{
     enum esk_access access;
     unsigned segment_count;
     const char *segments[ESK_ROUTE_SEGMENTS_MAX]; /* nullptr: a parameter */
-    /* nullptr: there is nothing to take apart. */
+    /* A route has `read`, or `input` and perhaps `prepare`, or nothing to take apart. */
     enum esk_err (*read)(struct esk_request *request, const struct esk_json_value *body,
                          struct esk_error *error);
+    const struct esk_input_shape *input;
+    enum esk_err (*prepare)(struct esk_request *request, struct esk_error *error);
     void (*run)(struct esk_request *request);
-    /* The names in the OpenAPI description, up to a nullptr. `fields` is nullptr if `read` checks
-     * the body's names. `returned` are fields of a response that may be sent back, without
+    /* The names in the OpenAPI description, up to a nullptr. `fields` is nullptr if the handler
+     * checks the body's names. `returned` are fields of a response that may be sent back, without
      * effect. */
     const char *const *query, *const *fields, *const *returned;
 }};
@@ -86,7 +89,7 @@ TABLE = """/* SPDX-License-Identifier: Apache-2.0 */
 /* Generated from definitions/routes.toml; do not edit. */
 #include "server/http/calls/handlers_private.h"
 #include "server/http/calls/route_table.h"
-
+{includes}
 const struct esk_route esk_http_routes[ESK_ROUTE_COUNT] = {{
 {rows}}};
 """
@@ -95,10 +98,12 @@ READER = """\
 enum esk_err eski_{0}_read(struct esk_request *request, const struct esk_json_value *body,
                            struct esk_error *error);
 """
+PREPARER = "enum esk_err eski_{0}_prepare(struct esk_request *request, struct esk_error *error);\n"
 HANDLER = "void eski_{0}_run(struct esk_request *request);\n"
 
 FIELDS = {"method": str, "path": str, "operation": str, "read": str, "access": str, "body": bool,
-          "concurrency": int, "audit": bool, "summary": str}
+          "concurrency": int, "audit": bool, "prepare": bool, "summary": str}
+API_HEADER = "server/http/calls/api_{}.h"  # tools/generate_api.py writes these headers.
 NO_READER = "nothing"
 ACCESS = ("none", "key", "read", "write", "admin")
 METHODS = ("GET", "POST", "PUT", "DELETE")
@@ -117,7 +122,8 @@ def load(text: str) -> list[dict[str, Any]]:
         route.setdefault("access", "admin")
         route.setdefault("concurrency", 0)
         route.setdefault("audit", route.get("method") != "GET")
-        route.setdefault("read", route.get("operation", ""))
+        route.setdefault("read", "")
+        route.setdefault("prepare", False)
         if set(route) != set(FIELDS):
             raise Invalid(f"{what}: fields must be {', '.join(FIELDS)}")
         for field, kind in FIELDS.items():
@@ -133,8 +139,10 @@ def load(text: str) -> list[dict[str, Any]]:
             raise Invalid(f"{what}: not a path")
         if not re.fullmatch(r"[a-z][a-z_]*", route["operation"]) or route["operation"] == "none":
             raise Invalid(f"{what}: not an operation's name")
-        if not re.fullmatch(r"[a-z][a-z_]*", route["read"]):
+        if not re.fullmatch(r"[a-z_]*", route["read"]):
             raise Invalid(f"{what}: read is not a function's name")
+        if route["read"] and route["prepare"]:
+            raise Invalid(f"{what}: a route with its own read has no prepare")
         if route["body"] and route["read"] == NO_READER:
             raise Invalid(f"{what}: a body that nothing reads")
         if route["concurrency"] < 0 or (route["concurrency"] and route["body"]):
@@ -155,8 +163,17 @@ def segments(route):
     return route["path"][1:].split("/")
 
 
-def reader(route):
-    return "nullptr" if route["read"] == NO_READER else f"eski_{route['read']}_read"
+def has_input(route: dict[str, Any], query: list[str]) -> bool:
+    """Returns whether the shared reader fills a struct for the route."""
+    return not route["read"] and bool(":" in route["path"] or query or route["body"])
+
+
+def readers_of(route: dict[str, Any], query: list[str]) -> str:
+    name = route["operation"]
+    return ", ".join([
+        "nullptr" if route["read"] in ("", NO_READER) else f"eski_{route['read']}_read",
+        f"&esk_input_{name}_shape" if has_input(route, query) else "nullptr",
+        f"eski_{name}_prepare" if route["prepare"] else "nullptr"])
 
 
 def name_list(names: list[str] | None) -> str:
@@ -165,9 +182,10 @@ def name_list(names: list[str] | None) -> str:
     return "(const char *const[]){" + "".join(f'"{name}", ' for name in names) + "nullptr}"
 
 
-def render(routes, described=lambda _: ([], None, [])):
+def render(routes, described=lambda _: ([], None, []), files=()):
     """Returns {path below the output directory: text}. `described` returns the names of an
-    operation's query parameters, of its body's fields, and of the fields that it echoes."""
+    operation's query parameters, of its body's fields, and of the fields that it echoes.
+    `files` are those of definitions/openapi."""
     rows = ""
     for route in routes:
         operation = route["operation"]
@@ -178,11 +196,13 @@ def render(routes, described=lambda _: ([], None, [])):
             f"{str(route['body']).lower()}, {str(route['audit']).lower()}, "
             f"ESK_ACCESS_{route['access'].upper()},\n"
             f"     {len(segments(route))}, {{{names}}},\n"
-            f"     {reader(route)}, eski_{operation}_run,\n"
+            f"     {readers_of(route, described(operation)[0])}, eski_{operation}_run,\n"
             f"     {', '.join(map(name_list, described(operation)))}}},\n"
         )
     operations = [route["operation"] for route in routes]
-    readers = dict.fromkeys(route["read"] for route in routes if route["read"] != NO_READER)
+    readers = dict.fromkeys(route["read"] for route in routes
+                            if route["read"] not in ("", NO_READER))
+    prepared = [route["operation"] for route in routes if route["prepare"]]
     return {
         "server/http/protocol/route.h": HEADER.format(
             operations="".join(f"    ESK_OPERATION_{o.upper()},\n" for o in operations),
@@ -195,13 +215,18 @@ def render(routes, described=lambda _: ([], None, [])):
         ),
         "server/http/calls/route_table.h": TABLE_HEADER,
         "server/http/calls/handlers_private.h": HANDLERS.format(
-            handlers="".join([*map(READER.format, readers), *map(HANDLER.format, operations)]),
+            handlers="".join([*map(READER.format, readers), *map(PREPARER.format, prepared),
+                              *map(HANDLER.format, operations)]),
         ),
-        "server/http/calls/route_table.c": TABLE.format(rows=rows),
+        "server/http/calls/route_table.c": TABLE.format(
+            rows=rows,
+            includes="".join(f'#include "{API_HEADER.format(file)}"\n' for file in files),
+        ),
     }
 
 
 def generate(root):
     definitions = generate_openapi.load_folder(root)
     return render(load((root / "definitions/routes.toml").read_text("utf-8")),
-                  lambda operation: generate_openapi.described_names(definitions, operation))
+                  lambda operation: generate_openapi.described_names(definitions, operation),
+                  sorted(set(definitions["tag"].values())))

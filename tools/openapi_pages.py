@@ -14,8 +14,8 @@ HEAD = """\
 # {title}
 
 [The HTTP API](http-api.md) has the rules and errors that all routes share. In a type, `count` is an
-integer that is not negative, `1..100` is a range of integers, [T] is an array, and {{T}} is an
-object with arbitrary keys.
+integer that is not negative, `1..100` is a range of integers, [T] is an array, [T; 1..100] one
+with that many elements, and {{T}} is an object with arbitrary keys.
 
 With `--auth required`, a route *needs* [the listed operations](../guides/acls.md) on each resource
 that the request names. No ACL can replace an admin key. Every POST, PUT and DELETE under `/admin`
@@ -72,7 +72,8 @@ class Page:
         if token.startswith("TopicSettings"):
             return "[topic settings](topic-settings.md)"
         if token not in self.objects:
-            return {"|": " or ", "[": r"\[", "]": r"\]"}.get(token, token.replace("'", "`"))
+            marks = {"|": " or ", ";": "; ", "[": r"\[", "]": r"\]"}
+            return marks.get(token, token.replace("'", "`"))
         if not self.objects[token]:
             return "`{}`"
         if token not in self.mentioned:

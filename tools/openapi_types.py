@@ -83,10 +83,14 @@ def take_atom(tokens: list[str]) -> Table:
     token = tokens.pop(0) if tokens else "the end"
     if token in ("[", "{"):
         inner = take_union(tokens)
+        bounds: Table = {}
+        if token == "[" and (counts := re.fullmatch(r";(\d+)\.\.(\d+)", "".join(tokens[:2]))):
+            bounds = {"minItems": int(counts[1]), "maxItems": int(counts[2])}
+            del tokens[:2]
         if not tokens or tokens.pop(0) != {"[": "]", "{": "}"}[token]:
             raise Invalid(f"{token} is not closed")
         if token == "[":
-            return {"type": "array", "items": inner}
+            return {"type": "array", "items": inner, **bounds}
         return {"type": "object", "additionalProperties": inner or True}
     if token in SIMPLE:
         return dict(SIMPLE[token])

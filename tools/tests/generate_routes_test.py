@@ -23,14 +23,16 @@ def test_a_good_table_is_rendered():
     assert 'false, ESK_ACCESS_ADMIN,\n     2, {"a", nullptr}' in table_source
 
 
-def test_a_reader_is_the_operation_s_or_shared_or_none():
-    text = table() + table(path='"/c"', operation='"other"', read='"look"')
+def test_a_reader_is_generated_or_named_or_none():
+    text = table(read='"look"') + table(path='"/c"', operation='"other"', read='"look"')
     text += table(path='"/d"', operation='"third"', read='"nothing"')
+    text += table(path='"/e/:f"', operation='"fourth"', prepare="true")
     files = generate_routes.render(generate_routes.load(text))
     header = files["server/http/calls/handlers_private.h"]
     source = files["server/http/calls/route_table.c"]
     assert header.count("eski_look_read(") == 1 and "eski_third_read(" not in header
     assert source.count("eski_look_read, ") == 2 and "nullptr, eski_third_run," in source
+    assert "nullptr, &esk_input_fourth_shape, eski_fourth_prepare, eski_fourth_run," in source
 
 
 @pytest.mark.parametrize("text, part", [
@@ -50,6 +52,7 @@ def test_a_reader_is_the_operation_s_or_shared_or_none():
     (table(extra="1"), "fields must be"),
     (table(read='"a b"'), "read is not"),
     (table(read='"nothing"', body="true"), "a body that nothing reads"),
+    (table(read='"look"', prepare="true"), "has no prepare"),
     (table(access='"root"'), "access must be one of"),
     (table(access='"read"', path='"/a"'), "without a topic"),
 ])

@@ -5,6 +5,7 @@
 #include "broker/cluster/health/partition_condition.h"
 #include "server/http/calls/handlers_private.h"
 #include "server/http/protocol/fields.h"
+#include "server/http/protocol/output.h"
 #include "server/http/protocol/request.h"
 #include "server/http/protocol/respond.h"
 #include "wire/json/members.h"

@@ -203,6 +203,13 @@ enum esk_err esk_parameter_read(struct esk_query_parameter *parameter, struct es
         parameter->text = value;
         return ESK_OK;
     }
+    if (parameter->is_flag) {
+        parameter->number = esk_name_is_among(value, (const char *[]){"true", "1", nullptr});
+        return parameter->number ||
+                       esk_name_is_among(value, (const char *[]){"false", "0", nullptr})
+                   ? ESK_OK
+                   : esk_fail(error, ESK_ERR_INVALID, "%s must be true or false", parameter->name);
+    }
     if (!read_number(value, &parameter->number) || parameter->number < parameter->low ||
         parameter->number > parameter->high) {
         return out_of_range(parameter->name, parameter->low, parameter->high, error);
@@ -254,8 +261,8 @@ enum esk_err esk_query_read(struct esk_request *request, struct esk_query_parame
 
 /* --- Parsing path parameters --- */
 
-static enum esk_err decode_parameter(struct esk_request *request, struct esk_error *error) {
-    struct esk_slice *parameter = &request->parameters[0];
+enum esk_err esk_request_decode(struct esk_request *request, struct esk_slice *parameter,
+                                struct esk_error *error) {
     if (!esk_http_percent_decode(*parameter, &request->arena, parameter)) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "bad percent-encoding in the path; %% needs two hex digits, as in %%25");
@@ -264,12 +271,12 @@ static enum esk_err decode_parameter(struct esk_request *request, struct esk_err
 }
 
 enum esk_err esk_request_topic(struct esk_request *request, struct esk_error *error) {
-    enum esk_err err = decode_parameter(request, error);
+    enum esk_err err = esk_request_decode(request, &request->parameters[0], error);
     return err ? err : esk_topic_name_check(request->parameters[0], error);
 }
 
 enum esk_err esk_request_group(struct esk_request *request, struct esk_error *error) {
-    enum esk_err err = decode_parameter(request, error);
+    enum esk_err err = esk_request_decode(request, &request->parameters[0], error);
     return err ? err : esk_id_check(request->parameters[0], "group", error);
 }
 

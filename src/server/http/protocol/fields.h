@@ -44,6 +44,7 @@ void esk_request_warn(struct esk_request *request, const char *format, ...);
 struct esk_query_parameter {
     const char *name;
     bool is_text;
+    bool is_flag;      /* The number is 1 for "true" or "1", and 0 for "false" or "0". */
     bool may_repeat;   /* The handler reads the values with esk_query_next_of. */
     int64_t low, high; /* The inclusive range of a number. */
     bool is_given;
@@ -60,6 +61,9 @@ enum esk_err esk_isolation_read(const struct esk_query_parameter *given, bool *s
                                 struct esk_error *error);
 /* Parses one parameter from `value`, which may come from the path or the query. */
 enum esk_err esk_parameter_read(struct esk_query_parameter *parameter, struct esk_slice value,
+                                struct esk_error *error);
+/* Percent-decodes a path parameter in place. */
+enum esk_err esk_request_decode(struct esk_request *request, struct esk_slice *parameter,
                                 struct esk_error *error);
 /* Decodes the first path parameter in place and validates it as a topic name; esk_request_group
  * does the same for a group id. */

@@ -106,7 +106,7 @@ void esk_request_to_helper(struct esk_request *request, enum esk_work_class work
 
 void esk_request_call_create(struct esk_request *request, size_t size) {
     request->call = esk_arena_alloc(&request->arena, size);
-    ESK_ASSERT(request->call); /* The arena holds only the path and query so far. */
+    ESK_ASSERT(request->call); /* The input has left room for it. */
     *(struct esk_request **)request->call = request;
     request->call_bytes = size;
 }

@@ -2,10 +2,11 @@
 /* One HTTP request from its head to its response, shared by the protocol layer and the route
  * handlers.
  *
- * A route has two functions. `read` parses the path, query and body into the handler's state
- * (esk_request_call). It must touch nothing else, because a large body is parsed on the helper
- * thread. `run` acts on the result in the connection's loop: it responds at once, or starts a
- * broker operation whose `done` responds later.
+ * The path, query and body are first read into `input` (input.h), which the route's `prepare` may
+ * check further and turn into the handler's state (esk_request_call). A route with its own `read`
+ * does all that by itself. Both must touch nothing else, because a large body is parsed on the
+ * helper thread. `run` acts on the result in the connection's loop: it responds at once, or starts
+ * a broker operation whose `done` responds later.
  *
  * A response is built whole with esk_respond*, or piece by piece by a `fill` function, so that one
  * loop iteration encodes at most about ESK_FILL_BYTES. */
@@ -138,7 +139,8 @@ struct esk_request {
     bool is_head_sent;
     bool is_sent; /* The whole response is in the output queue. */
     esk_request_fill fill;
-    size_t position; /* For the fill function to track its progress. */
+    size_t position;                  /* For the fill function to track its progress. */
+    struct esk_output_pieces *pieces; /* Private to output.c. */
     /* The body of a response that is built whole; it is sent in pieces if large. */
     struct esk_buffer text;
     void (*cancel)(struct esk_request *request);
@@ -149,7 +151,8 @@ struct esk_request {
     /* Frees the handler's resources when the request is destroyed. */
     void (*clean)(struct esk_request *request);
 
-    void *call; /* The handler's state; see esk_request_call. */
+    void *input; /* See input.h. */
+    void *call;  /* The handler's state; see esk_request_call. */
     size_t call_bytes;
 };
 

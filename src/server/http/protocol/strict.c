@@ -8,6 +8,7 @@
 #include "server/http/protocol/strict_private.h"
 
 #include "server/http/protocol/fields.h"
+#include "server/http/protocol/input.h"
 #include "server/http/protocol/respond.h"
 #include "wire/http/target.h"
 
@@ -45,8 +46,8 @@ static enum esk_err check_query(struct esk_request *request, bool is_strict,
     return ESK_OK;
 }
 
-static enum esk_err check_field(const struct esk_request *request, struct esk_slice name,
-                                const struct esk_json_value *value, struct esk_error *error) {
+enum esk_err eski_request_check_field(const struct esk_request *request, struct esk_slice name,
+                                      const struct esk_json_value *value, struct esk_error *error) {
     const struct esk_route *route = request->route;
     if (esk_name_is_among(name, route->fields) || esk_name_is_among(name, route->returned) ||
         esk_request_names_member(request, name)) {
@@ -78,9 +79,10 @@ static enum esk_err check_body(const struct esk_request *request, const struct e
     struct esk_json_iterator fields = esk_json_each(body);
     struct esk_slice name;
     struct esk_json_value value;
-    while (err == ESK_OK && request->route->fields != nullptr &&
+    /* esk_input_read checks the names while it looks for its fields. */
+    while (err == ESK_OK && request->route->fields != nullptr && request->route->input == nullptr &&
            esk_json_next_field(&fields, &name, &value)) {
-        err = check_field(request, name, &value, error);
+        err = eski_request_check_field(request, name, &value, error);
     }
     return err;
 }
@@ -96,7 +98,9 @@ enum esk_err eski_request_read(struct esk_request *request, const struct esk_jso
         /* An EventSource cannot send headers, so pages add parameters for their own proxies. */
         err = check_query(request, false, error);
     }
-    return err || route->read == nullptr
-               ? err
-               : route->read(request, route->has_body ? body : nullptr, error);
+    if (err == ESK_OK && route->read != nullptr) {
+        return route->read(request, route->has_body ? body : nullptr, error);
+    }
+    err = err || route->input == nullptr ? err : esk_input_read(request, body, error);
+    return err || route->prepare == nullptr ? err : route->prepare(request, error);
 }

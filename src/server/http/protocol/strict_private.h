@@ -7,6 +7,9 @@
 
 /* Returns whether the route refuses unknown input. A body is then parsed even if it takes none. */
 bool eski_route_is_strict(const struct esk_route *route);
-/* Checks the request's names, and runs the route's `read`. `body` is nullptr if none was parsed. */
+/* Refuses a member of the body unless the route knows or tolerates its name. */
+enum esk_err eski_request_check_field(const struct esk_request *request, struct esk_slice name,
+                                      const struct esk_json_value *value, struct esk_error *error);
+/* Checks the request's names, and reads the request. `body` is nullptr if none was parsed. */
 enum esk_err eski_request_read(struct esk_request *request, const struct esk_json_value *body,
                                struct esk_error *error);

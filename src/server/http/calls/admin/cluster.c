@@ -8,6 +8,7 @@
 #include "broker/report/node_disks.h"
 #include "broker/report/raft.h"
 #include "catalogue/nodes/node_listeners.h"
+#include "server/http/calls/api_cluster.h"
 #include "server/http/calls/calls_private.h"
 
 void eski_write_nodes(struct esk_json_writer *writer, const char *name,
@@ -319,43 +320,6 @@ struct move_call {
     struct esk_move move;
 };
 
-static enum esk_err read_nodes(const struct esk_json_value *array, struct esk_node_set *set,
-                               struct esk_error *error) {
-    if (array->type != ESK_JSON_ARRAY) {
-        return esk_fail(error, ESK_ERR_INVALID, "nodes must be an array of node ids");
-    }
-    struct esk_json_iterator iterator = esk_json_each(array);
-    enum esk_err err = ESK_OK;
-    for (struct esk_json_value value; !err && esk_json_next_element(&iterator, &value);) {
-        int64_t node = 0;
-        if (set->count == ESK_NODES_MAX) {
-            return esk_fail(error, ESK_ERR_INVALID, "nodes must list at most %d nodes",
-                            ESK_NODES_MAX);
-        }
-        err = esk_body_integer("nodes", &value, 1, INT32_MAX, &node, error);
-        set->nodes[set->count++] = (uint32_t)node;
-    }
-    return err;
-}
-
-enum esk_err eski_move_read(struct esk_request *request, const struct esk_json_value *body,
-                            struct esk_error *error) {
-    static const char *const names[] = {"topic", "partition", "nodes", nullptr};
-    struct move_call *call = esk_request_call(request, sizeof *call);
-    struct esk_json_value values[3];
-    int64_t partition = 0;
-    enum esk_err err = ESK_OK;
-    for (size_t i = 0; !err && names[i] != nullptr; i++) {
-        err =
-            esk_json_find(body, names[i], &values[i]) ? ESK_OK : esk_body_missing(names[i], error);
-    }
-    err = err ? err : esk_body_text("topic", &values[0], &call->move.topic, error);
-    err = err ? err : esk_request_keep(request, &call->move.topic, error);
-    err = err ? err : esk_body_integer("partition", &values[1], 0, INT32_MAX, &partition, error);
-    call->move.partition = (uint32_t)partition;
-    return err ? err : read_nodes(&values[2], &call->move.nodes, error);
-}
-
 static void move_begun(struct esk_move *move, enum esk_err err) {
     respond_accepted(ESK_CONTAINER(move, struct move_call, move)->request, err,
                      &move->change.error);
@@ -363,11 +327,16 @@ static void move_begun(struct esk_move *move, enum esk_err err) {
 
 void eski_move_run(struct esk_request *request) {
     struct move_call *call = esk_request_call(request, sizeof *call);
-    request->target = call->move.topic;
-    if (esk_request_refuse_if_denied(request, ESK_ACL_ALTER, ESK_RESOURCE_TOPIC,
-                                     call->move.topic)) {
+    const struct esk_input_move *input = esk_input_move(request);
+    request->target = input->topic;
+    if (esk_request_refuse_if_denied(request, ESK_ACL_ALTER, ESK_RESOURCE_TOPIC, input->topic)) {
         return;
     }
-    call->move.done = move_begun;
+    static_assert(ESK_INPUT_MOVE_NODES_MAX == ESK_NODES_MAX);
+    call->move = (struct esk_move){.topic = input->topic,
+                                   .partition = input->partition,
+                                   .nodes.count = input->nodes.count,
+                                   .done = move_begun};
+    memcpy(call->move.nodes.nodes, input->nodes.items, input->nodes.count * sizeof(uint32_t));
     esk_broker_move(request->broker, &call->move);
 }

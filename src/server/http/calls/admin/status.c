@@ -6,6 +6,7 @@
 #include "broker/report/history.h"
 #include "broker/report/node_stats.h"
 #include "broker/report/topic_stats.h"
+#include "server/http/calls/api_status.h"
 #include "server/http/calls/calls_private.h"
 
 /* --- The broker's current status --- */
@@ -114,39 +115,31 @@ struct history_call {
     struct esk_history history;
 };
 
-static void write_point(struct esk_json_writer *writer, const struct esk_history_point *point) {
-    esk_json_open_object(writer);
-    esk_json_add_uint64(writer, "time_ms", (uint64_t)point->time_ms);
-    esk_json_add_uint64(writer, "disk_free_bytes", point->disk_free_bytes);
-    esk_json_add_uint64(writer, "records_bytes", point->records_bytes);
-    esk_json_add_uint64(writer, "memory_used_bytes", point->memory_used_bytes);
-    esk_json_add_uint64(writer, "resident_bytes", point->resident_bytes);
-    esk_json_add_uint64(writer, "span_ms", point->span_ms);
-    esk_json_add_uint64(writer, "records_in", point->records_in);
-    esk_json_add_uint64(writer, "bytes_in", point->bytes_in);
-    esk_json_add_uint64(writer, "records_produced", point->records_produced);
-    esk_json_add_uint64(writer, "bytes_produced", point->bytes_produced);
-    esk_json_add_uint64(writer, "records_out", point->records_out);
-    esk_json_add_uint64(writer, "bytes_out", point->bytes_out);
-    esk_json_add_uint64(writer, "flushes", point->flushes);
-    esk_json_add_uint64(writer, "flush_mean_us", point->flush_mean_us);
-    esk_json_add_uint64(writer, "flush_p99_us", point->flush_p99_us);
-    esk_json_close_object(writer);
+static void write_point(struct esk_json_writer *writer, const void *points, size_t index) {
+    const struct esk_history_point *point = (const struct esk_history_point *)points + index;
+    ESK_WRITE(writer, history_point,
+              {.time_ms = point->time_ms,
+               .disk_free_bytes = point->disk_free_bytes,
+               .records_bytes = point->records_bytes,
+               .memory_used_bytes = point->memory_used_bytes,
+               .resident_bytes = point->resident_bytes,
+               .span_ms = point->span_ms,
+               .records_in = point->records_in,
+               .bytes_in = point->bytes_in,
+               .records_produced = point->records_produced,
+               .bytes_produced = point->bytes_produced,
+               .records_out = point->records_out,
+               .bytes_out = point->bytes_out,
+               .flushes = point->flushes,
+               .flush_mean_us = point->flush_mean_us,
+               .flush_p99_us = point->flush_p99_us});
 }
 
 static void copied(struct esk_history *history) {
     struct esk_request *request = ESK_CONTAINER(history, struct history_call, history)->request;
-    struct esk_json_writer writer = esk_respond_begin(request);
-    esk_json_open_object(&writer);
-    esk_json_add_uint64(&writer, "interval_ms", ESK_HISTORY_INTERVAL_MS);
-    esk_json_write_key(&writer, "points");
-    esk_json_open_array(&writer);
-    for (size_t i = 0; i < history->count; i++) {
-        write_point(&writer, &history->points[i]);
-    }
-    esk_json_close_array(&writer);
-    esk_json_close_object(&writer);
-    esk_respond(request, 200);
+    ESK_RESPOND(request, 200, history_response,
+                {.interval_ms = ESK_HISTORY_INTERVAL_MS,
+                 .points = {write_point, history->points, history->count}});
 }
 
 void eski_history_run(struct esk_request *request) {

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The routes that commit, fetch and delete the offsets of consumer groups. */
+#include "server/http/calls/api_groups.h"
 #include "server/http/calls/calls_private.h"
 
 #include "broker/groups/commit_batch.h"
@@ -21,52 +22,6 @@ struct commit_call {
     struct esk_offset_commit commit;
 };
 
-static enum esk_err read_number(const struct esk_json_value *body, const char *name, int64_t high,
-                                int64_t *number, struct esk_error *error) {
-    struct esk_json_value value;
-    if (!esk_json_find(body, name, &value)) {
-        return esk_body_missing(name, error);
-    }
-    return esk_body_integer(name, &value, 0, high, number, error);
-}
-
-enum esk_err eski_commit_read(struct esk_request *request, const struct esk_json_value *body,
-                              struct esk_error *error) {
-    struct commit_call *call = esk_request_call(request, sizeof *call);
-    struct esk_offset_commit *commit = &call->commit;
-    struct esk_json_value value;
-    int64_t partition = 0;
-    int64_t offset = 0;
-    int64_t topic_id = 0;
-    enum esk_err err = esk_request_group(request, error);
-    if (err == ESK_OK && !esk_json_find(body, "topic", &value)) {
-        err = esk_body_missing("topic", error);
-    }
-    if (err == ESK_OK) {
-        err = esk_body_text("topic", &value, &commit->topic, error);
-    }
-    if (err == ESK_OK) {
-        err = esk_topic_name_check(commit->topic, error);
-    }
-    if (err == ESK_OK) {
-        err = read_number(body, "partition", INT32_MAX, &partition, error);
-    }
-    if (err == ESK_OK) {
-        err = read_number(body, "offset", INT64_MAX, &offset, error);
-    }
-    if (err == ESK_OK && esk_body_find(body, "topic_id", &value)) {
-        err = esk_body_integer("topic_id", &value, 1, INT64_MAX, &topic_id, error);
-    }
-    if (err == ESK_OK && esk_json_find(body, "member_id", &value) && value.type != ESK_JSON_NULL) {
-        err = esk_body_text("member_id", &value, &commit->member_id, error);
-        err = err ? err : esk_request_keep(request, &commit->member_id, error);
-    }
-    commit->partition = (uint32_t)partition;
-    commit->offset = (uint64_t)offset;
-    commit->topic_id = (uint64_t)topic_id;
-    return err ? err : esk_request_keep(request, &commit->topic, error);
-}
-
 static void committed(struct esk_offset_commit *commit, enum esk_err err) {
     struct esk_request *request = ESK_CONTAINER(commit, struct commit_call, commit)->request;
     if (err) {
@@ -78,10 +33,16 @@ static void committed(struct esk_offset_commit *commit, enum esk_err err) {
 
 void eski_commit_run(struct esk_request *request) {
     struct commit_call *call = esk_request_call(request, sizeof *call);
-    if (!esk_request_authorize(request, call->commit.topic)) {
+    const struct esk_input_commit *input = esk_input_commit(request);
+    if (!esk_request_authorize(request, input->topic)) {
         return;
     }
-    call->commit.group = request->parameters[0];
+    call->commit.topic = input->topic;
+    call->commit.partition = input->partition;
+    call->commit.offset = input->offset;
+    call->commit.topic_id = input->topic_id;
+    call->commit.member_id = input->member_id;
+    call->commit.group = input->group;
     call->commit.owner = request->group_access.owner;
     call->commit.admin = request->group_access.admin;
     call->commit.done = committed;

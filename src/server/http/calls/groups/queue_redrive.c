@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* POST /groups/:group/redrive sends a share group's dead jobs back. An error after the first letter
  * comes with the report of the work so far, because no later request names those letters again. */
+#include "server/http/calls/api_groups.h"
 #include "server/http/calls/groups/queue_private.h"
 
 #include "broker/queues/redrive.h"
-#include "model/names.h"
 #include "queues/redrive_progress.h"
 
 #include <inttypes.h>
@@ -13,7 +13,7 @@
 struct redrive_call {
     struct esk_request *request;
     struct esk_redrive redrive;
-    enum esk_err err;
+    char cursor[64];
     size_t topic_position; /* Of the iteration over redrive.topics. */
 };
 
@@ -26,135 +26,57 @@ static enum esk_err read_cursor(struct esk_slice text, struct esk_redrive_cursor
                : esk_fail(error, ESK_ERR_INVALID, "cursor must come from an earlier response");
 }
 
-static enum esk_err read_ends(struct esk_request *request, const struct esk_json_value *list,
-                              struct esk_redrive *redrive, struct esk_error *error) {
-    if (list->type != ESK_JSON_ARRAY) {
-        return esk_fail(error, ESK_ERR_INVALID, "until_offsets must be an array of offsets");
+enum esk_err eski_redrive_prepare(struct esk_request *request, struct esk_error *error) {
+    struct redrive_call *call = esk_request_call(request, sizeof *call);
+    const struct esk_input_redrive *input = esk_input_redrive(request);
+    struct esk_redrive *redrive = &call->redrive;
+    static_assert(ESK_INPUT_REDRIVE_MAX_LETTERS_MAX == ESK_REDRIVE_LETTERS_MAX);
+    redrive->from = input->from;
+    redrive->is_dry_run = input->dry_run;
+    redrive->sends_doubtful = input->include_doubtful;
+    redrive->is_forced = input->force;
+    redrive->discards = input->discard;
+    redrive->letters_max = input->has_max_letters ? input->max_letters : ESK_REDRIVE_LETTERS_MAX;
+    redrive->ends = input->until_offsets.items;
+    redrive->end_count = input->until_offsets.count;
+    enum esk_err err =
+        input->has_cursor ? read_cursor(input->cursor, &redrive->cursor, error) : ESK_OK;
+    if (err != ESK_OK || !input->has_handled) {
+        return err;
     }
-    uint64_t *ends = esk_arena_alloc_array(&request->arena, esk_json_count(list) + 1, sizeof *ends);
-    enum esk_err err = ends != nullptr ? ESK_OK : esk_request_out_of_memory(error);
-    struct esk_json_iterator elements = esk_json_each(list);
-    for (struct esk_json_value element;
-         err == ESK_OK && esk_json_next_element(&elements, &element);) {
-        int64_t end = 0;
-        err = esk_body_integer("until_offsets", &element, 0, INT64_MAX, &end, error);
-        ends[redrive->end_count++] = (uint64_t)end;
-    }
-    redrive->ends = ends;
-    return err;
-}
-
-static enum esk_err read_handled(struct esk_request *request, const struct esk_json_value *letter,
-                                 struct esk_redrive *redrive, struct esk_error *error) {
-    static const char *const known[] = {"partition", "offset", nullptr};
-    if (redrive->ends != nullptr || redrive->discards || redrive->sends_doubtful) {
+    if (input->has_until_offsets || input->discard || input->include_doubtful) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "handled sends nothing, so it goes only with from and dry_run");
     }
-    struct eski_body_reader reader = {request, letter, error, esk_body_object(letter, error)};
-    reader.err = reader.err ? reader.err : esk_body_check("handled.", letter, known, error);
     redrive->marks_handled = true;
-    redrive->cursor.partition =
-        (uint64_t)eski_body_reader_number(&reader, "partition", 0, INT32_MAX, ESKI_REQUIRED);
-    redrive->cursor.offset =
-        (uint64_t)eski_body_reader_number(&reader, "offset", 0, INT64_MAX, ESKI_REQUIRED);
-    return reader.err;
+    redrive->cursor.partition = input->handled.partition;
+    redrive->cursor.offset = input->handled.offset;
+    return ESK_OK;
 }
 
-enum esk_err eski_redrive_read(struct esk_request *request, const struct esk_json_value *body,
-                               struct esk_error *error) {
-    struct redrive_call *call = esk_request_call(request, sizeof *call);
-    struct esk_redrive *redrive = &call->redrive;
-    struct eski_body_reader reader = {request, body, error, esk_request_group(request, error)};
-    struct esk_json_value value;
-    redrive->is_dry_run = eski_body_reader_flag(&reader, "dry_run");
-    redrive->sends_doubtful = eski_body_reader_flag(&reader, "include_doubtful");
-    redrive->is_forced = eski_body_reader_flag(&reader, "force");
-    redrive->discards = eski_body_reader_flag(&reader, "discard");
-    redrive->letters_max = (uint32_t)eski_body_reader_number(
-        &reader, "max_letters", 1, ESK_REDRIVE_LETTERS_MAX, ESK_REDRIVE_LETTERS_MAX);
-    if (eski_body_reader_find(&reader, "from", false, &value)) {
-        redrive->from = eski_body_reader_text(&reader, "from");
-        reader.err = reader.err ? reader.err : esk_topic_name_check(redrive->from, error);
-    }
-    if (eski_body_reader_find(&reader, "cursor", false, &value)) {
-        const struct esk_slice text = eski_body_reader_text(&reader, "cursor");
-        reader.err = reader.err ? reader.err : read_cursor(text, &redrive->cursor, error);
-    }
-    if (eski_body_reader_find(&reader, "until_offsets", false, &value)) {
-        reader.err = read_ends(request, &value, redrive, error);
-    }
-    if (eski_body_reader_find(&reader, "handled", false, &value)) {
-        reader.err = read_handled(request, &value, redrive, error);
-    }
-    return reader.err;
+static void write_unsent(struct esk_json_writer *writer, const void *rows, size_t index) {
+    const struct esk_redrive_unsent *row = (const struct esk_redrive_unsent *)rows + index;
+    ESK_WRITE(writer, unsent_letters,
+              {.partition = row->partition,
+               .offset = row->offset,
+               .count = row->count,
+               .reason = row->reason,
+               .outcome = row->outcome,
+               .message = esk_text(row->message)});
 }
 
-static void write_head(const struct redrive_call *call, struct esk_json_writer *writer) {
-    const struct esk_redrive *redrive = &call->redrive;
-    esk_json_open_object(writer);
-    esk_json_write_key(writer, "from");
-    esk_json_write_string(writer, redrive->from);
-    esk_json_write_key(writer, "dry_run");
-    esk_json_write_bool(writer, redrive->is_dry_run);
-    esk_json_add_uint64(writer, "sent", redrive->sent_count);
-    esk_json_add_uint64(writer, "other_groups", redrive->foreign_count);
-    if (redrive->needs_force != nullptr) {
-        esk_json_add_text(writer, "needs_force", redrive->needs_force);
-    }
-    if (call->err != ESK_OK) {
-        esk_error_write_part(writer, call->request, &redrive->error);
-    } else if (redrive->cursor.is_set) {
-        char cursor[64];
-        snprintf(cursor, sizeof cursor, "%" PRIu64 "-%" PRIu64 "-%" PRIu64,
-                 redrive->cursor.partition, redrive->cursor.offset, redrive->cursor.end);
-        esk_json_add_text(writer, "cursor", cursor);
-        esk_json_add_uint64(writer, "retry_after_s", redrive->retry_after_s);
-    }
-    esk_json_write_key(writer, "unsent");
-    esk_json_open_array(writer);
-}
-
-static void write_unsent(struct esk_json_writer *writer, const struct esk_redrive_unsent *unsent) {
-    esk_json_open_object(writer);
-    esk_json_add_uint64(writer, "partition", unsent->partition);
-    esk_json_add_uint64(writer, "offset", unsent->offset);
-    esk_json_add_uint64(writer, "count", unsent->count);
-    esk_json_add_text(writer, "reason", unsent->reason);
-    esk_json_add_text(writer, "outcome", unsent->outcome);
-    esk_json_add_text(writer, "message", unsent->message);
-    esk_json_close_object(writer);
-}
-
-/* request->position counts the rows of `unsent`, then the start of `topics`, and then the topics.
- */
-static bool fill_report(struct esk_request *request, struct esk_buffer *out) {
-    struct redrive_call *call = esk_request_call(request, sizeof *call);
-    const struct esk_redrive_unsent *rows = (const void *)call->redrive.unsent.data;
-    size_t count = call->redrive.unsent.size / sizeof *rows;
-    struct esk_json_writer writer = {out, .comma = request->position > 0 &&
-                                                   request->position != count + 1};
+static void write_next_topic(struct esk_json_writer *writer, const void *context, size_t) {
+    struct redrive_call *call = ((const struct esk_request *)context)->call;
     struct esk_slice topic;
     void *value;
-    if (request->position == 0) {
-        write_head(call, &writer);
+    if (esk_map_next(&call->redrive.topics, &call->topic_position, &topic, &value)) {
+        esk_json_write_string(writer, topic);
     }
-    do {
-        if (request->position < count) {
-            write_unsent(&writer, &rows[request->position]);
-        } else if (request->position == count) {
-            esk_json_close_array(&writer);
-            esk_json_write_key(&writer, "topics");
-            esk_json_open_array(&writer);
-        } else if (esk_map_next(&call->redrive.topics, &call->topic_position, &topic, &value)) {
-            esk_json_write_string(&writer, topic);
-        } else {
-            esk_buffer_append_text(out, "]}");
-            return true;
-        }
-        request->position++;
-    } while (out->size <= ESK_FILL_BYTES / 2);
-    return false;
+}
+
+static void write_error(struct esk_request *request, struct esk_json_writer *writer) {
+    const struct redrive_call *call = esk_request_call(request, sizeof *call);
+    esk_error_write_part(writer, request, &call->redrive.error);
 }
 
 static void clean_report(struct esk_request *request) {
@@ -164,17 +86,32 @@ static void clean_report(struct esk_request *request) {
 
 static void on_done(struct esk_redrive *redrive, enum esk_err err) {
     struct redrive_call *call = ESK_CONTAINER(redrive, struct redrive_call, redrive);
-    call->err = err;
-    call->request->clean = clean_report;
-    if (err == ESK_OK) {
-        esk_respond_fill(call->request, fill_report);
-    } else if (redrive->sent_count == 0 && redrive->unsent.size == 0) {
-        esk_respond_error(call->request, err, &redrive->error);
-    } else {
-        call->request->is_written_in_part = !redrive->is_dry_run && redrive->sent_count > 0;
-        esk_wrap(&redrive->error, "the redrive stopped before the last letter");
-        esk_respond_fill_status(call->request, esk_err_http_status(err), fill_report);
+    struct esk_request *request = call->request;
+    const size_t unsent_count = redrive->unsent.size / sizeof(struct esk_redrive_unsent);
+    const bool has_more = err == ESK_OK && redrive->cursor.is_set;
+    request->clean = clean_report;
+    if (err != ESK_OK && redrive->sent_count == 0 && unsent_count == 0) {
+        esk_respond_error(request, err, &redrive->error);
+        return;
     }
+    if (err != ESK_OK) {
+        request->is_written_in_part = !redrive->is_dry_run && redrive->sent_count > 0;
+        request->add_to_error = write_error;
+        esk_wrap(&redrive->error, "the redrive stopped before the last letter");
+    } else if (has_more) {
+        snprintf(call->cursor, sizeof call->cursor, "%" PRIu64 "-%" PRIu64 "-%" PRIu64,
+                 redrive->cursor.partition, redrive->cursor.offset, redrive->cursor.end);
+    }
+    ESK_RESPOND_IN_PIECES(request, err == ESK_OK ? 200 : esk_err_http_status(err), redrive_response,
+                          {.from = redrive->from,
+                           .dry_run = redrive->is_dry_run,
+                           .sent = redrive->sent_count,
+                           .other_groups = redrive->foreign_count,
+                           .needs_force = esk_text(redrive->needs_force),
+                           .cursor = esk_text_if_any(call->cursor),
+                           .retry_after_s = {has_more, redrive->retry_after_s},
+                           .unsent = {write_unsent, redrive->unsent.data, unsent_count},
+                           .topics = {write_next_topic, request, redrive->topics.count}});
 }
 
 void eski_redrive_run(struct esk_request *request) {
