@@ -119,9 +119,13 @@ def plain_table(rows: Rows) -> str:
               " / ".join(brief(each, name, each["unit"]) for name in each["beside"]),
               " / ".join(brief_ratio(each, name) for name in each["beside"])]
              for workload, row in rows.items() for figure, each in row.items()]
-    width = 5 if any(cells[2] for cells in lines) else 2
     header = ["workload", "Esker", "compared with", "its figure", "ratio"]
-    return markdown(header[:width], (cells[:width] for cells in lines))
+    peers = {cells[2] for cells in lines} - {""}
+    if len(peers) == 1:
+        header[3] = min(peers)
+    columns = [[0, 1], [0, 1, 3, 4], [0, 1, 2, 3, 4]][min(len(peers), 2)]
+    return markdown([header[at] for at in columns],
+                    ([cells[at] for at in columns] for cells in lines))
 
 
 def layout(rows: Rows) -> list[str]:

@@ -64,10 +64,11 @@ def test_a_run_takes_the_place_of_the_last_one(files, monkeypatch):
     assert found["first"]["results"] == ["new", "latency: 3 ms (goal: at most 2 ms; missed)"]
     assert found["mirror"] == a_run(7, "kept")
     text = page.read_text(encoding="utf-8")
-    assert "| 2,000 records/s | a peer | 500 records/s | 4.00 |" in text
+    assert "| a peer | ratio |\n|---|---:|---:|---:|\n" in text
+    assert "| 2,000 records/s | 500 records/s | 4.00 |" in text
     assert text.count("`--step first`") == 1
     assert "1,000 records/s" not in text
-    assert "| produce | 7 records/s | a peer | 500 records/s | 0.014 |" in text
+    assert "| produce | 7 records/s | 500 records/s | 0.014 |" in text
 
 
 def judged(monkeypatch, ours, theirs, *options, what="produce", unit=" records/s", machine="1 core",
@@ -331,7 +332,7 @@ def test_the_commits_of_the_figures_are_in_the_history():
 def test_the_page_has_the_ranges_and_the_median_of_the_ratios(files):
     report.record("first", a_run(0, "") | {"headlines": [
         figure("produce", [10, 40, 30], " ms", {"a peer": [20, 10, 60]})]})
-    assert ("| produce | 30 ms (10–40) | a peer | 20 ms (10–60) | 0.50 (0.50–4.00) |"
+    assert ("| produce | 30 ms (10–40) | 20 ms (10–60) | 0.50 (0.50–4.00) |"
             in report.PAGE.read_text(encoding="utf-8"))
 
 
