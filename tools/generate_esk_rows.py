@@ -184,10 +184,11 @@ def listing(routes: list[Route], place: str, columns: list[str]) -> str:
 
 def sentence(command: Table, text: str, response: Table) -> str:
     """Checks the names in braces, and replaces those of arguments by their positions."""
-    names = [argument.strip("[].") for argument in command["arguments"].split()]
+    names = [argument.strip("[]." if "done" in command else ".")
+             for argument in command["arguments"].split()]
     for name in re.findall(r"\{([^}]*)", text):
         if name not in (*names, *response, "s"):
-            raise Invalid(f"{{{name}}} is neither an argument nor a field of the response")
+            raise Invalid(f"{{{name}}} is neither a required argument nor a field of the response")
     for position, name in enumerate(names):
         text = text.replace(f"{{{name}}}", f"{{{position}}}")
     return text

@@ -127,12 +127,17 @@ static void add_value(struct esk_session *session, const struct esk_binding *bin
     }
 }
 
+void esk_call_clear_body(struct esk_session *session) {
+    session->call.body.size = 0;
+    session->call.writer = esk_json_writer(&session->call.body);
+    esk_json_open_object(&session->call.writer);
+}
+
 void esk_call_begin(struct esk_session *session, const struct esk_tool_route *route) {
     struct esk_call *call = &session->call;
     esk_call_fini(session);
     *call = (struct esk_call){.route = route, .path = esk_text_copy(route->path)};
-    call->writer = esk_json_writer(&call->body);
-    esk_json_open_object(&call->writer);
+    esk_call_clear_body(session);
     for (auto each = session->row->bindings; each != nullptr && each->field != nullptr; each++) {
         if (find_parameter(call->path, each->field) != nullptr ||
             is_among(each->field, route->query) || is_among(each->field, route->body)) {

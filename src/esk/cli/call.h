@@ -38,6 +38,8 @@ void esk_call_add_number(struct esk_session *session, const char *field, uint64_
 void esk_call_add_flag(struct esk_session *session, const char *field, bool truth);
 /* Begins a field of the body, and returns the writer for its value. */
 struct esk_json_writer *esk_call_open_field(struct esk_session *session, const char *field);
+/* Removes all fields from the body, for a request that the options do not apply to. */
+void esk_call_clear_body(struct esk_session *session);
 bool esk_call_has_empty_body(const struct esk_session *session);
 
 /* Completes the request, and returns its body. session->call.path then includes the query. */

@@ -70,7 +70,8 @@ void esk_session_note_missed_nodes(struct esk_session *session, const struct esk
     }
 }
 
-int esk_session_explain_nodes(struct esk_session *session, int code) {
+int esk_session_explain_nodes(struct esk_session *session, const struct esk_json_value *,
+                              int code) {
     if (code != ESK_EXIT_DONE || session->is_json || names_of(session)->count < 2) {
         return code;
     }

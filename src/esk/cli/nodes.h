@@ -11,8 +11,8 @@
 struct esk_node_label esk_json_node_label(const struct esk_json_value *node);
 struct esk_node_label esk_session_node_label(struct esk_session *session, uint64_t node);
 /* Says on stderr which machines the ids in a table stand for. It prints nothing for a single
- * broker, with --json, or if `code` is a failure. Returns `code`. */
-int esk_session_explain_nodes(struct esk_session *session, int code);
+ * broker, with --json, or if `code` is a failure. Returns `code`, and can `conclude` a row. */
+int esk_session_explain_nodes(struct esk_session *session, const struct esk_json_value *, int code);
 /* Says on stderr that the `things` of each node in the response's `nodes_missed` are missing. */
 void esk_session_note_missed_nodes(struct esk_session *session, const struct esk_json_value *root,
                                    const char *things);

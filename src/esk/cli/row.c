@@ -13,24 +13,19 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-/* The last argument of a command such as `topic delete` stands for all that were given. */
-static void append_argument(struct esk_buffer *out, const struct esk_arguments *arguments,
-                            uint32_t position) {
-    const uint32_t end =
-        arguments->command->arguments_max == UINT32_MAX ? arguments->count : position + 1;
-    for (uint32_t i = position; i < end; i++) {
-        esk_buffer_format(out, "%s%s", i > position ? ", " : "", arguments->arguments[i]);
-    }
-}
-
-static void append_sentence(struct esk_buffer *out, const struct esk_arguments *arguments,
+static void append_sentence(struct esk_buffer *out, const struct esk_session *session,
                             const char *text, const struct esk_json_value *root) {
+    const struct esk_arguments *arguments = session->arguments;
     for (const char *open; (open = strchr(text, '{')) != nullptr; text = strchr(open, '}') + 1) {
         ESK_CLEANUP_FREE char *name =
             esk_text_format("%.*s", (int)strcspn(open + 1, "}"), open + 1);
         esk_buffer_append(out, text, (size_t)(open - text));
-        if (isdigit((uint8_t)*name)) {
-            append_argument(out, arguments, (uint32_t)(*name - '0'));
+        if (isdigit((uint8_t)*name) && session->row->done != nullptr) {
+            for (uint32_t i = 0; i < arguments->count; i++) {
+                esk_buffer_format(out, "%s%s", i > 0 ? ", " : "", arguments->arguments[i]);
+            }
+        } else if (isdigit((uint8_t)*name)) {
+            esk_buffer_append_text(out, arguments->arguments[*name - '0']);
         } else if (strcmp(name, "s") == 0) {
             esk_buffer_append_text(out, arguments->count > 1 ? "s" : "");
         } else {
@@ -46,7 +41,7 @@ int esk_row_confirm(const struct esk_session *session) {
         return ESK_EXIT_DONE;
     }
     ESK_CLEANUP(esk_buffer_fini) struct esk_buffer question = {0};
-    append_sentence(&question, session->arguments, session->row->question, nullptr);
+    append_sentence(&question, session, session->row->question, nullptr);
     esk_buffer_u8(&question, '\0');
     return esk_confirm(session, (const char *)question.data);
 }
@@ -58,7 +53,7 @@ int esk_row_print(struct esk_session *session, const struct esk_json_value *root
     } else if (row->print != nullptr) {
         row->print(session, root);
     } else if (row->says != nullptr) {
-        append_sentence(&session->out, session->arguments, row->says, root);
+        append_sentence(&session->out, session, row->says, root);
         esk_buffer_u8(&session->out, '\n');
     } else if (row->listing != nullptr) {
         esk_listing_print(&session->out, root, row->listing);

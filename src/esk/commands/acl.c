@@ -2,13 +2,11 @@
 /* Implements `esk acl list`, `add`, `remove` and `check`. The options of `add` and `remove` mean
  * what they mean in kafka-acls.sh. The broker validates operations, principals and hosts. */
 #include "esk/commands/commands.h"
-#include "esk/output/listing.h"
-#include "esk/output/terminal.h"
 #include "model/names.h"
 #include "wire/json/members.h"
 
 #include <stdcountof.h>
-#include <stdlib.h>
+#include <strings.h>
 
 /* The option that names a resource is also the name of its type. */
 static const struct resource_type {
@@ -26,36 +24,11 @@ static const struct resource_type {
 #define CLUSTER (&types[TYPE_COUNT - 1])
 #define CLUSTER_NAME "kafka-cluster"
 
-static int print_acls(struct esk_session *session, const struct esk_json_value *root) {
-    static const struct esk_column columns[] = {
-        {"PERMISSION", "permission", false},
-        {"PRINCIPAL", "principal", false},
-        {"OPERATION", "operation", false},
-        {"TYPE", "resource_type", false},
-        {"NAME", "resource_name", false},
-        {"PATTERN", "pattern_type", false},
-        {"HOST", "host", false},
-        {"GRANT OF", "key_id", false},
-        {0},
-    };
-    if (session->is_json) {
-        return esk_session_print_answer(session);
-    }
-    esk_listing_table(&session->out, root, "acls", columns);
-    return esk_session_flush(session);
+void esk_acl_print(struct esk_session *session, const struct esk_json_value *root) {
+    esk_listing_print(&session->out, root, &esk_listing_acl_list_acls);
 }
 
-/* Adds a query parameter to the allocated *path, unless the value is nullptr. */
-static void add_parameter(char **path, const char *name, const char *value) {
-    if (value != nullptr) {
-        char *before = esk_text_format("%s%c%s=", *path, strchr(*path, '?') ? '&' : '?', name);
-        free(*path);
-        *path = esk_path(before, value, "");
-        free(before);
-    }
-}
-
-int esk_acl_list_command(struct esk_session *session) {
+int esk_acl_list_prepare(struct esk_session *session) {
     const struct esk_arguments *arguments = session->arguments;
     const struct resource_type *chosen = nullptr;
     for (const struct resource_type *type = types; type < types + TYPE_COUNT; type++) {
@@ -65,24 +38,16 @@ int esk_acl_list_command(struct esk_session *session) {
         }
         chosen = esk_arguments_given(arguments, type->option) ? type : chosen;
     }
-    char *path = esk_text_format("/admin/acls");
-    add_parameter(&path, "principal", esk_arguments_text(arguments, "principal"));
-    add_parameter(&path, "pattern_type", esk_arguments_text(arguments, "resource-pattern-type"));
     if (chosen != nullptr) {
-        add_parameter(&path, "resource_type", chosen->option);
-        add_parameter(&path, "resource_name",
-                      chosen == CLUSTER ? nullptr : esk_arguments_text(arguments, chosen->option));
+        esk_call_add_text(session, "resource_type", chosen->option);
+        esk_call_add_text(session, "resource_name", esk_arguments_text(arguments, chosen->option));
     }
-    struct esk_json_value root;
-    int code = esk_session_get(session, path, &root);
-    free(path);
-    return code == ESK_EXIT_DONE ? print_acls(session, &root) : code;
+    return ESK_EXIT_DONE;
 }
 
 /* --- Adding and removing --- */
 
-/* Returns what is wrong with the options, or nullptr. */
-static const char *find_mistake(const struct esk_arguments *arguments, bool removes) {
+static int check_options(const struct esk_arguments *arguments, bool removes) {
 #define GIVEN(option) esk_arguments_given(arguments, option)
     const bool has_role = GIVEN("producer") || GIVEN("consumer");
     const bool has_principal = GIVEN("allow-principal") || GIVEN("deny-principal");
@@ -113,25 +78,25 @@ static const char *find_mistake(const struct esk_arguments *arguments, bool remo
 #undef GIVEN
     for (size_t i = 0; i < countof(mistakes); i++) {
         if (mistakes[i].applies) {
-            return mistakes[i].message;
+            return esk_print_error(ESK_EXIT_USAGE, "%s", mistakes[i].message);
         }
     }
-    return nullptr;
+    return ESK_EXIT_DONE;
 }
 
 /* Writes every combination of resource, operation, principal and host that the options name. */
 struct expansion {
     const struct esk_arguments *arguments;
-    struct esk_json_writer writer;
+    struct esk_json_writer *writer;
     const struct resource_type *type;
     const char *name;
 };
 
 static void open_acl(struct expansion *expansion) {
-    esk_json_open_object(&expansion->writer);
-    esk_json_add_text(&expansion->writer, "resource_type", expansion->type->option);
-    esk_json_add_text(&expansion->writer, "resource_name", expansion->name);
-    esk_json_add_text(&expansion->writer, "pattern_type",
+    esk_json_open_object(expansion->writer);
+    esk_json_add_text(expansion->writer, "resource_type", expansion->type->option);
+    esk_json_add_text(expansion->writer, "resource_name", expansion->name);
+    esk_json_add_text(expansion->writer, "pattern_type",
                       expansion->type == CLUSTER
                           ? "literal"
                           : esk_arguments_text(expansion->arguments, "resource-pattern-type"));
@@ -142,7 +107,7 @@ static void write_operation(struct expansion *expansion, const char *operation) 
         const char *permission, *principals, *hosts;
     } sides[] = {{"allow", "allow-principal", "allow-host"},
                  {"deny", "deny-principal", "deny-host"}};
-    struct esk_json_writer *writer = &expansion->writer;
+    struct esk_json_writer *writer = expansion->writer;
     for (size_t side = 0; side < countof(sides); side++) {
         const struct esk_tool_value *principals =
             esk_arguments_value(expansion->arguments, sides[side].principals);
@@ -170,7 +135,7 @@ static void write_resource(struct expansion *expansion) {
     if (!esk_arguments_given(arguments, "allow-principal") &&
         !esk_arguments_given(arguments, "deny-principal")) {
         open_acl(expansion); /* This filter matches all ACLs of the resource. */
-        esk_json_close_object(&expansion->writer);
+        esk_json_close_object(expansion->writer);
     } else if (!produces && !consumes && operations->count == 0) {
         write_operation(expansion, "all");
     }
@@ -187,12 +152,11 @@ static void write_resource(struct expansion *expansion) {
     }
 }
 
-static void write_body(const struct esk_arguments *arguments, const char *member,
-                       struct esk_buffer *body) {
-    struct expansion expansion = {.arguments = arguments, .writer = esk_json_writer(body)};
-    esk_json_open_object(&expansion.writer);
-    esk_json_write_key(&expansion.writer, member);
-    esk_json_open_array(&expansion.writer);
+static void add_acls(struct esk_session *session, const char *field) {
+    const struct esk_arguments *arguments = session->arguments;
+    struct expansion expansion = {.arguments = arguments,
+                                  .writer = esk_call_open_field(session, field)};
+    esk_json_open_array(expansion.writer);
     for (const struct resource_type *type = types; type < types + TYPE_COUNT; type++) {
         const struct esk_tool_value *names = esk_arguments_value(arguments, type->option);
         expansion.type = type;
@@ -206,8 +170,7 @@ static void write_body(const struct esk_arguments *arguments, const char *member
         expansion.name = CLUSTER_NAME;
         write_operation(&expansion, "idempotent_write");
     }
-    esk_json_close_array(&expansion.writer);
-    esk_json_close_object(&expansion.writer);
+    esk_json_close_array(expansion.writer);
 }
 
 /* Refuses a name that no topic can have, because its ACL would match nothing. */
@@ -291,38 +254,26 @@ static int check_names(const struct esk_arguments *arguments) {
     return code;
 }
 
-static int change(struct esk_session *session, bool removes) {
-    const char *mistake = find_mistake(session->arguments, removes);
-    if (mistake != nullptr) {
-        return esk_print_error(ESK_EXIT_USAGE, "%s", mistake);
+int esk_acl_add_prepare(struct esk_session *session) {
+    add_acls(session, "acls");
+    const int code = check_options(session->arguments, false);
+    return code ? code : check_names(session->arguments);
+}
+
+int esk_acl_remove_command(struct esk_session *session) {
+    struct esk_json_value root, acls;
+    esk_call_begin(session, &esk_route_acl_delete);
+    add_acls(session, "filters");
+    int code = check_options(session->arguments, true);
+    if (code == ESK_EXIT_DONE && !esk_arguments_given(session->arguments, "force")) {
+        code = esk_row_confirm(session);
     }
-    if (!removes && check_names(session->arguments) != ESK_EXIT_DONE) {
-        return ESK_EXIT_USAGE;
-    }
-    if (removes && !esk_arguments_given(session->arguments, "force") &&
-        esk_confirm(session, "Remove the matching ACLs?") != ESK_EXIT_DONE) {
-        return ESK_EXIT_FAILED;
-    }
-    struct esk_buffer body = {0};
-    struct esk_json_value root;
-    struct esk_json_value acls;
-    write_body(session->arguments, removes ? "filters" : "acls", &body);
-    int code = esk_session_call(session, "POST", removes ? "/admin/acls/delete" : "/admin/acls",
-                                esk_buffer_slice(&body), &root);
-    esk_buffer_fini(&body);
+    code = code ? code : esk_call_send(session, &root);
     if (code == ESK_EXIT_DONE && esk_json_find(&root, "acls", &acls) &&
         esk_json_count(&acls) == 0) {
         esk_print_error(ESK_EXIT_DONE, "warning: no ACL matches, so nothing was removed");
     }
-    return code == ESK_EXIT_DONE ? print_acls(session, &root) : code;
-}
-
-int esk_acl_add_command(struct esk_session *session) {
-    return change(session, false);
-}
-
-int esk_acl_remove_command(struct esk_session *session) {
-    return change(session, true);
+    return code ? code : esk_row_print(session, &root);
 }
 
 /* --- Checking --- */
@@ -334,13 +285,16 @@ static void append_field(struct esk_buffer *out, const char *before,
     esk_buffer_append(out, text.data, text.size);
 }
 
-static void append_decision(struct esk_buffer *out, const char *verdict,
-                            const struct esk_json_value *root) {
+void esk_acl_check_print(struct esk_session *session, const struct esk_json_value *root) {
     static const char *const parts[][2] = {{"\n  ", "permission"}, {" ", "principal"},
                                            {" ", "operation"},     {" on ", "pattern_type"},
                                            {" ", "resource_type"}, {" ", "resource_name"},
                                            {" from ", "host"}};
-    struct esk_json_value acl;
+    struct esk_buffer *out = &session->out;
+    struct esk_json_value acl, allowed = esk_listing_find(root, "allowed");
+    const char *verdict = allowed.type != ESK_JSON_BOOL ? "The owner decides. "
+                          : allowed.boolean             ? "Allowed. "
+                                                        : "Refused. ";
     append_field(out, verdict, root, "reason");
     if (esk_json_find(root, "acl", &acl) && acl.type == ESK_JSON_OBJECT) {
         for (size_t i = 0; i < countof(parts); i++) {
@@ -353,40 +307,20 @@ static void append_decision(struct esk_buffer *out, const char *verdict,
     esk_buffer_append_text(out, "\n");
 }
 
-int esk_acl_check_command(struct esk_session *session) {
-    const char *const *words = session->arguments->arguments;
-    const char *colon = strchr(words[2], ':');
-    if (colon == nullptr && strcasecmp(words[2], CLUSTER->option) != 0) {
+int esk_acl_check_prepare(struct esk_session *session) {
+    const char *resource = session->arguments->arguments[2], *colon = strchr(resource, ':');
+    if (colon == nullptr && strcasecmp(resource, CLUSTER->option) != 0) {
         return esk_print_error(ESK_EXIT_USAGE,
                                "the resource '%s' must be topic:NAME, group:NAME, "
                                "transactional-id:NAME, subject:NAME or cluster",
-                               words[2]);
+                               resource);
     }
-    char *type = esk_text_format("%.*s", (int)strcspn(words[2], ":"), words[2]);
-    char *path = esk_text_format("/admin/acls/check");
-    add_parameter(&path, "user", words[0]);
-    add_parameter(&path, "groups", esk_arguments_text(session->arguments, "groups"));
-    add_parameter(&path, "operation", words[1]);
-    add_parameter(&path, "resource_type", type);
-    add_parameter(&path, "resource_name", colon != nullptr ? colon + 1 : nullptr);
-    add_parameter(&path, "host", esk_arguments_text(session->arguments, "host"));
-    struct esk_json_value root;
-    struct esk_json_value allowed;
-    int code = esk_session_get(session, path, &root);
-    free(path);
-    free(type);
-    if (code != ESK_EXIT_DONE) {
-        return code;
-    }
-    const bool is_known =
-        esk_json_find(&root, "allowed", &allowed) && allowed.type == ESK_JSON_BOOL;
-    const bool is_allowed = is_known && allowed.boolean;
-    if (session->is_json) {
-        code = esk_session_print_answer(session);
-    } else {
-        const char *verdict = is_allowed ? "Allowed. " : "Refused. ";
-        append_decision(&session->out, is_known ? verdict : "The owner decides. ", &root);
-        code = esk_session_flush(session);
-    }
-    return code == ESK_EXIT_DONE && !is_allowed ? ESK_EXIT_FAILED : code;
+    ESK_CLEANUP_FREE char *type = esk_text_format("%.*s", (int)strcspn(resource, ":"), resource);
+    esk_call_add_text(session, "resource_type", type);
+    esk_call_add_text(session, "resource_name", colon != nullptr ? colon + 1 : nullptr);
+    return ESK_EXIT_DONE;
+}
+
+int esk_acl_check_conclude(struct esk_session *, const struct esk_json_value *root, int code) {
+    return esk_json_field_bool(root, "allowed") ? code : ESK_EXIT_FAILED;
 }

@@ -1,53 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements `esk client list` and `esk client describe`, and names the clients with errors below
- * the descriptions of topics and groups. */
-#include "esk/commands/client.h"
-
+/* Implements `esk client list`, `esk client describe` and `esk connections`, and names the clients
+ * with errors below the descriptions of topics and groups. */
 #include "esk/cli/nodes.h"
 #include "esk/commands/commands.h"
-#include "esk/output/listing.h"
 #include "esk/output/sanitize.h"
 
 #include <inttypes.h>
 #include <stdcountof.h>
-#include <stdlib.h>
 
 #define NAMED_CLIENTS_MAX 5
-#define DESCRIBED_CLIENTS_MAX 20
 
-/* Frees `path`, and returns it with one more query parameter. */
-static char *with_parameter(char *path, const char *name, const char *value) {
-    char *before = esk_text_format("%s&%s=", path, name);
-    free(path);
-    path = esk_path(before, value, "");
-    free(before);
-    return path;
-}
-
-/* Gets the clients that the command's options select. Frees `path`. */
-static int get_clients(struct esk_session *session, char *path, struct esk_json_value *root) {
-    static const char *const filters[] = {"user", "address"};
-    for (size_t i = 0; i < countof(filters); i++) {
-        if (esk_arguments_given(session->arguments, filters[i])) {
-            path = with_parameter(path, filters[i],
-                                  esk_arguments_text(session->arguments, filters[i]));
-        }
-    }
-    int code = esk_session_get(session, path, root);
-    free(path);
-    return code;
-}
-
-/* Prints the output, and says on standard error what it lacks. */
-static int finish(struct esk_session *session, const struct esk_json_value *root,
-                  const char *advice) {
-    int code = esk_session_flush(session);
-    struct esk_json_value is_truncated = esk_listing_find(root, "truncated");
-    if (is_truncated.type == ESK_JSON_BOOL && is_truncated.boolean) {
+/* Says on standard error what the output lacks. */
+static void note_omissions(struct esk_session *session, const struct esk_json_value *root,
+                           const char *advice) {
+    if (esk_json_field_bool(root, "truncated")) {
         (void)esk_print_error(ESK_EXIT_DONE, "there are more clients; %s", advice);
     }
     esk_session_note_missed_nodes(session, root, "clients");
-    return code;
 }
 
 static void append_line(struct esk_buffer *out, const char *label, struct esk_slice text) {
@@ -67,11 +36,6 @@ void esk_append_remark_lines(struct esk_buffer *out, const struct esk_json_value
     }
 }
 
-static bool is_transient(const struct esk_json_value *error) {
-    struct esk_json_value flag = esk_listing_find(error, "transient");
-    return flag.type == ESK_JSON_BOOL && flag.boolean;
-}
-
 /* Appends the explanation and the remedy of each error that is not transient. `before` precedes the
  * first of them. Returns whether there was one. */
 static bool append_refusals(struct esk_buffer *out, const struct esk_json_value *client,
@@ -79,7 +43,7 @@ static bool append_refusals(struct esk_buffer *out, const struct esk_json_value 
     struct esk_json_iterator each = esk_json_field_elements(client, "errors");
     bool has_any = false;
     for (struct esk_json_value error; esk_json_next_element(&each, &error);) {
-        if (!is_transient(&error)) {
+        if (!esk_json_field_bool(&error, "transient")) {
             esk_buffer_append_text(out, has_any ? "" : before);
             append_line(out, "refused", esk_json_field_text(&error, "explanation"));
             if (esk_json_field_text(&error, "remedy").size > 0) {
@@ -97,9 +61,13 @@ static bool has_elements(const struct esk_json_value *object, const char *name) 
     return esk_json_next_element(&each, &first);
 }
 
-static void mention_remarks(const struct esk_json_value *root) {
+int esk_client_list_conclude(struct esk_session *session, const struct esk_json_value *root,
+                             int code) {
     struct esk_json_iterator each = esk_json_field_elements(root, "clients");
     size_t count = 0;
+    if (session->is_json) {
+        return code;
+    }
     for (struct esk_json_value client; esk_json_next_element(&each, &client);) {
         count += has_elements(&client, "remarks");
     }
@@ -107,33 +75,10 @@ static void mention_remarks(const struct esk_json_value *root) {
         (void)esk_print_error(ESK_EXIT_DONE,
                               "esk client describe has remarks on %zu of these clients", count);
     }
-}
-
-int esk_client_list_command(struct esk_session *session) {
-    static const struct esk_column columns[] = {
-        {"CLIENT ID", "client_id", false},
-        {"USER", "user", false},
-        {"ADDRESS", "address", false},
-        {"PROTOCOL", "protocol", false},
-        {"SOFTWARE", "software", false},
-        {">REQUESTS/S", "requests_per_sec", false},
-        {">IN/S", "bytes_received_per_sec", false},
-        {">OUT/S", "bytes_sent_per_sec", false},
-        {">THROTTLED", "throttled_ms", true},
-        {">REFUSALS", "refusals", false},
-        {0},
-    };
-    struct esk_json_value root;
-    char *path = esk_text_format("/admin/clients?limit=%" PRIu64,
-                                 esk_arguments_number(session->arguments, "limit"));
-    int code = get_clients(session, path, &root);
-    if (code != ESK_EXIT_DONE || session->is_json) {
-        return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
+    if (code == ESK_EXIT_DONE) {
+        note_omissions(session, root, "--limit shows more");
     }
-    esk_listing_table(&session->out, &root, "clients", columns);
-    code = esk_session_flush(session);
-    mention_remarks(&root);
-    return code != ESK_EXIT_DONE ? code : finish(session, &root, "--limit shows more");
+    return code;
 }
 
 static void append_summary(struct esk_buffer *out, const struct esk_json_value *client) {
@@ -164,71 +109,63 @@ static void append_summary(struct esk_buffer *out, const struct esk_json_value *
     }
 }
 
-static void append_client(struct esk_buffer *out, const struct esk_json_value *client) {
-    static const struct esk_column topic_columns[] = {
-        {"TOPIC", "topic", false},
-        {">PRODUCED/S", "bytes_produced_per_sec", false},
-        {">CONSUMED/S", "bytes_consumed_per_sec", false},
-        {">PRODUCED", "bytes_produced", false},
-        {">CONSUMED", "bytes_consumed", false},
-        {0},
-    };
-    static const struct esk_column error_columns[] = {
-        {"ERROR", "kind", false},
-        {"OPERATION", "operation", false},
-        {"TOPIC", "topic", false},
-        {"GROUP", "group", false},
-        {">COUNT", "count", false},
-        {">AGO", "last_ms", true},
-        {0},
-    };
-    append_summary(out, client);
-    if (has_elements(client, "topics")) {
-        esk_buffer_u8(out, '\n');
-        esk_listing_table(out, client, "topics", topic_columns);
+void esk_client_describe_print(struct esk_session *session, const struct esk_json_value *root) {
+    struct esk_buffer *out = &session->out;
+    struct esk_json_iterator each = esk_json_field_elements(root, "clients");
+    const char *before = "";
+    for (struct esk_json_value client; esk_json_next_element(&each, &client); before = "\n") {
+        esk_buffer_append_text(out, before);
+        append_summary(out, &client);
+        esk_listing_print_further(out, &client, &esk_listing_client_describe_topics);
+        esk_listing_print_further(out, &client, &esk_listing_client_describe_errors);
+        (void)append_refusals(out, &client, "\n");
+        esk_append_remark_lines(out, &client);
     }
-    if (has_elements(client, "errors")) {
-        esk_buffer_u8(out, '\n');
-        esk_listing_table(out, client, "errors", error_columns);
-    }
-    (void)append_refusals(out, client, "\n");
-    esk_append_remark_lines(out, client);
 }
 
-int esk_client_describe_command(struct esk_session *session) {
-    const struct esk_arguments *arguments = session->arguments;
-    char *path = esk_text_format("/admin/clients?details=1&limit=%d", DESCRIBED_CLIENTS_MAX);
-    struct esk_json_value root, client;
-    if (arguments->count > 0) {
-        path = with_parameter(path, "client_id", arguments->arguments[0]);
+int esk_client_describe_conclude(struct esk_session *session, const struct esk_json_value *root,
+                                 int code) {
+    if (session->is_json) {
+        return code;
     }
-    int code = get_clients(session, path, &root);
-    if (code != ESK_EXIT_DONE || session->is_json) {
-        return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
-    }
-    struct esk_json_iterator each = esk_json_field_elements(&root, "clients");
-    size_t count = 0;
-    while (esk_json_next_element(&each, &client)) {
-        esk_buffer_append_text(&session->out, count++ > 0 ? "\n" : "");
-        append_client(&session->out, &client);
-    }
-    if (count == 0) {
+    if (!has_elements(root, "clients")) {
         code = esk_print_error(ESK_EXIT_FAILED, "no such client was active in the last 15 minutes; "
                                                 "esk client list shows those that were");
     }
-    int flushed = finish(session, &root, "select them with ID, --user or --address");
-    return code != ESK_EXIT_DONE ? code : flushed;
+    note_omissions(session, root, "select them with ID, --user or --address");
+    return code;
 }
 
-int esk_print_refused_clients(struct esk_session *session, const char *kind, const char *name) {
-    char *path =
-        with_parameter(esk_text_format("/admin/clients?limit=%d", NAMED_CLIENTS_MAX), kind, name);
+int esk_connections_conclude(struct esk_session *session, const struct esk_json_value *root,
+                             int code) {
+    const uint64_t total = esk_json_field_number(root, "total");
+    const uint64_t limit = esk_arguments_number(session->arguments, "limit");
+    if (session->is_json) {
+        return code;
+    }
+    (void)esk_session_explain_nodes(session, root, code);
+    if (total > limit) {
+        (void)esk_print_error(ESK_EXIT_DONE,
+                              "these are the busiest %" PRIu64 " of %" PRIu64
+                              " connections; --limit shows more",
+                              limit, total);
+    }
+    esk_session_note_missed_nodes(session, root, "connections");
+    return code;
+}
+
+/* Prints the worst clients that were refused for the topic or the group in the row's `fields`, if
+ * the caller may see clients. It sends a request, and so replaces the session's last response. */
+int esk_print_refused_clients(struct esk_session *session, const struct esk_json_value *,
+                              int code) {
     struct esk_json_value root, client;
     bool has_any = false;
-    bool is_listed = esk_session_is_admin(session) && esk_session_try_get(session, path, &root);
-    free(path);
-    if (!is_listed) {
-        return ESK_EXIT_DONE;
+    esk_call_begin(session, &esk_route_client_list);
+    esk_call_add_number(session, "limit", NAMED_CLIENTS_MAX);
+    (void)esk_call_end(session); /* The route has no body. */
+    if (code != ESK_EXIT_DONE || session->is_json || !esk_session_is_admin(session) ||
+        !esk_session_try_get(session, session->call.path, &root)) {
+        return code;
     }
     struct esk_json_iterator each = esk_json_field_elements(&root, "clients");
     while (esk_json_next_element(&each, &client)) {

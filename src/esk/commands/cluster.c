@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements `esk cluster key`, `nodes`, `topic`, `drain`, `resume`, `remove` and `move`. */
+/* Implements `esk cluster key`, `nodes`, `drain`, `resume`, `remove` and `move`. */
 #include "esk/cli/nodes.h"
 #include "esk/cli/timestamp.h"
 #include "esk/commands/commands.h"
@@ -175,33 +175,7 @@ static void print_blockers(struct esk_buffer *out, const struct esk_json_value *
 }
 
 static void print_overview(struct esk_buffer *out, const struct esk_json_value *root) {
-    static const struct esk_column nodes[] = {
-        {">NODE", "node", false},         {"STATE", "state", false},
-        {"HEALTH", "health", false},      {"RACK", "rack", false},
-        {"ADDRESS", "address", false},    {"HTTP", "http", false},
-        {">REPLICAS", "replicas", false}, {">LEADERS", "leaders", false},
-        {"NAME", "name", false},          {"VERSION", "version", false},
-        {"COMMIT", "commit", false},      {">DISK%", "disk_used_percent", false},
-        {"KAFKA", "kafka", false},        {0}};
-    static const struct esk_column moves[] = {{"MOVING", "topic", false},
-                                              {">PARTITION", "partition", false},
-                                              {"TO", "adding", false},
-                                              {"FROM", "leaving", false},
-                                              {">SIZE", "size_bytes", false},
-                                              {">REMAINING", "remaining_bytes", false},
-                                              {">SECONDS", "remaining_seconds", false},
-                                              {"REASON", "reason", false},
-                                              {0}};
-    static const struct esk_column copies[] = {
-        {"CATCHING UP", "topic", false},          {">PARTITION", "partition", false},
-        {">SIZE", "size_bytes", false},           {">REMAINING", "remaining_bytes", false},
-        {">SECONDS", "remaining_seconds", false}, {0}};
-    static const struct esk_column outages[] = {{"UNWRITABLE", "topic", false},
-                                                {">PARTITION", "partition", false},
-                                                {"REPLICAS", "replicas", false},
-                                                {"CONDITION", "condition", false},
-                                                {0}};
-    esk_listing_table(out, root, "nodes", nodes);
+    esk_listing_print(out, root, &esk_listing_cluster_nodes_nodes);
     esk_cluster_print_kafka(out, root);
     esk_buffer_u8(out, '\n');
     print_partitions(out, root);
@@ -214,18 +188,13 @@ static void print_overview(struct esk_buffer *out, const struct esk_json_value *
     }
     if (has_outage(root) || partitions_that_are(root, "without_room") > 0) {
         esk_buffer_u8(out, '\n');
-        esk_listing_table(out, root, "unavailable", outages);
+        esk_listing_print(out, root, &esk_listing_cluster_nodes_unavailable);
     }
     if (partitions_that_are(root, "moving") > 0) {
         esk_buffer_u8(out, '\n');
-        esk_listing_table(out, root, "moves", moves);
+        esk_listing_print(out, root, &esk_listing_cluster_nodes_moves);
     }
-    struct esk_json_iterator catching_up = esk_json_field_elements(root, "catching_up");
-    struct esk_json_value first;
-    if (esk_json_next_element(&catching_up, &first)) {
-        esk_buffer_u8(out, '\n');
-        esk_listing_table(out, root, "catching_up", copies);
-    }
+    esk_listing_print_further(out, root, &esk_listing_cluster_nodes_catching_up);
 }
 
 /* The commands that change the cluster wait with the same code, but ask no new node. */
@@ -296,34 +265,11 @@ int esk_cluster_nodes(struct esk_session *session) {
     return esk_session_flush(session);
 }
 
-int esk_cluster_topic(struct esk_session *session) {
-    static const struct esk_column columns[] = {
-        {">PARTITION", "partition", false},
-        {">LEADER", "leader", false},
-        {"REPLICAS", "replicas", false},
-        {"IN SYNC", "in_sync", false},
-        {"PINNED", "pinned", false},
-        {"CONDITION", "condition", false},
-        {0},
-    };
-    char *path = esk_path("/cluster/topics/", session->arguments->arguments[0], "");
-    int code = esk_listing_get(session, path, "partitions", columns);
-    free(path);
-    return esk_session_explain_nodes(session, code);
-}
-
 /* --- Commands that change the cluster and then print the overview --- */
 
-static int read_number(const char *what, const char *text, uint64_t *number) {
-    return esk_number_read(text, ESK_TOOL_INTEGER, number)
-               ? ESK_EXIT_DONE
-               : esk_print_error(ESK_EXIT_USAGE, "%s '%s': expected a number", what, text);
-}
-
-static int send_change(struct esk_session *session, const char *method, const char *path,
-                       struct esk_slice body) {
+static int send_change(struct esk_session *session) {
     struct esk_json_value root;
-    int code = esk_session_call(session, method, path, body, &root);
+    int code = esk_call_send(session, &root);
     if (code == ESK_EXIT_DONE && (code = esk_cluster_nodes(session)) != ESK_EXIT_DONE) {
         (void)esk_print_error(
             code,
@@ -362,55 +308,41 @@ static void warn_if_two_remain(struct esk_session *session, uint64_t removed) {
     }
 }
 
-static int change_node(struct esk_session *session, const char *method, bool is_for_good) {
+int esk_cluster_change_node(struct esk_session *session) {
     uint64_t node = 0;
-    char text[256];
     int code = esk_session_find_node(session, session->arguments->arguments[0], &node);
-    if (code == ESK_EXIT_DONE && is_for_good) {
+    if (code == ESK_EXIT_DONE && session->row->route == &esk_route_node_remove) {
         warn_if_two_remain(session, node);
-        snprintf(text, sizeof(text), "Remove %s from the cluster for good?",
-                 esk_session_node_label(session, node).text);
-        code = esk_confirm(session, text);
+        ESK_CLEANUP_FREE char *question = esk_text_format(
+            "Remove %s from the cluster for good?", esk_session_node_label(session, node).text);
+        code = esk_confirm(session, question);
     }
-    snprintf(text, sizeof(text), "/cluster/nodes/%" PRIu64 "%s", node, is_for_good ? "" : "/drain");
-    return code == ESK_EXIT_DONE ? send_change(session, method, text, esk_slice(nullptr, 0)) : code;
+    esk_call_begin(session, session->row->route);
+    esk_call_add_number(session, "node", node);
+    return code ? code : send_change(session);
 }
 
-int esk_cluster_drain(struct esk_session *session) {
-    return change_node(session, "POST", false);
-}
-
-int esk_cluster_resume(struct esk_session *session) {
-    return change_node(session, "DELETE", false);
-}
-
-int esk_cluster_remove(struct esk_session *session) {
-    return change_node(session, "DELETE", true);
+int esk_cluster_add_partition(struct esk_session *session) {
+    const char *text = session->arguments->arguments[1];
+    uint64_t partition;
+    if (!esk_number_read(text, ESK_TOOL_INTEGER, &partition)) {
+        return esk_print_error(ESK_EXIT_USAGE, "PARTITION '%s': expected a number", text);
+    }
+    esk_call_add_number(session, "partition", partition);
+    return ESK_EXIT_DONE;
 }
 
 int esk_cluster_move(struct esk_session *session) {
     const struct esk_arguments *arguments = session->arguments;
-    struct esk_buffer body;
-    uint64_t number = 0;
-    esk_buffer_init(&body);
-    struct esk_json_writer writer = esk_json_writer(&body);
-    int code = read_number("PARTITION", arguments->arguments[1], &number);
-    esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "topic");
-    esk_json_write_text(&writer, arguments->arguments[0]);
-    esk_json_write_key(&writer, "partition");
-    esk_json_write_uint64(&writer, number);
-    esk_json_write_key(&writer, "nodes");
-    esk_json_open_array(&writer);
+    esk_call_begin(session, &esk_route_move);
+    int code = esk_cluster_add_partition(session);
+    struct esk_json_writer *writer = esk_call_open_field(session, "nodes");
+    esk_json_open_array(writer);
     for (uint32_t i = 2; i < arguments->count && code == ESK_EXIT_DONE; i++) {
-        code = esk_session_find_node(session, arguments->arguments[i], &number);
-        esk_json_write_uint64(&writer, number);
+        uint64_t node = 0;
+        code = esk_session_find_node(session, arguments->arguments[i], &node);
+        esk_json_write_uint64(writer, node);
     }
-    esk_json_close_array(&writer);
-    esk_json_close_object(&writer);
-    if (code == ESK_EXIT_DONE) {
-        code = send_change(session, "POST", "/cluster/moves", esk_buffer_slice(&body));
-    }
-    esk_buffer_fini(&body);
-    return code;
+    esk_json_close_array(writer);
+    return code ? code : send_change(session);
 }

@@ -132,14 +132,9 @@ int esk_debug_bundle(struct esk_session *session) {
     return code;
 }
 
-static int print_levels(struct esk_session *session, const struct esk_json_value *root) {
-    static const struct esk_column columns[] = {
-        {">NODE", "node", false}, {"LEVEL", "level", false}, {0}};
-    if (!session->is_json) {
-        esk_listing_table(&session->out, root, "nodes", columns);
-    }
-    int code = session->is_json ? esk_session_print_answer(session) : esk_session_flush(session);
-    code = esk_session_explain_nodes(session, code);
+int esk_debug_log_level_conclude(struct esk_session *session, const struct esk_json_value *root,
+                                 int code) {
+    code = esk_session_explain_nodes(session, root, code);
     struct esk_json_iterator each = esk_json_field_elements(root, "nodes_missed");
     uint64_t id;
     for (struct esk_json_value node;
@@ -164,28 +159,21 @@ static bool is_level(const char *name) {
 
 int esk_debug_log_level(struct esk_session *session) {
     const struct esk_arguments *arguments = session->arguments;
-    struct esk_buffer body = {0};
+    const char *name = esk_arguments_text(arguments, "node");
     uint64_t node = 0;
-    int code = esk_arguments_given(arguments, "node")
-                   ? esk_session_find_node(session, esk_arguments_text(arguments, "node"), &node)
-                   : ESK_EXIT_DONE;
+    const int code = name != nullptr ? esk_session_find_node(session, name, &node) : ESK_EXIT_DONE;
     if (code != ESK_EXIT_DONE) {
         return code;
     }
-    if (arguments->count > 0) {
-        const char *level = arguments->arguments[0];
-        if (!is_level(level)) {
-            return esk_print_error(
-                ESK_EXIT_USAGE, "'%s' is not a log level; use error, warn, info or debug", level);
-        }
-        esk_buffer_format(&body, "{\"level\":\"%s\"}", level);
+    if (arguments->count > 0 && !is_level(arguments->arguments[0])) {
+        return esk_print_error(ESK_EXIT_USAGE,
+                               "'%s' is not a log level; use error, warn, info or debug",
+                               arguments->arguments[0]);
     }
-    char *path = node != 0 ? esk_text_format("/admin/log-level?node=%" PRIu64, node)
-                           : esk_text_copy("/admin/log-level");
-    struct esk_json_value root;
-    code = esk_session_call(session, body.size > 0 ? "PUT" : "GET", path,
-                            esk_slice(body.data, body.size), &root);
-    free(path);
-    esk_buffer_fini(&body);
-    return code == ESK_EXIT_DONE ? print_levels(session, &root) : code;
+    esk_call_begin(session,
+                   arguments->count > 0 ? &esk_route_log_level_put : &esk_route_log_level_get);
+    if (node != 0) {
+        esk_call_add_number(session, "node", node);
+    }
+    return esk_row_send(session);
 }

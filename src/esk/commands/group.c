@@ -1,11 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements `esk group offsets`, `esk group delete-offsets` and `esk group commit`. */
+/* Implements `esk group offsets`, and the commits of `esk consume`. */
 #include "base/min_max.h"
 #include "esk/cli/session.h"
 #include "esk/commands/commands.h"
-#include "esk/output/listing.h"
 #include "esk/output/table.h"
-#include "esk/output/terminal.h"
 
 #include <stdlib.h>
 
@@ -50,10 +48,8 @@ static void collect(struct commits *commits, const struct esk_json_value *root) 
 
 /* Takes the ends and lags from the group's description, whose rows have the commits' order. */
 static int find_lags(struct esk_session *session, struct commits *commits) {
-    char *path = esk_path("/groups/", session->arguments->arguments[0], "");
     struct esk_json_value root;
-    int code = esk_session_get(session, path, &root);
-    free(path);
+    int code = esk_call(session, &esk_route_group_describe, &root);
     if (code != ESK_EXIT_DONE) {
         return code;
     }
@@ -103,10 +99,8 @@ static void print_commits(struct esk_session *session, const struct commits *com
 }
 
 int esk_group_offsets(struct esk_session *session) {
-    char *path = esk_path("/groups/", session->arguments->arguments[0], "/offsets");
     struct esk_json_value root;
-    int code = esk_session_get(session, path, &root);
-    free(path);
+    int code = esk_call(session, &esk_route_offsets, &root);
     if (code != ESK_EXIT_DONE || session->is_json) {
         return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
     }
@@ -124,64 +118,13 @@ int esk_group_offsets(struct esk_session *session) {
     return code;
 }
 
-int esk_group_delete_offsets(struct esk_session *session) {
-    const char **arguments = session->arguments->arguments;
-    char *question =
-        esk_text_format("Delete the offsets of %s for %s?", arguments[0], arguments[1]);
-    int code = esk_confirm(session, question);
-    free(question);
-    if (code != ESK_EXIT_DONE) {
-        return code;
-    }
-    char *offsets = esk_path("/groups/", arguments[0], "/offsets/");
-    char *path = esk_path(offsets, arguments[1], "");
-    code = esk_listing_do(session, "DELETE", path, esk_slice(nullptr, 0),
-                          "%s now has no offsets for %s", arguments[0], arguments[1]);
-    free(path);
-    free(offsets);
-    return code;
-}
-
-int esk_group_commit(struct esk_session *session) {
-    const char **arguments = session->arguments->arguments;
-    uint64_t partition;
-    uint64_t offset;
-    if (!esk_number_read(arguments[2], ESK_TOOL_INTEGER, &partition)) {
-        return esk_print_error(ESK_EXIT_USAGE, "partition '%s' is not a whole number",
-                               arguments[2]);
-    }
-    if (!esk_number_read(arguments[3], ESK_TOOL_INTEGER, &offset)) {
-        return esk_print_error(ESK_EXIT_USAGE, "offset '%s' is not a whole number", arguments[3]);
-    }
-    int code = esk_commit(session, arguments[0], arguments[1], partition, offset);
-    if (code != ESK_EXIT_DONE) {
-        return code;
-    }
-    if (session->is_json) {
-        return esk_session_print_answer(session);
-    }
-    esk_buffer_format(&session->out, "%s reads %s/%llu from %llu\n", arguments[0], arguments[1],
-                      (unsigned long long)partition, (unsigned long long)offset);
-    return esk_session_flush(session);
-}
-
 int esk_commit(struct esk_session *session, const char *group, const char *topic,
                uint64_t partition, uint64_t offset) {
-    struct esk_buffer body;
-    esk_buffer_init(&body);
-    struct esk_json_writer writer = esk_json_writer(&body);
-    esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "topic");
-    esk_json_write_text(&writer, topic);
-    esk_json_write_key(&writer, "partition");
-    esk_json_write_uint64(&writer, partition);
-    esk_json_write_key(&writer, "offset");
-    esk_json_write_uint64(&writer, offset);
-    esk_json_close_object(&writer);
-    char *path = esk_path("/groups/", group, "/commit");
     struct esk_json_value root;
-    int code = esk_session_call(session, "POST", path, esk_buffer_slice(&body), &root);
-    free(path);
-    esk_buffer_fini(&body);
-    return code;
+    esk_call_begin(session, &esk_route_commit);
+    esk_call_add_text(session, "group", group);
+    esk_call_add_text(session, "topic", topic);
+    esk_call_add_number(session, "partition", partition);
+    esk_call_add_number(session, "offset", offset);
+    return esk_call_send(session, &root);
 }

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements `esk group describe` and `esk group seek`. */
 #include "esk/cli/timestamp.h"
-#include "esk/commands/client.h"
 #include "esk/commands/commands.h"
 #include "esk/http/refusal.h"
 #include "esk/output/listing.h"
@@ -12,7 +11,6 @@
 
 #include <inttypes.h>
 #include <stdcountof.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #define RETENTION_WARNING_PERCENT 80 /* As in the alert EskerGroupNearRetention. */
@@ -171,73 +169,35 @@ static void print_members(struct esk_buffer *out, const struct esk_json_value *m
     esk_buffer_append_text(out, "\n");
 }
 
-static void print_rebalances(struct esk_buffer *out, const struct esk_json_value *root) {
-    static const struct esk_column columns[] = {
-        {"REBALANCED", "time_ms", true}, {">GENERATION", "generation", false},
-        {"CAUSE", "cause", false},       {"CLIENT", "client_id", false},
-        {"HOST", "host", false},         {"MEMBER", "member_id", false},
-        {"REASON", "reason", false},     {0},
-    };
+void esk_group_describe_print(struct esk_session *session, const struct esk_json_value *root) {
+    struct esk_buffer *out = &session->out;
+    struct esk_json_value members = esk_listing_find(root, "members");
+    esk_warn_of_lag(root);
+    print_summary(out, root);
+    if (members.type == ESK_JSON_ARRAY && esk_json_count(&members) > 0) {
+        print_members(out, &members);
+    }
+    esk_listing_print(out, root, &esk_listing_group_describe_partitions);
     if (esk_listing_find(root, "rebalances").type == ESK_JSON_ARRAY) {
         esk_buffer_u8(out, '\n');
-        esk_listing_table(out, root, "rebalances", columns);
+        esk_listing_print(out, root, &esk_listing_group_describe_rebalances);
     }
-}
-
-int esk_group_describe(struct esk_session *session) {
-    static const struct esk_column columns[] = {
-        {"TOPIC", "topic", false},
-        {">PARTITION", "partition", false},
-        {">START", "start_offset", false},
-        {">COMMITTED", "committed", false},
-        {">END", "high_watermark", false},
-        {">LAG", "lag", false},
-        {"MEMBER", "member_id", false},
-        {">AGE", "lag_ms", true},
-        {0},
-    };
-    char query[48] = "";
-    if (esk_arguments_given(session->arguments, "stuck-after")) {
-        snprintf(query, sizeof(query), "?stuck_after_ms=%" PRIu64,
-                 esk_arguments_number(session->arguments, "stuck-after"));
-    }
-    char *path = esk_path("/groups/", session->arguments->arguments[0], query);
-    struct esk_json_value root;
-    int code = esk_session_get(session, path, &root);
-    free(path);
-    if (code != ESK_EXIT_DONE || session->is_json) {
-        return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
-    }
-    struct esk_json_value members = esk_listing_find(&root, "members");
-    esk_warn_of_lag(&root);
-    print_summary(&session->out, &root);
-    if (members.type == ESK_JSON_ARRAY && esk_json_count(&members) > 0) {
-        print_members(&session->out, &members);
-    }
-    esk_listing_table(&session->out, &root, "partitions", columns);
-    print_rebalances(&session->out, &root);
-    print_diagnosis(&session->out, &root);
-    code = esk_session_flush(session);
-    return code ? code
-                : esk_print_refused_clients(session, "group", session->arguments->arguments[0]);
+    print_diagnosis(out, root);
 }
 
 /* --- esk group seek --- */
 
-static int write_target(struct esk_json_writer *writer, const char *place) {
+static int add_target(struct esk_session *session, const char *place) {
     uint64_t offset;
     int64_t time_ms;
-    esk_json_write_key(writer, "to");
     if (strcmp(place, "start") == 0 || strcmp(place, "end") == 0) {
-        esk_json_write_text(writer, place);
+        esk_call_add_text(session, "to", place);
     } else if (esk_number_read(place, ESK_TOOL_INTEGER, &offset)) {
-        esk_json_write_text(writer, "offset");
-        esk_json_write_key(writer, "offset");
-        esk_json_write_uint64(writer, offset);
+        esk_call_add_text(session, "to", "offset");
+        esk_call_add_number(session, "offset", offset);
     } else if (esk_timestamp_read(place, esk_now_ms(), &time_ms)) {
-        esk_json_write_text(writer, "time");
-        esk_json_write_key(writer, "timestamp_ms");
-        esk_json_write_int64(writer, time_ms);
+        esk_call_add_text(session, "to", "time");
+        esk_json_write_int64(esk_call_open_field(session, "timestamp_ms"), time_ms);
     } else {
         return esk_print_error(
             ESK_EXIT_USAGE,
@@ -247,41 +207,18 @@ static int write_target(struct esk_json_writer *writer, const char *place) {
     return ESK_EXIT_DONE;
 }
 
-static void write_create(struct esk_json_writer *writer, bool creates) {
-    if (creates) {
-        esk_json_write_key(writer, "create");
-        esk_json_write_bool(writer, true);
-    }
-}
-
-static int write_request(const struct esk_arguments *arguments, bool is_dry_run, bool creates,
-                         struct esk_buffer *body) {
-    const struct esk_tool_value *partitions = esk_arguments_value(arguments, "partition");
-    struct esk_json_writer writer = esk_json_writer(body);
-    esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "dry_run");
-    esk_json_write_bool(&writer, is_dry_run);
-    write_create(&writer, creates);
-    if (esk_arguments_given(arguments, "topic")) {
-        esk_json_write_key(&writer, "topic");
-        esk_json_write_text(&writer, esk_arguments_text(arguments, "topic"));
-    } else if (partitions->count > 0) {
+static int exchange_seek(struct esk_session *session, bool is_dry_run, bool creates) {
+    const struct esk_arguments *arguments = session->arguments;
+    if (esk_arguments_given(arguments, "partition") && !esk_arguments_given(arguments, "topic")) {
         return esk_print_error(ESK_EXIT_USAGE, "--partition needs --topic");
     }
-    if (partitions->count > 0) {
-        esk_json_write_key(&writer, "partitions");
-        esk_json_open_array(&writer);
-        for (uint32_t i = 0; i < partitions->count; i++) {
-            uint64_t partition = 0;
-            /* The argument parser validated the number. */
-            (void)esk_number_read(partitions->texts[i], ESK_TOOL_INTEGER, &partition);
-            esk_json_write_uint64(&writer, partition);
-        }
-        esk_json_close_array(&writer);
+    esk_call_begin(session, &esk_route_group_seek);
+    esk_call_add_flag(session, "dry_run", is_dry_run);
+    if (creates) {
+        esk_call_add_flag(session, "create", true);
     }
-    int code = write_target(&writer, esk_offset_keyword(arguments->arguments[1]));
-    esk_json_close_object(&writer);
-    return code;
+    const int code = add_target(session, esk_offset_keyword(arguments->arguments[1]));
+    return code ? code : esk_call_exchange(session);
 }
 
 static int confirm_seek(const struct esk_session *session, bool creates) {
@@ -296,15 +233,7 @@ static int confirm_seek(const struct esk_session *session, bool creates) {
 
 /* Prints the offset changes from a dry run of the seek, asks for confirmation, and then applies
  * exactly those changes. */
-static int confirm_moves(struct esk_session *session, const char *path,
-                         const struct esk_json_value *preview) {
-    static const struct esk_column columns[] = {
-        {"TOPIC", "topic", false},
-        {">PARTITION", "partition", false},
-        {">FROM", "from", false},
-        {">TO", "to", false},
-        {0},
-    };
+static int confirm_moves(struct esk_session *session, const struct esk_json_value *preview) {
     const char *group = session->arguments->arguments[0];
     struct esk_json_value moves = esk_listing_find(preview, "moves");
     if (esk_json_count(&moves) == 0) {
@@ -312,7 +241,7 @@ static int confirm_moves(struct esk_session *session, const char *path,
                                group);
     }
     bool creates = esk_listing_find(preview, "created").type == ESK_JSON_BOOL;
-    esk_listing_table(&session->out, preview, "moves", columns);
+    esk_listing_print(&session->out, preview, &esk_listing_group_seek_moves);
     if (esk_arguments_given(session->arguments, "dry-run")) {
         esk_buffer_format(&session->out, "dry run: %s was not %s\n", group,
                           creates ? "created" : "moved");
@@ -323,18 +252,14 @@ static int confirm_moves(struct esk_session *session, const char *path,
     if (code != ESK_EXIT_DONE) {
         return code;
     }
-    struct esk_buffer body;
-    esk_buffer_init(&body);
-    struct esk_json_writer writer = esk_json_writer(&body);
-    esk_json_open_object(&writer);
-    write_create(&writer, creates);
-    esk_json_write_key(&writer, "moves");
-    esk_json_copy(&writer, &moves, ESK_JSON_AS_READ);
-    esk_json_close_object(&writer);
-    code = esk_listing_do(session, "POST", path, esk_buffer_slice(&body), "%s %s", group,
-                          creates ? "did not exist, and was created" : "moved");
-    esk_buffer_fini(&body);
-    return code;
+    esk_call_begin(session, &esk_route_group_seek);
+    esk_call_clear_body(session); /* The moves name the topics and the partitions. */
+    if (creates) {
+        esk_call_add_flag(session, "create", true);
+    }
+    esk_json_copy(esk_call_open_field(session, "moves"), &moves, ESK_JSON_AS_READ);
+    return esk_row_send_and_say(session, "%s %s", group,
+                                creates ? "did not exist, and was created" : "moved");
 }
 
 static bool lacks_group(struct esk_session *session) {
@@ -361,28 +286,20 @@ static void warn_of_clamping(const char *place, const struct esk_json_value *roo
 int esk_group_seek(struct esk_session *session) {
     const struct esk_arguments *arguments = session->arguments;
     const struct esk_http_answer *answer = &session->client.answer;
-    char *path = esk_path("/groups/", arguments->arguments[0], "/seek");
     bool previews = !session->is_json || esk_arguments_given(arguments, "dry-run");
     struct esk_json_value root;
-    struct esk_buffer body = {0};
     int code = previews ? ESK_EXIT_DONE : confirm_seek(session, false);
+    code = code ? code : exchange_seek(session, previews, false);
     /* Only a missing group makes esk send `create`. */
-    for (int creates = 0; creates <= esk_arguments_given(arguments, "topic") &&
-                          code == ESK_EXIT_DONE && (!creates || lacks_group(session));
-         creates++) {
-        body.size = 0;
-        code = write_request(arguments, previews, creates, &body);
-        code = code ? code : esk_session_exchange(session, "POST", path, esk_buffer_slice(&body));
+    if (code == ESK_EXIT_DONE && esk_arguments_given(arguments, "topic") && lacks_group(session)) {
+        code = exchange_seek(session, previews, true);
     }
     code = code == ESK_EXIT_DONE ? esk_session_read(session, answer, &root) : code;
     if (code == ESK_EXIT_DONE) {
         warn_of_clamping(arguments->arguments[1], &root);
-        code = session->is_json ? esk_session_print_answer(session)
-                                : confirm_moves(session, path, &root);
+        code = session->is_json ? esk_session_print_answer(session) : confirm_moves(session, &root);
     } else if (lacks_group(session)) {
         (void)esk_print_error(code, "to create the group, name a topic with --topic");
     }
-    esk_buffer_fini(&body);
-    free(path);
     return code;
 }

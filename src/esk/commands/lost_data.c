@@ -53,56 +53,13 @@ static int print_plan(struct esk_session *session, const struct esk_json_value *
     return esk_session_flush(session);
 }
 
-static int get_plan(struct esk_session *session, uint64_t partition, struct esk_json_value *root) {
-    const struct esk_arguments *arguments = session->arguments;
-    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer path = {0};
-    esk_buffer_format(&path, "/cluster/loss?without_uploads=%s",
-                      esk_arguments_given(arguments, "without-uploads") ? "true" : "false");
-    if (arguments->count > 0) {
-        esk_buffer_append_text(&path, "&topic=");
-        esk_http_append_encoded(&path, arguments->arguments[0]);
-    }
-    if (arguments->count > 1) {
-        esk_buffer_format(&path, "&partition=%" PRIu64, partition);
-    }
-    esk_buffer_u8(&path, 0);
-    return esk_session_get(session, (const char *)path.data, root);
-}
-
-static int apply_plan(struct esk_session *session, uint64_t partition,
-                      struct esk_json_value *root) {
-    const struct esk_arguments *arguments = session->arguments;
-    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer body = {0};
-    struct esk_json_writer writer = esk_json_writer(&body);
-    esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "plan");
-    esk_json_write_text(&writer, esk_arguments_value(arguments, "apply")->text);
-    esk_json_write_key(&writer, "without_uploads");
-    esk_json_write_bool(&writer, esk_arguments_given(arguments, "without-uploads"));
-    if (arguments->count > 0) {
-        esk_json_write_key(&writer, "topic");
-        esk_json_write_text(&writer, arguments->arguments[0]);
-    }
-    if (arguments->count > 1) {
-        esk_json_write_key(&writer, "partition");
-        esk_json_write_uint64(&writer, partition);
-    }
-    esk_json_close_object(&writer);
-    return esk_session_call(session, "POST", "/cluster/accept-loss", esk_buffer_slice(&body), root);
-}
-
 int esk_cluster_accept_loss(struct esk_session *session) {
-    const struct esk_arguments *arguments = session->arguments;
+    const bool applies = esk_arguments_given(session->arguments, "apply");
     struct esk_json_value root;
-    uint64_t partition = 0;
-    if (arguments->count > 1 &&
-        !esk_number_read(arguments->arguments[1], ESK_TOOL_INTEGER, &partition)) {
-        return esk_print_error(ESK_EXIT_USAGE, "PARTITION '%s': expected a number",
-                               arguments->arguments[1]);
-    }
-    const int code = (esk_arguments_given(arguments, "apply") ? apply_plan : get_plan)(
-        session, partition, &root);
-    return code == ESK_EXIT_DONE ? print_plan(session, &root) : code;
+    esk_call_begin(session, applies ? &esk_route_accept_loss : &esk_route_loss_plan);
+    int code = session->arguments->count > 1 ? esk_cluster_add_partition(session) : ESK_EXIT_DONE;
+    code = code ? code : esk_call_send(session, &root);
+    return code ? code : print_plan(session, &root);
 }
 
 /* --- esk admin read-segment --- */

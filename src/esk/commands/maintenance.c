@@ -57,15 +57,13 @@ static int ask_once(struct esk_session *session, const struct question *question
     if (session->client.answer.status == 503) {
         return ESK_EXIT_DONE;
     }
-    struct esk_json_value value;
     int code = esk_session_read(session, &session->client.answer, &answer->root);
     if (code == ESK_EXIT_DONE) {
         bool is_unavoidable = esk_json_field_number(&answer->root, "blocking_count") == 0 &&
                               esk_json_field_number(&answer->root, "unavoidable_count") > 0;
         answer->has_partitions = !is_brief;
         answer->is_yes = (is_unavoidable && question->ignores_unavoidable) ||
-                         (esk_json_find(&answer->root, question->field, &value) &&
-                          value.type == ESK_JSON_BOOL && value.boolean);
+                         esk_json_field_bool(&answer->root, question->field);
         answer->may_change = !answer->is_yes && !is_unavoidable;
     }
     return code;
@@ -118,7 +116,7 @@ static void print_partitions(struct esk_buffer *out, const struct question *ques
     uint64_t count = esk_json_field_number(root, count_name);
     if (count > 0) {
         esk_buffer_format(out, "\n%s: %" PRIu64 "\n", heading, count);
-        esk_listing_table(out, root, name, columns);
+        esk_listing_print(out, root, &(struct esk_listing){name, columns});
     }
 }
 
@@ -138,8 +136,9 @@ static int print_answer(struct esk_session *session, const struct question *ques
                          "partitions that waiting cannot help (see --ignore-unavoidable)");
     }
     int code = esk_session_flush(session);
-    return answer->has_partitions && !answer->is_yes ? esk_session_explain_nodes(session, code)
-                                                     : code;
+    return answer->has_partitions && !answer->is_yes
+               ? esk_session_explain_nodes(session, &answer->root, code)
+               : code;
 }
 
 static void print_waiting(const struct question *question, const struct answer *answer) {
@@ -196,12 +195,7 @@ int esk_cluster_ready(struct esk_session *session) {
     if (code == ESK_EXIT_DONE && esk_arguments_given(session->arguments, "override")) {
         struct esk_json_value root;
         code = esk_confirm(session, "Declare the node ready, although it may lack records?");
-        if (code == ESK_EXIT_DONE) {
-            code = esk_session_exchange(session, "POST", "/cluster/ready/override",
-                                        esk_slice(nullptr, 0));
-            code = code == ESK_EXIT_DONE ? esk_session_read(session, &session->client.answer, &root)
-                                         : code;
-        }
+        code = code ? code : esk_call(session, &esk_route_ready_override, &root);
     }
     return code == ESK_EXIT_DONE ? ask(session, &question) : code;
 }
@@ -233,26 +227,19 @@ int esk_cluster_may_stop(struct esk_session *session) {
 
 static int allow_stop_at(struct esk_session *session, const struct esk_http_server *listed) {
     struct esk_http_server server = *listed;
-    struct esk_json_value root;
     server.next = nullptr; /* No other node may answer in its place. */
     session->login.is_open = false;
     esk_http_client_fini(&session->client);
     esk_http_client_init(&session->client, &server, (uint32_t)session->settings.timeout_ms);
-    int code = esk_session_call(session, "POST", "/cluster/may-stop/override",
-                                esk_slice(nullptr, 0), &root);
-    if (code == ESK_EXIT_DONE && session->is_json) {
-        code = esk_session_print_answer(session);
-    } else if (code == ESK_EXIT_DONE) {
-        esk_buffer_format(&session->out, "the node at %s may stop for two minutes\n",
-                          server.authority);
-        code = esk_session_flush(session);
-    }
+    esk_call_begin(session, &esk_route_stop_override);
+    const int code =
+        esk_row_send_and_say(session, "the node at %s may stop for two minutes", server.authority);
     session->client.server = listed;
     return code;
 }
 
 int esk_cluster_allow_stop(struct esk_session *session) {
-    int code = esk_confirm(session, "Let the nodes stop, although partitions may go offline?");
+    int code = esk_row_confirm(session);
     bool has_failed = false;
     for (size_t i = 0; code == ESK_EXIT_DONE && i < session->servers.count; i++) {
         has_failed |= allow_stop_at(session, &session->servers.items[i]) != ESK_EXIT_DONE;

@@ -6,7 +6,6 @@
 #include "esk/output/listing.h"
 #include "esk/output/progress.h"
 #include "esk/output/sanitize.h"
-#include "esk/output/terminal.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -70,19 +69,9 @@ static void print_warnings(struct esk_buffer *out, const struct esk_json_value *
 }
 
 static int print_status(struct esk_session *session, const struct esk_json_value *root) {
-    static const struct esk_column columns[] = {
-        {"TOPIC", "topic", false},
-        {">PARTITION", "partition", false},
-        {"STATE", "state", false},
-        {">COPIED", "copied_offset", false},
-        {">SOURCE END", "source_end_offset", false},
-        {">LAG MS", "lag_ms", false},
-        {"ERROR", "error", false},
-        {0},
-    };
     uint64_t failed = summarize(root).failed;
     if (!session->is_json) {
-        esk_listing_table(&session->out, root, "partitions", columns);
+        esk_listing_print(&session->out, root, &esk_listing_mirror_status_partitions);
         print_warnings(&session->out, root);
     }
     int code = session->is_json ? esk_session_print_answer(session) : esk_session_flush(session);
@@ -137,19 +126,25 @@ static bool has_reached(const struct esk_json_value *root, uint64_t *ends, bool 
     return is_reached;
 }
 
+static int send_with_retries(struct esk_retry *retry, struct esk_json_value *root) {
+    const struct esk_slice body = esk_call_end(retry->session);
+    const struct esk_call *call = &retry->session->call;
+    return esk_retry_call(retry, call->route->method, call->path, body, root);
+}
+
 /* Waits until the copy is current after two metadata rounds in a row. The first finds new topics
  * and reads the source's ends. Only the second can raise the committed offsets to those ends. */
-static int await_copy(struct esk_session *session, const char *path, struct esk_json_value *root) {
+static int await_copy(struct esk_session *session, struct esk_json_value *root) {
     struct esk_retry retry = esk_retry_of(session), errors = retry;
     struct esk_progress progress = esk_progress_begin(session->shows_progress, 0, 0);
-    char *refresh_path = esk_text_format("%s?refresh=true", path);
     size_t partition_count = 0;
     uint64_t *ends = nullptr;
     int code = ESK_EXIT_DONE;
     for (bool was_current = false, was_confirmed = false; code == ESK_EXIT_DONE;) {
         struct esk_json_value partitions;
-        code = esk_retry_call(&retry, "GET", was_current ? refresh_path : path,
-                              esk_slice(nullptr, 0), root);
+        esk_call_begin(session, &esk_route_mirror_describe);
+        esk_call_add_text(session, "refresh", was_current ? "true" : nullptr);
+        code = send_with_retries(&retry, root);
         if (code != ESK_EXIT_DONE || !esk_json_find(root, "partitions", &partitions)) {
             break;
         }
@@ -177,7 +172,6 @@ static int await_copy(struct esk_session *session, const char *path, struct esk_
     }
     esk_progress_clear();
     free(ends);
-    free(refresh_path);
     return code;
 }
 
@@ -214,51 +208,12 @@ static int require_copying(const struct esk_json_value *status) {
 }
 
 int esk_mirror_status(struct esk_session *session) {
+    const bool waits = esk_arguments_given(session->arguments, "wait");
     struct esk_json_value root;
-    char *path = esk_path("/admin/mirrors/", session->arguments->arguments[0], "");
-    int code = esk_arguments_given(session->arguments, "wait")
-                   ? await_copy(session, path, &root)
-                   : esk_session_get(session, path, &root);
-    free(path);
+    int code =
+        waits ? await_copy(session, &root) : esk_call(session, &esk_route_mirror_describe, &root);
     code = code ? code : print_status(session, &root);
-    return code                                              ? code
-           : esk_arguments_given(session->arguments, "wait") ? require_free_names(&root)
-                                                             : require_copying(&root);
-}
-
-/* Posts the command's topics and, unless it is empty, `text` as `field`. */
-static int post_action(struct esk_session *session, struct esk_retry *retry, const char *action,
-                       const char *field, struct esk_slice text, struct esk_json_value *root) {
-    const struct esk_arguments *arguments = session->arguments;
-    struct esk_buffer body = {0};
-    struct esk_json_writer writer = esk_json_writer(&body);
-    esk_json_open_object(&writer);
-    if (arguments->count > 1) {
-        esk_json_write_key(&writer, "topics");
-        esk_json_open_array(&writer);
-        for (uint32_t i = 1; i < arguments->count; i++) {
-            esk_json_write_text(&writer, arguments->arguments[i]);
-        }
-        esk_json_close_array(&writer);
-    }
-    if (text.size > 0) {
-        esk_json_write_key(&writer, field);
-        esk_json_write_string(&writer, text);
-    }
-    if (strcmp(action, "/promote") == 0 && esk_arguments_given(arguments, "dry-run")) {
-        esk_json_write_key(&writer, "dry_run");
-        esk_json_write_bool(&writer, true);
-    }
-    if (strcmp(action, "/verify") != 0 && esk_arguments_given(arguments, "force")) {
-        esk_json_write_key(&writer, "force");
-        esk_json_write_bool(&writer, true);
-    }
-    esk_json_close_object(&writer);
-    char *path = esk_path("/admin/mirrors/", arguments->arguments[0], action);
-    int code = esk_retry_call(retry, "POST", path, esk_buffer_slice(&body), root);
-    free(path);
-    esk_buffer_fini(&body);
-    return code;
+    return code ? code : waits ? require_free_names(&root) : require_copying(&root);
 }
 
 /* A script must not take a mirror without topics for a finished copy. */
@@ -291,9 +246,7 @@ static int print_faults(struct esk_session *session, const struct esk_json_value
 /* Names what a verification has not covered, because it is not copied. */
 static int print_omissions(struct esk_session *session) {
     struct esk_json_value status;
-    char *path = esk_path("/admin/mirrors/", session->arguments->arguments[0], "");
-    int code = esk_session_get(session, path, &status);
-    free(path);
+    const int code = esk_call(session, &esk_route_mirror_describe, &status);
     if (code != ESK_EXIT_DONE) {
         return code;
     }
@@ -324,7 +277,11 @@ int esk_mirror_verify(struct esk_session *session) {
     int code;
     do {
         struct esk_json_value root;
-        code = post_action(session, &retry, "/verify", "cursor", cursor, &root);
+        esk_call_begin(session, &esk_route_mirror_verify);
+        if (cursor.size > 0) {
+            esk_json_write_string(esk_call_open_field(session, "cursor"), cursor);
+        }
+        code = send_with_retries(&retry, &root);
         if (code == ESK_EXIT_DONE) {
             cursor = esk_json_field_text(&root, "cursor");
             records += esk_json_field_number(&root, "records");
@@ -346,18 +303,25 @@ int esk_mirror_verify(struct esk_session *session) {
     return esk_session_flush(session);
 }
 
-static int switch_topics(struct esk_session *session, const char *action, const char *offsets) {
+/* Asks for the command's promotion or failover. */
+static int request_switch(struct esk_session *session, struct esk_json_value *root) {
+    const char *offsets = esk_arguments_text(session->arguments, "offsets");
     struct esk_retry retry = esk_retry_of(session);
+    esk_call_begin(session, session->row->route);
+    esk_call_add_text(session, "offsets", strcmp(offsets, "refuse") != 0 ? offsets : nullptr);
+    return send_with_retries(&retry, root);
+}
+
+static int switch_topics(struct esk_session *session) {
     struct esk_json_value root;
-    int code = post_action(session, &retry, action, "offsets", esk_slice_text(offsets), &root);
+    int code = request_switch(session, &root);
     code = code ? code : print_status(session, &root);
     return code ? code : require_topics(session, &root);
 }
 
-static int rehearse(struct esk_session *session, const char *offsets) {
-    struct esk_retry retry = esk_retry_of(session);
+static int rehearse(struct esk_session *session) {
     struct esk_json_value root, worst;
-    int code = post_action(session, &retry, "/promote", "offsets", esk_slice_text(offsets), &root);
+    int code = request_switch(session, &root);
     if (code != ESK_EXIT_DONE) {
         return code;
     }
@@ -374,24 +338,12 @@ static int rehearse(struct esk_session *session, const char *offsets) {
     return code ? code : is_refused ? ESK_EXIT_FAILED : ESK_EXIT_DONE;
 }
 
-static const char *chosen_offsets(const struct esk_session *session) {
-    const char *offsets = esk_arguments_text(session->arguments, "offsets");
-    return strcmp(offsets, "refuse") != 0 ? offsets : "";
-}
-
 int esk_mirror_promote(struct esk_session *session) {
-    const char *offsets = chosen_offsets(session);
-    return esk_arguments_given(session->arguments, "dry-run")
-               ? rehearse(session, offsets)
-               : switch_topics(session, "/promote", offsets);
+    return esk_arguments_given(session->arguments, "dry-run") ? rehearse(session)
+                                                              : switch_topics(session);
 }
 
 int esk_mirror_failover(struct esk_session *session) {
-    const char *action =
-        esk_arguments_given(session->arguments, "no-gap") ? "/failover?no_gap=true" : "/failover";
-    int code =
-        esk_confirm(session, "Records that are not copied yet will be missing here, and queues may "
-                             "run finished or cancelled jobs. "
-                             "Make the topics writable as they are?");
-    return code ? code : switch_topics(session, action, chosen_offsets(session));
+    const int code = esk_row_confirm(session);
+    return code ? code : switch_topics(session);
 }

@@ -2,57 +2,21 @@
 /* Implements `esk queue create`, `describe` and `config`. */
 #include "esk/commands/commands.h"
 #include "esk/commands/queue_workers.h"
-#include "esk/output/listing.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
-/* Calls a route of the group that the first argument names. `body` may be nullptr. */
-static int call_group(struct esk_session *session, const char *method, const char *route,
-                      const struct esk_buffer *body, struct esk_json_value *root) {
-    char *path = esk_path("/groups/", session->arguments->arguments[0], route);
-    int code =
-        esk_session_call(session, method, path,
-                         body != nullptr ? esk_buffer_slice(body) : esk_slice(nullptr, 0), root);
-    free(path);
-    return code;
-}
-
-/* Writes a numeric option as a field of the request, if the option was given. */
-static void write_option(struct esk_json_writer *writer, const struct esk_session *session,
-                         const char *option, const char *field) {
-    if (esk_arguments_given(session->arguments, option)) {
-        esk_json_write_key(writer, field);
-        esk_json_write_uint64(writer, esk_arguments_number(session->arguments, option));
-    }
-}
-
-static int set_up(struct esk_session *session) {
-    struct esk_buffer body = {0};
-    struct esk_json_writer writer = esk_json_writer(&body);
-    struct esk_json_value root;
-    esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "topic");
-    esk_json_write_text(&writer, session->arguments->arguments[1]);
-    write_option(&writer, session, "partitions", "partitions");
-    esk_json_close_object(&writer);
-    int code = call_group(session, "PUT", "/queue", &body, &root);
-    esk_buffer_fini(&body);
-    if (code != ESK_EXIT_DONE || session->is_json) {
-        return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
-    }
-    struct esk_slice letters = esk_json_field_text(&root, "dead_letter_topic");
+void esk_queue_create_print(struct esk_session *session, const struct esk_json_value *root) {
+    struct esk_slice letters = esk_json_field_text(root, "dead_letter_topic");
     esk_buffer_format(&session->out,
                       "failed jobs are retried for %" PRIu64 " minutes, and then go to %.*s\n",
-                      esk_json_field_number(&root, "retry_ms") / 60000, (int)letters.size,
+                      esk_json_field_number(root, "retry_ms") / 60000, (int)letters.size,
                       (const char *)letters.data);
-    return esk_session_flush(session);
 }
 
 int esk_queue_create(struct esk_session *session) {
     struct esk_buffer acls = {0};
     int code = esk_queue_workers_plan(session, &acls);
-    code = code ? code : set_up(session);
+    code = code ? code : esk_row_run(session, &esk_route_queue_create);
     code = code ? code : esk_queue_workers_allow(session, esk_buffer_slice(&acls));
     esk_buffer_fini(&acls);
     return code;
@@ -82,25 +46,17 @@ int esk_queue_describe_conclude(struct esk_session *session, const struct esk_js
                                  (const char *)error.data);
 }
 
-int esk_queue_config(struct esk_session *session) {
+int esk_queue_config_prepare(struct esk_session *session) {
     const struct esk_arguments *arguments = session->arguments;
-    struct esk_buffer body = {0};
-    struct esk_json_writer writer = esk_json_writer(&body);
-    struct esk_json_value root;
-    esk_json_open_object(&writer);
+    struct esk_json_writer *writer = &session->call.writer;
     for (uint32_t i = 1; i < arguments->count; i++) {
         const char *setting = arguments->arguments[i], *equals = strchr(setting, '=');
         if (equals == nullptr) {
-            esk_buffer_fini(&body);
             return esk_print_error(ESK_EXIT_USAGE, "'%s' is not KEY=VALUE", setting);
         }
-        esk_json_write_key_bytes(&writer, esk_slice(setting, (size_t)(equals - setting)));
-        esk_json_write_string(&writer, equals[1] != '\0' ? esk_slice_text(equals + 1)
-                                                         : esk_slice(nullptr, 0));
+        esk_json_write_key_bytes(writer, esk_slice(setting, (size_t)(equals - setting)));
+        esk_json_write_string(writer, equals[1] != '\0' ? esk_slice_text(equals + 1)
+                                                        : esk_slice(nullptr, 0));
     }
-    esk_json_close_object(&writer);
-    int code = arguments->count > 1 ? call_group(session, "PUT", "/config", &body, &root)
-                                    : call_group(session, "GET", "/config", nullptr, &root);
-    esk_buffer_fini(&body);
-    return code == ESK_EXIT_DONE ? esk_listing_fields(session, &root) : code;
+    return ESK_EXIT_DONE;
 }

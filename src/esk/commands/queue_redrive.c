@@ -15,7 +15,6 @@ struct totals {
 
 struct redrive {
     struct esk_session *session;
-    const char *group;
     struct esk_arena arena;
     const char *letter_topic; /* nullptr until the broker has responded in this pass. */
     bool needs_force;
@@ -26,34 +25,16 @@ struct redrive {
 
 static int call(struct redrive *redrive, bool is_dry_run, struct esk_slice cursor,
                 struct esk_json_value *root) {
-    const struct esk_arguments *arguments = redrive->session->arguments;
-    struct esk_buffer body = {0};
-    struct esk_json_writer writer = esk_json_writer(&body);
-    esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "dry_run");
-    esk_json_write_bool(&writer, is_dry_run);
-    esk_json_write_key(&writer, "include_doubtful");
-    esk_json_write_bool(&writer, esk_arguments_given(arguments, "include-doubtful"));
-    esk_json_write_key(&writer, "discard");
-    esk_json_write_bool(&writer, esk_arguments_given(arguments, "discard"));
-    if (esk_arguments_given(arguments, "from")) {
-        esk_json_write_key(&writer, "from");
-        esk_json_write_text(&writer, esk_arguments_text(arguments, "from"));
-    }
+    struct esk_session *session = redrive->session;
+    esk_call_begin(session, &esk_route_redrive);
+    esk_call_add_flag(session, "dry_run", is_dry_run);
     if (redrive->needs_force && !is_dry_run) {
-        esk_json_write_key(&writer, "force");
-        esk_json_write_bool(&writer, true);
+        esk_call_add_flag(session, "force", true);
     }
     if (cursor.size > 0) {
-        esk_json_write_key(&writer, "cursor");
-        esk_json_write_string(&writer, cursor);
+        esk_json_write_string(esk_call_open_field(session, "cursor"), cursor);
     }
-    esk_json_close_object(&writer);
-    char *path = esk_path("/groups/", redrive->group, "/redrive");
-    int code = esk_session_call(redrive->session, "POST", path, esk_buffer_slice(&body), root);
-    free(path);
-    esk_buffer_fini(&body);
-    return code;
+    return esk_call_send(session, root);
 }
 
 static void count_unsent(struct redrive *redrive, const struct esk_json_value *row, bool prints) {
@@ -164,7 +145,7 @@ static int redrive_jobs(struct redrive *redrive) {
 }
 
 int esk_queue_redrive(struct esk_session *session) {
-    struct redrive redrive = {session, .group = session->arguments->arguments[0]};
+    struct redrive redrive = {.session = session};
     esk_arena_init(&redrive.arena, 0);
     int code = redrive_jobs(&redrive);
     esk_arena_fini(&redrive.arena);

@@ -4,7 +4,7 @@
  * topic to all others under --allow-without-acl. */
 #include "esk/commands/queue_workers.h"
 
-#include "esk/output/listing.h"
+#include "esk/command_rows.h"
 #include "wire/json/members.h"
 
 #include <stdlib.h>
@@ -31,17 +31,16 @@ static void write_acl(struct esk_json_writer *writer, const char *principal, con
 
 static int ask_about_topic(struct esk_session *session, const char *principal, bool *may_read) {
     const char *topic = session->arguments->arguments[1];
-    char *before = esk_path(
-        "/admin/acls/check?operation=read&resource_type=topic&resource_name=", topic, "&user=");
-    char *path = esk_path(before, principal, "");
     struct esk_json_value root;
-    const int code = esk_session_get(session, path, &root);
-    free(path);
-    free(before);
+    esk_call_begin(session, &esk_route_acl_check);
+    esk_call_add_text(session, "operation", "read");
+    esk_call_add_text(session, "resource_type", "topic");
+    esk_call_add_text(session, "resource_name", topic);
+    esk_call_add_text(session, "user", principal);
+    const int code = esk_call_send(session, &root);
     if (code != ESK_EXIT_DONE) {
         return code;
     }
-    const struct esk_json_value allowed = esk_listing_find(&root, "allowed");
     if (esk_json_field_text(&root, "key_id").size == 0) {
         const char *name = principal + strlen(USER);
         (void)esk_print_error(0,
@@ -49,7 +48,7 @@ static int ask_about_topic(struct esk_session *session, const char *principal, b
                               "or a listener's user has that name, correct it",
                               name);
     }
-    *may_read = allowed.type == ESK_JSON_BOOL && allowed.boolean;
+    *may_read = esk_json_field_bool(&root, "allowed");
     return esk_slice_equal(esk_json_field_text(&root, "rule"), esk_slice_text("deny"))
                ? esk_print_error(ESK_EXIT_FAILED,
                                  "an ACL denies %s Read on the topic %s; remove it with esk acl "

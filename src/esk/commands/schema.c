@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements `esk schema register`, `check`, `list`, `show` and `latest`. */
+/* Implements `esk schema register`, `check`, `show` and `latest`. */
 #include "esk/cli/text.h"
 #include "esk/commands/commands.h"
-#include "esk/output/listing.h"
 #include "model/names.h"
+#include "wire/json/members.h"
 
 #include <errno.h>
 #include <stdcountof.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <strings.h>
 
 #define SCHEMA_BYTES_MAX (10 * 1024 * 1024) /* The broker's default limit on a request body. */
@@ -103,146 +102,70 @@ static int write_reference(struct esk_json_writer *writer, const char *text) {
             ESK_EXIT_USAGE, "--reference '%s': write NAME=SUBJECT or NAME=SUBJECT:VERSION", text);
     }
     esk_json_open_object(writer);
-    esk_json_write_key(writer, "name");
-    esk_json_write_string(writer, name);
-    esk_json_write_key(writer, "subject");
-    esk_json_write_string(writer, subject);
-    esk_json_write_key(writer, "version");
-    esk_json_write_int64(writer, has_number ? (int64_t)version : -1);
+    esk_json_add_string(writer, "name", name);
+    esk_json_add_string(writer, "subject", subject);
+    esk_json_add_int64(writer, "version", has_number ? (int64_t)version : -1);
     esk_json_close_object(writer);
     return ESK_EXIT_DONE;
 }
 
-static int write_references(struct esk_json_writer *writer, const struct esk_tool_value *given) {
+/* A registration and a check differ only in how they name the schema's type. */
+int esk_schema_prepare(struct esk_session *session) {
+    const struct esk_arguments *arguments = session->arguments;
+    const struct esk_tool_value *references = esk_arguments_value(arguments, "reference");
+    struct esk_json_writer *writer = esk_call_open_field(session, "references");
     int code = ESK_EXIT_DONE;
-    esk_json_write_key(writer, "references");
     esk_json_open_array(writer);
-    for (uint32_t i = 0; code == ESK_EXIT_DONE && i < given->count; i++) {
-        code = write_reference(writer, given->texts[i]);
+    for (uint32_t i = 0; code == ESK_EXIT_DONE && i < references->count; i++) {
+        code = write_reference(writer, references->texts[i]);
     }
     esk_json_close_array(writer);
+    if (session->call.route == &esk_route_schema_create) {
+        esk_call_add_text(session, "type", type_of(arguments)->name);
+    } else {
+        esk_call_add_text(session, "schemaType", type_of(arguments)->label);
+    }
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer text = {0};
+    code =
+        code ? code : read_schema(arguments->count > 1 ? arguments->arguments[1] : nullptr, &text);
+    if (code == ESK_EXIT_DONE) {
+        esk_json_write_string(esk_call_open_field(session, "schema"), esk_buffer_slice(&text));
+    }
     return code;
 }
 
-/* Builds the JSON body for a compatibility check (is_check) or for a registration. */
-static int write_body(const struct esk_session *session, bool is_check, struct esk_buffer *body) {
-    const struct esk_arguments *arguments = session->arguments;
-    struct esk_buffer text;
-    esk_buffer_init(&text);
-    struct esk_json_writer writer = esk_json_writer(body);
-    esk_json_open_object(&writer);
-    int code = write_references(&writer, esk_arguments_value(arguments, "reference"));
-    if (code == ESK_EXIT_DONE) {
-        code = read_schema(arguments->count > 1 ? arguments->arguments[1] : nullptr, &text);
+void esk_schema_check_print(struct esk_session *session, const struct esk_json_value *root) {
+    const bool is_compatible = esk_json_field_bool(root, "is_compatible");
+    struct esk_json_value messages;
+    esk_buffer_append_text(&session->out, is_compatible ? "compatible" : "not compatible");
+    if (!is_compatible && esk_json_find(root, "messages", &messages)) {
+        esk_buffer_append_text(&session->out, ": ");
+        esk_listing_value(&session->out, &messages);
     }
-    if (is_check) {
-        esk_json_write_key(&writer, "schemaType");
-        esk_json_write_text(&writer, type_of(arguments)->label);
-    } else {
-        esk_json_write_key(&writer, "subject");
-        esk_json_write_text(&writer, arguments->arguments[0]);
-        esk_json_write_key(&writer, "type");
-        esk_json_write_text(&writer, type_of(arguments)->name);
-    }
-    esk_json_write_key(&writer, "schema");
-    esk_json_write_string(&writer, esk_slice(text.data ? text.data : (const uint8_t *)"",
-                                             code == ESK_EXIT_DONE ? text.size : 0));
-    esk_json_close_object(&writer);
-    esk_buffer_fini(&text);
-    return code;
+    esk_buffer_u8(&session->out, '\n');
 }
 
-int esk_schema_register(struct esk_session *session) {
-    struct esk_buffer body;
-    struct esk_json_value root;
-    esk_buffer_init(&body);
-    int code = write_body(session, false, &body);
-    if (code == ESK_EXIT_DONE) {
-        code = esk_session_call(session, "POST", "/schemas", esk_buffer_slice(&body), &root);
-    }
-    esk_buffer_fini(&body);
-    if (code != ESK_EXIT_DONE || session->is_json) {
-        return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
-    }
-    esk_buffer_format(&session->out, "%s has schema %llu\n", session->arguments->arguments[0],
-                      (unsigned long long)esk_json_field_number(&root, "id"));
-    return esk_session_flush(session);
-}
-
-int esk_schema_check(struct esk_session *session) {
-    struct esk_buffer body;
-    struct esk_json_value root;
-    struct esk_json_value answer = {.type = ESK_JSON_NULL};
-    esk_buffer_init(&body);
-    int code = write_body(session, true, &body);
-    if (code == ESK_EXIT_DONE) {
-        /* rules=esker selects the compatibility rules that `esk schema register` is subject to. */
-        char *path = esk_path("/compatibility/subjects/", session->arguments->arguments[0],
-                              "/versions?rules=esker");
-        code = esk_session_call(session, "POST", path, esk_buffer_slice(&body), &root);
-        free(path);
-    }
-    esk_buffer_fini(&body);
-    if (code != ESK_EXIT_DONE) {
-        return code;
-    }
-    bool is_good = esk_json_find(&root, "is_compatible", &answer) && answer.type == ESK_JSON_BOOL &&
-                   answer.boolean;
-    if (session->is_json) {
-        code = esk_session_print_answer(session);
-    } else {
-        esk_buffer_append_text(&session->out, is_good ? "compatible\n" : "not compatible");
-        if (!is_good && esk_json_find(&root, "messages", &answer)) {
-            esk_buffer_append_text(&session->out, ": ");
-            esk_listing_value(&session->out, &answer);
-        }
-        esk_buffer_append_text(&session->out, is_good ? "" : "\n");
-        code = esk_session_flush(session);
-    }
-    return code == ESK_EXIT_DONE && !is_good ? ESK_EXIT_FAILED : code;
-}
-
-int esk_schema_list(struct esk_session *session) {
-    static const struct esk_column columns[] = {
-        {">ID", "id", false},
-        {"SUBJECT", "subject", false},
-        {">VERSION", "version", false},
-        {"TYPE", "type", false},
-        {0},
-    };
-    return esk_listing_get(session, "/schemas", "schemas", columns);
+int esk_schema_check_conclude(struct esk_session *, const struct esk_json_value *root, int code) {
+    return esk_json_field_bool(root, "is_compatible") ? code : ESK_EXIT_FAILED;
 }
 
 /* Prints the schema itself, so that it can go into a file. */
-static int print_schema(struct esk_session *session, const char *path) {
-    struct esk_json_value root;
-    int code = esk_session_get(session, path, &root);
-    if (code != ESK_EXIT_DONE || session->is_json) {
-        return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
-    }
-    struct esk_slice text = esk_json_field_text(&root, "schema");
+void esk_schema_print(struct esk_session *session, const struct esk_json_value *root) {
+    struct esk_slice text = esk_json_field_text(root, "schema");
     if (text.size) {
         esk_buffer_append(&session->out, text.data, text.size);
     }
     if (text.size == 0 || text.data[text.size - 1] != '\n') {
         esk_buffer_append_text(&session->out, "\n");
     }
-    return esk_session_flush(session);
 }
 
-int esk_schema_show(struct esk_session *session) {
-    char *path = esk_path("/schemas/", session->arguments->arguments[0],
-                          session->is_json ? "" : "?format=text");
-    int code = print_schema(session, path);
-    free(path);
-    return code;
+int esk_schema_show_prepare(struct esk_session *session) {
+    esk_call_add_text(session, "format", session->is_json ? nullptr : "text");
+    return ESK_EXIT_DONE;
 }
 
-int esk_schema_latest(struct esk_session *session) {
-    char *path = esk_path("/subjects/", session->arguments->arguments[0],
-                          session->is_json ? "/versions/latest?format=stored"
-                                           : "/versions/latest?format=text");
-    int code = print_schema(session, path);
-    free(path);
-    return code;
+int esk_schema_latest_prepare(struct esk_session *session) {
+    esk_call_add_text(session, "format", session->is_json ? "stored" : "text");
+    return ESK_EXIT_DONE;
 }

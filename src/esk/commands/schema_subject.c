@@ -56,13 +56,9 @@ static int call(struct esk_session *session, const char *method, const char *ver
 }
 
 static void print_references(struct esk_session *session, const struct esk_json_value *schema) {
-    static const struct esk_column columns[] = {{"NAME", "name", false},
-                                                {"SUBJECT", "subject", false},
-                                                {">VERSION", "version", false},
-                                                {0}};
     struct esk_json_value references;
     if (!session->is_json) {
-        esk_listing_table(&session->out, schema, "references", columns);
+        esk_listing_print(&session->out, schema, &esk_listing_schema_references_references);
         return;
     }
     const struct esk_slice body = esk_buffer_slice(&session->client.answer.body);

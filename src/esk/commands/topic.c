@@ -1,17 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements `esk topic create`, `list`, `describe`, `config`, `add-partitions` and `delete`. */
+/* Implements `esk topic create`, `list`, `describe`, `config` and `add-partitions`. */
 #include "base/min_max.h"
-#include "esk/commands/client.h"
 #include "esk/commands/commands.h"
 #include "esk/commands/topic_settings.h"
 #include "esk/http/refusal.h"
-#include "esk/output/listing.h"
 #include "esk/output/terminal.h"
 #include "wire/json/source.h"
 
 #include <inttypes.h>
 #include <stdcountof.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 static const char *first_argument(const struct esk_session *session) {
@@ -32,9 +29,9 @@ static int print_existing(struct esk_session *session) {
     const struct esk_tool_value *partitions = esk_arguments_value(session->arguments, "partitions");
     const struct esk_tool_value *settings = esk_arguments_value(session->arguments, "config");
     struct esk_json_value root, config;
-    char *path = esk_path("/topics/", first_argument(session), "?partial=true");
-    int code = esk_session_get(session, path, &root);
-    free(path);
+    esk_call_begin(session, &esk_route_topic_describe);
+    esk_call_add_text(session, "topic", first_argument(session));
+    int code = esk_call_send(session, &root);
     if (code != ESK_EXIT_DONE) {
         return code;
     }
@@ -64,40 +61,26 @@ static int print_existing(struct esk_session *session) {
 
 int esk_topic_create(struct esk_session *session) {
     const struct esk_tool_value *settings = esk_arguments_value(session->arguments, "config");
-    uint64_t partitions = esk_arguments_number(session->arguments, "partitions");
     struct esk_error error;
-    struct esk_buffer body;
-    esk_buffer_init(&body);
-    struct esk_json_writer writer = esk_json_writer(&body);
-    esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "name");
-    esk_json_write_text(&writer, first_argument(session));
-    esk_json_write_key(&writer, "partitions");
-    esk_json_write_uint64(&writer, partitions);
-    esk_json_write_key(&writer, "config");
-    int code;
-    if (esk_topic_settings_write(&writer, settings->texts, settings->count, &error) != ESK_OK) {
-        code = esk_print_error(ESK_EXIT_USAGE, "--config %s", error.text);
-    } else {
-        esk_json_close_object(&writer);
-        code = esk_session_exchange(session, "POST", "/topics", esk_buffer_slice(&body));
+    esk_call_begin(session, &esk_route_topic_create);
+    if (esk_topic_settings_write(esk_call_open_field(session, "config"), settings->texts,
+                                 settings->count, &error) != ESK_OK) {
+        return esk_print_error(ESK_EXIT_USAGE, "--config %s", error.text);
     }
-    esk_buffer_fini(&body);
+    int code = esk_call_exchange(session);
     if (code == ESK_EXIT_DONE && says_topic_exists(session) &&
         esk_arguments_number(session->arguments, "if-not-exists")) {
         return print_existing(session);
     }
     struct esk_json_value root;
-    code = code == ESK_EXIT_DONE ? esk_session_read(session, &session->client.answer, &root) : code;
-    if (code != ESK_EXIT_DONE) {
-        return code;
-    }
-    if (session->is_json) {
-        return esk_session_print_answer(session);
-    }
-    esk_buffer_format(&session->out, "%s created with %llu partition%s\n", first_argument(session),
-                      (unsigned long long)partitions, partitions == 1 ? "" : "s");
-    return esk_session_flush(session);
+    code = code ? code : esk_session_read(session, &session->client.answer, &root);
+    return code ? code : esk_row_print(session, &root);
+}
+
+void esk_topic_create_print(struct esk_session *session, const struct esk_json_value *) {
+    const uint64_t count = esk_arguments_number(session->arguments, "partitions");
+    esk_buffer_format(&session->out, "%s created with %" PRIu64 " partition%s\n",
+                      first_argument(session), count, count == 1 ? "" : "s");
 }
 
 static bool warn_of_list(const struct esk_json_value *topic, const char *field, const char *state) {
@@ -176,29 +159,20 @@ static int sort_topics(struct esk_session *session, const char *field,
 }
 
 int esk_topic_list(struct esk_session *session) {
-    static const struct esk_column columns[] = {
-        {.head = "TOPIC", .field = "name"},
-        {.head = ">PARTITIONS", .field = "partitions"},
-        {.head = ">BYTES", .field = "size_bytes"},
-        {0},
-    };
-    struct esk_json_value root;
-    int code = esk_session_get(session, "/topics?totals=1", &root);
     static const char *const sorted_by[] = {nullptr, "size_bytes", "partitions"}; /* See --sort. */
     const char *field = sorted_by[esk_arguments_number(session->arguments, "sort")];
+    struct esk_json_value root;
+    int code = esk_call(session, &esk_route_topic_list, &root);
     if (code == ESK_EXIT_DONE && field != nullptr) {
         code = sort_topics(session, field, &root);
     }
-    if (code != ESK_EXIT_DONE) {
-        return code;
-    }
-    if (session->is_json) {
-        return esk_session_print_answer(session);
-    }
-    esk_listing_table(&session->out, &root, "topics", columns);
-    code = esk_session_flush(session);
-    struct esk_json_iterator topics = esk_json_field_elements(&root, "topics");
-    for (struct esk_json_value topic; esk_json_next_element(&topics, &topic);) {
+    return code ? code : esk_row_print(session, &root);
+}
+
+int esk_topic_list_conclude(struct esk_session *session, const struct esk_json_value *root,
+                            int code) {
+    struct esk_json_iterator each = esk_json_field_elements(root, "topics");
+    for (struct esk_json_value topic; !session->is_json && esk_json_next_element(&each, &topic);) {
         (void)esk_warn_of_partitions(&topic);
     }
     return code;
@@ -218,43 +192,24 @@ static void print_open_transactions(struct esk_buffer *out, const struct esk_jso
     }
 }
 
-static int print_description(struct esk_session *session, const struct esk_json_value *root) {
-    static const struct esk_column columns[] = {
-        {">PARTITION", "partition", false}, {">START", "start_offset", false},
-        {">END", "high_watermark", false},  {">BYTES", "size_bytes", false},
-        {">SEGMENTS", "segments", false},   {0},
-    };
+void esk_topic_describe_print(struct esk_session *session, const struct esk_json_value *root) {
     struct esk_json_value config;
-    esk_listing_table(&session->out, root, "partitions", columns);
+    esk_listing_print(&session->out, root, &esk_listing_topic_describe_partitions);
     print_open_transactions(&session->out, root);
     if (esk_json_find(root, "config", &config)) {
         esk_buffer_append_text(&session->out, "\n");
         esk_topic_settings_print(&session->out, &config, nullptr);
     }
     esk_append_remark_lines(&session->out, root);
-    return esk_session_flush(session);
 }
 
-int esk_topic_describe(struct esk_session *session) {
-    char *path = esk_path("/topics/", first_argument(session), "?partial=true");
-    struct esk_json_value root;
-    int code = esk_session_get(session, path, &root);
-    free(path);
-    if (code != ESK_EXIT_DONE) {
-        return code;
-    }
-    code = session->is_json ? esk_session_print_answer(session) : print_description(session, &root);
-    code = esk_warn_of_partitions(&root) ? ESK_EXIT_FAILED : code;
-    return code != ESK_EXIT_DONE || session->is_json
-               ? code
-               : esk_print_refused_clients(session, "topic", first_argument(session));
+int esk_topic_describe_conclude(struct esk_session *session, const struct esk_json_value *root,
+                                int code) {
+    return esk_warn_of_partitions(root) ? ESK_EXIT_FAILED
+                                        : esk_print_refused_clients(session, root, code);
 }
 
-static const char *force_query(const struct esk_session *session) {
-    return esk_arguments_given(session->arguments, "force") ? "?force=true" : "";
-}
-
-static int reset_settings(struct esk_session *session, const char *config_path) {
+static int reset_settings(struct esk_session *session) {
     const struct esk_tool_value *names = esk_arguments_value(session->arguments, "reset");
     enum esk_setting_id id;
     int code = ESK_EXIT_DONE;
@@ -269,10 +224,9 @@ static int reset_settings(struct esk_session *session, const char *config_path) 
     for (uint32_t i = 0; i < names->count && code == ESK_EXIT_DONE; i++) {
         struct esk_json_value root;
         (void)esk_topic_settings_find(esk_slice_text(names->texts[i]), &id);
-        char *path = esk_text_format("%s/%s%s", config_path, esk_topic_settings[id].name,
-                                     force_query(session));
-        code = esk_session_call(session, "DELETE", path, esk_slice(nullptr, 0), &root);
-        free(path);
+        esk_call_begin(session, &esk_route_config_reset);
+        esk_call_add_text(session, "setting", esk_topic_settings[id].name);
+        code = esk_call_send(session, &root);
     }
     return code;
 }
@@ -321,7 +275,7 @@ static uint64_t new_limit_of(const struct esk_arguments *arguments, enum esk_set
 
 /* Asks before a change that shortens the retention. A reset always asks, because the user may not
  * be allowed to read the default that then applies. The arguments must be valid settings. */
-static int confirm_retention(struct esk_session *session, const char *config_path) {
+static int confirm_retention(struct esk_session *session) {
     if (esk_arguments_number(session->arguments, "yes") || !esk_terminal_exists()) {
         return ESK_EXIT_DONE;
     }
@@ -331,7 +285,7 @@ static int confirm_retention(struct esk_session *session, const char *config_pat
         has_reset |= is_reset(session, retentions[i]);
         if (limit != UINT64_MAX) {
             struct esk_json_value config;
-            const int code = esk_session_get(session, config_path, &config);
+            const int code = esk_call(session, &esk_route_config_get, &config);
             if (code != ESK_EXIT_DONE) {
                 return code;
             }
@@ -351,60 +305,40 @@ static int confirm_retention(struct esk_session *session, const char *config_pat
 int esk_topic_config_command(struct esk_session *session) {
     const struct esk_arguments *arguments = session->arguments;
     struct esk_error error;
-    struct esk_buffer body;
-    esk_buffer_init(&body);
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer body = {0};
     struct esk_json_writer writer = esk_json_writer(&body);
-    if (arguments->count > 1 && esk_topic_settings_write(&writer, arguments->arguments + 1,
-                                                         arguments->count - 1, &error) != ESK_OK) {
-        esk_buffer_fini(&body);
+    if (esk_topic_settings_write(&writer, arguments->arguments + 1, arguments->count - 1, &error)) {
         return esk_print_error(ESK_EXIT_USAGE, "%s", error.text);
     }
-    char *path = esk_path("/topics/", arguments->arguments[0], "/config");
+    int code = confirm_retention(session);
+    code = code ? code : reset_settings(session);
+    if (code != ESK_EXIT_DONE || arguments->count == 1) {
+        return code ? code : esk_row_run(session, &esk_route_config_get);
+    }
     struct esk_json_value root;
-    char *put_path = esk_text_format("%s%s", path, force_query(session));
-    int code = confirm_retention(session, path);
-    code = code ? code : reset_settings(session, path);
-    if (code == ESK_EXIT_DONE) {
-        code = arguments->count > 1
-                   ? esk_session_call(session, "PUT", put_path, esk_buffer_slice(&body), &root)
-                   : esk_session_get(session, path, &root);
-    }
-    free(put_path);
-    free(path);
-    esk_buffer_fini(&body);
-    if (code != ESK_EXIT_DONE || session->is_json) {
-        return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
-    }
-    esk_topic_settings_print(&session->out, &root, nullptr);
-    return esk_session_flush(session);
+    esk_call_begin(session, &esk_route_config_put);
+    (void)esk_call_end(session); /* The settings are the whole body. */
+    code = esk_session_call(session, "PUT", session->call.path, esk_buffer_slice(&body), &root);
+    return code ? code : esk_row_print(session, &root);
 }
 
-int esk_topic_add_partitions(struct esk_session *session) {
+void esk_topic_config_print(struct esk_session *session, const struct esk_json_value *root) {
+    esk_topic_settings_print(&session->out, root, nullptr);
+}
+
+int esk_topic_add_partitions_prepare(struct esk_session *session) {
     const char *text = session->arguments->arguments[1];
     uint64_t total;
     if (!esk_number_read(text, ESK_TOOL_INTEGER, &total)) {
         return esk_print_error(ESK_EXIT_USAGE, "'%s' is not a number of partitions", text);
     }
-    char *path = esk_path("/topics/", first_argument(session), "/partitions");
-    char *body =
-        esk_text_format("{\"partitions\":%llu%s}", (unsigned long long)total,
-                        esk_arguments_given(session->arguments, "force") ? ",\"force\":true" : "");
-    struct esk_json_value root;
-    int code = esk_session_call(session, "PUT", path, esk_slice_text(body), &root);
-    free(path);
-    free(body);
-    if (code != ESK_EXIT_DONE) {
-        return code;
-    }
-    if (session->is_json) {
-        return esk_session_print_answer(session);
-    }
-    esk_buffer_format(&session->out, "%s has %llu partition%s\n", first_argument(session),
-                      (unsigned long long)total, total == 1 ? "" : "s");
-    return esk_session_flush(session);
+    esk_call_add_number(session, "partitions", total);
+    return ESK_EXIT_DONE;
 }
 
-int esk_topic_delete(struct esk_session *session) {
-    const int code = esk_confirm_names(session, "Delete the topic", " with all records");
-    return code == ESK_EXIT_DONE ? esk_listing_delete_each(session, "/topics/", "deleted") : code;
+void esk_topic_add_partitions_print(struct esk_session *session,
+                                    const struct esk_json_value *root) {
+    const uint64_t total = esk_json_field_number(root, "partitions");
+    esk_buffer_format(&session->out, "%s has %" PRIu64 " partition%s\n", first_argument(session),
+                      total, total == 1 ? "" : "s");
 }

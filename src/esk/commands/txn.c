@@ -1,31 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements `esk txn list`, `describe` and `abort`. */
+/* Implements `esk txn describe` and `abort`. */
 #include "esk/commands/commands.h"
-#include "esk/output/listing.h"
 #include "esk/output/terminal.h"
 
 #include <stdlib.h>
 
-#define PATH "/admin/transactions"
-
-int esk_txn_list(struct esk_session *session) {
-    static const struct esk_column columns[] = {
-        {"ID", "transactional_id", false},
-        {"STATE", "state", false},
-        {">OPEN MS", "open_ms", false},
-        {">TIMEOUT MS", "timeout_ms", false},
-        {">PRODUCER", "producer_id", false},
-        {">EPOCH", "epoch", false},
-        {"KEY", "key_id", false},
-        {0},
-    };
-    bool shows_all = esk_arguments_number(session->arguments, "all");
-    return esk_listing_get(session, shows_all ? PATH "?state=all" : PATH, "transactions", columns);
-}
-
-static int print_description(struct esk_session *session, const struct esk_json_value *root) {
-    static const struct esk_column columns[] = {
-        {"TOPIC", "topic", false}, {"PARTITIONS", "partitions", false}, {0}};
+void esk_txn_describe_print(struct esk_session *session, const struct esk_json_value *root) {
     struct esk_json_iterator each = esk_json_each(root);
     struct esk_json_value value;
     struct esk_slice key;
@@ -36,19 +16,7 @@ static int print_description(struct esk_session *session, const struct esk_json_
         }
         esk_buffer_append_text(&session->out, "\n");
     }
-    esk_listing_table(&session->out, root, "topics", columns);
-    return esk_session_flush(session);
-}
-
-int esk_txn_describe(struct esk_session *session) {
-    struct esk_json_value root;
-    char *path = esk_path(PATH "/", session->arguments->arguments[0], "");
-    int code = esk_session_get(session, path, &root);
-    free(path);
-    if (code != ESK_EXIT_DONE) {
-        return code;
-    }
-    return session->is_json ? esk_session_print_answer(session) : print_description(session, &root);
+    esk_listing_print(&session->out, root, &esk_listing_txn_describe_topics);
 }
 
 /* Appends the NUL-terminated ids of the transactions that have been ongoing for at least
@@ -56,7 +24,7 @@ int esk_txn_describe(struct esk_session *session) {
 static int find_hanging(struct esk_session *session, uint64_t least_ms, struct esk_buffer *ids) {
     struct esk_json_value root;
     struct esk_json_value one;
-    int code = esk_session_get(session, PATH, &root);
+    int code = esk_call(session, &esk_route_transaction_list, &root);
     if (code != ESK_EXIT_DONE) {
         return code;
     }
@@ -92,8 +60,7 @@ int esk_txn_abort(struct esk_session *session) {
         return esk_print_error(ESK_EXIT_USAGE, "give either a transactional id or --older-than");
     }
     if (arguments->count > 0) {
-        const int code = esk_confirm_names(session, "Abort the transaction", "");
-        return code == ESK_EXIT_DONE ? esk_listing_delete_each(session, PATH "/", "aborted") : code;
+        return esk_row_run(session, &esk_route_transaction_abort);
     }
     struct esk_buffer ids = {0};
     int worst = find_hanging(session, esk_arguments_number(arguments, "older-than"), &ids);
@@ -103,10 +70,10 @@ int esk_txn_abort(struct esk_session *session) {
     }
     for (size_t at = 0; at < ids.size; at += strlen((const char *)ids.data + at) + 1) {
         const char *id = (const char *)ids.data + at;
-        char *path = esk_path(PATH "/", id, "");
-        int code = esk_listing_do(session, "DELETE", path, esk_slice(nullptr, 0), "%s aborted", id);
+        esk_call_begin(session, &esk_route_transaction_abort);
+        esk_call_add_text(session, "id", id);
+        int code = esk_row_send_and_say(session, "%s aborted", id);
         worst = code == ESK_EXIT_DONE ? worst : esk_print_error(code, "%s was not aborted", id);
-        free(path);
     }
     esk_buffer_fini(&ids);
     return worst;

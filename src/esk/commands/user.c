@@ -4,8 +4,6 @@
 #include "esk/cli/lines.h"
 #include "esk/cli/password.h"
 #include "esk/commands/commands.h"
-#include "esk/output/listing.h"
-#include "esk/output/terminal.h"
 #include "model/names.h"
 
 #include <ctype.h>
@@ -50,53 +48,30 @@ static int read_password(const char *path, struct esk_buffer *password) {
     return ESK_EXIT_DONE;
 }
 
-static int send_password(struct esk_session *session, bool is_new_user) {
-    const char *name = session->arguments->arguments[0];
-    struct esk_buffer password = {0}, body = {0};
+int esk_user_add_password(struct esk_session *session) {
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer password = {0};
     int code = read_password(esk_arguments_text(session->arguments, "password-file"), &password);
     if (code == ESK_EXIT_DONE) {
-        struct esk_json_writer writer = esk_json_writer(&body);
-        esk_json_open_object(&writer);
-        if (is_new_user) {
-            esk_json_write_key(&writer, "name");
-            esk_json_write_text(&writer, name);
-            esk_write_if_not_exists(&writer, session->arguments);
-        }
-        esk_json_write_key(&writer, "password");
-        esk_json_write_string(&writer, esk_buffer_slice(&password));
-        esk_json_close_object(&writer);
-        char *path = esk_path("/admin/users/", name, "/password");
-        code = is_new_user ? esk_key_post(session, "/admin/users", esk_buffer_slice(&body))
-                           : esk_listing_do(session, "PUT", path, esk_buffer_slice(&body),
-                                            "%s has a new password", name);
-        free(path);
+        esk_json_write_string(esk_call_open_field(session, "password"),
+                              esk_buffer_slice(&password));
     }
-    esk_buffer_fini(&password);
-    esk_buffer_fini(&body);
     return code;
 }
 
 int esk_user_create(struct esk_session *session) {
-    return send_password(session, true);
-}
-
-int esk_user_password(struct esk_session *session) {
-    return send_password(session, false);
-}
-
-int esk_user_list(struct esk_session *session) {
-    static const struct esk_column columns[] = {
-        {"USER", "name", false},
-        {"KEY", "key_id", false},
-        {"CREATED", "created_ms", true},
-        {"LAST USED", "last_used_ms", true},
-        {0},
-    };
-    return esk_listing_get(session, "/admin/keys", "keys", columns);
-}
-
-int esk_user_delete(struct esk_session *session) {
-    const int code = esk_confirm_names(session, "Delete the user", "");
-    return code == ESK_EXIT_DONE ? esk_listing_delete_each(session, "/admin/users/", "deleted")
-                                 : code;
+    struct esk_json_value root;
+    esk_call_begin(session, &esk_route_user_create);
+    int code = esk_user_add_password(session);
+    code = code ? code : esk_call_send(session, &root);
+    if (code != ESK_EXIT_DONE) {
+        return code;
+    }
+    const struct esk_json_value matches = esk_listing_find(&root, "password_matches");
+    if (matches.type == ESK_JSON_BOOL && !matches.boolean) {
+        return esk_print_error(ESK_EXIT_FAILED,
+                               "%s exists already, and was not changed; it does not have this "
+                               "password, which esk user password sets",
+                               session->arguments->arguments[0]);
+    }
+    return esk_row_print(session, &root);
 }

@@ -44,6 +44,8 @@ void esk_http_request(struct esk_buffer *out, const struct esk_http_server *serv
     if (body.data) {
         esk_buffer_format(out, "Content-Type: application/json\r\nContent-Length: %zu\r\n",
                           body.size);
+    } else if (strcmp(method, "POST") == 0) { /* Some proxies answer 411 without a length. */
+        esk_buffer_append_text(out, "Content-Length: 0\r\n");
     }
     esk_buffer_append_text(out, "\r\n");
     if (body.data) {

@@ -150,17 +150,6 @@ void esk_listing_table(struct esk_buffer *out, const struct esk_json_value *root
     esk_table_fini(&table);
 }
 
-int esk_listing_get(struct esk_session *session, const char *path, const char *name,
-                    const struct esk_column *columns) {
-    struct esk_json_value root;
-    int code = esk_session_get(session, path, &root);
-    if (code != ESK_EXIT_DONE || session->is_json) {
-        return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
-    }
-    esk_listing_table(&session->out, &root, name, columns);
-    return esk_session_flush(session);
-}
-
 int esk_listing_do(struct esk_session *session, const char *method, const char *path,
                    struct esk_slice body, const char *format, ...) {
     struct esk_json_value root;
@@ -178,34 +167,18 @@ int esk_listing_do(struct esk_session *session, const char *method, const char *
     return esk_session_flush(session);
 }
 
-int esk_listing_delete_each(struct esk_session *session, const char *before, const char *done) {
-    const struct esk_arguments *arguments = session->arguments;
-    int worst = ESK_EXIT_DONE;
-    for (uint32_t i = 0; i < arguments->count; i++) {
-        const char *name = arguments->arguments[i];
-        bool is_last = i + 1 == arguments->count;
-        char *path = esk_path(before, name, "");
-        int code =
-            esk_listing_do(session, "DELETE", path, esk_slice(nullptr, 0), "%s %s", name, done);
-        free(path);
-        if (session->has_no_reader) {
-            return code;
-        }
-        if (code != ESK_EXIT_DONE && session->is_unreachable) {
-            return is_last ? code
-                           : esk_print_error(code, "%s and those after it were not %s", name, done);
-        }
-        if (code != ESK_EXIT_DONE) {
-            worst =
-                arguments->count == 1 ? code : esk_print_error(code, "%s was not %s", name, done);
-        }
-    }
-    return worst;
-}
-
 void esk_listing_print(struct esk_buffer *out, const struct esk_json_value *root,
                        const struct esk_listing *listing) {
     esk_listing_table(out, root, listing->array, listing->columns);
+}
+
+void esk_listing_print_further(struct esk_buffer *out, const struct esk_json_value *root,
+                               const struct esk_listing *listing) {
+    const struct esk_json_value list = esk_listing_find(root, listing->array);
+    if (list.type == ESK_JSON_ARRAY && esk_json_count(&list) > 0) {
+        esk_buffer_u8(out, '\n');
+        esk_listing_print(out, root, listing);
+    }
 }
 
 void esk_listing_print_fields(struct esk_buffer *out, const struct esk_json_value *root) {
@@ -217,12 +190,4 @@ void esk_listing_print_fields(struct esk_buffer *out, const struct esk_json_valu
         esk_listing_field(out, key, &value);
         esk_buffer_append_text(out, "\n");
     }
-}
-
-int esk_listing_fields(struct esk_session *session, const struct esk_json_value *root) {
-    if (session->is_json) {
-        return esk_session_print_answer(session);
-    }
-    esk_listing_print_fields(&session->out, root);
-    return esk_session_flush(session);
 }

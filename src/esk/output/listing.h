@@ -43,21 +43,13 @@ void esk_listing_table(struct esk_buffer *out, const struct esk_json_value *root
 /* Appends the table of an array that is a field of `root`. */
 void esk_listing_print(struct esk_buffer *out, const struct esk_json_value *root,
                        const struct esk_listing *listing);
+/* Does the same after an empty line, unless the array is empty or missing. */
+void esk_listing_print_further(struct esk_buffer *out, const struct esk_json_value *root,
+                               const struct esk_listing *listing);
 /* Appends the object's fields as "name value" lines. */
 void esk_listing_print_fields(struct esk_buffer *out, const struct esk_json_value *root);
-
-/* GETs `path` and prints the response's array `name` as a table. */
-int esk_listing_get(struct esk_session *session, const char *path, const char *name,
-                    const struct esk_column *columns);
 
 /* Sends a request and, on success, prints the formatted line. body.data is nullptr for no body. */
 [[gnu::format(printf, 5, 6)]]
 int esk_listing_do(struct esk_session *session, const char *method, const char *path,
                    struct esk_slice body, const char *format, ...);
-
-/* Sends a DELETE for each argument, with `before` as the path prefix, and prints the argument
- * followed by `done`. A rejected argument is reported and the rest are still processed. */
-int esk_listing_delete_each(struct esk_session *session, const char *before, const char *done);
-
-/* Prints the response's fields as "name value" lines, or the unchanged response with --json. */
-int esk_listing_fields(struct esk_session *session, const struct esk_json_value *root);

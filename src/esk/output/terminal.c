@@ -117,18 +117,3 @@ int esk_confirm(const struct esk_session *session, const char *question) {
     return refusal == nullptr ? ESK_EXIT_DONE
                               : esk_print_error(ESK_EXIT_FAILED, "nothing was changed%s", refusal);
 }
-
-int esk_confirm_names(const struct esk_session *session, const char *action, const char *effect) {
-    const struct esk_arguments *arguments = session->arguments;
-    struct esk_buffer question = {0};
-    esk_buffer_append_text(&question, action);
-    for (uint32_t i = 0; i < arguments->count; i++) {
-        esk_buffer_append_text(&question, i > 0 ? ", " : arguments->count > 1 ? "s " : " ");
-        esk_buffer_append_text(&question, arguments->arguments[i]);
-    }
-    esk_buffer_format(&question, "%s?", effect);
-    esk_buffer_u8(&question, '\0');
-    const int code = esk_confirm(session, (const char *)question.data);
-    esk_buffer_fini(&question);
-    return code;
-}

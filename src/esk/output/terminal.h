@@ -29,6 +29,3 @@ bool esk_terminal_exists(void);
  * ESK_EXIT_DONE after a yes, with --yes, and without a terminal. Otherwise prints a message and
  * returns ESK_EXIT_FAILED. The command must have the option --yes. */
 int esk_confirm(const struct esk_session *session, const char *question);
-/* Works like esk_confirm for a question about the command's arguments. With "Delete the topic" and
- * " with all records", it asks "Delete the topics a, b with all records?". */
-int esk_confirm_names(const struct esk_session *session, const char *action, const char *effect);
