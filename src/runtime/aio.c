@@ -4,12 +4,17 @@
  * queue fails with EAGAIN instead of blocking the loop.
  *
  * That flag does not cover the update of the file's modification time, for which ext4 waits while
- * it commits its own journal. Such commits are frequent while segments are synced. So after a
- * submission has blocked, worker threads make the writes for a while. */
+ * it commits its own journal. Such commits are frequent while segments are synced. So when
+ * submissions block for too much of the time, worker threads make the writes for a while.
+ *
+ * Threads need more CPU time, so a rare short block must not start a pause. Any load has some: if a
+ * write ends before io_submit returns, as after a preemption, the kernel flushes it in that call.
+ */
 #include "runtime/aio.h"
 
 #include "base/assert.h"
 #include "base/list.h"
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "runtime/runtime_private.h"
 
@@ -22,7 +27,11 @@
 
 #define EVENTS_MAX 32 /* The most writes in flight per loop. A journal has at most 4. */
 #define BLOCKED_NS ESK_NS_PER_MS
-#define PAUSE_NS (2 * ESK_NS_PER_S)
+/* A block costs this many times its duration, so blocks take at most 0.5 % of the time. The time
+ * that has passed since earlier blocks pays for it, up to CREDIT_NS, and a pause for the rest. */
+#define BLOCK_COST 200
+#define CREDIT_NS ESK_NS_PER_S
+#define PAUSE_NS_MAX (2 * ESK_NS_PER_S)
 
 void eski_aio_init(struct eski_aio *aio, int event_fd) {
     aio_context_t context = 0;
@@ -72,7 +81,9 @@ bool eski_aio_write(struct eski_aio *aio, int fd, struct esk_write *write) {
     aio->is_refused = !begun && errno != EAGAIN && errno != ENOMEM;
     uint64_t now_ns = eski_monotonic_ns();
     if (now_ns - began_ns > BLOCKED_NS && count_sleeps() != sleeps) {
-        aio->paused_until_ns = now_ns + PAUSE_NS;
+        uint64_t paid_ns = ESK_MAX(aio->paused_until_ns + CREDIT_NS, now_ns) - CREDIT_NS;
+        aio->paused_until_ns =
+            ESK_MIN(paid_ns + BLOCK_COST * (now_ns - began_ns), now_ns + PAUSE_NS_MAX);
     }
     return begun;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests that a loop stops submitting writes itself after a submission has blocked it. The program
+/* Tests that a loop stops submitting writes itself after submissions have blocked it. The program
  * replaces the C library's syscall() and getrusage(), so no write reaches the kernel. */
 #include "base/time_units.h"
 #include "runtime/aio.h"
@@ -31,20 +31,30 @@ long syscall(long, ...) {
     return 1;
 }
 
-/* Returns whether one submission starts a pause. */
+/* Returns whether two submissions in a row start a pause. */
 static bool starts_pause(void) {
     struct eski_aio aio = {.context = 1};
     uint64_t before_ns = eski_monotonic_ns();
     assert_true(eski_aio_write(&aio, -1, &(struct esk_write){0}));
-    return aio.paused_until_ns > before_ns;
+    return !eski_aio_write(&aio, -1, &(struct esk_write){0}) || aio.paused_until_ns > before_ns;
 }
 
-static void a_submission_that_sleeps_starts_a_pause(void **) {
+static void submissions_that_sleep_start_a_pause(void **) {
     submissions_sleep = true;
     assert_true(starts_pause());
 }
 
-static void a_submission_that_is_only_slow_starts_no_pause(void **) {
+/* A busy machine may lengthen the block, so the bound depends on its real duration. */
+static void a_lone_block_of_up_to_5_ms_starts_no_pause(void **) {
+    struct eski_aio aio = {.context = 1};
+    submissions_sleep = true;
+    const uint64_t before_ns = eski_monotonic_ns();
+    assert_true(eski_aio_write(&aio, -1, &(struct esk_write){0}));
+    const uint64_t after_ns = eski_monotonic_ns();
+    assert_true(aio.paused_until_ns <= after_ns + 200 * (after_ns - before_ns - 5 * ESK_NS_PER_MS));
+}
+
+static void submissions_that_are_only_slow_start_no_pause(void **) {
     submissions_sleep = false;
     assert_false(starts_pause());
 }
@@ -58,8 +68,9 @@ static void writes_are_refused_until_the_pause_ends(void **) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_submission_that_sleeps_starts_a_pause),
-        cmocka_unit_test(a_submission_that_is_only_slow_starts_no_pause),
+        cmocka_unit_test(submissions_that_sleep_start_a_pause),
+        cmocka_unit_test(a_lone_block_of_up_to_5_ms_starts_no_pause),
+        cmocka_unit_test(submissions_that_are_only_slow_start_no_pause),
         cmocka_unit_test(writes_are_refused_until_the_pause_ends),
     };
     return cmocka_run_group_tests(tests, nullptr, nullptr);
