@@ -137,11 +137,12 @@ class Headers:
         if is_array:
             row += (f", .element_bytes = sizeof({c_type}), .count_min = {schema.get('minItems', 0)}"
                     f", .count_max = {schema.get('maxItems', ELEMENTS_MAX)}")
-            c_type = f"struct {{ {c_type} *items; uint32_t count; }}"
+            c_type = ("struct esk_input_texts" if c_type == SLICE
+                      else f"struct {{ {c_type} *items; uint32_t count; }}")
         if "enum" in schema:
             words = ", ".join(f"{constant}_{word.upper()}" for word in schema["enum"] if word)
             self.structs[file][constant] = f"{c_type} : uint8_t {{ {words} }};\n"
-        elif high := schema.get("maxItems", schema.get("maximum")):
+        elif high := schema.get("maxItems") or schema.get("maximum") or schema.get("maxLength"):
             self.structs[file][constant] = f"#define {constant}_MAX {high}\n"
         flags = [*["has"] * (is_nullable or not field.is_required), *["nulls"] * is_nullable]
         return (f"{c_type} {name};" + "".join(f" bool {flag}_{name};" for flag in flags),

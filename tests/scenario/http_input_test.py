@@ -273,7 +273,7 @@ def test_misspelt_settings_are_named(orders):
         "unknown field produce_bytes_per_second, perhaps produce_bytes_per_sec is meant")
     key["acls"][0]["topic"] = "orders"
     assert refused(orders.post("/admin/keys", key)) == (
-        "unknown field acls[0].topic, perhaps topic_prefix is meant")
+        "acls[0]: unknown field topic, perhaps topic_prefix is meant")
     assert "known fields: topic" in refused(
         orders.post("/admin/reset-offsets", {"topic": "orders", "group": "g"}))
     assert is_untouched(orders)

@@ -91,7 +91,7 @@ def test_a_retention_that_would_delete_delayed_jobs_must_be_forced(broker, clien
         refused = broker.esk(*command, "retention_ms=7d", check=False)
         assert refused.returncode == 1 and "queue 'workers' in topic 'jobs'" in refused.stderr
     assert not client.get("/topics/jobs").json["retention_chosen"]
-    assert client.put(SETTINGS + "?force=1", {"retention_ms": 1}).status == 400
+    assert client.put(SETTINGS + "?force=yes", {"retention_ms": 1}).status == 400
     broker.esk("topic", "config", "jobs", "retention_ms=60d", "--force")
     broker.esk("topic", "config", "jobs", "retention_ms=90d")
     broker.esk("cluster", "defaults", "retention_ms=7d")  # The topic has its own now.

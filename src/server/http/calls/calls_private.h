@@ -21,26 +21,32 @@ static inline bool eski_has_outer_space(struct esk_slice name) {
     return name.size > 0 && (name.data[0] == ' ' || name.data[name.size - 1] == ' ');
 }
 
-/* cluster.c: writes the node ids as an array member. */
-void eski_write_nodes(struct esk_json_writer *writer, const char *name,
-                      const struct esk_node_set *set);
-/* cluster.c: writes a partition's name, leader and replicas as members of an open object. */
-struct esk_raft_group_overview;
-void eski_write_placement(struct esk_json_writer *writer,
-                          const struct esk_raft_group_overview *group);
-/* cluster_health.c: writes the member "health", and frees the query's outputs. */
-struct esk_health_query;
-void eski_write_health(struct esk_json_writer *writer, struct esk_health_query *query);
-/* Writes strings that each end with a zero byte as an array, unless there are none. */
-void eski_write_texts(struct esk_json_writer *writer, const char *key,
-                      const struct esk_buffer *texts);
-struct esk_problems;
-void eski_write_problems(struct esk_json_writer *writer, struct esk_problems *problems);
+/* members.c: returns an array of `count` numbers, which are given as uint32_t. */
+struct esk_output_array eski_numbers(const void *numbers, size_t count);
+static inline struct esk_output_array eski_nodes(const struct esk_node_set *set) {
+    return eski_numbers(set->nodes, set->count);
+}
+static inline struct esk_output_array eski_partitions(const struct esk_buffer *numbers) {
+    return eski_numbers(numbers->data, numbers->size / sizeof(uint32_t));
+}
+/* Writes the strings of a struct esk_buffer, which each end with a zero byte, as elements. */
+void eski_write_texts(struct esk_json_writer *writer, const void *buffer, size_t);
+static inline struct esk_output_array eski_texts(const struct esk_buffer *texts) {
+    return (struct esk_output_array){eski_write_texts, texts, texts->size > 0};
+}
+/* Formats a key's id in `text`. The member is absent for 0. */
+struct esk_slice eski_key_id(uint64_t id, char text[ESK_KEY_ID_BYTES]);
 
-/* partial.c: interprets a query parameter that is a flag, such as `partial`. */
-enum esk_err eski_partial_read(const struct esk_query_parameter *given, bool *is_partial,
-                               struct esk_error *error);
-/* Writes partition numbers, given as an array of uint32_t, as an array member. */
+/* The results of the next three functions point into their arguments. cluster.c has the first, and
+ * cluster_health.c the others. */
+struct esk_raft_group_overview;
+struct esk_output_placement eski_placement(const struct esk_raft_group_overview *group);
+struct esk_health_query;
+struct esk_output_health eski_health(const struct esk_health_query *query);
+struct esk_problems;
+struct esk_output_array eski_problems(const struct esk_problems *problems);
+
+/* partial.c: writes partition numbers, given as an array of uint32_t, as an array member. */
 void eski_write_partitions(struct esk_json_writer *writer, const char *name,
                            const struct esk_buffer *numbers);
 
@@ -52,9 +58,8 @@ struct eski_topic_faults {
 void eski_topic_faults_add(struct eski_topic_faults *faults, uint32_t partition,
                            enum esk_partition_condition condition, bool is_unreadable,
                            bool is_unconfirmed);
-/* Writes the faults as members of an open object, and nothing for a healthy topic. */
-void eski_topic_faults_write(struct esk_json_writer *writer,
-                             const struct eski_topic_faults *faults);
+/* The result points into `faults`. */
+struct esk_output_topic_faults eski_topic_faults_output(const struct eski_topic_faults *faults);
 void eski_topic_faults_fini(struct eski_topic_faults *faults);
 /* Marks the response if no leader confirms the partition, or any partition if that is -1. Call it
  * both before and after the read, since a majority may be lost or regained in between. */
@@ -63,6 +68,9 @@ void eski_note_unconfirmed(struct esk_request *request, struct esk_slice topic, 
 /* settings.c: writes the settings whose ESK_SETTING_BIT is in `wanted` as an object. */
 void eski_write_settings(struct esk_json_writer *writer, const struct esk_topic_config *config,
                          uint64_t wanted);
+/* Returns that object as a text that lives as long as the request. */
+struct esk_slice eski_settings_json(struct esk_request *request,
+                                    const struct esk_topic_config *config, uint64_t wanted);
 /* Reads topic settings into `change`. `where` prefixes field names in error messages. */
 enum esk_err eski_settings_read(const char *where, const struct esk_json_value *object,
                                 struct esk_topic_config_change *change, struct esk_error *error);

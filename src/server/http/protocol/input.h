@@ -20,6 +20,11 @@ enum esk_input_kind : uint8_t {
     ESK_INPUT_JSON, /* An object with any keys, which is valid only until `prepare` returns. */
 };
 
+struct esk_input_texts {
+    struct esk_slice *items;
+    uint32_t count;
+};
+
 struct esk_input_field {
     const char *name;
     uint8_t name_bytes;

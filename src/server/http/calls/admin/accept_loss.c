@@ -24,13 +24,13 @@ enum esk_err eski_loss_plan_read(struct esk_request *request, const struct esk_j
     struct esk_query_parameter given[] = {
         {.name = "topic", .is_text = true},
         {.name = "partition", .high = INT32_MAX},
-        {.name = "without_uploads", .is_text = true},
+        {.name = "without_uploads", .is_flag = true},
     };
     enum esk_err err = esk_query_read(request, given, countof(given), error);
     call->acceptance.topic = given[0].text;
     call->acceptance.partition =
         given[1].is_given ? (uint32_t)given[1].number : ESK_EVERY_PARTITION;
-    err = err ? err : eski_partial_read(&given[2], &call->acceptance.without_uploads, error);
+    call->acceptance.without_uploads = given[2].number != 0;
     err = err ? err : esk_request_keep(request, &call->acceptance.topic, error);
     return err ? err : check_choice(&call->acceptance, error);
 }

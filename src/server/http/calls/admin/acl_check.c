@@ -65,47 +65,33 @@ static enum esk_err read_groups(struct esk_request *request, struct esk_slice li
     return is_valid ? ESK_OK : esk_fail(error, ESK_ERR_INVALID, "groups has a control character");
 }
 
-enum esk_err eski_acl_check_read(struct esk_request *request, const struct esk_json_value *,
-                                 struct esk_error *error) {
-    enum { USER, OPERATION, RESOURCE, NAME, HOST, GROUPS, COUNT };
+enum esk_err eski_acl_check_prepare(struct esk_request *request, struct esk_error *error) {
     struct check_call *call = esk_request_call(request, sizeof *call);
-    struct esk_query_parameter query[COUNT] = {
-        {.name = "user", .is_text = true},          {.name = "operation", .is_text = true},
-        {.name = "resource_type", .is_text = true}, {.name = "resource_name", .is_text = true},
-        {.name = "host", .is_text = true},          {.name = "groups", .is_text = true},
-    };
+    const struct esk_input_acl_check *input = esk_input_acl_check(request);
     int operation = 0;
     int resource = 0;
-    enum esk_err err = esk_query_read(request, query, COUNT, error);
-    for (size_t i = 0; err == ESK_OK && i <= RESOURCE; i++) {
-        err = query[i].is_given ? ESK_OK : esk_body_missing(query[i].name, error);
-    }
-    err = err ? err
-              : eski_acl_value_read(ESK_ACL_FIELD_OPERATION, query[OPERATION].text, &operation,
-                                    error);
-    err = err ? err
-              : eski_acl_value_read(ESK_ACL_FIELD_RESOURCE, query[RESOURCE].text, &resource, error);
-    if (err) {
-        return err;
+    if (eski_acl_value_read(ESK_ACL_FIELD_OPERATION, input->operation, &operation, error) ||
+        eski_acl_value_read(ESK_ACL_FIELD_RESOURCE, input->resource_type, &resource, error)) {
+        return ESK_ERR_INVALID;
     }
     if (operation == ESK_ACL_ANY || operation == ESK_ACL_ALL || resource == ESK_ACL_ANY) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "a check needs one operation and one resource type, not all or any");
     }
-    if (resource != ESK_RESOURCE_CLUSTER && query[NAME].text.size == 0) {
-        return esk_body_missing(query[NAME].name, error);
+    if (resource != ESK_RESOURCE_CLUSTER && input->resource_name.size == 0) {
+        return esk_body_missing("resource_name", error);
     }
-    if (query[HOST].is_given) {
-        call->client = esk_acl_network_parse(query[HOST].text);
+    if (input->has_host) {
+        call->client = esk_acl_network_parse(input->host);
         if (!call->client.is_valid || call->client.prefix_bits != 8 * ESK_CLIENT_ADDRESS_BYTES) {
             return esk_fail(error, ESK_ERR_INVALID, "host must be one IP address");
         }
     }
-    call->user = without_user_prefix(query[USER].text);
+    call->user = without_user_prefix(input->user);
     call->operation = (enum esk_acl_operation)operation;
     call->resource = (enum esk_acl_resource)resource;
-    call->name = query[NAME].text;
-    return read_groups(request, query[GROUPS].text, &call->groups, error);
+    call->name = input->resource_name;
+    return read_groups(request, input->groups, &call->groups, error);
 }
 
 /* Returns the need of a route that accepts an operation on the cluster instead of the checked
@@ -158,48 +144,41 @@ static enum esk_rule decide(struct check_call *call) {
                                                                                   : rule;
 }
 
-static void write_decision(struct check_call *call, struct esk_json_writer *writer) {
+static void respond(struct check_call *call) {
     const struct esk_caller *user = &call->caller;
     const enum esk_rule rule = call->rule;
     const char *reason = call->has_expired ? "The key has expired." : rules[rule].reason;
     if (rule == ESK_RULE_ALLOW && call->acl.size == 0) {
         reason = "No ACL applies to the resource, and --allow-without-acl is set.";
     }
-    esk_json_write_key(writer, "allowed");
-    if (rule == ESK_RULE_OWNERSHIP && call->resource == ESK_RESOURCE_TRANSACTIONAL_ID) {
-        /* Only the transaction coordinator knows the owner. */
-        esk_json_write_null(writer);
+    /* Only the transaction coordinator knows the owner. */
+    const bool is_known =
+        rule != ESK_RULE_OWNERSHIP || call->resource != ESK_RESOURCE_TRANSACTIONAL_ID;
+    if (!is_known) {
         reason = esk_acl_table_is_reserved(user->acls, call->resource, call->name, &call->acl)
                      ? "An ACL gives the transactional id to another user or host, so the key can "
                        "use the id only if it owns the id already."
                      : "The key can use the transactional id unless another key owns it, or it has "
                        "been used through an ACL.";
-    } else {
-        esk_json_write_bool(writer, !esk_rule_refuses(rule));
     }
-    esk_json_add_text(writer, "rule", rules[rule].name);
-    esk_json_add_text(writer, "reason", reason);
+    char id[ESK_KEY_ID_BYTES];
+    struct esk_output_acl_check_response response = {
+        .allowed = {is_known, !esk_rule_refuses(rule)},
+        .rule = rules[rule].name,
+        .reason = esk_text(reason),
+        .key_id = eski_key_id(user->key_id, id),
+        .enforced = esk_broker_auth_required(call->request->broker),
+    };
     struct esk_reader reader = esk_reader(esk_buffer_slice(&call->acl));
     struct esk_acl acl;
-    esk_json_write_key(writer, "acl");
+    struct esk_output_acl_binding binding;
     if (call->acl.size > 0 && esk_acl_decode(&reader, &acl)) {
-        eski_acl_write(writer, &acl, rule == ESK_RULE_GRANT ? user->key_id : 0);
-    } else {
-        esk_json_write_null(writer);
+        binding =
+            eski_acl_binding(&acl, rule == ESK_RULE_GRANT ? response.key_id : esk_text(nullptr));
+        response.acl = &binding;
     }
-}
-
-static void respond(struct check_call *call) {
-    struct esk_request *request = call->request;
-    eski_acl_warn_unless_enforced(request);
-    struct esk_json_writer writer = esk_respond_begin(request);
-    esk_json_open_object(&writer);
-    write_decision(call, &writer);
-    eski_acl_write_key_id(&writer, call->caller.key_id);
-    esk_json_write_key(&writer, "enforced");
-    esk_json_write_bool(&writer, esk_broker_auth_required(request->broker));
-    esk_json_close_object(&writer);
-    esk_respond(request, 200);
+    eski_acl_warn_unless_enforced(call->request);
+    ESK_RESPOND(call->request, 200, acl_check_response, response);
 }
 
 static void on_described(struct esk_group_request *asked, enum esk_err err) {

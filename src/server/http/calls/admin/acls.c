@@ -8,20 +8,18 @@
 #include "server/connection/connection.h"
 #include "server/http/calls/admin/keys_private.h"
 
-#define ADDED_MAX 10000
-#define FILTERS_MAX 1000
 /* Most ACLs that the filters of one request may match, which bounds its memory. */
 #define MATCHED_MAX ((size_t)2 * ESK_ACLS_MAX)
-#define ROW_BYTES_MAX (2 * ESK_ACL_FORMATTED_BYTES + 300) /* Escaping at most doubles a text. */
 
 /* The first members are those of enum esk_acl_field. */
 enum { MEMBER_NAME = ESK_ACL_FIELD_PERMISSION + 1, MEMBER_PRINCIPAL, MEMBER_HOST, MEMBER_COUNT };
-static const char *const members[MEMBER_COUNT + 1] = {"resource_type", "pattern_type",  "operation",
-                                                      "permission",    "resource_name", "principal",
-                                                      "host",          nullptr};
-static const char *const filter_members[] = {"resource_type", "pattern_type",  "operation",
-                                             "permission",    "resource_name", "principal",
-                                             "host",          "key_id",        nullptr};
+static const char *const members[MEMBER_COUNT] = {"resource_type", "pattern_type",  "operation",
+                                                  "permission",    "resource_name", "principal",
+                                                  "host"};
+/* The texts of an ACL or a filter in that order. */
+#define TEXTS_OF(input)                                                                            \
+    {(input)->resource_type, (input)->pattern_type, (input)->operation, (input)->permission,       \
+     (input)->resource_name, (input)->principal,    (input)->host}
 
 struct acl_call {
     struct esk_request *request;
@@ -118,191 +116,121 @@ static enum esk_err check_can_apply(const struct esk_acl *acl, struct esk_error 
                                                           : esk_topic_name_check(acl->name, error);
 }
 
-static enum esk_err parse_new_acl(struct esk_slice texts[MEMBER_COUNT], struct esk_acl *acl,
-                                  struct esk_error *error) {
-    bool is_cluster = esk_acl_value_parse(ESK_ACL_FIELD_RESOURCE, texts[ESK_ACL_FIELD_RESOURCE]) ==
-                      ESK_RESOURCE_CLUSTER;
-    const char *const defaults[MEMBER_COUNT] = {
-        [ESK_ACL_FIELD_PATTERN] = "literal",
-        [MEMBER_NAME] = is_cluster ? ESK_CLUSTER_RESOURCE_NAME : nullptr,
-        [MEMBER_HOST] = "*",
-    };
-    for (size_t i = 0; i < MEMBER_COUNT; i++) {
-        if (texts[i].data == nullptr && defaults[i] == nullptr) {
-            return esk_body_missing(members[i], error);
-        }
-        texts[i] = texts[i].data != nullptr ? texts[i] : esk_slice_text(defaults[i]);
-    }
-    enum esk_err err = parse_members(texts, acl, error);
-    err = err ? err : esk_acl_check(acl, error);
-    return err ? err : check_can_apply(acl, error);
-}
-
-static enum esk_err parse_deletion(struct esk_slice texts[MEMBER_COUNT], struct esk_acl *filter,
-                                   struct esk_error *error) {
-    return texts[MEMBER_NAME].data == nullptr && texts[MEMBER_PRINCIPAL].data == nullptr
-               ? esk_body_missing("principal or resource_name", error)
-               : parse_members(texts, filter, error);
-}
-
-static enum esk_err read_members(struct esk_request *request, const struct esk_json_value *object,
-                                 const char *const *known, struct esk_slice texts[MEMBER_COUNT],
-                                 struct esk_error *error) {
-    if (object->type != ESK_JSON_OBJECT) {
-        return esk_fail(error, ESK_ERR_INVALID, "it must be an object, not %s",
-                        esk_json_type_name(object->type));
-    }
-    enum esk_err err = esk_body_check("", object, known, error);
-    for (size_t i = 0; err == ESK_OK && i < MEMBER_COUNT; i++) {
-        struct esk_json_value value;
-        if (esk_json_find(object, members[i], &value)) {
-            err = esk_body_text(members[i], &value, &texts[i], error);
-            if (err == ESK_OK && (texts[i].size == 0 || texts[i].size > ESK_ACL_TEXT_BYTES_MAX)) {
-                err = esk_fail(error, ESK_ERR_INVALID, "%s must have 1 to %d bytes", members[i],
-                               ESK_ACL_TEXT_BYTES_MAX);
-            }
-            err = err ? err : esk_request_keep(request, &texts[i], error);
-        }
-    }
-    return err;
-}
-
-static enum esk_err read_key_id(const struct esk_json_value *filter, uint64_t *key_id,
+static enum esk_err check_sizes(const struct esk_slice texts[MEMBER_COUNT],
                                 struct esk_error *error) {
-    struct esk_json_value value;
-    if (!esk_json_find(filter, "key_id", &value)) {
-        return ESK_OK;
-    }
-    *key_id = ESK_ACL_NO_KEY;
-    return value.type == ESK_JSON_NULL ||
-                   (value.type == ESK_JSON_STRING && esk_key_id_parse(value.string, key_id))
-               ? ESK_OK
-               : esk_fail(error, ESK_ERR_INVALID, "key_id must be null, or k_ and 16 digits");
-}
-
-typedef enum esk_err parse_function(struct esk_slice texts[MEMBER_COUNT], struct esk_acl *acl,
-                                    struct esk_error *error);
-
-/* Reads a body whose only member, `name`, is an array of ACLs or filters. */
-static enum esk_err read_array(struct esk_request *request, const struct esk_json_value *body,
-                               const char *name, size_t count_max, parse_function *parse,
-                               struct esk_error *error) {
-    struct acl_call *call = esk_request_call(request, sizeof *call);
-    struct esk_json_value array;
-    struct esk_json_value element;
-    const bool are_filters = parse == parse_deletion;
-    if (!esk_json_find(body, name, &array) || array.type != ESK_JSON_ARRAY ||
-        esk_json_count(&array) == 0 || esk_json_count(&array) > count_max) {
-        return esk_fail(error, ESK_ERR_INVALID, "%s must be an array of 1 to %zu objects", name,
-                        count_max);
-    }
-    struct esk_acl_rows *rows = &call->given;
-    rows->items =
-        esk_arena_alloc_array(&request->arena, esk_json_count(&array), sizeof *rows->items);
-    if (rows->items == nullptr) {
-        return esk_request_out_of_memory(error);
-    }
-    for (struct esk_json_iterator each = esk_json_each(&array);
-         esk_json_next_element(&each, &element); rows->count++) {
-        struct esk_slice texts[MEMBER_COUNT] = {0};
-        struct esk_error reason;
-        rows->items[rows->count] = (struct esk_acl_row){0};
-        enum esk_err err =
-            read_members(request, &element, are_filters ? filter_members : members, texts, &reason);
-        err = err || !are_filters
-                  ? err
-                  : read_key_id(&element, &rows->items[rows->count].key_id, &reason);
-        err = err ? err : parse(texts, &rows->items[rows->count].acl, &reason);
-        if (err) {
-            return esk_fail(error, err, "%s[%zu]: %s", name, rows->count, reason.text);
+    for (size_t i = 0; i < MEMBER_COUNT; i++) {
+        if (texts[i].data != nullptr &&
+            (texts[i].size == 0 || texts[i].size > ESK_ACL_TEXT_BYTES_MAX)) {
+            return esk_fail(error, ESK_ERR_INVALID, "%s must have 1 to %d bytes", members[i],
+                            ESK_ACL_TEXT_BYTES_MAX);
         }
     }
     return ESK_OK;
 }
 
-enum esk_err eski_acl_create_read(struct esk_request *request, const struct esk_json_value *body,
+static enum esk_err parse_new_acl(struct esk_input_new_acl input, struct esk_acl *acl,
                                   struct esk_error *error) {
-    return read_array(request, body, "acls", ADDED_MAX, parse_new_acl, error);
+    if (!input.has_resource_name &&
+        esk_acl_value_parse(ESK_ACL_FIELD_RESOURCE, input.resource_type) == ESK_RESOURCE_CLUSTER) {
+        input.resource_name = esk_slice_text(ESK_CLUSTER_RESOURCE_NAME);
+    } else if (!input.has_resource_name) {
+        return esk_body_missing("resource_name", error);
+    }
+    input.pattern_type = input.has_pattern_type ? input.pattern_type : esk_slice_text("literal");
+    input.host = input.has_host ? input.host : esk_slice_text("*");
+    const struct esk_slice texts[] = TEXTS_OF(&input);
+    enum esk_err err = check_sizes(texts, error);
+    err = err ? err : parse_members(texts, acl, error);
+    err = err ? err : esk_acl_check(acl, error);
+    return err ? err : check_can_apply(acl, error);
 }
 
-enum esk_err eski_acl_delete_read(struct esk_request *request, const struct esk_json_value *body,
-                                  struct esk_error *error) {
-    return read_array(request, body, "filters", FILTERS_MAX, parse_deletion, error);
+static enum esk_err parse_deletion(const struct esk_input_acl_deletion *input,
+                                   struct esk_acl_row *filter, struct esk_error *error) {
+    const struct esk_slice texts[] = TEXTS_OF(input);
+    filter->key_id = input->nulls_key_id ? ESK_ACL_NO_KEY : 0;
+    if (input->has_key_id && !esk_key_id_parse(input->key_id, &filter->key_id)) {
+        return esk_fail(error, ESK_ERR_INVALID, "key_id must be null, or k_ and 16 digits");
+    }
+    if (!input->has_resource_name && !input->has_principal) {
+        return esk_body_missing("principal or resource_name", error);
+    }
+    enum esk_err err = check_sizes(texts, error);
+    return err ? err : parse_members(texts, &filter->acl, error);
 }
 
-enum esk_err eski_acl_list_read(struct esk_request *request, const struct esk_json_value *,
-                                struct esk_error *error) {
+/* Returns the request's `count` empty rows, or nullptr. */
+static struct esk_acl_row *make_rows(struct esk_request *request, size_t count) {
     struct acl_call *call = esk_request_call(request, sizeof *call);
-    struct esk_query_parameter query[MEMBER_COUNT];
-    struct esk_slice texts[MEMBER_COUNT];
-    call->given.items = esk_arena_alloc(&request->arena, sizeof *call->given.items);
-    if (call->given.items == nullptr) {
-        return esk_request_out_of_memory(error);
+    call->given.items = esk_arena_alloc_array(&request->arena, count, sizeof *call->given.items);
+    call->given.count = count;
+    return call->given.items;
+}
+
+enum esk_err eski_acl_create_prepare(struct esk_request *request, struct esk_error *error) {
+    const struct esk_input_acl_create *input = esk_input_acl_create(request);
+    struct esk_acl_row *rows = make_rows(request, input->acls.count);
+    for (size_t i = 0; rows != nullptr && i < input->acls.count; i++) {
+        if (parse_new_acl(input->acls.items[i], &rows[i].acl, error) != ESK_OK) {
+            esk_wrap(error, "acls[%zu]", i);
+            return error->code;
+        }
     }
-    for (size_t i = 0; i < MEMBER_COUNT; i++) {
-        query[i] = (struct esk_query_parameter){.name = members[i], .is_text = true};
+    return rows != nullptr ? ESK_OK : esk_request_out_of_memory(error);
+}
+
+enum esk_err eski_acl_delete_prepare(struct esk_request *request, struct esk_error *error) {
+    const struct esk_input_acl_delete *input = esk_input_acl_delete(request);
+    struct esk_acl_row *rows = make_rows(request, input->filters.count);
+    for (size_t i = 0; rows != nullptr && i < input->filters.count; i++) {
+        if (parse_deletion(&input->filters.items[i], &rows[i], error) != ESK_OK) {
+            esk_wrap(error, "filters[%zu]", i);
+            return error->code;
+        }
     }
-    enum esk_err err = esk_query_read(request, query, MEMBER_COUNT, error);
-    for (size_t i = 0; i < MEMBER_COUNT; i++) {
-        texts[i] = query[i].is_given ? query[i].text : esk_slice(nullptr, 0);
-    }
-    call->given.count = 1;
-    *call->given.items = (struct esk_acl_row){0};
-    return err ? err : parse_members(texts, &call->given.items->acl, error);
+    return rows != nullptr ? ESK_OK : esk_request_out_of_memory(error);
+}
+
+enum esk_err eski_acl_list_prepare(struct esk_request *request, struct esk_error *error) {
+    const struct esk_input_acl_list *input = esk_input_acl_list(request);
+    const struct esk_slice texts[] = TEXTS_OF(input);
+    struct esk_acl_row *filter = make_rows(request, 1);
+    return filter != nullptr ? parse_members(texts, &filter->acl, error)
+                             : esk_request_out_of_memory(error);
 }
 
 /* --- Responding --- */
 
-void eski_acl_write_key_id(struct esk_json_writer *writer, uint64_t key_id) {
-    char text[ESK_KEY_ID_BYTES];
-    esk_key_id_format(key_id, text);
-    esk_json_write_key(writer, "key_id");
-    esk_json_write_string(writer, key_id != 0 ? esk_slice_text(text) : esk_slice(nullptr, 0));
+void eski_acl_warn_unless_enforced(struct esk_request *request) {
+    if (!esk_broker_auth_required(request->broker)) {
+        esk_request_warn(request, "ACLs are not enforced until the broker has --auth required");
+    }
 }
 
-void eski_acl_write(struct esk_json_writer *writer, const struct esk_acl *acl, uint64_t key_id) {
-    const int values[] = {(int)acl->resource, (int)acl->pattern, (int)acl->operation,
-                          (int)acl->permission};
-    const struct esk_slice texts[] = {acl->name, acl->principal, acl->host};
-    esk_json_open_object(writer);
-    for (enum esk_acl_field field = 0; field <= ESK_ACL_FIELD_PERMISSION; field++) {
-        esk_json_add_text(writer, members[field], esk_acl_value_name(field, values[field]));
-    }
-    for (size_t i = MEMBER_NAME; i < MEMBER_COUNT; i++) {
-        esk_json_write_key(writer, members[i]);
-        esk_json_write_string(writer, texts[i - MEMBER_NAME]);
-    }
-    if (key_id != 0) {
-        eski_acl_write_key_id(writer, key_id);
-    }
-    esk_json_close_object(writer);
+struct esk_output_acl_binding eski_acl_binding(const struct esk_acl *acl, struct esk_slice key_id) {
+    return (struct esk_output_acl_binding){
+        .resource_type = esk_acl_value_name(ESK_ACL_FIELD_RESOURCE, (int)acl->resource),
+        .pattern_type = esk_acl_value_name(ESK_ACL_FIELD_PATTERN, (int)acl->pattern),
+        .operation = esk_text(esk_acl_value_name(ESK_ACL_FIELD_OPERATION, (int)acl->operation)),
+        .permission = esk_acl_value_name(ESK_ACL_FIELD_PERMISSION, (int)acl->permission),
+        .resource_name = acl->name,
+        .principal = acl->principal,
+        .host = acl->host,
+        .key_id = key_id,
+    };
 }
 
-static bool fill_rows(struct esk_request *request, struct esk_buffer *out) {
-    const struct acl_call *call = esk_request_call(request, sizeof *call);
-    const struct esk_acl_rows *rows = &call->change.rows;
-    struct esk_json_writer writer = esk_json_writer(out);
-    if (request->position == 0) {
-        esk_json_open_object(&writer);
-        esk_json_write_key(&writer, "enforced");
-        esk_json_write_bool(&writer, esk_broker_auth_required(request->broker));
-        if (call->change.missing.count > 0) {
-            eski_write_nodes(&writer, "missing_nodes", &call->change.missing);
-        }
-        esk_json_write_key(&writer, "acls");
-        esk_json_open_array(&writer);
-    }
-    writer.comma = request->position > 0;
-    while (request->position < rows->count) {
-        const struct esk_acl_row *row = &rows->items[request->position++];
-        eski_acl_write(&writer, &row->acl, row->key_id);
-        if (out->size + ROW_BYTES_MAX > ESK_FILL_BYTES) {
-            return false;
-        }
-    }
-    esk_json_close_array(&writer);
-    esk_json_close_object(&writer);
-    return true;
+static void write_row(struct esk_json_writer *writer, const void *rows, size_t index) {
+    const struct esk_acl_row *row = (const struct esk_acl_row *)rows + index;
+    char id[ESK_KEY_ID_BYTES];
+    ESK_WRITE(writer, acl_binding, eski_acl_binding(&row->acl, eski_key_id(row->key_id, id)));
+}
+
+static void respond_with_rows(struct esk_request *request, const struct esk_acl_change *change) {
+    ESK_RESPOND_IN_PIECES(request, change->missing.count > 0 ? 202 : 200, acl_list,
+                          {.enforced = esk_broker_auth_required(request->broker),
+                           .missing_nodes = eski_nodes(&change->missing),
+                           .acls = {write_row, change->rows.items, change->rows.count}});
 }
 
 void eski_acl_audit(struct esk_request *request, const struct esk_acl *acl) {
@@ -332,7 +260,7 @@ static void changed(struct esk_acl_change *change) {
         }
     }
     if (failed == nullptr) {
-        esk_respond_fill_status(request, change->missing.count > 0 ? 202 : 200, fill_rows);
+        respond_with_rows(request, change);
     } else if (done == 0) {
         esk_respond_error_text(request, failed->err, "%s", failed->message);
     } else {
@@ -354,12 +282,6 @@ static bool is_stopping(struct esk_acl_change *change) {
     return esk_connection_stopping(own->request->connection);
 }
 
-void eski_acl_warn_unless_enforced(struct esk_request *request) {
-    if (!esk_broker_auth_required(request->broker)) {
-        esk_request_warn(request, "ACLs are not enforced until the broker has --auth required");
-    }
-}
-
 static struct acl_call *begin(struct esk_request *request) {
     struct acl_call *call = esk_request_call(request, sizeof *call);
     eski_acl_warn_unless_enforced(request);
@@ -379,7 +301,7 @@ static void on_listed(struct esk_acl_search *search) {
     struct acl_call *call = ESK_CONTAINER(search, struct acl_call, search);
     call->change.rows = search->rows;
     if (esk_request_charge(call->request, call->arena.bytes)) {
-        esk_respond_fill(call->request, fill_rows);
+        respond_with_rows(call->request, &call->change);
     }
 }
 

@@ -2,6 +2,7 @@
 /* Serves the atlas, the reference of Kafka's wire format, at /kafka, and the decoder that its page
  * calls. Each page is rendered on the helper thread for each request, and is not cached.
  * ESKI_PAGE_POLICY restricts a page to this broker. */
+#include "server/http/calls/api_status.h"
 #include "server/http/calls/calls_private.h"
 
 #include "atlas/capture.h"
@@ -10,7 +11,6 @@
 #include "atlas/row.h"
 #include "atlas/site.h"
 #include "atlas/tree.h"
-#include "wire/http/target.h"
 #include "wire/json/base64.h"
 
 #include <stdlib.h>
@@ -51,15 +51,6 @@ void eski_atlas_root_run(struct esk_request *request) {
     esk_respond(request, 308);
 }
 
-enum esk_err eski_atlas_page_read(struct esk_request *request, const struct esk_json_value *,
-                                  struct esk_error *error) {
-    struct esk_slice *page = &request->parameters[0];
-    return esk_http_percent_decode(*page, &request->arena, page)
-               ? ESK_OK
-               : esk_fail(error, ESK_ERR_INVALID,
-                          "bad percent-encoding in the path; %% needs two hex digits, as in %%25");
-}
-
 static void page_made(struct esk_mail *mail) {
     struct esk_request *request = ESK_CONTAINER(mail, struct esk_request, mail);
     struct atlas_call *call = esk_request_call(request, sizeof *call);
@@ -93,54 +84,25 @@ void eski_atlas_page_run(struct esk_request *request) {
 
 /* --- Decoding Kafka messages for the atlas --- */
 
-static enum esk_err read_text(struct esk_request *request, const struct esk_json_value *body,
-                              const char *name, char **text, struct esk_error *error) {
-    struct esk_json_value value;
-    struct esk_slice slice;
-    if (!esk_json_find(body, name, &value)) {
-        return ESK_OK;
-    }
-    enum esk_err err = esk_body_text(name, &value, &slice, error);
-    if (err == ESK_OK) {
-        *text = esk_arena_text(&request->arena, slice);
-        err = *text == nullptr ? esk_request_out_of_memory(error) : ESK_OK;
-    }
-    return err;
-}
-
-enum esk_err eski_atlas_decode_read(struct esk_request *request, const struct esk_json_value *body,
-                                    struct esk_error *error) {
+enum esk_err eski_atlas_decode_prepare(struct esk_request *request, struct esk_error *error) {
     struct atlas_call *call = esk_request_call(request, sizeof *call);
-    struct esk_json_value value;
-    int64_t version = -1;
-    char *hex = nullptr;
-    char *base64 = nullptr;
-    enum esk_err err = esk_body_object(body, error);
-    if (err == ESK_OK) {
-        err = read_text(request, body, "hex", &hex, error);
+    const struct esk_input_atlas_decode *input = esk_input_atlas_decode(request);
+    if (input->has_hex == input->has_base64) {
+        return esk_fail(error, ESK_ERR_INVALID, "one of hex and base64 is required");
     }
-    if (err == ESK_OK) {
-        err = read_text(request, body, "base64", &base64, error);
+    if (input->has_type && (!input->has_name || !input->has_version)) {
+        return esk_fail(error, ESK_ERR_INVALID, "name and version are required with type");
     }
-    if (err == ESK_OK && (hex == nullptr) == (base64 == nullptr)) {
-        err = esk_fail(error, ESK_ERR_INVALID, "one of hex and base64 is required");
+    call->is_hex = input->has_hex;
+    call->bytes = esk_arena_text(&request->arena, input->has_hex ? input->hex : input->base64);
+    if (input->has_type) {
+        call->type = esk_arena_text(&request->arena, input->type);
+        call->name = esk_arena_text(&request->arena, input->name);
+        call->version = (int)input->version;
     }
-    if (err == ESK_OK) {
-        err = read_text(request, body, "type", &call->type, error);
-    }
-    if (err == ESK_OK) {
-        err = read_text(request, body, "name", &call->name, error);
-    }
-    if (err == ESK_OK && esk_json_find(body, "version", &value)) {
-        err = esk_body_integer("version", &value, 0, INT16_MAX, &version, error);
-    }
-    if (err == ESK_OK && call->type != nullptr && (call->name == nullptr || version < 0)) {
-        err = esk_fail(error, ESK_ERR_INVALID, "name and version are required with type");
-    }
-    call->bytes = hex != nullptr ? hex : base64;
-    call->is_hex = hex != nullptr;
-    call->version = (int)version;
-    return err;
+    return call->bytes == nullptr || (input->has_type && (!call->type || !call->name))
+               ? esk_request_out_of_memory(error)
+               : ESK_OK;
 }
 
 static enum esk_err read_hex(const char *text, struct esk_buffer *bytes, struct esk_error *error) {

@@ -3,13 +3,13 @@
  * an ordinary error response. A later failure is reported in the archive's last frame. */
 #include "broker/backup/backup.h"
 #include "base/min_max.h"
+#include "server/http/calls/api_admin.h"
 #include "server/http/calls/calls_private.h"
 #include "wire/backup/archive.h"
 
 struct backup_call {
     struct esk_request *request;
     struct esk_backup *backup;
-    bool is_partial;
 };
 
 static struct esk_backup *backup_of(struct esk_request *request) {
@@ -75,22 +75,11 @@ static void on_read(void *context) {
     }
 }
 
-enum esk_err eski_backup_read(struct esk_request *request, const struct esk_json_value *,
-                              struct esk_error *error) {
-    struct backup_call *call = esk_request_call(request, sizeof *call);
-    struct esk_query_parameter partial = {
-        .name = "partial", .is_text = true, .text = esk_slice_text("false")};
-    enum esk_err err = esk_query_read(request, &partial, 1, error);
-    call->is_partial = esk_slice_equal(partial.text, esk_slice_text("true"));
-    return err || call->is_partial || esk_slice_equal(partial.text, esk_slice_text("false"))
-               ? err
-               : esk_fail(error, ESK_ERR_INVALID, "partial must be true or false");
-}
-
 void eski_backup_run(struct esk_request *request) {
     request->response.no_store = true;
     struct backup_call *call = esk_request_call(request, sizeof *call);
-    call->backup = esk_broker_backup_create(request->broker, call->is_partial, on_read, request);
+    call->backup = esk_broker_backup_create(request->broker, esk_input_backup(request)->partial,
+                                            on_read, request);
     request->clean = destroy_backup;
     esk_backup_read(call->backup);
 }

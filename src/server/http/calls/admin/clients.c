@@ -4,194 +4,144 @@
 #include "broker/report/clients/listing.h"
 #include "broker/report/problems.h"
 #include "model/client_remedies.h"
+#include "server/http/calls/api_admin.h"
 #include "server/http/calls/calls_private.h"
 
 #define LIMIT_DEFAULT 100
 
-enum { DETAILS = ESK_CLIENTS_FILTER_COUNT, LIMIT, PARAMETER_COUNT };
-
 struct clients_call {
     struct esk_request *request;
     struct esk_clients_listing listing;
-    struct esk_buffer words; /* Scratch space for one text. */
+    struct esk_buffer id, throttling, words, remedy; /* Scratch space for the texts of one row. */
 };
 
-/* Writes the scratch text, and empties it. */
-static void write_words(struct clients_call *call, struct esk_json_writer *writer,
-                        const char *name) {
-    esk_json_add_text_or_null(writer, name, esk_problem_text(&call->words));
-    call->words.size = 0;
-}
+/* The context of the arrays in one row. */
+struct client {
+    struct clients_call *call;
+    const struct esk_clients_row *row;
+    uint64_t refusals;
+};
 
-static void write_error(struct clients_call *call, struct esk_json_writer *writer,
-                        const struct esk_clients_row *row,
-                        const struct esk_clients_error_row *error) {
-    esk_json_open_object(writer);
-    esk_json_add_text(writer, "kind", error->kind);
-    esk_json_add_text_or_null(writer, "topic", error->topic);
-    esk_json_add_text_or_null(writer, "group", error->group);
-    esk_json_add_text(writer, "operation", error->operation);
-    esk_json_add_text_or_null(writer, "client_id", error->client_id);
-    esk_json_write_key(writer, "transient");
-    esk_json_write_bool(writer, error->is_transient);
-    esk_json_add_uint64(writer, "count", error->count);
-    esk_json_add_uint64(writer, "records", error->records);
-    esk_json_add_uint64(writer, "last_ms", error->last_ms);
-    esk_clients_explain_error(&call->words, row, error);
-    write_words(call, writer, "explanation");
-    esk_clients_advise_on_error(&call->words, row, error);
-    esk_json_add_text(writer, "remedy", esk_problem_text(&call->words));
-    call->words.size = 0;
-    esk_json_close_object(writer);
-}
-
-static void write_amount(struct esk_json_writer *writer, const struct esk_clients_row *row,
-                         const char *const names[2], struct esk_clients_amount amount) {
-    esk_json_add_uint64(writer, names[0], amount.total);
-    esk_json_add_uint64(writer, names[1], esk_clients_rate(row, amount));
-}
-
-static void write_topics(struct esk_json_writer *writer, const struct esk_clients_row *row) {
-    static const char *const names[ESK_CLIENTS_FLOW_COUNT][2] = {
-        [ESK_CLIENTS_PRODUCED] = {"bytes_produced", "bytes_produced_per_sec"},
-        [ESK_CLIENTS_CONSUMED] = {"bytes_consumed", "bytes_consumed_per_sec"},
-    };
-    esk_json_write_key(writer, "topics");
-    esk_json_open_array(writer);
-    for (size_t i = 0; i < row->topic_count; i++) {
-        esk_json_open_object(writer);
-        esk_json_add_text(writer, "topic", row->topics[i].name);
-        for (unsigned f = 0; f < ESK_CLIENTS_FLOW_COUNT; f++) {
-            write_amount(writer, row, names[f], row->topics[i].flows[f]);
-        }
-        esk_json_close_object(writer);
+static void write_error(struct esk_json_writer *writer, const void *context, size_t index) {
+    const struct client *client = context;
+    const struct esk_clients_error_row *error = &client->row->errors[index];
+    struct clients_call *call = client->call;
+    if (!call->listing.query.with_topics && (index > 0 || error->is_transient)) {
+        return;
     }
-    esk_json_close_array(writer);
+    call->words.size = call->remedy.size = 0;
+    esk_clients_explain_error(&call->words, client->row, error);
+    esk_clients_advise_on_error(&call->remedy, client->row, error);
+    ESK_WRITE(writer, client_error,
+              {.kind = esk_text(error->kind),
+               .topic = esk_text_if_any(error->topic),
+               .group = esk_text_if_any(error->group),
+               .operation = esk_text(error->operation),
+               .client_id = esk_text_if_any(error->client_id),
+               .transient = error->is_transient,
+               .count = error->count,
+               .records = error->records,
+               .last_ms = error->last_ms,
+               .explanation = esk_text_if_any(esk_problem_text(&call->words)),
+               .remedy = esk_text(esk_problem_text(&call->remedy))});
 }
 
-static void write_remarks(struct clients_call *call, struct esk_json_writer *writer,
-                          const struct esk_clients_row *row, bool is_refused) {
-    const struct esk_unreached_list own = esk_unreached_of_row(call->listing.unreached, row);
-    esk_json_write_key(writer, "remarks");
-    esk_json_open_array(writer);
-    const char *known_bug = esk_client_software_remark(row->software);
+static void write_topics(struct esk_json_writer *writer, const void *context, size_t) {
+    const struct esk_clients_row *row = context;
+    for (size_t i = 0; i < row->topic_count; i++) {
+        const struct esk_clients_amount *flows = row->topics[i].flows;
+        ESK_WRITE(writer, client_topic,
+                  {.topic = esk_text(row->topics[i].name),
+                   .bytes_produced = flows[ESK_CLIENTS_PRODUCED].total,
+                   .bytes_produced_per_sec = esk_clients_rate(row, flows[ESK_CLIENTS_PRODUCED]),
+                   .bytes_consumed = flows[ESK_CLIENTS_CONSUMED].total,
+                   .bytes_consumed_per_sec = esk_clients_rate(row, flows[ESK_CLIENTS_CONSUMED])});
+    }
+}
+
+static void write_remarks(struct esk_json_writer *writer, const void *context, size_t) {
+    const struct client *client = context;
+    struct clients_call *call = client->call;
+    const struct esk_unreached_list own =
+        esk_unreached_of_row(call->listing.unreached, client->row);
+    const char *known_bug = esk_client_software_remark(client->row->software);
     if (known_bug != nullptr) {
         esk_json_write_text(writer, known_bug);
     }
     for (size_t i = 0; i < own.count; i++) {
-        if (is_refused && !own.items[i].is_warning) {
+        if (client->refusals > 0 && !own.items[i].is_warning) {
             continue; /* The refusal explains why the client has had no work for that node. */
         }
+        call->words.size = 0;
         esk_unreached_explain(&call->words, &own.items[i]);
         esk_json_write_text(writer, esk_problem_text(&call->words));
-        call->words.size = 0;
     }
-    esk_json_close_array(writer);
 }
 
-static void write_row(struct clients_call *call, struct esk_json_writer *writer,
-                      const struct esk_clients_row *row) {
-    static const char *const names[ESK_TRAFFIC_COUNT][2] = {
-        [ESK_TRAFFIC_REQUESTS] = {"requests", "requests_per_sec"},
-        [ESK_TRAFFIC_BYTES_RECEIVED] = {"bytes_received", "bytes_received_per_sec"},
-        [ESK_TRAFFIC_BYTES_SENT] = {"bytes_sent", "bytes_sent_per_sec"},
-    };
-    bool has_details = call->listing.query.with_topics;
-    uint64_t refusals = 0;
-    esk_json_open_object(writer);
-    esk_clients_append_id(&call->words, row);
-    write_words(call, writer, "client_id");
-    esk_json_add_text_or_null(writer, "user", row->user);
-    esk_json_add_text(writer, "address", row->address);
-    esk_json_add_text(writer, "protocol", row->protocol);
-    esk_json_add_text_or_null(writer, "software", row->software);
-    esk_json_add_uint64(writer, "idle_ms", row->idle_ms);
-    for (unsigned t = 0; t < ESK_TRAFFIC_COUNT; t++) {
-        write_amount(writer, row, names[t], row->traffic[t]);
-    }
-    esk_json_add_uint64(writer, "throttled_ms", row->throttled_ms.total);
-    if (row->throttle_reason[0] != '\0') {
-        esk_clients_explain_throttling(&call->words, row);
-    }
-    write_words(call, writer, "throttling");
-    esk_json_write_key(writer, "errors");
-    esk_json_open_array(writer);
+static void write_row(struct esk_json_writer *writer, const void *request, size_t index) {
+    struct clients_call *call = ((const struct esk_request *)request)->call;
+    const struct esk_clients_row *row = &call->listing.clients.rows[index];
+    const struct esk_clients_amount *traffic = row->traffic;
+    struct client client = {.call = call, .row = row};
     for (size_t i = 0; i < row->error_count; i++) {
-        refusals += row->errors[i].is_transient ? 0 : row->errors[i].count;
-        if (has_details || (i == 0 && !row->errors[i].is_transient)) {
-            write_error(call, writer, row, &row->errors[i]);
-        }
+        client.refusals += row->errors[i].is_transient ? 0 : row->errors[i].count;
     }
-    esk_json_close_array(writer);
-    esk_json_add_uint64(writer, "refusals", refusals);
-    write_remarks(call, writer, row, refusals > 0);
-    if (has_details) {
-        write_topics(writer, row);
+    call->id.size = call->throttling.size = 0;
+    esk_clients_append_id(&call->id, row);
+    if (row->throttle_reason[0] != '\0') {
+        esk_clients_explain_throttling(&call->throttling, row);
     }
-    esk_json_close_object(writer);
-}
-
-static bool fill_list(struct esk_request *request, struct esk_buffer *out) {
-    struct clients_call *call = esk_request_call(request, sizeof *call);
-    const struct esk_clients_rows *clients = &call->listing.clients;
-    struct esk_json_writer writer = esk_json_writer(out);
-    if (request->position == 0) {
-        esk_json_open_object(&writer);
-        esk_json_write_key(&writer, "truncated");
-        esk_json_write_bool(&writer, clients->is_truncated);
-        eski_write_nodes(&writer, "nodes_missed", &call->listing.missed);
-        esk_json_write_key(&writer, "clients");
-        esk_json_open_array(&writer);
-    }
-    writer.comma = request->position > 0;
-    while (request->position < clients->count) {
-        write_row(call, &writer, &clients->rows[request->position++]);
-        if (out->size > ESK_FILL_BYTES / 2) {
-            return false;
-        }
-    }
-    esk_json_close_array(&writer);
-    esk_json_close_object(&writer);
-    return true;
+    ESK_WRITE(writer, client,
+              {.client_id = esk_text_if_any(esk_problem_text(&call->id)),
+               .user = esk_text_if_any(row->user),
+               .address = esk_text(row->address),
+               .protocol = row->protocol,
+               .software = esk_text_if_any(row->software),
+               .idle_ms = row->idle_ms,
+               .requests = traffic[ESK_TRAFFIC_REQUESTS].total,
+               .requests_per_sec = esk_clients_rate(row, traffic[ESK_TRAFFIC_REQUESTS]),
+               .bytes_received = traffic[ESK_TRAFFIC_BYTES_RECEIVED].total,
+               .bytes_received_per_sec = esk_clients_rate(row, traffic[ESK_TRAFFIC_BYTES_RECEIVED]),
+               .bytes_sent = traffic[ESK_TRAFFIC_BYTES_SENT].total,
+               .bytes_sent_per_sec = esk_clients_rate(row, traffic[ESK_TRAFFIC_BYTES_SENT]),
+               .throttled_ms = row->throttled_ms.total,
+               .throttling = esk_text_if_any(esk_problem_text(&call->throttling)),
+               .errors = {write_error, &client, row->error_count},
+               .refusals = client.refusals,
+               .remarks = {write_remarks, &client, 1},
+               .topics = {write_topics, row, call->listing.query.with_topics}});
 }
 
 static void on_listed(struct esk_clients_listing *listing) {
-    esk_respond_fill(ESK_CONTAINER(listing, struct clients_call, listing)->request, fill_list);
+    struct esk_request *request = ESK_CONTAINER(listing, struct clients_call, listing)->request;
+    ESK_RESPOND_IN_PIECES(request, 200, client_list_response,
+                          {.truncated = listing->clients.is_truncated,
+                           .nodes_missed = eski_nodes(&listing->missed),
+                           .clients = {write_row, request, listing->clients.count}});
 }
 
 static void free_rows(struct esk_request *request) {
     struct clients_call *call = esk_request_call(request, sizeof *call);
     esk_arena_fini(&call->listing.arena);
+    esk_buffer_fini(&call->id);
+    esk_buffer_fini(&call->throttling);
     esk_buffer_fini(&call->words);
-}
-
-enum esk_err eski_client_list_read(struct esk_request *request, const struct esk_json_value *,
-                                   struct esk_error *error) {
-    struct clients_call *call = esk_request_call(request, sizeof *call);
-    struct esk_clients_query *query = &call->listing.query;
-    struct esk_query_parameter given[PARAMETER_COUNT] = {
-        [ESK_CLIENTS_USER] = {.name = "user", .is_text = true},
-        [ESK_CLIENTS_ID] = {.name = "client_id", .is_text = true},
-        [ESK_CLIENTS_ADDRESS] = {.name = "address", .is_text = true},
-        [ESK_CLIENTS_ERROR_TOPIC] = {.name = "topic", .is_text = true},
-        [ESK_CLIENTS_ERROR_GROUP] = {.name = "group", .is_text = true},
-        [DETAILS] = {.name = "details", .high = 1},
-        [LIMIT] = {.name = "limit",
-                   .low = 1,
-                   .high = ESK_CLIENTS_ROWS_MAX,
-                   .number = LIMIT_DEFAULT},
-    };
-    enum esk_err err = esk_query_read(request, given, PARAMETER_COUNT, error);
-    for (unsigned f = 0; f < ESK_CLIENTS_FILTER_COUNT; f++) {
-        query->filters[f] = given[f].text;
-    }
-    query->with_topics = given[DETAILS].number == 1;
-    query->limit = (uint32_t)given[LIMIT].number;
-    return err;
+    esk_buffer_fini(&call->remedy);
 }
 
 void eski_client_list_run(struct esk_request *request) {
     struct clients_call *call = esk_request_call(request, sizeof *call);
+    const struct esk_input_client_list *input = esk_input_client_list(request);
+    static_assert(ESK_INPUT_CLIENT_LIST_LIMIT_MAX == ESK_CLIENTS_ROWS_MAX);
+    call->listing.query = (struct esk_clients_query){
+        .filters = {[ESK_CLIENTS_USER] = input->user,
+                    [ESK_CLIENTS_ID] = input->client_id,
+                    [ESK_CLIENTS_ADDRESS] = input->address,
+                    [ESK_CLIENTS_ERROR_TOPIC] = input->topic,
+                    [ESK_CLIENTS_ERROR_GROUP] = input->group},
+        .with_topics = input->details,
+        .limit = input->has_limit ? input->limit : LIMIT_DEFAULT,
+    };
     request->clean = free_rows;
     call->listing.done = on_listed;
     esk_broker_list_clients(request->broker, &call->listing);

@@ -2,147 +2,92 @@
 /* GET /cluster/health reports the cluster's health, with a status code that monitors can act on. */
 #include "broker/report/health_query.h"
 #include "broker/report/node_stats.h"
+#include "server/http/calls/api_status.h"
 #include "server/http/calls/calls_private.h"
 
 struct health_call {
     struct esk_request *request;
     struct esk_node_stats node_stats;
     struct esk_health_query query;
-    enum esk_health_status worst_accepted;
 };
 
-static void write_unless_empty(struct esk_json_writer *writer, const char *key,
-                               struct esk_buffer *text) {
-    if (text->size > 0) {
-        esk_json_add_text(writer, key, esk_problem_text(text));
-    }
-}
-
-void eski_write_texts(struct esk_json_writer *writer, const char *key,
-                      const struct esk_buffer *texts) {
-    const char *first = (const char *)texts->data;
-    if (texts->size > 0) {
-        esk_json_write_key(writer, key);
-        esk_json_open_array(writer);
-        for (size_t at = 0; at < texts->size; at += strlen(first + at) + 1) {
-            esk_json_write_text(writer, first + at);
-        }
-        esk_json_close_array(writer);
-    }
-}
-
-static void write_objects(struct esk_json_writer *writer, struct esk_problem *problem) {
-    eski_write_texts(writer, "groups", &problem->groups);
-    write_unless_empty(writer, "topic", &problem->topic);
-    write_unless_empty(writer, "client_id", &problem->client_id);
-    write_unless_empty(writer, "user", &problem->user);
-    write_unless_empty(writer, "address", &problem->address);
+static struct esk_slice text_of(const struct esk_buffer *text) {
+    return text->size > 0 ? esk_buffer_slice(text) : esk_slice_text("");
 }
 
 static void write_problem(struct esk_json_writer *writer, enum esk_reason reason,
-                          struct esk_problem *problem) {
-    esk_json_open_object(writer);
-    esk_json_add_text(writer, "reason", esk_reason_table[reason].name);
-    esk_json_add_text(writer, "severity",
-                      problem->status == ESK_HEALTH_HEALTHY
-                          ? "warning"
-                          : esk_health_status_name(problem->status));
-    esk_json_add_text(writer, "cause", esk_problem_text(&problem->cause));
-    esk_json_add_text(writer, "effect", esk_problem_text(&problem->effect));
-    esk_json_add_text(writer, "remedy", esk_problem_text(&problem->remedy));
-    write_objects(writer, problem);
-    esk_json_close_object(writer);
+                          const struct esk_problem *problem) {
+    const bool is_warning = problem->status == ESK_HEALTH_HEALTHY;
+    ESK_WRITE(writer, problem,
+              {.reason = esk_text(esk_reason_table[reason].name),
+               .severity = is_warning ? "warning" : esk_health_status_name(problem->status),
+               .cause = text_of(&problem->cause),
+               .effect = text_of(&problem->effect),
+               .remedy = text_of(&problem->remedy),
+               .groups = eski_texts(&problem->groups),
+               .topic = esk_slice_if_any(text_of(&problem->topic)),
+               .client_id = esk_slice_if_any(text_of(&problem->client_id)),
+               .user = esk_slice_if_any(text_of(&problem->user)),
+               .address = esk_slice_if_any(text_of(&problem->address))});
 }
 
-/* Writes the member "problems", worst first, unless there is none. The worst case of each reason
- * precedes all second cases, so that many cases of one reason do not hide another reason. */
-void eski_write_problems(struct esk_json_writer *writer, struct esk_problems *problems) {
-    size_t count = 0;
+/* Writes the problems, worst first. The worst case of each reason precedes all second cases, so
+ * that many cases of one reason do not hide another reason. */
+static void write_problems(struct esk_json_writer *writer, const void *context, size_t) {
+    const struct esk_problems *problems = context;
     for (int status = ESK_HEALTH_UNAVAILABLE; status >= ESK_HEALTH_HEALTHY; status--) {
         for (size_t i = 0; i < (size_t)ESK_PROBLEM_CASES_MAX * ESK_REASON_COUNT; i++) {
             enum esk_reason reason = (enum esk_reason)(i % ESK_REASON_COUNT);
             const struct esk_problem_cases *cases = &problems->by_reason[reason];
             size_t rank = i / ESK_REASON_COUNT;
-            if (rank >= cases->count || (int)cases->worst[rank].status != status) {
-                continue;
+            if (rank < cases->count && (int)cases->worst[rank].status == status) {
+                write_problem(writer, reason, &cases->worst[rank]);
             }
-            if (count++ == 0) {
-                esk_json_write_key(writer, "problems");
-                esk_json_open_array(writer);
-            }
-            write_problem(writer, reason, &cases->worst[rank]);
         }
-    }
-    if (count > 0) {
-        esk_json_close_array(writer);
-    }
-    if (problems->unlisted_count > 0) {
-        esk_json_add_uint64(writer, "unlisted_warnings", problems->unlisted_count);
     }
 }
 
-static void write_silences(struct esk_json_writer *writer, const struct esk_health_query *query) {
-    uint64_t count = 0;
+struct esk_output_array eski_problems(const struct esk_problems *problems) {
+    bool has_any = false;
     for (size_t i = 0; i < ESK_REASON_COUNT; i++) {
-        count += query->problems.by_reason[i].silenced_count;
+        has_any |= problems->by_reason[i].count > 0;
     }
-    if (query->silences.size > 0) {
-        eski_write_texts(writer, "silences", &query->silences);
-        esk_json_add_uint64(writer, "silenced_warnings", count);
+    return (struct esk_output_array){write_problems, problems, has_any};
+}
+
+static void write_reason(struct esk_json_writer *writer, const void *context, size_t index) {
+    const struct esk_health_query *query = context;
+    if (query->texts[index].size > 0) {
+        ESK_WRITE(writer, health_reason,
+                  {.reason = esk_text(esk_reason_table[index].name),
+                   .verdict = esk_health_status_name(esk_reason_table[index].status),
+                   .count = query->health.reasons[index].count,
+                   .text = text_of(&query->texts[index])});
     }
 }
 
-/* Writes the health as members of an open object, and frees the query's outputs. */
-static void write_members(struct esk_json_writer *writer, struct esk_health_query *query) {
-    esk_json_add_text(writer, "verdict", esk_health_status_name(query->health.status));
-    esk_json_write_key(writer, "reasons");
-    esk_json_open_array(writer);
-    for (uint32_t i = 0; i < ESK_REASON_COUNT; i++) {
-        if (query->texts[i].size > 0) {
-            esk_json_open_object(writer);
-            esk_json_add_text(writer, "reason", esk_reason_table[i].name);
-            esk_json_add_text(writer, "verdict",
-                              esk_health_status_name(esk_reason_table[i].status));
-            esk_json_add_uint64(writer, "count", query->health.reasons[i].count);
-            esk_json_add_text(writer, "text", esk_problem_text(&query->texts[i]));
-            esk_json_close_object(writer);
-        }
+struct esk_output_health eski_health(const struct esk_health_query *query) {
+    const struct esk_problems *problems = &query->problems;
+    uint64_t silenced_count = 0;
+    for (size_t i = 0; i < ESK_REASON_COUNT; i++) {
+        silenced_count += problems->by_reason[i].silenced_count;
     }
-    esk_json_close_array(writer);
-    eski_write_problems(writer, &query->problems);
-    write_silences(writer, query);
-    esk_health_query_fini(query);
-}
-
-void eski_write_health(struct esk_json_writer *writer, struct esk_health_query *query) {
-    esk_json_write_key(writer, "health");
-    esk_json_open_object(writer);
-    write_members(writer, query);
-    esk_json_close_object(writer);
-}
-
-enum esk_err eski_cluster_health_read(struct esk_request *request, const struct esk_json_value *,
-                                      struct esk_error *error) {
-    struct health_call *call = esk_request_call(request, sizeof *call);
-    struct esk_query_parameter require = {.name = "require", .is_text = true};
-    enum esk_err err = esk_query_read(request, &require, 1, error);
-    if (err != ESK_OK) {
-        return err;
-    }
-    if (!require.is_given || esk_slice_equal(require.text, esk_slice_text("available"))) {
-        call->worst_accepted = ESK_HEALTH_DEGRADED;
-    } else if (esk_slice_equal(require.text, esk_slice_text("healthy"))) {
-        call->worst_accepted = ESK_HEALTH_HEALTHY;
-    } else {
-        return esk_fail(error, ESK_ERR_INVALID, "require must be available or healthy");
-    }
-    return ESK_OK;
+    return (struct esk_output_health){
+        .verdict = esk_health_status_name(query->health.status),
+        .reasons = {write_reason, query, ESK_REASON_COUNT},
+        .problems = eski_problems(problems),
+        .unlisted_warnings = {problems->unlisted_count > 0, problems->unlisted_count},
+        .silences = eski_texts(&query->silences),
+        .silenced_warnings = {query->silences.size > 0, silenced_count},
+    };
 }
 
 static void respond_with_verdict(struct esk_health_query *query) {
     struct health_call *call = ESK_CONTAINER(query, struct health_call, query);
     const struct esk_health *health = &query->health;
-    bool fails = health->status > call->worst_accepted;
+    const bool must_be_healthy = esk_input_cluster_health(call->request)->require ==
+                                 ESK_INPUT_CLUSTER_HEALTH_REQUIRE_HEALTHY;
+    bool fails = health->status > (must_be_healthy ? ESK_HEALTH_HEALTHY : ESK_HEALTH_DEGRADED);
     struct esk_json_writer writer = esk_respond_begin(call->request);
     esk_json_open_object(&writer);
     if (fails) { /* Every error response has an "error" member. */
@@ -151,8 +96,9 @@ static void respond_with_verdict(struct esk_health_query *query) {
                                                                 : "the cluster is unavailable");
         esk_error_write_code(&writer, call->request, ESK_ERR_UNAVAILABLE);
     }
-    write_members(&writer, query);
+    ESK_WRITE_MEMBERS(&writer, health, eski_health(query));
     esk_json_close_object(&writer);
+    esk_health_query_fini(query);
     esk_respond(call->request, fails ? 503 : 200);
 }
 

@@ -1,76 +1,34 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* POST /admin/run-erasure advances an erasure on all nodes, and reports what it still waits for. */
 #include "broker/topics/erasure.h"
-#include "base/min_max.h"
-#include "model/limits.h"
+#include "server/http/calls/api_admin.h"
 #include "server/http/calls/calls_private.h"
 
 #include <inttypes.h>
 
 struct erasure_call {
     struct esk_request *request;
-    struct esk_slice topic;
-    int64_t topic_id, run; /* 0 if not given. */
-    uint32_t offset_count;
     struct esk_erasure erasure;
     struct esk_buffer waits; /* The elements of the response's array. */
 };
 
-/* Reads an array of offset_count offsets. A missing array counts as zeros. */
-static enum esk_err read_offsets(struct erasure_call *call, const struct esk_json_value *body,
-                                 const char *name, uint64_t **offsets, struct esk_error *error) {
-    struct esk_json_value list, value;
-    *offsets =
-        esk_arena_alloc_array(&call->request->arena, call->offset_count + 1, sizeof **offsets);
-    if (*offsets == nullptr) {
-        return esk_request_out_of_memory(error);
-    }
-    if (!esk_json_find(body, name, &list)) {
-        return ESK_OK;
-    }
-    if (list.type != ESK_JSON_ARRAY || esk_json_count(&list) != call->offset_count) {
-        return esk_fail(error, ESK_ERR_INVALID,
-                        "%s must be an array with one offset for each partition", name);
-    }
-    enum esk_err err = ESK_OK;
-    struct esk_json_iterator each = esk_json_each(&list);
-    for (size_t i = 0; err == ESK_OK && esk_json_next_element(&each, &value); i++) {
-        int64_t offset = 0;
-        err = esk_body_integer("each offset", &value, 0, INT64_MAX, &offset, error);
-        (*offsets)[i] = (uint64_t)offset;
-    }
-    return err;
-}
-
-enum esk_err eski_run_erasure_read(struct esk_request *request, const struct esk_json_value *body,
-                                   struct esk_error *error) {
+enum esk_err eski_run_erasure_prepare(struct esk_request *request, struct esk_error *error) {
     struct erasure_call *call = esk_request_call(request, sizeof *call);
-    struct esk_json_value value;
-    enum esk_err err =
-        esk_json_find(body, "topic", &value) ? ESK_OK : esk_body_missing("topic", error);
-    if (err == ESK_OK) {
-        err = esk_body_text("topic", &value, &call->topic, error);
-    }
-    if (err == ESK_OK) {
-        err = esk_request_keep(request, &call->topic, error);
-    }
-    if (err == ESK_OK && esk_json_find(body, "topic_id", &value)) {
-        err = esk_body_integer("topic_id", &value, 0, INT64_MAX, &call->topic_id, error);
-    }
-    if (err == ESK_OK && esk_json_find(body, "run", &value)) {
-        err = esk_body_integer("run", &value, 0, INT64_MAX, &call->run, error);
-    }
-    if (err == ESK_OK && esk_json_find(body, "offsets", &value)) {
-        struct esk_erasure_scope *scope = &call->erasure.scope;
-        call->offset_count = (uint32_t)ESK_MIN(esk_json_count(&value), ESK_TOPIC_PARTITIONS_MAX);
-        err = read_offsets(call, body, "offsets", &scope->offsets, error);
-        if (err == ESK_OK) {
-            err = read_offsets(call, body, "start_offsets", &scope->start_offsets, error);
-        }
-    } else if (err == ESK_OK && esk_json_find(body, "start_offsets", &value)) {
+    const struct esk_input_run_erasure *input = esk_input_run_erasure(request);
+    struct esk_erasure_scope *scope = &call->erasure.scope;
+    if (input->has_start_offsets && !input->has_offsets) {
         return esk_body_missing("offsets", error);
     }
-    return err;
+    if (input->has_start_offsets && input->start_offsets.count != input->offsets.count) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "start_offsets must be an array with one offset for each partition");
+    }
+    scope->offsets = input->offsets.items;
+    scope->start_offsets =
+        input->has_start_offsets
+            ? input->start_offsets.items
+            : esk_arena_alloc_array(&request->arena, input->offsets.count, sizeof(uint64_t));
+    return scope->start_offsets != nullptr ? ESK_OK : esk_request_out_of_memory(error);
 }
 
 static void add_wait(struct esk_erasure *erasure, uint32_t node,
@@ -78,36 +36,29 @@ static void add_wait(struct esk_erasure *erasure, uint32_t node,
     struct erasure_call *call = ESK_CONTAINER(erasure, struct erasure_call, erasure);
     struct esk_json_writer writer = esk_json_writer(&call->waits);
     writer.comma = call->waits.size > 0;
-    esk_json_open_object(&writer);
-    esk_json_add_uint64(&writer, "node", node);
-    esk_json_add_text(&writer, "reason", wait->reason);
-    esk_json_write_key(&writer, "blocked");
-    esk_json_write_bool(&writer, wait->is_blocked);
-    esk_json_add_text(&writer, "text", wait->text);
-    esk_json_close_object(&writer);
+    ESK_WRITE(&writer, erasure_wait,
+              {.node = node,
+               .reason = esk_text(wait->reason),
+               .blocked = wait->is_blocked,
+               .text = esk_text(wait->text)});
+}
+
+static void write_waits(struct esk_json_writer *writer, const void *waits, size_t) {
+    esk_json_write_raw(writer, esk_buffer_slice(waits));
 }
 
 static void respond(struct esk_erasure *erasure) {
     struct erasure_call *call = ESK_CONTAINER(erasure, struct erasure_call, erasure);
-    struct esk_json_writer writer = esk_respond_begin(call->request);
-    esk_json_open_object(&writer);
-    esk_json_add_uint64(&writer, "topic_id", erasure->scope.groups.first);
-    esk_json_write_key(&writer, "done");
-    esk_json_write_bool(&writer, erasure->scope.offsets != nullptr && call->waits.size == 0);
-    esk_json_write_key(&writer, "waits");
-    esk_json_open_array(&writer);
-    if (call->waits.size > 0) {
-        esk_json_write_raw(&writer, esk_buffer_slice(&call->waits));
-    }
-    esk_json_close_array(&writer);
-    esk_json_close_object(&writer);
-    esk_buffer_fini(&call->waits);
-    esk_respond(call->request, 200);
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer waits = call->waits;
+    ESK_RESPOND(call->request, 200, run_erasure_response,
+                {.topic_id = erasure->scope.groups.first,
+                 .done = erasure->scope.offsets != nullptr && waits.size == 0,
+                 .waits = {write_waits, &waits, waits.size > 0}});
 }
 
-static enum esk_err check_topic(const struct erasure_call *call, const struct esk_topic_view *topic,
-                                struct esk_error *error) {
-    if (call->topic_id != 0 && (uint64_t)call->topic_id != topic->groups.first) {
+static enum esk_err check_topic(const struct esk_input_run_erasure *input,
+                                const struct esk_topic_view *topic, struct esk_error *error) {
+    if (input->topic_id != 0 && input->topic_id != topic->groups.first) {
         return esk_fail(error, ESK_ERR_CONFLICT,
                         "this erasure began on another topic, or on a deleted one of this name; "
                         "begin a new erasure");
@@ -117,34 +68,34 @@ static enum esk_err check_topic(const struct erasure_call *call, const struct es
                         "the topic is not compacted, so only retention or a trim removes records");
     }
     /* Partitions that were added during the erasure have no older records. */
-    if (call->erasure.scope.offsets != nullptr &&
-        (call->offset_count > topic->partition_count ||
-         call->offset_count < topic->groups.first_count)) {
+    if (input->has_offsets && (input->offsets.count > topic->partition_count ||
+                               input->offsets.count < topic->groups.first_count)) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "offsets has %" PRIu32 " elements, but the topic has %" PRIu32
                         " partitions",
-                        call->offset_count, topic->partition_count);
+                        input->offsets.count, topic->partition_count);
     }
     return ESK_OK;
 }
 
 void eski_run_erasure_run(struct esk_request *request) {
     struct erasure_call *call = esk_request_call(request, sizeof *call);
+    const struct esk_input_run_erasure *input = esk_input_run_erasure(request);
     struct esk_erasure *erasure = &call->erasure;
     struct esk_topic_view topic;
     struct esk_error error;
-    request->target = call->topic;
-    if (!eski_topic_find_or_refuse(request, call->topic, &topic)) {
+    request->target = input->topic;
+    if (!eski_topic_find_or_refuse(request, input->topic, &topic)) {
         return;
     }
-    enum esk_err err = check_topic(call, &topic, &error);
+    enum esk_err err = check_topic(input, &topic, &error);
     if (err != ESK_OK) {
         esk_respond_error(request, err, &error);
         return;
     }
-    erasure->scope.run = (uint64_t)call->run;
+    erasure->scope.run = input->run;
     erasure->scope.groups = topic.groups;
-    erasure->scope.groups.count = call->offset_count;
+    erasure->scope.groups.count = input->offsets.count;
     erasure->waits = add_wait;
     erasure->done = respond;
     if (erasure->scope.offsets == nullptr) {

@@ -3,6 +3,7 @@
  * offsets and members, and count against limits. The catalogue may change between the pieces of the
  * response, but a name that stays is listed once. */
 #include "broker/groups/settings.h"
+#include "server/http/calls/api_admin.h"
 #include "server/http/calls/calls_private.h"
 
 #include "catalogue/access/owners.h"
@@ -17,21 +18,13 @@ struct names_call {
     struct esk_reader unlisted;   /* The rest of `configured`. */
 };
 
-static void write_owner(void *context, struct esk_slice group, uint64_t owner) {
-    struct esk_json_writer *writer = context;
+static void write_owner(void *writer, struct esk_slice group, uint64_t owner) {
     char key_id[ESK_KEY_ID_BYTES];
     esk_key_id_format(owner, key_id);
-    esk_json_open_object(writer);
-    esk_json_write_key(writer, "group");
-    esk_json_write_string(writer, group);
-    if (owner == ESK_OWNER_ACLS) {
-        esk_json_add_text(writer, "owner", "acls");
-    } else if (owner == ESK_OWNER_AWAITED) {
-        esk_json_add_text(writer, "owner", "unclaimed");
-    } else {
-        esk_json_add_text(writer, "owner", key_id);
-    }
-    esk_json_close_object(writer);
+    const char *name = owner == ESK_OWNER_ACLS      ? "acls"
+                       : owner == ESK_OWNER_AWAITED ? "unclaimed"
+                                                    : key_id;
+    ESK_WRITE(writer, owned_group, {.group = group, .owner = esk_text(name)});
 }
 
 static void begin_configured(const struct esk_request *request, struct names_call *call) {
@@ -63,11 +56,8 @@ static bool fill_names(struct esk_request *request, struct esk_buffer *out) {
                 begin_configured(request, call);
             }
         } else if (esk_reader_left(&call->unlisted) > 0) {
-            esk_json_open_object(writer);
-            esk_json_write_key(writer, "group");
-            esk_json_write_string(writer,
-                                  esk_read_bytes(&call->unlisted, esk_read_u16(&call->unlisted)));
-            esk_json_close_object(writer);
+            const size_t size = esk_read_u16(&call->unlisted);
+            ESK_WRITE(writer, configured_group, {.group = esk_read_bytes(&call->unlisted, size)});
         } else {
             esk_buffer_append_text(out, "]}");
             return true;

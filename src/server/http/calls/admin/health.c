@@ -3,20 +3,15 @@
 #include "base/min_max.h"
 #include "broker/cluster/planned_restart.h"
 #include "broker/report/node_stats.h"
+#include "server/http/calls/api_status.h"
 #include "server/http/calls/calls_private.h"
 #include "wire/es01/gzip.h"
 
 /* --- GET /healthz --- */
 
 void eski_healthz_run(struct esk_request *request) {
-    struct esk_json_writer writer = esk_respond_begin(request);
-    esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "status");
-    esk_json_write_text(&writer, "ok");
-    esk_json_write_key(&writer, "topics");
-    esk_json_write_uint64(&writer, esk_broker_topic_count(request->broker));
-    esk_json_close_object(&writer);
-    esk_respond(request, 200);
+    ESK_RESPOND(request, 200, healthz_response,
+                {.status = "ok", .topics = esk_broker_topic_count(request->broker)});
 }
 
 /* --- GET /readyz --- */
@@ -34,12 +29,7 @@ static void on_space_measured(struct esk_node_stats *node_stats) {
             "the disk is full: produces are refused, but reads and deletes still work");
         return;
     }
-    struct esk_json_writer writer = esk_respond_begin(request);
-    esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "status");
-    esk_json_write_text(&writer, "ready");
-    esk_json_close_object(&writer);
-    esk_respond(request, 200);
+    ESK_RESPOND(request, 200, readyz_response, {.status = "ready"});
 }
 
 void eski_readyz_run(struct esk_request *request) {
@@ -104,21 +94,9 @@ static void scraped(struct esk_metrics_scrape *scrape) {
 
 void eski_metrics_run(struct esk_request *request) {
     struct metrics_call *call = esk_request_call(request, sizeof *call);
-    struct esk_query_parameter given[] = {{.name = "partitions", .is_text = true},
-                                          {.name = "stuck_after_ms", .low = 1, .high = INT64_MAX}};
-    struct esk_error error;
-    if (esk_query_read(request, given, 2, &error) != ESK_OK) {
-        esk_respond_error(request, error.code, &error);
-        return;
-    }
-    const struct esk_query_parameter partitions = given[0];
-    call->scrape.stuck_after_ms = (uint64_t)given[1].number;
-    call->scrape.omits_partitions = esk_slice_equal(partitions.text, esk_slice_text("false"));
-    if (partitions.is_given && !call->scrape.omits_partitions &&
-        !esk_slice_equal(partitions.text, esk_slice_text("true"))) {
-        esk_respond_error_text(request, ESK_ERR_INVALID, "partitions must be true or false");
-        return;
-    }
+    const struct esk_input_metrics *input = esk_input_metrics(request);
+    call->scrape.stuck_after_ms = input->stuck_after_ms;
+    call->scrape.omits_partitions = input->has_partitions && !input->partitions;
     request->clean = clean_health;
     call->scrape.caller = &request->caller;
     call->scrape.done = scraped;

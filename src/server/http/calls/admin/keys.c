@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The routes that create, list and revoke API keys, and that describe the caller. */
 #include "server/http/calls/admin/keys_private.h"
+#include "server/http/calls/api_admin.h"
+#include "server/http/calls/api_users.h"
 
 #include "broker/access/namesakes.h"
 #include "identity/user_groups.h"
 #include "observe/limits.h"
 #include "wire/http/target.h"
-
-#include <inttypes.h>
-#include <stdio.h>
 
 /* --- Creating an API key --- */
 
@@ -17,178 +16,75 @@ struct create_call {
     struct esk_key_creation creation;
 };
 
-/* Reads a quota or an expiry. An absent or null field leaves *limit at 0, which means none. */
-static enum esk_err read_limit(const struct esk_json_value *body, const char *name, uint64_t *limit,
-                               struct esk_error *error) {
-    struct esk_json_value value;
-    int64_t number;
-    if (!esk_body_find(body, name, &value)) {
-        return ESK_OK;
-    }
-    enum esk_err err = esk_body_integer(name, &value, 1, INT64_MAX, &number, error);
-    *limit = err ? 0 : (uint64_t)number;
-    return err;
-}
-
-static enum esk_err read_replaces(const struct esk_json_value *body, uint64_t *replaces,
-                                  struct esk_error *error) {
-    struct esk_json_value value;
-    struct esk_slice text;
-    if (!esk_body_find(body, "replaces", &value)) {
-        return ESK_OK;
-    }
-    enum esk_err err = esk_body_text("replaces", &value, &text, error);
-    if (err == ESK_OK && !esk_key_id_parse(text, replaces)) {
-        err = esk_fail(error, ESK_ERR_INVALID,
-                       "replaces must be a key_id, such as k_1f2e3d4c5b6a7988");
-    }
-    return err;
-}
-
-enum esk_err eski_read_key_flag(const struct esk_json_value *body, const char *name, bool *is_set,
+static enum esk_err read_grants(struct esk_request *request, struct esk_key_creation *creation,
                                 struct esk_error *error) {
-    struct esk_json_value value;
-    if (!esk_body_find(body, name, &value)) {
-        return ESK_OK;
-    }
-    *is_set = value.type == ESK_JSON_BOOL && value.boolean;
-    return value.type == ESK_JSON_BOOL
-               ? ESK_OK
-               : esk_fail(error, ESK_ERR_INVALID, "%s must be true or false", name);
-}
-
-static enum esk_err read_acl(struct esk_request *request, const struct esk_json_value *object,
-                             uint32_t index, struct esk_grant *grant, struct esk_error *error) {
-    struct esk_json_value action;
-    struct esk_json_value prefix;
-    if (object->type != ESK_JSON_OBJECT) {
-        return esk_fail(error, ESK_ERR_INVALID, "acls[%" PRIu32 "] must be an object, not %s",
-                        index, esk_json_type_name(object->type));
-    }
-    if (!esk_json_find(object, "action", &action) || action.type != ESK_JSON_STRING ||
-        !esk_action_parse(action.string, &grant->action)) {
-        return esk_fail(error, ESK_ERR_INVALID,
-                        "acls[%" PRIu32 "].action must be read, write or admin", index);
-    }
-    if (!esk_json_find(object, "topic_prefix", &prefix) || prefix.type != ESK_JSON_STRING) {
-        return esk_fail(error, ESK_ERR_INVALID, "acls[%" PRIu32 "].topic_prefix must be a string",
-                        index);
-    }
-    char where[32];
-    static const char *const known[] = {"action", "topic_prefix", nullptr};
-    (void)snprintf(where, sizeof where, "acls[%" PRIu32 "].", index);
-    grant->prefix = prefix.string;
-    enum esk_err err = esk_body_check(where, object, known, error);
-    return err ? err : esk_request_keep(request, &grant->prefix, error);
-}
-
-static enum esk_err read_acls(struct esk_request *request, const struct esk_json_value *array,
-                              struct esk_error *error) {
-    struct create_call *call = esk_request_call(request, sizeof *call);
-    struct esk_key_creation *creation = &call->creation;
-    if (array->type != ESK_JSON_ARRAY) {
-        return esk_fail(error, ESK_ERR_INVALID, "acls must be an array, not %s",
-                        esk_json_type_name(array->type));
+    const struct esk_input_key_create *input = esk_input_key_create(request);
+    if (input->acls.count > ESK_KEY_GRANTS_MAX) {
+        esk_limit_refuse(ESK_LIMIT_GRANTS_PER_KEY);
+        return esk_fail(error, ESK_ERR_INVALID, "acls must have at most %d rules",
+                        ESK_KEY_GRANTS_MAX);
     }
     struct esk_grant *grants =
-        esk_arena_alloc_array(&request->arena, ESK_KEY_GRANTS_MAX, sizeof *grants);
-    if (!grants) {
+        esk_arena_alloc_array(&request->arena, input->acls.count, sizeof *grants);
+    if (grants == nullptr) {
         return esk_request_out_of_memory(error);
     }
-    struct esk_json_iterator iterator = esk_json_each(array);
-    struct esk_json_value element;
-    while (esk_json_next_element(&iterator, &element)) {
-        if (creation->grant_count == ESK_KEY_GRANTS_MAX) {
-            esk_limit_refuse(ESK_LIMIT_GRANTS_PER_KEY);
-            return esk_fail(error, ESK_ERR_INVALID, "acls must have at most %d rules",
-                            ESK_KEY_GRANTS_MAX);
-        }
-        uint32_t index = creation->grant_count++;
-        enum esk_err err = read_acl(request, &element, index, &grants[index], error);
-        if (err) {
-            return err;
-        }
+    static_assert((int)ESK_INPUT_GRANT_ACTION_WRITE == ESK_ACTION_WRITE &&
+                  (int)ESK_INPUT_GRANT_ACTION_ADMIN == ESK_ACTION_ADMIN);
+    for (uint32_t i = 0; i < input->acls.count; i++) {
+        const struct esk_input_grant *grant = &input->acls.items[i];
+        grants[i] = (struct esk_grant){(enum esk_action)grant->action, grant->topic_prefix};
     }
     creation->grants = grants;
+    creation->grant_count = input->acls.count;
     return ESK_OK;
 }
 
-enum esk_err eski_key_create_read(struct esk_request *request, const struct esk_json_value *body,
-                                  struct esk_error *error) {
+enum esk_err eski_key_create_prepare(struct esk_request *request, struct esk_error *error) {
     struct create_call *call = esk_request_call(request, sizeof *call);
+    const struct esk_input_key_create *input = esk_input_key_create(request);
     struct esk_key_creation *creation = &call->creation;
-    struct esk_json_value value;
-    enum esk_err err =
-        esk_json_find(body, "name", &value) ? ESK_OK : esk_body_missing("name", error);
-    if (err == ESK_OK) {
-        err = esk_body_text("name", &value, &creation->name, error);
-    }
-    if (err == ESK_OK) {
-        err = esk_request_keep(request, &creation->name, error);
-    }
-    if (err == ESK_OK && esk_body_find(body, "acls", &value)) {
-        err = read_acls(request, &value, error);
-    }
-    if (err == ESK_OK) {
-        err = read_limit(body, "produce_bytes_per_sec", &creation->produce_bytes_per_sec, error);
-    }
-    if (err == ESK_OK) {
-        err = read_limit(body, "consume_bytes_per_sec", &creation->consume_bytes_per_sec, error);
-    }
-    if (err == ESK_OK) {
-        err = read_replaces(body, &creation->replaces, error);
-    }
-    err = err ? err : eski_read_key_flag(body, "if_not_exists", &creation->needs_new_name, error);
-    err = err ? err : eski_read_key_flag(body, "inherit_acls", &creation->inherits_acls, error);
+    creation->name = input->name;
     creation->checks_name = true;
-    /* A field that is null removes the limit. */
-    creation->inherits.grants = !esk_json_find(body, "acls", &value);
-    creation->inherits.produce_quota = !esk_json_find(body, "produce_bytes_per_sec", &value);
-    creation->inherits.consume_quota = !esk_json_find(body, "consume_bytes_per_sec", &value);
-    creation->inherits.expiry = !esk_json_find(body, "expires_ms", &value);
-    uint64_t expires_ms = 0;
-    err = err ? err : read_limit(body, "expires_ms", &expires_ms, error);
-    creation->expires_ms = (int64_t)expires_ms;
+    creation->needs_new_name = input->if_not_exists;
+    creation->inherits_acls = input->inherit_acls;
+    /* A limit of 0 means none, and a field that is null removes the limit. */
+    creation->produce_bytes_per_sec = input->produce_bytes_per_sec;
+    creation->consume_bytes_per_sec = input->consume_bytes_per_sec;
+    creation->expires_ms = (int64_t)input->expires_ms;
+    creation->inherits.grants = !input->has_acls && !input->nulls_acls;
+    creation->inherits.produce_quota =
+        !input->has_produce_bytes_per_sec && !input->nulls_produce_bytes_per_sec;
+    creation->inherits.consume_quota =
+        !input->has_consume_bytes_per_sec && !input->nulls_consume_bytes_per_sec;
+    creation->inherits.expiry = !input->has_expires_ms && !input->nulls_expires_ms;
+    if (input->has_replaces && !esk_key_id_parse(input->replaces, &creation->replaces)) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "replaces must be a key_id, such as k_1f2e3d4c5b6a7988");
+    }
+    enum esk_err err = input->has_acls ? read_grants(request, creation, error) : ESK_OK;
     return err ? err : esk_key_creation_check(creation, error);
 }
 
-static void write_id(struct esk_json_writer *writer, const char *name, uint64_t id) {
-    char text[ESK_KEY_ID_BYTES];
-    esk_key_id_format(id, text);
-    esk_json_add_text(writer, name, text);
+static void write_grant(struct esk_json_writer *writer, const void *grants, size_t index) {
+    const struct esk_grant *grant = (const struct esk_grant *)grants + index;
+    ESK_WRITE(writer, grant,
+              {.action = esk_action_name(grant->action), .topic_prefix = grant->prefix});
 }
 
-void eski_write_quota(struct esk_json_writer *writer, const char *name, uint64_t quota) {
-    esk_json_add_uint64_or_null(writer, name, quota > 0, quota);
-}
-
-/* Writes a key's JSON object but leaves it open, so that the secret can be added. */
-static void write_key(struct esk_json_writer *writer, const struct esk_key_description *key) {
-    esk_json_open_object(writer);
-    write_id(writer, "key_id", key->id);
-    esk_json_write_key(writer, "name");
-    esk_json_write_string(writer, key->name);
-    esk_json_write_key(writer, "acls");
-    esk_json_open_array(writer);
-    for (uint32_t i = 0; i < key->grant_count; i++) {
-        esk_json_open_object(writer);
-        esk_json_write_key(writer, "action");
-        esk_json_write_text(writer, esk_action_name(key->grants[i].action));
-        esk_json_write_key(writer, "topic_prefix");
-        esk_json_write_string(writer, key->grants[i].prefix);
-        esk_json_close_object(writer);
-    }
-    esk_json_close_array(writer);
-    eski_write_quota(writer, "produce_bytes_per_sec", key->produce_bytes_per_sec);
-    eski_write_quota(writer, "consume_bytes_per_sec", key->consume_bytes_per_sec);
-    if (key->replaces) {
-        write_id(writer, "replaces", key->replaces);
-    }
-    esk_json_write_key(writer, "created_ms");
-    esk_json_write_int64(writer, key->created_ms);
-    if (key->expires_ms != 0) {
-        esk_json_add_uint64(writer, "expires_ms", (uint64_t)key->expires_ms);
-    }
+/* The result points into `key`, and into `ids`, which is room for its texts. */
+static struct esk_output_api_key key_of(const struct esk_key_description *key,
+                                        char ids[2][ESK_KEY_ID_BYTES]) {
+    return (struct esk_output_api_key){
+        .key_id = eski_key_id(key->id, ids[0]),
+        .name = key->name,
+        .acls = {write_grant, key->grants, key->grant_count},
+        .produce_bytes_per_sec = {key->produce_bytes_per_sec > 0, key->produce_bytes_per_sec},
+        .consume_bytes_per_sec = {key->consume_bytes_per_sec > 0, key->consume_bytes_per_sec},
+        .replaces = eski_key_id(key->replaces, ids[1]),
+        .created_ms = key->created_ms,
+        .expires_ms = {key->expires_ms != 0, key->expires_ms},
+    };
 }
 
 /* Erases the secret from the request's memory. */
@@ -211,29 +107,17 @@ void eski_respond_existing(struct esk_request *request, uint64_t key_id,
                          id);
     }
     request->skips_audit = true;
-    struct esk_json_writer writer = esk_respond_begin(request);
-    esk_json_open_object(&writer);
-    write_id(&writer, "key_id", key_id);
-    esk_json_write_key(&writer, "name");
-    esk_json_write_string(&writer, request->target);
-    if (password_matches != nullptr) {
-        esk_json_write_key(&writer, "password_matches");
-        esk_json_write_bool(&writer, *password_matches);
-    }
-    eski_write_warning(&writer, request);
-    esk_json_close_object(&writer);
-    esk_respond(request, 200);
+    ESK_RESPOND(
+        request, 200, user_create_response,
+        {.key_id = esk_text(id),
+         .name = request->target,
+         .password_matches = {password_matches != nullptr, password_matches && *password_matches},
+         .warning = esk_text(request->response.warning)});
 }
 
 void eski_warn_of_login_name(struct esk_request *request, struct esk_slice name) {
     if (memchr(name.data, ':', name.size) != nullptr) {
         esk_request_warn(request, ESK_COLON_IN_NAME_WARNING);
-    }
-}
-
-void eski_write_warning(struct esk_json_writer *writer, const struct esk_request *request) {
-    if (request->response.warning != nullptr) {
-        esk_json_add_text(writer, "warning", request->response.warning);
     }
 }
 
@@ -284,13 +168,11 @@ static void created(struct esk_key_creation *creation, enum esk_err err) {
     }
     request->clean = wipe;
     request->response.no_store = true;
-    struct esk_json_writer writer = esk_respond_begin(request);
-    write_key(&writer, &key);
-    esk_json_write_key(&writer, "secret");
-    esk_json_write_text(&writer, creation->secret);
-    eski_write_warning(&writer, request);
-    esk_json_close_object(&writer);
-    esk_respond(request, 201);
+    char ids[2][ESK_KEY_ID_BYTES];
+    ESK_RESPOND(request, 201, created_key,
+                {.api_key = key_of(&key, ids),
+                 .secret = esk_text(creation->secret),
+                 .warning = esk_text(request->response.warning)});
 }
 
 bool eski_admit_key_name(struct esk_request *request, bool inherits_acls) {
@@ -324,40 +206,13 @@ struct list_call {
     struct esk_key_list list;
 };
 
-/* Returns an upper bound for the size of a key's JSON. */
-static size_t bound_of(const struct esk_key_description *key) {
-    size_t size = 512 + 6 * key->name.size;
-    for (uint32_t i = 0; i < key->grant_count; i++) {
-        size += 64 + key->grants[i].prefix.size;
-    }
-    return size;
-}
-
-static bool fill_keys(struct esk_request *request, struct esk_buffer *out) {
-    struct list_call *call = esk_request_call(request, sizeof *call);
-    const struct esk_key_list *list = &call->list;
-    struct esk_json_writer writer = esk_json_writer(out);
-    if (request->position == 0) {
-        esk_json_open_object(&writer);
-        esk_json_write_key(&writer, "keys");
-        esk_json_open_array(&writer);
-    }
-    writer.comma = request->position > 0;
-    while (request->position < list->count) {
-        const struct esk_key_description *key = &list->keys[request->position]->about;
-        if (out->size + bound_of(key) > ESK_FILL_BYTES) {
-            return false;
-        }
-        int64_t used_ms = esk_key_last_used_ms(list->keys[request->position++]);
-        write_key(&writer, key);
-        if (used_ms != 0) {
-            esk_json_add_uint64(&writer, "last_used_ms", (uint64_t)used_ms);
-        }
-        esk_json_close_object(&writer);
-    }
-    esk_json_close_array(&writer);
-    esk_json_close_object(&writer);
-    return true;
+static void write_key(struct esk_json_writer *writer, const void *context, size_t index) {
+    const struct esk_key_list *list = context;
+    char ids[2][ESK_KEY_ID_BYTES];
+    struct esk_output_api_key key = key_of(&list->keys[index]->about, ids);
+    key.last_used_ms.value = esk_key_last_used_ms(list->keys[index]);
+    key.last_used_ms.is_set = key.last_used_ms.value != 0;
+    ESK_WRITE(writer, api_key, key);
 }
 
 static void clean_list(struct esk_request *request) {
@@ -369,7 +224,8 @@ void eski_key_list_run(struct esk_request *request) {
     struct list_call *call = esk_request_call(request, sizeof *call);
     esk_broker_key_list(request->broker, &call->list);
     request->clean = clean_list;
-    esk_respond_fill(request, fill_keys);
+    ESK_RESPOND_IN_PIECES(request, 200, key_list_response,
+                          {.keys = {write_key, &call->list, call->list.count}});
 }
 
 /* --- Revoking an API key --- */
@@ -401,14 +257,9 @@ void eski_respond_to_change(struct esk_request *request, const struct esk_change
         esk_respond_error(request, err, &change->error);
         return;
     }
-    const struct esk_node_set *missing = &change->missing;
-    struct esk_json_writer writer = esk_respond_begin(request);
-    esk_json_open_object(&writer);
-    if (missing->count > 0) {
-        eski_write_nodes(&writer, "missing_nodes", missing);
-    }
-    esk_json_close_object(&writer);
-    esk_respond(request, missing->count > 0 ? 202 : 200);
+    /* The responses to the other changes have the same field. */
+    ESK_RESPOND(request, change->missing.count > 0 ? 202 : 200, key_revoke_response,
+                {.missing_nodes = eski_nodes(&change->missing)});
 }
 
 void eski_respond_to_revocation(struct esk_request *request,
@@ -446,77 +297,47 @@ void eski_key_revoke_run(struct esk_request *request) {
 
 /* --- Describing the caller (whoami) --- */
 
-static void write_user(struct esk_json_writer *writer, const struct esk_caller *caller) {
-    esk_json_write_key(writer, "user");
-    esk_json_write_string(writer, esk_caller_name(caller));
-    esk_json_write_key(writer, "groups");
-    esk_json_open_array(writer);
+static void write_groups(struct esk_json_writer *writer, const void *caller, size_t) {
     for (struct esk_slice rest = esk_caller_groups(caller), name;
          esk_user_groups_next(&rest, &name);) {
         esk_json_write_string(writer, name);
     }
-    esk_json_close_array(writer);
 }
 
 /* The console shows these names beside the ids, also to users who may not read /cluster. */
-static void write_node_names(struct esk_json_writer *writer, const struct esk_broker_shard *shard) {
+static void write_node_names(struct esk_json_writer *writer, const void *shard, size_t) {
     struct esk_node_view nodes[ESK_NODES_MAX];
     uint32_t count = esk_broker_nodes(shard, nodes);
-    esk_json_write_key(writer, "nodes");
-    esk_json_open_array(writer);
     for (uint32_t i = 0; i < count; i++) {
-        esk_json_open_object(writer);
-        esk_json_add_uint64(writer, "node", nodes[i].id);
-        esk_json_add_text(writer, "name", esk_broker_node_name(shard, nodes[i].id));
-        esk_json_close_object(writer);
+        ESK_WRITE(
+            writer, node_name,
+            {.node = nodes[i].id, .name = esk_text(esk_broker_node_name(shard, nodes[i].id))});
     }
-    esk_json_close_array(writer);
-}
-
-struct whoami_call {
-    struct esk_request *request;
-    struct esk_query_parameter topic;
-};
-
-enum esk_err eski_whoami_read(struct esk_request *request, const struct esk_json_value *,
-                              struct esk_error *error) {
-    struct whoami_call *call = esk_request_call(request, sizeof *call);
-    call->topic = (struct esk_query_parameter){.name = "topic", .is_text = true};
-    return esk_query_read(request, &call->topic, 1, error);
 }
 
 void eski_whoami_run(struct esk_request *request) {
-    const struct whoami_call *call = esk_request_call(request, sizeof *call);
-    struct esk_json_writer writer = esk_respond_begin(request);
-    esk_json_open_object(&writer);
-    esk_json_add_text(&writer, "auth",
-                      esk_broker_auth_required(request->broker) ? "required" : "off");
-    esk_json_write_key(&writer, "admin");
-    esk_json_write_bool(&writer, request->caller.admin);
-    if (call->topic.is_given) {
-        esk_json_write_key(&writer, "may_write");
-        esk_json_write_bool(&writer,
-                            esk_caller_may(&request->caller, ESK_ACTION_WRITE, call->topic.text));
+    const struct esk_input_whoami *input = esk_input_whoami(request);
+    const struct esk_caller *caller = &request->caller;
+    const bool is_keyless = caller->keyless_name != nullptr;
+    const bool acls_apply =
+        !caller->admin &&
+        (esk_acl_table_count(caller->acls) > 0 ||
+         esk_acl_table_is_open(caller->acls, ESK_RESOURCE_TOPIC, esk_slice("", 0)));
+    const bool may_write =
+        input->has_topic && esk_caller_may(caller, ESK_ACTION_WRITE, input->topic);
+    char ids[2][ESK_KEY_ID_BYTES];
+    struct esk_output_api_key key;
+    if (caller->key != nullptr) {
+        key = key_of(&caller->key->about, ids);
     }
-    if (!request->caller.admin &&
-        (esk_acl_table_count(request->caller.acls) > 0 ||
-         esk_acl_table_is_open(request->caller.acls, ESK_RESOURCE_TOPIC, esk_slice("", 0)))) {
-        esk_json_write_key(&writer, "acls_apply");
-        esk_json_write_bool(&writer, true);
-    }
-    if (!esk_broker_is_standalone(request->broker)) {
-        write_node_names(&writer, request->broker);
-    }
-    if (request->caller.keyless_name != nullptr) {
-        write_user(&writer, &request->caller);
-    }
-    esk_json_write_key(&writer, "key");
-    if (request->caller.key) {
-        write_key(&writer, &request->caller.key->about);
-        esk_json_close_object(&writer);
-    } else {
-        esk_json_write_null(&writer);
-    }
-    esk_json_close_object(&writer);
-    esk_respond(request, 200);
+    ESK_RESPOND(
+        request, 200, whoami_response,
+        {.auth = esk_broker_auth_required(request->broker) ? "required" : "off",
+         .admin = caller->admin,
+         .may_write = {input->has_topic, may_write},
+         .acls_apply = {acls_apply, true},
+         .nodes = {write_node_names, request->broker, !esk_broker_is_standalone(request->broker)},
+         .user = is_keyless ? esk_caller_name(caller) : esk_text(nullptr),
+         .groups = {write_groups, caller, is_keyless},
+         .key = caller->key != nullptr ? &key : nullptr});
 }

@@ -2,54 +2,46 @@
 /* The two questions of rolling maintenance: has this node caught up, and may a node stop? Each has
  * a route without a key, which reveals only yes or no, and a route that names the partitions. An
  * admin can override either answer, and reserve a stop. */
+#include "base/min_max.h"
 #include "broker/cluster/health/readiness.h"
 #include "broker/cluster/health/stop_check.h"
 #include "broker/cluster/health/stop_reservation.h"
 #include "broker/cluster/planned_restart.h"
+#include "server/http/calls/api_cluster.h"
 #include "server/http/calls/calls_private.h"
 
-static struct esk_json_writer begin_answer(struct esk_request *request, const char *question,
-                                           bool answer) {
-    struct esk_json_writer writer = esk_respond_begin(request);
-    esk_json_open_object(&writer);
-    esk_json_write_key(&writer, question);
-    esk_json_write_bool(&writer, answer);
-    return writer;
-}
+struct sample {
+    const struct esk_request *request;
+    const struct esk_group_sample *groups;
+    const enum esk_stop_loss *losses; /* It may be nullptr. */
+};
 
-static void respond_yes(struct esk_request *request, const char *question) {
-    struct esk_json_writer writer = begin_answer(request, question, true);
-    esk_json_close_object(&writer);
-    esk_respond(request, 200);
-}
-
-/* Writes the groups that still exist and whose topics no ACL hides. `losses` may be nullptr. */
-static void write_sample(struct esk_request *request, struct esk_json_writer *writer,
-                         const char *name, const struct esk_group_sample *sample,
-                         const enum esk_stop_loss *losses) {
-    esk_json_write_key(writer, name);
-    esk_json_open_array(writer);
-    for (uint32_t i = 0; i < sample->count && i < ESK_OVERVIEW_ROWS_MAX; i++) {
-        const struct esk_raft_group_overview group =
-            esk_broker_raft_group_overview(request->broker, sample->ids[i]);
-        if (group.replica_set.replicas.count == 0 ||
-            (group.topic != nullptr &&
-             esk_authorize(&request->caller, ESK_ACL_DESCRIBE, ESK_RESOURCE_TOPIC,
-                           esk_slice_text(group.topic), nullptr) == ESK_RULE_DENY)) {
-            continue;
-        }
-        esk_json_open_object(writer);
-        eski_write_placement(writer, &group);
-        if (losses != nullptr) {
-            static const char *const names[] = {[ESK_STOP_LOSES_LEAD_DELAY] = "lead-delay",
-                                                [ESK_STOP_LOSES_MIN_IN_SYNC] =
-                                                    "min.insync.replicas",
-                                                [ESK_STOP_LOSES_MAJORITY] = "majority"};
-            esk_json_add_text(writer, "would_lose", names[losses[i]]);
-        }
-        esk_json_close_object(writer);
+/* Writes a group if it still exists and no ACL hides its topic. */
+static void write_group(struct esk_json_writer *writer, const void *context, size_t index) {
+    static const char *const names[] = {[ESK_STOP_LOSES_LEAD_DELAY] = "lead-delay",
+                                        [ESK_STOP_LOSES_MIN_IN_SYNC] = "min.insync.replicas",
+                                        [ESK_STOP_LOSES_MAJORITY] = "majority"};
+    const struct sample *sample = context;
+    const struct esk_raft_group_overview group =
+        esk_broker_raft_group_overview(sample->request->broker, sample->groups->ids[index]);
+    if (group.replica_set.replicas.count == 0 ||
+        (group.topic != nullptr &&
+         esk_authorize(&sample->request->caller, ESK_ACL_DESCRIBE, ESK_RESOURCE_TOPIC,
+                       esk_slice_text(group.topic), nullptr) == ESK_RULE_DENY)) {
+        return;
     }
-    esk_json_close_array(writer);
+    if (sample->losses == nullptr) {
+        ESK_WRITE(writer, placement, eski_placement(&group));
+    } else {
+        ESK_WRITE(
+            writer, partition_at_risk,
+            {.placement = eski_placement(&group), .would_lose = names[sample->losses[index]]});
+    }
+}
+
+static struct esk_output_array array_of(const struct sample *sample) {
+    return (struct esk_output_array){write_group, sample,
+                                     ESK_MIN(sample->groups->count, ESK_OVERVIEW_ROWS_MAX)};
 }
 
 /* --- Has this node caught up? --- */
@@ -65,7 +57,7 @@ void eski_cluster_ready_run(struct esk_request *request) {
                                "this node has not caught up since its start; esk cluster ready "
                                "names the partitions");
     } else {
-        respond_yes(request, "ready");
+        ESK_RESPOND(request, 200, cluster_ready_response, {.ready = true});
     }
 }
 
@@ -73,16 +65,15 @@ void eski_ready_partitions_run(struct esk_request *request) {
     struct esk_group_sample awaited;
     bool is_ready = esk_broker_has_caught_up(esk_request_options(request)->broker, &awaited) &&
                     !esk_broker_is_leaving(esk_request_options(request)->broker);
-    struct esk_json_writer writer = begin_answer(request, "ready", is_ready);
-    esk_json_add_uint64(&writer, "blocking_count", awaited.count);
-    write_sample(request, &writer, "blocking", &awaited, nullptr);
-    esk_json_close_object(&writer);
-    esk_respond(request, 200);
+    const struct sample sample = {.request = request, .groups = &awaited};
+    ESK_RESPOND(
+        request, 200, ready_partitions_response,
+        {.ready = is_ready, .blocking_count = awaited.count, .blocking = array_of(&sample)});
 }
 
 void eski_ready_override_run(struct esk_request *request) {
     esk_broker_override_readiness(esk_request_options(request)->broker);
-    respond_yes(request, "ready");
+    ESK_RESPOND(request, 200, ready_override_response, {.ready = true});
 }
 
 /* --- May a node stop? --- */
@@ -111,7 +102,7 @@ static bool refuse_stop(const struct stop_call *call) {
 static void respond_briefly(struct esk_stop_check *check) {
     struct stop_call *call = ESK_CONTAINER(check, struct stop_call, check);
     if (!refuse_stop(call)) {
-        respond_yes(call->request, "may_stop");
+        ESK_RESPOND(call->request, 200, may_stop_response, {.may_stop = true});
     }
 }
 
@@ -122,11 +113,8 @@ static void respond_reserved(struct esk_stop_reservation *reservation, enum esk_
         esk_respond_error_text(request, ESK_ERR_UNAVAILABLE, "%s", reservation->change.error.text);
         return;
     }
-    struct esk_json_writer writer = begin_answer(request, "may_stop", true);
-    esk_json_write_key(&writer, "reserved");
-    esk_json_write_bool(&writer, reservation->is_reserved);
-    esk_json_close_object(&writer);
-    esk_respond(request, 200);
+    ESK_RESPOND(request, 200, stop_reserve_response,
+                {.may_stop = true, .reserved = reservation->is_reserved});
 }
 
 static void reserve(struct esk_stop_check *check) {
@@ -141,16 +129,16 @@ static void reserve(struct esk_stop_check *check) {
 
 static void respond_with_partitions(struct esk_stop_check *check) {
     struct esk_request *request = ESK_CONTAINER(check, struct stop_call, check)->request;
-    const struct esk_stop_risks *blocking = &check->blocking, *unavoidable = &check->unavoidable;
-    struct esk_json_writer writer =
-        begin_answer(request, "may_stop", blocking->groups.count + unavoidable->groups.count == 0);
-    esk_json_add_uint64(&writer, "node", check->node);
-    esk_json_add_uint64(&writer, "blocking_count", blocking->groups.count);
-    write_sample(request, &writer, "blocking", &blocking->groups, blocking->losses);
-    esk_json_add_uint64(&writer, "unavoidable_count", unavoidable->groups.count);
-    write_sample(request, &writer, "unavoidable", &unavoidable->groups, unavoidable->losses);
-    esk_json_close_object(&writer);
-    esk_respond(request, 200);
+    const struct sample blocking = {request, &check->blocking.groups, check->blocking.losses};
+    const struct sample unavoidable = {request, &check->unavoidable.groups,
+                                       check->unavoidable.losses};
+    ESK_RESPOND(request, 200, may_stop_partitions_response,
+                {.may_stop = blocking.groups->count + unavoidable.groups->count == 0,
+                 .node = check->node,
+                 .blocking_count = blocking.groups->count,
+                 .blocking = array_of(&blocking),
+                 .unavoidable_count = unavoidable.groups->count,
+                 .unavoidable = array_of(&unavoidable)});
 }
 
 static void start_check(struct esk_request *request, void (*done)(struct esk_stop_check *check)) {
@@ -173,18 +161,11 @@ void eski_stop_reserve_run(struct esk_request *request) {
 
 void eski_stop_override_run(struct esk_request *request) {
     esk_broker_override_stop_check(esk_request_options(request)->broker);
-    respond_yes(request, "may_stop");
-}
-
-enum esk_err eski_may_stop_partitions_read(struct esk_request *request,
-                                           const struct esk_json_value *, struct esk_error *error) {
-    struct stop_call *call = esk_request_call(request, sizeof *call);
-    struct esk_query_parameter node = {.name = "node", .low = 1, .high = INT32_MAX};
-    enum esk_err err = esk_query_read(request, &node, 1, error);
-    call->check.node = (uint32_t)node.number;
-    return err;
+    ESK_RESPOND(request, 200, stop_override_response, {.may_stop = true});
 }
 
 void eski_may_stop_partitions_run(struct esk_request *request) {
+    struct stop_call *call = esk_request_call(request, sizeof *call);
+    call->check.node = esk_input_may_stop_partitions(request)->node;
     start_check(request, respond_with_partitions);
 }

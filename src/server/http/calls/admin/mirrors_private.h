@@ -3,6 +3,7 @@
 #pragma once
 
 #include "broker/mirror/control/mirrors.h"
+#include "server/http/calls/api_mirrors.h"
 #include "server/http/calls/calls_private.h"
 
 struct eski_mirror_call {

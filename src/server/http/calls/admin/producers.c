@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The routes that list and remove idempotent producers. */
 #include "broker/produce/producers.h"
+#include "server/http/calls/api_admin.h"
 #include "server/http/calls/calls_private.h"
 
 #include "model/names.h"
-#include "wire/http/target.h"
-
-#include <inttypes.h>
 
 /* --- Listing idempotent producers --- */
 
@@ -15,41 +13,17 @@ struct list_call {
     struct esk_producer_list list;
 };
 
-/* Writes a producer's fields and opens its "partitions" array. */
+/* Writes a producer's fields and opens its "partitions" array, which may need several pieces. */
 static void write_producer(struct esk_json_writer *writer, const struct esk_producer_entry *entry) {
     char key_id[ESK_KEY_ID_BYTES];
     esk_json_open_object(writer);
-    esk_json_write_key(writer, "producer_id");
-    if (entry->producer_id != nullptr) {
-        esk_json_write_text(writer, entry->producer_id);
-    } else {
-        esk_json_write_null(writer);
-    }
-    esk_json_write_key(writer, "numeric_id");
-    esk_json_write_uint64(writer, entry->numeric_id);
-    esk_json_write_key(writer, "key_id");
-    if (entry->owner != 0) {
-        esk_key_id_format(entry->owner, key_id);
-        esk_json_write_text(writer, key_id);
-    } else {
-        esk_json_write_null(writer);
-    }
-    esk_json_write_key(writer, "last_used_ms");
-    esk_json_write_int64(writer, entry->last_used_ms);
+    ESK_WRITE_MEMBERS(writer, producer,
+                      {.producer_id = esk_text(entry->producer_id),
+                       .numeric_id = (int64_t)entry->numeric_id,
+                       .key_id = eski_key_id(entry->owner, key_id),
+                       .last_used_ms = {true, entry->last_used_ms}});
     esk_json_write_key(writer, "partitions");
     esk_json_open_array(writer);
-}
-
-static void write_partition(struct esk_json_writer *writer,
-                            const struct esk_producer_partition *partition) {
-    esk_json_open_object(writer);
-    esk_json_write_key(writer, "topic");
-    esk_json_write_text(writer, partition->topic);
-    esk_json_write_key(writer, "partition");
-    esk_json_write_uint64(writer, partition->partition);
-    esk_json_write_key(writer, "last_sequence");
-    esk_json_write_uint64(writer, partition->last_sequence);
-    esk_json_close_object(writer);
 }
 
 /* Writes the next piece of the list, resuming at producer request->position and its partition
@@ -80,7 +54,11 @@ static bool fill_producers(struct esk_request *request, struct esk_buffer *out) 
             if (*at > 0 && out->size + 512 > ESK_FILL_BYTES) {
                 return false;
             }
-            write_partition(&writer, &entry->partitions[(*at)++]);
+            const struct esk_producer_partition *row = &entry->partitions[(*at)++];
+            ESK_WRITE(&writer, producer_partition,
+                      {.topic = esk_text(row->topic),
+                       .partition = row->partition,
+                       .last_sequence = (int64_t)row->last_sequence});
         }
         *at = 0;
         esk_json_close_array(&writer);
@@ -119,15 +97,8 @@ struct forget_call {
     struct esk_producer_removal removal;
 };
 
-enum esk_err eski_producer_forget_read(struct esk_request *request, const struct esk_json_value *,
-                                       struct esk_error *error) {
-    struct esk_slice *id = &request->parameters[0];
-    if (!esk_http_percent_decode(*id, &request->arena, id)) {
-        return esk_fail(
-            error, ESK_ERR_INVALID,
-            "the path has a malformed percent sign; %% needs two hex digits, as in %%25");
-    }
-    return esk_id_check(*id, "producer_id", error);
+enum esk_err eski_producer_forget_prepare(struct esk_request *request, struct esk_error *error) {
+    return esk_id_check(esk_input_producer_forget(request)->producer, "producer_id", error);
 }
 
 static void forgotten(struct esk_producer_removal *removal, enum esk_err err) {

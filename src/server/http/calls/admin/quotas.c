@@ -2,6 +2,7 @@
 /* The routes that list and change quotas. They show the same entities as Kafka's APIs, so the
  * quotas of an API key appear as those of its user. */
 #include "server/http/calls/admin/keys_private.h"
+#include "server/http/calls/api_users.h"
 
 #include "broker/access/client_quotas.h"
 
@@ -9,50 +10,33 @@
 
 #define DEFAULT_NAME "<default>" /* As Kafka's tools print it. */
 
-static const char *const members[] = {
-    [ESK_QUOTA_PRODUCE] = "produce_bytes_per_sec",
-    [ESK_QUOTA_CONSUME] = "consume_bytes_per_sec",
-    "user",
-    "client_id",
-    "not_enforced", /* Ignored, so that a listed quota can be sent back. */
-    nullptr};
-
-static void write_part(struct esk_json_writer *writer, const char *member,
-                       enum esk_quota_match match, struct esk_slice name) {
-    if (match != ESK_QUOTA_MATCH_NONE) {
-        esk_json_write_key(writer, member);
-        esk_json_write_string(writer,
-                              match == ESK_QUOTA_MATCH_NAME ? name : esk_slice_text(DEFAULT_NAME));
-    }
+static struct esk_slice name_of(enum esk_quota_match match, struct esk_slice name) {
+    return match == ESK_QUOTA_MATCH_NAME
+               ? name
+               : esk_text(match == ESK_QUOTA_MATCH_NONE ? nullptr : DEFAULT_NAME);
 }
 
-static void write_unenforced(struct esk_json_writer *writer, const struct esk_client_quota *quota) {
-    struct esk_buffer text = {0};
+static void write_quota(struct esk_json_writer *writer, const struct esk_client_quota *quota) {
+    const uint64_t produce = quota->rates[ESK_QUOTA_PRODUCE],
+                   consume = quota->rates[ESK_QUOTA_CONSUME];
+    const struct esk_output_quota_rates rates = {
+        .user = name_of(quota->entity.user_match, quota->entity.user),
+        .client_id = name_of(quota->entity.client_match, quota->entity.client_id),
+        .produce_bytes_per_sec = {produce > 0, produce},
+        .consume_bytes_per_sec = {consume > 0, consume},
+    };
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer text = {0};
     for (size_t i = 0; i < ESK_UNENFORCED_COUNT; i++) {
         if (quota->unenforced[i] > 0) {
             esk_buffer_format(&text, "%s%s=%.15g", text.size > 0 ? "," : "",
                               esk_unenforced_quota_names[i], quota->unenforced[i]);
         }
     }
-    if (text.size > 0) {
-        esk_json_write_key(writer, "not_enforced");
-        esk_json_write_string(writer, esk_buffer_slice(&text));
+    if (esk_client_quota_has_unenforced(quota)) {
+        ESK_WRITE(writer, quota, {.quota_rates = rates, .not_enforced = esk_buffer_slice(&text)});
+    } else if (esk_client_quota_has_rates(quota)) {
+        ESK_WRITE(writer, quota_rates, rates);
     }
-    esk_buffer_fini(&text);
-}
-
-static void write_quota(struct esk_json_writer *writer, const struct esk_client_quota *quota) {
-    if (!esk_client_quota_has_rates(quota) && !esk_client_quota_has_unenforced(quota)) {
-        return;
-    }
-    esk_json_open_object(writer);
-    write_part(writer, "user", quota->entity.user_match, quota->entity.user);
-    write_part(writer, "client_id", quota->entity.client_match, quota->entity.client_id);
-    for (size_t i = 0; i < 2; i++) {
-        eski_write_quota(writer, members[i], quota->rates[i]);
-    }
-    write_unenforced(writer, quota);
-    esk_json_close_object(writer);
 }
 
 /* Names the key by its id if other keys have the same name. */
@@ -69,26 +53,24 @@ static void write_key_quota(struct esk_json_writer *writer, const struct esk_key
     write_quota(writer, &quota);
 }
 
-void eski_quota_list_run(struct esk_request *request) {
+static void write_quotas(struct esk_json_writer *writer, const void *context, size_t) {
+    const struct esk_request *request = context;
     const struct esk_client_quotas *stored = esk_broker_client_quotas(request->broker);
     struct esk_client_quota *quotas = esk_client_quotas_sorted(stored);
     struct esk_key_list keys;
     esk_broker_key_list(request->broker, &keys);
-    struct esk_json_writer writer = esk_respond_begin(request);
-    esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "quotas");
-    esk_json_open_array(&writer);
     for (size_t i = 0; i < keys.count; i++) {
-        write_key_quota(&writer, keys.keys[i], quotas, stored->by_entity.count);
+        write_key_quota(writer, keys.keys[i], quotas, stored->by_entity.count);
     }
     for (size_t i = 0; i < stored->by_entity.count; i++) {
-        write_quota(&writer, &quotas[i]);
+        write_quota(writer, &quotas[i]);
     }
-    esk_json_close_array(&writer);
-    esk_json_close_object(&writer);
     esk_key_list_fini(&keys);
     free(quotas);
-    esk_respond(request, 200);
+}
+
+void eski_quota_list_run(struct esk_request *request) {
+    ESK_RESPOND(request, 200, quota_list_response, {.quotas = {write_quotas, request, 1}});
 }
 
 /* --- Changing a quota --- */
@@ -100,17 +82,10 @@ struct put_call {
     struct esk_key_editing editing;
 };
 
-static enum esk_err read_part(struct esk_request *request, const struct esk_json_value *body,
-                              const char *member, enum esk_quota_match *match,
-                              struct esk_slice *name, struct esk_error *error) {
-    struct esk_json_value value;
-    if (!esk_json_find(body, member, &value)) {
-        return ESK_OK;
-    }
-    enum esk_err err = esk_body_text(member, &value, name, error);
-    *match = esk_slice_equal(*name, esk_slice_text(DEFAULT_NAME)) ? ESK_QUOTA_MATCH_DEFAULT
-                                                                  : ESK_QUOTA_MATCH_NAME;
-    return err ? err : esk_request_keep(request, name, error);
+static enum esk_quota_match match_of(struct esk_slice name) {
+    return name.data == nullptr                                  ? ESK_QUOTA_MATCH_NONE
+           : esk_slice_equal(name, esk_slice_text(DEFAULT_NAME)) ? ESK_QUOTA_MATCH_DEFAULT
+                                                                 : ESK_QUOTA_MATCH_NAME;
 }
 
 /* Refuses the spellings of ACLs, with which a quota would apply to nobody. */
@@ -128,32 +103,28 @@ static enum esk_err check_user(struct esk_slice user, struct esk_error *error) {
                : ESK_OK;
 }
 
-enum esk_err eski_quota_put_read(struct esk_request *request, const struct esk_json_value *body,
-                                 struct esk_error *error) {
+/* `not_enforced` is ignored, so that a listed quota can be sent back. */
+enum esk_err eski_quota_put_prepare(struct esk_request *request, struct esk_error *error) {
     struct put_call *call = esk_request_call(request, sizeof *call);
-    struct esk_quota_entity *entity = &call->operation.quota.entity;
-    enum esk_err err = read_part(request, body, "user", &entity->user_match, &entity->user, error);
-    err = err ? err
-              : read_part(request, body, "client_id", &entity->client_match, &entity->client_id,
-                          error);
-    for (size_t i = 0; i < 2 && err == ESK_OK; i++) {
-        struct esk_json_value value;
-        int64_t rate = 0;
-        bool is_given = esk_json_find(body, members[i], &value);
-        if (is_given && value.type != ESK_JSON_NULL) {
-            err = esk_body_integer(members[i], &value, 1, INT64_MAX, &rate, error);
-        }
-        call->operation.quota.rates[i] = is_given ? (uint64_t)rate : ESK_QUOTA_UNCHANGED;
-    }
+    const struct esk_input_quota_put *input = esk_input_quota_put(request);
+    struct esk_client_quota *quota = &call->operation.quota;
+    const bool sets_produce = input->has_produce_bytes_per_sec,
+               sets_consume = input->has_consume_bytes_per_sec;
+    const bool removes_produce = input->nulls_produce_bytes_per_sec,
+               removes_consume = input->nulls_consume_bytes_per_sec;
+    quota->entity = (struct esk_quota_entity){.user_match = match_of(input->user),
+                                              .user = input->user,
+                                              .client_match = match_of(input->client_id),
+                                              .client_id = input->client_id};
+    quota->rates[ESK_QUOTA_PRODUCE] =
+        sets_produce || removes_produce ? input->produce_bytes_per_sec : ESK_QUOTA_UNCHANGED;
+    quota->rates[ESK_QUOTA_CONSUME] =
+        sets_consume || removes_consume ? input->consume_bytes_per_sec : ESK_QUOTA_UNCHANGED;
     for (size_t i = 0; i < ESK_UNENFORCED_COUNT; i++) {
-        const uint64_t *rates = call->operation.quota.rates;
-        call->operation.changes_unenforced[i] = rates[0] == 0 && rates[1] == 0;
+        call->operation.changes_unenforced[i] = removes_produce && removes_consume;
     }
-    const uint64_t *given = call->operation.quota.rates;
-    const bool sets_rate = (given[0] != 0 && given[0] != ESK_QUOTA_UNCHANGED) ||
-                           (given[1] != 0 && given[1] != ESK_QUOTA_UNCHANGED);
-    err = err || !sets_rate ? err : check_user(entity->user, error);
-    return err ? err : esk_quota_entity_check(entity, error);
+    enum esk_err err = sets_produce || sets_consume ? check_user(input->user, error) : ESK_OK;
+    return err ? err : esk_quota_entity_check(&quota->entity, error);
 }
 
 static void on_key_edited(struct esk_key_editing *editing, enum esk_err err) {

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The routes that give a new admin key to a holder of the cluster key. They need no login. */
+#include "server/http/calls/api_users.h"
 #include "server/http/calls/calls_private.h"
 
 #include "base/time_units.h"
@@ -7,7 +8,6 @@
 
 struct rescue_call {
     struct esk_request *request;
-    struct esk_slice proof;
     struct esk_grant everything;
     struct esk_key_creation creation;
     char key_id[ESK_KEY_ID_BYTES];
@@ -32,24 +32,10 @@ void eski_rescue_challenge_run(struct esk_request *request) {
     char challenge[ESK_RESCUE_CHALLENGE_BYTES];
     if (rescue != nullptr) {
         esk_rescue_challenge(rescue, now_s(request), challenge);
-        struct esk_json_writer writer = esk_respond_begin(request);
-        esk_json_open_object(&writer);
-        esk_json_add_text(&writer, "challenge", challenge);
-        esk_json_add_uint64(&writer, "expires_in_ms", (ESK_RESCUE_LIFETIME_S - 1) * UINT64_C(1000));
-        esk_json_close_object(&writer);
-        esk_respond(request, 200);
+        ESK_RESPOND(request, 200, rescue_challenge_response,
+                    {.challenge = esk_text(challenge),
+                     .expires_in_ms = (ESK_RESCUE_LIFETIME_S - 1) * UINT64_C(1000)});
     }
-}
-
-enum esk_err eski_rescue_read(struct esk_request *request, const struct esk_json_value *body,
-                              struct esk_error *error) {
-    struct rescue_call *call = esk_request_call(request, sizeof *call);
-    struct esk_json_value value;
-    if (!esk_body_find(body, "proof", &value)) {
-        return ESK_OK;
-    }
-    enum esk_err err = esk_body_text("proof", &value, &call->proof, error);
-    return err ? err : esk_request_keep(request, &call->proof, error);
 }
 
 static void on_created(struct esk_key_creation *creation, enum esk_err err) {
@@ -65,10 +51,8 @@ static void on_created(struct esk_key_creation *creation, enum esk_err err) {
             "a client has created an admin key with the cluster key",
             esk_field_text("key", call->key_id));
     struct esk_json_writer writer = esk_respond_begin(request);
-    esk_json_open_object(&writer);
-    esk_json_add_text(&writer, "key_id", call->key_id);
-    esk_json_add_text(&writer, "secret", creation->secret);
-    esk_json_close_object(&writer);
+    ESK_WRITE(&writer, rescue_response,
+              {.key_id = request->target, .secret = esk_text(creation->secret)});
     esk_secret_wipe(creation->secret, sizeof creation->secret);
     request->response.no_store = true;
     esk_respond(request, 201);
@@ -82,7 +66,7 @@ void eski_rescue_run(struct esk_request *request) {
         return;
     }
     esk_random_bytes(esk_request_options(request)->platform, &next, sizeof next);
-    if (!esk_rescue_accept(rescue, call->proof, now_s(request), next)) {
+    if (!esk_rescue_accept(rescue, esk_input_rescue(request)->proof, now_s(request), next)) {
         esk_respond_error_text(
             request, ESK_ERR_FORBIDDEN,
             "the proof does not match this node's cluster key and a challenge of the last minute; "

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The route that exchanges a password for a session token. The login has checked the password. */
+#include "server/http/calls/api_admin.h"
 #include "server/http/calls/calls_private.h"
 
 #include "server/login/session.h"
@@ -16,12 +17,8 @@ void eski_session_create_run(struct esk_request *request) {
     }
     const struct esk_session_token token =
         esk_logins_open_session(logins, request->connection, &request->caller);
-    struct esk_json_writer writer = esk_respond_begin(request);
-    esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "token");
-    esk_json_write_string(&writer, esk_slice(token.text, sizeof token.text));
-    esk_json_add_uint64(&writer, "expires_at_ms", (uint64_t)token.expires_ms);
-    esk_json_close_object(&writer);
     request->response.no_store = true;
-    esk_respond(request, 200);
+    ESK_RESPOND(
+        request, 200, session_create_response,
+        {.token = esk_slice(token.text, sizeof token.text), .expires_at_ms = token.expires_ms});
 }

@@ -20,50 +20,42 @@ struct status_call {
     struct esk_health_query health_query;
 };
 
-static void write_resources(struct esk_json_writer *writer, const struct status_call *call) {
-    const struct esk_node_stats *node_stats = &call->node_stats;
-    esk_json_add_uint64(writer, "shards", esk_request_options(call->request)->shard_count);
-    esk_json_add_uint64(writer, "topics", call->topic_count);
-    esk_json_add_uint64(writer, "partitions", call->totals.partitions);
-    if (esk_broker_is_isolated(call->request->broker)) {
-        esk_json_write_key(writer, "unconfirmed");
-        esk_json_write_bool(writer, true);
-    }
-    esk_json_write_key(writer, "memory");
-    esk_json_open_object(writer);
-    esk_json_add_uint64(writer, "budget_bytes", node_stats->memory_budget_bytes);
-    esk_json_add_uint64(writer, "used_bytes", node_stats->memory_used_bytes);
-    esk_json_add_uint64(writer, "resident_bytes", node_stats->process.resident_bytes);
-    esk_json_close_object(writer);
-    esk_json_write_key(writer, "disk");
-    esk_json_open_object(writer);
-    esk_json_add_uint64(writer, "total_bytes", node_stats->disk.total_bytes);
-    esk_json_add_uint64(writer, "free_bytes", node_stats->disk.free_bytes);
-    esk_json_add_uint64(writer, "records_bytes", call->totals.size_bytes);
-    esk_json_add_uint64(writer, "journal_bytes", node_stats->disk.journal_bytes);
-    esk_json_add_uint64(writer, "pool_bytes", node_stats->disk.pool_bytes);
-    esk_json_add_uint64(writer, "reserve_bytes", node_stats->disk.reserve_bytes);
-    esk_json_add_uint64(writer, "refuses_below_bytes", node_stats->disk.refuses_below_bytes);
-    esk_json_close_object(writer);
-}
-
 static void respond_with_status(struct esk_health_query *query) {
     struct status_call *call = ESK_CONTAINER(query, struct status_call, health_query);
-    const struct esk_node_stats *node_stats = &call->node_stats;
-    struct esk_json_writer writer = esk_respond_begin(call->request);
-    esk_json_open_object(&writer);
-    esk_json_add_text(&writer, "version", ESK_VERSION);
-    esk_json_add_text(&writer, "commit", esk_git_commit);
-    esk_json_add_uint64(&writer, "time_ms", (uint64_t)node_stats->time_ms);
-    esk_json_add_uint64(&writer, "uptime_ms", node_stats->uptime_ms);
-    esk_json_write_key(&writer, "accepts_produces");
-    esk_json_write_bool(&writer, node_stats->accepts_produces);
-    eski_write_health(&writer, query);
-    if (!node_stats->only_room) {
-        write_resources(&writer, call);
-    }
-    esk_json_close_object(&writer);
-    esk_respond(call->request, 200);
+    struct esk_request *request = call->request;
+    const struct esk_node_stats *stats = &call->node_stats;
+    const bool has_resources = !stats->only_room;
+    const struct esk_output_health health = eski_health(query);
+    const struct esk_output_memory_usage memory = {
+        .budget_bytes = stats->memory_budget_bytes,
+        .used_bytes = stats->memory_used_bytes,
+        .resident_bytes = stats->process.resident_bytes,
+    };
+    const struct esk_output_disk_usage disk = {
+        .total_bytes = stats->disk.total_bytes,
+        .free_bytes = stats->disk.free_bytes,
+        .records_bytes = call->totals.size_bytes,
+        .journal_bytes = stats->disk.journal_bytes,
+        .pool_bytes = stats->disk.pool_bytes,
+        .reserve_bytes = stats->disk.reserve_bytes,
+        .refuses_below_bytes = stats->disk.refuses_below_bytes,
+    };
+    struct esk_json_writer writer = esk_respond_begin(request);
+    ESK_WRITE(&writer, status_response,
+              {.version = esk_text(ESK_VERSION),
+               .commit = esk_text(esk_git_commit),
+               .time_ms = stats->time_ms,
+               .uptime_ms = stats->uptime_ms,
+               .accepts_produces = stats->accepts_produces,
+               .health = &health,
+               .shards = {has_resources, esk_request_options(request)->shard_count},
+               .topics = {has_resources, call->topic_count},
+               .partitions = {has_resources, call->totals.partitions},
+               .unconfirmed = {has_resources && esk_broker_is_isolated(request->broker), true},
+               .memory = has_resources ? &memory : nullptr,
+               .disk = has_resources ? &disk : nullptr});
+    esk_health_query_fini(query);
+    esk_respond(request, 200);
 }
 
 static void measured(struct esk_node_stats *node_stats) {
@@ -82,25 +74,15 @@ static void counted(struct esk_topic_stats *topic_stats) {
     esk_broker_collect_node_stats(call->request->broker, &call->node_stats);
 }
 
-enum esk_err eski_status_read(struct esk_request *request, const struct esk_json_value *,
-                              struct esk_error *error) {
-    struct status_call *call = esk_request_call(request, sizeof *call);
-    struct esk_query_parameter given[] = {{.name = "stuck_after_ms", .high = INT64_MAX},
-                                          {.name = "topic", .is_text = true},
-                                          {.name = "address", .is_text = true}};
-    enum esk_err err = esk_query_read(request, given, 3, error);
-    call->health_query.stuck_after_ms = request->caller.admin ? (uint64_t)given[0].number : 0;
-    call->health_query.problems.only_topic = given[1].text;
-    call->health_query.problems.only_address = given[2].text;
-    return err;
-}
-
 void eski_status_run(struct esk_request *request) {
     struct status_call *call = esk_request_call(request, sizeof *call);
+    const struct esk_input_status *input = esk_input_status(request);
+    call->health_query.stuck_after_ms = request->caller.admin ? input->stuck_after_ms : 0;
+    call->health_query.problems.only_topic = input->topic;
+    call->health_query.problems.only_address = input->address;
     call->topic_stats.done = counted;
     call->node_stats.done = measured;
-    const struct esk_problems *problems = &call->health_query.problems;
-    if (request->caller.admin && problems->only_topic.size + problems->only_address.size == 0) {
+    if (request->caller.admin && input->topic.size + input->address.size == 0) {
         esk_broker_collect_topic_stats(request->broker, &call->topic_stats);
     } else {
         call->node_stats.only_room = true;

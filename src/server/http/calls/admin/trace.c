@@ -2,18 +2,17 @@
 /* GET /kafka/trace streams the events of a tap (a filtered queue of traced Kafka messages) as
  * server-sent events. The tap is drained as fast as the client reads, and is polled after a pause
  * when it is empty. The request must not be destroyed during the pause (is_waiting). */
+#include "server/http/calls/api_status.h"
 #include "server/http/calls/calls_private.h"
 
 #include "atlas/json_out.h"
 #include "base/min_max.h"
 #include "base/time_units.h"
-#include "model/names.h"
 #include "server/trace/trace.h"
 
 #include <inttypes.h>
 
 #define RATE_DEFAULT 50
-#define RATE_MAX 1000
 #define PIECE_BYTES (16 * 1024) /* Rendering stops at this size until the next loop iteration. */
 #define PAUSE_NS UINT64_C(25000000)
 #define SKIPPED_NS ESK_NS_PER_S
@@ -33,42 +32,32 @@ struct trace_call {
     uint64_t skipped_due_ns;
 };
 
-static enum esk_err copy_name(const struct esk_query_parameter *given, char *name,
+static enum esk_err copy_name(const char *field, struct esk_slice text, char *name,
                               struct esk_error *error) {
-    if (given->text.size >= ESK_TRACE_NAME_BYTES) {
-        return esk_fail(error, ESK_ERR_INVALID, "%s has at most %d bytes", given->name,
+    if (text.size >= ESK_TRACE_NAME_BYTES) {
+        return esk_fail(error, ESK_ERR_INVALID, "%s has at most %d bytes", field,
                         ESK_TRACE_NAME_BYTES - 1);
     }
-    if (given->text.size > 0) {
-        memcpy(name, given->text.data, given->text.size);
+    if (text.size > 0) {
+        memcpy(name, text.data, text.size);
     }
     return ESK_OK;
 }
 
-enum esk_err eski_trace_read(struct esk_request *request, const struct esk_json_value *,
-                             struct esk_error *error) {
+enum esk_err eski_trace_prepare(struct esk_request *request, struct esk_error *error) {
     struct trace_call *call = esk_request_call(request, sizeof *call);
+    const struct esk_input_trace *input = esk_input_trace(request);
     char api[ESK_TRACE_NAME_BYTES] = "";
-    struct esk_query_parameter given[] = {
-        {.name = "api", .is_text = true},
-        {.name = "client", .is_text = true},
-        {.name = "topic", .is_text = true},
-        {.name = "rate", .low = 1, .high = RATE_MAX, .number = RATE_DEFAULT},
-    };
-    enum esk_err err = esk_query_read(request, given, 4, error);
-    err = err ? err : copy_name(&given[0], api, error);
-    err = err ? err : copy_name(&given[1], call->filter.client_id, error);
-    err = err ? err : copy_name(&given[2], call->filter.topic, error);
-    if (err == ESK_OK && given[2].is_given) {
-        err = esk_topic_name_check(given[2].text, error);
-    }
+    enum esk_err err = copy_name("api", input->api, api, error);
+    err = err ? err : copy_name("client", input->client, call->filter.client_id, error);
+    err = err ? err : copy_name("topic", input->topic, call->filter.topic, error);
     const struct esk_kafka_message *message = esk_kafka_api_find(api, ESK_KAFKA_REQUEST, false);
-    if (err == ESK_OK && given[0].is_given && message == nullptr) {
+    if (err == ESK_OK && input->has_api && message == nullptr) {
         err = esk_fail(error, ESK_ERR_INVALID,
                        "api: Kafka has no '%s'; esk kafka list shows the names", api);
     }
     call->filter.api_key = (int16_t)(message != nullptr ? message->api_key : -1);
-    call->filter.rate = (uint32_t)given[3].number;
+    call->filter.rate = input->has_rate ? input->rate : RATE_DEFAULT;
     return err;
 }
 

@@ -2,18 +2,12 @@
 /* The routes that create and delete users and set passwords. A user is the API key with that name.
  * A password is hashed on the helper thread, and only its SCRAM verifiers are stored. */
 #include "server/http/calls/admin/keys_private.h"
+#include "server/http/calls/api_users.h"
 
 #include "broker/access/key_edit.h"
 #include "broker/access/namesakes.h"
-#include "wire/http/target.h"
 
 #define PASSWORD_BYTES_MAX 1024
-
-static enum esk_err read_path_user(struct esk_request *request, struct esk_error *error) {
-    return esk_http_percent_decode(request->parameters[0], &request->arena, &request->target)
-               ? ESK_OK
-               : esk_fail(error, ESK_ERR_INVALID, "the user's name has invalid percent-encoding");
-}
 
 /* --- Creating a user, and setting a password --- */
 
@@ -30,56 +24,39 @@ struct password_call {
     struct esk_mail mail;
 };
 
-static enum esk_err read_text(struct esk_request *request, const struct esk_json_value *body,
-                              const char *name, struct esk_slice *text, struct esk_error *error) {
-    struct esk_json_value value;
-    struct esk_slice given = {0};
-    enum esk_err err = esk_json_find(body, name, &value)
-                           ? esk_body_text(name, &value, &given, error)
-                           : esk_body_missing(name, error);
-    err = err ? err : esk_request_keep(request, &given, error);
-    *text = err ? esk_slice(nullptr, 0) : given;
-    return err;
+static enum esk_err check_password(struct esk_slice password, struct esk_error *error) {
+    return password.size > 0 && password.size <= PASSWORD_BYTES_MAX &&
+                   esk_text_is_printable(password)
+               ? ESK_OK
+               : esk_fail(error, ESK_ERR_INVALID,
+                          "password must have 1 to %d bytes, and no control characters",
+                          PASSWORD_BYTES_MAX);
 }
 
-static enum esk_err read_password(struct esk_request *request, const struct esk_json_value *body,
-                                  struct esk_error *error) {
+enum esk_err eski_user_create_prepare(struct esk_request *request, struct esk_error *error) {
     struct password_call *call = esk_request_call(request, sizeof *call);
-    enum esk_err err = read_text(request, body, "password", &call->password, error);
-    if (err == ESK_OK && (call->password.size == 0 || call->password.size > PASSWORD_BYTES_MAX ||
-                          !esk_text_is_printable(call->password))) {
-        return esk_fail(error, ESK_ERR_INVALID,
-                        "password must have 1 to %d bytes, and no control characters",
-                        PASSWORD_BYTES_MAX);
-    }
-    return err;
-}
-
-enum esk_err eski_user_create_read(struct esk_request *request, const struct esk_json_value *body,
-                                   struct esk_error *error) {
-    struct password_call *call = esk_request_call(request, sizeof *call);
+    const struct esk_input_user_create *input = esk_input_user_create(request);
     uint64_t id;
-    enum esk_err err = read_password(request, body, error);
-    err = err ? err : read_text(request, body, "name", &request->target, error);
-    err = err ? err : eski_read_key_flag(body, "if_not_exists", &call->accepts_existing, error);
-    err = err ? err : eski_read_key_flag(body, "inherit_acls", &call->inherits_acls, error);
-    if (err == ESK_OK &&
-        (esk_key_id_parse(request->target, &id) ||
-         esk_slice_equal(request->target, esk_slice_text("*")) ||
-         esk_slice_equal(request->target, esk_slice_text(ESK_PRINCIPAL_ANONYMOUS_NAME)))) {
+    request->target = input->name;
+    call->password = input->password;
+    call->accepts_existing = input->if_not_exists;
+    call->inherits_acls = input->inherit_acls;
+    if (esk_key_id_parse(input->name, &id) || esk_slice_equal(input->name, esk_slice_text("*")) ||
+        esk_slice_equal(input->name, esk_slice_text(ESK_PRINCIPAL_ANONYMOUS_NAME))) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "name must not be ANONYMOUS or *, or look like a key id");
     }
-    if (err == ESK_OK && eski_has_outer_space(request->target)) {
+    if (eski_has_outer_space(input->name)) {
         return esk_fail(error, ESK_ERR_INVALID, "name must not begin or end with a space");
     }
-    return err;
+    return check_password(call->password, error);
 }
 
-enum esk_err eski_password_put_read(struct esk_request *request, const struct esk_json_value *body,
-                                    struct esk_error *error) {
-    enum esk_err err = read_path_user(request, error);
-    return err ? err : read_password(request, body, error);
+enum esk_err eski_password_put_prepare(struct esk_request *request, struct esk_error *error) {
+    struct password_call *call = esk_request_call(request, sizeof *call);
+    request->target = esk_input_password_put(request)->user;
+    call->password = esk_input_password_put(request)->password;
+    return check_password(call->password, error);
 }
 
 static void on_edited(struct esk_key_editing *editing, enum esk_err err) {
@@ -94,15 +71,11 @@ static void on_edited(struct esk_key_editing *editing, enum esk_err err) {
         eski_respond_to_change(request, &editing->change, err);
         return;
     }
-    struct esk_json_writer writer = esk_respond_begin(request);
     char id[ESK_KEY_ID_BYTES];
-    esk_key_id_format(editing->key.id, id);
     eski_warn_of_login_name(request, request->target);
-    esk_json_open_object(&writer);
-    esk_json_add_text(&writer, "key_id", id);
-    eski_write_warning(&writer, request);
-    esk_json_close_object(&writer);
-    esk_respond(request, 201);
+    ESK_RESPOND(request, 201, user_create_response,
+                {.key_id = eski_key_id(editing->key.id, id),
+                 .warning = esk_text(request->response.warning)});
 }
 
 static void on_hashed(struct esk_mail *mail) {
@@ -176,8 +149,8 @@ void eski_user_delete_run(struct esk_request *request) {
     struct delete_call *call = esk_request_call(request, sizeof *call);
     struct esk_error error;
     struct esk_key *key = nullptr;
-    enum esk_err err = read_path_user(request, &error);
-    err = err ? err : esk_broker_key_find(request->broker, request->target, &key, &error);
+    request->target = esk_input_user_delete(request)->user;
+    enum esk_err err = esk_broker_key_find(request->broker, request->target, &key, &error);
     if (err) {
         esk_respond_error(request, err, &error);
         return;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* GET and PUT /groups/:group/config: a group's explicit settings, under Kafka's names. */
+#include "server/http/calls/api_groups.h"
 #include "server/http/calls/calls_private.h"
 
 #include "broker/groups/settings.h"
@@ -70,13 +71,12 @@ static enum esk_err read_setting(struct config_call *call, struct esk_slice name
     return kept != nullptr ? ESK_OK : esk_request_out_of_memory(error);
 }
 
-enum esk_err eski_group_configure_read(struct esk_request *request,
-                                       const struct esk_json_value *body, struct esk_error *error) {
+enum esk_err eski_group_configure_prepare(struct esk_request *request, struct esk_error *error) {
     struct config_call *call = esk_request_call(request, sizeof *call);
-    struct esk_json_iterator fields = esk_json_each(body);
+    struct esk_json_iterator fields = esk_json_each(&esk_input_group_configure(request)->body);
     struct esk_json_value value;
     struct esk_slice name;
-    enum esk_err err = esk_request_group(request, error);
+    enum esk_err err = ESK_OK;
     while (err == ESK_OK && esk_json_next_field(&fields, &name, &value)) {
         err = esk_request_names_member(request, name) ? ESK_OK
                                                       : read_setting(call, name, &value, error);

@@ -2,41 +2,38 @@
 /* The routes that list consumer groups and describe one group with its members and partitions.
  * Responses are encoded row by row. */
 #include "broker/report/groups/review.h"
+#include "server/http/calls/api_groups.h"
 #include "server/http/calls/calls_private.h"
 
 #include "groups/consumer_protocol.h"
 #include "model/names.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
-static void write_rate(struct esk_json_writer *writer, const char *key, bool is_known,
-                       double per_s) {
-    char text[32];
-    snprintf(text, sizeof(text), "%.2f", per_s);
-    esk_json_write_key(writer, key);
-    esk_json_write_raw(writer, esk_slice_text(is_known ? text : "null"));
+/* A lag that leaves out unavailable partitions is only a lower bound, so 0 means unknown. */
+static bool is_known(const struct esk_group_view *view, const struct esk_lag *lag,
+                     bool is_partial) {
+    return view->topic_count > 0 && !(is_partial && lag->records == 0);
 }
 
-/* A lag that leaves out unavailable partitions is only a lower bound, so 0 means unknown. */
-static void write_lag(struct esk_json_writer *writer, const struct esk_group_view *view,
-                      const struct esk_lag *lag, bool is_partial) {
-    bool is_known = view->topic_count > 0 && !(is_partial && lag->records == 0);
-    bool has_times = is_known && !lag->lacks_times;
+static struct esk_output_lag_times times_of(const struct esk_group_view *view,
+                                            const struct esk_lag *lag, bool is_partial) {
+    bool has_times = is_known(view, lag, is_partial) && !lag->lacks_times;
     bool has_rates = has_times && view->has_rates;
     int64_t catch_up_ms = is_partial ? -1 : esk_lag_catch_up_ms(lag);
-    esk_json_add_int64_or_null(writer, "lag", is_known, lag->records);
-    esk_json_add_int64_or_null(writer, "lag_ms", has_times, lag->age_ms);
-    write_rate(writer, "produced_per_s", has_times, lag->produced_per_s);
-    write_rate(writer, "consumed_per_s", has_rates, lag->consumed_per_s);
-    esk_json_add_int64_or_null(writer, "catch_up_ms", has_rates && catch_up_ms >= 0, catch_up_ms);
-    esk_json_add_int64_or_null(writer, "retention_percent", has_times, lag->retention_percent);
+    return (struct esk_output_lag_times){
+        .lag_ms = {has_times, lag->age_ms},
+        .produced_per_s = {has_times, lag->produced_per_s},
+        .consumed_per_s = {has_rates, lag->consumed_per_s},
+        .catch_up_ms = {has_rates && catch_up_ms >= 0, catch_up_ms},
+        .retention_percent = {has_times, lag->retention_percent},
+    };
 }
 
-static void write_state(struct esk_json_writer *writer, const struct esk_group_view *view,
-                        struct esk_group_lag lag) {
+static struct esk_output_group_totals totals_of(const struct esk_group_view *view,
+                                                const struct esk_group_lag *lag) {
     static const char *const kinds[] = {
-        [ESK_GROUP_NO_MEMBERS] = "",
+        [ESK_GROUP_NO_MEMBERS] = nullptr,
         [ESK_GROUP_CLASSIC] = "classic",
         [ESK_GROUP_SERVER_ASSIGNED] = "served",
         [ESK_GROUP_SHARE] = "share",
@@ -46,17 +43,19 @@ static void write_state(struct esk_json_writer *writer, const struct esk_group_v
         [ESK_GROUP_SYNCING] = "syncing",     [ESK_GROUP_RECONCILING] = "reconciling",
         [ESK_GROUP_NOT_READY] = "not_ready", [ESK_GROUP_STABLE] = "stable",
     };
-    esk_json_add_string_or_null(writer, "kind", esk_slice_text(kinds[view->kind]));
-    esk_json_add_string(writer, "state", esk_slice_text(phases[view->phase]));
-    write_lag(writer, view, &lag.total, lag.unavailable_partitions > 0);
+    const bool is_partial = lag->unavailable_partitions > 0;
     uint64_t removed = 0;
     for (size_t i = 0; i < view->offset_count; i++) {
         removed += view->offsets[i].removed_records;
     }
-    esk_json_add_uint64(writer, "removed_records", removed);
-    if (lag.unavailable_partitions > 0) {
-        esk_json_add_uint64(writer, "unavailable_partitions", lag.unavailable_partitions);
-    }
+    return (struct esk_output_group_totals){
+        .kind = kinds[view->kind],
+        .state = phases[view->phase],
+        .lag = {is_known(view, &lag->total, is_partial), lag->total.records},
+        .lag_times = times_of(view, &lag->total, is_partial),
+        .removed_records = {true, removed},
+        .unavailable_partitions = {is_partial, lag->unavailable_partitions},
+    };
 }
 
 /* --- Listing groups --- */
@@ -74,44 +73,27 @@ static void clean_list(struct esk_request *request) {
     esk_problems_fini(&call->problems);
 }
 
-static void write_group(struct esk_json_writer *writer, const struct list_call *call,
-                        size_t position) {
-    const struct esk_group_totals *totals = &call->totals;
-    const struct esk_group_view *view = &totals->listing.groups[position];
-    esk_json_open_object(writer);
-    esk_json_add_string(writer, "group", esk_slice_text(view->name));
-    esk_json_add_uint64(writer, "members", view->member_count);
-    esk_json_add_uint64(writer, "generation", view->generation);
-    esk_json_write_key(writer, "topics");
-    esk_json_open_array(writer);
-    for (uint32_t i = 0; i < view->topic_count; i++) {
-        esk_json_write_text(writer, view->topics[i]);
-    }
-    esk_json_close_array(writer);
-    if (totals->with_lags) {
-        write_state(writer, view, totals->lags[position]);
-    }
-    if (totals->with_signs) {
-        esk_json_write_key(writer, "has_warnings");
-        esk_json_write_bool(writer, call->review.has_warnings[position]);
-    }
-    esk_json_close_object(writer);
+static void write_topic(struct esk_json_writer *writer, const void *view, size_t index) {
+    esk_json_write_text(writer, ((const struct esk_group_view *)view)->topics[index]);
 }
 
-static bool fill_list(struct esk_request *request, struct esk_buffer *out) {
-    struct list_call *call = esk_request_call(request, sizeof *call);
-    struct esk_json_writer writer = {out, .comma = request->position > 0};
-    if (request->position == 0) {
-        esk_buffer_append_text(out, "{\"groups\":[");
+static void write_group(struct esk_json_writer *writer, const void *context, size_t index) {
+    const struct list_call *call = context;
+    const struct esk_group_view *view = &call->totals.listing.groups[index];
+    const struct esk_output_group_outline outline = {
+        .group = esk_text(view->name),
+        .members = view->member_count,
+        .generation = view->generation,
+        .topics = {write_topic, view, view->topic_count},
+    };
+    if (!call->totals.with_lags) {
+        ESK_WRITE(writer, group_outline, outline);
+        return;
     }
-    while (request->position < call->totals.listing.count) {
-        write_group(&writer, call, request->position++);
-        if (out->size > ESK_FILL_BYTES / 2) {
-            return false;
-        }
-    }
-    esk_buffer_append_text(out, "]}");
-    return true;
+    struct esk_output_group_totals totals = totals_of(view, &call->totals.lags[index]);
+    totals.has_warnings.is_set = call->totals.with_signs;
+    totals.has_warnings.value = call->totals.with_signs && call->review.has_warnings[index];
+    ESK_WRITE(writer, group_summary, {.group_outline = outline, .group_totals = totals});
 }
 
 static void respond_with_list(struct list_call *call, enum esk_err err) {
@@ -123,7 +105,8 @@ static void respond_with_list(struct list_call *call, enum esk_err err) {
     } else {
         request->response.is_unconfirmed |=
             totals->with_lags && totals->listing.count > 0 && totals->lags[0].is_unconfirmed;
-        esk_respond_fill(request, fill_list);
+        ESK_RESPOND_IN_PIECES(request, 200, group_list_response,
+                              {.groups = {write_group, call, totals->listing.count}});
     }
 }
 
@@ -148,20 +131,12 @@ static void listed(struct esk_group_totals *totals, enum esk_err err) {
     esk_broker_review_groups(call->request->broker, review);
 }
 
-enum esk_err eski_group_list_read(struct esk_request *request, const struct esk_json_value *,
-                                  struct esk_error *error) {
-    struct list_call *call = esk_request_call(request, sizeof *call);
-    struct esk_query_parameter given[] = {{.name = "totals", .high = 1},
-                                          {.name = "stuck_after_ms", .low = 1, .high = INT64_MAX}};
-    enum esk_err err = esk_query_read(request, given, 2, error);
-    call->totals.with_lags = given[0].number == 1 || given[1].is_given;
-    call->totals.with_signs = given[1].is_given;
-    call->review.stuck_after_ms = (uint64_t)given[1].number;
-    return err;
-}
-
 void eski_group_list_run(struct esk_request *request) {
     struct list_call *call = esk_request_call(request, sizeof *call);
+    const struct esk_input_group_list *input = esk_input_group_list(request);
+    call->review.stuck_after_ms = input->stuck_after_ms;
+    call->totals.with_lags = input->totals || input->has_stuck_after_ms;
+    call->totals.with_signs = input->has_stuck_after_ms;
     call->totals.caller = &request->caller;
     call->totals.done = listed;
     esk_broker_group_totals(request->broker, &call->totals);
@@ -198,59 +173,59 @@ static struct esk_slice plain_host(struct esk_slice host) {
 }
 
 /* Only admins get a client's own reason, because it can name any topic. */
-static void write_rebalances(struct esk_json_writer *writer, const struct esk_group_signs *signs,
-                             bool is_admin) {
-    esk_json_write_key(writer, "rebalances");
-    esk_json_open_array(writer);
-    for (size_t i = 0; i < signs->rebalance_count; i++) {
-        const struct esk_rebalance_event *event = &signs->rebalances[i];
-        esk_json_open_object(writer);
-        esk_json_add_uint64(writer, "time_ms", (uint64_t)event->time_ms);
-        esk_json_add_uint64(writer, "generation", event->generation);
-        esk_json_add_string(writer, "cause",
-                            esk_slice_text(esk_rebalance_cause_name(event->cause)));
-        esk_json_add_string_or_null(writer, "member_id", event->member_id);
-        esk_json_add_string_or_null(writer, "client_id", event->client_id);
-        esk_json_add_string_or_null(writer, "host", plain_host(event->host));
-        esk_json_add_string_or_null(writer, "reason",
-                                    is_admin ? event->reason : esk_slice(nullptr, 0));
-        esk_json_close_object(writer);
-    }
-    esk_json_close_array(writer);
+static void write_rebalance(struct esk_json_writer *writer, const void *context, size_t index) {
+    const struct esk_group_progress *progress = context;
+    const struct esk_rebalance_event *event = &progress->description.view.signs.rebalances[index];
+    ESK_WRITE(
+        writer, rebalance,
+        {.time_ms = event->time_ms,
+         .generation = event->generation,
+         .cause = esk_rebalance_cause_name(event->cause),
+         .member_id = esk_slice_if_any(event->member_id),
+         .client_id = esk_slice_if_any(event->client_id),
+         .host = esk_slice_if_any(plain_host(event->host)),
+         .reason = progress->caller->admin ? esk_slice_if_any(event->reason) : esk_text(nullptr)});
 }
 
+/* Opens the array of members. One member's assignment may need several pieces. */
 static void write_head(struct esk_json_writer *writer, struct group_call *call) {
     const struct esk_group_progress *progress = &call->progress;
     const struct esk_group_view *view = &progress->description.view;
-    esk_json_open_object(writer);
-    esk_json_add_string(writer, "group", esk_slice_text(view->name));
-    write_state(writer, view, progress->lag);
-    esk_json_add_uint64(writer, "generation", view->generation);
-    esk_json_add_string_or_null(writer, "protocol_type", view->protocol_type);
-    esk_json_add_string_or_null(writer, "protocol", view->protocol);
     const struct esk_broker_shard *shard = call->request->broker;
     const struct esk_slice name = esk_slice_text(view->name);
-    esk_json_write_key(writer, "may_move");
-    esk_json_write_bool(writer,
-                        esk_broker_may_control_group(shard, progress->caller, ESK_ACL_READ, name));
-    esk_json_write_key(writer, "may_delete");
-    esk_json_write_bool(
-        writer, esk_broker_may_control_group(shard, progress->caller, ESK_ACL_DELETE, name));
-    eski_write_problems(writer, &call->problems);
-    eski_write_texts(writer, "remarks", &call->remarks);
-    if (view->signs.rebalance_count > 0) {
-        write_rebalances(writer, &view->signs, progress->caller->admin);
-    }
+    const struct esk_output_group_totals totals = totals_of(view, &progress->lag);
+    const struct esk_output_group_describe_response head = {
+        .group = name,
+        .kind = totals.kind,
+        .state = totals.state,
+        .lag = {totals.lag.is_set, totals.lag.value},
+        .lag_times = totals.lag_times,
+        .removed_records = totals.removed_records.value,
+        .unavailable_partitions = {totals.unavailable_partitions.is_set,
+                                   totals.unavailable_partitions.value},
+        .generation = view->generation,
+        .protocol_type = esk_slice_if_any(view->protocol_type),
+        .protocol = esk_slice_if_any(view->protocol),
+        .may_move = esk_broker_may_control_group(shard, progress->caller, ESK_ACL_READ, name),
+        .may_delete = esk_broker_may_control_group(shard, progress->caller, ESK_ACL_DELETE, name),
+        .problems = eski_problems(&call->problems),
+        .unlisted_warnings = {call->problems.unlisted_count > 0, call->problems.unlisted_count},
+        .remarks = eski_texts(&call->remarks),
+        .rebalances = {write_rebalance, progress, view->signs.rebalance_count},
+    };
+    esk_json_open_object(writer);
+    ESK_WRITE_MEMBERS(writer, group_describe_response, head);
     esk_json_write_key(writer, "members");
     esk_json_open_array(writer);
 }
 
 static void open_member(struct esk_json_writer *writer, const struct esk_member_view *member) {
     esk_json_open_object(writer);
-    esk_json_add_string(writer, "member_id", member->id);
-    esk_json_add_string(writer, "instance_id", member->instance_id);
-    esk_json_add_string(writer, "client_id", member->client_id);
-    esk_json_add_string(writer, "host", plain_host(member->host));
+    ESK_WRITE_MEMBERS(writer, group_member,
+                      {.member_id = member->id,
+                       .instance_id = member->instance_id,
+                       .client_id = member->client_id,
+                       .host = plain_host(member->host)});
     esk_json_write_key(writer, "assignment");
     esk_json_open_array(writer);
 }
@@ -266,11 +241,8 @@ static void write_of_member(struct group_call *call) {
             esk_consumer_assignment(view->protocol_type, view->members[call->member].assignment);
         call->is_member_open = true;
     } else if (call->held_position < held->partition_count) {
-        esk_json_open_object(writer);
-        esk_json_add_string(writer, "topic", held->name);
-        esk_json_add_uint64(writer, "partition",
-                            esk_consumer_partition(held, call->held_position++));
-        esk_json_close_object(writer);
+        const uint32_t partition = esk_consumer_partition(held, call->held_position++);
+        ESK_WRITE(writer, topic_partition, {.topic = held->name, .partition = partition});
     } else if (esk_consumer_topics_next(held)) {
         bool is_shown = esk_topic_name_check(held->name, nullptr) == ESK_OK &&
                         esk_caller_sees_topic(call->progress.caller, held->name);
@@ -287,20 +259,18 @@ static void write_row(struct esk_json_writer *writer, const struct esk_group_vie
                       const struct esk_progress_row *row) {
     static const struct esk_offset_view none;
     const struct esk_offset_view *commit = row->commit != nullptr ? row->commit : &none;
-    esk_json_open_object(writer);
-    esk_json_add_string(writer, "topic", row->topic);
-    esk_json_add_uint64(writer, "partition", row->partition);
-    esk_json_add_string(writer, "member_id",
-                        row->member != nullptr ? row->member->id : esk_slice(nullptr, 0));
-    esk_json_add_int64_or_null(writer, "committed", row->commit != nullptr,
-                               (int64_t)commit->offset);
-    esk_json_add_int64_or_null(writer, "committed_ms", commit->time_ms > 0, commit->time_ms);
-    esk_json_add_string(writer, "metadata", commit->metadata);
-    esk_json_add_uint64(writer, "start_offset", row->start_offset);
-    esk_json_add_uint64(writer, "high_watermark", row->high_watermark);
     const bool is_partial = false;
-    write_lag(writer, view, &row->lag, is_partial);
-    esk_json_close_object(writer);
+    ESK_WRITE(writer, group_partition,
+              {.topic = row->topic,
+               .partition = row->partition,
+               .member_id = row->member != nullptr ? row->member->id : esk_text(nullptr),
+               .committed = {row->commit != nullptr, (int64_t)commit->offset},
+               .committed_ms = {commit->time_ms > 0, commit->time_ms},
+               .metadata = commit->metadata,
+               .start_offset = row->start_offset,
+               .high_watermark = row->high_watermark,
+               .lag = row->lag.records,
+               .lag_times = times_of(view, &row->lag, is_partial)});
 }
 
 static bool fill_group(struct esk_request *request, struct esk_buffer *out) {
@@ -359,19 +329,12 @@ static void described(struct esk_group_progress *progress, enum esk_err err) {
     esk_broker_review_groups(request->broker, &call->review);
 }
 
-enum esk_err eski_group_describe_read(struct esk_request *request, const struct esk_json_value *,
-                                      struct esk_error *error) {
-    struct group_call *call = esk_request_call(request, sizeof *call);
-    struct esk_query_parameter stuck = {.name = "stuck_after_ms", .low = 1, .high = INT64_MAX};
-    enum esk_err err = esk_request_group(request, error);
-    err = err ? err : esk_query_read(request, &stuck, 1, error);
-    call->stuck_after_ms = stuck.is_given ? (uint64_t)stuck.number : ESK_STUCK_AFTER_MS_USUAL;
-    return err;
-}
-
 void eski_group_describe_run(struct esk_request *request) {
     struct group_call *call = esk_request_call(request, sizeof *call);
-    call->progress.group = request->parameters[0];
+    const struct esk_input_group_describe *input = esk_input_group_describe(request);
+    call->stuck_after_ms =
+        input->has_stuck_after_ms ? input->stuck_after_ms : ESK_STUCK_AFTER_MS_USUAL;
+    call->progress.group = input->group;
     call->progress.caller = &request->caller;
     call->progress.done = described;
     esk_broker_group_progress(request->broker, &call->progress);

@@ -4,16 +4,8 @@
 #include "server/http/calls/calls_private.h"
 
 #include "broker/groups/commit_batch.h"
-#include "model/names.h"
-#include "wire/http/target.h"
 
 #include <inttypes.h>
-
-/* Reads a request whose only input is the group in its path. */
-enum esk_err eski_group_read(struct esk_request *request, const struct esk_json_value *,
-                             struct esk_error *error) {
-    return esk_request_group(request, error);
-}
 
 /* --- Committing an offset --- */
 
@@ -112,16 +104,6 @@ struct deletion_call {
     struct esk_commit_batch batch;
 };
 
-enum esk_err eski_offsets_delete_read(struct esk_request *request,
-                                      const struct esk_json_value *body, struct esk_error *error) {
-    enum esk_err err = eski_group_read(request, body, error);
-    struct esk_slice decoded;
-    if (esk_http_percent_decode(request->parameters[1], &request->arena, &decoded)) {
-        request->parameters[1] = decoded; /* Otherwise, its percent sign fails the check. */
-    }
-    return err ? err : esk_topic_name_check(request->parameters[1], error);
-}
-
 static void deleted(struct esk_group_request *deletion, enum esk_err err) {
     struct deletion_call *call = ESK_CONTAINER(deletion, struct deletion_call, batch.request);
     const struct esk_commit_item *first = call->batch.items; /* All fail for the same reason. */
@@ -143,7 +125,7 @@ static void deleted(struct esk_group_request *deletion, enum esk_err err) {
 
 void eski_offsets_delete_run(struct esk_request *request) {
     struct deletion_call *call = esk_request_call(request, sizeof *call);
-    const struct esk_slice name = request->parameters[1];
+    const struct esk_slice name = esk_input_offsets_delete(request)->topic;
     struct esk_topic_view topic;
     if (!esk_request_authorize(request, name) ||
         !eski_topic_find_or_refuse(request, name, &topic)) {

@@ -24,17 +24,6 @@ int64_t eski_body_reader_number(struct eski_body_reader *reader, const char *nam
     return number;
 }
 
-bool eski_body_reader_flag(struct eski_body_reader *reader, const char *name) {
-    struct esk_json_value value;
-    if (!eski_body_reader_find(reader, name, false, &value)) {
-        return false;
-    }
-    if (value.type != ESK_JSON_BOOL) {
-        reader->err = esk_fail(reader->error, ESK_ERR_INVALID, "%s must be true or false", name);
-    }
-    return reader->err == ESK_OK && value.boolean;
-}
-
 struct esk_slice eski_body_reader_text(struct eski_body_reader *reader, const char *name) {
     struct esk_json_value value;
     struct esk_slice text = {0};

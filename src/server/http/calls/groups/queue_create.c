@@ -9,6 +9,7 @@
  *   take no jobs, which starts the group in each partition that it has not read yet
  *
  * No step changes what exists, so a request that has failed halfway can be repeated. */
+#include "server/http/calls/api_groups.h"
 #include "server/http/calls/groups/queue_private.h"
 
 #include "broker/access/keys.h"
@@ -16,7 +17,6 @@
 #include "broker/groups/queue_rights.h"
 #include "broker/queues/take.h"
 #include "broker/topics/defaults.h"
-#include "model/limits.h"
 #include "model/names.h"
 
 #include <inttypes.h>
@@ -45,16 +45,6 @@ struct create_call {
     struct esk_consumer_group_configuration configuration;
     struct esk_queue_take take;
 };
-
-enum esk_err eski_queue_create_read(struct esk_request *request, const struct esk_json_value *body,
-                                    struct esk_error *error) {
-    struct create_call *call = esk_request_call(request, sizeof *call);
-    struct eski_body_reader reader = {request, body, error, esk_request_group(request, error)};
-    call->topic = eski_body_reader_text(&reader, "topic");
-    call->partition_count =
-        (uint32_t)eski_body_reader_number(&reader, "partitions", 1, ESK_TOPIC_PARTITIONS_MAX, 1);
-    return reader.err ? reader.err : esk_topic_name_check(call->topic, error);
-}
 
 static int64_t setting_of(const struct esk_request *request, enum esk_group_setting_id id) {
     return esk_group_setting(esk_broker_group_settings(request->broker), request->parameters[0],
@@ -124,14 +114,11 @@ static void on_started(struct esk_group_request *asked, enum esk_err err) {
                                   "errors.deadletterqueue.copy.record.enable to true");
     }
     warn_of_topic(call, retry_ms);
-    struct esk_json_writer writer = esk_respond_begin(request);
-    esk_json_open_object(&writer);
-    esk_json_add_string_or_null(&writer, "group", asked->group);
-    esk_json_add_string_or_null(&writer, "topic", call->topic);
-    esk_json_add_string_or_null(&writer, "dead_letter_topic", call->letter_topic);
-    esk_json_add_uint64(&writer, "retry_ms", retry_ms);
-    esk_json_close_object(&writer);
-    esk_respond(request, 200);
+    ESK_RESPOND(request, 200, queue_create_response,
+                {.group = asked->group,
+                 .topic = call->topic,
+                 .dead_letter_topic = call->letter_topic,
+                 .retry_ms = retry_ms});
 }
 
 static void clean_take(struct esk_request *request) {
@@ -332,7 +319,10 @@ static bool authorize(struct esk_request *request, const char *role, struct esk_
 
 void eski_queue_create_run(struct esk_request *request) {
     struct create_call *call = esk_request_call(request, sizeof *call);
+    const struct esk_input_queue_create *input = esk_input_queue_create(request);
     struct esk_error error;
+    call->topic = input->topic;
+    call->partition_count = input->has_partitions ? input->partitions : 1;
     if (choose_letter_topic(call, &error) != ESK_OK) {
         esk_respond_error(request, error.code, &error);
         return;

@@ -2,6 +2,7 @@
 /* GET /groups/:group/queue counts a share group's records by state, in the topics that the caller
  * may read. It gets the partitions and their offsets as GET /groups/:group does, and then asks the
  * coordinator for the counts. */
+#include "server/http/calls/api_groups.h"
 #include "server/http/calls/groups/queue_private.h"
 
 #include "base/min_max.h"
@@ -41,65 +42,27 @@ static void count_row(const struct describe_call *call, size_t index, uint64_t *
 }
 
 /* Counts that leave out unavailable partitions are only lower bounds, so 0 means unknown. */
-static void write_counts(struct esk_json_writer *writer, const uint64_t *counts, bool is_partial) {
-    static const char *const names[STATE_COUNT] = {"waiting",   "in_flight", "delayed",
-                                                   "archiving", "dead",      "removed"};
-    for (size_t i = 0; i < STATE_COUNT; i++) {
-        esk_json_write_key(writer, names[i]);
-        if (is_partial && counts[i] == 0) {
-            esk_json_write_null(writer);
-        } else {
-            esk_json_write_uint64(writer, counts[i]);
-        }
-    }
+static struct esk_output_queue_counts output_of(const uint64_t *counts, bool is_partial) {
+    return (struct esk_output_queue_counts){
+        .waiting = {!is_partial || counts[WAITING] > 0, counts[WAITING]},
+        .in_flight = {!is_partial || counts[IN_FLIGHT] > 0, counts[IN_FLIGHT]},
+        .delayed = {!is_partial || counts[DELAYED] > 0, counts[DELAYED]},
+        .archiving = {!is_partial || counts[ARCHIVING] > 0, counts[ARCHIVING]},
+        .dead = {!is_partial || counts[DEAD] > 0, counts[DEAD]},
+        .removed = {!is_partial || counts[REMOVED] > 0, counts[REMOVED]},
+    };
 }
 
-static void write_head(const struct describe_call *call, struct esk_json_writer *writer) {
-    uint64_t totals[STATE_COUNT] = {0};
-    for (size_t i = 0; i < call->progress.row_count; i++) {
-        count_row(call, i, totals);
-    }
-    esk_json_open_object(writer);
-    esk_json_add_string_or_null(writer, "group", call->progress.group);
-    esk_json_add_string_or_null(writer, "dead_letter_topic", call->queue_call.dead_letter_topic);
-    esk_json_add_string_or_null(writer, "dead_letter_error", call->queue_call.dead_letter_error);
-    write_counts(writer, totals, call->progress.lag.unavailable_partitions > 0);
-    esk_json_write_key(writer, "awaiting_redrive");
-    if (call->backlog.is_known) { /* The topic may have records that are no letters. */
-        esk_json_write_uint64(writer, ESK_MIN(call->backlog.count, totals[DEAD]));
-    } else {
-        esk_json_write_null(writer);
-    }
-    if (call->progress.lag.unavailable_partitions > 0) {
-        esk_json_add_uint64(writer, "unavailable_partitions",
-                            call->progress.lag.unavailable_partitions);
-    }
-    esk_json_write_key(writer, "partitions");
-    esk_json_open_array(writer);
-}
-
-static bool fill_counts(struct esk_request *request, struct esk_buffer *out) {
-    const struct describe_call *call = esk_request_call(request, sizeof *call);
-    struct esk_json_writer writer = {out, .comma = request->position > 0};
-    if (request->position == 0) {
-        write_head(call, &writer);
-    }
-    while (request->position < call->progress.row_count) {
-        const struct esk_progress_row *row = &call->progress.rows[request->position];
-        uint64_t counts[STATE_COUNT] = {0};
-        count_row(call, request->position++, counts);
-        esk_json_open_object(&writer);
-        esk_json_add_string_or_null(&writer, "topic", row->topic);
-        esk_json_add_uint64(&writer, "partition", row->partition);
-        const bool is_partial = false;
-        write_counts(&writer, counts, is_partial);
-        esk_json_close_object(&writer);
-        if (out->size > ESK_FILL_BYTES / 2) {
-            return false;
-        }
-    }
-    esk_buffer_append_text(out, "]}");
-    return true;
+static void write_partition(struct esk_json_writer *writer, const void *context, size_t index) {
+    const struct describe_call *call = context;
+    const struct esk_progress_row *row = &call->progress.rows[index];
+    const bool is_partial = false;
+    uint64_t counts[STATE_COUNT] = {0};
+    count_row(call, index, counts);
+    ESK_WRITE(writer, queue_partition,
+              {.topic = row->topic,
+               .partition = row->partition,
+               .queue_counts = output_of(counts, is_partial)});
 }
 
 /* The dead-letter topic is a setting of the group, and its error names that topic. */
@@ -112,7 +75,23 @@ static void hide_denied(struct describe_call *call) {
 }
 
 static void on_backlog(struct esk_redrive_backlog *backlog) {
-    esk_respond_fill(ESK_CONTAINER(backlog, struct describe_call, backlog)->request, fill_counts);
+    const struct describe_call *call = ESK_CONTAINER(backlog, struct describe_call, backlog);
+    const uint32_t unavailable = call->progress.lag.unavailable_partitions;
+    uint64_t totals[STATE_COUNT] = {0};
+    for (size_t i = 0; i < call->progress.row_count; i++) {
+        count_row(call, i, totals);
+    }
+    const struct esk_output_queue_describe_response response = {
+        .group = call->progress.group,
+        .dead_letter_topic = esk_slice_if_any(call->queue_call.dead_letter_topic),
+        .dead_letter_error = esk_slice_if_any(call->queue_call.dead_letter_error),
+        .queue_counts = output_of(totals, unavailable > 0),
+        /* The topic may have records that are no letters. */
+        .awaiting_redrive = {backlog->is_known, ESK_MIN(backlog->count, totals[DEAD])},
+        .unavailable_partitions = {unavailable > 0, unavailable},
+        .partitions = {write_partition, call, call->progress.row_count},
+    };
+    ESK_RESPOND_IN_PIECES(call->request, 200, queue_describe_response, response);
 }
 
 static void on_counted(struct esk_rpc *rpc, enum esk_err err) {

@@ -58,8 +58,6 @@ bool eski_body_reader_find(struct eski_body_reader *reader, const char *name, bo
                            struct esk_json_value *value);
 int64_t eski_body_reader_number(struct eski_body_reader *reader, const char *name, int64_t low,
                                 int64_t high, int64_t absent);
-/* Returns a boolean field, which is false if it is absent. */
-bool eski_body_reader_flag(struct eski_body_reader *reader, const char *name);
 /* Returns a required string field, which stays valid as long as the request. */
 struct esk_slice eski_body_reader_text(struct eski_body_reader *reader, const char *name);
 /* Returns the 1-based position of the field's value in `choices` (such as "one, two, three"), or 0

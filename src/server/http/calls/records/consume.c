@@ -71,8 +71,8 @@ static enum esk_err read_parameters(struct esk_request *request,
         [WAIT_MS] = {.name = "wait_ms", .high = ESK_FETCH_WAIT_MS_MAX},
         [UNIONS] = {.name = "unions", .is_text = true},
         [ISOLATION] = {.name = "isolation", .is_text = true},
-        [WITH_TOPIC_ID] = {.name = "with_topic_id", .high = 1},
-        [MARK_EMPTY] = {.name = "mark_empty", .high = 1},
+        [WITH_TOPIC_ID] = {.name = "with_topic_id", .is_flag = true},
+        [MARK_EMPTY] = {.name = "mark_empty", .is_flag = true},
         [ENCODING] = {.name = "encoding", .is_text = true, .text = esk_slice_text("utf8")},
     };
     memcpy(given, parameters, sizeof parameters);

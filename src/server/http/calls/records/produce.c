@@ -419,15 +419,12 @@ static enum esk_err refuse_schema_fields(const struct esk_json_value *body,
 
 static enum esk_err read_query(struct esk_request *request, struct esk_error *error) {
     struct produce_call *call = esk_request_call(request, sizeof *call);
-    struct esk_query_parameter import = {.name = "import", .is_text = true};
+    struct esk_query_parameter import = {.name = "import", .is_flag = true};
     enum esk_err err = esk_query_read(request, &import, 1, error);
     if (!import.is_given) {
         return err;
     }
-    if (err == ESK_OK && !IS_KEY(import.text, "true") && !IS_KEY(import.text, "false")) {
-        return esk_fail(error, ESK_ERR_INVALID, "import must be true or false");
-    }
-    call->produce.has_topic_limit = request->caller.admin && IS_KEY(import.text, "true");
+    call->produce.has_topic_limit = request->caller.admin && import.number != 0;
     return err;
 }
 

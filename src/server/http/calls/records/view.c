@@ -87,12 +87,8 @@ static enum esk_err read_choices(const struct esk_query_parameter given[COUNT],
     if (err == ESK_OK) {
         err = read_choice(&given[CHECK], "none", "schema", &view->checks, error);
     }
-    if (err == ESK_OK) {
-        err = read_choice(&given[IGNORE_CASE], "false", "true", &view->ignores_case, error);
-    }
-    if (err == ESK_OK) {
-        err = eski_partial_read(&given[PARTIAL], &browse->is_partial, error);
-    }
+    view->ignores_case = given[IGNORE_CASE].number != 0;
+    browse->is_partial = given[PARTIAL].number != 0;
     return err;
 }
 
@@ -104,13 +100,13 @@ enum esk_err eski_record_view_read(struct esk_request *request, struct eski_reco
         [OFFSET] = {.name = "offset", .high = INT64_MAX, .number = -1},
         [TIMESTAMP] = {.name = "timestamp_ms", .high = INT64_MAX - 1, .number = -1},
         [ORDER] = {.name = "order", .is_text = true},
-        [PARTIAL] = {.name = "partial", .is_text = true},
+        [PARTIAL] = {.name = "partial", .is_flag = true},
         [KEY] = {.name = "key", .is_text = true, .may_repeat = true},
         [INTEGER_KEY] = {.name = "integer_key", .is_text = true, .may_repeat = true},
         [CONTAINS] = {.name = "contains", .is_text = true, .may_repeat = true},
         [WHERE] = {.name = "where", .is_text = true, .may_repeat = true},
         [HEADER] = {.name = "header", .is_text = true, .may_repeat = true},
-        [IGNORE_CASE] = {.name = "ignore_case", .is_text = true},
+        [IGNORE_CASE] = {.name = "ignore_case", .is_flag = true, .number = view->ignores_case},
         [UNTIL] = {.name = "until_offset", .high = INT64_MAX},
         [CHECK] = {.name = "check", .is_text = true},
         [MAX_RECORDS] = {.name = "max_records",

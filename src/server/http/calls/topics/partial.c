@@ -2,20 +2,8 @@
 /* What the routes share that can respond although some partitions of a topic are unavailable. */
 #include "base/min_max.h"
 #include "broker/report/health.h"
+#include "server/http/calls/api_topics.h"
 #include "server/http/calls/calls_private.h"
-
-static bool is_either(struct esk_slice text, const char *word, const char *digit) {
-    return esk_slice_equal(text, esk_slice_text(word)) ||
-           esk_slice_equal(text, esk_slice_text(digit));
-}
-
-enum esk_err eski_partial_read(const struct esk_query_parameter *given, bool *is_partial,
-                               struct esk_error *error) {
-    *is_partial = given->is_given && is_either(given->text, "true", "1");
-    return !given->is_given || *is_partial || is_either(given->text, "false", "0")
-               ? ESK_OK
-               : esk_fail(error, ESK_ERR_INVALID, "%s must be true or false", given->name);
-}
 
 void eski_write_partitions(struct esk_json_writer *writer, const char *name,
                            const struct esk_buffer *numbers) {
@@ -41,18 +29,15 @@ void eski_topic_faults_add(struct eski_topic_faults *faults, uint32_t partition,
     }
 }
 
-void eski_topic_faults_write(struct esk_json_writer *writer,
-                             const struct eski_topic_faults *faults) {
-    if (faults->unreadable.size > 0) {
-        eski_write_partitions(writer, "unavailable_partitions", &faults->unreadable);
-    }
-    if (faults->unconfirmed.size > 0) {
-        eski_write_partitions(writer, "unconfirmed_partitions", &faults->unconfirmed);
-    }
-    if (faults->unwritable.size > 0) {
-        eski_write_partitions(writer, "unwritable_partitions", &faults->unwritable);
-        esk_json_add_text(writer, "condition", esk_partition_condition_name(faults->worst));
-    }
+struct esk_output_topic_faults eski_topic_faults_output(const struct eski_topic_faults *faults) {
+    const bool has_unwritable = faults->unwritable.size > 0;
+    return (struct esk_output_topic_faults){
+        .unavailable_partitions = eski_partitions(&faults->unreadable),
+        .unconfirmed_partitions = eski_partitions(&faults->unconfirmed),
+        .unwritable_partitions = eski_partitions(&faults->unwritable),
+        .condition =
+            esk_text(has_unwritable ? esk_partition_condition_name(faults->worst) : nullptr),
+    };
 }
 
 void eski_topic_faults_fini(struct eski_topic_faults *faults) {

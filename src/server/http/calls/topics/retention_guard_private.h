@@ -15,4 +15,4 @@ struct eski_retention_guard {
  * for the cluster's defaults. The guard and the change must live as long as the request. */
 void eski_retention_guard_run(struct eski_retention_guard *guard, struct esk_request *request,
                               struct esk_slice topic, const struct esk_topic_config_change *change,
-                              void (*proceed)(struct esk_request *request));
+                              bool is_forced, void (*proceed)(struct esk_request *request));

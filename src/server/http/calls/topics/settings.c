@@ -32,6 +32,13 @@ void eski_write_settings(struct esk_json_writer *writer, const struct esk_topic_
     esk_buffer_fini(&text);
 }
 
+struct esk_slice eski_settings_json(struct esk_request *request,
+                                    const struct esk_topic_config *config, uint64_t wanted) {
+    struct esk_json_writer writer = esk_respond_begin(request); /* Its buffer is still unused. */
+    eski_write_settings(&writer, config, wanted);
+    return esk_arena_copy(&request->arena, esk_buffer_slice(writer.buffer));
+}
+
 static enum esk_err read_setting(enum esk_setting_id id, const struct esk_json_value *json,
                                  union esk_setting_value *value, struct esk_error *error) {
     const struct esk_setting *setting = &esk_topic_settings[id];

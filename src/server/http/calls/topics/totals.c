@@ -2,6 +2,7 @@
 /* The routes that list topics, optionally with totals, and a sorted page of one topic's
  * partitions. */
 #include "broker/report/topic_stats.h"
+#include "server/http/calls/api_topics.h"
 #include "server/http/calls/calls_private.h"
 
 #include <stdlib.h>
@@ -17,7 +18,6 @@ static const char *const column_names[COLUMN_COUNT] = {
 struct totals_call {
     struct esk_request *request;
     struct esk_topic_stats topic_stats;
-    bool has_totals;
     uint64_t from, count;
     enum column sort;
     bool is_descending;
@@ -40,92 +40,70 @@ static void count(struct totals_call *call, void (*done)(struct esk_topic_stats 
     }
 }
 
-static void write_faults(struct esk_json_writer *writer,
-                         const struct esk_topic_stats_entry *topic) {
-    struct eski_topic_faults faults = {0};
-    struct esk_buffer leaderless = {0};
-    for (uint64_t i = 0; i < topic->totals.partitions; i++) {
-        const struct esk_topic_stats_partition *row = &topic->partitions[i];
-        eski_topic_faults_add(&faults, row->partition, row->condition, row->is_unreached,
-                              row->is_unconfirmed);
-        if (!row->is_unreached && row->leader == 0) {
-            esk_buffer_append(&leaderless, &row->partition, sizeof row->partition);
-        }
-    }
-    eski_topic_faults_write(writer, &faults);
-    if (leaderless.size > 0) {
-        eski_write_partitions(writer, "leaderless_partitions", &leaderless);
-    }
-    eski_topic_faults_fini(&faults);
-    esk_buffer_fini(&leaderless);
+/* What the summary of one topic points to. */
+struct scratch {
+    struct eski_topic_faults faults;
+    struct esk_buffer leaderless, policy;
+};
+
+static void scratch_fini(struct scratch *scratch) {
+    eski_topic_faults_fini(&scratch->faults);
+    esk_buffer_fini(&scratch->leaderless);
+    esk_buffer_fini(&scratch->policy);
 }
 
-static void write_totals(const struct esk_caller *caller, struct esk_json_writer *writer,
-                         const struct esk_topic_stats_entry *topic) {
-    esk_json_open_object(writer);
-    esk_json_add_text(writer, "name", topic->name);
-    esk_json_add_uint64(writer, "partitions", topic->totals.partitions);
-    struct esk_buffer policy = {0};
-    esk_setting_format(ESK_SETTING_CLEANUP_POLICY,
-                       esk_topic_config_get(&topic->config, ESK_SETTING_CLEANUP_POLICY), &policy);
-    if (!esk_caller_is_denied(caller, ESK_ACL_DESCRIBE_CONFIGS, ESK_RESOURCE_TOPIC,
-                              esk_slice_text(topic->name))) {
-        esk_json_write_key(writer, "cleanup_policy");
-        esk_json_write_string(writer, esk_buffer_slice(&policy));
+static struct esk_output_topic_summary summary_of(const struct esk_caller *caller,
+                                                  const struct esk_topic_stats_entry *topic,
+                                                  struct scratch *scratch) {
+    for (uint64_t i = 0; i < topic->totals.partitions; i++) {
+        const struct esk_topic_stats_partition *row = &topic->partitions[i];
+        eski_topic_faults_add(&scratch->faults, row->partition, row->condition, row->is_unreached,
+                              row->is_unconfirmed);
+        if (!row->is_unreached && row->leader == 0) {
+            esk_buffer_append(&scratch->leaderless, &row->partition, sizeof row->partition);
+        }
     }
-    esk_buffer_fini(&policy);
-    esk_json_add_uint64(writer, "size_bytes", topic->totals.size_bytes);
-    esk_json_add_uint64(writer, "records_max", topic->totals.offsets);
-    esk_json_add_uint64(writer, "records_in", topic->totals.records_in);
-    esk_json_add_uint64(writer, "bytes_in", topic->totals.bytes_in);
-    esk_json_add_uint64(writer, "records_out", topic->totals.records_out);
-    esk_json_add_uint64(writer, "bytes_out", topic->totals.bytes_out);
-    if (topic->config.mirror_phase == ESK_MIRROR_FOLLOWING) {
-        esk_json_write_key(writer, "mirrored");
-        esk_json_write_bool(writer, true);
+    const struct esk_slice name = esk_slice_text(topic->name);
+    if (!esk_caller_is_denied(caller, ESK_ACL_DESCRIBE_CONFIGS, ESK_RESOURCE_TOPIC, name)) {
+        esk_setting_format(ESK_SETTING_CLEANUP_POLICY,
+                           esk_topic_config_get(&topic->config, ESK_SETTING_CLEANUP_POLICY),
+                           &scratch->policy);
     }
-    write_faults(writer, topic);
-    esk_json_close_object(writer);
+    return (struct esk_output_topic_summary){
+        .name = name,
+        .partitions = topic->totals.partitions,
+        .cleanup_policy = esk_buffer_slice(&scratch->policy),
+        .size_bytes = {true, topic->totals.size_bytes},
+        .records_max = {true, topic->totals.offsets},
+        .records_in = {true, topic->totals.records_in},
+        .bytes_in = {true, topic->totals.bytes_in},
+        .records_out = {true, topic->totals.records_out},
+        .bytes_out = {true, topic->totals.bytes_out},
+        .mirrored = {topic->config.mirror_phase == ESK_MIRROR_FOLLOWING, true},
+        .topic_faults = eski_topic_faults_output(&scratch->faults),
+        .leaderless_partitions = eski_partitions(&scratch->leaderless),
+    };
 }
 
 /* --- Listing topics with their totals --- */
 
-enum esk_err eski_topic_list_read(struct esk_request *request, const struct esk_json_value *,
-                                  struct esk_error *error) {
-    struct totals_call *call = esk_request_call(request, sizeof *call);
-    struct esk_query_parameter totals = {.name = "totals", .high = 1};
-    enum esk_err err = esk_query_read(request, &totals, 1, error);
-    call->has_totals = totals.number == 1;
-    return err;
-}
-
-static bool fill_topics(struct esk_request *request, struct esk_buffer *out) {
-    struct totals_call *call = esk_request_call(request, sizeof *call);
-    struct esk_json_writer writer = esk_json_writer(out);
-    writer.comma = request->position > 0;
-    if (request->position == 0) {
-        esk_buffer_append_text(out, "{\"topics\":[");
-    }
-    while (request->position < call->topic_stats.topic_count) {
-        if (out->size >= ESK_FILL_BYTES) {
-            return false;
-        }
-        write_totals(&request->caller, &writer, &call->topic_stats.topics[request->position++]);
-    }
-    esk_buffer_append_text(out, "]}");
-    return true;
+static void write_topic(struct esk_json_writer *writer, const void *context, size_t index) {
+    const struct esk_topic_stats *stats = context;
+    ESK_CLEANUP(scratch_fini) struct scratch scratch = {0};
+    ESK_WRITE(writer, topic_summary, summary_of(stats->caller, &stats->topics[index], &scratch));
 }
 
 static void topics_counted(struct esk_topic_stats *topic_stats) {
     struct esk_request *request =
         ESK_CONTAINER(topic_stats, struct totals_call, topic_stats)->request;
     request->response.is_unconfirmed |= topic_stats->has_unconfirmed;
-    esk_respond_fill(request, fill_topics);
+    ESK_RESPOND_IN_PIECES(request, 200, topic_list_response,
+                          {.topics = {write_topic, topic_stats, topic_stats->topic_count}});
 }
 
 void eski_topic_list_run(struct esk_request *request) {
     struct totals_call *call = esk_request_call(request, sizeof *call);
-    if (call->has_totals) {
+    if (esk_input_topic_list(request)->totals) {
         count(call, topics_counted);
     } else {
         eski_topic_names_respond(request);
@@ -148,22 +126,13 @@ static enum esk_err read_sort(struct totals_call *call, struct esk_slice text,
                     "the largest first");
 }
 
-enum esk_err eski_partitions_read(struct esk_request *request, const struct esk_json_value *,
-                                  struct esk_error *error) {
+enum esk_err eski_partitions_prepare(struct esk_request *request, struct esk_error *error) {
     struct totals_call *call = esk_request_call(request, sizeof *call);
-    struct esk_query_parameter given[] = {
-        {.name = "from", .high = INT32_MAX},
-        {.name = "count", .high = INT32_MAX, .number = PARTITIONS_DEFAULT},
-        {.name = "sort", .is_text = true, .text = esk_slice_text("partition")},
-    };
-    enum esk_err err = esk_request_topic(request, error);
-    if (err == ESK_OK) {
-        err = esk_query_read(request, given, 3, error);
-    }
-    call->topic_stats.topic = request->parameters[0];
-    call->from = (uint64_t)given[0].number;
-    call->count = (uint64_t)given[1].number;
-    return err ? err : read_sort(call, given[2].text, error);
+    const struct esk_input_partitions *input = esk_input_partitions(request);
+    call->topic_stats.topic = input->topic;
+    call->from = input->from;
+    call->count = input->has_count ? input->count : PARTITIONS_DEFAULT;
+    return input->has_sort ? read_sort(call, input->sort, error) : ESK_OK;
 }
 
 static uint64_t cell(const struct esk_topic_stats_partition *row, enum column column) {
@@ -198,28 +167,37 @@ static void slice_written(struct esk_mail *mail) {
     }
 }
 
-/* Writes "open_transactions": every partition of the topic, not only of this page, whose last
- * stable offset is below its high watermark. */
-static void write_blocked(struct esk_json_writer *writer,
-                          const struct esk_topic_stats_entry *topic) {
-    bool has_any = false;
-    for (uint64_t i = 0; i < topic->totals.partitions; i++) {
-        const struct esk_topic_stats_partition *row = &topic->partitions[i];
-        if (row->stats.stable_offset >= row->stats.high_watermark) {
-            continue;
-        }
-        if (!has_any) {
-            esk_json_write_key(writer, "open_transactions");
-            esk_json_open_array(writer);
-        }
-        has_any = true;
-        esk_json_open_object(writer);
-        esk_json_add_uint64(writer, "partition", row->partition);
-        esk_json_add_uint64(writer, "stable_offset", row->stats.stable_offset);
-        esk_json_close_object(writer);
+static bool is_blocked(const struct esk_topic_stats_partition *row) {
+    return row->stats.stable_offset < row->stats.high_watermark;
+}
+
+static void write_blocked(struct esk_json_writer *writer, const void *rows, size_t index) {
+    const struct esk_topic_stats_partition *row =
+        (const struct esk_topic_stats_partition *)rows + index;
+    if (is_blocked(row)) {
+        ESK_WRITE(writer, stable_offset,
+                  {.partition = row->partition, .stable_offset = row->stats.stable_offset});
     }
-    if (has_any) {
-        esk_json_close_array(writer);
+}
+
+/* Sorts the partitions, which the earlier members need in the order of their numbers. */
+static void write_page(struct esk_json_writer *writer, const void *request, size_t) {
+    struct totals_call *call = ((const struct esk_request *)request)->call;
+    const struct esk_topic_stats_entry *topic = call->topic_stats.topics;
+    qsort_r(topic->partitions, topic->totals.partitions, sizeof *topic->partitions, compare, call);
+    for (uint64_t i = call->from; i < call->from + call->count && i < topic->totals.partitions;
+         i++) {
+        const struct esk_topic_stats_partition *row = &topic->partitions[i];
+        const bool is_known = !row->is_unreached;
+        ESK_WRITE(writer, partition_statistics,
+                  {.partition = row->partition,
+                   .leader = {true, row->leader},
+                   .start_offset = {is_known, row->stats.start_offset},
+                   .high_watermark = {is_known, row->stats.high_watermark},
+                   .records_max = {is_known, cell(row, RECORDS)},
+                   .size_bytes = {is_known, row->stats.size_bytes},
+                   .segments = {is_known, row->stats.segments},
+                   .records_in = {is_known, row->stats.records_in}});
     }
 }
 
@@ -229,29 +207,17 @@ static void write_slice(struct esk_mail *mail) {
     struct esk_request *request = ESK_CONTAINER(mail, struct esk_request, mail);
     struct totals_call *call = esk_request_call(request, sizeof *call);
     const struct esk_topic_stats_entry *topic = call->topic_stats.topics;
-    struct esk_json_writer writer = esk_respond_begin(request);
-    esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "topic");
-    write_totals(&request->caller, &writer, topic);
-    write_blocked(&writer, topic);
-    qsort_r(topic->partitions, topic->totals.partitions, sizeof *topic->partitions, compare, call);
-    esk_json_write_key(&writer, "partitions");
-    esk_json_open_array(&writer);
-    for (uint64_t i = call->from; i < call->from + call->count && i < topic->totals.partitions;
-         i++) {
-        esk_json_open_object(&writer);
-        for (enum column column = 0; column < COLUMN_COUNT; column++) {
-            esk_json_write_key(&writer, column_names[column]);
-            if (topic->partitions[i].is_unreached && column >= START) {
-                esk_json_write_null(&writer);
-            } else {
-                esk_json_write_uint64(&writer, cell(&topic->partitions[i], column));
-            }
-        }
-        esk_json_close_object(&writer);
+    ESK_CLEANUP(scratch_fini) struct scratch scratch = {0};
+    const struct esk_output_topic_summary summary = summary_of(&request->caller, topic, &scratch);
+    size_t blocked_end = topic->totals.partitions; /* It covers the topic, not only this page. */
+    while (blocked_end > 0 && !is_blocked(&topic->partitions[blocked_end - 1])) {
+        blocked_end--;
     }
-    esk_json_close_array(&writer);
-    esk_json_close_object(&writer);
+    struct esk_json_writer writer = esk_respond_begin(request);
+    ESK_WRITE(&writer, partitions_response,
+              {.topic = &summary,
+               .open_transactions = {write_blocked, topic->partitions, blocked_end},
+               .partitions = {write_page, request, 1}});
     mail->run = slice_written;
     esk_post(&esk_broker_shard_loop(request->broker)->executor, mail);
 }
