@@ -204,3 +204,12 @@ def test_names_and_errors_of_a_server_do_not_either():
     assert piped.stderr.decode() == f"esk: the broker answered 400: {HOSTILE}\n"
     server.shutdown()
     server.server_close()
+
+
+def test_every_command_prints_a_warning_of_the_broker_once(broker):
+    acl = "--allow-principal", "User:ann", "--topic", "t"
+    for words in (["acl", "add", *acl], ["acl", "check", "ann", "read", "topic:t"], ["acl", "list"],
+                  ["acl", "remove", *acl], ["queue", "create", "q", "t", "--worker", "ann"]):
+        for form in [], ["--json"]:
+            result = broker.esk(*words, *form, check=False)
+            assert result.stderr.count("esk: warning: ACLs are not enforced") == 1, result
