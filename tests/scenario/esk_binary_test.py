@@ -46,7 +46,6 @@ def test_records_go_the_same_over_both_ways(broker, client, way):
 
 def test_what_is_no_text_stops_and_empty_keys_stay_keys(broker, client):
     client.create_topic("t", partitions=1)
-    assert b"alike" in run(broker, "produce", "t", "-b", "-k:", "--null=NULL", stdin=b":\n").stderr
     good(broker, "produce", "t", "-b", "-k:", "--null=NULL", stdin=b":empty key\n:b\n")
     assert [r["key"] for r in client.consume("t")["records"]] == ["", ""]
     good(broker, "produce", "t", "-b", stdin=b"\xff\n")

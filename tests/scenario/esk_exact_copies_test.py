@@ -180,6 +180,22 @@ def test_lines_with_keys_tell_null_from_empty_or_are_refused(broker: Broker) -> 
     assert broker.esk("consume", "table", *options).stdout == "kept:\ngone:-\n"
 
 
+def test_es01_carries_null_and_empty_values_unless_it_would_confuse_them(make_broker) -> None:
+    broker = make_broker("--bind-binary", "127.0.0.1:0")
+    options = "-k", ":", "--null", "-"
+    binary = "--binary", "--binary-server", broker.door("binary")
+    lines = "k:\nk:-\n-:\n-:-\nk:v\n"
+    assert load(broker, lines, *options, *binary, "--header", "h=1").returncode == 0
+    assert broker.esk("consume", "t", *options).stdout == lines
+    assert all(record["headers"] for record in broker.client().consume("t")["records"])
+    appended = load(broker, "k:-\n", *options, *binary, "-p0", "--expected-offset", "5")
+    assert appended.returncode == 1 and "no null value" in appended.stderr
+    broker.client().create_topic("table", cleanup_policy="compact")
+    result = broker.esk("produce", "table", *options, *binary, stdin="kept:\ngone:-\n", check=False)
+    assert result.returncode == 1 and "line 1: with --binary, an empty value" in result.stderr
+    assert broker.esk("consume", "table", *options).stdout == "gone:-\n"
+
+
 @pytest.mark.parametrize("record", [{"key": "a:b", "value": "v"}, {"key": "-", "value": "v"},
                                     {"key": "k", "value": "-"}, {"key": "k", "value": "a\nb"}])
 def test_a_line_that_would_be_read_differently_is_not_printed(broker: Broker,

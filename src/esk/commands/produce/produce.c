@@ -45,6 +45,7 @@ struct command {
     struct eski_input_line object_origin;
     bool takes_plain_lines; /* No option specifies the line format. */
     bool is_json_lines;     /* The current file begins with a line of JSON. */
+    bool has_asked_policy, is_uncompacted;
     bool has_warned_text;
     bool has_warned_bytes;
     bool has_warned_attempts;
@@ -85,9 +86,41 @@ static enum esk_err split(const char *separator, struct esk_slice line,
     return ESK_OK;
 }
 
+/* Asks once, and over HTTP, because ES01 does not describe a topic's settings. */
+static bool may_be_compacted(struct command *command) {
+    struct eski_produce_state *producer = &command->producer;
+    if (!command->has_asked_policy && eski_produce_knows_http_server(producer)) {
+        ESK_CLEANUP_FREE char *path = esk_path("/topics/", producer->topic, "?partial=true");
+        struct esk_json_value root, config;
+        command->is_uncompacted = esk_session_try_get(producer->session, path, &root) &&
+                                  esk_json_find(&root, "config", &config) &&
+                                  esk_slice_equal(esk_json_field_text(&config, "cleanup_policy"),
+                                                  esk_slice_text("delete"));
+    }
+    command->has_asked_policy = true;
+    return !command->is_uncompacted;
+}
+
+/* Refuses a value that ES01 would change. */
+static enum esk_err check_binary_value(struct command *command,
+                                       const struct esk_tool_record *record,
+                                       struct esk_error *error) {
+    if (record->value.data == nullptr && command->producer.request.is_conditional) {
+        return esk_fail(
+            error, ESK_ERR_INVALID,
+            "with --binary, --expected-offset can send no null value; leave out --binary");
+    }
+    if (record->keeps_empty && may_be_compacted(command)) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "with --binary, an empty value is a tombstone unless --server shows that "
+                        "the topic is not compacted; leave out --binary");
+    }
+    return ESK_OK;
+}
+
 /* `esk consume` prints null as empty by default, so only --null can tell which is meant. With
  * --encode, an empty key is null, and JSON spells the rest. */
-static enum esk_err read_nulls(const struct command *command, struct esk_tool_record *record,
+static enum esk_err read_nulls(struct command *command, struct esk_tool_record *record,
                                struct esk_error *error) {
     if (command->producer.request.encodes) {
         return ESK_OK;
@@ -107,10 +140,8 @@ static enum esk_err read_nulls(const struct command *command, struct esk_tool_re
         record->value = esk_slice(nullptr, 0);
     }
     record->keeps_empty = record->key.data && record->value.data && record->value.size == 0;
-    return command->producer.binary != nullptr && record->value.size == 0
-               ? esk_fail(error, ESK_ERR_INVALID,
-                          "--binary sends a null value and an empty one alike; leave it out")
-               : ESK_OK;
+    return command->producer.binary != nullptr ? check_binary_value(command, record, error)
+                                               : ESK_OK;
 }
 
 /* Returns whether the object has all the fields that `esk consume --json` writes for a record. */

@@ -183,6 +183,26 @@ static const struct esk_client_headers *binary_headers(struct esk_produce_reques
     return all;
 }
 
+/* Returns the options of each record in the request's arena, or nullptr if no value is null. */
+static const struct esk_client_record_options *
+binary_options(struct esk_produce_request *request, const struct esk_client_headers *headers) {
+    bool has_null = false;
+    for (size_t i = 0; i < request->record_count; i++) {
+        has_null |= request->records[i].record.value.data == nullptr;
+    }
+    if (!has_null) {
+        return nullptr;
+    }
+    struct esk_client_record_options *all =
+        esk_arena_alloc_array(&request->arena, request->record_count, sizeof(*all));
+    for (size_t i = 0; i < request->record_count; i++) {
+        all[i] = (struct esk_client_record_options){
+            .headers = headers != nullptr ? headers[i] : (struct esk_client_headers){0},
+            .is_null = request->records[i].record.value.data == nullptr};
+    }
+    return all;
+}
+
 /* The caller frees the result. */
 static struct esk_client_record *binary_records(struct eski_produce_state *producer) {
     const bool has_sequences = producer->producer_id[0] != '\0';
@@ -227,6 +247,8 @@ static int send_binary(struct eski_produce_state *producer) {
         .headers = binary_headers(&producer->request),
         .count = count,
     };
+    const struct esk_client_record_options *options =
+        binary_options(&producer->request, append.headers);
     struct esk_client_error error;
     enum esk_client_code result;
     esk_retry_reset(retry);
@@ -234,6 +256,9 @@ static int send_binary(struct eski_produce_state *producer) {
     do {
         if (producer->request.is_conditional) {
             result = esk_client_append(producer->binary, &append, written, nullptr, &error);
+        } else if (options != nullptr) {
+            result = esk_client_produce_with_options(producer->binary, producer->topic, records,
+                                                     options, count, written, &error);
         } else {
             result = esk_client_produce_with_headers(producer->binary, producer->topic, records,
                                                      append.headers, count, written, &error);
