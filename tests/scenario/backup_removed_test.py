@@ -4,6 +4,8 @@ import secrets
 
 import pytest
 
+from harness.kafka import batch
+
 SEGMENT_BYTES = 16384
 
 
@@ -51,6 +53,30 @@ def test_a_backup_lacks_removed_values(make_broker, data_root, removal):
     restored = make_broker(start=False)
     assert restored.start("--restore", str(data_root / "backup"), ready=False).wait_exit() == 0
     assert restored.start().client().values("kept") == kept
+
+
+@pytest.mark.parametrize("codec", [0, 1])
+def test_a_backup_lacks_the_trimmed_values_of_a_live_segment(make_broker, data_root, codec):
+    broker = make_broker()
+    broker.client().create_topic("people")
+    values = [secrets.token_hex(size) for size in (40, 200_000, 40, 40, 300_000, 40, 40, 40)]
+    sent = [batch(*values[at:at + 2], attributes=codec) for at in range(0, 8, 2)]
+    for data in sent:
+        broker.kafka().produce("people", data)
+    start = 4 if codec else 5  # Only a plain batch can be split.
+    broker.esk("topic", "trim", "people", "--before", str(start), "--yes")
+    assert count_in_backup(broker, data_root / "backup", values[:start]) == 0
+    assert not any(data[-80:-16] in (data_root / "backup").read_bytes() for data in sent[:2])
+    broker.esk("backup", "--check", data_root / "backup")
+
+    restored = make_broker(start=False)
+    assert restored.start("--restore", str(data_root / "backup"), ready=False).wait_exit() == 0
+    client = restored.start().client()
+    restored.esk("admin", "scrub")
+    policy = {"cleanup_policy": "compact"}  # Compaction parses the blanked batches.
+    assert client.put("/topics/people/config?force=true", policy).status == 200
+    assert client.post("/admin/run-compaction").status == 200
+    assert client.values("people") == values[start:]
 
 
 def test_a_backup_lacks_trimmed_values_while_a_node_is_down(make_cluster, data_root):
