@@ -6,6 +6,7 @@
  * The first pass also keeps the journal's first frames in memory. A replay of all groups frees each
  * of them as it passes, so the frames and the memory tails that they become share one budget. */
 #include "journal/recovery_private.h"
+#include "journal/search.h"
 
 #include "base/assert.h"
 #include "base/memory.h"
@@ -175,6 +176,7 @@ uint64_t esk_journal_recovery_last_index(const struct esk_journal_recovery *reco
 struct replay {
     struct esk_journal_recovery *recovery;
     uint64_t only_group;
+    bool takes_checkpointed;
     enum esk_err (*visit)(void *context, uint64_t group_id, const struct esk_entry *entry,
                           struct esk_error *error);
     void *context;
@@ -187,7 +189,7 @@ static enum esk_err replay_entry(struct replay *replay, uint64_t ordinal,
     uint64_t id = record->group_id;
     uint64_t index = record->entry.index;
     const struct eski_journal_group *group = eski_journal_group_find(&replay->recovery->groups, id);
-    if (!group || index <= group->state.checkpoint.applied_index ||
+    if (!group || (index <= group->state.checkpoint.applied_index && !replay->takes_checkpointed) ||
         is_cut_off(replay->recovery, id, ordinal, index)) {
         return ESK_OK;
     }
@@ -196,7 +198,7 @@ static enum esk_err replay_entry(struct replay *replay, uint64_t ordinal,
         expected = group->state.checkpoint.applied_index + 1;
     }
     /* After a salvage, gaps in the indexes are left to the replay's `visit` callback. */
-    if (index != expected && !replay->recovery->is_salvaged) {
+    if (index != expected && !replay->recovery->is_salvaged && !replay->takes_checkpointed) {
         return esk_fail(error, ESK_ERR_CORRUPT,
                         "group %" PRIu64 ": found entry %" PRIu64 ", but expected entry %" PRIu64,
                         id, index, expected);
@@ -269,7 +271,8 @@ static bool is_needed(const struct esk_journal_recovery *recovery, const struct 
 
 static enum esk_err replay_file(struct replay *replay, const struct eski_file *file,
                                 struct esk_error *error) {
-    const bool has_entries = is_needed(replay->recovery, file, replay->only_group);
+    const bool has_entries =
+        replay->takes_checkpointed || is_needed(replay->recovery, file, replay->only_group);
     uint64_t position = ESKI_BLOCK_BYTES;
     while (replay->next_kept != &replay->recovery->kept_frames) {
         struct eski_kept_frame *kept =
@@ -296,23 +299,35 @@ static enum esk_err replay_file(struct replay *replay, const struct eski_file *f
     return replay_from_disk(replay, file, position, error);
 }
 
-enum esk_err esk_journal_recovery_replay(struct esk_journal_recovery *recovery, uint64_t only_group,
-                                         enum esk_err (*visit)(void *context, uint64_t group_id,
-                                                               const struct esk_entry *entry,
-                                                               struct esk_error *error),
-                                         void *context, struct esk_error *error) {
-    struct replay replay = {.recovery = recovery,
-                            .only_group = only_group,
-                            .visit = visit,
-                            .context = context,
-                            .next_kept = recovery->kept_frames.next};
-    esk_u64_map_init(&replay.expected);
+static enum esk_err replay_files(struct replay replay, struct esk_error *error) {
+    const struct esk_journal_recovery *recovery = replay.recovery;
     enum esk_err err = ESK_OK;
+    replay.next_kept = recovery->kept_frames.next;
+    esk_u64_map_init(&replay.expected);
     for (size_t i = 0; err == ESK_OK && i < recovery->file_count; i++) {
         err = replay_file(&replay, recovery->files[i], error);
     }
     esk_u64_map_fini(&replay.expected);
     return err;
+}
+
+enum esk_err esk_journal_recovery_replay(struct esk_journal_recovery *recovery, uint64_t only_group,
+                                         enum esk_err (*visit)(void *context, uint64_t group_id,
+                                                               const struct esk_entry *entry,
+                                                               struct esk_error *error),
+                                         void *context, struct esk_error *error) {
+    return replay_files((struct replay){recovery, only_group, .visit = visit, .context = context},
+                        error);
+}
+
+enum esk_err esk_journal_recovery_search(struct esk_journal_recovery *recovery, uint64_t group_id,
+                                         enum esk_err (*visit)(void *context, uint64_t group_id,
+                                                               const struct esk_entry *entry,
+                                                               struct esk_error *error),
+                                         void *context, struct esk_error *error) {
+    return replay_files((struct replay){recovery, group_id, .takes_checkpointed = true,
+                                        .visit = visit, .context = context},
+                        error);
 }
 
 void esk_journal_recovery_destroy(struct esk_journal_recovery *recovery) {

@@ -46,7 +46,7 @@ enum esk_err esk_partition_check_uploads(const struct esk_partition *partition,
 bool esk_partition_lacks_uploads(const struct esk_partition *partition,
                                  const struct esk_uploaded_manifest *stored);
 /* Takes stored->manifest as the partition's manifest, with its aborted transactions. If the uploads
- * reach beyond the local log, the log continues at resume_offset. */
+ * reach beyond the local log and have all its records, the log continues at resume_offset. */
 enum esk_err esk_partition_take_uploads(struct esk_partition *partition,
                                         struct esk_uploaded_manifest *stored,
                                         uint64_t resume_offset, struct esk_error *error);

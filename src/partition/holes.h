@@ -41,16 +41,12 @@ struct esk_damage_search {
 /* Reads the segments that are known to be damaged, and finds the offsets that they have lost. */
 void esk_partition_search_damage(struct esk_partition *partition, struct esk_damage_search *search);
 /* Appends a struct esk_plan_transaction for each transaction that is open after the last stored
- * entry, whether or not that entry is applied. */
+ * entry, whether or not that entry is applied, and for each that a lost replica has aborted. */
 void esk_partition_list_undecided(const struct esk_partition *partition, struct esk_buffer *out);
 
-/* --- For a stopped node. These functions block, and are called like those of gap.h. --- */
-
-/* Reads all local segments, and adds the offsets whose batches are damaged or missing to `lost`.
- * Changes nothing. */
-enum esk_err esk_partition_find_lost(const struct esk_partition *partition,
-                                     struct esk_offset_set *lost, struct esk_error *error);
-/* Rewrites each segment that has offsets of `lost`, so that it keeps only its intact batches. The
- * old file is first copied to lost/. Returns ESK_ERR_CORRUPT if such a segment has other damage. */
-enum esk_err esk_partition_make_holes(struct esk_partition *partition,
-                                      const struct esk_offset_set *lost, struct esk_error *error);
+/* The stable offset of an aborted range that a recovery has chosen, because its marker may be lost.
+ * A real range rarely has it. */
+#define ESKI_STABLE_OFFSET_OF_GUESS 0
+/* Returns whether holes in [first, end) need marks, because a transaction that may lose its marker
+ * or be split there has not committed. A rebuild takes an unmarked hole for compaction. */
+bool eski_holes_need_marks(const struct esk_partition *partition, uint64_t first, uint64_t end);

@@ -63,6 +63,8 @@ void esk_partition_plan_kept(struct esk_partition *partition, uint64_t start_off
                              uint64_t end_offset, struct esk_plan_partition *planned);
 /* Returns whether the replica lacks entries that it had stored. */
 bool esk_partition_lacks_entries(const struct esk_partition *partition);
+/* Returns whether a state machine's replica has neither a snapshot nor any entry left. */
+bool esk_partition_lacks_all_entries(const struct esk_partition *partition);
 
 /* --- Handling lost replicas in the running shard's loop --- */
 

@@ -32,6 +32,7 @@ void esk_plan_fini(struct esk_recovery_plan *plan) {
     EACH(struct esk_plan_partition *, partition, &plan->partitions) {
         esk_buffer_fini(&(*partition)->kept);
         esk_buffer_fini(&(*partition)->lost);
+        esk_buffer_fini(&(*partition)->partial);
         esk_buffer_fini(&(*partition)->transactions);
         free((*partition)->topic);
         free(*partition);
@@ -130,6 +131,13 @@ void esk_plan_omit(struct esk_plan_partition *partition, uint64_t start_offset,
     }
 }
 
+void esk_plan_add_partial(struct esk_plan_partition *partition, uint64_t start_offset,
+                          uint64_t end_offset) {
+    if (start_offset < end_offset) {
+        add_range(&partition->partial, (struct esk_plan_range){start_offset, end_offset});
+    }
+}
+
 void esk_plan_add_transaction(struct esk_plan_partition *partition,
                               struct esk_plan_transaction transaction) {
     size_t index = 0;
@@ -206,6 +214,11 @@ static void write_partition(const struct esk_plan_partition *partition, int topi
                           " is undecided.\n",
                           open->producer_id, open->first_offset);
     }
+    if (partition->partial.size > 0) {
+        esk_buffer_append_text(text, "  Any transactions in the offsets ");
+        write_ranges(&partition->partial, text);
+        esk_buffer_append_text(text, " may lack their other partitions' records and commits.\n");
+    }
     if (partition->revives_values) {
         esk_buffer_append_text(
             text,
@@ -276,6 +289,7 @@ static void write_json_partition(const struct esk_plan_partition *partition,
         esk_json_close_object(writer);
     }
     esk_json_close_array(writer);
+    write_json_ranges("partial_transactions", &partition->partial, writer);
     esk_json_write_key(writer, "revives_values");
     esk_json_write_bool(writer, partition->revives_values);
     esk_json_close_object(writer);

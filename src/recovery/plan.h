@@ -30,6 +30,8 @@ struct esk_plan_partition {
     uint32_t number;
     struct esk_buffer kept, lost;   /* Of struct esk_plan_range; ascending and not adjacent. */
     struct esk_buffer transactions; /* Of struct esk_plan_transaction; ascending by offset. */
+    /* Offsets that only later uploads have. Other partitions may lack their transactions' rest. */
+    struct esk_buffer partial; /* Like `kept`. */
     /* The topic is compacted, and a lost record may have replaced or deleted a kept one. */
     bool revives_values;
 };
@@ -57,6 +59,8 @@ void esk_plan_regain(struct esk_plan_partition *partition, uint64_t start_offset
 /* Takes offsets off the kept ones, because an earlier recovery has skipped them. */
 void esk_plan_omit(struct esk_plan_partition *partition, uint64_t start_offset,
                    uint64_t end_offset);
+void esk_plan_add_partial(struct esk_plan_partition *partition, uint64_t start_offset,
+                          uint64_t end_offset);
 void esk_plan_add_transaction(struct esk_plan_partition *partition,
                               struct esk_plan_transaction transaction);
 /* Adds a sentence about something other than offsets. The id covers it, so it must not vary between

@@ -48,6 +48,15 @@ def wait_for_segments(broker, value):
                       for path in broker.data_dir.glob("groups/*/*.segment")))
 
 
+def stop_without_spares(broker):
+    """Stops a single broker, whose journals then have no second copies of its records."""
+    assert broker.stop() == 0
+    old = [*broker.data_dir.glob("journal/*/*.journal")]
+    broker.start()
+    until(lambda: not any(path.exists() for path in old), "the release of the journals' files")
+    assert broker.stop() == 0
+
+
 def stop_all(cluster, brokers):
     """Stops the nodes cleanly, with all records of `t` in segments."""
     wait_until_equal(cluster)

@@ -44,8 +44,8 @@ def check_contract(make_broker, store, environment):
     assert client.values("t") == values[:12]
     new.esk("tier", "adopt")
     store.remove(lost := store.names(".records")[1])
-    assert (f"{lost}: the object is missing; check --tier, then put the object back, move the "
-            "consumers past it, or trim") in new.esk("tier", "verify", check=False).stdout
+    assert (f"{lost}: the object is missing; check --tier, then put the object back, trim the "
+            "partition, or give") in new.esk("tier", "verify", check=False).stdout
     client.post("/topics/t/trim", {"partition": 0, "offset": 12})
     until(lambda: not store.names(".records"))  # This deletes the absent object too.
     until(lambda: figures(client)["objects"] == 0)

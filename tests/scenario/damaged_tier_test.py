@@ -10,6 +10,7 @@ from harness.bucket import QUICK, figures, fill, freeze, value, wait_until_liste
 from harness.kafka import batch, batches
 from harness.kafka_errors import Errors
 from harness.plans import accept_loss
+from harness.restores import stop_without_spares
 from harness.transactions import Producer, committed_values
 from harness.waiting import until
 
@@ -63,7 +64,7 @@ def test_accepting_a_loss_keeps_the_uploaded_records(make_broker, options, store
     until(lambda: figures(client).get("local_start_offset", 0) > 20)
     wait_until_listed(store, client)
     objects = set(store.glob("**/*.records"))
-    broker.stop()
+    stop_without_spares(broker)
     harm(folder_of(broker))
     broker.start_recovered()
     kept = [value(number) for number in range(40 if harm is shutil.rmtree else 44)]

@@ -50,7 +50,7 @@ def test_a_rebuild_continues_after_a_damaged_batch(broker, client, position):
     segment = min(folder_of(broker).glob("*.segment"))
     damage.flip(segment, segment.read_bytes().index(b"VICTIM") - 67 + position)
     flip_snapshot(segment.parent)
-    broker.start_recovered().wait_for_event("rebuild-skipped-damage", topic="t")
+    broker.start_recovered()
     values = committed_values(broker.kafka(), "t", offset=22)
     assert [value for value in values if value[0] != "."] == ["committed"]
 

@@ -7,6 +7,7 @@ import pathlib
 import pytest
 
 from harness import damage
+from harness.restores import stop_without_spares
 
 VALUES = [f"record-{number:03}" for number in range(30)]
 
@@ -127,7 +128,7 @@ def test_a_damaged_segment_is_set_aside_and_can_be_read(make_broker):
     values = [f"{number}" * 3000 for number in range(7)]
     for value in values:
         broker.client().produce("log", value)
-    assert broker.stop() == 0
+    stop_without_spares(broker)
     segments = sorted(broker.data_dir.glob("groups/*/*.segment"))
     damage.flip(segments[0], 4096 + 5000)
     segments[1].unlink()

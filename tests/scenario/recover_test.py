@@ -17,6 +17,7 @@ from harness.restores import (
     records,
     segment_with,
     spoil,
+    stop_without_spares,
     wait_for_segments,
     write,
 )
@@ -50,7 +51,7 @@ def crash_with_damage(broker: Broker, text: str) -> None:
 def test_a_plan_changes_nothing_and_accepts_no_other_loss(broker: Broker) -> None:
     write(broker, 0, 23)
     wait_for_segments(broker, "record-022")
-    assert broker.stop() == 0
+    stop_without_spares(broker)
     lose_segment(broker, 7)
     before = contents(broker.data_dir)
     first = broker.plan()
@@ -85,7 +86,7 @@ def test_a_plan_rewrites_more_than_its_memory_holds(make_broker: MakeBroker) -> 
     for value in values:
         client.produce("t", value)
     wait_for_segments(broker, values[-1])
-    assert broker.stop() == 0
+    stop_without_spares(broker)
     [segment] = broker.data_dir.glob("groups/*/*.segment")
     damage.flip(segment, segment.read_bytes().index(b"value-03"))
     before = contents(broker.data_dir)
@@ -177,7 +178,7 @@ def test_a_backup_fills_the_damage_of_a_later_directory(broker: Broker, make_bro
     broker.esk("backup", backup)
     write(broker, 12, 23)
     wait_for_segments(broker, "record-022")
-    assert broker.stop() == 0
+    stop_without_spares(broker)
     spoil(broker, 1)
     lose_segment(broker, 7)
     lose_segment(broker, 17)
@@ -260,7 +261,7 @@ def test_a_first_local_segment_is_lost_unless_it_was_uploaded(
     client.produce("t", repeated, *map(bucket.value, range(17, 20)))
     bucket.fill(client, 20, 28)
     wait_for_segments(broker, bucket.value(27))
-    assert broker.stop() == 0
+    stop_without_spares(broker)
     for path in broker.data_dir.glob("groups/*/*"):
         if path.suffix in {".segment", ".index"} and int(path.name[:20]) < 20:
             path.unlink()

@@ -17,14 +17,17 @@ void eski_plan_lost_entries(const struct esk_broker *broker,
     if (broker->options.salvages_source || !esk_partition_lacks_entries(partition)) {
         return;
     }
+    const char *extent = esk_partition_lacks_all_entries(partition) ? "all" : "the latest";
     if (group_id == ESK_CATALOGUE_GROUP) {
-        esk_plan_note(broker->options.plan, "The catalogue is damaged, so the latest changes of "
-                                            "topics, keys, ACLs and schemas may be lost.");
+        esk_plan_note(broker->options.plan,
+                      "The catalogue has lost %s changes of "
+                      "topics, keys, ACLs and schemas, if it had any.",
+                      extent);
     } else if (group_id - ESK_FIRST_OFFSET_GROUP < broker->options.offset_partitions) {
         esk_plan_note(broker->options.plan,
-                      "Partition %" PRIu64 " of $offsets is damaged, so the latest commits of its "
-                      "groups and transactions may be lost.",
-                      group_id - ESK_FIRST_OFFSET_GROUP);
+                      "Partition %" PRIu64 " of $offsets has lost %s commits of its "
+                      "groups and transactions, if it had any.",
+                      group_id - ESK_FIRST_OFFSET_GROUP, extent);
     }
 }
 
@@ -42,7 +45,9 @@ enum esk_err eski_replicas_complete(struct esk_broker *broker, struct esk_error 
         struct esk_log_shard *log = broker->shards[i].owned->log;
         size_t position = 0;
         if (esk_log_shard_is_salvaged(log) && !broker->options.salvages_source) {
-            esk_plan_note(broker->options.plan, "Journal %u is damaged, and is copied to lost/.",
+            esk_plan_note(broker->options.plan,
+                          "Journal %u is damaged, and is copied to lost/. The latest commits and "
+                          "changes of topics, keys, ACLs and schemas may be lost with its end.",
                           i);
         }
         for (struct esk_partition *partition;

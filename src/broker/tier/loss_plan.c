@@ -4,6 +4,7 @@
  *   for each chosen partition, those of $offsets first:
  *       inspect its replicas                                      (integrity/accept_loss.c)
  *       if it has lost its majority: read its stored manifest     (restart.c)
+ *       else if it has uploads, and is damaged or named: look for its objects
  *       add what it keeps and loses to the plan
  *   if the request has the plan's id:
  *       for each partition of the plan: apply its remedy
@@ -13,6 +14,7 @@
 
 #include "broker/tier/restart.h"
 #include "broker/tier/tier_manager_private.h"
+#include "tier/lost_objects.h"
 
 #include <stdlib.h>
 
@@ -144,8 +146,9 @@ static void describe_log(struct job *job, struct name name) {
     const bool has_records = loss->start_offset < loss->end_offset;
     esk_plan_keep(row, loss->start_offset, loss->end_offset);
     esk_plan_lose(row, has_records ? loss->end_offset : loss->start_offset, ESK_PLAN_UNKNOWN_END);
-    if (loss->is_node_lost && uploads->start_offset < uploads->end_offset) {
-        esk_plan_lose(row, uploads->start_offset, loss->start_offset);
+    if (loss->is_node_lost && loss->remedy == ESK_LOSS_SURVIVOR) {
+        /* Its files do not tell a missing first segment from a trim. */
+        esk_plan_lose(row, 0, loss->start_offset);
     }
     for (size_t i = 0; i < loss->transactions.size / sizeof(*open); i++) {
         esk_plan_add_transaction(row, open[i]);
@@ -207,12 +210,75 @@ static void on_examined(struct esk_partition_loss *loss, enum esk_err err) {
     inspect_next(job);
 }
 
+static void on_objects_searched(struct esk_mail *mail) {
+    struct job *job = ESK_CONTAINER(mail, struct job, mail);
+    struct esk_partition_loss *loss = &job->current.loss;
+    loss->remedy = loss->damaged.count > 0 ? ESK_LOSS_HOLES : ESK_LOSS_NONE;
+    on_examined(loss, job->err != ESK_OK ? ESK_ERR_CONFLICT : ESK_OK);
+}
+
+/* An object repairs the damage in its local segments, and a lost object without any is damage. */
+static enum esk_err weigh_objects(struct eski_tier_manager *tier_manager,
+                                  struct esk_uploaded_manifest *copy,
+                                  struct esk_partition_loss *loss) {
+    ESK_CLEANUP(esk_offset_set_fini) struct esk_offset_set lost = {0};
+    struct esk_manifest *manifest = copy->manifest;
+    const struct esk_remote_location location = {tier_manager->tier, manifest->owner,
+                                                 &tier_manager->shard0->broker->storage,
+                                                 loss->group_id, nullptr};
+    enum esk_err err = esk_remote_remove_lost(
+        &location, &manifest->items, (struct esk_offset_range){copy->start_offset, UINT64_MAX},
+        &lost, &loss->error);
+    for (size_t i = 0; i < manifest->items.count; i++) {
+        esk_offset_set_remove(&loss->damaged, manifest->items.at[i].name.base_offset,
+                              manifest->items.at[i].end_offset);
+    }
+    esk_offset_set_remove(&lost, manifest->released_offset, UINT64_MAX);
+    esk_offset_set_add_all(&loss->damaged, &lost);
+    return err;
+}
+
+/* Runs in a thread of the tier manager. */
+static void search_objects(struct esk_mail *mail) {
+    struct job *job = ESK_CONTAINER(mail, struct job, mail);
+    struct eski_tier_manager *tier_manager = job->home->broker->tier_manager;
+    struct esk_partition_loss *loss = &job->current.loss;
+    struct esk_uploaded_manifest copy = {0};
+    struct esk_arena arena = {0};
+    struct eski_tier_rpc rpc = {.rpc = {.group_id = loss->group_id, .arena = &arena},
+                                .request = ESKI_TIER_RPC_MANIFEST};
+    job->err = eski_tier_manager_call(tier_manager, &rpc, &loss->error);
+    if (job->err == ESK_OK && rpc.answer.size > 0) {
+        job->err = esk_uploaded_manifest_decode(rpc.answer, &copy, &loss->error);
+        job->err = job->err ? job->err : weigh_objects(tier_manager, &copy, loss);
+    }
+    esk_manifest_destroy(copy.manifest);
+    esk_arena_fini(&arena);
+    eski_post(job->home, mail, on_objects_searched);
+}
+
+/* A listing for each partition takes long, so a plan for all topics looks only at damaged ones. */
+static bool needs_objects(const struct job *job) {
+    const struct esk_partition_loss *loss = &job->current.loss;
+    const struct esk_topic *topic = name_of(job, loss->group_id).topic;
+    return topic != nullptr && esk_broker_has_level(job->home->broker, ESK_LEVEL_HOLES) &&
+           esk_tier_state_find(&job->home->catalogue.tier_state, topic->uuid) != nullptr &&
+           (loss->damaged.count > 0 || job->acceptance->topic.size > 0);
+}
+
 static void on_inspected(struct esk_partition_loss *loss, enum esk_err err) {
     if (err == ESK_OK && (loss->remedy == ESK_LOSS_SURVIVOR || loss->remedy == ESK_LOSS_RESTART)) {
         loss->done = on_examined;
         esk_broker_plan_restart(job_of(loss)->home, &job_of(loss)->current);
-    } else {
+    } else if (err != ESK_OK || !needs_objects(job_of(loss))) {
         on_examined(loss, err);
+    } else if (job_of(loss)->home->broker->tier_manager == nullptr) {
+        on_examined(loss,
+                    esk_fail(&loss->error, ESK_ERR_CONFLICT,
+                             "it has records in tiered storage; ask a node that runs with --tier"));
+    } else {
+        job_of(loss)->mail.run = search_objects;
+        esk_post(job_of(loss)->home->broker->tier_manager->query_workers, &job_of(loss)->mail);
     }
 }
 

@@ -97,8 +97,8 @@ static enum esk_err verify_item(const struct walk *walk, const struct esk_manife
         if (err == ESK_ERR_NOT_FOUND) { /* The store's own message advises a verify. */
             esk_error_set(
                 &fault.error, err,
-                "%s: the object is missing; check --tier, then put the object back, move the "
-                "consumers past it, or trim the partition",
+                "%s: the object is missing; check --tier, then put the object back, trim the "
+                "partition, or give the records up with esk cluster accept-loss TOPIC",
                 fault.object.path.text);
         }
         esk_buffer_append(&operation->rows, &fault, sizeof(fault));

@@ -4,10 +4,11 @@
  * read. A damaged segment that reaches into a hole keeps its intact batches. Other segments stay
  * whole.
  *
- * An aborted transaction keeps all segments from its surviving records to its marker. A rebuild
+ * An open or aborted transaction keeps all segments from its surviving records on. A rebuild
  * would otherwise take it for committed (note_removal_below in recovery/rebuild.c). */
 #include "partition/cleaning/compact_private.h"
 
+#include "partition/holes.h"
 #include "partition/log/gaps.h"
 #include "partition/log/tier.h"
 #include "partition/transactions.h"
@@ -49,7 +50,8 @@ static bool find_work(const struct esk_partition *partition, struct work *work) 
     for (size_t i = 0; i < count; i++) {
         const bool may_begin =
             segments[i]->bytes == 0 || (i > 0 && segments[i - 1]->bytes == 0) ||
-            !esk_aborted_spans(esk_partition_aborted(partition), segments[i]->base_offset);
+            (!esk_aborted_spans(esk_partition_aborted(partition), segments[i]->base_offset) &&
+             esk_partition_stable_offset(partition) >= segments[i]->base_offset);
         size_t end = i;
         while (may_begin && end < count && may_empty(partition, segments[end]) &&
                segments[end]->end_offset - segments[i]->base_offset <= UINT32_MAX) {
@@ -99,6 +101,9 @@ void eski_holes_plan(struct eski_compaction *compaction) {
         .bytes = work.keeps_batches ? first->bytes : 0,
         .revision = first->revision,
     };
+    compaction->marks_holes =
+        work.keeps_batches &&
+        eski_holes_need_marks(partition, first->base_offset, last->end_offset);
     esk_offset_set_add_all(&compaction->holes, &partition->producers.holes);
     esk_offset_set_add(&compaction->holes, 0, partition->log_start);
     eski_compact_work(compaction, ESKI_COMPACT_HOLE);

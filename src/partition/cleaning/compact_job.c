@@ -117,7 +117,9 @@ static enum esk_err run_step(struct eski_compaction *compaction) {
     case ESKI_COMPACT_HOLE:
         return esk_segment_rewrite_with_holes(
             compaction->pass.shard->options.storage, compaction->partition->group_id,
-            &compaction->hole_input, compaction->written_ms, &compaction->holes,
+            &(struct esk_hole_rewrite){&compaction->hole_input, compaction->written_ms,
+                                       &compaction->holes, &(struct esk_buffer){},
+                                       compaction->marks_holes},
             &compaction->result, &compaction->error);
     case ESKI_COMPACT_FINISH:
         return finish_compaction(compaction);

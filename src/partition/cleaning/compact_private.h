@@ -72,7 +72,8 @@ struct eski_compaction {
     const struct esk_cleaned_history
         *stored_history;                    /* What it stores with the offset, or nullptr. */
     struct esk_compaction_input hole_input; /* Stands for group_count segments. */
-    struct esk_offset_set holes;            /* The job's own copy. */
+    bool marks_holes;
+    struct esk_offset_set holes; /* The job's own copy. */
     struct esk_compaction_result result;
     struct eski_compact_file *files; /* The files that the next job deletes first. */
     size_t file_count, file_capacity;

@@ -16,6 +16,13 @@ struct esk_compaction_input eski_segment_written_part(const struct esk_partition
     };
 }
 
+bool eski_holes_need_marks(const struct esk_partition *partition, uint64_t first, uint64_t end) {
+    const struct eski_transactions *transactions = &partition->producers.transactions;
+    return esk_aborted_has_marker_in(&transactions->aborted, first, end) ||
+           esk_aborted_spans(&transactions->aborted, end) ||
+           eski_transactions_stable_offset(transactions, end) < end;
+}
+
 void esk_partition_add_holes(struct esk_partition *partition, const struct esk_offset_set *holes,
                              struct esk_submit *submit) {
     ESK_CLEANUP(esk_buffer_fini) struct esk_buffer payload = {0};

@@ -27,8 +27,13 @@ static void restore_aborted(struct eski_transactions *transactions, struct esk_s
     struct esk_aborted *aborted = &transactions->aborted;
     for (size_t i = 0; i < esk_manifest_aborted_count(bytes); i++) {
         const struct esk_aborted_range range = esk_manifest_aborted_at(bytes, i);
-        uint64_t last = aborted->count > 0 ? aborted->ranges[aborted->count - 1].marker_offset : 0;
-        if (range.marker_offset > last && range.first_offset < range.marker_offset &&
+        const struct esk_aborted_range last =
+            aborted->count > 0 ? aborted->ranges[aborted->count - 1] : (struct esk_aborted_range){};
+        /* The transactions that a recovery has aborted at the same damage share an offset. */
+        const bool is_new =
+            range.marker_offset > last.marker_offset ||
+            (range.marker_offset == last.marker_offset && range.producer_id != last.producer_id);
+        if (is_new && range.first_offset < range.marker_offset &&
             range.stable_offset <= range.marker_offset + 1) {
             esk_aborted_add(aborted, &range);
         }

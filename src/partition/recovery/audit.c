@@ -212,7 +212,7 @@ static enum esk_err audit_files(const struct esk_journal_audit *request, struct 
     const struct esk_storage incoming = esk_incoming_storage(&storage);
     struct esk_buffer runs = {0};
     const struct esk_segment_audit files = {&storage, audit->group_id, &runs, request->advance,
-                                            request->context};
+                                            .context = request->context};
     bool has_records = audit->group_id >= request->first_topic_group;
     uint64_t index = 0;
     enum esk_err err = has_records && replica->state->install_index != 0

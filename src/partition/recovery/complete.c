@@ -35,9 +35,7 @@ static void put_aside(struct eski_partition_recovery *recovery, const struct esk
     if (entry->kind == ESK_ENTRY_LOG_START && entry->payload.size == sizeof(uint64_t)) {
         recovery->later_log_start = esk_load_u64(entry->payload.data);
     }
-    /* A mirror's trailers cannot be derived, and it copies the records again. */
-    if (!esk_entry_has_batch(entry->kind) || entry->kind == ESK_ENTRY_MIRRORED_BATCH ||
-        esk_batch_parse(entry->payload, &later.header, nullptr) != ESK_OK) {
+    if (!eski_spare_parse(entry, &later.header)) {
         return;
     }
     if (entry->kind == ESK_ENTRY_IDEMPOTENT_BATCH &&
@@ -47,6 +45,22 @@ static void put_aside(struct eski_partition_recovery *recovery, const struct esk
     }
     esk_buffer_append(&recovery->later_batches, &later, sizeof(later));
     esk_buffer_append(&recovery->later_batches, entry->payload.data, later.header.size_bytes);
+}
+
+enum esk_err eski_complete_add_spares(struct esk_partition *partition, uint64_t offset,
+                                      const struct esk_checkpoint *checkpoint,
+                                      struct esk_error *error) {
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer spares = {0};
+    struct esk_batch_header header;
+    enum esk_err err = eski_spares_find(
+        partition, (struct esk_offset_range){offset, checkpoint->next_offset}, &spares, error);
+    size_t at = 0;
+    for (const uint8_t *batch; (batch = esk_batches_next(&spares, &at, &header)) != nullptr;) {
+        put_aside(partition->recovery, &(struct esk_entry){.kind = ESK_ENTRY_BATCH,
+                                                           .payload = {batch, header.size_bytes}});
+        partition->recovery->later_log_start = checkpoint->log_start_offset;
+    }
+    return err;
 }
 
 bool eski_complete_put_aside(struct esk_partition *partition, const struct esk_entry *entry) {
@@ -154,62 +168,19 @@ static enum esk_err append(struct completion *work, const struct later_batch *la
     return err;
 }
 
-/* Returns whether the producer's next batch belongs to a later transaction than `open`. */
-static bool has_lost_marker(const struct completion *work, const struct esk_participant *open,
-                            uint64_t offset) {
-    struct later_batch later;
-    const uint8_t *bytes;
-    for (size_t position = 0; !open->is_rebuilt && read_later(work, &position, &later, &bytes);) {
-        if ((uint64_t)later.header.base_offset >= offset &&
-            (uint64_t)later.header.producer_id == open->producer_id) {
-            return later.serial > open->serial;
-        }
-    }
-    return false;
-}
-
-/* Skips the lost offsets up to end_offset. A transaction whose marker was among them is aborted
- * there, because the marker of its producer's next transaction would otherwise decide it. */
-static enum esk_err pass_lost(struct completion *work, uint64_t end_offset, int32_t epoch) {
-    struct esk_partition *partition = work->partition;
-    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer ended = {0};
-    uint64_t offset = end_offset;
-    if (end_offset > work->known_offset) {
-        eski_mend_note_open_transactions(partition);
-        ESK_PARTICIPANTS_EACH(open, &partition->producers.transactions.participants.open) {
-            if (offset > partition->next_offset && has_lost_marker(work, open, end_offset)) {
-                const struct esk_marker marker = {open->producer_id, open->serial, open->epoch,
-                                                  false};
-                esk_buffer_append(&ended, &marker, sizeof(marker));
-                offset--;
-            }
-        }
-    }
-    enum esk_err err = offset > partition->next_offset
-                           ? eski_partition_skip_missing(partition, offset, work->error)
-                           : ESK_OK;
-    for (const struct esk_marker *marker = (const void *)ended.data;
-         err == ESK_OK && offset < end_offset; marker++) {
-        struct esk_block *batch = esk_marker_batch(marker, esk_wall_ms(partition->shard->platform));
-        struct later_batch later = {.serial = marker->serial};
-        esk_marker_batch_set_serial(batch, marker->serial);
-        esk_batch_patch(batch->data, (int64_t)offset++, epoch);
-        err = esk_batch_parse(esk_slice(batch->data, batch->size), &later.header, work->error);
-        err = err ? err : append(work, &later, batch->data);
-        esk_block_release(batch);
-    }
-    return err;
-}
-
 static enum esk_err take_batch(struct completion *work, const struct later_batch *later,
                                const uint8_t *bytes) {
     const uint64_t offset = (uint64_t)later->header.base_offset;
     if (offset < work->partition->next_offset) {
         return ESK_OK;
     }
-    enum esk_err err = offset > work->partition->next_offset
-                           ? pass_lost(work, offset, later->header.leader_epoch)
-                           : ESK_OK;
+    enum esk_err err = ESK_OK;
+    if (offset > work->partition->next_offset) {
+        if (offset > work->known_offset) {
+            eski_markers_note_loss(work->partition, offset);
+        }
+        err = eski_partition_skip_missing(work->partition, offset, work->error);
+    }
     return err ? err : append(work, later, bytes);
 }
 
@@ -290,7 +261,6 @@ enum esk_err esk_partition_complete(struct esk_partition *partition, struct esk_
     enum esk_err err = file != nullptr ? take_file(&work, file, &log_start) : ESK_OK;
     err = err ? err : take_later_batches(&work, UINT64_MAX);
     esk_buffer_fini(&recovery->later_batches);
-    recovery->later_batches = (struct esk_buffer){0};
     if (err == ESK_OK && log_start > partition->log_start) {
         err = replay_offset(partition, ESK_ENTRY_LOG_START, log_start, error);
     }

@@ -5,7 +5,6 @@
 #include "partition/salvage.h"
 
 #include "base/min_max.h"
-#include "partition/holes.h"
 #include "partition/log/gaps.h"
 #include "partition/log/tier.h"
 #include "partition/recovery/recovery.h"
@@ -22,13 +21,6 @@ void eski_segment_add_missing(struct esk_partition *partition, uint64_t base_off
         .horizon_ms = ESK_HORIZON_NONE,
         .largest_ms = -1};
     eski_segment_add_stored(partition, &summary);
-}
-
-void eski_mend_note_open_transactions(struct esk_partition *partition) {
-    ESK_PARTICIPANTS_EACH(open, &partition->producers.transactions.participants.open) {
-        const struct esk_plan_transaction noted = {open->producer_id, open->first_offset};
-        esk_buffer_append(&partition->recovery->undecided, &noted, sizeof(noted));
-    }
 }
 
 /* The batches behind a damaged file header are intact. */
@@ -81,14 +73,20 @@ static enum esk_err find_lost(const struct esk_partition *partition, bool verifi
     enum esk_err err = ESK_OK;
     for (size_t i = 0; i < partition->segment_count && err == ESK_OK; i++) {
         const struct eski_segment *segment = partition->segments[i];
+        const struct esk_compaction_input input = eski_segment_written_part(partition, segment);
         if (eski_segment_is_missing(segment)) {
             esk_offset_set_add(lost, segment->base_offset, segment->end_offset);
-        } else if (verifies && segment->written > 0) {
+        } else if (verifies && input.bytes > 0 && input.end_offset > partition->log_start &&
+                   !esk_offset_set_covers(&partition->recovery->verified, input.base_offset,
+                                          input.base_offset + 1)) {
             err = mend_header(partition, segment->base_offset, segment->revision, error);
+            err = err ? err
+                      : esk_segment_find_lost(partition->shard->options.storage,
+                                              partition->group_id, &input, lost, error);
         }
     }
     esk_offset_set_remove(lost, 0, partition->log_start);
-    return err == ESK_OK && verifies ? esk_partition_find_lost(partition, lost, error) : err;
+    return err;
 }
 
 /* Returns the number of segments up to the last of the first `limit` that is damaged and listed. */
@@ -139,15 +137,20 @@ static enum esk_err leave_to_store(struct esk_partition *partition,
 
 enum esk_err esk_partition_mend(struct esk_partition *partition, bool verifies,
                                 struct esk_plan_partition *planned, struct esk_error *error) {
-    const struct eski_partition_recovery *recovery = partition->recovery;
+    struct eski_partition_recovery *recovery = partition->recovery;
     ESK_CLEANUP(esk_offset_set_fini) struct esk_offset_set lost = {0};
     enum esk_err err = find_lost(partition, verifies, &lost, error);
     err = err ? err : leave_to_store(partition, planned, &lost, error);
+    err = err ? err : eski_objects_drop_lost(partition, error);
+    err = err || lost.count == 0 ? err : eski_holes_make(partition, &lost, error);
     if (err != ESK_OK) {
         return err;
     }
     for (size_t i = 0; i < lost.count; i++) {
         esk_plan_lose(planned, lost.at[i].first, lost.at[i].end);
+        /* A producer that repeats a lost record must not be told that it is stored. */
+        recovery->has_rebuilt_state |=
+            eski_producers_forget_lost(&partition->producers, lost.at[i].first, lost.at[i].end);
         planned->revives_values |= (partition->settings.cleanup_policy & ESK_CLEANUP_COMPACT) != 0;
     }
     if (recovery->was_lost) { /* Its files do not tell a missing first segment from a trim. */
@@ -159,21 +162,28 @@ enum esk_err esk_partition_mend(struct esk_partition *partition, bool verifies,
     for (size_t i = 0; i < recovery->undecided.size / sizeof(*undecided); i++) {
         esk_plan_add_transaction(planned, undecided[i]);
     }
-    return lost.count > 0 ? esk_partition_make_holes(partition, &lost, error) : ESK_OK;
+    return ESK_OK;
 }
 
 void esk_partition_plan_kept(struct esk_partition *partition, uint64_t start_offset,
                              uint64_t end_offset, struct esk_plan_partition *planned) {
     struct esk_offset_gaps gaps = {0};
     const uint64_t local_start = partition->segments[0]->base_offset;
+    end_offset = partition->recovery->has_left_uploads ? partition->next_offset : end_offset;
     eski_gaps_find(partition, &gaps);
     esk_plan_regain(planned, start_offset, ESK_MIN(local_start, end_offset));
-    const uint64_t unlisted = eski_rebuild_unlisted_offset(partition);
-    if (unlisted < local_start) {
-        esk_plan_lose(planned, unlisted, local_start);
-        partition->recovery->has_rebuilt_state |=
-            eski_producers_forget_lost(&partition->producers, unlisted, local_start);
+    struct eski_partition_recovery *recovery = partition->recovery;
+    esk_offset_set_add(&recovery->lost_objects, eski_rebuild_unlisted_offset(partition),
+                       local_start);
+    for (size_t i = 0; i < recovery->lost_objects.count; i++) {
+        const struct esk_offset_range lost = recovery->lost_objects.at[i];
+        esk_plan_lose(planned, lost.first, lost.end);
+        recovery->has_rebuilt_state |=
+            eski_producers_forget_lost(&partition->producers, lost.first, lost.end);
     }
+    esk_plan_add_partial(planned, recovery->later_uploads.first, recovery->later_uploads.end);
+    /* A partition that no source has is still empty here. */
+    esk_plan_add_partial(planned, ESK_MAX(start_offset, partition->next_offset), end_offset);
     esk_plan_keep(planned, start_offset, end_offset);
     for (uint32_t i = 0; i < gaps.count; i++) {
         if (gaps.at[i].skipped == gaps.at[i].end - gaps.at[i].first) {

@@ -5,9 +5,10 @@
 #include "base/min_max.h"
 #include "partition/gap.h"
 #include "partition/log/gaps.h"
+#include "partition/log/tier.h"
 #include "partition/recovery/recovery.h"
+#include "tier/lost_objects.h"
 #include "tier/manifest.h"
-#include "tier/transfer.h"
 
 /* Advances *offset over the objects that are readable, at least to end_offset. */
 static enum esk_err read_objects(const struct esk_remote_location *location,
@@ -33,13 +34,36 @@ static enum esk_err read_objects(const struct esk_remote_location *location,
     return err;
 }
 
+static struct esk_remote_location locate(const struct esk_partition *partition,
+                                         const struct esk_manifest *manifest) {
+    return (struct esk_remote_location){.tier = partition->recovery->tier,
+                                        .owner = manifest->owner,
+                                        .storage = partition->shard->options.storage,
+                                        .group_id = partition->group_id};
+}
+
+enum esk_err eski_objects_drop_lost(struct esk_partition *partition, struct esk_error *error) {
+    struct eski_partition_recovery *recovery = partition->recovery;
+    struct esk_manifest *manifest = eski_manifest_of(partition);
+    if (manifest == nullptr || recovery->tier == nullptr) {
+        return ESK_OK;
+    }
+    const struct esk_remote_location location = locate(partition, manifest);
+    const struct esk_offset_range remote = {partition->log_start,
+                                            partition->segments[0]->base_offset};
+    enum esk_err err =
+        esk_remote_remove_lost(&location, &manifest->items, remote, &recovery->lost_objects, error);
+    if (recovery->lost_objects.count > 0) {
+        manifest->index = partition->applied_index;
+        recovery->has_rebuilt_state = true;
+    }
+    return err;
+}
+
 enum esk_err eski_objects_check(const struct esk_partition *partition,
                                 const struct esk_manifest *manifest, uint64_t start_offset,
                                 size_t *count, struct esk_error *error) {
-    const struct esk_remote_location location = {.tier = partition->recovery->tier,
-                                                 .owner = manifest->owner,
-                                                 .storage = partition->shard->options.storage,
-                                                 .group_id = partition->group_id};
+    const struct esk_remote_location location = locate(partition, manifest);
     uint64_t offset = start_offset;
     for (size_t i = 0; i < *count; i++) {
         const struct eski_segment *segment = partition->segments[i];

@@ -5,8 +5,8 @@
  * committed ones. Blocks. */
 #include "base/min_max.h"
 #include "partition/gap.h"
+#include "partition/holes.h"
 #include "partition/log/gaps.h"
-#include "partition/log/name.h"
 #include "partition/log/tier.h"
 #include "partition/producers/producer_state.h"
 #include "partition/recovery/recovery.h"
@@ -19,6 +19,10 @@ struct scan {
     uint64_t next_offset;
     /* The snapshot's transactions include the batches below this offset. */
     uint64_t known_offset;
+    uint64_t cleaned_offset; /* Compaction has passed all offsets below it. */
+    bool follows_damage;
+    enum esk_err err; /* That of a search for spare batches. */
+    struct esk_error *error;
 };
 
 /* --- Deriving producer state from the batches --- */
@@ -43,6 +47,7 @@ static void take_transactional(struct scan *scan, const struct esk_batch_header 
     };
     struct eski_partition_recovery *recovery = scan->partition->recovery;
     recovery->has_rebuilt_state = recovery->has_rebuilt_transactions = true;
+    eski_markers_precede(scan->partition, header, trailer.serial);
     producers->transactions.index = 0; /* All batches count as part of the checkpoint's entry. */
     eski_transactions_apply(&producers->transactions, header, &trailer,
                             scan->partition->applied_index);
@@ -86,33 +91,66 @@ static void note_removal_below(struct scan *scan, uint64_t offset) {
     }
 }
 
-/* Offsets are also missing after damage, and a mirror's fillers also stand for records that its
- * source has lost. Only in a compacted topic do the fillers show the source's compaction. */
-static bool shows_compaction(const struct scan *scan, const struct esk_batch_header *header) {
-    bool is_empty = header->record_count == 0;
-    if (scan->segment->revision > 0) {
-        return is_empty || (uint64_t)header->base_offset > scan->next_offset;
-    }
-    return is_empty && (scan->partition->settings.cleanup_policy & ESK_CLEANUP_COMPACT) != 0;
-}
-
-static void take_batch(void *context, const struct esk_batch_header *header,
-                       struct esk_slice batch) {
-    struct scan *scan = context;
-    uint64_t offset = (uint64_t)header->base_offset;
-    if (shows_compaction(scan, header)) {
-        note_removal_below(scan, offset);
-    } else if (offset > scan->next_offset && offset > scan->known_offset) {
-        eski_mend_note_open_transactions(scan->partition);
-    }
+static void take_intact(struct scan *scan, const struct esk_batch_header *header,
+                        struct esk_slice batch) {
     scan->next_offset = esk_batch_end_offset(header);
     if (header->producer_id < 0 || header->record_count == 0) {
         return;
     }
-    if ((header->attributes & ESK_BATCH_TRANSACTIONAL) && offset >= scan->known_offset) {
+    if ((header->attributes & ESK_BATCH_TRANSACTIONAL) &&
+        (uint64_t)header->base_offset >= scan->known_offset) {
         take_transactional(scan, header, batch);
     }
     take_sequence(scan, header);
+}
+
+static void note_loss_below(struct scan *scan, uint64_t offset) {
+    if (offset > scan->next_offset && offset <= scan->cleaned_offset) {
+        note_removal_below(scan, offset);
+    } else if (offset > ESK_MAX(scan->next_offset, scan->known_offset)) {
+        eski_markers_note_loss(scan->partition, offset);
+    }
+}
+
+/* Passes the offsets up to `end`, which the segment lacks. mend.c will add the same spares. */
+static void pass_missing(struct scan *scan, uint64_t end) {
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer spares = {0};
+    struct esk_batch_header header;
+    size_t at = 0;
+    if (end > scan->next_offset && scan->segment->revision > 0 && !scan->follows_damage) {
+        note_removal_below(scan, end);
+    } else if (end > scan->next_offset && scan->err == ESK_OK) {
+        scan->err =
+            eski_spares_find(scan->partition, (struct esk_offset_range){scan->next_offset, end},
+                             &spares, scan->error);
+        for (const uint8_t *batch; (batch = esk_batches_next(&spares, &at, &header)) != nullptr;) {
+            note_loss_below(scan, (uint64_t)header.base_offset);
+            take_intact(scan, &header, esk_slice(batch, header.size_bytes));
+        }
+        note_loss_below(scan, end);
+    }
+    scan->next_offset = ESK_MAX(scan->next_offset, end);
+    scan->follows_damage = false;
+}
+
+/* A mirror's fillers also stand for records that its source has lost. Only in a compacted topic do
+ * they show the source's compaction. */
+static void take_batch(void *context, const struct esk_batch_header *header,
+                       struct esk_slice batch) {
+    struct scan *scan = context;
+    if (header == nullptr) {
+        scan->follows_damage = true;
+        return;
+    }
+    pass_missing(scan, (uint64_t)header->base_offset);
+    if (header->record_count == 0 && header->base_sequence == ESK_HOLE_MARK_SEQUENCE) {
+        note_loss_below(scan, esk_batch_end_offset(header));
+    } else if (header->record_count == 0 &&
+               (scan->segment->revision > 0 ||
+                (scan->partition->settings.cleanup_policy & ESK_CLEANUP_COMPACT) != 0)) {
+        note_removal_below(scan, (uint64_t)header->base_offset);
+    }
+    take_intact(scan, header, batch);
 }
 
 uint64_t eski_rebuild_known_offset(const struct esk_partition *partition) {
@@ -147,45 +185,52 @@ static uint64_t choose_scan_start(const struct esk_partition *partition, uint64_
                : ESK_MAX(start, partition->segments[count - 2]->base_offset);
 }
 
-static void warn_of_damage(const struct esk_partition *partition, const struct esk_error *error) {
-    const struct esk_log_shard *shard = partition->shard;
-    const struct eski_partition_name name =
-        eski_partition_name_in(shard, shard->options.salvage->naming_context, partition->group_id);
-    ESK_LOG(shard->options.log, ESK_LOG_WARN, "rebuild-skipped-damage",
-            "transactions were rebuilt without a segment's damaged batches; a transaction whose "
-            "marker was among them may get the wrong outcome",
-            esk_field_text("topic", name.topic), esk_field_u64("partition", name.partition),
-            esk_field_text("detail", error->text));
+static enum esk_err scan_segment(struct scan *scan, struct esk_error *error) {
+    struct esk_partition *partition = scan->partition;
+    const struct eski_segment *segment = scan->segment;
+    const struct esk_buffer *heads = &partition->recovery->last_heads;
+    const struct esk_segment_summary summary = {.base_offset = segment->base_offset,
+                                                .end_offset = segment->end_offset,
+                                                .bytes = segment->bytes,
+                                                .revision = segment->revision};
+    if (segment == eski_active_segment(partition) && heads->size > 0) {
+        for (size_t at = 0, size; at < heads->size; at += size) {
+            struct esk_batch_header header;
+            ESK_ASSERT(esk_batch_parse_stored(heads->data + at, UINT32_MAX, &header) == nullptr);
+            size =
+                header.attributes & ESK_BATCH_CONTROL ? header.size_bytes : ESK_BATCH_HEADER_BYTES;
+            take_batch(scan, &header, esk_slice(heads->data + at, size));
+        }
+        return ESK_OK;
+    }
+    enum esk_err err =
+        segment->bytes == 0
+            ? ESK_OK
+            : esk_segment_visit_batches(partition->shard->options.storage, partition->group_id,
+                                        &summary, take_batch, scan, error);
+    if (err == ESK_OK && (segment->revision > 0 || scan->next_offset == segment->end_offset)) {
+        esk_offset_set_add(&partition->recovery->verified, segment->base_offset,
+                           segment->base_offset + 1);
+    }
+    scan->follows_damage |= err == ESK_ERR_CORRUPT && scan->next_offset <= segment->base_offset;
+    pass_missing(scan, segment->end_offset);
+    return err == ESK_ERR_CORRUPT ? ESK_OK : err;
 }
 
 enum esk_err eski_rebuild_producers(struct esk_partition *partition, struct esk_error *error) {
     struct eski_producers *producers = &partition->producers;
-    struct scan scan = {partition, .known_offset = eski_rebuild_known_offset(partition)};
-    uint64_t start = choose_scan_start(partition, scan.known_offset);
-    enum esk_err err = ESK_OK;
-    scan.next_offset = eski_segment_at(partition, start)->base_offset;
+    struct scan scan = {partition, .known_offset = eski_rebuild_known_offset(partition),
+                        .error = error};
+    const uint64_t start = choose_scan_start(partition, scan.known_offset);
+    enum esk_err err = esk_cleaned_load(partition->shard->options.storage, partition->group_id,
+                                        &scan.cleaned_offset, nullptr, error);
     for (size_t i = 0; i < partition->segment_count && err == ESK_OK; i++) {
-        const struct eski_segment *segment = scan.segment = partition->segments[i];
-        const struct esk_segment_summary summary = {.base_offset = segment->base_offset,
-                                                    .end_offset = segment->end_offset,
-                                                    .bytes = segment->bytes,
-                                                    .revision = segment->revision};
-        if (segment->end_offset > start && segment->bytes > 0) {
-            err = esk_segment_visit_batches(partition->shard->options.storage, partition->group_id,
-                                            &summary, take_batch, &scan, error);
-        }
-        if (err == ESK_ERR_CORRUPT) {
-            warn_of_damage(partition, error);
-            err = ESK_OK;
-        }
-        if (segment->revision > 0 && scan.next_offset < segment->end_offset) {
-            note_removal_below(&scan, segment->end_offset); /* No batch may follow, or a gap. */
-        } else if (scan.next_offset < segment->end_offset &&
-                   segment->end_offset > ESK_MAX(start, scan.known_offset)) {
-            eski_mend_note_open_transactions(partition);
-        }
-        scan.next_offset = ESK_MAX(scan.next_offset, segment->end_offset);
+        scan.segment = partition->segments[i];
+        scan.next_offset = scan.segment->base_offset;
+        err = scan.segment->end_offset > start ? scan_segment(&scan, error) : ESK_OK;
+        err = err ? err : scan.err;
     }
+    esk_buffer_fini(&partition->recovery->last_heads);
     if (partition->settings.mirror_phase == ESK_MIRROR_FOLLOWING) {
         drop_open_below(producers, UINT64_MAX); /* No coordinator here would end them. */
     }
@@ -202,7 +247,8 @@ esk_partition_rebuilt_transactions(const struct esk_partition *partition) {
     if (!partition->recovery->has_rebuilt_transactions) {
         return ESK_TRANSACTIONS_AS_STORED;
     }
-    return partition->recovery->is_from_files || partition->shard->is_salvaged
+    return partition->recovery->is_from_files || partition->shard->is_salvaged ||
+                   partition->recovery->undecided.size > 0
                ? ESK_TRANSACTIONS_FROM_PART_OF_LOG
                : ESK_TRANSACTIONS_FROM_WHOLE_LOG;
 }
@@ -251,9 +297,21 @@ uint64_t eski_rebuild_unlisted_offset(const struct esk_partition *partition) {
 }
 
 /* Adds the stored ranges to the partition's. A stored range replaces one with the same marker,
- * whose beginning a scan of the local segments may have missed. */
-static void merge_aborted(struct eski_producers *producers, struct esk_slice stored) {
-    struct esk_aborted own = producers->transactions.aborted, merged = {0};
+ * whose beginning a scan of the local segments may have missed, and the uploads need no guess. */
+static void merge_aborted(struct eski_producers *producers,
+                          const struct esk_uploaded_manifest *copy) {
+    const struct esk_aborted *all = &producers->transactions.aborted;
+    const struct esk_slice stored = copy->aborted;
+    struct esk_aborted own = {0}, merged = {0};
+    for (size_t i = 0; i < all->count; i++) {
+        const struct esk_aborted_range *range = &all->ranges[i];
+        if (range->stable_offset != ESKI_STABLE_OFFSET_OF_GUESS ||
+            range->first_offset < copy->start_offset ||
+            range->first_offset >= copy->manifest->end_offset) {
+            esk_aborted_add(&own, range);
+        }
+    }
+    esk_aborted_fini(&producers->transactions.aborted);
     size_t taken = 0;
     for (size_t i = 0; i < esk_manifest_aborted_count(stored); i++) {
         const struct esk_aborted_range range = esk_manifest_aborted_at(stored, i);
@@ -305,6 +363,24 @@ static void restart_log_at(struct esk_partition *partition, uint64_t offset) {
     partition->recovery->is_salvaged = true;
 }
 
+/* Uploads that reach beyond the log replace its segments. If an object of those is gone, the log
+ * stays, and the manifest ends with it. */
+static enum esk_err keep_last_copies(struct esk_partition *partition, struct esk_manifest *manifest,
+                                     uint64_t start_offset, struct esk_error *error) {
+    struct esk_manifest_items *items = &manifest->items;
+    enum esk_err err = manifest->end_offset > partition->next_offset
+                           ? esk_partition_check_uploads(partition, manifest, start_offset, error)
+                           : ESK_OK;
+    manifest->released_offset = 0; /* The next release reads each object's index again. */
+    if (err != ESK_ERR_NOT_FOUND && err != ESK_ERR_CORRUPT) {
+        return err;
+    }
+    items->count = esk_manifest_items_find(items, partition->next_offset);
+    manifest->end_offset = items->count > 0 ? items->at[items->count - 1].end_offset : 0;
+    partition->recovery->has_left_uploads = true;
+    return ESK_OK;
+}
+
 enum esk_err esk_partition_take_uploads(struct esk_partition *partition,
                                         struct esk_uploaded_manifest *stored,
                                         uint64_t resume_offset, struct esk_error *error) {
@@ -316,16 +392,23 @@ enum esk_err esk_partition_take_uploads(struct esk_partition *partition,
     uint64_t start = ESK_MAX(ESK_MAX(stored->start_offset, recovery->true_log_start),
                              is_start_true ? partition->log_start : 0);
     struct esk_raft_group_state state;
+    enum esk_err err = keep_last_copies(partition, manifest, start, error);
     recovery->uploaded_start = start;
     recovery->uploaded_end = manifest->end_offset;
-    enum esk_err err = eski_partition_ready(partition, error);
+    err = err ? err : eski_partition_ready(partition, error);
     err = err ? err : eski_partition_checkpoint_all(partition, &state, error);
     if (err != ESK_OK) {
         return err;
     }
+    if (manifest->end_offset > partition->next_offset) {
+        recovery->later_uploads = (struct esk_offset_range){
+            ESK_MAX(start, eski_transactions_stable_offset(&producers->transactions,
+                                                           partition->next_offset)),
+            manifest->end_offset};
+    }
     /* Only decided transactions are uploaded, and the stored ranges name the aborted ones. */
     drop_open_below(producers, manifest->end_offset);
-    merge_aborted(producers, stored->aborted);
+    merge_aborted(producers, stored);
     if (manifest->end_offset > partition->next_offset) {
         restart_log_at(partition, resume_offset);
     }

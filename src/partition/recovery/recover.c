@@ -359,6 +359,7 @@ enum esk_err eski_partition_ready(struct esk_partition *partition, struct esk_er
     if (partition->machine != nullptr) {
         return ESK_OK;
     }
+    eski_markers_settle(partition);
     eski_rebuild_forget_lost(partition);
     enum esk_err err = eski_partition_cut(partition, error);
     if (err == ESK_OK && partition->recovery->is_salvaged) {
@@ -465,6 +466,10 @@ void eski_partition_recovery_end(struct esk_partition *partition) {
         esk_buffer_fini(&partition->recovery->cut.edge);
         esk_buffer_fini(&partition->recovery->later_batches);
         esk_buffer_fini(&partition->recovery->undecided);
+        esk_buffer_fini(&partition->recovery->last_heads);
+        esk_offset_set_fini(&partition->recovery->verified);
+        esk_offset_set_fini(&partition->recovery->lost_objects);
+        eski_markers_forget(partition->recovery);
         free(partition->recovery);
         partition->recovery = nullptr;
     }

@@ -3,9 +3,12 @@
  * before the shard starts. */
 #pragma once
 
+#include "journal/search.h"
+#include "model/offset_set.h"
 #include "model/record_batch.h"
 #include "partition/log/raft/raft.h"
 #include "partition/salvage.h"
+#include "storage/repair/holes.h"
 
 /* A placeholder configuration index for a replica that is forced to continue as the only member. It
  * keeps replayed entries from replacing that configuration. */
@@ -50,12 +53,22 @@ struct eski_partition_recovery {
     uint64_t true_log_start;
     /* Tiered storage gives these offsets back, although the local files may lack them. */
     uint64_t uploaded_start, uploaded_end;
+    bool has_left_uploads; /* The log ends below the stored manifest. */
     struct esk_tier *tier; /* Borrowed; see esk_partition_lend_tier. */
     /* The replay has ended at a lost entry. complete.c appends what it has put aside since. */
     bool lacks_entry, is_completing;
     struct esk_buffer later_batches;
     uint64_t later_log_start;
-    struct esk_buffer undecided; /* The struct esk_plan_transaction that were open at damage. */
+    struct esk_buffer undecided;  /* The struct esk_plan_transaction that were open at damage. */
+    struct esk_u64_map producers; /* Belongs to lost_markers.c. */
+    bool knows_spares;
+    struct esk_offset_range spare_offsets;
+    /* Each segment is read once. `verified` has the base offsets of those that proved intact. The
+     * search for the files' end keeps the last one's batch headers and markers for the rebuild. */
+    struct esk_offset_set verified;
+    struct esk_buffer last_heads;
+    struct esk_offset_set lost_objects;
+    struct esk_offset_range later_uploads; /* What tiered storage adds to the decided records. */
 };
 
 static inline bool eski_keeps_all(const struct esk_log_shard *shard) {
@@ -138,8 +151,40 @@ enum esk_err eski_partition_skip_missing(struct esk_partition *partition, uint64
                                          struct esk_error *error);
 void eski_segment_add_missing(struct esk_partition *partition, uint64_t base_offset,
                               uint64_t end_offset);
-/* Records that the markers of the open transactions may be lost. */
-void eski_mend_note_open_transactions(struct esk_partition *partition);
+/* Puts aside the journal's batches from `offset` up to the checkpoint, which its replay does not
+ * yield. */
+enum esk_err eski_complete_add_spares(struct esk_partition *partition, uint64_t offset,
+                                      const struct esk_checkpoint *checkpoint,
+                                      struct esk_error *error);
+
+/* --- holes.c --- */
+
+/* Rewrites each segment that has offsets of `lost`, so that it keeps its intact batches and gets
+ * the spare ones, which are removed from `lost`. The old file is first copied to lost/. */
+enum esk_err eski_holes_make(struct esk_partition *partition, struct esk_offset_set *lost,
+                             struct esk_error *error);
+
+/* --- lost_markers.c --- */
+
+/* Records that the offsets just below end_offset are lost, with any markers among them. */
+void eski_markers_note_loss(struct esk_partition *partition, uint64_t end_offset);
+/* Call it before a transactional batch or a marker is applied. */
+void eski_markers_precede(struct esk_partition *partition, const struct esk_batch_header *header,
+                          uint64_t serial);
+/* Call it after the last batch. */
+void eski_markers_settle(struct esk_partition *partition);
+void eski_markers_forget(struct eski_partition_recovery *recovery);
+
+/* --- spares.c: without `keeps_all`, there are no spare batches --- */
+
+/* Returns whether the entry has a whole batch that a recovery may use. */
+bool eski_spare_parse(const struct esk_entry *entry, struct esk_batch_header *header);
+/* Appends the journal's batches that lie in `wanted`, in ascending order. */
+enum esk_err eski_spares_find(struct esk_partition *partition, struct esk_offset_range wanted,
+                              struct esk_buffer *batches, struct esk_error *error);
+/* Adds a missing segment before the first one, if there are spare batches from start_offset on. */
+enum esk_err eski_spares_prepend(struct esk_partition *partition, uint64_t start_offset,
+                                 struct esk_error *error);
 
 /* --- objects.c --- */
 
@@ -149,6 +194,8 @@ struct esk_manifest;
 enum esk_err eski_objects_check(const struct esk_partition *partition,
                                 const struct esk_manifest *manifest, uint64_t start_offset,
                                 size_t *count, struct esk_error *error);
+/* Makes holes of the lost objects below the first local segment, and sets `lost_objects`. */
+enum esk_err eski_objects_drop_lost(struct esk_partition *partition, struct esk_error *error);
 
 /* --- direct_writes.c: recovering batches from their references in the journal --- */
 

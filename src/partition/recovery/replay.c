@@ -3,6 +3,7 @@
  * the same code as live entries; later entries stay pending. Memory tails that exceed their limit
  * are flushed along the way. Blocks, and runs before anything is served. The terms are defined in
  * recovery.h. */
+#include "partition/producers/producer_state.h"
 #include "partition/recovery/recovery.h"
 #include "tier/manifest.h"
 
@@ -123,6 +124,15 @@ static enum esk_err take_batch(struct esk_partition *partition, struct eski_entr
         applied->direct_bytes = header.size_bytes;
     } else if (err == ESK_OK) {
         err = make_room(partition, header.size_bytes, error);
+    }
+    struct eski_producer_state_trailer trailer = {0};
+    if (err == ESK_OK && partition->recovery->undecided.size > 0 &&
+        entry->kind == ESK_ENTRY_IDEMPOTENT_BATCH &&
+        (header.attributes & ESK_BATCH_TRANSACTIONAL) &&
+        entry->index > partition->producers.transactions.index &&
+        eski_producer_state_entry_read(entry->payload, held_bytes, &header, &trailer, nullptr) ==
+            ESK_OK) {
+        eski_markers_precede(partition, &header, trailer.serial);
     }
     if (err == ESK_OK) {
         applied->block = esk_block_copy(esk_slice(entry->payload.data, held_bytes));

@@ -108,6 +108,11 @@ bool esk_partition_lacks_entries(const struct esk_partition *partition) {
     return partition->recovery->lacks_entry || partition->recovery->is_from_files;
 }
 
+bool esk_partition_lacks_all_entries(const struct esk_partition *partition) {
+    return partition->recovery->is_from_files && partition->checkpoint.snapshot_index == 0 &&
+           partition->durable_index == partition->checkpoint.applied_index;
+}
+
 bool esk_log_shard_is_salvaged(const struct esk_log_shard *shard) {
     return shard->is_salvaged;
 }
@@ -181,7 +186,9 @@ static enum esk_err pad_segments(const struct esk_partition *partition,
 
 static void note_epoch(void *context, const struct esk_batch_header *header, struct esk_slice) {
     struct esk_segment_end *end = context;
-    end->leader_epoch = (uint64_t)ESK_MAX(header->leader_epoch, 0);
+    if (header != nullptr && header->leader_epoch > 0) {
+        end->leader_epoch = (uint64_t)header->leader_epoch;
+    }
 }
 
 /* A compacted segment or an offset gap is always sealed, so the log ends with an empty segment that
@@ -200,27 +207,74 @@ static enum esk_err find_compacted_end(const struct esk_partition *partition, ui
     return err == ESK_ERR_CORRUPT ? ESK_OK : err;
 }
 
-/* Finds the end of the last segment file that has data, and the epoch of its last batch. */
-static enum esk_err find_files_end(const struct esk_partition *partition, uint64_t *base_offset,
-                                   struct esk_segment_end *end, struct esk_error *error) {
+struct heads {
+    const struct esk_partition *partition;
+    struct esk_buffer bytes;
+    bool is_damaged, is_too_long;
+};
+
+static void keep_head(void *context, const struct esk_batch_header *header,
+                      struct esk_slice batch) {
+    struct heads *heads = context;
+    heads->is_damaged |= header == nullptr;
+    heads->is_too_long |= heads->bytes.size > heads->partition->shard->options.tail_bytes_max;
+    if (header != nullptr && !heads->is_too_long) {
+        esk_buffer_append(&heads->bytes, batch.data,
+                          header->attributes & ESK_BATCH_CONTROL ? batch.size
+                                                                 : ESK_BATCH_HEADER_BYTES);
+    }
+}
+
+/* Finds the end of the last segment file that has data, and the epoch of its last batch. With
+ * `heads`, it reads all of that file. Without, it only looks for a batch beyond the replayed log.
+ */
+static enum esk_err find_files_end(const struct esk_partition *partition, struct heads *heads,
+                                   uint64_t *base_offset, struct esk_segment_end *end,
+                                   struct esk_error *error) {
     const struct esk_storage *storage = partition->shard->options.storage;
+    const struct esk_checkpoint *known =
+        heads == nullptr ? &partition->checkpoint : &(struct esk_checkpoint){};
     struct esk_segment_file *files = nullptr;
     size_t count = 0;
     *base_offset = 0;
     *end = (struct esk_segment_end){0};
     enum esk_err err = esk_segment_list(storage, partition->group_id, &files, &count, error);
-    while (err == ESK_OK && count > 0 && end->bytes == 0) {
+    while (err == ESK_OK && count > 0 && end->bytes == 0 &&
+           files[count - 1].base_offset >= known->segment_offset) {
         const struct esk_segment_file *file = &files[--count];
         if (file->revision > 0) {
             err = find_compacted_end(partition, file->base_offset, end, error);
             *base_offset = end->next_offset;
             break;
         }
-        *base_offset = file->base_offset;
-        err = esk_segment_find_end(storage, partition->group_id, file->base_offset,
-                                   eski_keeps_all(partition->shard), end, error);
+        const struct esk_end_search search = { *base_offset = file->base_offset,
+                                               heads != nullptr ? UINT64_MAX
+                                                                : partition->next_offset,
+                                               eski_keeps_all(partition->shard),
+                                               heads != nullptr ? keep_head : nullptr, heads};
+        const bool is_known = file->base_offset == known->segment_offset;
+        *end = (struct esk_segment_end){.bytes = is_known ? known->segment_bytes : 0,
+                                        .next_offset =
+                                            is_known ? known->next_offset : file->base_offset};
+        err = esk_segment_find_end(storage, partition->group_id, &search, end, error);
     }
     free(files);
+    return err;
+}
+
+/* Finds the end of the files, and keeps what spares the later steps a second read of the last. */
+static enum esk_err read_last_file(struct esk_partition *partition, uint64_t *base_offset,
+                                   struct esk_segment_end *end, struct esk_error *error) {
+    struct heads heads = {.partition = partition};
+    enum esk_err err = find_files_end(partition, &heads, base_offset, end, error);
+    if (!heads.is_damaged && end->bytes > 0) {
+        esk_offset_set_add(&partition->recovery->verified, *base_offset, *base_offset + 1);
+    }
+    if (heads.is_damaged || heads.is_too_long) {
+        esk_buffer_fini(&heads.bytes);
+    } else {
+        partition->recovery->last_heads = heads.bytes;
+    }
     return err;
 }
 
@@ -270,7 +324,10 @@ static enum esk_err derive_state(struct esk_partition *partition, enum source so
         err = find_snapshot(partition, &checkpoint.snapshot_index, error);
     }
     if (err == ESK_OK && source == FROM_FILES && partition->machine == nullptr) {
-        err = find_files_end(partition, &checkpoint.segment_offset, &end, error);
+        err = read_last_file(partition, &checkpoint.segment_offset, &end, error);
+    }
+    if (err == ESK_OK && partition->machine == nullptr) {
+        err = eski_complete_add_spares(partition, end.next_offset, &state->checkpoint, error);
     }
     ESK_REACHED(REPLICA_FROM_FILES);
     if (checkpoint.snapshot_index < state->checkpoint.snapshot_index) {
@@ -349,18 +406,18 @@ enum esk_err eski_salvage_check_files(struct esk_partition *partition, struct es
     if (partition->shard->options.salvage == nullptr || partition->machine != nullptr) {
         return ESK_OK;
     }
-    if (partition->recovery->is_from_files || partition->recovery->has_lost_snapshot) {
-        enum esk_err err = eski_rebuild_producers(partition, error);
-        if (err != ESK_OK) {
-            return err;
-        }
+    enum esk_err err = partition->recovery->may_lack_files
+                           ? eski_spares_prepend(partition, eski_files_start(partition), error)
+                           : ESK_OK;
+    if (!err && (partition->recovery->is_from_files || partition->recovery->has_lost_snapshot)) {
+        err = eski_rebuild_producers(partition, error);
     }
-    if (!cut->due) {
-        return ESK_OK;
+    if (err != ESK_OK || !cut->due) {
+        return err;
     }
     struct esk_segment *file = nullptr;
-    enum esk_err err = esk_segment_open(partition->shard->options.storage, partition->group_id,
-                                        cut->segment_offset, &file, error);
+    err = esk_segment_open(partition->shard->options.storage, partition->group_id,
+                           cut->segment_offset, &file, error);
     err = err == ESK_OK ? esk_segment_check_range_end(file, cut->bytes, error) : err;
     esk_segment_release(file);
     return err;
@@ -385,7 +442,7 @@ enum esk_err eski_salvage_check_replay(struct esk_partition *partition, struct e
     uint64_t base_offset, snapshot_index = 0;
     struct esk_segment_end end = {0};
     enum esk_err err = partition->machine == nullptr
-                           ? find_files_end(partition, &base_offset, &end, error)
+                           ? find_files_end(partition, nullptr, &base_offset, &end, error)
                            : esk_snapshot_newest(shard->options.storage, partition->group_id,
                                                  &snapshot_index, error);
     if (err == ESK_OK &&
@@ -408,12 +465,13 @@ static enum esk_err find_cut_batches(const struct esk_partition *partition, stru
     struct esk_buffer found = {0};
     const struct esk_segment_audit audit = {.storage = partition->shard->options.storage,
                                             .group_id = partition->group_id,
-                                            .runs = &found};
+                                            .runs = &found,
+                                            .start_position = cut->bytes};
     enum esk_err err = esk_segment_audit(&audit, &whole, error);
     const struct esk_run *runs = (const void *)found.data;
     *last = (struct esk_run){0};
     for (size_t i = 0; i < found.size / sizeof(*runs); i++) {
-        if (runs[i].kind == ESK_RUN_SEGMENT && runs[i].position + runs[i].bytes > cut->bytes) {
+        if (runs[i].kind == ESK_RUN_SEGMENT) {
             *last = runs[i];
         }
     }

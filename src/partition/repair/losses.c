@@ -4,8 +4,8 @@
 #include "partition/holes.h"
 
 #include "partition/cleaning/compact_private.h"
-#include "partition/log/tier.h"
 #include "partition/repair/repair_private.h"
+#include "partition/salvage.h"
 #include "partition/transactions.h"
 #include "storage/repair/holes.h"
 
@@ -27,11 +27,10 @@ static void scan_files(struct eski_job *job) {
     }
 }
 
-/* A file that was replaced during the scan looks lost. Tiered storage repairs what it has. */
+/* A file that was replaced during the scan looks lost. */
 static void on_scanned(struct eski_job *job) {
     struct scan *scan = ESK_CONTAINER(job, struct scan, job);
     const struct esk_partition *partition = job->partition;
-    const struct esk_manifest *manifest = eski_manifest_of(partition);
     const struct esk_compaction_input *inputs = (const void *)scan->inputs.data;
     struct esk_damage_search *search = scan->search;
     const enum esk_err err = scan->err;
@@ -41,10 +40,6 @@ static void on_scanned(struct eski_job *job) {
         if (!eski_is_serving(partition) || eski_segment_named(partition, file) == nullptr) {
             esk_offset_set_remove(&search->lost, inputs[i].base_offset, inputs[i].end_offset);
         }
-    }
-    for (size_t i = 0; manifest != nullptr && i < manifest->items.count; i++) {
-        esk_offset_set_remove(&search->lost, manifest->items.at[i].name.base_offset,
-                              manifest->items.at[i].end_offset);
     }
     esk_offset_set_remove(&search->lost, 0, partition->log_start);
     esk_buffer_fini(&scan->inputs);
@@ -100,4 +95,12 @@ void esk_partition_list_undecided(const struct esk_partition *partition, struct 
         esk_buffer_append(out, &transaction, sizeof(transaction));
     }
     esk_participants_fini(&open);
+    const struct esk_aborted *aborted = esk_partition_aborted(partition);
+    for (size_t i = 0; i < aborted->count && esk_partition_is_lost(partition); i++) {
+        const struct esk_aborted_range *range = &aborted->ranges[i];
+        const struct esk_plan_transaction guessed = {range->producer_id, range->first_offset};
+        esk_buffer_append(out, &guessed,
+                          range->stable_offset == ESKI_STABLE_OFFSET_OF_GUESS ? sizeof(guessed)
+                                                                              : 0);
+    }
 }

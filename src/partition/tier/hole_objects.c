@@ -1,12 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Drops the objects that lie in a hole (partition/holes.h) from the manifest. They become orphans,
  * which are deleted after the usual delay. A manifest page cannot change, so a page that lists such
- * an object is first replaced by its objects.
- *
- * As on a local disk, an aborted transaction keeps the objects up to its marker. */
+ * an object is first replaced by its objects. */
 #include "partition/tier/archiver_private.h"
-
-#include "partition/transactions.h"
 
 #include <stdlib.h>
 
@@ -22,15 +18,12 @@ static uint64_t offsets_in_holes(const struct esk_partition *partition,
                                    item->end_offset);
 }
 
-static bool is_droppable(const struct esk_partition *partition,
-                         const struct esk_manifest_items *items, size_t index) {
-    const struct esk_manifest_item *item = &items->at[index];
-    const bool follows_gap = index > 0 && items->at[index - 1].end_offset < item->name.base_offset;
-    return !item->name.is_page &&
-           esk_offset_set_covers(&partition->producers.holes, item->name.base_offset,
-                                 item->end_offset) &&
-           (follows_gap ||
-            !esk_aborted_spans(esk_partition_aborted(partition), item->name.base_offset));
+static bool lies_in_hole(const struct esk_partition *partition,
+                         const struct esk_manifest_item *item) {
+    return item->end_offset > partition->log_start &&
+           esk_offset_set_covers(&partition->producers.holes,
+                                 ESK_MAX(item->name.base_offset, partition->log_start),
+                                 item->end_offset);
 }
 
 static void submit_change(struct eski_archiver *archiver, struct esk_partition *partition,
@@ -48,9 +41,10 @@ static enum esk_err load_page(struct eski_archiver_job *job) {
 
 static void unfold(struct eski_archiver_job *job, struct esk_partition *partition) {
     struct unfolding *unfolding = (struct unfolding *)job;
-    bool is_worthwhile = false;
+    bool is_worthwhile = partition != nullptr && job->err == ESK_ERR_NOT_FOUND &&
+                         lies_in_hole(partition, &unfolding->page);
     for (size_t i = 0; partition != nullptr && i < unfolding->objects.count; i++) {
-        is_worthwhile |= is_droppable(partition, &unfolding->objects, i);
+        is_worthwhile |= lies_in_hole(partition, &unfolding->objects.at[i]);
     }
     if (is_worthwhile) {
         ESK_CLEANUP(esk_buffer_fini) struct esk_buffer bytes = {0};
@@ -79,7 +73,7 @@ void eski_archiver_task_drop(struct eski_archiver *archiver, struct esk_partitio
     }
     for (size_t i = 0; i < items->count && dropped.name_count < ESK_MANIFEST_BEGUN_MAX; i++) {
         const struct esk_manifest_item *item = &items->at[i];
-        if (is_droppable(partition, items, i)) {
+        if (!item->name.is_page && lies_in_hole(partition, item)) {
             dropped.names[dropped.name_count++] = item->name;
         } else if (item->name.is_page && page == nullptr &&
                    offsets_in_holes(partition, item) >

@@ -235,9 +235,11 @@ enum esk_err esk_segment_audit(const struct esk_segment_audit *audit,
                                         .bytes = expected->bytes},
                               .error = error};
     bool has_header = open_for_reading(&reading) == HEADER_INTACT;
-    const struct esk_batch_cursor cursor = {.end_position = reading.whole.bytes,
+    const struct esk_batch_cursor cursor = {.position = audit->start_position,
+                                            .end_position = reading.whole.bytes,
                                             .next_offset = expected->base_offset,
-                                            .end_offset = expected->end_offset};
+                                            .end_offset = expected->end_offset,
+                                            .allows_gaps = audit->start_position > 0};
     if (expected->revision > 0) {
         reading.whole.kind = has_header && is_compacted_intact(&reading, cursor)
                                  ? ESK_RUN_COMPACTED

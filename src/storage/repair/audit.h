@@ -45,6 +45,7 @@ struct esk_segment_audit {
     struct esk_buffer *runs;                        /* Receives struct esk_run. */
     void (*advance)(void *context, uint64_t bytes); /* Is told of each read. May be nullptr. */
     void *context;
+    uint64_t start_position; /* Where the audit of a never-compacted segment begins. */
 };
 
 /* Verifies every batch of the segment that `expected` describes, and appends its runs. A damaged

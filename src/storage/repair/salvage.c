@@ -2,6 +2,7 @@
 /* Finds the valid end of a segment, and moves unusable segments to <data-dir>/lost. */
 #include "storage/repair/salvage.h"
 
+#include "base/min_max.h"
 #include "model/record_batch.h"
 #include "storage/compaction/compaction_private.h"
 #include "storage/segment/segment_private.h"
@@ -25,23 +26,31 @@ static bool pass_damage(struct eski_scan *scan, struct esk_segment_end *end,
 }
 
 enum esk_err esk_segment_find_end(const struct esk_storage *storage, uint64_t group_id,
-                                  uint64_t base_offset, bool passes_damage,
-                                  struct esk_segment_end *end, struct esk_error *error) {
-    const struct esk_compaction_input input = {.base_offset = base_offset,
+                                  const struct esk_end_search *search, struct esk_segment_end *end,
+                                  struct esk_error *error) {
+    const struct esk_compaction_input input = {.base_offset = search->base_offset,
                                                .end_offset = UINT64_MAX};
     struct esk_compaction_progress progress = {0};
     struct eski_scan scan = {.to_end_mark = true};
-    *end = (struct esk_segment_end){.next_offset = base_offset};
     enum esk_err err = eski_scan_begin(&scan, storage, group_id, &input, &progress, error);
-    while (err == ESK_OK) {
+    scan.cursor.position = ESK_MIN(end->bytes, scan.cursor.end_position);
+    scan.cursor.next_offset = end->next_offset;
+    while (err == ESK_OK && end->next_offset <= search->offset_max) {
         struct esk_slice batch;
         struct esk_batch_header header = {0};
         err = eski_scan_next(&scan, &batch, &header, error);
-        if (err == ESK_ERR_CORRUPT && passes_damage && pass_damage(&scan, end, &batch, &header)) {
+        if (err == ESK_ERR_CORRUPT && search->passes_damage &&
+            pass_damage(&scan, end, &batch, &header)) {
+            if (search->visit != nullptr) {
+                search->visit(search->context, nullptr, batch);
+            }
             err = ESK_OK;
         }
         if (err != ESK_OK || batch.size == 0) {
             break;
+        }
+        if (search->visit != nullptr) {
+            search->visit(search->context, &header, batch);
         }
         end->bytes += batch.size;
         end->next_offset = scan.cursor.next_offset;
@@ -66,16 +75,16 @@ uint64_t esk_segment_sealed_bytes(const struct esk_storage *storage, uint64_t gr
     return is_known && size > other_bytes ? size - other_bytes : 0;
 }
 
-enum esk_err esk_segment_visit_batches(
-    const struct esk_storage *storage, uint64_t group_id, const struct esk_segment_summary *summary,
-    void (*visit)(void *context, const struct esk_batch_header *header, struct esk_slice batch),
-    void *context, struct esk_error *error) {
+enum esk_err esk_segment_visit_batches(const struct esk_storage *storage, uint64_t group_id,
+                                       const struct esk_segment_summary *summary,
+                                       esk_batch_visitor *visit, void *context,
+                                       struct esk_error *error) {
     const struct esk_compaction_input input = {.base_offset = summary->base_offset,
                                                .end_offset = summary->end_offset,
                                                .bytes = summary->bytes,
                                                .revision = summary->revision};
     struct esk_compaction_progress progress = {0};
-    struct eski_scan scan = {0};
+    struct eski_scan scan = {.reads_short_file = true};
     struct esk_slice batch;
     struct esk_batch_header header;
     enum esk_err err = eski_scan_begin(&scan, storage, group_id, &input, &progress, error);
@@ -85,6 +94,7 @@ enum esk_err esk_segment_visit_batches(
         if (err == ESK_ERR_CORRUPT) {
             is_damaged = true;
             err = ESK_OK;
+            visit(context, nullptr, batch);
             eski_scan_resume(&scan, &batch, &header);
         }
         if (batch.size == 0) {

@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A marker ends only its own transaction. If the state is derived from a log that lacks offsets,
+ * a transaction that was open before them may have had its marker there, and the producer's next
+ * marker would then decide it. So its records before the lost offsets are aborted, unless the
+ * serial numbers show that it went on:
+ *
+ *     marker 6, records, (lost), records, marker 7     one transaction
+ *     marker 6, records, (lost), records, marker 8     the first records are aborted
+ *
+ * A fetch supplies the abort marker that the log then lacks (broker/consume/fetch_item.c). */
+#include "partition/gap.h"
+#include "partition/holes.h"
+#include "partition/recovery/recovery.h"
+#include "recovery/plan.h"
+
+#include <stdlib.h>
+
+struct producer {
+    uint64_t marker_serial; /* That of its last ended transaction; 0 if it is unknown. */
+    uint64_t lost_end; /* The end of the last lost offsets in its open transaction; 0 if none. */
+    bool has_later_records; /* They follow those offsets, and their serial number is unknown. */
+};
+
+static struct producer *obtain(struct esk_partition *partition, uint64_t producer_id) {
+    struct producer *producer = esk_u64_map_get(&partition->recovery->producers, producer_id);
+    if (producer == nullptr) {
+        producer = esk_alloc(sizeof(*producer));
+        esk_u64_map_put(&partition->recovery->producers, producer_id, producer);
+    }
+    return producer;
+}
+
+static bool has_serial(const struct esk_participant *open) {
+    return !open->is_rebuilt && open->serial > ESK_REBUILT_SERIAL;
+}
+
+static void abort_up_to(struct esk_partition *partition, const struct esk_participant *open,
+                        uint64_t lost_end) {
+    const struct esk_aborted_range range = {open->producer_id, open->first_offset, lost_end - 1,
+                                            ESKI_STABLE_OFFSET_OF_GUESS};
+    esk_aborted_add(&partition->producers.transactions.aborted, &range);
+    eski_producers_count_aborted(&partition->producers);
+    partition->recovery->has_rebuilt_state = true;
+}
+
+void eski_markers_note_loss(struct esk_partition *partition, uint64_t end_offset) {
+    ESK_PARTICIPANTS_EACH(open, &partition->producers.transactions.participants.open) {
+        const struct esk_plan_transaction noted = {open->producer_id, open->first_offset};
+        struct producer *producer = obtain(partition, open->producer_id);
+        esk_buffer_append(&partition->recovery->undecided, &noted, sizeof(noted));
+        producer->lost_end = end_offset;
+        producer->has_later_records = false;
+    }
+}
+
+void eski_markers_precede(struct esk_partition *partition, const struct esk_batch_header *header,
+                          uint64_t serial) {
+    struct esk_participants *participants = &partition->producers.transactions.participants;
+    const bool is_marker = (header->attributes & ESK_BATCH_CONTROL) != 0;
+    struct producer *producer = obtain(partition, (uint64_t)header->producer_id);
+    const struct esk_participant *row =
+        esk_u64_map_get(&participants->by_id, (uint64_t)header->producer_id);
+    if (row == nullptr || !row->is_open) {
+        *producer = (struct producer){.marker_serial = row != nullptr ? row->serial : 0};
+        return;
+    }
+    if (!is_marker && serial <= ESK_REBUILT_SERIAL) {
+        producer->has_later_records = true;
+        return;
+    }
+    if (row->first_offset < producer->lost_end) {
+        const uint64_t own = has_serial(row) ? row->serial : producer->marker_serial + 1;
+        if (((own ^ serial) & INT32_MAX) != 0) { /* A marker's batch has only these bits. */
+            abort_up_to(partition, row, producer->lost_end);
+            if (!producer->has_later_records) {
+                esk_participants_remove(participants, row->producer_id);
+            }
+        }
+    }
+    producer->lost_end = 0;
+}
+
+/* A reconciliation decides the other open transactions. In a running cluster, any marker would end
+ * a rebuilt one. */
+void eski_markers_settle(struct esk_partition *partition) {
+    ESK_PARTICIPANTS_EACH(open, &partition->producers.transactions.participants.open) {
+        const struct producer *producer =
+            esk_u64_map_get(&partition->recovery->producers, open->producer_id);
+        if (producer != nullptr && open->first_offset < producer->lost_end &&
+            (producer->has_later_records ||
+             (open->is_rebuilt && !eski_keeps_all(partition->shard)))) {
+            abort_up_to(partition, open, producer->lost_end);
+        }
+    }
+    eski_markers_forget(partition->recovery);
+}
+
+void eski_markers_forget(struct eski_partition_recovery *recovery) {
+    size_t position = 0;
+    for (void *value; esk_u64_map_next(&recovery->producers, &position, nullptr, &value);) {
+        free(value);
+    }
+    esk_u64_map_fini(&recovery->producers);
+    recovery->producers = (struct esk_u64_map){};
+}

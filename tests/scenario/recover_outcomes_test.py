@@ -1,0 +1,237 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A plan lists each transaction that a loss may change, and each record that it costs."""
+import os
+import pathlib
+import re
+import secrets
+import shutil
+import subprocess
+from collections.abc import Callable
+
+import pytest
+from damaged_tier_test import flip_snapshot, folder_of
+
+from harness import bucket, damage
+from harness.broker import Broker, esker_binary
+from harness.copies import SMALL
+from harness.kafka import batch
+from harness.kafka_errors import Errors
+from harness.plans import accept_loss, read_plan
+from harness.plans import ranges as row_ranges
+from harness.recovery import ranges
+from harness.restores import (
+    empty_journals,
+    records,
+    segment_with,
+    spoil,
+    stop_without_spares,
+    wait_for_segments,
+    write,
+)
+from harness.transactions import Producer, committed_values
+from harness.waiting import until
+
+type MakeBroker = Callable[..., Broker]
+
+ABORT_KEY = b"\x08\x00\x00\x00\x00\x0c"
+
+
+def stop(broker: Broker, last_value: str) -> None:
+    wait_for_segments(broker, last_value)
+    stop_without_spares(broker)
+
+
+def flip_at(broker: Broker, text: bytes) -> None:
+    [path] = [path for path in folder_of(broker).glob("*.segment") if text in path.read_bytes()]
+    damage.flip(path, path.read_bytes().index(text) + 1)
+
+
+def expect(broker: Broker, values: list[str]) -> None:
+    until(lambda: broker.client().values("t") == values, lambda: broker.client().values("t"))
+    assert committed_values(broker.kafka(), "t", is_tiered=True) == values
+
+
+@pytest.mark.parametrize("victim", [ABORT_KEY, b"VICTIM"], ids=["marker", "record"])
+@pytest.mark.parametrize("earlier_plan", [None, "recover", "accept-loss"])
+@pytest.mark.parametrize("policy", ["delete", "compact"])
+def test_an_abort_outlives_damage_and_a_lost_snapshot(
+        make_broker: MakeBroker, victim: bytes, earlier_plan: str | None, policy: str) -> None:
+    broker = make_broker(*SMALL, "--compaction-interval", "1h")
+    broker.client().create_topic("t", cleanup_policy=policy)
+    producer = Producer(broker.kafka(), protocol=1)
+    assert producer.send("t", {"key": "a", "value": "aborted"}) == Errors.NONE
+    assert producer.send("t", {"key": "b", "value": "VICTIM"}) == producer.end(False) == Errors.NONE
+    until(lambda: producer.send("t", {"key": "c", "value": "committed"}) == Errors.NONE)
+    assert producer.end(True) == Errors.NONE
+    expect(broker, ["committed"])
+    stop(broker, "committed")
+    flip_at(broker, victim)
+    if earlier_plan == "recover":
+        broker.recover()
+    elif earlier_plan:
+        broker.start().esk("admin", "scrub", check=False)
+        accept_loss(broker)
+        until(lambda: broker.esk("admin", "scrub", check=False).returncode == 0)
+        assert broker.stop() == 0
+    flip_snapshot(folder_of(broker))
+    [row] = broker.recover()["partitions"]
+    assert {"producer_id": producer.id, "first_offset": 0} in row["undecided_transactions"]
+    expect(broker.start(), ["committed"])
+
+
+def test_a_commit_outlives_damage_inside_its_transaction(broker: Broker) -> None:
+    broker.client().create_topic("t")
+    producer = Producer(broker.kafka(), protocol=1)
+    producer.run(True, "t", "first")
+    for value in "before", "VICTIM", "after":
+        until(lambda value=value: producer.send("t", value) == Errors.NONE)
+    assert producer.end(True) == Errors.NONE
+    expect(broker, ["first", "before", "VICTIM", "after"])
+    stop(broker, "after")
+    flip_at(broker, b"VICTIM")
+    flip_snapshot(folder_of(broker))
+    [row] = broker.recover()["partitions"]
+    assert row["undecided_transactions"] == [{"producer_id": producer.id, "first_offset": 2}]
+    expect(broker.start(), ["first", "before", "after"])
+
+
+@pytest.mark.parametrize("harm", ["record", "first segment", "last segment", "folder", "snapshot"])
+def test_checkpointed_frames_fill_a_segments_damage(
+        make_broker: MakeBroker, data_root: pathlib.Path, harm: str) -> None:
+    broker = make_broker("--shards", "1", *SMALL)
+    broker.client().create_topic("other")
+    until(lambda: broker.client().produce("other", "a start's first file is soon released") and
+          int(damage.journal_files(broker.data_dir / "journal" / "1-0")[-1].stem, 16) > 1)
+    broker.client().create_topic("t", segment_bytes=8192)
+    Producer(broker.kafka()).run(False, "t", "aborted")
+    write(broker, 0, 13)
+    wait_for_segments(broker, "record-012")
+    broker.esk("backup", data_root / "backup")  # It checkpoints the partition.
+    broker.kill9()
+    if harm == "record":
+        spoil(broker, 6)
+    elif harm == "folder":
+        shutil.rmtree(folder_of(broker))
+    else:
+        segment_with(broker, 12 if harm == "last segment" else 0).unlink()
+    if harm == "snapshot":
+        flip_snapshot(folder_of(broker))
+    assert ranges(broker.recover(), "t", "lost") == [(15, None)]
+    expect(broker.start(), records(0, 13))
+    expect(broker.restart(), records(0, 13))
+
+
+def test_a_plan_says_how_much_of_the_groups_commits_is_lost(broker: Broker) -> None:
+    broker.client().create_topic("t")
+    Producer(broker.kafka()).run(True, "t", "committed")
+    stop(broker, "committed")
+    for number in range(1, 17):
+        flip_snapshot(broker.data_dir / "groups" / f"{number:016x}")
+    assert any(re.search(r"of \$offsets has lost all", note) for note in broker.plan()["notes"])
+
+
+@pytest.fixture
+def tier(data_root: pathlib.Path) -> tuple[str, ...]:
+    return "--tier", f"file://{data_root / 'store'}", *bucket.QUICK, *SMALL
+
+
+def test_a_plan_lists_the_transactions_of_later_uploads(
+        make_broker: MakeBroker, data_root: pathlib.Path, tier: tuple[str, ...]) -> None:
+    broker = make_broker(*tier)
+    client = broker.client()
+    client.create_topic("t", **bucket.COLD)
+    client.create_topic("credits")
+    bucket.fill(client, 0, 4)
+    broker.esk("backup", data_root / "backup")
+    producer = Producer(broker.kafka())
+    assert producer.send("credits", "credit") == Errors.NONE
+    producer.run(True, "t", "debit")
+    bucket.freeze(client, 4, 16)
+    bucket.wait_until_listed(data_root / "store", client)
+    broker.kill9()
+    heir = make_broker(*tier, start=False)
+    assert ranges(heir.plan(data_root / "backup", "--without-uploads"), "t",
+                  "partial_transactions") == []
+    plan = heir.recover(data_root / "backup")
+    assert ranges(plan, "t", "partial_transactions") == [(4, 14)]
+    assert ranges(plan, "credits", "partial_transactions") == []
+    assert "debit" in heir.start().client().values("t")
+
+
+@pytest.mark.parametrize("way", ["accept-loss", "recover"])
+def test_a_lost_object_becomes_a_hole(make_broker: MakeBroker, data_root: pathlib.Path,
+                                      tier: tuple[str, ...], way: str) -> None:
+    broker = make_broker(*tier)
+    client = broker.client()
+    client.create_topic("t", **bucket.COLD)
+    for end in 8, 12, 16:
+        bucket.freeze(client, 0 if end == 8 else end - 4, end)
+    stop(broker, bucket.value(15))
+    client = broker.start().client()
+    [lost] = [each for each in bucket.objects(client) if each["start_offset"] == 4]
+    (data_root / "store" / lost["object"]).unlink()
+    if way == "recover":
+        assert broker.stop() == 0
+        assert ranges(broker.recover(), "t", "lost") == [(4, 8), (16, None)]
+        broker.start()
+    else:
+        assert "accept-loss" in broker.esk("tier", "verify", check=False).stdout
+        assert row_ranges(accept_loss(broker, "t"), "lost") == [(4, 8)]
+    until(lambda: broker.esk("tier", "verify", check=False).returncode == 0)
+    assert not read_plan(broker, "t")["partitions"]
+    expect(broker.restart(), [*map(bucket.value, [*range(4), *range(8, 16)])])
+
+
+def test_a_salvaged_replica_keeps_the_records_whose_object_is_gone(
+        make_broker: MakeBroker, data_root: pathlib.Path, tier: tuple[str, ...]) -> None:
+    broker = make_broker(*tier)
+    client = broker.client()
+    client.create_topic("t", **bucket.COLD | {"local_retention_bytes": 1 << 30})
+    for end in range(4, 21, 4):
+        bucket.fill(client, end - 4, end)
+        until(lambda end=end: end == 4 or bucket.figures(client).get("cold_end_offset") == end - 4)
+    bucket.wait_until_listed(data_root / "store", client)
+    second = bucket.objects(client)[1]
+    stop(broker, bucket.value(19))
+    (data_root / "store" / second["object"]).unlink()
+    folder = folder_of(broker)
+    for path in folder.glob("*"):
+        if path.suffix in {".segment", ".index"} and int(path.name[:20]) not in (4, 8):
+            path.unlink()
+    flip_snapshot(folder)
+    assert ranges(broker.recover(), "t", "kept") == [(0, 12)]
+    expect(broker.start(), [*map(bucket.value, range(12))])
+
+
+@pytest.mark.slow
+def test_accepting_a_loss_lists_a_deleted_first_segment(make_cluster) -> None:
+    cluster = make_cluster(3, *SMALL)
+    cluster[1].client().create_topic("t", replicas=1, segment_bytes=8192)
+    holder = cluster.settle().leader("t")
+    write(holder, 0, 12)
+    wait_for_segments(holder, "record-011")
+    assert holder.stop() == 0
+    first = segment_with(holder, 0)
+    first.unlink()
+    first.with_suffix(".index").unlink()
+    assert row_ranges(accept_loss(holder.start(), "t"), "lost") == [(0, 5), (12, None)]
+
+
+@pytest.mark.parametrize("segment_bytes", [1 << 20, 1 << 30])
+def test_a_plan_reads_each_segment_once_after_a_lost_journal(make_broker: MakeBroker,
+                                                             segment_bytes: int) -> None:
+    broker = make_broker("--shards", "1", *SMALL)
+    broker.client().create_topic("t", segment_bytes=segment_bytes)
+    kafka, value = broker.kafka(), secrets.token_hex(50_000)
+    for _ in range(200):
+        kafka.produce("t", batch(value))
+    kafka.produce("t", batch("last"))
+    wait_for_segments(broker, "last")
+    assert broker.stop() == 0
+    empty_journals(broker)
+    command = esker_binary(), "recover", "--data-dir", broker.data_dir
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as plan:
+        assert "0-200" in plan.stdout.read()
+        os.waitid(os.P_PID, plan.pid, os.WEXITED | os.WNOWAIT)
+        read_bytes = int(pathlib.Path(f"/proc/{plan.pid}/io").read_text().split()[1])
+    assert 1 <= read_bytes / (200 * len(value)) < 1.3
