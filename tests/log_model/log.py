@@ -48,6 +48,7 @@ class Log:
     end: int = 0
     records: list = dataclasses.field(default_factory=list)
     transactions: list = dataclasses.field(default_factory=list)
+    holes: set = dataclasses.field(default_factory=set)  # A repeat may still be a duplicate there.
 
     def __str__(self):
         return f"{self.topic}/{self.partition} [{self.start}, {self.stable}, {self.end})"

@@ -4,19 +4,21 @@ remedy that the brokers print. Afterwards:
 
 - Every acknowledged record is readable, or on the plan's list. Without a plan, the list is empty.
 - No record is invented or doubled.
-- The list has no record of which a participating volume has an intact batch or journal frame. A
-  recovery does not search the frames below a checkpoint, so they replace no damaged segment.
+- The list has no record of which a participating volume has an intact batch or journal frame.
+  `accept-loss` reads no journal, and a partition without a majority continues from one replica.
 - A transaction that the plan does not list keeps its outcome. One that was open is aborted."""
 
 import dataclasses
 import math
 import os
 import pathlib
+import random
 from collections.abc import Callable, Iterable
 from typing import Any
 
 from harness import damage, journal
 from harness.copies import confirm_claim
+from harness.plans import COMMAND, read_plan
 from harness.waiting import attempts, until
 from log_model import readers, remedies, upkeep, wire, writers
 from log_model.copies import CopiesRun, draw_operations, take_store_back
@@ -24,6 +26,7 @@ from log_model.log import Log, Transaction
 
 FRAME_AT_SIZE = 8
 GUIDE = "docs/guides/recovery.md"
+CATALOGUE = pathlib.Path("groups", "0" * 16)
 KEPT_BYTES = 1 << 40
 VALUE_PREFIX_BYTES = 20  # The shortest value, which begins with its serial number.
 
@@ -34,14 +37,15 @@ type Intact = dict[Log, set[int]]
 class Plan:
     """The rows of a printed plan."""
     partitions: list[dict[str, Any]] = dataclasses.field(default_factory=list)
+    is_online: bool = False
 
     def listed(self, log: Log, kind: str) -> list[dict[str, Any]]:
         return [item for row in self.partitions for item in row[kind]
                 if (row["topic"], row["partition"]) == (log.topic, log.partition)]
 
-    def loses(self, log: Log, offset: int) -> bool:
+    def loses(self, log: Log, offset: int, kind: str = "lost") -> bool:
         return any(lost["start_offset"] <= offset < (lost["end_offset"] or math.inf)
-                   for lost in self.listed(log, "lost"))
+                   for lost in self.listed(log, kind))
 
     def decides(self, log: Log, part: Transaction) -> bool:
         own = {record.offset for record in log.records if record.transaction is part}
@@ -63,9 +67,9 @@ def transfer(run: CopiesRun, count: int) -> None:
 # --- The damage ---
 
 
-def harm_file(run: CopiesRun, path: pathlib.Path) -> None:
+def harm_file(run: CopiesRun, path: pathlib.Path, draw: random.Random) -> None:
     used = len(path.read_bytes().rstrip(b"\0"))
-    how, position = run.random.choice(["flip", "flip", "cut", "delete"]), run.random.random()
+    how, position = draw.choice(["flip", "flip", "cut", "delete"]), draw.random()
     run.note(f"{how} {path} at {int(position * used)}")
     if how == "delete" or used == 0:
         path.unlink()
@@ -75,19 +79,22 @@ def harm_file(run: CopiesRun, path: pathlib.Path) -> None:
         damage.flip(path, int(position * used))
 
 
-def harm_files(run: CopiesRun, volume: pathlib.Path,
-               groups: list[pathlib.Path]) -> list[pathlib.Path]:
-    """Spares the catalogue's snapshot, without which the model's topics would be gone."""
-    harmed = []
+def harm_files(run: CopiesRun, volume: pathlib.Path, groups: list[pathlib.Path]) -> None:
     for _ in range(run.random.randint(1, 3)):
         group = run.random.choice(groups)
         pattern = run.random.choice(["journal/*/*.journal", f"{group}/*.segment",
                                      f"{group}/*.segment", f"{group}/*.index",
                                      f"{group}/*.snapshot"])
         if paths := sorted(volume.glob(pattern)):
-            harmed.append(run.random.choice(paths))
-            harm_file(run, harmed[-1])
-    return harmed
+            harm_file(run, run.random.choice(paths), run.random)
+
+
+def harm_replica(run: CopiesRun, folder: pathlib.Path, draw: random.Random) -> None:
+    """Replicas that get equal generators lose the same parts."""
+    for _ in range(draw.randint(1, 3)):
+        pattern, place = draw.choice(["*.segment"] * 3 + ["*.index", "*.snapshot"]), draw.random()
+        if paths := sorted(folder.glob(pattern)):
+            harm_file(run, paths[int(place * len(paths))], draw)
 
 
 # --- What is still intact ---
@@ -116,31 +123,63 @@ def intact_frames(volume: pathlib.Path) -> bytes:
     return b"".join(frames)
 
 
-def find_intact(run: CopiesRun, volumes: Iterable[pathlib.Path], groups: list[pathlib.Path],
-                harmed: list[pathlib.Path]) -> Intact:
+def find_intact(run: CopiesRun, volumes: Iterable[pathlib.Path],
+                groups: list[pathlib.Path]) -> Intact:
     """Returns the offsets of the records that the stopped nodes' volumes have."""
     found: Intact = {log: set() for log in run.logs}
     for volume in volumes:
         frames = intact_frames(volume)
         for log, group in zip(run.logs, groups, strict=True):
             found[log] |= intact_offsets(volume / group)
-            if not any(path.match(f"{group}/*.segment") for path in harmed):
-                found[log] |= {record.offset for record in log.between(log.start, log.end)
-                               if record.offset not in found[log] and record.key != b"repeatable"
-                               and record.value[:VALUE_PREFIX_BYTES] in frames}
+            found[log] |= {record.offset for record in log.between(log.start, log.end)
+                           if record.offset not in found[log] and record.key != b"repeatable"
+                           and record.value[:VALUE_PREFIX_BYTES] in frames}
     return found
 
 
 # --- The remedy and its outcome ---
 
 
-def recover(run: CopiesRun, broker: Any) -> Plan:
-    plan = broker.recover()
+def recover(run: CopiesRun, broker: Any, *sources: pathlib.Path) -> Plan:
+    plan = broker.recover(*sources)
     run.note(f"the plan is {plan}")
-    again = broker.start("recover", "--apply", plan["id"], ready=False)
+    again = broker.start("recover", *map(str, sources), "--apply", plan["id"], ready=False)
     assert again.wait_exit() == 1, "a plan has applied twice"
     run.paths["plans"] += 1
     return Plan(plan["partitions"])
+
+
+def accept_plan(run: CopiesRun, accepted: Plan, *words: str) -> bool:
+    """Returns whether there was a loss to accept."""
+    broker = run.site.running[0]
+    plan = read_plan(broker, *words)
+    if not plan or not plan["partitions"]:
+        return False
+    command = *COMMAND, *words, "--apply", plan["id"]
+    if broker.esk(*command, check=False).returncode != 0:
+        return False
+    run.note(f"the accepted plan is {plan}")
+    accepted.partitions += plan["partitions"]
+    accepted.is_online = True
+    run.paths["accepted_plans"] += 1
+    return True
+
+
+def accept_losses(run: CopiesRun, log: Log) -> Plan:
+    """Scrubs, and accepts each plan, until the partition has a leader and no damage is left."""
+    site, accepted = run.site, Plan()
+    for _ in attempts(lambda: f"a sound cluster: {remedies.status_text(site.running[0])}"):
+        is_led = site.find(log) is not None
+        is_whole = not site.is_cluster or not any(
+            site.call("GET", "/cluster")["partitions"][name]
+            for name in ("leaderless", "under_replicated", "moving"))
+        scrubs = [site.http(broker).post("/admin/scrub") for broker in site.running]
+        if is_led and is_whole and all(
+                each.status == 200 and each.json["files_damaged"] == 0 for each in scrubs):
+            break
+        accept_plan(run, accepted, log.topic)
+    site.settle()
+    return accepted
 
 
 def read_all(run: CopiesRun, log: Log, start: int, end: int, committed: bool) -> list[wire.Seen]:
@@ -181,6 +220,7 @@ def adopt_outcome(run: CopiesRun, plan: Plan, intact: Intact) -> None:
         remedies.abort_open_transactions(log)
         log.records = [record for record in log.records if record.offset not in gone]
         log.start, log.end = start, end
+        log.holes |= gone if plan.is_online else set()
         log.check(seen, start, end, committed=False)
         log.check(committed, start, end, committed=True)
         run.paths["lost_records"] += len(gone)
@@ -218,8 +258,8 @@ def lose_files(run: CopiesRun, _log: Log) -> None:
     site, broker, plan = run.site, run.any_broker(), Plan()
     lags = run.random.random() < 0.3 and site.is_cluster
     groups = stop_under_load(run, broker if lags else None)
-    harmed = harm_files(run, broker.machine.volume, groups)
-    intact = find_intact(run, [each.machine.volume for each in site.brokers], groups, harmed)
+    harm_files(run, broker.machine.volume, groups)
+    intact = find_intact(run, [each.machine.volume for each in site.brokers], groups)
     site.launch(site.brokers)
     if not site.is_cluster:
         if has_started(broker):
@@ -251,8 +291,9 @@ def lose_most_volumes(run: CopiesRun, _log: Log) -> None:
     until(lambda: GUIDE in remedies.status_text(survivor),
           lambda: f"a remedy in: {remedies.status_text(survivor)}")
     site.stop_all(kills=True)
-    harmed = harm_files(run, survivor.machine.volume, groups) if run.random.random() < 0.5 else []
-    intact = find_intact(run, [survivor.machine.volume], groups, harmed)
+    if run.random.random() < 0.5:
+        harm_files(run, survivor.machine.volume, groups)
+    intact = find_intact(run, [survivor.machine.volume], groups)
     plan = recover(run, survivor)
     site.start(site.brokers)
     adopt_outcome(run, plan, intact)
@@ -317,9 +358,90 @@ def lose_object(run: CopiesRun, _log: Log) -> None:
     run.paths["lost_objects"] += 1
 
 
+def lose_all_copies(run: CopiesRun, log: Log) -> None:
+    """Every replica of a partition loses parts of its files, and most lose the same parts."""
+    site, common = run.site, run.random.random()
+    lags = run.random.random() < 0.3 and site.is_cluster
+    groups = stop_under_load(run, run.any_broker() if lags else None)
+    folders = [broker.machine.volume / groups[run.logs.index(log)] for broker in site.brokers]
+    for folder in folders:
+        seed = common if run.random.random() < 0.8 else run.random.random()
+        harm_replica(run, folder, random.Random(seed))
+    copies = [*map(intact_offsets, folders)]
+    site.launch(site.brokers)
+    if site.is_cluster or has_started(site.brokers[0]):
+        site.await_ready(site.brokers)
+        plan = accept_losses(run, log)
+    else:
+        plan = recover(run, site.brokers[0])
+        site.start(site.brokers)
+    has_survivor = plan.loses(log, 1 << 62)
+    intact = (set.intersection if has_survivor else set.union)(*copies)
+    adopt_outcome(run, plan, {each: intact if each is log else set() for each in run.logs})
+    run.paths["lost_copies"] += 1
+
+
+def lose_last_object(run: CopiesRun, _log: Log) -> None:
+    """An object is gone, and no node has its records."""
+    site, log = run.site, run.random.choice([log for log in run.logs if log.config.get("tiered")])
+    usual, plan = log.config["local_retention_bytes"], Plan()
+    transfer(run, 4)
+    run.end_transactions()
+    log.config["local_retention_bytes"] = 0
+    upkeep.configure(site, log, local_retention_bytes=0)
+    upkeep.upload(run, log)
+    objects = site.call("GET", f"/admin/tiered/{log.topic}/{log.partition}")["segments"]
+    log.config["local_retention_bytes"] = usual
+    upkeep.configure(site, log, local_retention_bytes=usual)
+    if not objects:
+        return
+    lost = run.random.choice(objects)
+    run.note(f"delete {lost}")
+    (run.store.path / lost["object"]).unlink()
+    transfer(run, 2)
+    if site.is_cluster or run.random.random() < 0.5:
+        assert "accept-loss" in site.running[0].esk("tier", "verify", check=False).stdout
+        until(lambda: accept_plan(run, plan, log.topic), "a plan for the object")
+        until(lambda: site.running[0].esk("tier", "verify", check=False).returncode == 0)
+    else:
+        site.stop_all(kills=False)
+        plan = recover(run, site.brokers[0])
+        site.start(site.brokers)
+    others = {record.offset for record in log.records
+              if not lost["start_offset"] <= record.offset <= lost["end_offset"]}
+    adopt_outcome(run, plan, {each: others if each is log else set() for each in run.logs})
+    run.paths["lost_last_objects"] += 1
+
+
+def lose_catalogue(run: CopiesRun, _log: Log) -> None:
+    """Every node loses the catalogue's snapshot, or its whole volume, some time after a backup."""
+    site, backup = run.site, run.new_path("backup")
+    transfer(run, 3)
+    run.any_broker().esk("backup", backup)
+    saved = {log: {record.offset for record in log.records} for log in run.logs}
+    transfer(run, 4)
+    for log in run.logs:
+        upkeep.upload(run, log)
+    groups, first = stop_under_load(run), site.brokers[0]
+    keeps_volume = run.random.random() < 0.5
+    run.discard(broker.machine for broker in site.brokers[keeps_volume:])
+    for path in (first.machine.volume / CATALOGUE).glob("*.snapshot"):
+        harm_file(run, path, run.random)
+    intact = find_intact(run, [first.machine.volume], groups)
+    plan = recover(run, first, backup)
+    site.start(site.brokers)
+    adopt_outcome(run, plan, {log: intact[log] | saved[log] for log in run.logs})
+    for log in [] if keeps_volume else run.logs:
+        unlisted = [record.offset for record in log.records
+                    if record.transaction and record.offset not in saved[log]
+                    and not plan.loses(log, record.offset, "partial_transactions")]
+        assert not unlisted, f"transactions may have returned in part to {log}: {unlisted[:10]}"
+    run.paths["lost_catalogues" if keeps_volume else "restored_backups"] += 1
+
+
 OPERATIONS: dict[Callable[[CopiesRun, Log], None], float] = {
     lose_files: 1.5, lose_most_volumes: 0.8, lose_volume: 0.5, lose_mounts: 0.5, lose_object: 0.5,
-    upkeep.kill: 0.3}
+    lose_all_copies: 1.2, lose_last_object: 0.4, lose_catalogue: 0.5, upkeep.kill: 0.3}
 
 
 class LossRun(CopiesRun):

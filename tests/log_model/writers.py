@@ -136,7 +136,7 @@ def send_repeatable(run, log, body, record, may_refuse=None):
     offset = result["offset"]
     if not result.get("duplicate"):
         append(run, log, [copy.copy(record)], offset)
-    elif offset >= log.start:
+    elif offset >= log.start and offset not in log.holes:
         stored = [each.value for each in log.between(offset, offset + 1)]
         assert stored == [record.value], f"a lost record of {log} is a duplicate at {offset}"
         run.paths["recognized_repeats"] += 1
