@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A shard's event loop: one thread with an epoll set (poll.h), a mailbox and timers.
+/* A shard's event loop: one thread with an epoll set (poll.h), a mailbox and timers. While that
+ * thread sleeps, another loop's thread may run the mails and timers in its place. So a loop's
+ * callbacks never overlap, but two of them may see different thread-local storage.
  *
  * An iteration runs the due timers, then the I/O callbacks, then the mails. A mail that the loop
  * posts to itself runs after all mails that arrived earlier and after the iteration's I/O
@@ -26,8 +28,8 @@ struct esk_loop *esk_loop_create(const char *name);
 /* Creates and starts a loop. Returns ESK_ERR_LIMIT if descriptors or threads have run out. */
 enum esk_err esk_loop_launch(const char *name, struct esk_loop **loop, struct esk_error *error);
 /* Destroys a loop that is not running. Pending mails are dropped; their senders own the memory.
- * Join the threads that post to the loop first: a sender may still be waking the loop after its
- * mail has run. */
+ * Join the threads that post to the loop first: a sender may still use the loop after its mail has
+ * run. */
 void esk_loop_destroy(struct esk_loop *loop);
 
 /* Runs the loop on a new thread, with signals blocked, until esk_loop_stop. */
@@ -39,11 +41,11 @@ void esk_loop_run(struct esk_loop *loop);
  * calling thread posted earlier. Any thread may call this, but only once per loop. */
 void esk_loop_stop(struct esk_loop *loop);
 
-/* Returns whether this iteration has taken ESK_LOOP_ITERATION_NS of elapsed time. Only the loop's
- * thread may call it. */
+/* Returns whether this iteration has taken ESK_LOOP_ITERATION_NS of elapsed time. Only the loop may
+ * call it. */
 bool esk_loop_should_yield(struct esk_loop *loop);
 
-/* Returns the CPU time of a loop that runs on its own thread. Any thread may call it. */
+/* Returns the CPU time of the thread that esk_loop_start began. Any thread may call it. */
 uint64_t esk_loop_cpu_ns(struct esk_loop *loop);
 /* Returns the gauge of the longest iteration so far, in nanoseconds of the thread's CPU time, for
  * observe/exposition.h. On a busy machine, it may be too high by a fraction of a millisecond. */

@@ -11,13 +11,11 @@
 
 #include <stddef.h>
 
-bool eski_mailbox_push(struct eski_mailbox *mailbox, struct esk_mail *mail) {
+void eski_mailbox_push(struct eski_mailbox *mailbox, struct esk_mail *mail) {
     struct esk_mail *before = atomic_load_explicit(&mailbox->newest, memory_order_relaxed);
     do {
         mail->next = before;
     } while (!atomic_compare_exchange_weak(&mailbox->newest, &before, mail));
-    return before ==
-           nullptr; /* The receiver may already own the mail, so do not read mail->next. */
 }
 
 bool eski_mailbox_empty(const struct eski_mailbox *mailbox) {

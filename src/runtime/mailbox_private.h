@@ -12,10 +12,9 @@ struct eski_mailbox {
     _Atomic(struct esk_mail *) newest; /* The top of the stack. `next` leads to older mails. */
 };
 
-/* Pushes a mail from any thread, and returns true if the mailbox was empty. The sender's earlier
- * writes are visible to the thread that takes the mail. The push is sequentially consistent, as is
- * eski_mailbox_empty. */
-bool eski_mailbox_push(struct eski_mailbox *mailbox, struct esk_mail *mail);
+/* Pushes a mail from any thread. The sender's earlier writes are visible to the thread that takes
+ * the mail. The push is sequentially consistent, as is eski_mailbox_empty. */
+void eski_mailbox_push(struct eski_mailbox *mailbox, struct esk_mail *mail);
 bool eski_mailbox_empty(const struct eski_mailbox *mailbox);
 /* Removes all mails and returns them oldest first, or nullptr if there are none. Sets *last to the
  * newest mail. Only the receiver may call this. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Watches descriptors in a loop's epoll set. Only the loop's thread may call these functions, or
- * any thread while the loop is not running. None of them blocks. */
+/* Watches descriptors in a loop's epoll set. Only the loop may call these functions, or any
+ * thread while the loop is not running. None of them blocks. */
 #pragma once
 
 #include "platform/executor.h"
@@ -13,6 +13,7 @@ struct esk_poll {
     void (*ready)(struct esk_poll *poll, uint32_t events);
     int fd;
     uint32_t events; /* The flags that are watched; 0 while the poll is stopped. */
+    uint64_t id;     /* Names the poll in its events. Each start of a stopped poll gets a new id. */
 };
 
 /* Watches `fd` for epoll's `events`, or changes the events of a poll that already watches `fd`.
