@@ -372,6 +372,9 @@ uint64_t esk_queue_window_acknowledge(struct esk_queue_window *window,
     size_t at = eski_window_split_at(window, range.first);
     for (size_t end = eski_window_split_at(window, range.end); at < end; at++) {
         struct esk_queue_run *run = &window->runs[at];
+        if (!affects_others && !is_held_by(run, acquisition->holder)) {
+            continue; /* A whole lease's range has the runs of all other leases too. */
+        }
         if (eski_run_is_acknowledged(run, acquisition->holder, range.outcome)) {
             if (run->deliveries > ESK_QUEUE_SUSPECT_DELIVERIES) {
                 window->has_failed_suspects |= range.outcome == ESK_ACK_TYPE_RELEASE;

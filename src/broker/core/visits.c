@@ -106,13 +106,17 @@ void eski_visits_start(struct eski_visits *visits) {
     struct eski_visit *mails = esk_alloc_zeroed(count, sizeof(*mails));
     visits->mails = mails;
     uint32_t first_ones = visits->one_by_one ? 1 : count;
-    visits->waiting = first_ones;
+    visits->waiting = 0;
     eski_operation_begin(visits->home);
     for (uint32_t i = 0; i < count; i++) {
         mails[i].visits = visits;
         mails[i].shard = &broker->shards[i];
     }
     for (uint32_t i = 0; i < first_ones; i++) {
-        post_visit(&mails[i], visits->home, mails[i].shard, visit_run);
+        if (visits->concerns == nullptr || visits->concerns(visits, mails[i].shard)) {
+            visits->waiting++;
+            post_visit(&mails[i], visits->home, mails[i].shard, visit_run);
+        }
     }
+    ESK_ASSERT(visits->waiting > 0);
 }

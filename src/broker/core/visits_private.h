@@ -19,6 +19,9 @@ struct eski_visits {
     enum eski_visited (*visit)(struct eski_visits *visits, struct esk_broker_shard *shard);
     /* Runs in the home shard's loop, never inside the starting call. May free the struct. */
     void (*done)(struct eski_visits *visits);
+    /* If set, only the shards for which it is true are visited, of which there must be one. It runs
+     * in the home shard's loop, and excludes one_by_one. */
+    bool (*concerns)(const struct eski_visits *visits, const struct esk_broker_shard *shard);
     /* Visits the shards one after another from shard 0, so `visit` may write shared data. */
     bool one_by_one;
     bool reaches_all; /* Also visits the shards without a journal. */

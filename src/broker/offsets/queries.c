@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Every shard walks the list of queries and answers those for its own partitions. Only a bounded
- * number of queries that need the disk run at a time. In a cluster, each query is sent as an
- * RPC. */
+/* Each shard that owns a queried partition walks the list of queries, and answers its own. Only a
+ * bounded number of queries that need the disk run at a time. In a cluster, each query is sent as
+ * an RPC. */
 #include "broker/offsets/queries.h"
 
 #include "base/min_max.h"
@@ -41,6 +41,7 @@ struct share {
     size_t under_way;
     size_t producers;
     bool is_waiting;
+    bool is_visited;
 };
 
 struct round {
@@ -313,6 +314,10 @@ static enum eski_visited query_some(struct eski_visits *visits, struct esk_broke
     return share->is_waiting ? ESKI_VISIT_WAITS : ESKI_VISIT_DONE;
 }
 
+static bool is_visited(const struct eski_visits *visits, const struct esk_broker_shard *shard) {
+    return ESK_CONTAINER(visits, struct round, visits)->shares[shard->index].is_visited;
+}
+
 static void all_queried(struct eski_visits *visits) {
     struct round *round = ESK_CONTAINER(visits, struct round, visits);
     struct esk_offset_queries *queries = round->queries;
@@ -505,7 +510,9 @@ void esk_broker_query_offsets(struct esk_broker_shard *shard, struct esk_offset_
         if (query->err == ESK_OK && !query->trim.is_done) {
             query->err = find_group(shard, queries->finds_offsets_view, query);
         }
+        round->shares[eski_owner(shard->broker, query->group_id)->index].is_visited = true;
     }
+    round->shares[0].is_visited |= queries->count == 0; /* A visit's end calls `done`. */
     round->queries = queries;
     if (shard->transport != nullptr && !queries->no_forwarding) {
         round->rpcs = (struct esk_rpc_round){.kind = &esk_offsets_rpc,
@@ -516,8 +523,11 @@ void esk_broker_query_offsets(struct esk_broker_shard *shard, struct esk_offset_
         esk_rpc_round_start(shard, &round->rpcs);
         return;
     }
-    round->visits = (struct eski_visits){
-        .home = shard, .visit = query_some, .done = all_queried, .is_bundled = true};
+    round->visits = (struct eski_visits){.home = shard,
+                                         .visit = query_some,
+                                         .done = all_queried,
+                                         .concerns = is_visited,
+                                         .is_bundled = true};
     eski_visits_start(&round->visits);
 }
 

@@ -22,6 +22,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+/* The usual size of the JSON around a record, so that a small response needs one allocation. */
+#define RECORD_FIELDS_BYTES 512
+
 enum { FROM_SETTING, FROM_EARLIEST, FROM_LATEST };
 
 struct take_call {
@@ -74,6 +77,7 @@ static void render_taken(struct esk_queue_take *take, const struct esk_consume_w
                          uint8_t deliveries) {
     struct take_call *call = ESK_CONTAINER(take, struct take_call, take);
     struct esk_buffer *out = &take->records;
+    (void)esk_buffer_grow(out, esk_record_size(&walk->record) + RECORD_FIELDS_BYTES);
     esk_buffer_format(out, "%s{\"topic\":\"%.*s\",\"delivery_count\":%u", out->size > 0 ? "," : "",
                       (int)call->topic.size, (const char *)call->topic.data, deliveries);
     size_t brace = out->size;
