@@ -74,8 +74,7 @@ def measure_read(run: Any, endpoint: str) -> None:
 def with_history(run: Any, count: int) -> Any:
     store = run.folder / f"history-{count}"
     forge_store(store, count, [count // 2])
-    broker = run.broker("--tier", f"file://{store}")
-    broker.esk("tier", "restore")
+    broker = run.broker("--tier", f"file://{store}", start=False).start_recovered()
     broker.client().produce("t", "new")
     broker.restart()
     until(lambda: len(list(broker.data_dir.glob("groups/*/*.page"))) == count // 1024)
@@ -127,9 +126,8 @@ def restore_seconds(run: Any, bucket: Any, program: str | None, partitions: int)
     stored = dict(bucket.objects)
     broker = run.broker(*bucket.options, start=False)
     broker.program = program
-    broker.start().wait_for_event("tier-claimed")
     began = time.monotonic()
-    broker.esk("tier", "restore", timeout_s=3600)
+    broker.start_recovered()
     seconds = time.monotonic() - began
     client = broker.client()
     for n in range(0, partitions, 1 + partitions // 10):

@@ -21,10 +21,7 @@ const STATES = {
   missing: ['bad', 'no claim found',
     'Check that --tier names the right object store, and that a folder is mounted.'],
 };
-const RESTORES = {
-  unfinished: 'The restore is unfinished. Topics are hidden until esk tier restore completes.',
-  unadopted: 'Restored records do not expire until you run esk tier adopt.',
-};
+const RESTORES = { unadopted: 'Restored records do not expire until you run esker recover.' };
 
 export function coldDialog(page, group) {
   const request = { path: path`/admin/tiered/${group.topic}/${group.partition}` };

@@ -33,15 +33,6 @@ const struct esk_tier_topic *esk_tier_state_find(const struct esk_tier_state *ti
     return is_there ? &tier_state->topics[at] : nullptr;
 }
 
-enum esk_err esk_tier_state_check_not_restoring(const struct esk_tier_state *tier_state,
-                                                struct esk_error *error) {
-    return tier_state->phase != ESK_TIER_STATE_RESTORING
-               ? ESK_OK
-               : esk_fail(
-                     error, ESK_ERR_UNAVAILABLE,
-                     "a restore from tiered storage is unfinished; esk tier restore resumes it");
-}
-
 struct esk_catalogue_change esk_tiered_topic_change(const struct esk_tier_topic *row) {
     return (struct esk_catalogue_change){.kind = ESK_CATALOGUE_TIER_TOPIC,
                                          .tier_topic = {esk_uuid_high(row->uuid),

@@ -11,11 +11,10 @@
 /* The values of this enum and the next are stored on disk. */
 enum esk_tier_phase : uint8_t {
     ESK_TIER_STATE_OWN,
-    /* A restore from the second uuid in `clusters` is running. Topics are hidden and cannot be
-     * created. */
+    /* Only releases up to 0.11 begin these two. A broker does not start in the first, which is an
+     * unfinished restore from the second uuid in `clusters`. */
     ESK_TIER_STATE_RESTORING,
-    /* Restored from another cluster, whose objects this cluster reads but has not yet adopted as
-     * its own. */
+    /* The cluster reads its ancestors' objects, but deletes none until `esker recover` has run. */
     ESK_TIER_STATE_BORROWED,
 };
 
@@ -48,13 +47,19 @@ struct esk_tier_state {
     size_t topic_count;
 };
 
+static inline struct esk_uuid esk_tier_state_cluster(const struct esk_tier_state *tier_state,
+                                                     size_t number) {
+    const uint8_t *at = tier_state->clusters.data + number * ESK_UUID_BYTES;
+    return esk_uuid(esk_load_u64(at), esk_load_u64(at + 8));
+}
+static inline size_t esk_tier_state_cluster_count(const struct esk_tier_state *tier_state) {
+    return tier_state->clusters.size / ESK_UUID_BYTES;
+}
+
 void esk_tier_state_fini(struct esk_tier_state *tier_state);
 /* Returns the topic's row, or nullptr if there is none. */
 const struct esk_tier_topic *esk_tier_state_find(const struct esk_tier_state *tier_state,
                                                  struct esk_uuid topic);
-/* Returns ESK_ERR_UNAVAILABLE during a restore. Called before changes of topics or schemas. */
-enum esk_err esk_tier_state_check_not_restoring(const struct esk_tier_state *tier_state,
-                                                struct esk_error *error);
 
 struct esk_catalogue_change esk_tiered_topic_change(const struct esk_tier_topic *row);
 enum esk_err esk_tier_state_apply(struct esk_tier_state *tier_state,

@@ -29,13 +29,16 @@ static enum esk_err check_recovery(const struct esk_options *options, struct esk
         return esk_fail(error, ESK_ERR_INVALID,
                         "esker recover cannot be used with --restore; name the backup as a source");
     }
-    if (options->is_recovery && options->source_count == 0 && access(folder, F_OK) != 0) {
+    if (options->is_recovery && options->source_count == 0 &&
+        values[ESK_OPTION_TIER].text == nullptr && access(folder, F_OK) != 0) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "--data-dir %.300s: no data directory can be read there", folder);
     }
     if (!options->is_recovery &&
-        (values[ESK_OPTION_APPLY].text != nullptr || values[ESK_OPTION_JSON].number != 0)) {
-        return esk_fail(error, ESK_ERR_INVALID, "--apply and --json are only for esker recover");
+        (values[ESK_OPTION_APPLY].text != nullptr || values[ESK_OPTION_JSON].number != 0 ||
+         values[ESK_OPTION_FROM_CLUSTER].text != nullptr)) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "--apply, --from-cluster and --json are only for esker recover");
     }
     if (!options->is_recovery && !is_restore &&
         (values[ESK_OPTION_NO_GAP].number != 0 || values[ESK_OPTION_WITHOUT_UPLOADS].number != 0)) {

@@ -8,4 +8,5 @@
 /* Prints the plan, and applies it if --apply has its id. Returns ESK_ERR_CONFLICT if --apply has
  * another. Blocks. */
 enum esk_err esk_recover_run(const struct esk_options *given,
-                             const struct esk_broker_options *options, struct esk_error *error);
+                             const struct esk_broker_options *options, bool keeps_rehearsal,
+                             struct esk_error *error);

@@ -380,6 +380,7 @@ static enum esk_err start_broker(struct startup *startup, struct esk_error *erro
     options.founds_new_cluster = options.is_restored = backup_to_restore(startup) != nullptr;
     options.is_partial_backup = startup->restores_partial_backup;
     options.recovers_without_uploads = number(startup, ESK_OPTION_WITHOUT_UPLOADS) != 0;
+    options.recovered_cluster = startup->options->values[ESK_OPTION_FROM_CLUSTER].text;
     options.recovers_without_gap = number(startup, ESK_OPTION_NO_GAP) != 0;
     options.tier = startup->tier.store != nullptr ? &startup->tier : nullptr;
     if (number(startup, ESK_OPTION_EPHEMERAL)) {

@@ -29,3 +29,5 @@ struct esk_uuid esk_uuid(uint64_t high, uint64_t low);
 struct esk_uuid esk_uuid_from_random(struct esk_uuid bits);
 /* Formats a UUID as Kafka does: URL-safe base64 without padding. */
 void esk_uuid_text(const uint8_t bytes[ESK_UUID_BYTES], char text[ESK_UUID_TEXT_BYTES]);
+/* Reads that format. Returns false if the text is anything else. */
+bool esk_uuid_parse(const char *text, struct esk_uuid *uuid);

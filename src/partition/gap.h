@@ -21,6 +21,12 @@ void esk_partition_raise_epoch(struct esk_partition *partition, int32_t seen_epo
 enum esk_err esk_partition_skip_to(struct esk_partition *partition, uint64_t offset,
                                    struct esk_error *error);
 
+/* Applies `payload` to the partition's state machine as an entry that no journal has, and stores
+ * a snapshot, which therefore also has the caller's direct changes of the machine. It is called
+ * after the partition's replay. */
+enum esk_err esk_partition_amend(struct esk_partition *partition, struct esk_slice payload,
+                                 struct esk_error *error);
+
 /* Batches do not show their transaction's serial number, so an open transaction that was found in
  * the segments has this one. No marker has a lower number. */
 #define ESK_REBUILT_SERIAL 1

@@ -47,7 +47,7 @@ def test_authentication_is_turned_on_and_off_node_by_node(make_cluster):
                         ("POST", "/admin/users", {"name": "eve", "password": "x"}),
                         ("PUT", "/admin/users/bootstrap/password", {"password": "x"}),
                         ("DELETE", "/admin/users/reader"), ("PUT", "/admin/quotas", {"user": "a"}),
-                        ("DELETE", "/cluster/nodes/1"), ("POST", "/admin/tier/restore", {}),
+                        ("DELETE", "/cluster/nodes/1"),
                         ("POST", "/admin/acls", {}), ("POST", "/admin/acls/delete", {})]:
             response = client.request(*request)
             assert response.status == 403 and "(node 1) requires" in response.error, request

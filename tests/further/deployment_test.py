@@ -323,8 +323,7 @@ def test_a_single_pod_is_listed_for_the_pods_that_are_added(render):
 
 def test_a_recovery_runs_one_pod_that_joins_nobody(render):
     objects = render("recovery.from=volume,recovery.pod=2,recovery.extraArgs={--no-gap}",
-                     "recovery.claims={data-esker-0},recovery.plan=abc",
-                     "recovery.podsAreGone=true")
+                     "recovery.claims={data-esker-0},recovery.plan=abc")
     spec = objects["StatefulSet", "esker"]["spec"]
     assert (spec["replicas"], spec["ordinals"]) == (1, {"start": 2})
     assert pod_of(objects)["initContainers"][0]["args"] == [
@@ -337,7 +336,7 @@ def test_a_recovery_runs_one_pod_that_joins_nobody(render):
 def test_another_name_and_a_recovery_change_the_immutable_guard(render):
     usual, renamed, recovering = (
         render(*settings)["ConfigMap", "esker-cluster-guard"] for settings in (
-            [], ["fullnameOverride=new"], ["recovery.from=backup,recovery.podsAreGone=true"]))
+            [], ["fullnameOverride=new"], ["recovery.from=backup"]))
     assert usual["immutable"] and not recovering["immutable"]
     assert usual["data"] != renamed["data"]
 
@@ -361,21 +360,13 @@ def test_the_shards_follow_the_cpu_request(render, setting, shards):
     ("external.enabled=true,external.type=NodePort,replicas=11", "at most 10"),
     ("external.enabled=true,external.type=NodePort,external.sourceRanges={::/0}", "firewall"),
     ("tier.instanceRole=true", "tier.url"),
-    ("recovery.from=volume,recovery.pod=3,recovery.podsAreGone=true", "below"),
-    ("recovery.from=volume", "running cluster"), ("recovery.from=backup", "running cluster"),
-    ("recovery.podsAreGone=true", "next recovery"),
+    ("recovery.from=volume,recovery.pod=3", "below"),
     ("clusterKey.existingSecret=", "set clusterKey.existingSecret"),
     ("users.existingSecret=users,auth=off", "auth=required"),
     ("racks.fromZones=true,racks.kubectlImage=kubectl", "serviceAccount")])
 def test_the_chart_refuses_wrong_values(setting, named):
     assert named in tool("helm", "template", CHART, "--kube-version=1.34.0", OWN_KEY,
                          f"--set={setting}", check=False)
-
-
-def test_the_text_false_does_not_say_that_the_pods_are_gone():
-    assert "running cluster" in tool(
-        "helm", "template", CHART, "--kube-version=1.34.0", OWN_KEY, "--skip-schema-validation",
-        "--set=recovery.from=volume", "--set-string=recovery.podsAreGone=false", check=False)
 
 
 def test_the_default_values_pass_the_linter():

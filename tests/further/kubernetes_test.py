@@ -319,7 +319,7 @@ def test_the_output_of_helm_template_is_applied_twice_and_grows(release):
         assert done.returncode == 0 or "is immutable" in done.stderr, done
         return done.returncode == 0
 
-    recovery = "recovery.from=volume,recovery.podsAreGone=true"
+    recovery = "recovery.from=volume"
     assert not passes_guard("fullnameOverride=new") and not passes_guard(recovery)
     release.run("kubectl delete configmap esker-cluster-guard")
     assert passes_guard(recovery) and passes_guard("recovery.from=")

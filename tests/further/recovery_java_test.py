@@ -107,6 +107,5 @@ def test_after_a_restore_from_cold_storage(make_broker, data_root):
     client = old.start().client()  # a start copies the newest manifest and commits
     until(lambda: status(client)["copied_ms"] and list(store.glob("*/topics/*/1/list.b")))
     old.kill9()
-    new = make_broker(*tier)
-    new.esk("tier", "restore")
+    new = make_broker(*tier, start=False).start_recovered()
     expect_reading_on(new, unread)

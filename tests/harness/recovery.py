@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the tests of backups and recoveries share."""
 import itertools
+import json
 import shutil
 
+from harness.broker import Broker
 from harness.kafka_errors import Errors
 
 GAP = 2**32
@@ -71,3 +73,16 @@ def commit_of(kafka, group, topic, partition=0):
         {"Name": topic, "PartitionIndexes": [partition]}])["Topics"][0]["Partitions"][0]
     assert found["ErrorCode"] == Errors.NONE
     return found["CommittedOffset"], found["CommittedLeaderEpoch"]
+
+
+def kept(plan: dict) -> dict[tuple[str, int], list[tuple[int, int]]]:
+    """The kept offsets of each partition of a plan."""
+    keys = [(row["topic"], row["partition"]) for row in plan["partitions"]]
+    return {(topic, number): ranges(plan, topic, "kept", number) for topic, number in keys}
+
+
+def refusal(broker: Broker, *words: str) -> str:
+    """Runs `esker recover`, which must fail, and returns the lines that it has logged."""
+    first = len(broker.log)
+    assert broker.start("recover", *words, ready=False).wait_exit() != 0
+    return json.dumps(broker.log[first:])

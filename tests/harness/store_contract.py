@@ -9,13 +9,9 @@ STEPS = ["read an absent object", "write", "list clusters", "read", "read a rang
 
 def check_contract(make_broker, store, environment):
     """The store has a broker's `options`, names(part), read(name) and remove(name)."""
-    def start():
-        broker = make_broker(*store.options, *QUICK, "--tier-delete-delay", "50ms",
-                             environment=environment)
-        broker.wait_for_event("tier-claimed")
-        return broker
-
-    old = start()
+    old, new = (make_broker(*store.options, *QUICK, "--tier-delete-delay", "50ms",
+                            environment=environment, start=False) for _ in range(2))
+    old.start().wait_for_event("tier-claimed")
     client = old.client()
     steps = client.post("/admin/tier/check").json["steps"]
     assert steps == [{"step": step, "error": None} for step in STEPS], steps
@@ -38,11 +34,10 @@ def check_contract(make_broker, store, environment):
     until(lambda: len(store.names(".records")) == len(objects(client)) == 3)
     old.stop()
 
-    new = start()
-    client = new.client()
-    assert client.post("/admin/tier/restore", {}).json["objects"] == 3
+    client = new.start_recovered().client()
+    assert len(objects(client)) == 3
     assert client.values("t") == values[:12]
-    new.esk("tier", "adopt")
+    new.wait_for_event("tier-claimed")
     store.remove(lost := store.names(".records")[1])
     assert (f"{lost}: the object is missing; check --tier, then put the object back, trim the "
             "partition, or give") in new.esk("tier", "verify", check=False).stdout

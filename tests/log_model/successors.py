@@ -95,10 +95,12 @@ def restore_tier(run, log):
     no_gap = draw_gap(run)
     uploaded = {each: store.await_manifest(run, each)
                 for each in run.logs if each.topic == log.topic}
-    lost = {"cluster": run.site.call("GET", "/admin/tier")["cluster"]}
+    lost = run.site.call("GET", "/admin/tier")["cluster"]
     run.site.close()
-    run.site = run.make_site(len(run.site.brokers))
-    run.site.call("POST", f"/admin/tier/restore?no_gap={'true' if no_gap else 'false'}", lost)
+    heir = run.make_broker(*run.site.cluster.options, start=False)
+    heir.recover(f"--from-cluster={lost}", *no_gap)
+    run.site = run.make_site(len(run.site.brokers), data_dir=heir.data_dir)
+    run.site.call("POST", "/admin/tier/claim", {})
     run.site.settle()
     for each in run.logs:
         upkeep.configure(run.site, each, retention_bytes=None, segment_ms=each.config["segment_ms"])
@@ -113,7 +115,6 @@ def restore_tier(run, log):
         each.transactions = [part for part in each.transactions if part.commits is not None]
     for each in uploaded:
         readers.read(run, run.site, each, readers.FETCH, each.start, committed=False)
-    run.site.call("POST", "/admin/tier/adopt", {})
     run.restart_clients()
     run.paths["tier_restores"] += any(uploaded.values())
 

@@ -361,7 +361,7 @@ def test_no_acl_makes_an_admin(admin):
     admin.create(acl("ops", "All"), acl("ops", "All", "topic", "*"))
     assert ops.http.post("/admin/run-retention").status == 200
     for method, path in (("GET", "/admin/keys"), ("POST", "/admin/keys"), ("POST", "/admin/backup"),
-                         ("GET", "/kafka/trace"), ("POST", "/admin/tier/restore")):
+                         ("GET", "/kafka/trace")):
         assert ops.http.request(method, path).status == 403, path
     assert access.alter(ops.kafka, access.credential("bootstrap"), access.credential("new")) == [
         NO_CLUSTER, NONE]
@@ -417,8 +417,7 @@ def test_acls_are_restored_from_a_backup_and_from_tiered_storage(make_broker, da
     until(lambda: any(b"last" in copy.read_bytes()
                       for copy in data_root.glob("store/*/catalogue.b")))
     lost.kill9()
-    from_tier = make_broker(*options)
-    from_tier.esk("tier", "restore")
+    from_tier = make_broker(*options, start=False).start_recovered()
     from_backup = make_broker(data_dir=recover(make_broker, "--restore", data_root / "backup"))
     for restored in (from_tier, from_backup):
         assert access.listed(restored.kafka()) == [("alice", "orders", access.READ)]

@@ -77,8 +77,7 @@ def test_accepting_a_loss_keeps_the_uploaded_records(make_broker, options, store
     wait_until_listed(store, client)
     broker.stop()
     assert all(path.exists() for path in objects)
-    heir = make_broker(*options)
-    heir.esk("tier", "restore")
+    heir = make_broker(*options, start=False).start_recovered()
     expect_values(heir, kept[:-4])
 
 
@@ -140,8 +139,7 @@ def test_a_restore_that_ends_inside_an_abort(make_broker, options, store, gap):
     old.client().create_topic("t", **TIERED)
     upload_part_of_an_abort(old, store)
     old.kill9()
-    heir = make_broker(*options)
-    heir.esk("tier", "restore", *gap)
+    heir = make_broker(*options, start=False).start_recovered(*gap)
     expect_values(heir, ["before"])
     # A reader that starts in the gap gets the lost marker, which a mirror needs.
     asked = {"FetchOffset": figures(heir.client())["cold_end_offset"], "PartitionMaxBytes": 9000}
@@ -164,9 +162,8 @@ def test_a_log_that_starts_in_the_gap_of_a_restore(make_broker, options, store, 
     wait_until_listed(store, old.client())
     start = figures(old.client())["cold_end_offset"]
     old.kill9()
-    heir = make_broker(*options)
-    heir.esk("tier", "restore")
-    heir.esk("tier", "adopt")
+    heir = make_broker(*options, start=False).start_recovered()
+    heir.wait_for_event("tier-claimed")
     count = 12 if uploads_again else 4
     (freeze if uploads_again else fill)(heir.client(), 0, count)
     heir.esk("topic", "trim", "t", "--before", str(start))

@@ -70,8 +70,7 @@ def test_a_filler_for_lost_records_ends_no_transaction(make_broker, data_root):
     old.client().create_topic("t", **TIERED)
     upload_part_of_an_abort(old, data_root / "store")
     old.kill9()
-    source = make_broker(*options)
-    source.esk("tier", "restore")
+    source = make_broker(*options, start=False).start_recovered()
     Producer(source.kafka()).run(True, "t", "after")
     assert values_of_rebuilt_mirror(make_broker, source) == ["before", "after"]
 

@@ -203,9 +203,8 @@ def test_a_default_retention_ignores_the_time_since_the_last_upload(clock, make_
         freeze(broker.client(), 0, 12, topic)
     lose(broker, tmp_path / "tier")
     pass_days(clock, 9)
-    heir = make_broker(*options)
-    heir.esk("tier", "restore")
-    heir.esk("tier", "adopt")
+    heir = make_broker(*options, start=False).start_recovered()
+    heir.wait_for_event("tier-claimed")
     check_that_the_default_has_waited(heir, clock)
 
 

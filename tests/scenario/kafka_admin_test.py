@@ -190,8 +190,7 @@ def test_a_restore_from_tiered_storage_brings_the_defaults(make_broker, data_roo
     assert edit(lost.kafka(), "", {"log.cleanup.policy": "compact"}) == Errors.INVALID_REQUEST
     freeze(lost.client(), 0, 8)
     lose(lost, data_root / "store")
-    heir = make_broker(*options)
-    heir.esk("tier", "restore")
+    heir = make_broker(*options, start=False).start_recovered()
     assert configs_of(heir.kafka(), "t", TOPIC)["retention.ms"] == ("-1", OF_CLUSTER)
 
 

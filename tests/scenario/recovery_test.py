@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The reconciliation that follows --restore, esker recover and esk tier restore."""
+"""The reconciliation that follows --restore and esker recover."""
 import shutil
 
 import pytest
@@ -188,12 +188,10 @@ def test_tier_restore_moves_commits_of_lost_records(make_broker, data_root, opti
     until(lambda: status(client)["copied_ms"] and list(store.rglob("list.b")))
     old.kill9()
 
-    new = make_broker(*tier)
-    new.esk("tier", "restore", *options)
+    new = make_broker(*tier, start=False).start_recovered(*options)
     for topic, resume in ("t", 8 if options else 11 + GAP), ("local", 0 if options else 1 + GAP):
         assert new.client().produce(topic, *NEW)[0]["offset"] == resume
         assert commit_of(new.kafka(), "g", topic) == (resume, -1)
-    new.esk("tier", "adopt")
 
 
 @pytest.mark.parametrize("coordinator, marked, commits", [

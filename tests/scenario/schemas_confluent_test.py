@@ -125,8 +125,7 @@ def test_imported_versions_are_restored_from_cold_storage(make_broker, data_root
     until(lambda: any(b"last" in copy.read_bytes()
                       for copy in data_root.glob("store/*/catalogue.b")))
     lost.kill9()
-    restored = make_broker(*options)
-    restored.esk("tier", "restore")
+    restored = make_broker(*options, start=False).start_recovered()
     assert listed(restored.client()) == [(40, "s", 2), (900, "s", 5)]
 
 

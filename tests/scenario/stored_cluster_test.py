@@ -111,9 +111,8 @@ def test_the_backup_restores(content, make_broker, data_root):
 
 
 def test_cold_storage_restores(content, make_broker, data_root):
-    broker = make_broker(*OPTIONS, "--tier", f"file://{data_root / 'store'}")
-    broker.esk("tier", "restore")
-    client = broker.client()
+    broker = make_broker(*OPTIONS, "--tier", f"file://{data_root / 'store'}", start=False)
+    client = broker.start_recovered().client()
     assert client.values("cold") == [value(n) for n in range(20)]
     kept = ["/subjects", "/schemas/ids/1", "/topics/cold/config"]
     assert_same_answers(client, {path: content["answers"][path] for path in kept})

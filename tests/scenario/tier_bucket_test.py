@@ -284,29 +284,6 @@ def test_keys_are_read_again_and_redirects_are_reported(start, bucket, data_root
     assert not bucket.count("GET", "moved")
 
 
-def test_a_restore_that_was_cut_off_hides_its_topics_and_goes_on(start, bucket, broker, client):
-    client.post("/subjects/s/versions", {"schema": '"string"'})
-    client.post("/groups/g/commit", {"topic": "t", "partition": 0, "offset": 0})
-    freeze(client, 0, 8)
-    until(lambda: bucket.names("list.b"))
-    broker.kill9()
-    heir = start()
-    bucket.behave = lambda call: (refusal(403, "AccessDenied") if "list." in call.name
-                                  else bucket.honestly(call))
-    assert "topic t" in heir.esk("tier", "restore", check=False).stderr
-    client = heir.restart().client()
-    assert client.post("/topics/t/produce", {"records": [{"value": "early"}]}).status == 404
-    assert "esk tier restore" in client.post("/topics", {"name": "other"}).error
-    # A new schema could take an id that the restored records have.
-    assert "esk tier restore" in client.post("/subjects/n/versions", {"schema": '"int"'}).error
-    for path in ("/topics", "/topics?totals=1", "/groups", "/metrics", "/raft"):
-        assert client.get(path).status == 200
-    heir.kafka().call("Metadata", 12, Topics=None)
-    bucket.behave = bucket.honestly
-    heir.esk("tier", "restore")
-    assert client.values("t") == [value(n) for n in range(4)]
-
-
 def test_only_a_bucket_loads_libcurl(broker, make_broker):
     for each, has_it in [(broker, True), (make_broker(), False)]:
         with open(f"/proc/{each.pid}/maps", encoding="utf-8") as maps:

@@ -36,8 +36,12 @@ def test_a_new_leader_goes_on_and_a_cluster_is_restored(make_cluster, monkeypatc
         for node in cluster:
             node.kill9()
 
-        heirs = make_cluster(3, *options)
-        heirs[2].esk("tier", "restore")
+        heirs = make_cluster(0, *options)
+        first = heirs.make_broker(*options, start=False)
+        first.recover()
+        heirs.add(data_dir=first.data_dir)
+        heirs.add()
+        heirs.add()
         hidden = bucket.objects.pop(kept[0])
         for node in heirs.settle():
             answer = node.client().get("/topics/t/consume?partition=0&timestamp_ms=1")

@@ -1,22 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
 """Cold storage in a folder: reading, settings, retention, claims, restores, and esk tier."""
 import contextlib
-import json
 import os
-import pathlib
 import random
 import re
 import shutil
-from collections.abc import Callable
 
 import pytest
 
-from harness.broker import Broker
 from harness.bucket import COLD, QUICK, figures, fill, freeze, objects, status, value
 from harness.es01 import Es01Client
 from harness.kafka import records_of
 from harness.kafka_errors import Errors
 from harness.queues import ack, seen, take
+from harness.recovery import kept, refusal
 from harness.tier_format import TIME_MS, forge_store, record_batch
 from harness.transactions import Producer
 from harness.waiting import until
@@ -240,8 +237,7 @@ def test_a_queue_is_restored_as_a_queue(start, broker, client, store):
     assert ack(client, take(client, 2, topic="t")).status == 200
     freeze(client, 8, 16)
     lose(broker, store)
-    heir = start()
-    heir.esk("tier", "restore")
+    heir = start(start=False).start_recovered()
     assert seen(take(heir.restart().client(), 1, topic="t")) == [(value(2), 1)]
 
 
@@ -257,14 +253,16 @@ def test_a_restore_brings_back_all_that_was_uploaded(start, broker, client, stor
     commit = {"topic": "t", "partition": 0, "offset": 7}
     assert client.post("/groups/g/commit", commit).status == 200
     config, commits = client.get("/topics/t").json["config"], client.get("/groups/g/offsets").json
-    assert "empty broker" in broker.esk("tier", "restore", check=False).stderr
     lost = lose(broker, store)
     next(store.rglob("list.a")).write_bytes(b"its twin serves")
 
-    heir = start()
-    assert "no copy" in heir.esk("tier", "restore", "../x", check=False).stderr
-    told = json.loads(heir.esk("tier", "restore", "--json").stdout)
-    assert (told["cluster"], told["topics"], told["empty_partitions"]) == (lost, 2, 2)
+    heir = start(start=False)
+    assert "no cluster's id" in refusal(heir, "--from-cluster", "../x")
+    assert "no copy of that cluster" in refusal(heir, "--from-cluster", "A" * 22)
+    plan = heir.plan()
+    assert not any(heir.data_dir.iterdir()) and lost in plan["notes"][0]
+    assert kept(plan) == {("local", 0): [], ("t", 0): [(2, 20)], ("t", 1): []}
+    heir.start_recovered()
     heir.kill9()
     client = heir.start().client()
     assert client.get("/topics/t").json["config"] == config
@@ -277,16 +275,14 @@ def test_a_restore_brings_back_all_that_was_uploaded(start, broker, client, stor
     assert [at for at, _ in fetched(heir.kafka(), GAP + 28, 16)] == [
         *range(16, 20), *range(GAP + 20, GAP + 28)]
     assert listed(heir.kafka(), -2) == (2, 0)
-    configure(client, retention_bytes=0)
-    client.post("/admin/run-retention")
-    assert figures(client)["start_offset"] == 2
     second = lose(heir, store)
 
-    heir = start()
-    assert second in heir.esk("tier", "restore", check=False).stderr
-    assert "esk tier adopt" in heir.esk("tier", "restore", second).stdout
-    assert heir.client().values("t") == [value(n) for n in range(2, 24)]
-    heir.esk("tier", "adopt")
+    heir = start(start=False)
+    assert any(f"Cluster {second} has since taken over" in note
+               for note in heir.plan(f"--from-cluster={lost}")["notes"])
+    client = heir.start_recovered().client()
+    assert client.values("t") == [value(n) for n in range(2, 24)]
+    configure(client, retention_bytes=0)
     until(lambda: not list(store.glob("*/topics/*/0/*.records")))
     broker.start().wait_for_event("tier-contested")
 
@@ -301,11 +297,11 @@ def test_a_refounded_cluster_without_lists_gets_its_forebears(start, make_cluste
     second = lose(broker.start(), store)
     assert second != first
     shutil.rmtree(store / second / "topics")
-    heir = start()
-    assert heir.client().post("/admin/tier/restore", {"cluster": second}).status == 200
+    heir = start(start=False).start_recovered()
     assert heir.client().values("t") == [value(n) for n in range(8)]
+    heir.kill9()
     shutil.rmtree(store / first)
-    assert start().client().post("/admin/tier/restore", {"cluster": second}).status == 200
+    assert kept(start(start=False).recover(f"--from-cluster={second}"))["t", 0] == []
 
 
 @pytest.mark.parametrize("listed_objects", [0, 1])
@@ -321,56 +317,43 @@ def test_a_restore_warns_of_objects_behind_the_list(start, broker, client, store
         twin.unlink()
     if listed_objects:
         path.write_bytes(old)
-    heir = start()
-    assert "no manifest lists: 1" in heir.esk("tier", "restore").stdout
-    assert heir.wait_for_event("tier-unlisted")["object"] in names[listed_objects:]
+    [note] = [note for note in start(start=False).plan()["notes"] if "No manifest lists" in note]
+    assert any(name in note for name in names[listed_objects:])
 
 
-@pytest.mark.parametrize("topic, offset", [("t", 4), ("new", 0)])
-def test_an_old_rehearsal_is_adopted_only_by_force(start, broker, client, store, topic, offset):
-    client.create_topic("t", **COLD)
-    freeze(client, 0, 8)
-    lost = lose(broker, store)
-    heir = start()
-    assert "Warning" not in heir.esk("tier", "restore").stdout
-    broker.start().client().create_topic("new", **COLD)
-    freeze(broker.client(), 8, 16, topic)
-    until(lambda: len(list((store / lost).glob("topics/*/0/list.b"))) == len({"t", topic}))
-    lose(broker, store)
-    assert f"{topic}/0 from offset {offset}" in heir.esk("tier", "adopt", check=False).stderr
-    assert heir.client().post("/admin/tier/adopt?force=perhaps").status == 400
-    assert (store / lost / "catalogue.a").exists()
-    heir.esk("tier", "adopt", "--force")
-
-
-@pytest.mark.parametrize("change", ["nothing", "upload", "deletion"])
-def test_adopting_a_rehearsal_spares_its_original(start: Callable[..., Broker], broker: Broker,
-                                                  store: pathlib.Path, change: str) -> None:
+def test_a_rehearsal_changes_no_object_and_its_end_names_the_later_uploads(start, broker, store):
     broker.client().create_topic("t", **COLD)
     freeze(broker.client(), 0, 8)
-    original = lose(broker, store)
-    rehearsal = start()
-    rehearsal.esk("tier", "restore")
-    if change == "deletion":
-        rehearsal.esk("topic", "delete", "t")
-        rehearsal.client().create_topic("trial", **COLD)
-        freeze(rehearsal.client(), 0, 8, "trial")
-    else:
-        freeze(broker.start().client(), 8, 16)
-        lose(broker, store)
-    if change == "upload":
-        freeze(rehearsal.client(), 100, 108)
-    rehearsed = lose(rehearsal, store)
+    lose(broker, store)
+    stored = {path: path.read_bytes() for path in store.rglob("*") if path.is_file()}
+    rehearsal = start("--declare-copy", "rehearsal:1", start=False).start_recovered()
+    assert rehearsal.client().values("t") == [value(n) for n in range(4)]
+    rehearsal.stop()
+    assert stored == {path: path.read_bytes() for path in store.rglob("*") if path.is_file()}
+    earlier = start(data_dir=rehearsal.data_dir, start=False).plan()
+    assert not any("later records" in note for note in earlier["notes"])
 
-    heir = start()
-    choices = heir.esk("tier", "restore", check=False).stderr
-    assert re.findall(r"(\S+) \(copied \d+ s ago, an unadopted restore", choices) == [rehearsed]
-    heir.esk("tier", "restore", "--", rehearsed)
-    assert f"cluster {original} has uploaded" in heir.esk("tier", "adopt", check=False).stderr
-    heir = start()
-    heir.esk("tier", "restore", "--", original)
-    heir.esk("tier", "adopt")
-    assert heir.client().values("t") == [value(n) for n in range(4 if change == "deletion" else 12)]
+    broker.start().client().create_topic("new", **COLD)
+    for topic in "t", "new":
+        freeze(broker.client(), 8, 16, topic)
+    lose(broker, store)
+    heir = start(data_dir=rehearsal.data_dir, start=False)
+    assert "not the id of the present plan" in refusal(heir, "--apply", earlier["id"])
+    assert ("The store has later records of partition 0 of t, up to offset 11, which this plan "
+            "gives up.") in heir.recover()["notes"]
+    assert heir.start().client().values("new") == [value(n) for n in range(8, 12)]
+
+
+def test_one_of_several_clusters_is_named(start, store):
+    clusters = []
+    for topic in "t", "u":
+        broker = start()
+        broker.client().create_topic(topic, **COLD)
+        freeze(broker.client(), 0, 8, topic)
+        clusters.append(lose(broker, store))
+    heir = start(start=False)
+    assert sorted(re.findall(r"(\S+) \(copied \d+ s ago", refusal(heir))) == sorted(clusters)
+    assert list(kept(heir.plan(f"--from-cluster={clusters[0]}"))) == [("t", 0)]
 
 
 @pytest.mark.skipif(os.nice(0) > 10, reason="the broker is nicer already")
@@ -390,17 +373,15 @@ def test_objects_have_one_owner(start, broker, client, store):
     client.create_topic("t", **COLD)
     freeze(client, 0, 8)
     lost = lose(broker, store)
-    rehearsal, heir = start(), start()
-    for each in (rehearsal, heir):
-        assert each.client().post("/admin/tier/restore", {"cluster": lost}).status == 200
-    heir.esk("tier", "adopt")
-    heir.esk("tier", "adopt")
-    mark = f"{lost}/claims/heir-{status(heir.client())['cluster']}"
-    assert mark in rehearsal.esk("tier", "adopt", check=False).stderr
-    assert mark in broker.start().esk("tier", "claim", check=False).stderr
-    heir.esk("tier", "claim")
-    (store / mark).unlink()
-    rehearsal.esk("tier", "adopt")
+    copy, heir = start(start=False), start(start=False)
+    for each in copy, heir:
+        each.recover(f"--from-cluster={lost}")
+    heir.start().wait_for_event("tier-claimed")
+    copy.start().wait_for_event("tier-contested")
+    freeze(heir.client(), 8, 16)
+    copy.esk("tier", "claim")
+    for each in heir, broker.start():
+        each.wait_for_event("tier-contested")
 
 
 def test_uploads_wait_for_transactions_and_aborts_stay_hidden(start, broker, client, store):
@@ -417,8 +398,7 @@ def test_uploads_wait_for_transactions_and_aborts_stay_hidden(start, broker, cli
     freeze(client, 20, 24)
     assert client.values("t") == [value(n) for n in range(24)]
     lose(broker, store)
-    heir = start()
-    heir.esk("tier", "restore")
+    heir = start(start=False).start_recovered()
     assert heir.restart().client().values("t") == [value(n) for n in range(20)]
     answer = fetch(heir.kafka(), 8, IsolationLevel=1)
     assert answer["AbortedTransactions"] == [{"ProducerId": producer.id, "FirstOffset": 8}]
@@ -427,8 +407,7 @@ def test_uploads_wait_for_transactions_and_aborts_stay_hidden(start, broker, cli
 def test_a_long_list_lies_in_pages(start, store):
     written = [0, 1023, 1024, 1500, 2045, 2046]
     forge_store(store, 2047, written)
-    broker = start()
-    broker.esk("tier", "restore")
+    broker = start(start=False).start_recovered()
     configure(broker.client(), **COLD, segment_ms=0)
     broker.client().produce("t", "the last one of the second page")
     until(lambda: len(list(store.glob("*/topics/*/0/*.page"))) == 2)
@@ -439,7 +418,7 @@ def test_a_long_list_lies_in_pages(start, store):
         assert client.consume("t", offset=offset)["records"][0]["value"] == f"{offset:09}"
     assert listed(broker.kafka(), TIME_MS + 1500)[0] == 1500
     assert client.consume("t", offset=2047)["records"][0]["offset"] == GAP + 2047
-    broker.esk("tier", "adopt")
+    broker.wait_for_event("tier-claimed")
     configure(client, retention_bytes=figures(client)["cold_bytes"] - 1500 * len(record_batch(0)))
     until(lambda: len(list(store.glob("*/topics/*/0/0*"))) == 5)
     assert (figures(client)["start_offset"], figures(client)["objects"]) == (1500, 548)

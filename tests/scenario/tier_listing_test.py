@@ -45,7 +45,8 @@ def bucket():
 
 @pytest.fixture
 def start(bucket, make_broker):
-    return lambda: make_broker(*bucket.options, *QUICK, environment=bucket.environment)
+    return lambda **more: make_broker(*bucket.options, *QUICK, environment=bucket.environment,
+                                      **more)
 
 
 def lose_a_cluster(start, bucket):
@@ -58,23 +59,22 @@ def lose_a_cluster(start, bucket):
     return cluster
 
 
-def test_a_restore_ignores_foreign_names_that_xml_forbids(start: Callable[[], Broker],
+def test_a_restore_ignores_foreign_names_that_xml_forbids(start: Callable[..., Broker],
                                                           bucket: Bucket) -> None:
     lose_a_cluster(start, bucket)
     for name in "&#x1b;[D/a", "&#0;/a", "notes&#65535;/a", "notes\b/a":  # As stores list them.
         bucket.objects[name] = b"foreign"
-    heir = start()
-    heir.esk("tier", "restore")
+    heir = start(start=False).start_recovered()
     assert heir.client().values("t") == [value(number) for number in range(4)]
 
 
 def test_only_one_cluster_adopts_when_a_page_has_one_key(start, bucket):
     lost = lose_a_cluster(start, bucket)
-    first, second = start(), start()
+    first, second = start(start=False), start(start=False)
     for broker in (first, second):
-        broker.esk("tier", "restore", "--", lost)
-    first.esk("tier", "adopt")
-    assert "another cluster has adopted" in second.esk("tier", "adopt", check=False).stderr
+        broker.recover(f"--from-cluster={lost}")
+    first.start().wait_for_event("tier-claimed")
+    second.start().wait_for_event("tier-contested")
     assert first.client().values("t")[:4] == [value(n) for n in range(4)]
 
 
@@ -82,8 +82,7 @@ def test_a_restore_finds_its_cluster_behind_a_thousand_other_folders(start, buck
     bucket.page_size = 1000
     lose_a_cluster(start, bucket)
     bucket.objects.update({f"-----{n:04}/file": b"" for n in range(1001)})
-    restored = start()
-    restored.esk("tier", "restore")
+    restored = start(start=False).start_recovered()
     assert restored.client().values("t")[:4] == [value(n) for n in range(4)]
 
 

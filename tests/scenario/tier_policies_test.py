@@ -15,8 +15,8 @@ def bucket():
 
 @pytest.fixture
 def start(bucket, make_broker):
-    return lambda *options: make_broker(*bucket.options, *QUICK, *options,
-                                        environment=bucket.environment)
+    return lambda *options, **more: make_broker(*bucket.options, *QUICK, *options,
+                                                environment=bucket.environment, **more)
 
 
 @pytest.fixture
@@ -70,8 +70,7 @@ def test_records_stay_on_the_disk_until_a_stored_manifest_lists_them(start, buck
     until(lambda: figures(client)["local_start_offset"] == 16)
     broker.esk("tier", "verify")
     broker.kill9()
-    heir = start()
-    heir.esk("tier", "restore")
+    heir = start(start=False).start_recovered()
     assert heir.client().values("t")[-8:] == [value(n) for n in range(8, 16)]
 
 
@@ -105,8 +104,7 @@ def test_added_partitions_wait_until_the_stored_catalogue_lists_them(start, buck
     lift(bucket, client)
     await_release(client, 2)
     broker.kill9()
-    heir = start()
-    heir.esk("tier", "restore")
+    heir = start(start=False).start_recovered()
     assert figures(heir.client(), "t", 2)["cold_end_offset"] == 4
 
 
@@ -114,8 +112,7 @@ def test_a_restored_broker_waits_for_its_own_stored_catalogue(start, bucket, bro
     freeze(client, 0, 8)
     broker.kill9()
     refuse(bucket, "PUT", "/catalogue.")
-    heir = start()
-    heir.esk("tier", "restore")
+    heir = start(start=False).start_recovered()
     client, before = heir.client(), bucket.names(".records")
     fill(client, 8, 16)
     bucket.calls.clear()

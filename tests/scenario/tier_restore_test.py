@@ -1,17 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Restores from a bucket that fails or refuses, and the check that precedes them."""
 import itertools
-import json
-import os
-import pty
 import random
-import select
-import subprocess
 import threading
 
 import pytest
 
-from harness.broker import esk_binary
+from harness import recovery
 from harness.bucket import (
     COLD,
     QUICK,
@@ -43,6 +38,12 @@ def start(bucket, make_broker):
         return broker
 
     return started
+
+
+@pytest.fixture
+def new(bucket, make_broker):
+    """A stopped broker with an empty directory."""
+    return make_broker(*bucket.options, environment=bucket.environment, start=False)
 
 
 def lose_cluster(start, bucket, partitions):
@@ -89,64 +90,61 @@ def fail_some(bucket, share):
 
 @pytest.mark.parametrize("partitions, share", [
     (12, 0.15), pytest.param(2000, 0.05, marks=pytest.mark.slow)])
-def test_one_run_restores_everything_while_requests_fail(start, bucket, partitions, share):
+def test_one_run_restores_everything_while_requests_fail(start, new, bucket, partitions, share):
     lose_cluster(start, bucket, partitions)
-    new = start()
     failed = fail_some(bucket, share)
-    result = json.loads(new.esk("tier", "restore", "--json", timeout_s=900).stdout)
-    assert (result["objects"], result["empty_partitions"]) == (partitions, 0)
-    assert len(failed) >= 9 and {"GET", "PUT"} <= set(failed)
-    new.esk("tier", "adopt", timeout_s=900)
-    client = new.client()
+    assert recovery.kept(new.recover()) == {("t", n): [(0, 1)] for n in range(partitions)}
+    assert len(failed) >= 9 and set(failed) == {"GET"}
+    client = new.start().client()
     for n in range(0, partitions, 1 + partitions // 50):
         assert client.values("t", n) == [value(n) * 3]
 
 
-def test_silences_are_restored(start, bucket):
+def test_silences_are_restored(start, new, bucket):
     def start_with_silence(*options):
         broker = start(*options)
         broker.esk("silence", "set", "nightly", "--group", "report-*")
         return broker
 
     lose_cluster(start_with_silence, bucket, 2)
-    new = start()
-    new.esk("tier", "restore")
-    [silence] = new.restart().client().get("/admin/silences").json["silences"]
+    [silence] = new.start_recovered().client().get("/admin/silences").json["silences"]
     assert silence == {"name": "nightly", "group": "report-*"}
 
 
-def test_a_request_that_stalls_is_repeated(start, bucket):
+def test_a_request_that_stalls_is_repeated(start, new, bucket):
     lose_cluster(start, bucket, 2)
-    new, stalls = start("--tier-timeout", "500ms"), [bucket.hanging]
+    stalls = [bucket.hanging]
     bucket.behave = lambda call: (stalls.pop() if stalls and "list." in call.name
                                   else bucket.honestly)(call)
-    assert new.client().post("/admin/tier/restore", {}).json["objects"] == 2 and not stalls
+    assert recovery.kept(new.plan("--tier-timeout", "500ms"))["t", 0] == [(0, 1)] and not stalls
 
 
-@pytest.mark.parametrize("query", ["", "?no_gap=true"])
-def test_a_repeat_skips_the_finished_partitions(start, bucket, query):
+@pytest.mark.parametrize("options", [[], ["--no-gap"]])
+def test_an_interrupted_restore_is_repeated_before_any_start(start, new, bucket, options):
+    def refuse_second_read(call):
+        is_due = "/2/list.b" in call.name and bucket.count("GET", "/2/list.b") > 1
+        return DENIED if is_due else bucket.honestly(call)
+
     lose_cluster(start, bucket, 4)
-    new = start()
-    bucket.behave = lambda call: (DENIED if call.command == "PUT" and "/2/list.b" in call.name
-                                  else bucket.honestly(call))
+    apply = "--apply", new.plan(*options)["id"], *options
     bucket.calls.clear()
-    assert "AccessDenied" in new.client().post("/admin/tier/restore" + query, {}).error
-    assert bucket.count("PUT", "/2/list.b") == 1, "a refusal is not repeated"
-    client = new.restart().client()
+    bucket.behave = refuse_second_read
+    assert "topic t, partition 2" in recovery.refusal(new, *apply)
+    assert bucket.count("GET", "/2/list.b") <= 3, "a refusal is checked, but not retried"
     bucket.behave = bucket.honestly
-    bucket.calls.clear()
-    result = client.post("/admin/tier/restore" + query, {}).json
-    assert (result["objects"], result["skipped_partitions"]) == (4, 3)
-    assert {name.split("/")[3] for _, name, _ in bucket.calls if "list." in name} == {"2"}
+    assert new.start(ready=False).wait_exit() == 1 and "esker recover" in new.log_text()
+    assert new.plan(*apply)["applied"]
+    assert "was applied before" in recovery.refusal(new, *apply)
+    client = new.start().client()
     assert [client.values("t", n) for n in range(4)] == [[value(n) * 3] for n in range(4)]
     # The commit within the restored records stays, and the one beyond them moves to the new end.
     assert client.get("/groups/g/offsets").json["offsets"] == {
         "t": {"0": 1, "1": figures(client, "t", 1)["high_watermark"]}}
 
 
-def test_partitions_of_all_topics_are_restored_and_adopted_concurrently(start, bucket):
+def test_partitions_of_all_topics_are_read_concurrently(start, new, bucket):
     def answer_together(call):
-        if call.command == "GET" and call.name.startswith(source) and "list.a" in call.name:
+        if call.command == "GET" and "list.a" in call.name:
             barrier.wait()
         return bucket.honestly(call)
 
@@ -154,34 +152,12 @@ def test_partitions_of_all_topics_are_restored_and_adopted_concurrently(start, b
     for topic in "tuv":
         old.client().create_topic(topic, 4, **COLD)
         freeze(old.client(), 0, 8, topic)
-    source = status(old.client())["cluster"]
     old.kill9()
-    new, bucket.behave = start("--tier-timeout", "10m"), answer_together
-    result = new.client().post("/admin/tier/restore", {}).json
-    assert (result["objects"], result["empty_partitions"]) == (3, 9)
-    new.esk("tier", "adopt")
+    bucket.behave = answer_together
+    assert sum(map(len, recovery.kept(new.recover("--tier-timeout", "10m")).values())) == 3
 
 
-def test_a_restore_shows_its_progress(start, bucket):
-    lose_cluster(start, bucket, 4)
-    new = start()
-    bucket.behave = lambda call: (bucket.hanging if "/3/list" in call.name
-                                  else bucket.honestly)(call)
-    main, end = pty.openpty()
-    with subprocess.Popen([esk_binary(), "--server", new.url, "tier", "restore"], stderr=end,
-                          stdout=subprocess.PIPE, env=os.environ | {"TERM": "xterm"}) as process:
-        try:
-            until(lambda: select.select([main], [], [], 0)[0] and b"75%" in os.read(main, 4096))
-            assert "3 of 4 partitions" in new.esk("tier", "status").stdout
-        finally:
-            bucket.thaw.set()
-        assert b"objects     4" in process.communicate()[0]
-    os.close(main)
-    os.close(end)
-    assert "restore_progress" not in status(new.client())
-
-
-def test_only_a_listing_turns_a_refusal_into_absence(start, bucket):
+def test_only_a_listing_turns_a_refusal_into_absence(start, new, bucket):
     def like_ceph(call):
         if call.query:
             return DENIED if "/topics/" in call.query["prefix"] and denied == "list" else (
@@ -197,12 +173,10 @@ def test_only_a_listing_turns_a_refusal_into_absence(start, bucket):
     freeze(client, 0, 8)
     until(lambda: has_manifest(bucket, 4))
     old.stop()
-    client = start().client()
     for denied in "/0/list.a", "list":
-        assert "403 AccessDenied" in client.post("/admin/tier/restore", {}).error, denied
+        assert "403 AccessDenied" in recovery.refusal(new), denied
     denied = "nothing"
-    assert client.post("/admin/tier/restore", {}).json["empty_partitions"] == 1
-    assert client.values("t") == [value(n) for n in range(4)]
+    assert new.start_recovered().client().values("t") == [value(n) for n in range(4)]
 
 
 def test_a_check_names_each_missing_right_and_claims_nothing(start, bucket):

@@ -199,7 +199,7 @@ bool tier_consume(struct tier_client *client, uint64_t *offset, struct esk_error
 
 enum esk_err tier_operate(struct tier_client *client, struct esk_tier_operation *operation) {
     struct op op = {.kind = TIER, .tier = *operation};
-    op.tier.name = operation->verb == ESK_TIER_RESTORE ? operation->name : TOPIC;
+    op.tier.name = TOPIC;
     op.tier.done = tier_done;
     (void)run_request(client, &op); /* The outcome is in op.err. */
     *operation = op.tier;

@@ -5,6 +5,7 @@
  * and restore of the whole disk. After a final phase without faults, every record must be readable
  * from the store, and nothing else may remain there. */
 #include "base/time_units.h"
+#include "broker/lifecycle/copies/recover.h"
 #include "tier.h"
 
 #include <inttypes.h>
@@ -36,7 +37,7 @@ static struct esk_tier_stats poll_status(struct scenario *scenario) {
 static struct esk_tier_operation retry_operation(struct scenario *scenario,
                                                  enum esk_tier_command verb) {
     struct esk_tier_operation operation = {
-        .verb = verb, .objects_max = TIER_RECORDS_MAX, .reads_all = true, .is_forced = true};
+        .verb = verb, .objects_max = TIER_RECORDS_MAX, .reads_all = true};
     TIER_REQUIRE(scenario->run, !tier_operate(&scenario->client, &operation), "verb %d: %s", verb,
                  operation.error.text);
     return operation;
@@ -169,16 +170,10 @@ static void phase_disk_loss(struct scenario *scenario) {
 
 static void phase_restore(struct scenario *scenario) {
     struct tier_client *client = &scenario->client;
-    struct esk_tier_operation restore = {.verb = ESK_TIER_RESTORE};
-    /* The previous process may have finished the restore. */
-    enum esk_err err = tier_operate(client, &restore);
     struct esk_tier_stats stats = poll_status(scenario);
-    TIER_REQUIRE(scenario->run, scenario->status.phase == ESK_TIER_STATE_BORROWED, "restore: %d %s",
-                 err, restore.error.text);
     TIER_REQUIRE(scenario->run, stats.end_offset >= client->end_offset,
                  "offset %" PRIu64 " will be given out twice", stats.end_offset);
     client->end_offset = stats.end_offset;
-    client->start_is_stable = stats.object_count > 0;
     client->excused_offset = stats.start_offset;
     scenario->is_restored = true;
     read_all(scenario);
@@ -192,10 +187,6 @@ static bool is_tidy(struct scenario *scenario) {
 
 static void phase_fault_free(struct scenario *scenario) {
     resume_log(scenario);
-    if (scenario->is_restored) {
-        scenario->client.start_is_stable = false;
-        retry_operation(scenario, ESK_TIER_ADOPT);
-    }
     produce_some(scenario, 1);
     await_uploads(scenario);
     read_all(scenario);
@@ -222,10 +213,29 @@ static void phase_fault_free(struct scenario *scenario) {
 
 /* --- broker processes --- */
 
+/* The previous process may have applied a part of the plan, or all of it. */
+static void recover(struct scenario *scenario) {
+    char id[ESK_PLAN_ID_BYTES];
+    struct esk_recover_request request = {0};
+    for (bool is_applied = false; !is_applied; request.accepted_id = id) {
+        struct esk_recovery_plan plan = {0};
+        struct esk_error error;
+        TIER_REQUIRE(scenario->run,
+                     !esk_recover(&scenario->options, &request, &plan, &is_applied, &error),
+                     "recover: %s", error.text);
+        esk_plan_id(&plan, id);
+        esk_plan_fini(&plan);
+    }
+    atomic_store(&scenario->store.store.is_closing, false);
+}
+
 static void run_process(void *context) {
     struct scenario *scenario = context;
     struct esk_broker *broker = nullptr;
     struct esk_error error;
+    if (scenario->run_phase == phase_restore) {
+        recover(scenario);
+    }
     TIER_REQUIRE(scenario->run, !esk_broker_start(&scenario->options, &broker, &error), "start: %s",
                  error.text);
     scenario->client.shard = esk_broker_shard(broker, scenario->options.shard_count - 1);

@@ -157,8 +157,6 @@ recovery:
   claims: []  # For "volume": other claims with data directories, which are only read.
   plan: ""  # For "volume": the id of the plan that the container `recovery` has printed.
   extraArgs: []  # Such as --no-gap or --without-uploads.
-  # `helm template` cannot see the cluster, and refuses `from` until this says that no pod runs.
-  podsAreGone: false
 
 # Further options of esker. $(POD_NAME) stands for the pod's name.
 extraArgs: []

@@ -237,8 +237,7 @@ void eski_memory_start(struct esk_broker_shard *shard);
 static inline struct esk_topic *eski_serving_topic(const struct esk_broker_shard *shard,
                                                    struct esk_slice name) {
     struct esk_topic *topic = esk_catalogue_find(&shard->catalogue, name);
-    bool is_hidden = shard->catalogue.tier_state.phase == ESK_TIER_STATE_RESTORING;
-    return topic != nullptr && topic->serving && !is_hidden ? topic : nullptr;
+    return topic != nullptr && topic->serving ? topic : nullptr;
 }
 
 enum esk_err eski_unknown_topic(struct esk_slice name, struct esk_error *error);

@@ -75,7 +75,8 @@ struct esk_broker_options {
     bool recovers_without_gap;
     /* --without-uploads: a log does not get what was uploaded beyond its end. */
     bool recovers_without_uploads;
-    struct esk_backups *backups; /* See backup/backup.h. If nullptr, no backups can be taken. */
+    const char *recovered_cluster; /* --from-cluster. Borrowed; may be nullptr. */
+    struct esk_backups *backups;   /* See backup/backup.h. If nullptr, no backups can be taken. */
 
     uint32_t flush_every_records;
     uint32_t flush_interval_ms;

@@ -8,6 +8,7 @@
 #include "broker/lifecycle/merge_private.h"
 
 #include "backup/cluster.h"
+#include "base/min_max.h"
 #include "broker/lifecycle/reconcile_private.h"
 #include "broker/lifecycle/start_private.h"
 #include "partition/audit.h"
@@ -95,7 +96,7 @@ static bool has_catalogue(const struct part *part) {
 }
 
 /* Returns whether the group's topic is newer than the catalogue, which has lost its last entries.
- * The start moves the files of such a group to lost/, so they must get all its records. */
+ * The store may know it, or its files go to lost/, so they must get all its records. */
 static bool is_unknown(const struct merge *merge, uint64_t group_id) {
     return is_collected(merge) && group_id >= merge->catalogue.next_group;
 }
@@ -169,9 +170,7 @@ static enum esk_err complete_replica(struct merge *merge, struct esk_partition *
 static enum esk_err keep_replica(struct merge *merge, const struct part *part,
                                  const struct esk_raft_group_state *state) {
     const struct esk_broker *broker = merge->broker;
-    if (!is_unknown(merge, state->group_id)) {
-        esk_buffer_append(merge->states, state, sizeof(*state));
-    }
+    esk_buffer_append(merge->states, state, sizeof(*state));
     if (is_collected(merge)) {
         return ESK_OK;
     }
@@ -249,6 +248,72 @@ static enum esk_err checkpoint_journal(struct merge *merge, const struct part *p
     return err;
 }
 
+/* --- Restoring the offset partitions from their snapshots --- */
+
+static void note_commits(void *newest_ms, const struct esk_consumer_group_state *group) {
+    for (size_t i = 0; i < group->commits.count; i++) {
+        *(int64_t *)newest_ms = ESK_MAX(*(int64_t *)newest_ms, group->commits.items[i].time_ms);
+    }
+}
+
+/* A backup's snapshot has no Raft index, so the latest commits show which state is newer. */
+static bool is_newer(struct esk_slice snapshot, const struct esk_offsets *replica) {
+    struct esk_offsets offsets;
+    int64_t replica_ms = 0, snapshot_ms = 0;
+    enum esk_err err = ESK_OK;
+    esk_offsets_init(&offsets);
+    for (struct esk_reader reader = esk_reader(snapshot); !err && esk_reader_left(&reader) > 0;) {
+        const struct esk_entry entry = {.kind = ESK_ENTRY_OFFSETS,
+                                        .payload = esk_read_bytes(&reader, esk_read_u32(&reader))};
+        err = offsets.machine.ops->apply(&offsets.machine, &entry, &(struct esk_error){0});
+    }
+    esk_offsets_each(&offsets, note_commits, &snapshot_ms);
+    esk_offsets_each(replica, note_commits, &replica_ms);
+    esk_offsets_fini(&offsets);
+    return err == ESK_OK && snapshot_ms > replica_ms;
+}
+
+/* Stores the backup's snapshot of an offset partition as the next state of its Raft log, unless a
+ * directory's replica is at least as new. */
+static enum esk_err add_offset_partition(struct merge *merge, uint64_t group_id) {
+    const struct esk_storage *storage = &merge->broker->storage;
+    const uint64_t replica = esk_replica_id(merge->broker->node, 0);
+    ESK_CLEANUP_FREE char *path =
+        esk_text_format("%s/" ESK_BACKUP_OFFSETS_PREFIX "%" PRIu64, merge->folder, group_id);
+    ESK_CLEANUP_FREE uint8_t *bytes = nullptr;
+    size_t size = 0, at = 0, count = merge->states->size / sizeof(struct esk_raft_group_state);
+    enum esk_err err =
+        esk_file_load(storage->platform, path, SNAPSHOT_BYTES_MAX, &bytes, &size, merge->error);
+    if (err != ESK_OK) { /* report_absent_partitions reports a partition without any state. */
+        return err == ESK_ERR_NOT_FOUND ? ESK_OK : err;
+    }
+    while (at < count &&
+           ((struct esk_raft_group_state *)merge->states->data)[at].group_id != group_id) {
+        at++;
+    }
+    if (at == count) {
+        const struct esk_raft_group_state empty = {0};
+        esk_buffer_append(merge->states, &empty, sizeof(empty));
+    } else if (!is_newer(esk_slice(bytes, size),
+                         &merge->offsets[group_id - ESK_FIRST_OFFSET_GROUP])) {
+        return ESK_OK;
+    }
+    struct esk_raft_group_state *state = (struct esk_raft_group_state *)merge->states->data + at;
+    const uint64_t index = state->checkpoint.applied_index + 1, term = ESK_MAX(state->term, 1);
+    *state = (struct esk_raft_group_state){.group_id = group_id,
+                                           .replica = replica,
+                                           .term = term,
+                                           .commit_index = index,
+                                           .configuration = esk_configuration_of_one(replica),
+                                           .checkpoint = {.applied_index = index,
+                                                          .applied_term = term,
+                                                          .segment_timestamp_ms = -1,
+                                                          .snapshot_index = index}};
+    return esk_snapshot_store(storage, group_id, index, term, esk_slice(bytes, size), merge->error);
+}
+
+/* --- Merging all parts of the backup into the data directory --- */
+
 static enum esk_err checkpoint_parts(struct merge *merge, const struct part *parts, size_t count,
                                      const struct part *with_catalogue) {
     uint32_t offset_partitions = merge->broker->options.offset_partitions;
@@ -263,45 +328,12 @@ static enum esk_err checkpoint_parts(struct merge *merge, const struct part *par
         }
     }
     for (uint32_t i = 0; i < offset_partitions; i++) {
+        err = err ? err : add_offset_partition(merge, ESK_FIRST_OFFSET_GROUP + (uint64_t)i);
         esk_offsets_fini(&merge->offsets[i]);
     }
     free(merge->offsets);
     return err;
 }
-
-/* --- Restoring the offset partitions from their snapshots --- */
-
-/* Stores the backup's snapshot of an offset partition as the state of a new Raft log at index 1. */
-static enum esk_err add_offset_partition(struct merge *merge, uint64_t group_id) {
-    const struct esk_storage *storage = &merge->broker->storage;
-    uint64_t replica = esk_replica_id(merge->broker->node, 0);
-    const struct esk_raft_group_state state = {.group_id = group_id,
-                                               .replica = replica,
-                                               .term = 1,
-                                               .commit_index = 1,
-                                               .configuration = esk_configuration_of_one(replica),
-                                               .checkpoint = {.applied_index = 1,
-                                                              .applied_term = 1,
-                                                              .segment_timestamp_ms = -1,
-                                                              .snapshot_index = 1}};
-    char *path =
-        esk_text_format("%s/" ESK_BACKUP_OFFSETS_PREFIX "%" PRIu64, merge->folder, group_id);
-    uint8_t *bytes = nullptr;
-    size_t size = 0;
-    enum esk_err err =
-        esk_file_load(storage->platform, path, SNAPSHOT_BYTES_MAX, &bytes, &size, merge->error);
-    if (err == ESK_OK) {
-        err = esk_snapshot_store(storage, group_id, 1, 1, esk_slice(bytes, size), merge->error);
-        esk_buffer_append(merge->states, &state, sizeof(state));
-    } else if (err == ESK_ERR_NOT_FOUND) {
-        err = ESK_OK; /* report_absent_partitions reports the partition as lost. */
-    }
-    free(bytes);
-    free(path);
-    return err;
-}
-
-/* --- Merging all parts of the backup into the data directory --- */
 
 static int compare_group_states(const void *a, const void *b) {
     const struct esk_raft_group_state *left = a, *right = b;
@@ -344,9 +376,6 @@ static enum esk_err merge_listed(struct merge *merge, const struct part *parts, 
                        ESK_FIRST_OFFSET_GROUP + (uint64_t)broker->options.offset_partitions);
     esk_keys_share(&merge->catalogue.keys, broker->usages);
     enum esk_err err = checkpoint_parts(merge, parts, count, first);
-    for (uint32_t i = 0; i < broker->options.offset_partitions && err == ESK_OK; i++) {
-        err = add_offset_partition(merge, ESK_FIRST_OFFSET_GROUP + (uint64_t)i);
-    }
     if (err == ESK_OK) {
         err = report_absent_partitions(merge);
     }

@@ -11,6 +11,7 @@
 #include "partition/span.h"
 #include "partition/transactions.h"
 #include "queues/window.h"
+#include "recovery/plan.h"
 #include "tier/tier.h"
 
 #include <stdlib.h>
@@ -111,6 +112,7 @@ static enum esk_err resume_log(struct eski_reconciliation *work, struct eski_rec
     enum esk_err err = row->is_damaged ? eski_reconcile_take_uploads(work, row, error) : ESK_OK;
     if (err == ESK_OK && work->broker->options.plan != nullptr) {
         err = eski_plan_log(work, row, error);
+        eski_reconcile_plan_uploads(work, row);
     }
     /* A log that is rebuilt from a manifest gets its offset gap from that manifest. */
     if (err == ESK_OK && row->manifest.size == 0 && !work->broker->options.only_plans &&
@@ -121,6 +123,13 @@ static enum esk_err resume_log(struct eski_reconciliation *work, struct eski_rec
         esk_wrap(error, "topic %s, partition %u", row->topic->name, row->number);
     }
     return err;
+}
+
+/* Returns whether the recovery ends a restore that a release up to 0.11 has left unadopted. */
+static bool adopts(const struct esk_broker *broker) {
+    const struct esk_broker_options *options = &broker->options;
+    return options->plan != nullptr && options->tier != nullptr && !options->tier->is_rehearsal &&
+           broker->shards[0].catalogue.tier_state.phase != ESK_TIER_STATE_OWN;
 }
 
 enum esk_err eski_reconcile_logs(struct esk_broker *broker, struct esk_error *error) {
@@ -157,10 +166,16 @@ enum esk_err eski_reconcile_logs(struct esk_broker *broker, struct esk_error *er
             work->tier = esk_tier_create(options->tier, options->platform, options->log);
         }
         err = eski_reconcile_read_manifests(work, error);
+        err = err ? err : eski_reconcile_stored_commits(work, error);
     }
     if (has_plan) {
         esk_progress_begin("verifying its segments", 0);
         eski_plan_cluster(work);
+    }
+    if (adopts(broker)) {
+        esk_plan_note(broker->options.plan,
+                      "This unadopted restore takes over its original's objects in tiered storage, "
+                      "and deletes those of the records that it has deleted.");
     }
     for (size_t i = 0; i < work->log_count && err == ESK_OK; i++) {
         err = resume_log(work, &work->logs[i], error);
@@ -262,62 +277,77 @@ enum esk_err eski_reconcile_state(struct esk_broker *broker, struct esk_error *e
     return err;
 }
 
-/* --- Skipping producer and schema ids that may have been assigned before the data was lost --- */
+/* --- The last changes of the catalogue --- */
 
-struct id_skip {
+/* The lost data may have assigned further producer ids and schema ids. */
+enum last_change { SKIP_PRODUCER_IDS, SKIP_SCHEMA_IDS, ADOPT };
+
+struct finish {
     struct esk_change change;
     struct esk_broker_shard *shard0;
-    bool is_for_schemas;
+    enum last_change step;
 };
 
-static enum esk_err decide_skip(struct esk_change *change, const struct esk_catalogue *catalogue,
+static enum esk_err decide_last(struct esk_change *change, const struct esk_catalogue *catalogue,
                                 struct esk_catalogue_change *entry, struct esk_error *) {
-    const struct esk_producers *producers = &catalogue->producers;
+    const struct finish *finish = ESK_CONTAINER(change, struct finish, change);
+    const struct esk_broker *broker = finish->shard0->broker;
     uint64_t schema_id = (uint64_t)catalogue->schemas.next_id + ESK_RECOVERY_SCHEMA_ID_GAP;
-    uint64_t producer_id = producers->next_block + ESK_RECOVERY_PRODUCER_ID_GAP;
-    if (!ESK_CONTAINER(change, struct id_skip, change)->is_for_schemas) {
+    uint64_t producer_id = catalogue->producers.next_block + ESK_RECOVERY_PRODUCER_ID_GAP;
+    if (finish->step == SKIP_PRODUCER_IDS) {
         *entry =
             (struct esk_catalogue_change){.kind = ESK_CATALOGUE_PRODUCER_IDS,
                                           .producer_ids = {producer_id, producer_id, producer_id}};
-    } else if (catalogue->schemas.next_id > 1 && schema_id <= INT32_MAX) {
+    } else if (finish->step == SKIP_SCHEMA_IDS && broker->reconciliation->has_gap &&
+               catalogue->schemas.next_id > 1 && schema_id <= INT32_MAX) {
         *entry = (struct esk_catalogue_change){.kind = ESK_CATALOGUE_SCHEMA_NEXT_ID,
                                                .schema_next_id = {(uint32_t)schema_id}};
+    } else if (finish->step == ADOPT && adopts(broker)) {
+        /* Without its own id in front, the cluster asks its ancestors before its next claim. */
+        const struct esk_tier_state *state = &catalogue->tier_state;
+        struct esk_reader clusters = esk_reader(esk_buffer_slice(&state->clusters));
+        if (esk_tier_state_cluster_count(state) > 1 &&
+            esk_tier_same_uuid(esk_tier_state_cluster(state, 0), catalogue->uuid)) {
+            (void)esk_read_bytes(&clusters, ESK_UUID_BYTES);
+        }
+        *entry = (struct esk_catalogue_change){
+            .kind = ESK_CATALOGUE_TIER_STATE,
+            .tier_state = {ESK_TIER_STATE_OWN,
+                           esk_read_bytes(&clusters, esk_reader_left(&clusters))}};
     }
     return ESK_OK;
 }
 
-static void on_skipped(struct esk_change *change, enum esk_err err) {
-    struct id_skip *skip = ESK_CONTAINER(change, struct id_skip, change);
-    struct esk_broker_shard *shard0 = skip->shard0;
-    struct eski_reconciliation *work = shard0->broker->reconciliation;
-    if (err == ESK_OK && work->has_gap && !skip->is_for_schemas) {
-        skip->is_for_schemas = true;
-        skip->change = (struct esk_change){.decide = decide_skip, .done = on_skipped};
-        esk_change_submit(shard0, &skip->change);
+static void on_changed(struct esk_change *change, enum esk_err err) {
+    struct finish *finish = ESK_CONTAINER(change, struct finish, change);
+    struct esk_broker_shard *shard0 = finish->shard0;
+    if (err == ESK_OK && finish->step++ < ADOPT) {
+        finish->change = (struct esk_change){.decide = decide_last, .done = on_changed};
+        esk_change_submit(shard0, &finish->change);
         return;
     }
-    work->ids_err = err;
-    free(skip);
+    shard0->broker->reconciliation->ids_err = err;
+    free(finish);
     eski_shard_step_done(shard0);
 }
 
-static void skip_ids_run(struct esk_mail *mail) {
+static void finish_run(struct esk_mail *mail) {
     struct esk_broker_shard *shard = ESK_CONTAINER(mail, struct esk_broker_shard, mail);
     if (shard->index != 0) {
         eski_shard_step_done(shard);
         return;
     }
-    struct id_skip *skip = esk_alloc(sizeof(*skip));
-    *skip =
-        (struct id_skip){.change = {.decide = decide_skip, .done = on_skipped}, .shard0 = shard};
-    esk_change_submit(shard, &skip->change);
+    struct finish *finish = esk_alloc(sizeof(*finish));
+    *finish =
+        (struct finish){.change = {.decide = decide_last, .done = on_changed}, .shard0 = shard};
+    esk_change_submit(shard, &finish->change);
 }
 
 enum esk_err eski_reconcile_finish(struct esk_broker *broker, struct esk_error *error) {
     if (broker->reconciliation == nullptr) {
         return ESK_OK;
     }
-    if (!eski_run_in_shards(broker, skip_ids_run)) {
+    if (!eski_run_in_shards(broker, finish_run)) {
         return esk_fail(error, ESK_ERR_IO, "%s", broker->failure.text);
     }
     enum esk_err err = broker->reconciliation->ids_err;

@@ -11,6 +11,7 @@
 #pragma once
 
 #include "broker/core/broker_private.h"
+#include "broker/tier/stored_catalogue.h"
 #include "groups/offsets/recovered_logs.h"
 #include "partition/gap.h"
 #include "tier/manifest.h"
@@ -26,6 +27,7 @@ struct eski_reconciled_log {
     struct esk_buffer manifest;
     bool is_damaged; /* The partition takes that manifest in addition to its remaining segments. */
     uint64_t uploads_start; /* The log start with which it takes that manifest. */
+    uint64_t uploads_end;   /* The end of the uploads of the cluster that this one takes over. */
 };
 
 struct eski_transaction_key {
@@ -46,7 +48,7 @@ struct eski_reconciliation {
     size_t log_count;
     struct esk_u64_map by_group; /* Maps group ids to elements of `logs`. */
     struct esk_buffer steps;     /* Pointers to the steps that have not run yet. */
-    enum esk_err ids_err; /* The result of skipping producer and schema ids; set by shard 0. */
+    enum esk_err ids_err;        /* The result of the last catalogue changes; set by shard 0. */
 };
 
 static inline struct esk_offsets *eski_reconciled_offsets(const struct eski_reconciliation *work,
@@ -70,6 +72,8 @@ enum esk_err eski_reconcile_record_committed(struct eski_reconciliation *work,
                                              struct eski_transaction_key key,
                                              struct esk_error *error);
 bool eski_reconcile_is_requested(const struct esk_broker *broker);
+/* Returns whether the recovery has --without-uploads. */
+bool eski_reconcile_leaves_uploads(const struct esk_broker *broker);
 /* Reads the request into `work`. Returns ESK_ERR_NOT_FOUND if there is no request. */
 enum esk_err eski_reconcile_request_read(struct eski_reconciliation *work, struct esk_error *error);
 enum esk_err eski_reconcile_request_remove(struct esk_broker *broker, struct esk_error *error);
@@ -86,8 +90,8 @@ enum esk_err eski_reconcile_logs(struct esk_broker *broker, struct esk_error *er
 /* Submits the entries that correct manifests, transactions and committed offsets. Called once this
  * node leads the partitions, before anything else starts. */
 enum esk_err eski_reconcile_state(struct esk_broker *broker, struct esk_error *error);
-/* Skips the producer and schema ids that the lost data may have assigned, and ends the
- * reconciliation. Called once the catalogue can be changed. */
+/* Skips the producer and schema ids that the lost data may have assigned, adopts borrowed objects,
+ * and ends the reconciliation. Called once the catalogue can be changed. */
 enum esk_err eski_reconcile_finish(struct esk_broker *broker, struct esk_error *error);
 void eski_reconciliation_destroy(struct esk_broker *broker);
 
@@ -114,12 +118,25 @@ enum esk_err eski_steps_run(struct eski_reconciliation *work, struct esk_error *
 
 /* --- Reconciling partitions with tiered storage (reconcile_tier.c) --- */
 
+/* Called after the catalogue's replay, before the partitions are loaded (reconcile_catalogue.c). */
+enum esk_err eski_reconcile_catalogue(struct esk_broker *broker, struct esk_error *error);
+/* Downloads the catalogue of the cluster that has claimed the store last, which may be an ancestor.
+ */
+enum esk_err eski_reconcile_fetch_catalogue(const struct esk_catalogue *own, struct esk_tier *tier,
+                                            struct esk_stored_catalogue *stored,
+                                            struct esk_error *error);
+/* Adds the steps that store the commits which only work->tier has (reconcile_commits.c). */
+enum esk_err eski_reconcile_stored_commits(struct eski_reconciliation *work,
+                                           struct esk_error *error);
 /* Reads the manifests in work->tier, and adds their offsets to work->logs. */
 enum esk_err eski_reconcile_read_manifests(struct eski_reconciliation *work,
                                            struct esk_error *error);
 /* Gives a damaged partition its stored manifest, after the resume offset is chosen. */
 enum esk_err eski_reconcile_take_uploads(struct eski_reconciliation *work,
                                          struct eski_reconciled_log *row, struct esk_error *error);
+/* Notes the uploads that the partition's part of the plan, which is complete, does not keep. */
+void eski_reconcile_plan_uploads(const struct eski_reconciliation *work,
+                                 const struct eski_reconciled_log *row);
 /* Attaches to each lost partition the records that it has in tiered storage. */
 enum esk_err eski_reconcile_attach_manifests(struct eski_reconciliation *work,
                                              struct esk_error *error);

@@ -80,6 +80,15 @@ bool eski_reconcile_is_requested(const struct esk_broker *broker) {
     return err != ESK_ERR_NOT_FOUND;
 }
 
+bool eski_reconcile_leaves_uploads(const struct esk_broker *broker) {
+    ESK_CLEANUP_FREE char *path = esk_text_format(FOLDER "/" WITHOUT_UPLOADS, broker->data_folder);
+    struct esk_file *file = nullptr;
+    const bool is_named =
+        esk_file_open(broker->options.platform, path, ESK_FILE_READ, &file, nullptr) == ESK_OK;
+    esk_file_close(file);
+    return is_named || broker->options.recovers_without_uploads;
+}
+
 static enum esk_err read_name(void *context, const char *name, bool) {
     struct eski_reconciliation *work = context;
     if (strcmp(name, NO_GAP) == 0) {

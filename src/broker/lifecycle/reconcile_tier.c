@@ -1,19 +1,33 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reconciles recovered partitions with tiered storage. A partition gets back the uploaded records
- * that it lacks, as with `esk tier restore`, and in any case continues above the uploaded offsets.
+ * that it lacks, and in any case continues above the uploaded offsets.
  * The object store is only read here. */
 #include "broker/lifecycle/reconcile_private.h"
 
 #include "base/min_max.h"
 #include "broker/tier/manifest_rebuild.h"
+#include "observe/progress.h"
 #include "partition/gap.h"
 #include "partition/span.h"
 #include "partition/transactions.h"
 #include "recovery/plan.h"
+#include "tier/transfer.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define DOWNLOADS_MAX 32 /* So many partitions wait for the store at once, each in a thread. */
 
 static bool is_lost(const struct eski_reconciliation *work, const struct eski_reconciled_log *row) {
     return row->log.end_offset == 0 &&
            esk_u64_map_get(&work->lost, esk_partition_group_id(row->partition)) != nullptr;
+}
+
+/* Returns the end of the last object that the manifest, which may be absent, still needs. */
+static uint64_t listed_end(const struct esk_uploaded_manifest *copy) {
+    return copy->manifest != nullptr && esk_manifest_item_at(copy->manifest, copy->start_offset)
+               ? copy->manifest->items.at[copy->manifest->items.count - 1].end_offset
+               : 0;
 }
 
 static void extend_by_uploads(struct esk_recovered_log *log, const struct esk_recovered_log *stored,
@@ -112,28 +126,121 @@ static enum esk_err choose_uploads(const struct eski_reconciliation *work,
     return ESK_OK;
 }
 
-static enum esk_err read_manifest(const struct eski_reconciliation *work,
-                                  struct eski_reconciled_log *row, struct esk_error *error) {
-    const struct esk_remote_owner owner = {row->topic->uuid, row->number};
-    struct esk_uploaded_manifest copy = {0};
-    struct esk_recovered_log stored = {0};
-    struct esk_error refusal = {0};
-    enum esk_err err = esk_manifest_fetch(work->tier, &work->broker->shards[0].catalogue.tier_state,
-                                          &owner, &row->manifest, &copy, error);
-    if (err == ESK_OK) {
-        esk_manifest_describe(&copy, &stored);
-    }
-    if (stored.end_offset > row->log.highest_offset) {
-        row->log.highest_offset = stored.end_offset;
-    }
-    if (err == ESK_OK && !is_lost(work, row)) {
-        err = choose_uploads(work, row, &copy, &stored, &refusal);
-        if (err != ESK_OK) {
-            (void)esk_fail(error, err, "%s", refusal.text);
+/* --- Downloading the manifests --- */
+
+struct download {
+    struct esk_mail mail;
+    const struct eski_reconciliation *work;
+    struct eski_reconciled_log *row;
+    struct esk_uploaded_manifest copy;
+    struct esk_remote_path unlisted; /* An object beyond the manifest of a lost partition. */
+    bool is_unclaimed;
+    enum esk_err err;
+    struct esk_error error;
+};
+
+/* The cluster may have been lost between an object's upload and that of the manifest. */
+static enum esk_err find_unlisted(struct download *download, const struct esk_tier_state *lineage) {
+    const struct esk_manifest *manifest = download->copy.manifest;
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer names = {0};
+    enum esk_err err = ESK_OK;
+    for (size_t i = 0; i < esk_tier_state_cluster_count(lineage) && err == ESK_OK; i++) {
+        const struct esk_uuid cluster = esk_tier_state_cluster(lineage, i);
+        struct esk_remote_path prefix = esk_remote_topic_path(cluster, download->row->topic->uuid);
+        esk_remote_path_append(&prefix, "%" PRIu32 "/", download->row->number);
+        if (manifest != nullptr && manifest->end_offset > 0) {
+            esk_remote_path_append(&prefix, "%020" PRIu64, manifest->end_offset);
+        }
+        err = esk_tier_absent_if_unclaimed(
+            download->work->tier, cluster,
+            esk_tier_list(download->work->tier, prefix.text, &names, &download->error));
+        err = err == ESK_ERR_NOT_FOUND ? ESK_OK : err;
+        const struct esk_remote_path *paths = (const void *)names.data;
+        for (size_t j = 0; j < names.size / sizeof(*paths); j++) {
+            if (strstr(paths[j].text, ".records") != nullptr) {
+                download->unlisted = paths[j];
+                return ESK_OK;
+            }
         }
     }
+    return err;
+}
+
+/* An unadopted restore has manifests of its own, while its original may have gone on. */
+static enum esk_err find_original_end(struct download *download, struct esk_tier_state lineage,
+                                      const struct esk_remote_owner *owner) {
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer bytes = {0};
+    struct esk_uploaded_manifest copy = {0};
+    lineage.clusters.data += ESK_UUID_BYTES;
+    lineage.clusters.size -= ESK_UUID_BYTES;
+    enum esk_err err =
+        esk_manifest_fetch(download->work->tier, &lineage, owner, &bytes, &copy, &download->error);
+    err = esk_tier_absent_if_unclaimed(download->work->tier, esk_tier_state_cluster(&lineage, 0),
+                                       err);
+    download->row->uploads_end = listed_end(&copy);
+    esk_manifest_destroy(copy.manifest);
+    return err == ESK_ERR_NOT_FOUND ? ESK_OK : err;
+}
+
+static void download_manifest(struct esk_mail *mail) {
+    struct download *download = ESK_CONTAINER(mail, struct download, mail);
+    const struct eski_reconciliation *work = download->work;
+    struct eski_reconciled_log *row = download->row;
+    const struct esk_tier_state *lineage = &work->broker->shards[0].catalogue.tier_state;
+    const struct esk_remote_owner owner = {row->topic->uuid, row->number};
+    const bool has_plan = work->broker->options.plan != nullptr;
+    enum esk_err err = esk_manifest_fetch(work->tier, lineage, &owner, &row->manifest,
+                                          &download->copy, &download->error);
+    if (has_plan && err == ESK_ERR_UNAVAILABLE) {
+        err = esk_tier_absent_if_unclaimed(work->tier, esk_tier_state_cluster(lineage, 0), err);
+        download->is_unclaimed = err == ESK_ERR_NOT_FOUND;
+    }
+    err = err == ESK_ERR_NOT_FOUND ? ESK_OK : err;
+    row->uploads_end = listed_end(&download->copy);
+    if (err == ESK_OK && has_plan && is_lost(work, row)) {
+        err = find_unlisted(download, lineage);
+    }
+    if (err == ESK_OK && has_plan && lineage->phase != ESK_TIER_STATE_OWN &&
+        esk_tier_state_cluster_count(lineage) > 1) {
+        err = find_original_end(download, *lineage, &owner);
+    }
+    download->err = err;
+}
+
+/* --- Deciding what each partition takes --- */
+
+/* Says which of the partition's records the uploads show to be trimmed or expired. */
+static void plan_trim(struct esk_recovery_plan *plan, const struct eski_reconciled_log *row,
+                      uint64_t start_offset) {
+    const uint64_t end_offset = ESK_MIN(start_offset, row->log.end_offset);
+    esk_plan_regain(esk_plan_partition(plan, row->topic->name, row->number), 0, start_offset);
+    if (row->log.start_offset < end_offset) {
+        esk_plan_note(plan,
+                      "The offsets %" PRIu64 "-%" PRIu64 " of partition %u of %s were trimmed or "
+                      "have expired since, and stay deleted.",
+                      row->log.start_offset, end_offset - 1, row->number, row->topic->name);
+    }
+}
+
+static enum esk_err use_manifest(const struct eski_reconciliation *work,
+                                 struct download *download) {
+    struct esk_recovery_plan *plan = work->broker->options.plan;
+    struct eski_reconciled_log *row = download->row;
+    const struct esk_uploaded_manifest *copy = &download->copy;
+    struct esk_recovered_log stored = {0};
+    struct esk_error *refusal = &download->error;
+    enum esk_err err = download->err;
+    if (err == ESK_OK && copy->manifest != nullptr) {
+        *refusal = (struct esk_error){0};
+        esk_manifest_describe(copy, &stored);
+        row->log.highest_offset = ESK_MAX(stored.end_offset, row->log.highest_offset);
+        err = is_lost(work, row) ? ESK_OK : choose_uploads(work, row, copy, &stored, refusal);
+    }
+    if (row->is_damaged && plan != nullptr) {
+        plan_trim(plan, row, row->uploads_start);
+    }
     if (row->is_damaged || (is_lost(work, row) && stored.end_offset > stored.start_offset)) {
-        extend_by_uploads(&row->log, &stored, copy.manifest);
+        extend_by_uploads(&row->log, &stored, copy->manifest);
     } else {
         esk_buffer_fini(&row->manifest);
         row->manifest = (struct esk_buffer){0};
@@ -144,55 +251,136 @@ static enum esk_err read_manifest(const struct eski_reconciliation *work,
                 "attached",
                 esk_field_text("topic", row->topic->name), esk_field_u64("partition", row->number),
                 esk_field_u64("end_offset", row->log.end_offset),
-                esk_field_u64("stored_end_offset", stored.end_offset),
-                esk_field_text("detail", refusal.text));
+                esk_field_text("detail", refusal->text));
     }
-    esk_manifest_destroy(copy.manifest);
-    return err == ESK_ERR_NOT_FOUND ? ESK_OK : err;
+    if (download->is_unclaimed) {
+        esk_plan_note(plan,
+                      "The store has nothing of this cluster, so all records that were only there "
+                      "are lost, even if they are listed as kept. Check that --tier is mounted.");
+    }
+    if (download->unlisted.text[0] != '\0') {
+        esk_plan_note(plan,
+                      "No manifest lists the object %s, so its records of partition %u of %s do "
+                      "not return.",
+                      download->unlisted.text, row->number, row->topic->name);
+    }
+    return err;
 }
 
-/* Looks for the uploads of a topic that had none at the time of the backup. The restored log needs
- * no object, so after a failure the start goes on, and `failure` keeps it from waiting again. */
-static void try_manifest(const struct eski_reconciliation *work, struct eski_reconciled_log *row,
-                         struct esk_error *failure) {
-    if (failure->code == ESK_OK && read_manifest(work, row, failure) == ESK_OK) {
-        *failure = (struct esk_error){0};
-        return;
+static bool has_uploads(const struct eski_reconciliation *work,
+                        const struct eski_reconciled_log *row) {
+    return esk_tier_state_find(&work->broker->shards[0].catalogue.tier_state, row->topic->uuid) !=
+           nullptr;
+}
+
+/* A topic that had no uploads at the time of the backup needs no object, so after a failure the
+ * start goes on, and `failure` keeps it from waiting again. */
+static enum esk_err read_manifest(const struct eski_reconciliation *work, struct download *download,
+                                  struct esk_error *failure, struct esk_error *error) {
+    const struct eski_reconciled_log *row = download->row;
+    const bool has_plan = work->broker->options.plan != nullptr;
+    if (work->tier == nullptr) {
+        return has_uploads(work, row) && (is_lost(work, row) || has_plan)
+                   ? esk_fail(error, ESK_ERR_CONFLICT,
+                              "its records may be in tiered storage. Give the old cluster's "
+                              "--tier. To give them up, run esker recover with an empty directory "
+                              "as --tier")
+                   : ESK_OK;
     }
-    ESK_LOG(work->tier->log, ESK_LOG_WARN, "tier-ahead",
-            "tiered storage cannot be read, so any records that a partition has uploaded since the "
-            "backup are not attached; to get them, restore again once the store works",
-            esk_field_text("topic", row->topic->name), esk_field_u64("partition", row->number),
-            esk_field_u64("end_offset", row->log.end_offset),
-            esk_field_text("detail", failure->text));
+    if (download->work != nullptr) {
+        const enum esk_err err = use_manifest(work, download);
+        if (err == ESK_OK || has_plan || has_uploads(work, row)) {
+            return err ? esk_fail(error, err, "%s", download->error.text) : ESK_OK;
+        }
+        esk_error_set(failure, err, "%s", download->error.text);
+    }
+    if (row->topic->config.tiered) {
+        ESK_LOG(work->tier->log, ESK_LOG_WARN, "tier-ahead",
+                "tiered storage cannot be read, so any records that a partition has uploaded since "
+                "the backup are not attached; to get them, restore again once the store works",
+                esk_field_text("topic", row->topic->name), esk_field_u64("partition", row->number),
+                esk_field_u64("end_offset", row->log.end_offset),
+                esk_field_text("detail", failure->text));
+    }
+    return ESK_OK;
+}
+
+static enum esk_err read_some(const struct eski_reconciliation *work,
+                              struct eski_reconciled_log *rows, size_t count,
+                              struct esk_error *failure, struct esk_error *error) {
+    struct esk_platform *platform = work->broker->options.platform;
+    ESK_CLEANUP_FREE struct download *downloads = esk_alloc_zeroed(count, sizeof(*downloads));
+    struct esk_executor *threads = nullptr;
+    for (size_t i = 0; i < count; i++) {
+        downloads[i].row = &rows[i];
+        esk_partition_lend_tier(rows[i].partition, work->tier);
+        if (work->tier != nullptr && (has_uploads(work, &rows[i]) ||
+                                      (rows[i].topic->config.tiered && failure->code == ESK_OK))) {
+            threads = threads ? threads : esk_worker_create(platform, "manifests", (unsigned)count);
+            downloads[i].work = work;
+            downloads[i].mail.run = download_manifest;
+            esk_post(threads, &downloads[i].mail);
+        }
+    }
+    if (threads != nullptr) {
+        esk_worker_destroy(platform, threads); /* This waits for all downloads. */
+    }
+    enum esk_err err = ESK_OK;
+    for (size_t i = 0; i < count; i++) {
+        if (err == ESK_OK && (err = read_manifest(work, &downloads[i], failure, error)) != ESK_OK) {
+            esk_wrap(error, "topic %s, partition %u", rows[i].topic->name, rows[i].number);
+        }
+        esk_manifest_destroy(downloads[i].copy.manifest);
+    }
+    return err;
 }
 
 enum esk_err eski_reconcile_read_manifests(struct eski_reconciliation *work,
                                            struct esk_error *error) {
-    const bool has_plan = work->broker->options.plan != nullptr;
-    const struct esk_tier_state *tier_state = &work->broker->shards[0].catalogue.tier_state;
     struct esk_error failure = {0};
     enum esk_err err = ESK_OK;
-    for (size_t i = 0; i < work->log_count && err == ESK_OK; i++) {
-        struct eski_reconciled_log *row = &work->logs[i];
-        const bool has_uploads = esk_tier_state_find(tier_state, row->topic->uuid) != nullptr;
-        esk_partition_lend_tier(row->partition, work->tier);
-        if (work->tier != nullptr && (has_uploads || (row->topic->config.tiered && has_plan))) {
-            err = read_manifest(work, row, error);
-        } else if (work->tier != nullptr && row->topic->config.tiered) {
-            try_manifest(work, row, &failure);
-        } else if (has_uploads && (is_lost(work, row) || has_plan)) {
-            err = esk_fail(
-                error, ESK_ERR_CONFLICT,
-                "its records may be in tiered storage. Give the old cluster's --tier, or an empty "
-                "directory as --tier to give them up");
-        }
-        if (err != ESK_OK) {
-            esk_wrap(error, "topic %s, partition %u", row->topic->name, row->number);
-        }
+    esk_progress_begin("reading the manifests in tiered storage", 0);
+    for (size_t at = 0; at < work->log_count && err == ESK_OK; at += DOWNLOADS_MAX) {
+        err = read_some(work, work->logs + at, ESK_MIN(work->log_count - at, (size_t)DOWNLOADS_MAX),
+                        &failure, error);
     }
     return err;
 }
+
+/* A lost partition does not have its manifest yet, which shows the gaps of earlier restores. */
+static void omit_gaps(const struct eski_reconciled_log *row, struct esk_plan_partition *planned) {
+    struct esk_uploaded_manifest copy = {0};
+    if (row->manifest.size > 0 &&
+        esk_uploaded_manifest_decode(esk_buffer_slice(&row->manifest), &copy, nullptr) == ESK_OK) {
+        const struct esk_manifest_items *items = &copy.manifest->items;
+        for (size_t i = 1; i < items->count; i++) {
+            esk_plan_omit(planned, items->at[i - 1].end_offset, items->at[i].name.base_offset);
+        }
+    }
+    esk_manifest_destroy(copy.manifest);
+}
+
+void eski_reconcile_plan_uploads(const struct eski_reconciliation *work,
+                                 const struct eski_reconciled_log *row) {
+    struct esk_recovery_plan *plan = work->broker->options.plan;
+    struct esk_plan_partition *planned = esk_plan_partition(plan, row->topic->name, row->number);
+    omit_gaps(row, planned);
+    const struct esk_buffer *kept = &planned->kept;
+    const struct esk_plan_range *ranges = (const void *)kept->data;
+    bool is_kept = row->uploads_end <= row->log.start_offset;
+    for (size_t i = 0; i < kept->size / sizeof(*ranges); i++) {
+        is_kept |=
+            ranges[i].start_offset < row->uploads_end && row->uploads_end <= ranges[i].end_offset;
+    }
+    if (!is_kept && row->topic->config.mirror_phase != ESK_MIRROR_FOLLOWING) {
+        esk_plan_note(plan,
+                      "The store has later records of partition %u of %s, up to offset %" PRIu64
+                      ", which this plan gives up.",
+                      row->number, row->topic->name, row->uploads_end - 1);
+    }
+}
+
+/* --- Giving the partitions their manifests --- */
 
 static void log_recovered(const struct eski_reconciliation *work,
                           const struct eski_reconciled_log *row) {
@@ -292,21 +480,21 @@ static enum esk_err attach_manifest(struct eski_reconciliation *work,
     enum esk_err err = esk_uploaded_manifest_decode(esk_buffer_slice(&row->manifest), &copy, error);
     err = err ? err : esk_manifest_inherit(&copy, row->log.resume_offset, error);
     err = err ? err : esk_manifest_entries(copy, add_manifest_step, &attachment, error);
-    enum esk_err steps_err = eski_steps_run(work, err == ESK_OK ? error : &(struct esk_error){0});
     esk_manifest_destroy(copy.manifest);
-    if (err == ESK_OK && steps_err == ESK_OK) {
+    if (err == ESK_OK) {
         log_recovered(work, row);
     }
-    return err ? err : steps_err;
+    return err;
 }
 
 enum esk_err eski_reconcile_attach_manifests(struct eski_reconciliation *work,
                                              struct esk_error *error) {
     enum esk_err err = ESK_OK;
-    for (size_t i = 0; i < work->log_count && err == ESK_OK; i++) {
+    for (size_t i = 0, count = 0; i < work->log_count && err == ESK_OK; i++) {
         if (work->logs[i].manifest.size > 0) {
             err = attach_manifest(work, &work->logs[i], error);
+            err = err || ++count % DOWNLOADS_MAX > 0 ? err : eski_steps_run(work, error);
         }
     }
-    return err;
+    return err ? err : eski_steps_run(work, error);
 }

@@ -411,6 +411,10 @@ static enum esk_err recover_once(struct esk_broker *broker, bool founded,
     if (err != ESK_OK || (salvage != nullptr && salvage->needs_another_pass)) {
         return err;
     }
+    err = eski_reconcile_catalogue(broker, error);
+    if (err != ESK_OK) {
+        return err;
+    }
     bool trusts_catalogue = eski_catalogue_check_trust(broker);
     if (founded && broker->is_refounding) {
         err = report_missing_replicas(broker, error);
@@ -748,7 +752,7 @@ enum esk_err eski_layout_recover(struct esk_broker *broker, struct esk_error *er
     struct eski_layout layout = {0};
     enum esk_err err = eski_layout_load_or_restore(broker, &layout, error);
     bool is_new = err == ESK_ERR_NOT_FOUND;
-    if (is_new && broker->options.plan != nullptr) {
+    if (is_new && broker->options.plan != nullptr && !broker->options.salvages_source) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "%s has no broker's data; check --data-dir, or name a source",
                         broker->data_folder);

@@ -133,9 +133,6 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
                         "topics are promoted",
                         (int)mirror->settings.name.size, (const char *)mirror->settings.name.data);
     }
-    if (esk_tier_state_check_not_restoring(&catalogue->tier_state, error) != ESK_OK) {
-        return error->code;
-    }
     work->is_stale = is_stale(operation, schemas, subject);
     enum esk_err err = check_links(operation, schemas, error);
     if (work->is_stale || err != ESK_OK) {

@@ -34,13 +34,13 @@ static int compare_paths(const void *a, const void *b) {
  * restore is adopted, because they may still be uploading. */
 static enum esk_err list_store(struct eski_tier_manager *tier_manager, struct search *search) {
     struct eski_catalogue_view catalogue_view = eski_tier_manager_view(tier_manager);
-    size_t count = eski_tier_state_cluster_count(&catalogue_view.tier_state);
+    size_t count = esk_tier_state_cluster_count(&catalogue_view.tier_state);
     struct esk_buffer names = {0};
     enum esk_err err = ESK_OK;
     count = catalogue_view.tier_state.phase != ESK_TIER_STATE_OWN && count > 1 ? 1 : count;
     for (size_t i = 0; i < count && err == ESK_OK; i++) {
         struct esk_remote_path prefix = esk_remote_topic_path(
-            eski_tier_state_cluster(&catalogue_view.tier_state, i), search->location.owner.topic);
+            esk_tier_state_cluster(&catalogue_view.tier_state, i), search->location.owner.topic);
         esk_remote_path_append(&prefix, "%" PRIu32 "/", search->location.owner.partition);
         err = esk_tier_list_all(tier_manager->tier, prefix.text, &names, &search->operation->error);
         esk_buffer_append(&search->stored, names.data, names.size);

@@ -56,7 +56,7 @@ static void fill_view(struct esk_broker_shard *shard0, void *context) {
                       tier_state->claims.size);
     catalogue_view->has_claimed =
         tier_state->clusters.size > 0 &&
-        esk_tier_same_uuid(eski_tier_state_cluster(tier_state, 0), catalogue_view->cluster);
+        esk_tier_same_uuid(esk_tier_state_cluster(tier_state, 0), catalogue_view->cluster);
     collect_due_rows(&shard0->catalogue, &catalogue_view->due_rows);
 }
 
@@ -89,25 +89,6 @@ enum esk_err eski_tier_manager_set_row(struct eski_tier_manager *tier_manager,
                                        struct esk_tier_topic row, struct esk_error *error) {
     row.since_ms = esk_tier_stamp_ms(tier_manager->tier);
     return eski_tier_manager_change(tier_manager, decide_row, &row, error);
-}
-
-static enum esk_err decide_phase(void *context, const struct esk_catalogue *catalogue,
-                                 struct esk_catalogue_change *entry, struct esk_error *) {
-    const enum esk_tier_phase *from_and_to = context;
-    if (catalogue->tier_state.phase == from_and_to[0]) {
-        *entry = (struct esk_catalogue_change){
-            .kind = ESK_CATALOGUE_TIER_STATE,
-            .tier_state = {(uint8_t)from_and_to[1],
-                           esk_buffer_slice(&catalogue->tier_state.clusters)}};
-    }
-    return ESK_OK;
-}
-
-enum esk_err eski_tier_manager_set_phase(struct eski_tier_manager *tier_manager,
-                                         enum esk_tier_phase from, enum esk_tier_phase to,
-                                         struct esk_error *error) {
-    return eski_tier_manager_change(tier_manager, decide_phase, (enum esk_tier_phase[]){from, to},
-                                    error);
 }
 
 static void find_topic(struct esk_broker_shard *shard0, void *context) {

@@ -109,7 +109,7 @@ static enum esk_err decide_first(void *context, const struct esk_catalogue *cata
     struct esk_buffer *clusters = &((struct claiming *)context)->entry;
     const struct esk_tier_state *tier_state = &catalogue->tier_state;
     if (tier_state->clusters.size == 0 ||
-        !esk_tier_same_uuid(eski_tier_state_cluster(tier_state, 0), catalogue->uuid)) {
+        !esk_tier_same_uuid(esk_tier_state_cluster(tier_state, 0), catalogue->uuid)) {
         clusters->size = 0;
         esk_buffer_append(clusters, catalogue->uuid.bytes, ESK_UUID_BYTES);
         esk_buffer_append(clusters, tier_state->clusters.data, tier_state->clusters.size);
@@ -142,7 +142,7 @@ static enum esk_err list_claims(struct claiming *claiming) {
     enum esk_err err = eski_claims_list(tier, &claiming->listing, claiming->error);
     if (err == ESK_ERR_NOT_FOUND) {
         err = claiming->error->code = ESK_ERR_UNAVAILABLE;
-        if (eski_tier_state_cluster_count(&claiming->catalogue_view.tier_state) > 0) {
+        if (esk_tier_state_cluster_count(&claiming->catalogue_view.tier_state) > 0) {
             set_claim_state(tier, ESK_TIER_MISSING, claiming->error->text);
         }
     }
@@ -155,7 +155,7 @@ static enum esk_err stop_writing_to_store(const struct claiming *claiming) {
         ESK_REACHED(TIER_CONTESTED);
         esk_error_set(
             claiming->error, ESK_ERR_CONFLICT,
-            "another broker with this cluster's identity has used the store, or has adopted "
+            "another broker with this cluster's identity has used the store, or has taken over "
             "its objects (claim %016" PRIx64
             "), so uploads and deletions have stopped. If one is a copy of the other, stop "
             "the wrong one, and run esk tier claim against the one that remains",

@@ -65,9 +65,9 @@ static enum esk_err clear_topic(struct eski_tier_manager *tier_manager, struct c
                                 const struct esk_tier_state *tier_state, struct esk_tier_topic row,
                                 struct esk_error *error) {
     bool was_empty = true, is_listed = true;
-    for (size_t i = 0; i < eski_tier_state_cluster_count(tier_state); i++) {
+    for (size_t i = 0; i < esk_tier_state_cluster_count(tier_state); i++) {
         is_listed &= clear_prefix(
-            clearing, esk_remote_topic_path(eski_tier_state_cluster(tier_state, i), row.uuid),
+            clearing, esk_remote_topic_path(esk_tier_state_cluster(tier_state, i), row.uuid),
             &was_empty);
     }
     if (!is_listed || (!was_empty && row.stage == ESK_TIERED_TOPIC_DELETED)) {

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tells a copy of a data directory from its original; see inquiry_private.h.
  *
- * A cluster that was restored from disks or a backup has a new id, and so claims of its own, but
- * shares its ancestor's objects. It therefore asks its relatives: that ancestor, and the clusters
- * that have taken over from it. To stop a cluster means to write a claim that it does not know. */
+ * A cluster that was recovered has a new id, and so claims of its own, but
+ * shares its ancestors' objects. It therefore asks its relatives: those ancestors, and the clusters
+ * that have taken over from them. To stop a cluster means to write a claim that it does not know.
+ */
 #include "broker/tier/inquiry_private.h"
 
 #include "broker/tier/place.h"
@@ -14,6 +15,9 @@
 /* A claim's number with all these bits is an inquiry. */
 #define INQUIRY_BITS UINT64_C(0xffffffffff000000)
 #define TAKEOVER "takeover"
+#define ADOPTION                                                                                   \
+    "heir-" /* The mark of an adoption by releases up to 0.11, before the cluster's id.            \
+             */
 #define NUMBER_DIGITS 16
 #define RELATIVES_MAX 32
 #define TAKEOVERS_KEPT 32 /* Each reboot of a whole cluster leaves a mark. */
@@ -38,8 +42,12 @@ static bool is_inquiry(uint64_t claim) {
 
 static void add_name(struct eski_claims_listing *listing, const char *name) {
     uint64_t claim, high, low, inquiry;
+    struct eski_takeover adoption = {0};
     if (strcmp(name, ESKI_OBJECTION_NAME) == 0) {
         listing->has_objection = true;
+    } else if (strncmp(name, ADOPTION, strlen(ADOPTION)) == 0 &&
+               esk_uuid_parse(name + strlen(ADOPTION), &adoption.cluster)) {
+        esk_buffer_append(&listing->takeovers, &adoption, sizeof(adoption));
     } else if (read_number(&name, "", &claim) && name[0] == '\0') {
         esk_buffer_u64(is_inquiry(claim) ? &listing->inquiries : &listing->claims, claim);
     } else if (read_number(&name, TAKEOVER "-", &high) && read_number(&name, "-", &low) &&
@@ -121,7 +129,7 @@ struct relatives {
 };
 
 static bool is_newly_restored(const struct eski_catalogue_view *view) {
-    return !view->has_claimed && eski_tier_state_cluster_count(&view->tier_state) > 0;
+    return !view->has_claimed && esk_tier_state_cluster_count(&view->tier_state) > 0;
 }
 
 static void add_relative(struct relatives *relatives, struct esk_uuid cluster) {
@@ -147,12 +155,14 @@ static enum esk_err list_relatives(struct esk_tier *tier, const struct eski_cata
     const struct esk_tier_state *state = &view->tier_state;
     enum esk_err err = ESK_OK;
     *relatives = (struct relatives){.own = view->cluster};
-    if (is_newly_restored(view)) {
-        add_relative(relatives, eski_tier_state_cluster(state, 0));
-    } else if (state->phase == ESK_TIER_STATE_OWN && eski_tier_state_cluster_count(state) > 1) {
-        add_relative(relatives, eski_tier_state_cluster(state, 1));
-    }
     add_successors(relatives, own);
+    /* An unadopted restore has left its original running, so the last ancestor is not enough. */
+    const bool takes_all = state->phase == ESK_TIER_STATE_OWN;
+    for (size_t i = 0;
+         i < esk_tier_state_cluster_count(state) && (i == 0 || takes_all) && i < RELATIVES_MAX / 2;
+         i++) {
+        add_relative(relatives, esk_tier_state_cluster(state, i));
+    }
     for (size_t i = 0; i < relatives->count && err == ESK_OK; i++) {
         err = eski_claims_list(tier, &relatives->listings[i], error);
         add_successors(relatives, &relatives->listings[i]);

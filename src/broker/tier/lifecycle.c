@@ -72,7 +72,6 @@ static void await_listing(struct eski_tier_manager *tier_manager,
     struct esk_error error;
     enum esk_err err = ESK_OK;
     if (!catalogue_view->has_unlisted ||
-        catalogue_view->tier_state.phase == ESK_TIER_STATE_RESTORING ||
         (catalogue_view->leads && tier_manager->catalogue_hash != 0)) {
         tier_manager->unlisted_since_ns = 0;
     } else if (is_time(tier, tier_manager->learned_ns, true)) {
@@ -99,8 +98,7 @@ static void keep_copies(struct eski_tier_manager *tier_manager) {
         (void)esk_tier_record_duty(tier_manager->tier, ESK_TIER_DUTY_COPY_COMMITS, ESK_OK);
         (void)esk_tier_record_duty(tier_manager->tier, ESK_TIER_DUTY_CLEAR_TOPICS, ESK_OK);
         tier_manager->catalogue_hash = tier_manager->commits_hash = 0;
-    } else if (is_used && catalogue_view.tier_state.phase != ESK_TIER_STATE_RESTORING &&
-               is_time(tier_manager->tier, tier_manager->copied_ns, has_news)) {
+    } else if (is_used && is_time(tier_manager->tier, tier_manager->copied_ns, has_news)) {
         tier_manager->copied_uploads = uploads;
         if (eski_tier_manager_copy(tier_manager, &error) != ESK_OK) {
             esk_tier_report_failure(tier_manager->tier, &error);
@@ -163,8 +161,7 @@ static void poll_some(struct esk_mail *mail) {
     struct eski_tier_shard *tier_shard = ESK_CONTAINER(mail, struct eski_tier_shard, mail);
     struct esk_broker_shard *shard = tier_shard->shard;
     size_t steps = 0, next = tier_shard->position;
-    for (void *topic; shard->catalogue.tier_state.phase != ESK_TIER_STATE_RESTORING &&
-                      esk_map_next(&shard->catalogue.by_uuid, &next, nullptr, &topic);) {
+    for (void *topic; esk_map_next(&shard->catalogue.by_uuid, &next, nullptr, &topic);) {
         if (!poll_topic(tier_shard, topic, &steps)) {
             eski_post(shard, mail, poll_some);
             return;

@@ -19,7 +19,6 @@ struct loop_call {
     union {
         struct esk_change change;
         struct eski_tier_rpc rpc;
-        struct esk_topic_operation topic;
     };
     enum esk_err err;
     atomic_bool is_done;
@@ -108,20 +107,4 @@ enum esk_err eski_tier_manager_call(struct eski_tier_manager *tier_manager,
     rpc->stats = loop_call.rpc.stats;
     rpc->answer = loop_call.rpc.answer;
     return err;
-}
-
-static void creation_back(struct esk_topic_operation *operation, enum esk_err err) {
-    finish_call(ESK_CONTAINER(operation, struct loop_call, topic), err);
-}
-
-static void run_creation(struct esk_mail *mail) {
-    esk_broker_topic_create(((struct loop_call *)mail)->shard0, &((struct loop_call *)mail)->topic);
-}
-
-enum esk_err eski_tier_manager_create_topic(struct eski_tier_manager *tier_manager,
-                                            const struct esk_topic_operation *operation,
-                                            struct esk_error *error) {
-    struct loop_call loop_call = {.topic = *operation};
-    loop_call.topic.done = creation_back;
-    return call_operation(tier_manager, &loop_call, run_creation, &loop_call.topic.error, error);
 }

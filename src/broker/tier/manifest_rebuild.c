@@ -10,6 +10,17 @@
 /* The most bytes of aborted transaction ranges in one entry. */
 #define ABORTED_BYTES_MAX ((size_t)32768 * ESK_OBJECT_ABORTED_BYTES)
 
+enum esk_err esk_tier_absent_if_unclaimed(struct esk_tier *tier, struct esk_uuid cluster,
+                                          enum esk_err err) {
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer claims = {0};
+    return err == ESK_ERR_UNAVAILABLE &&
+                   esk_tier_list(tier, esk_remote_cluster_path(cluster, ESK_STORE_CLAIMS).text,
+                                 &claims, &(struct esk_error){0}) == ESK_OK &&
+                   claims.size == 0
+               ? ESK_ERR_NOT_FOUND
+               : err;
+}
+
 /* A cluster that was started from another cluster's disk may be lost before it has uploaded every
  * manifest under its own prefix. The earlier cluster's manifest is then still valid. */
 enum esk_err esk_manifest_fetch(struct esk_tier *tier, const struct esk_tier_state *tier_state,
@@ -17,11 +28,13 @@ enum esk_err esk_manifest_fetch(struct esk_tier *tier, const struct esk_tier_sta
                                 struct esk_uploaded_manifest *copy, struct esk_error *error) {
     enum esk_err err = ESK_ERR_NOT_FOUND;
     uint64_t serial;
-    for (size_t i = 0; i < eski_tier_state_cluster_count(tier_state) && err == ESK_ERR_NOT_FOUND;
+    for (size_t i = 0; i < esk_tier_state_cluster_count(tier_state) && err == ESK_ERR_NOT_FOUND;
          i++) {
-        err = esk_tier_get_manifest(
-            tier, esk_remote_manifest_path(eski_tier_state_cluster(tier_state, i), owner), &serial,
-            bytes, error);
+        const struct esk_uuid cluster = esk_tier_state_cluster(tier_state, i);
+        err = esk_tier_get_manifest(tier, esk_remote_manifest_path(cluster, owner), &serial, bytes,
+                                    error);
+        /* An ancestor may have been deleted by hand, or have used another store. */
+        err = i > 0 ? esk_tier_absent_if_unclaimed(tier, cluster, err) : err;
     }
     return err ? err : esk_uploaded_manifest_decode(esk_buffer_slice(bytes), copy, error);
 }

@@ -1,12 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Rebuilds a partition from the copy of its manifest in the object store. Both `esk tier restore`
- * and the first start after another kind of recovery use these functions, on any thread. */
+/* Rebuilds a partition from the copy of its manifest in the object store. Any thread may use these
+ * functions. */
 #pragma once
 
 #include "catalogue/tier_state.h"
 #include "groups/offsets/recovered_logs.h"
 #include "tier/manifest.h"
 #include "tier/tier.h"
+
+/* Returns `err`, the outcome of a read below the cluster's prefix, but ESK_ERR_NOT_FOUND if the
+ * read has failed because a folder store has nothing of that cluster. Blocks. */
+enum esk_err esk_tier_absent_if_unclaimed(struct esk_tier *tier, struct esk_uuid cluster,
+                                          enum esk_err err);
 
 /* Downloads the partition's manifest from the first cluster in tier_state that has one, or returns
  * ESK_ERR_NOT_FOUND. Blocks. `copy` points into `bytes`. */

@@ -82,9 +82,9 @@ enum esk_err eski_tier_manager_copy(struct eski_tier_manager *tier_manager,
         tier_manager->rewritten_ns = tier_manager->copied_ns;
         tier_manager->catalogue_hash = tier_manager->commits_hash = 0;
     }
-    enum esk_err err = esk_tier_state_check_not_restoring(&catalogue_view.tier_state, error);
-    if (err == ESK_OK && (tier_manager->catalogue_hash == 0 ||
-                          catalogue_view.revision != tier_manager->copied_revision)) {
+    enum esk_err err = ESK_OK;
+    if (tier_manager->catalogue_hash == 0 ||
+        catalogue_view.revision != tier_manager->copied_revision) {
         struct catalogue_copy copy = {0};
         tier_manager->copied_revision = catalogue_view.revision;
         eski_tier_manager_run_in_loop(tier_manager, encode_catalogue, &copy);
@@ -102,7 +102,7 @@ enum esk_err eski_tier_manager_copy(struct eski_tier_manager *tier_manager,
     }
     if (err == ESK_OK) {
         err = copy_commits(tier_manager, catalogue_view.cluster, error);
-    } else if (catalogue_view.tier_state.phase != ESK_TIER_STATE_RESTORING) {
+    } else {
         /* The stored catalogue's topics still get their newest offsets. */
         (void)copy_commits(tier_manager, catalogue_view.cluster, &(struct esk_error){0});
     }

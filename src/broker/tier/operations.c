@@ -1,118 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Dispatches administrative operations to the tier manager's threads, and implements claim, adopt
- * and forget. */
+/* Dispatches administrative operations to the tier manager's threads, and implements claim and
+ * forget. */
 #include "broker/tier/tier_manager_private.h"
 
 #include "observe/limits.h"
 
 /* The most administrative operations in progress at once. Each may hold megabytes. */
 #define OPERATIONS_MAX 32
-#define SUCCESSOR ESK_STORE_CLAIMS "heir-" /* Followed by the id of the adopting cluster. */
-
-static struct esk_remote_path successor_path(struct esk_uuid ancestor, struct esk_uuid successor) {
-    struct esk_remote_path path = esk_remote_cluster_path(ancestor, SUCCESSOR);
-    esk_remote_path_append(&path, "%s", esk_remote_cluster_path(successor, "").text);
-    return path;
-}
-
-/* Fails if the objects of this cluster or of one that it was restored from were adopted by a
- * cluster outside that lineage. Objects must have one owner, or each owner would delete the other's
- * records. */
-static enum esk_err check_successors(struct esk_tier *tier, const struct esk_tier_state *tier_state,
-                                     struct esk_error *error) {
-    size_t count = eski_tier_state_cluster_count(tier_state);
-    struct esk_buffer names = {0};
-    enum esk_err err = ESK_OK;
-    for (size_t i = 0; i < count && err == ESK_OK; i++) {
-        const struct esk_uuid cluster = eski_tier_state_cluster(tier_state, i);
-        err = esk_tier_list(tier, esk_remote_cluster_path(cluster, ESK_STORE_CLAIMS).text, &names,
-                            error);
-        for (size_t at = 0; at < names.size && err == ESK_OK;
-             at += sizeof(struct esk_remote_path)) {
-            const char *name = (const char *)names.data + at;
-            bool is_rival = strstr(name, SUCCESSOR) != nullptr;
-            for (size_t j = 0; j < i; j++) {
-                is_rival &=
-                    strstr(name,
-                           successor_path(cluster, eski_tier_state_cluster(tier_state, j)).text) ==
-                    nullptr;
-            }
-            if (is_rival) {
-                err = esk_fail(error, ESK_ERR_CONFLICT,
-                               "another cluster has adopted these objects. If that one is gone for "
-                               "good, remove %s from the store",
-                               name);
-            }
-        }
-    }
-    esk_buffer_fini(&names);
-    return err;
-}
-
-/* Writes this cluster's successor marker under each ancestor, then checks again. As with claims, at
- * least one of two concurrent writers sees the other. */
-static enum esk_err become_successor(struct esk_tier *tier,
-                                     const struct eski_catalogue_view *catalogue_view,
-                                     struct esk_error *error) {
-    const struct esk_tier_state *tier_state = &catalogue_view->tier_state;
-    enum esk_err err = check_successors(tier, tier_state, error);
-    for (size_t i = 1; i < eski_tier_state_cluster_count(tier_state) && err == ESK_OK; i++) {
-        err = esk_tier_put(
-            tier,
-            successor_path(eski_tier_state_cluster(tier_state, i), catalogue_view->cluster).text,
-            esk_slice_text("This cluster has adopted the records.\n"), error);
-    }
-    return err ? err : check_successors(tier, tier_state, error);
-}
 
 static enum esk_err take_store(struct eski_tier_manager *tier_manager,
                                struct esk_tier_operation *operation) {
-    struct eski_catalogue_view catalogue_view = eski_tier_manager_view(tier_manager);
-    enum esk_err err =
-        check_successors(tier_manager->tier, &catalogue_view.tier_state, &operation->error);
-    eski_catalogue_view_fini(&catalogue_view);
     tier_manager->catalogue_hash = tier_manager->commits_hash = 0;
-    return err ? err : eski_tier_manager_claim(tier_manager, ESKI_CLAIM_TAKE, &operation->error);
-}
-
-/* Fences an ancestor, a cluster that this cluster was restored from: if it still runs, it finds a
- * foreign claim and stops writing. Also deletes its metadata copies, since the objects that they
- * list may now be deleted. */
-static enum esk_err disown_ancestor(struct esk_tier *tier, struct esk_uuid ancestor,
-                                    struct esk_error *error) {
-    enum esk_err err = eski_claim_write(tier, ancestor, atomic_load(&tier->claim), error);
-    if (err == ESK_OK) {
-        err = esk_tier_delete_manifest(
-            tier, esk_remote_cluster_path(ancestor, ESK_REMOTE_CATALOGUE), error);
-    }
-    return err ? err
-               : esk_tier_delete_manifest(
-                     tier, esk_remote_cluster_path(ancestor, ESK_REMOTE_COMMITS), error);
-}
-
-static enum esk_err adopt_objects(struct eski_tier_manager *tier_manager,
-                                  struct esk_tier_operation *operation) {
-    struct esk_error *error = &operation->error;
-    struct eski_catalogue_view catalogue_view = eski_tier_manager_view(tier_manager);
-    size_t count = eski_tier_state_cluster_count(&catalogue_view.tier_state);
-    enum esk_err err = count > 1
-                           ? eski_tier_manager_claim(tier_manager, ESKI_CLAIM_RENEW, error)
-                           : esk_fail(error, ESK_ERR_CONFLICT,
-                                      "this cluster was not restored: there is nothing to adopt");
-    if (err == ESK_OK && catalogue_view.tier_state.phase == ESK_TIER_STATE_BORROWED &&
-        !operation->is_forced) {
-        err = eski_tier_check_restored(tier_manager, operation);
-    }
-    err = err == ESK_OK ? eski_tier_manager_copy(tier_manager, error) : err;
-    err = err == ESK_OK ? become_successor(tier_manager->tier, &catalogue_view, error) : err;
-    for (size_t i = 1; i < count && err == ESK_OK; i++) {
-        err = disown_ancestor(tier_manager->tier,
-                              eski_tier_state_cluster(&catalogue_view.tier_state, i), error);
-    }
-    eski_catalogue_view_fini(&catalogue_view);
-    return err ? err
-               : eski_tier_manager_set_phase(tier_manager, ESK_TIER_STATE_BORROWED,
-                                             ESK_TIER_STATE_OWN, error);
+    return eski_tier_manager_claim(tier_manager, ESKI_CLAIM_TAKE, &operation->error);
 }
 
 static enum esk_err forget_topic(struct eski_tier_manager *tier_manager,
@@ -142,10 +41,9 @@ static void answer_operation(struct esk_mail *mail) {
 
 static void run_operation(struct esk_mail *mail) {
     static eski_tier_work *const works[] = {
-        [ESK_TIER_STATUS] = eski_tier_status,   [ESK_TIER_LIST] = eski_tier_list,
-        [ESK_TIER_VERIFY] = eski_tier_list,     [ESK_TIER_CLAIM] = take_store,
-        [ESK_TIER_RESTORE] = eski_tier_restore, [ESK_TIER_ADOPT] = adopt_objects,
-        [ESK_TIER_FORGET] = forget_topic,       [ESK_TIER_CHECK] = eski_tier_check_store,
+        [ESK_TIER_STATUS] = eski_tier_status, [ESK_TIER_LIST] = eski_tier_list,
+        [ESK_TIER_VERIFY] = eski_tier_list,   [ESK_TIER_CLAIM] = take_store,
+        [ESK_TIER_FORGET] = forget_topic,     [ESK_TIER_CHECK] = eski_tier_check_store,
     };
     struct esk_tier_operation *operation = ESK_CONTAINER(mail, struct esk_tier_operation, mail);
     struct eski_tier_manager *tier_manager = operation->home->broker->tier_manager;

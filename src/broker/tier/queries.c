@@ -50,8 +50,6 @@ enum esk_err eski_tier_status(struct eski_tier_manager *tier_manager,
     status->claim_state = atomic_load(&tier_manager->tier->claim_state);
     status->knows_skew = esk_tier_skew(tier_manager->tier, &status->skew_ms);
     status->last_failure = esk_tier_last_failure(tier_manager->tier);
-    status->restoring_partitions = atomic_load(&tier_manager->restoring_partitions);
-    status->restored_partitions = atomic_load(&tier_manager->restored_partitions);
     operation->copied_ms = atomic_load(&tier_manager->copied_ms);
     eski_tier_manager_run_in_loop(tier_manager, name_partitions, operation);
     struct esk_tier_partition *rows = (void *)operation->rows.data;

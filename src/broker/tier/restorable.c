@@ -73,10 +73,10 @@ static bool was_just_listed(struct eski_tier_manager *tier_manager,
 
 /* Until a new cluster has claimed the store, a restore would read its old cluster's catalogue. */
 static struct esk_uuid last_uploader(const struct eski_catalogue_view *catalogue_view) {
-    if (eski_tier_state_cluster_count(&catalogue_view->tier_state) == 0) {
+    if (esk_tier_state_cluster_count(&catalogue_view->tier_state) == 0) {
         return catalogue_view->cluster;
     }
-    return eski_tier_state_cluster(&catalogue_view->tier_state, 0);
+    return esk_tier_state_cluster(&catalogue_view->tier_state, 0);
 }
 
 /* A restored partition relies on the source's copy until it has uploaded objects of its own. */
@@ -90,24 +90,23 @@ static enum esk_err verify_catalogue(struct eski_tier_manager *tier_manager,
     if (was_just_listed(tier_manager, owner)) {
         return ESK_OK;
     }
-    struct esk_remote_path path =
-        esk_remote_cluster_path(last_uploader(catalogue_view), ESK_REMOTE_CATALOGUE);
+    struct esk_uuid cluster = last_uploader(catalogue_view);
     struct eski_listed *listed;
-    enum esk_err err = eski_listed_download(tier, path, &listed, &operation->error);
+    enum esk_err err = eski_listed_download(tier, cluster, &listed, &operation->error);
     uint32_t count = eski_listed_count(listed, owner->topic);
     free(atomic_exchange(&tier_manager->verified, listed));
     atomic_store(&tier_manager->verified_until_ns,
                  esk_monotonic_ns(tier->platform) + esk_tier_tick_ns(tier));
-    if (count == 0 && catalogue_view->tier_state.phase != ESK_TIER_STATE_OWN &&
+    if (count == 0 && esk_tier_state_cluster_count(&catalogue_view->tier_state) > 1 &&
         !esk_tier_same_uuid(items->at[items->count - 1].name.origin, catalogue_view->cluster)) {
-        path = esk_remote_cluster_path(eski_tier_state_cluster(&catalogue_view->tier_state, 1),
-                                       ESK_REMOTE_CATALOGUE);
-        err = eski_listed_download(tier, path, &listed, &operation->error);
+        cluster = esk_tier_state_cluster(&catalogue_view->tier_state, 1);
+        err = eski_listed_download(tier, cluster, &listed, &operation->error);
         count = eski_listed_count(listed, owner->topic);
         free(listed);
     }
     if (owner->partition >= count && fault_of(err) != nullptr) {
-        add_fault(operation, own, 0, path, fault_of(err));
+        add_fault(operation, own, 0, esk_remote_cluster_path(cluster, ESK_REMOTE_CATALOGUE),
+                  fault_of(err));
     }
     return fault_of(err) != nullptr ? ESK_OK : err;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tracks which partitions the store's copy of the catalogue lists. A restore finds no others, so
  * only these may upload. The node that uploads the copy knows them, and the others download it. */
+#include "broker/tier/stored_catalogue.h"
 #include "broker/tier/tier_manager_private.h"
 
 #include "base/counted_by.h"
@@ -68,28 +69,33 @@ const struct eski_listed *eski_listed_of(const struct esk_broker_shard *shard) {
     return copy->current;
 }
 
-enum esk_err eski_stored_catalogue_apply(struct esk_catalogue *stored, struct esk_slice entries,
-                                         struct esk_error *error) {
-    struct esk_reader reader = esk_reader(entries);
-    enum esk_err err = ESK_OK;
-    while (err == ESK_OK && esk_reader_left(&reader) > 0) {
-        err = esk_catalogue_apply(stored, esk_read_bytes(&reader, esk_read_u32(&reader)), nullptr,
-                                  error);
+enum esk_err esk_stored_catalogue_fetch(struct esk_tier *tier, struct esk_uuid cluster,
+                                        struct esk_stored_catalogue *stored,
+                                        struct esk_error *error) {
+    *stored = (struct esk_stored_catalogue){.cluster = cluster};
+    esk_catalogue_init(&stored->catalogue, ESK_FIRST_OFFSET_GROUP);
+    enum esk_err err =
+        esk_tier_get_manifest(tier, esk_remote_cluster_path(cluster, ESK_REMOTE_CATALOGUE),
+                              &stored->time_ms, &stored->entries, error);
+    for (struct esk_reader reader = esk_reader(esk_buffer_slice(&stored->entries));
+         err == ESK_OK && esk_reader_left(&reader) > 0;) {
+        err = esk_catalogue_apply(&stored->catalogue,
+                                  esk_read_bytes(&reader, esk_read_u32(&reader)), nullptr, error);
     }
     return err;
 }
 
-enum esk_err eski_listed_download(struct esk_tier *tier, struct esk_remote_path path,
+void esk_stored_catalogue_fini(struct esk_stored_catalogue *stored) {
+    esk_catalogue_fini(&stored->catalogue);
+    esk_buffer_fini(&stored->entries);
+    *stored = (struct esk_stored_catalogue){0};
+}
+
+enum esk_err eski_listed_download(struct esk_tier *tier, struct esk_uuid cluster,
                                   struct eski_listed **listed, struct esk_error *error) {
-    struct esk_catalogue stored;
-    struct esk_buffer entries = {0};
-    uint64_t time_ms;
-    esk_catalogue_init(&stored, ESK_FIRST_OFFSET_GROUP);
-    enum esk_err err = esk_tier_get_manifest(tier, path, &time_ms, &entries, error);
-    err = err ? err : eski_stored_catalogue_apply(&stored, esk_buffer_slice(&entries), error);
-    *listed = err == ESK_OK ? eski_listed_collect(&stored) : nullptr;
-    esk_catalogue_fini(&stored);
-    esk_buffer_fini(&entries);
+    ESK_CLEANUP(esk_stored_catalogue_fini) struct esk_stored_catalogue stored = {0};
+    enum esk_err err = esk_stored_catalogue_fetch(tier, cluster, &stored, error);
+    *listed = err == ESK_OK ? eski_listed_collect(&stored.catalogue) : nullptr;
     return err;
 }
 
@@ -101,7 +107,7 @@ enum esk_err eski_tier_manager_learn_listed(struct eski_tier_manager *tier_manag
         esk_remote_cluster_path(catalogue_view->cluster, ESK_REMOTE_CATALOGUE);
     struct eski_listed *listed;
     uint64_t old_hash = tier_manager->listed_hash;
-    enum esk_err err = eski_listed_download(tier, path, &listed, error);
+    enum esk_err err = eski_listed_download(tier, catalogue_view->cluster, &listed, error);
     if (err == ESK_OK) {
         eski_listed_publish(tier_manager, listed);
     }

@@ -15,10 +15,6 @@ enum esk_tier_command {
     /* Makes this cluster the object store's only writer, even if another cluster has claimed the
      * store. */
     ESK_TIER_CLAIM,
-    /* Fills an empty cluster from the object store. `name` is the lost cluster to restore, and may
-     * be empty if the store has only one. */
-    ESK_TIER_RESTORE,
-    ESK_TIER_ADOPT,
     ESK_TIER_FORGET,
 };
 
@@ -55,8 +51,6 @@ struct esk_tier_status {
     int64_t skew_ms;
     uint64_t deleted_topics; /* Deleted topics whose objects are not yet removed. */
     struct esk_tier_failure last_failure;
-    /* The partitions of a restore that this node runs (0 if none), and the finished ones. */
-    uint64_t restoring_partitions, restored_partitions;
 };
 
 /* The caller sets the request's members and zeroes the rest. */
@@ -69,12 +63,6 @@ struct esk_tier_operation {
     uint64_t offset;
     uint64_t objects_max;
     bool reads_all; /* Verify whole objects, not only their indexes. */
-    /* For ESK_TIER_ADOPT: take ownership of the source cluster's objects even if that cluster has
-     * uploaded more since the restore. */
-    bool is_forced;
-    /* For a restore: continue each partition at its end offset, instead of skipping the offsets
-     * that the lost cluster may have assigned. */
-    bool has_no_gap;
     void (*done)(struct esk_tier_operation *operation, enum esk_err err);
     /* Outputs: */
     struct esk_error error;
@@ -82,14 +70,11 @@ struct esk_tier_operation {
     struct esk_arena arena;
     bool has_more;
     struct esk_tier_status status;
-    struct esk_uuid cluster; /* This cluster, or the source of a restore. */
-    /* When that cluster's catalogue was uploaded; 0 if this node has not uploaded it since it
+    struct esk_uuid cluster;
+    /* When the cluster's catalogue was uploaded; 0 if this node has not uploaded it since it
      * started. */
     int64_t copied_ms;
-    uint64_t topic_count, object_count, bytes;
-    uint64_t skipped_count;    /* Partitions that an earlier restore had finished. */
-    uint64_t empty_count;      /* Restored partitions without records. */
-    uint64_t incomplete_count; /* Restored partitions with objects beyond their manifest's end. */
+    uint64_t object_count, bytes;
     /* Set by a verify: the number of record objects that are in the store but not in the manifest.
      * `abandoned` has the paths of the first few. */
     uint64_t abandoned_count;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The tier manager does the cluster-wide work of tiered storage: claims, copies of the catalogue,
- * removing the objects of deleted topics, and restores. These tasks are long, non-urgent sequences
+ * and removing the objects of deleted topics. These tasks are long, non-urgent sequences
  * of calls to the object store and to Raft groups. They are therefore written as blocking code on
  * dedicated threads, which reach the broker through shard 0's loop (loop_calls.c). Functions here
  * block unless noted. */
@@ -51,8 +51,6 @@ struct eski_tier_manager {
     /* What a verify has last downloaded. Whoever swaps it out owns it. */
     _Atomic(struct eski_listed *) verified;
     _Atomic uint64_t verified_until_ns;
-    /* The partitions of the running restore (0 if none runs), and how many of them are finished. */
-    _Atomic uint64_t restoring_partitions, restored_partitions;
     uint64_t stopped_ns; /* Used only by the thread that stops the broker. */
     /* Used only by `worker`: */
     uint64_t checked_ns; /* When the clusters' claims on the object store were last checked. */
@@ -81,15 +79,6 @@ struct eski_catalogue_view {
      * uploaded catalogue reflects the change. */
     struct esk_buffer due_rows;
 };
-
-static inline struct esk_uuid eski_tier_state_cluster(const struct esk_tier_state *tier_state,
-                                                      size_t number) {
-    const uint8_t *at = tier_state->clusters.data + number * ESK_UUID_BYTES;
-    return esk_uuid(esk_load_u64(at), esk_load_u64(at + 8));
-}
-static inline size_t eski_tier_state_cluster_count(const struct esk_tier_state *tier_state) {
-    return tier_state->clusters.size / ESK_UUID_BYTES;
-}
 
 /* --- The tier manager's RPC to a Raft group's leader (rpc.c) --- */
 
@@ -124,9 +113,6 @@ enum esk_err eski_tier_manager_change(struct eski_tier_manager *tier_manager, es
                                       void *context, struct esk_error *error);
 enum esk_err eski_tier_manager_call(struct eski_tier_manager *tier_manager,
                                     struct eski_tier_rpc *rpc, struct esk_error *error);
-enum esk_err eski_tier_manager_create_topic(struct eski_tier_manager *tier_manager,
-                                            const struct esk_topic_operation *operation,
-                                            struct esk_error *error);
 
 /* --- Reading and changing the catalogue's tiered storage state (catalogue_view.c) --- */
 
@@ -134,11 +120,6 @@ struct eski_catalogue_view eski_tier_manager_view(struct eski_tier_manager *tier
 void eski_catalogue_view_fini(struct eski_catalogue_view *catalogue_view);
 enum esk_err eski_tier_manager_set_row(struct eski_tier_manager *tier_manager,
                                        struct esk_tier_topic row, struct esk_error *error);
-/* Changes the tier state's phase to `to`, but only if it is `from`. */
-enum esk_err eski_tier_manager_set_phase(struct eski_tier_manager *tier_manager,
-                                         enum esk_tier_phase from, enum esk_tier_phase to,
-                                         struct esk_error *error);
-/* Finds a topic by name, including a topic that a running restore hides. */
 enum esk_err eski_tier_manager_find_topic(struct eski_tier_manager *tier_manager,
                                           struct esk_slice name, struct esk_topic_view *view,
                                           struct esk_error *error);
@@ -168,11 +149,9 @@ void eski_tier_manager_clear_deleted(struct eski_tier_manager *tier_manager,
 
 /* --- Reading the store's copy of the catalogue (stored_catalogue.c) --- */
 
-enum esk_err eski_stored_catalogue_apply(struct esk_catalogue *stored, struct esk_slice entries,
-                                         struct esk_error *error);
 /* These two return the tiered topics of a catalogue, or of a stored copy. The caller frees them. */
 struct eski_listed *eski_listed_collect(const struct esk_catalogue *catalogue);
-enum esk_err eski_listed_download(struct esk_tier *tier, struct esk_remote_path path,
+enum esk_err eski_listed_download(struct esk_tier *tier, struct esk_uuid cluster,
                                   struct eski_listed **listed, struct esk_error *error);
 /* Returns how many partitions the topic has in `listed`, which may be nullptr. */
 uint32_t eski_listed_count(const struct eski_listed *listed, struct esk_uuid topic);
@@ -184,15 +163,11 @@ enum esk_err eski_tier_manager_learn_listed(struct eski_tier_manager *tier_manag
                                             const struct eski_catalogue_view *catalogue_view,
                                             struct esk_error *error);
 
-/* --- Administrative operations (queries.c, store_check.c, restore.c, operations.c) --- */
+/* --- Administrative operations (queries.c, store_check.c, operations.c) --- */
 
 typedef enum esk_err eski_tier_work(struct eski_tier_manager *tier_manager,
                                     struct esk_tier_operation *operation);
-eski_tier_work eski_tier_status, eski_tier_list, eski_tier_check_store, eski_tier_restore;
-/* Checks a restore before this cluster adopts (takes ownership of) the source cluster's objects.
- * Returns ESK_ERR_CONFLICT if a cluster that the adoption fences has uploaded records that this
- * one lacks. */
-eski_tier_work eski_tier_check_restored;
+eski_tier_work eski_tier_status, eski_tier_list, eski_tier_check_store;
 /* Adds a fault to a verify if a restore would not find all the objects of the partition's manifest
  * `own` (restorable.c). */
 enum esk_err eski_tier_verify_restorable(struct eski_tier_manager *tier_manager,

@@ -25,7 +25,7 @@ static enum esk_err check_topics(const struct esk_catalogue *catalogue, struct e
             return ESK_ERR_INVALID;
         }
     }
-    return esk_tier_state_check_not_restoring(&catalogue->tier_state, error);
+    return ESK_OK;
 }
 
 /* Writes the new topic defaults to operation->stored, and sets *differs if they have changed. */

@@ -41,8 +41,7 @@ bool esk_broker_topic_find(const struct esk_broker_shard *shard, struct esk_slic
 bool esk_broker_topic_find_uuid(const struct esk_broker_shard *shard,
                                 const uint8_t uuid[ESK_UUID_BYTES], struct esk_topic_view *view) {
     const struct esk_topic *topic = esk_catalogue_find_uuid(&shard->catalogue, uuid);
-    if (topic == nullptr || !topic->serving ||
-        shard->catalogue.tier_state.phase == ESK_TIER_STATE_RESTORING) {
+    if (topic == nullptr || !topic->serving) {
         return false;
     }
     view_topic(topic, view);

@@ -54,7 +54,7 @@ static enum esk_err check_partition_count(uint32_t count, struct esk_error *erro
 static enum esk_err check_replicas(const struct topic_job *job, struct esk_error *error) {
     uint32_t nodes = esk_nodes_eligible_count(&job->shard0->catalogue.nodes);
     int64_t replicas = job->operation.resolved.replicas;
-    return replicas <= nodes || job->operation.is_restored
+    return replicas <= nodes
                ? ESK_OK
                : esk_fail(error, ESK_ERR_INVALID, "replicas is %d, but there %s only %u node%s",
                           (int)replicas, nodes == 1 ? "is" : "are", nodes, nodes == 1 ? "" : "s");
@@ -64,13 +64,11 @@ uint64_t esk_broker_replicas_max(const struct esk_broker_shard *shard) {
     return ESK_TOPIC_PARTITIONS_MAX + shard->broker->options.memory_bytes / REPLICA_BYTES;
 }
 
-/* Refuses the change if it would raise the node's replica count, `held`, above the limit. A restore
- * is exempt. */
+/* Refuses the change if it would raise the node's replica count, `held`, above the limit. */
 static enum esk_err check_node_load(struct topic_job *job, uint32_t node, uint64_t held,
                                     struct esk_error *error) {
     uint64_t held_max = esk_broker_replicas_max(job->shard0);
-    if (held <= held_max || job->operation.is_restored ||
-        held == esk_catalogue_node_load(&job->shard0->catalogue, node).held) {
+    if (held <= held_max || held == esk_catalogue_node_load(&job->shard0->catalogue, node).held) {
         return ESK_OK;
     }
     if (esk_change_postpone(&job->change)) {
@@ -171,12 +169,12 @@ static enum esk_err check_setting_levels(const struct topic_job *job, struct esk
     return ESK_OK;
 }
 
-/* Marks a new topic if nobody has chosen its partitioner. A restored topic stays as it was. */
+/* Marks a new topic if nobody has chosen its partitioner. */
 static void allow_adoption(struct topic_job *job) {
     const struct esk_topic_operation *operation = &job->operation;
     const bool is_given = operation->resolved.given & ESK_SETTING_BIT(ESK_SETTING_PARTITIONER);
     if ((operation->config != nullptr && operation->config->values.adopts_partitioner) ||
-        (!is_given && !operation->is_restored)) {
+        !is_given) {
         esk_buffer_format(&job->settings, ESK_ADOPTION_LINE "\n");
     }
 }
@@ -195,7 +193,7 @@ static bool keeps_everything(const struct topic_job *job, const struct esk_topic
     const enum esk_setting_id letters = ESK_SETTING_ERRORS_DEADLETTERQUEUE_GROUP_ENABLE;
     bool begins_letters =
         (values->given & ESK_SETTING_BIT(letters)) && values->of[letters].number != 0 &&
-        !job->operation.is_restored && job->operation.mirror_id == 0 &&
+        job->operation.mirror_id == 0 &&
         (topic == nullptr ||
          (!topic->config.errors_deadletterqueue_group_enable && !esk_topic_is_following(topic)));
     return (job->operation.keeps_everything || begins_letters) &&
@@ -367,8 +365,7 @@ static enum esk_err check_tiered_storage(const struct topic_job *job,
             error, ESK_ERR_INVALID,
             "a topic with records in tiered storage cannot be compacted; see esk tier forget");
     }
-    return job->operation.is_restored ? ESK_OK
-                                      : esk_tier_state_check_not_restoring(tier_state, error);
+    return ESK_OK;
 }
 
 static void count_in_batch(const struct topic_job *job, struct esk_change_batch *batch) {
@@ -501,7 +498,7 @@ static void submit_job(struct esk_broker_shard *shard, struct esk_topic_operatio
 
 void esk_broker_topic_create(struct esk_broker_shard *shard,
                              struct esk_topic_operation *operation) {
-    operation->uuid = operation->is_restored ? operation->uuid : eski_uuid_generate(shard);
+    operation->uuid = eski_uuid_generate(shard);
     submit_job(shard, operation, decide_creation);
 }
 

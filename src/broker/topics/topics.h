@@ -70,8 +70,6 @@ struct esk_topic_operation {
     bool is_taken;           /* Output: ESK_ERR_CONFLICT means that the topic exists already. */
     bool has_bad_assignment; /* Output: ESK_ERR_INVALID is about `assignment`. */
     bool is_dry_run;         /* Only validates, and changes nothing. */
-    /* For create: the topic is restored from tiered storage, with the given uuid. */
-    bool is_restored;
     /* For create: the topic keeps everything until somebody sets a retention. Otherwise it keeps
      * Kafka's seven days. */
     bool keeps_everything;

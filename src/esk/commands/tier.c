@@ -58,13 +58,12 @@ static const struct {
     {"state", "unreached",
      "the store has not answered yet, or refuses access; nothing is uploaded"},
     {"state", "contested",
-     "this broker's original or copy, or one that adopted its objects, has used it; no uploads"},
+     "this broker's original or copy, or one that took over its objects, has used it; no uploads"},
     {"state", "missing",
      "the store has no claim of this cluster; is it mounted, and the right one?"},
     {"state", "inquiring", "uploads begin soon, unless the broker is a copy of a running one"},
     {"state", "rehearsal", "this cluster was declared a rehearsal, and only reads the store"},
-    {"restore", "unfinished", "topics are hidden; esk tier restore resumes the restore"},
-    {"restore", "unadopted", "restored records do not expire until esk tier adopt"},
+    {"restore", "unadopted", "restored records do not expire until esker recover has run"},
     {0},
 };
 
@@ -72,7 +71,7 @@ static void describe_store(struct esk_buffer *out, const struct esk_json_value *
     struct esk_slice store = esk_json_field_text(root, "store");
     struct esk_slice last_failure = esk_json_field_text(root, "last_error");
     char timestamp[ESK_TIMESTAMP_TEXT_BYTES];
-    struct esk_json_value skew, progress;
+    struct esk_json_value skew;
     if (store.size > 0) {
         esk_buffer_format(out, "store       %.*s\ncluster     %.*s\n", TEXT(store),
                           TEXT(esk_json_field_text(root, "cluster")));
@@ -83,11 +82,6 @@ static void describe_store(struct esk_buffer *out, const struct esk_json_value *
             esk_buffer_format(out, "%-11s %s: %s\n", meanings[i].field, meanings[i].value,
                               meanings[i].meaning);
         }
-    }
-    if (esk_json_find(root, "restore_progress", &progress)) {
-        esk_buffer_format(out, "restoring   %" PRIu64 " of %" PRIu64 " partitions are finished\n",
-                          esk_json_field_number(&progress, "restored_partitions"),
-                          esk_json_field_number(&progress, "partitions"));
     }
     if (esk_json_field_number(root, "copied_ms") > 0) {
         esk_buffer_format(out, "copied      %s: settings, schemas and commits\n",

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The rules by which every recovery (esker recover, --restore and esk tier restore) makes
+/* The rules by which every recovery (esker recover and --restore) makes
  * committed offsets agree with logs that have lost their ends. Pure; one owner.
  *
  * Example: a log has kept offsets 0 to 9, and a group has committed 25. With a gap, the log resumes

@@ -142,3 +142,17 @@ enum esk_err eski_partition_skip_missing(struct esk_partition *partition, uint64
     continue_at(partition, offset);
     return ESK_OK;
 }
+
+enum esk_err esk_partition_amend(struct esk_partition *partition, struct esk_slice payload,
+                                 struct esk_error *error) {
+    ESK_ASSERT(partition->applied_index == partition->durable_index);
+    struct eski_entry applied = {.entry = {.index = ++partition->durable_index,
+                                           .term = ESK_MAX(partition->durable_term, 1),
+                                           .kind = partition->machine->entry_kind,
+                                           .payload = payload}};
+    partition->durable_term = applied.entry.term;
+    partition->recovered.term = ESK_MAX(partition->recovered.term, applied.entry.term);
+    enum esk_err err = eski_apply(partition, &applied, error);
+    return err ? err
+               : eski_partition_checkpoint_all(partition, &(struct esk_raft_group_state){0}, error);
+}

@@ -18,12 +18,6 @@ would otherwise run them all at once. */ -}}
 {{- if and (.Values.recovery).from (gt (int $running.replicas) 1) }}
 {{- fail "recovery.from would stop nodes of the running cluster; uninstall the release first" }}
 {{- end }}
-{{- if and (.Values.recovery).from (not $sets) (ne (toString (.Values.recovery).podsAreGone) "true") }}
-{{- fail (printf "recovery.from would replace a running cluster with a new one, and Helm cannot see here whether one runs; delete the StatefulSet %s and the ConfigMap %s-cluster-guard, wait until the pods are gone, and set recovery.podsAreGone=true" $name .Release.Name) }}
-{{- end }}
-{{- if and (.Values.recovery).podsAreGone (not (.Values.recovery).from) }}
-{{- fail "recovery.podsAreGone would leave the next recovery unguarded; remove it together with recovery.from" }}
-{{- end }}
 {{- if and (not $sets) (not .Values.clusterKey.existingSecret) }}
 {{- fail (printf "Helm cannot see here whether the Secret %s-cluster-key exists, and a new key would keep restarted pods from joining the others; put that key, or for a new cluster the output of `esk cluster key`, into the entry `key` of a Secret with another name, and set clusterKey.existingSecret; for a dry run, use --dry-run=server" $name) }}
 {{- end }}

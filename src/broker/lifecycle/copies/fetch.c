@@ -190,10 +190,7 @@ static enum esk_err fetch_offsets(const struct eski_collector *collector, uint64
                                                   collector->offsets_folder, group_id);
     ESK_CLEANUP_FREE char *to =
         eski_parts_path(collector, ESK_BACKUP_OFFSETS_PREFIX "%" PRIu64, group_id);
-    return esk_u64_map_get(&collector->choices, group_id) == nullptr &&
-                   has_file(collector->platform, from)
-               ? eski_file_fetch(collector, from, to)
-               : ESK_OK;
+    return has_file(collector->platform, from) ? eski_file_fetch(collector, from, to) : ESK_OK;
 }
 
 enum esk_err eski_parts_fetch(struct eski_collector *collector) {
@@ -202,12 +199,6 @@ enum esk_err eski_parts_fetch(struct eski_collector *collector) {
     esk_progress_begin("fetching replicas from its sources", collector->fetched_bytes);
     for (size_t i = 0; i < collector->source_count && err == ESK_OK; i++) {
         err = collector->sources[i].chosen_count > 0 ? make_part(collector, i) : ESK_OK;
-    }
-    if (collector->offsets_folder != nullptr &&
-        esk_u64_map_get(&collector->choices, ESK_FIRST_OFFSET_GROUP) != nullptr) {
-        esk_plan_note(collector->options.plan,
-                      "The groups' commits come from the directories. If a backup is newer than "
-                      "all of them, leave them out, or the groups lose its later commits.");
     }
     for (uint32_t i = 0; collector->offsets_folder != nullptr && i < offset_partitions && !err;
          i++) {

@@ -4,7 +4,8 @@
  * sources, so nothing can write to them.
  *
  *   collect the best replicas of all sources, if there are others (collector.c)
- *   start a broker that salvages or merges the replicas, and reconciles them (reconcile.c)
+ *   start a broker that salvages or merges the replicas, adds what only the object store has, and
+ *   reconciles them (reconcile.c)
  *
  * Before its first change, the second run records the plan's id and its number of kept offsets in
  * the file `declarations`, which keeps brokers from starting until the run has ended. What was lost
@@ -46,6 +47,17 @@ static enum esk_err run_broker(struct eski_collector *collector) {
     return err ? err : esk_broker_stop(broker, collector->error);
 }
 
+/* An empty directory first gets its journals, so that an interruption leaves a readable one. */
+static enum esk_err found_if_empty(const struct eski_collector *collector) {
+    struct esk_broker_options options = collector->options;
+    options.only_plans = false;
+    options.salvages_source = true;
+    return eski_layout_load(collector->platform, collector->folder, &(struct eski_layout){0},
+                            collector->error) == ESK_ERR_NOT_FOUND
+               ? esk_broker_salvage(&options, collector->error)
+               : ESK_OK;
+}
+
 static enum esk_err run_steps(struct eski_collector *collector,
                               const struct esk_recover_request *request) {
     struct eski_declarations *declarations = collector->declarations;
@@ -56,6 +68,8 @@ static enum esk_err run_steps(struct eski_collector *collector,
     }
     if (err == ESK_OK && declarations->stage == ESKI_RESTORE_COLLECTED) {
         err = eski_held_replicas_set_aside(collector);
+    } else if (err == ESK_OK && collector->options.tier != nullptr) {
+        err = found_if_empty(collector);
     }
     err = err ? err : run_broker(collector);
     err = err ? err : eski_collector_remove_folder(collector, ESKI_COLLECTED_PARTS_FOLDER);

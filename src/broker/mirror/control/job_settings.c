@@ -198,8 +198,7 @@ static enum esk_err decide_creation(struct esk_change *change,
         return esk_fail(error, ESK_ERR_CONFLICT, "a cluster has at most %d mirrors; delete one",
                         ESK_MIRRORS_MAX);
     }
-    enum esk_err err = esk_tier_state_check_not_restoring(&catalogue->tier_state, error);
-    return err ? err : overlay(job_of(change), defaults, entry, error);
+    return overlay(job_of(change), defaults, entry, error);
 }
 
 static enum esk_err decide_configuration(struct esk_change *change,

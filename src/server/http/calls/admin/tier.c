@@ -52,20 +52,13 @@ static void write_status(struct esk_json_writer *writer,
                          const struct esk_tier_operation *operation) {
     static const char *const standings[] = {"unreached", "claimed",   "contested",
                                             "missing",   "inquiring", "rehearsal"};
-    static const char *const phases[] = {nullptr, "unfinished", "unadopted"};
     const struct esk_tier_status *status = &operation->status;
     const struct esk_tier_partition *rows = (const void *)operation->rows.data;
     bool has_failure = status->last_failure.time_ms != 0;
     esk_json_add_text(writer, "store", status->location);
     esk_json_add_text(writer, "state", status->location ? standings[status->claim_state] : "off");
-    esk_json_add_text(writer, "restore", phases[status->phase]);
-    if (status->restoring_partitions > 0) {
-        esk_json_write_key(writer, "restore_progress");
-        esk_json_open_object(writer);
-        esk_json_add_uint64(writer, "partitions", status->restoring_partitions);
-        esk_json_add_uint64(writer, "restored_partitions", status->restored_partitions);
-        esk_json_close_object(writer);
-    }
+    esk_json_add_text(writer, "restore",
+                      status->phase != ESK_TIER_STATE_OWN ? "unadopted" : nullptr);
     write_cluster(writer, operation);
     esk_json_add_int64_or_null(writer, "clock_skew_ms", status->knows_skew, status->skew_ms);
     esk_json_add_uint64(writer, "deleted_topics", status->deleted_topics);
@@ -159,17 +152,11 @@ static void answer_operation(struct esk_tier_operation *operation, enum esk_err 
         write_objects(&writer, operation);
     } else if (verb == ESK_TIER_CHECK) {
         write_steps(&writer, operation);
-    } else if (verb == ESK_TIER_RESTORE) {
-        write_cluster(&writer, operation);
-        esk_json_add_uint64(&writer, "topics", operation->topic_count);
-        esk_json_add_uint64(&writer, "skipped_partitions", operation->skipped_count);
-        esk_json_add_uint64(&writer, "empty_partitions", operation->empty_count);
-        esk_json_add_uint64(&writer, "incomplete_partitions", operation->incomplete_count);
     }
     if (operation->abandoned_count > 0) {
         write_abandoned(&writer, operation);
     }
-    if (verb == ESK_TIER_VERIFY || verb == ESK_TIER_RESTORE || verb == ESK_TIER_FORGET) {
+    if (verb == ESK_TIER_VERIFY || verb == ESK_TIER_FORGET) {
         esk_json_add_uint64(&writer, "objects", operation->object_count);
         esk_json_add_uint64(&writer, "bytes", operation->bytes);
     }
@@ -216,40 +203,17 @@ enum esk_err eski_tiered_read(struct esk_request *request, const struct esk_json
     return err;
 }
 
-enum esk_err eski_tier_adopt_read(struct esk_request *request, const struct esk_json_value *,
-                                  struct esk_error *error) {
-    struct esk_query_parameter force = {
-        .name = "force", .is_text = true, .text = esk_slice_text("false")};
-    enum esk_err err = esk_query_read(request, &force, 1, error);
-    return err ? err : read_flag(&force, &operation_of(request)->is_forced, error);
-}
-
-/* Reads a body whose only allowed member is `field` into the operation's name. */
-static enum esk_err read_name(struct esk_request *request, const struct esk_json_value *body,
-                              const char *field, bool is_needed, struct esk_error *error) {
+enum esk_err eski_tier_forget_read(struct esk_request *request, const struct esk_json_value *body,
+                                   struct esk_error *error) {
     struct esk_slice *name = &operation_of(request)->name;
     struct esk_json_value value;
-    if (!esk_json_find(body, field, &value)) {
-        return is_needed ? esk_body_missing(field, error) : ESK_OK;
+    if (!esk_json_find(body, "topic", &value)) {
+        return esk_body_missing("topic", error);
     }
-    enum esk_err err = esk_body_text(field, &value, name, error);
+    enum esk_err err = esk_body_text("topic", &value, name, error);
     err = err == ESK_OK ? esk_request_keep(request, name, error) : err;
     request->target = err == ESK_OK ? *name : request->target;
     return err;
-}
-
-enum esk_err eski_tier_restore_read(struct esk_request *request, const struct esk_json_value *body,
-                                    struct esk_error *error) {
-    struct esk_query_parameter no_gap = {
-        .name = "no_gap", .is_text = true, .text = esk_slice_text("false")};
-    enum esk_err err = esk_query_read(request, &no_gap, 1, error);
-    err = err ? err : read_flag(&no_gap, &operation_of(request)->has_no_gap, error);
-    return err ? err : read_name(request, body, "cluster", false, error);
-}
-
-enum esk_err eski_tier_forget_read(struct esk_request *request, const struct esk_json_value *body,
-                                   struct esk_error *error) {
-    return read_name(request, body, "topic", true, error);
 }
 
 static void run_verb(struct esk_request *request, enum esk_tier_command verb) {
@@ -276,14 +240,6 @@ void eski_tier_check_run(struct esk_request *request) {
 
 void eski_tier_claim_run(struct esk_request *request) {
     run_verb(request, ESK_TIER_CLAIM);
-}
-
-void eski_tier_restore_run(struct esk_request *request) {
-    run_verb(request, ESK_TIER_RESTORE);
-}
-
-void eski_tier_adopt_run(struct esk_request *request) {
-    run_verb(request, ESK_TIER_ADOPT);
 }
 
 void eski_tier_forget_run(struct esk_request *request) {

@@ -1,0 +1,347 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Adds to a recovered catalogue what only the object store's copy has: the later topics,
+ * partitions, schemas and ACLs, or everything if the data directory was empty. The new partitions
+ * count as lost, and so get their uploads (reconcile_tier.c) and commits (reconcile_commits.c).
+ *
+ * The copy has no revision, and may even be older or of a diverged history, so nothing is deleted
+ * or replaced. Raft group ids and schema ids only grow, which shows what is later. */
+#include "broker/lifecycle/reconcile_private.h"
+
+#include "broker/tier/manifest_rebuild.h"
+#include "recovery/plan.h"
+#include "tier/transfer.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+/* --- Finding the cluster's copy --- */
+
+static enum esk_err fetch(struct esk_tier *tier, struct esk_uuid cluster,
+                          struct esk_stored_catalogue *stored, struct esk_error *error) {
+    esk_stored_catalogue_fini(stored);
+    return esk_tier_absent_if_unclaimed(tier, cluster,
+                                        esk_stored_catalogue_fetch(tier, cluster, stored, error));
+}
+
+static bool descends_from(const struct esk_stored_catalogue *stored, struct esk_uuid cluster) {
+    const struct esk_tier_state *state = &stored->catalogue.tier_state;
+    bool is_listed = false;
+    for (size_t i = 1; i < esk_tier_state_cluster_count(state); i++) {
+        is_listed |= esk_tier_same_uuid(esk_tier_state_cluster(state, i), cluster);
+    }
+    return is_listed && state->phase == ESK_TIER_STATE_OWN;
+}
+
+struct choice {
+    struct esk_tier *tier;
+    struct esk_recovery_plan *plan;
+    struct esk_uuid wanted; /* Unset without --from-cluster. */
+    struct esk_buffer clusters, text;
+    struct esk_uuid newest;
+    uint64_t newest_ms;
+};
+
+static enum esk_err consider(struct choice *choice, struct esk_uuid cluster, const char *id,
+                             struct esk_error *error) {
+    ESK_CLEANUP(esk_stored_catalogue_fini) struct esk_stored_catalogue stored = {0};
+    const bool has_wanted = !esk_uuid_is_none(choice->wanted.bytes);
+    enum esk_err err = fetch(choice->tier, cluster, &stored, error);
+    if (err != ESK_OK) {
+        return err == ESK_ERR_NOT_FOUND || has_wanted ? ESK_OK : err;
+    }
+    if (has_wanted && descends_from(&stored, choice->wanted)) {
+        esk_plan_note(choice->plan,
+                      "Cluster %s has since taken over these objects, and may have deleted some.",
+                      id);
+    }
+    esk_buffer_format(
+        &choice->text, "%s%s (copied %" PRId64 " s ago%s)", choice->text.size > 0 ? ", " : "", id,
+        (esk_tier_stamp_ms(choice->tier) - (int64_t)stored.time_ms) / 1000,
+        stored.catalogue.tier_state.phase != ESK_TIER_STATE_OWN ? ", an unadopted restore" : "");
+    esk_buffer_append(&choice->clusters, &cluster, sizeof(cluster));
+    if (stored.time_ms >= choice->newest_ms) {
+        choice->newest = cluster;
+        choice->newest_ms = stored.time_ms;
+    }
+    return ESK_OK;
+}
+
+static enum esk_err fetch_chosen(struct choice *choice, const char *wanted,
+                                 struct esk_stored_catalogue *stored, struct esk_error *error) {
+    const struct esk_uuid *clusters = (const void *)choice->clusters.data;
+    enum esk_err err =
+        fetch(choice->tier, wanted != nullptr ? choice->wanted : choice->newest, stored, error);
+    if (err == ESK_ERR_NOT_FOUND ||
+        (err == ESK_OK && stored->catalogue.tier_state.clusters.size == 0)) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "the data directory is empty, and %s has no copy of %s cluster; check "
+                        "--data-dir, --tier and --from-cluster, or name a source",
+                        choice->tier->options.store->location, wanted != nullptr ? "that" : "any");
+    }
+    for (size_t i = 0; !err && !wanted && i < choice->clusters.size / sizeof(*clusters); i++) {
+        if (!esk_tier_same_uuid(clusters[i], stored->cluster) &&
+            !descends_from(stored, clusters[i])) {
+            return esk_fail(error, ESK_ERR_INVALID,
+                            "the store has several clusters; give --from-cluster one of %.*s",
+                            (int)choice->text.size, (const char *)choice->text.data);
+        }
+    }
+    return err;
+}
+
+/* Without --from-cluster, takes the cluster that has uploaded last, if all others are its
+ * ancestors. */
+static enum esk_err choose_cluster(const struct esk_broker_options *options, struct esk_tier *tier,
+                                   struct esk_stored_catalogue *stored, struct esk_error *error) {
+    const char *wanted = options->recovered_cluster;
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer names = {0};
+    struct choice choice = {.tier = tier, .plan = options->plan};
+    if (wanted != nullptr && !esk_uuid_parse(wanted, &choice.wanted)) {
+        return esk_fail(error, ESK_ERR_INVALID, "--from-cluster %.40s is no cluster's id", wanted);
+    }
+    enum esk_err err = esk_tier_list(tier, "", &names, error);
+    for (size_t at = 0; at < names.size && err == ESK_OK; at += sizeof(struct esk_remote_path)) {
+        char *id = (char *)names.data + at;
+        struct esk_uuid cluster;
+        id[strcspn(id, "/")] = '\0';
+        err = esk_uuid_parse(id, &cluster) ? consider(&choice, cluster, id, error) : ESK_OK;
+    }
+    err = err ? err : fetch_chosen(&choice, wanted, stored, error);
+    esk_buffer_fini(&choice.clusters);
+    esk_buffer_fini(&choice.text);
+    return err;
+}
+
+enum esk_err eski_reconcile_fetch_catalogue(const struct esk_catalogue *own, struct esk_tier *tier,
+                                            struct esk_stored_catalogue *stored,
+                                            struct esk_error *error) {
+    /* A new id has a copy only once it is in front of the list. */
+    const struct esk_tier_state *state = &own->tier_state;
+    return fetch(tier, state->clusters.size > 0 ? esk_tier_state_cluster(state, 0) : own->uuid,
+                 stored, error);
+}
+
+/* --- Taking the copy's entries --- */
+
+struct import {
+    struct esk_broker *broker;
+    struct esk_catalogue *own;
+    const struct esk_catalogue *stored;
+    bool is_empty; /* The data directory was. */
+    bool is_later; /* The copy has something that was created after the own catalogue. */
+    bool follows;  /* A mirror copies topics, and would find the names of later ones taken. */
+    bool has_taken_last;
+    uint64_t shift; /* Is added to the copy's Raft group ids. */
+};
+
+static void measure(struct import *import) {
+    const struct esk_catalogue *own = import->own, *stored = import->stored;
+    size_t position = 0;
+    import->is_later = stored->next_group > own->next_group ||
+                       stored->schemas.next_id > own->schemas.next_id || import->is_empty;
+    for (void *value; esk_map_next(&own->by_name, &position, nullptr, &value);) {
+        import->follows |= esk_topic_is_following(value);
+    }
+    /* The lost cluster may have had fewer offset partitions, whose ids come first. */
+    const uint64_t first = esk_catalogue_next_group(stored, ESK_CATALOGUE_GROUP);
+    import->shift = import->is_empty && first < own->next_group ? own->next_group - first : 0;
+}
+
+/* Returns the own catalogue's topic for the copy's live topic with this id, or nullptr. */
+static const struct esk_topic *own_topic(const struct import *import, uint64_t stored_id) {
+    const struct esk_topic *topic = esk_catalogue_topic(import->stored, stored_id);
+    return topic != nullptr ? esk_catalogue_find_uuid(import->own, topic->uuid.bytes) : nullptr;
+}
+
+/* The row of a topic that the catalogue lacks has its objects deleted. */
+static bool fit_row(const struct import *import, struct esk_catalogue_tier_topic *row) {
+    const struct esk_uuid uuid = esk_uuid(row->uuid_high, row->uuid_low);
+    const struct esk_topic *own = esk_catalogue_find_uuid(import->own, uuid.bytes);
+    row->stage = ESK_TIERED_TOPIC_LISTED; /* The next upload restarts a deletion's delay. */
+    return esk_tier_state_find(&import->own->tier_state, uuid) == nullptr &&
+           (own != nullptr ? !(own->config.cleanup_policy & ESK_CLEANUP_COMPACT)
+                           : import->is_empty &&
+                                 esk_catalogue_find_uuid(import->stored, uuid.bytes) == nullptr);
+}
+
+/* Returns whether to try the entry, and adjusts it. The catalogue refuses those that it has. */
+static bool fit_entry(const struct import *import, struct esk_catalogue_change *entry) {
+    const struct esk_catalogue *own = import->own;
+    const struct esk_topic *topic;
+    switch (entry->kind) {
+    case ESK_CATALOGUE_TOPIC_DEFINED:
+        topic = esk_catalogue_topic(import->stored, entry->topic_defined.topic_id);
+        entry->topic_defined.topic_id += import->shift;
+        return !topic->deleted && !import->follows &&
+               esk_catalogue_find_uuid(own, topic->uuid.bytes) == nullptr;
+    case ESK_CATALOGUE_PARTITIONS_ADDED:
+        topic = own_topic(import, entry->partitions_added.topic_id);
+        entry->partitions_added.topic_id = topic != nullptr ? topic->topic_id : 0;
+        entry->partitions_added.added_group += import->shift;
+        return topic != nullptr && !esk_topic_is_following(topic);
+    case ESK_CATALOGUE_TOPIC_DELETED:
+        return false;
+    case ESK_CATALOGUE_TIER_TOPIC:
+        return fit_row(import, &entry->tier_topic);
+    case ESK_CATALOGUE_TIER_STATE:
+        return own->tier_state.clusters.size == 0;
+    case ESK_CATALOGUE_PRODUCER_IDS:
+        return entry->producer_ids.next_block > own->producers.next_block;
+    case ESK_CATALOGUE_SCHEMA_NEXT_ID:
+        return entry->schema_next_id.next_id > own->schemas.next_id && !import->follows;
+    case ESK_CATALOGUE_SCHEMA_DELETED: /* It follows its version. */
+        return import->has_taken_last;
+    case ESK_CATALOGUE_SCHEMA_VERSION:
+    case ESK_CATALOGUE_ACLS_ADDED:
+        return import->is_later && !import->follows;
+    case ESK_CATALOGUE_BROKER_SETTINGS:
+        return import->is_empty && entry->broker_settings.node == ESK_WHOLE_CLUSTER;
+    default:
+        return import->is_empty && esk_catalogue_kinds[entry->kind].is_restored;
+    }
+}
+
+static bool take_entry(const struct import *import, struct esk_slice payload) {
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer fitted = {0};
+    struct esk_catalogue_change entry;
+    if (esk_catalogue_decode(payload, &entry, nullptr) != ESK_OK || !fit_entry(import, &entry)) {
+        return false;
+    }
+    esk_catalogue_encode(&fitted, &entry);
+    return esk_catalogue_apply(import->own, esk_buffer_slice(&fitted), nullptr,
+                               &(struct esk_error){0}) == ESK_OK;
+}
+
+/* Names the topics on which the two catalogues still differ. */
+static void report_differences(const struct import *import) {
+    const struct esk_broker_options *options = &import->broker->options;
+    const struct esk_catalogue *own = import->own, *stored = import->stored;
+    for (size_t i = 0; i < stored->tier_state.topic_count; i++) {
+        const struct esk_uuid uuid = stored->tier_state.topics[i].uuid;
+        const struct esk_topic *here = esk_catalogue_find_uuid(own, uuid.bytes);
+        const struct esk_topic *there = esk_catalogue_find_uuid(stored, uuid.bytes);
+        if (here != nullptr && there == nullptr && options->plan != nullptr) {
+            esk_plan_note(options->plan,
+                          "The store shows that the topic %s was deleted, so its objects may be "
+                          "gone. The topic returns all the same.",
+                          here->name);
+        }
+        if (there == nullptr || esk_tier_state_find(&own->tier_state, uuid) != nullptr) {
+            continue;
+        }
+        ESK_LOG(options->log, ESK_LOG_WARN, "tier-ahead",
+                "tiered storage has a later topic that does not fit the recovered ones; its "
+                "records are not attached",
+                esk_field_text("topic", there->name));
+        if (options->plan != nullptr) {
+            esk_plan_note(options->plan,
+                          "The store's topic %s does not fit the others, and does not return. A "
+                          "recovery into an empty directory gets it.",
+                          there->name);
+        }
+    }
+}
+
+/* The groups are recorded as lost before the catalogue has them durably. */
+static enum esk_err take_entries(struct import *import, const struct esk_buffer *entries,
+                                 struct esk_error *error) {
+    struct esk_broker *broker = import->broker;
+    struct esk_catalogue *own = import->own;
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer known = {0};
+    bool has_changed = false;
+    for (uint64_t id = 0; id != ESK_NO_GROUP; id = esk_catalogue_next_group(own, id)) {
+        esk_buffer_u64(&known, id);
+    }
+    measure(import);
+    for (struct esk_reader reader = esk_reader(esk_buffer_slice(entries));
+         esk_reader_left(&reader) > 0;) {
+        import->has_taken_last = take_entry(import, esk_read_bytes(&reader, esk_read_u32(&reader)));
+        has_changed |= import->has_taken_last;
+    }
+    report_differences(import);
+    enum esk_err err = ESK_OK;
+    size_t at = 0;
+    for (uint64_t id = 0; id != ESK_NO_GROUP && !err; id = esk_catalogue_next_group(own, id)) {
+        const bool is_known = at < known.size && esk_load_u64(known.data + at) == id;
+        at += is_known ? sizeof(id) : 0;
+        err = is_known ? ESK_OK : eski_reconcile_record_lost(broker, id, error);
+    }
+    if (err != ESK_OK || !has_changed) {
+        return err;
+    }
+    known.size = 0;
+    esk_catalogue_encode(&known, &(struct esk_catalogue_change){.kind = ESK_CATALOGUE_NEXT_GROUP,
+                                                                .next_group = {own->next_group}});
+    err = eski_reconcile_request(broker, error);
+    return err ? err
+               : esk_partition_amend(
+                     esk_log_shard_find(broker->shards[0].owned->log, ESK_CATALOGUE_GROUP),
+                     esk_buffer_slice(&known), error);
+}
+
+/* A directory that has lost only its catalogue must not get that of some other cluster. */
+static enum esk_err check_empty(struct import *import, struct esk_error *error) {
+    const struct esk_catalogue *own = import->own;
+    const struct esk_broker_options *options = &import->broker->options;
+    ESK_CLEANUP_FREE uint64_t *ids = nullptr;
+    size_t count = 0;
+    if (options->plan == nullptr || !esk_uuid_is_none(own->uuid.bytes) ||
+        own->tier_state.clusters.size > 0 || own->next_group > own->first_topic_group) {
+        return options->recovered_cluster == nullptr || own->tier_state.clusters.size > 0
+                   ? ESK_OK
+                   : esk_fail(error, ESK_ERR_INVALID, "--from-cluster needs an empty --data-dir");
+    }
+    enum esk_err err =
+        esk_raft_group_files_list(&import->broker->storage, &ids, &count, nullptr, nullptr, error);
+    import->is_empty = count == 0 || ids[count - 1] < own->first_topic_group ||
+                       options->recovered_cluster != nullptr;
+    return err;
+}
+
+enum esk_err eski_reconcile_catalogue(struct esk_broker *broker, struct esk_error *error) {
+    const struct esk_broker_options *options = &broker->options;
+    ESK_CLEANUP(esk_stored_catalogue_fini) struct esk_stored_catalogue stored = {0};
+    struct import import = {broker, &broker->shards[0].catalogue, .stored = &stored.catalogue};
+    const bool is_due = options->plan != nullptr
+                            ? !options->salvages_source
+                            : !options->founds_new_cluster && import.own->nodes.count <= 1 &&
+                                  eski_reconcile_is_requested(broker);
+    if (import.own->tier_state.phase == ESK_TIER_STATE_RESTORING) {
+        return esk_fail(error, ESK_ERR_CONFLICT,
+                        "%s has an unfinished restore from tiered storage, and no records of its "
+                        "own; run esker recover on an empty data directory instead",
+                        broker->data_folder);
+    }
+    if (!is_due || options->tier == nullptr) {
+        return ESK_OK;
+    }
+    enum esk_err err = check_empty(&import, error);
+    if (err != ESK_OK || (!import.is_empty && eski_reconcile_leaves_uploads(broker))) {
+        return err;
+    }
+    struct esk_tier *tier = esk_tier_create(options->tier, options->platform, options->log);
+    err = import.is_empty ? choose_cluster(options, tier, &stored, error)
+                          : eski_reconcile_fetch_catalogue(import.own, tier, &stored, error);
+    esk_tier_destroy(tier);
+    if (err == ESK_OK && import.is_empty) {
+        esk_plan_note(options->plan,
+                      "The data directory is empty, so cluster %s returns from the object store "
+                      "alone, with a new id and without its API keys.",
+                      esk_remote_cluster_path(stored.cluster, "").text);
+    }
+    if (err == ESK_OK || import.is_empty) {
+        return err ? err : take_entries(&import, &stored.entries, error);
+    }
+    if (err == ESK_ERR_CORRUPT && options->plan != nullptr) {
+        esk_plan_note(options->plan,
+                      "The store's catalogue is damaged, so no later topic returns.");
+    } else if (err != ESK_ERR_NOT_FOUND && options->plan != nullptr) {
+        return err; /* A plan must not depend on an outage. */
+    } else if (err != ESK_ERR_NOT_FOUND) {
+        ESK_LOG(options->log, ESK_LOG_WARN, "tier-ahead",
+                "the store's catalogue cannot be read, so any topics that were created since the "
+                "backup do not return; to get them, restore again once the store works",
+                esk_field_text("detail", error->text));
+    }
+    return ESK_OK;
+}
