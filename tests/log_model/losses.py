@@ -402,7 +402,7 @@ def lose_last_object(run: CopiesRun, _log: Log) -> None:
     if site.is_cluster or run.random.random() < 0.5:
         assert "accept-loss" in site.running[0].esk("tier", "verify", check=False).stdout
         until(lambda: accept_plan(run, plan, log.topic), "a plan for the object")
-        until(lambda: site.running[0].esk("tier", "verify", check=False).returncode == 0)
+        run.check_original()
     else:
         site.stop_all(kills=False)
         plan = recover(run, site.brokers[0])

@@ -245,6 +245,10 @@ def lose_log_end(run, log):
     [broker], groups, ends = site.brokers, groups_of(run), certain_ends(run)
     writers.write_repeatable(run, log)
     site.stop(broker)
+    old = [*broker.data_dir.glob("journal/*/*.journal")]  # They would bring the batches back.
+    site.start([broker])
+    until(lambda: not any(path.exists() for path in old), "the release of the journals' files")
+    site.stop(broker)
     for path in (broker.data_dir / groups[run.logs.index(log)]).glob("*.segment"):
         cuts = [position for position, _, end in upkeep.stored_batches(path) if end > log.end - 2]
         if cuts:

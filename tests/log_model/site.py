@@ -177,7 +177,7 @@ class Site:
         answer = None
         for _ in attempts(lambda: f"{method} {path}: {answer}"):  # noqa: B023
             answer = self.http(broker or self.running[0]).request(method, path, body)
-            if may_refuse and answer.status == 409 and may_refuse in answer.error:
+            if may_refuse and answer.status in (400, 409) and may_refuse in answer.error:
                 return None
             if answer.status not in RETRIABLE_STATUS:
                 assert answer.status < 300, (method, path, answer)

@@ -10,6 +10,7 @@ import pytest
 from harness import es01
 from harness.kafka import batch
 from harness.kafka_errors import Errors
+from harness.restores import stop_without_spares
 from harness.waiting import until
 
 PRODUCE = "/topics/t/produce"
@@ -132,7 +133,7 @@ def test_a_recovery_forgets_the_producers_of_lost_records(make_broker, options):
 
     assert send_all() == [*range(25)]
     values = broker.client().values("t")
-    broker.stop()
+    stop_without_spares(broker)
     cut_log_before(broker, "keyed 7")
     broker.start_recovered(*options)
     expected = [*range(16), *(offset + (0 if options else GAP) for offset in range(16, 25))]

@@ -104,7 +104,11 @@ def test_checkpointed_frames_fill_a_segments_damage(
           int(damage.journal_files(broker.data_dir / "journal" / "1-0")[-1].stem, 16) > 1)
     broker.client().create_topic("t", segment_bytes=8192)
     Producer(broker.kafka()).run(False, "t", "aborted")
-    write(broker, 0, 13)
+    write(broker, 0, 8)
+    sent = [batch(value, producer_id=7, epoch=0, sequence=number)
+            for number, value in enumerate(records(8, 13))]
+    for data in sent:
+        assert broker.kafka().produce("t", data)["ErrorCode"] == Errors.NONE
     wait_for_segments(broker, "record-012")
     broker.esk("backup", data_root / "backup")  # It checkpoints the partition.
     broker.kill9()
@@ -118,6 +122,7 @@ def test_checkpointed_frames_fill_a_segments_damage(
         flip_snapshot(folder_of(broker))
     assert ranges(broker.recover(), "t", "lost") == [(15, None)]
     expect(broker.start(), records(0, 13))
+    assert broker.kafka().produce("t", sent[0])["BaseOffset"] == 10
     expect(broker.restart(), records(0, 13))
 
 

@@ -6,6 +6,7 @@ import pytest
 from harness import damage
 from harness.kafka_admin import metric
 from harness.recovery import restored
+from harness.restores import stop_without_spares
 from harness.transactions import Producer
 from harness.waiting import attempts, until
 
@@ -26,7 +27,7 @@ def test_segments_before_a_missing_one_are_kept_also_if_the_journals_change(make
     client.create_topic("t", segment_bytes=4096)
     for letter in "abcd":
         client.produce("t", letter * 4000)
-    assert broker.stop() == 0
+    stop_without_spares(broker)
     remove(segments_of(broker)[1])
     broker.options += ["--journals", journals]
     broker.start_recovered("--no-gap")
@@ -46,7 +47,7 @@ def test_offsets_that_are_used_again_are_compacted_again(broker):
 
     fill(*"abcdef")
     client.post("/admin/run-compaction")
-    assert broker.stop() == 0
+    stop_without_spares(broker)
     for segment in segments_of(broker)[2:]:
         remove(segment)
     client = broker.start_recovered("--no-gap").client()

@@ -255,8 +255,11 @@ enum esk_err esk_partition_complete(struct esk_partition *partition, struct esk_
     if (partition->machine != nullptr) {
         return ESK_OK;
     }
-    struct completion work = {partition, .known_offset = eski_rebuild_known_offset(partition),
-                              .error = error};
+    struct completion work = {
+        partition,
+        .known_offset = ESK_MAX(eski_rebuild_known_offset(partition),
+                                recovery->has_lost_snapshot ? 0 : recovery->snapshot_offset),
+        .error = error};
     recovery->is_completing = true;
     enum esk_err err = file != nullptr ? take_file(&work, file, &log_start) : ESK_OK;
     err = err ? err : take_later_batches(&work, UINT64_MAX);
