@@ -7,6 +7,7 @@
 #include "esk/commands/commands.h"
 #include "esk/output/listing.h"
 #include "esk/output/terminal.h"
+#include "wire/json/members.h"
 
 #include <errno.h>
 #include <gnutls/gnutls.h>
@@ -124,19 +125,15 @@ static void add_row(struct listing *listing, const struct esk_json_value *node,
     struct esk_json_writer *writer = &listing->writer;
     listing->count++;
     esk_json_open_object(writer);
-    esk_json_write_key(writer, "node");
-    esk_json_write_uint64(writer, esk_json_field_number(node, "node"));
-    esk_json_write_key(writer, "listener");
-    esk_json_write_string(writer, listener);
-    esk_json_write_key(writer, "address");
-    esk_json_write_string(writer, address);
+    esk_json_add_uint64(writer, "node", esk_json_field_number(node, "node"));
+    esk_json_add_string(writer, "listener", listener);
+    esk_json_add_string(writer, "address", address);
     if (listing->timeout_ms > 0) {
         const struct outcome outcome = try_address(address, listing->timeout_ms);
         listing->failed_count += !outcome.works;
         esk_json_write_key(writer, "works");
         esk_json_write_bool(writer, outcome.works);
-        esk_json_write_key(writer, "result");
-        esk_json_write_text(writer, outcome.text);
+        esk_json_add_text(writer, "result", outcome.text);
     }
     esk_json_close_object(writer);
 }
@@ -165,7 +162,7 @@ static void print_rows(struct esk_buffer *out, struct esk_buffer *json, bool tri
     struct esk_json_value root;
     struct esk_error error;
     if (esk_json_document_parse(document, esk_buffer_slice(json), &root, &error) == ESK_OK) {
-        esk_listing_table(out, &root, "kafka_addresses", columns);
+        esk_listing_print(out, &root, &(struct esk_listing){"kafka_addresses", columns});
     }
     esk_json_document_destroy(document);
 }

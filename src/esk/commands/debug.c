@@ -5,6 +5,7 @@
 #include "esk/commands/commands.h"
 #include "esk/output/file.h"
 #include "esk/output/listing.h"
+#include "wire/json/members.h"
 
 #include <inttypes.h>
 #include <stdcountof.h>
@@ -41,8 +42,7 @@ static bool add_part(struct bundle *bundle, const char *name, const char *path,
         return true;
     }
     esk_json_open_object(&bundle->writer);
-    esk_json_write_key(&bundle->writer, "error");
-    esk_json_write_text(&bundle->writer, error.text);
+    esk_json_add_text(&bundle->writer, "error", error.text);
     esk_json_close_object(&bundle->writer);
     (void)esk_print_error(ESK_EXIT_DONE, "the bundle lacks %s: %s", path, error.text);
     bundle->failures++;
@@ -89,8 +89,7 @@ static void collect(struct bundle *bundle) {
         {"cluster", "/cluster", "nodes", "node", "nodes", "/admin/diagnostics?node=", ""},
         {"topics", "/topics", "topics", "name", "topic_settings", "/topics/", "/config"}};
     esk_json_open_object(&bundle->writer);
-    esk_json_write_key(&bundle->writer, "esk");
-    esk_json_write_text(&bundle->writer, ESK_VERSION);
+    esk_json_add_text(&bundle->writer, "esk", ESK_VERSION);
     for (size_t i = 0; i < countof(parts); i++) {
         struct esk_json_value root;
         add_part(bundle, parts[i][0], parts[i][1], &root);

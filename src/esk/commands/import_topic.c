@@ -8,6 +8,7 @@
 #include "esk/commands/export_private.h"
 
 #include "wire/json/copy.h"
+#include "wire/json/members.h"
 
 #include <stdlib.h>
 
@@ -118,10 +119,8 @@ static int post_topic(const struct eski_import_topic *topic, const struct esk_bu
     struct esk_json_writer writer = esk_json_writer(&body);
     write_settings(topic, esk_buffer_slice(settings), topic->retention_name, &config);
     esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "name");
-    esk_json_write_text(&writer, topic->name);
-    esk_json_write_key(&writer, "partitions");
-    esk_json_write_uint64(&writer, topic->partition_count);
+    esk_json_add_text(&writer, "name", topic->name);
+    esk_json_add_uint64(&writer, "partitions", topic->partition_count);
     esk_json_write_key(&writer, "config");
     esk_json_write_raw(&writer, esk_buffer_slice(&config));
     esk_json_close_object(&writer);

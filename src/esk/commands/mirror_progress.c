@@ -126,12 +126,6 @@ static bool has_reached(const struct esk_json_value *root, uint64_t *ends, bool 
     return is_reached;
 }
 
-static int send_with_retries(struct esk_retry *retry, struct esk_json_value *root) {
-    const struct esk_slice body = esk_call_end(retry->session);
-    const struct esk_call *call = &retry->session->call;
-    return esk_retry_call(retry, call->route->method, call->path, body, root);
-}
-
 /* Waits until the copy is current after two metadata rounds in a row. The first finds new topics
  * and reads the source's ends. Only the second can raise the committed offsets to those ends. */
 static int await_copy(struct esk_session *session, struct esk_json_value *root) {
@@ -144,7 +138,7 @@ static int await_copy(struct esk_session *session, struct esk_json_value *root) 
         struct esk_json_value partitions;
         esk_call_begin(session, &esk_route_mirror_describe);
         esk_call_add_text(session, "refresh", was_current ? "true" : nullptr);
-        code = send_with_retries(&retry, root);
+        code = esk_retry_send(&retry, root);
         if (code != ESK_EXIT_DONE || !esk_json_find(root, "partitions", &partitions)) {
             break;
         }
@@ -281,7 +275,7 @@ int esk_mirror_verify(struct esk_session *session) {
         if (cursor.size > 0) {
             esk_json_write_string(esk_call_open_field(session, "cursor"), cursor);
         }
-        code = send_with_retries(&retry, &root);
+        code = esk_retry_send(&retry, &root);
         if (code == ESK_EXIT_DONE) {
             cursor = esk_json_field_text(&root, "cursor");
             records += esk_json_field_number(&root, "records");
@@ -309,7 +303,7 @@ static int request_switch(struct esk_session *session, struct esk_json_value *ro
     struct esk_retry retry = esk_retry_of(session);
     esk_call_begin(session, session->row->route);
     esk_call_add_text(session, "offsets", strcmp(offsets, "refuse") != 0 ? offsets : nullptr);
-    return send_with_retries(&retry, root);
+    return esk_retry_send(&retry, root);
 }
 
 static int switch_topics(struct esk_session *session) {

@@ -131,19 +131,6 @@ int esk_schema_delete_command(struct esk_session *session) {
     return esk_session_flush(session);
 }
 
-static int set_level(struct esk_session *session, const char *path, const char *level) {
-    struct esk_json_value root;
-    struct esk_buffer body = {0};
-    struct esk_json_writer writer = esk_json_writer(&body);
-    esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "compatibility");
-    esk_json_write_text(&writer, level);
-    esk_json_close_object(&writer);
-    int code = esk_session_call(session, "PUT", path, esk_buffer_slice(&body), &root);
-    esk_buffer_fini(&body);
-    return code;
-}
-
 /* A subject has a level before its first schema, so a mistyped name is not an error. */
 static int note_unknown_subject(struct esk_session *session) {
     struct esk_json_value root;
@@ -159,29 +146,27 @@ static int note_unknown_subject(struct esk_session *session) {
 
 int esk_schema_compatibility_command(struct esk_session *session) {
     const struct esk_arguments *arguments = session->arguments;
-    const char *level = esk_arguments_text(arguments, "set");
-    bool resets = esk_arguments_number(arguments, "reset");
+    const bool sets = esk_arguments_given(arguments, "set"), has_subject = arguments->count > 0;
+    const bool resets = esk_arguments_given(arguments, "reset");
     struct esk_json_value root;
-    if (level && resets) {
+    if (sets && resets) {
         return esk_print_error(ESK_EXIT_USAGE, "--set and --reset cannot be used together");
     }
-    char *path = arguments->count > 0 ? esk_path("/config/", arguments->arguments[0], "")
-                                      : esk_text_copy("/config");
     int code = check_arguments(arguments);
-    if (code == ESK_EXIT_DONE && (level || resets)) {
-        code = level ? set_level(session, path, level)
-                     : esk_session_call(session, "DELETE", path, esk_slice(nullptr, 0), &root);
+    if (code == ESK_EXIT_DONE && sets) {
+        code = esk_call(
+            session, has_subject ? &esk_route_subject_config_put : &esk_route_registry_config_put,
+            &root);
+    } else if (code == ESK_EXIT_DONE && resets) {
+        code = esk_call(session,
+                        has_subject ? &esk_route_subject_config_delete
+                                    : &esk_route_registry_config_delete,
+                        &root);
     }
-    if (code == ESK_EXIT_DONE && arguments->count > 0) {
+    if (code == ESK_EXIT_DONE && has_subject) {
         code = note_unknown_subject(session);
     }
-    code = code ? code : esk_session_get(session, path, &root);
-    free(path);
-    if (code != ESK_EXIT_DONE || session->is_json) {
-        return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
-    }
-    const struct esk_slice current = esk_json_field_text(&root, "compatibilityLevel");
-    esk_buffer_append(&session->out, current.data, current.size);
-    esk_buffer_u8(&session->out, '\n');
-    return esk_session_flush(session);
+    return code ? code
+                : esk_row_run(session,
+                              has_subject ? &esk_route_subject_config : &esk_route_registry_config);
 }

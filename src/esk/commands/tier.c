@@ -13,38 +13,24 @@
 
 #define SKEW_MS_MAX 900000
 
-static char *partition_path(const char *topic, const char *partition, const char *rest) {
-    char *before = esk_path("/admin/tiered/", topic, "/");
-    char *path = esk_path(before, partition, rest);
-    free(before);
-    return path;
+int esk_tier_extend_timeout(struct esk_session *session) {
+    eski_tier_extend_timeout(session);
+    return ESK_EXIT_DONE;
 }
 
 int esk_admin_tiered(struct esk_session *session) {
-    static const struct esk_column columns[] = {
-        {">START", "start_offset", false}, {">END", "end_offset", false},
-        {">BYTES", "size_bytes", false},   {"OBJECT", "object", false},
-        {"UPLOADED", "uploaded_ms", true}, {0},
-    };
-    const char *const *arguments = session->arguments->arguments;
-    char *first = partition_path(arguments[0], arguments[1], "");
     uint64_t offset = 0;
     int code;
     do {
         struct esk_json_value root;
-        char *path = esk_text_format("%s?offset=%" PRIu64, first, offset);
-        code = esk_session_get(session, path, &root);
-        free(path);
-        if (code != ESK_EXIT_DONE) {
-            break;
+        esk_call_begin(session, &esk_route_tiered);
+        esk_call_add_number(session, "offset", offset);
+        code = esk_call_send(session, &root);
+        if (code == ESK_EXIT_DONE) {
+            offset = esk_json_field_number(&root, "next_offset");
+            code = esk_row_print(session, &root);
         }
-        offset = esk_json_field_number(&root, "next_offset");
-        if (!session->is_json) {
-            esk_listing_table(&session->out, &root, "segments", columns);
-        }
-        code = session->is_json ? esk_session_print_answer(session) : esk_session_flush(session);
     } while (code == ESK_EXIT_DONE && offset > 0);
-    free(first);
     return code;
 }
 
@@ -103,32 +89,13 @@ static void describe_store(struct esk_buffer *out, const struct esk_json_value *
     }
 }
 
-int esk_tier_status(struct esk_session *session) {
-    static const struct esk_column columns[] = {
-        {"TOPIC", "topic", false},
-        {">PARTITION", "partition", false},
-        {">START", "start_offset", false},
-        {">LOCAL FROM", "local_start_offset", false},
-        {">COLD UNTIL", "cold_end_offset", false},
-        {">COLD BYTES", "cold_bytes", false},
-        {">LOCAL BYTES", "local_bytes", false},
-        {">TO UPLOAD", "pending_bytes", false},
-        {0},
-    };
-    struct esk_json_value root, first;
-    int code = esk_session_get(session, "/admin/tier", &root);
-    if (code != ESK_EXIT_DONE || session->is_json) {
-        return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
-    }
-    describe_store(&session->out, &root);
-    struct esk_json_iterator partitions = esk_json_field_elements(&root, "partitions");
-    if (esk_json_next_element(&partitions, &first)) {
-        esk_buffer_u8(&session->out, '\n');
-        esk_listing_table(&session->out, &root, "partitions", columns);
-    } else if (esk_json_field_text(&root, "store").size > 0) {
+void esk_tier_status_print(struct esk_session *session, const struct esk_json_value *root) {
+    const struct esk_json_value partitions = esk_listing_find(root, "partitions");
+    describe_store(&session->out, root);
+    esk_listing_print_further(&session->out, root, &esk_listing_tier_status_partitions);
+    if (esk_json_count(&partitions) == 0 && esk_json_field_text(root, "store").size > 0) {
         esk_buffer_append_text(&session->out, "\nNo topic has the setting tiered=true.\n");
     }
-    return esk_session_flush(session);
 }
 
 /* --- Verifying the objects in the object store --- */
@@ -250,29 +217,26 @@ int esk_tier_verify(struct esk_session *session) {
 
 /* --- Checking the broker's access to the object store --- */
 
-int esk_tier_check(struct esk_session *session) {
-    struct esk_json_value root;
-    eski_tier_extend_timeout(session);
-    int code = esk_session_call(session, "POST", "/admin/tier/check", esk_slice(nullptr, 0), &root);
-    if (code != ESK_EXIT_DONE) {
-        return code;
-    }
-    size_t failures = 0;
-    struct esk_json_iterator steps = esk_json_field_elements(&root, "steps");
+void esk_tier_check_print(struct esk_session *session, const struct esk_json_value *root) {
+    struct esk_json_iterator steps = esk_json_field_elements(root, "steps");
     for (struct esk_json_value step; esk_json_next_element(&steps, &step);) {
         const struct esk_slice error = esk_json_field_text(&step, "error");
-        failures += error.size > 0;
-        if (!session->is_json) {
-            esk_buffer_format(&session->out, "%-22.*s %s%.*s\n",
-                              TEXT(esk_json_field_text(&step, "step")),
-                              error.size > 0 ? "failed: " : "ok", TEXT(error));
+        esk_buffer_format(&session->out, "%-22.*s %s%.*s\n",
+                          TEXT(esk_json_field_text(&step, "step")),
+                          error.size > 0 ? "failed: " : "ok", TEXT(error));
+    }
+}
+
+int esk_tier_check_conclude(struct esk_session *, const struct esk_json_value *root, int code) {
+    struct esk_json_iterator steps = esk_json_field_elements(root, "steps");
+    for (struct esk_json_value step; !code && esk_json_next_element(&steps, &step);) {
+        if (esk_json_field_text(&step, "error").size > 0) {
+            code =
+                esk_print_error(ESK_EXIT_FAILED,
+                                "%.*s is not ready for a restore; correct the first failed step, "
+                                "and run this command again",
+                                TEXT(esk_json_field_text(root, "store")));
         }
     }
-    code = session->is_json ? esk_session_print_answer(session) : esk_session_flush(session);
-    return code != ESK_EXIT_DONE || failures == 0
-               ? code
-               : esk_print_error(ESK_EXIT_FAILED,
-                                 "%.*s is not ready for a restore; correct the first failed step, "
-                                 "and run this command again",
-                                 TEXT(esk_json_field_text(&root, "store")));
+    return code;
 }

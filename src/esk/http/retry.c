@@ -101,3 +101,9 @@ int esk_retry_call(struct esk_retry *retry, const char *method, const char *path
     int code = esk_retry_exchange(retry, method, path, body);
     return code == ESK_EXIT_DONE ? esk_session_read(session, &session->client.answer, root) : code;
 }
+
+int esk_retry_send(struct esk_retry *retry, struct esk_json_value *root) {
+    const struct esk_slice body = esk_call_end(retry->session);
+    const struct esk_call *call = &retry->session->call;
+    return esk_retry_call(retry, call->route->method, call->path, body, root);
+}

@@ -4,7 +4,7 @@
  * --retries, because the address is more likely wrong. */
 #pragma once
 
-#include "esk/cli/session.h"
+#include "esk/cli/call.h"
 
 struct esk_retry {
     struct esk_session *session;
@@ -33,3 +33,5 @@ int esk_retry_exchange(struct esk_retry *retry, const char *method, const char *
                        struct esk_slice body);
 int esk_retry_call(struct esk_retry *retry, const char *method, const char *path,
                    struct esk_slice body, struct esk_json_value *root);
+/* Works like esk_call_send, with retries. */
+int esk_retry_send(struct esk_retry *retry, struct esk_json_value *root);

@@ -116,8 +116,9 @@ void esk_listing_duration(struct esk_buffer *out, const struct esk_json_value *v
     }
 }
 
-void esk_listing_table(struct esk_buffer *out, const struct esk_json_value *root, const char *name,
-                       const struct esk_column *columns) {
+void esk_listing_print(struct esk_buffer *out, const struct esk_json_value *root,
+                       const struct esk_listing *listing) {
+    const struct esk_column *columns = listing->columns;
     const char *heads[ESK_TABLE_COLUMNS_MAX + 1] = {nullptr};
     struct esk_table table;
     struct esk_json_value list = {0};
@@ -128,7 +129,7 @@ void esk_listing_table(struct esk_buffer *out, const struct esk_json_value *root
     }
     esk_table_init(&table, heads);
     esk_buffer_init(&cell);
-    if (esk_json_find(root, name, &list) && list.type == ESK_JSON_ARRAY) {
+    if (esk_json_find(root, listing->array, &list) && list.type == ESK_JSON_ARRAY) {
         struct esk_json_iterator each = esk_json_each(&list);
         while (esk_json_next_element(&each, &element)) {
             for (size_t i = 0; columns[i].head; i++) {
@@ -165,11 +166,6 @@ int esk_listing_do(struct esk_session *session, const char *method, const char *
     esk_buffer_append_text(&session->out, text);
     esk_buffer_append_text(&session->out, "\n");
     return esk_session_flush(session);
-}
-
-void esk_listing_print(struct esk_buffer *out, const struct esk_json_value *root,
-                       const struct esk_listing *listing) {
-    esk_listing_table(out, root, listing->array, listing->columns);
 }
 
 void esk_listing_print_further(struct esk_buffer *out, const struct esk_json_value *root,

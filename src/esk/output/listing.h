@@ -36,10 +36,6 @@ void esk_listing_field(struct esk_buffer *out, struct esk_slice name,
  */
 void esk_listing_duration(struct esk_buffer *out, const struct esk_json_value *value);
 
-/* Appends the array `name` as a table. `columns` ends with an entry whose head is nullptr. */
-void esk_listing_table(struct esk_buffer *out, const struct esk_json_value *root, const char *name,
-                       const struct esk_column *columns);
-
 /* Appends the table of an array that is a field of `root`. */
 void esk_listing_print(struct esk_buffer *out, const struct esk_json_value *root,
                        const struct esk_listing *listing);

@@ -6,6 +6,7 @@
 #include "model/idempotency.h"
 #include "model/names.h"
 #include "wire/json/base64.h"
+#include "wire/json/members.h"
 #include "wire/json/source.h"
 
 #include <stdlib.h>
@@ -479,10 +480,8 @@ void esk_tool_record_write(const struct esk_tool_record *record, bool is_base64,
         struct esk_buffer text = {0};
         esk_key_format_append(record->key_format, record->key, &text);
         esk_buffer_u8(&text, '\0');
-        esk_json_write_key(writer, "key");
-        esk_json_write_text(writer, (const char *)text.data);
-        esk_json_write_key(writer, "key_encoding");
-        esk_json_write_text(writer, esk_key_format_name(record->key_format));
+        esk_json_add_text(writer, "key", (const char *)text.data);
+        esk_json_add_text(writer, "key_encoding", esk_key_format_name(record->key_format));
         esk_buffer_fini(&text);
     } else if (record->key.data) {
         esk_json_write_key(writer, "key");
@@ -502,8 +501,7 @@ void esk_tool_record_write(const struct esk_tool_record *record, bool is_base64,
 void esk_tool_record_write_json(const struct esk_tool_record *record,
                                 struct esk_json_writer *writer) {
     if (record->key.data) {
-        esk_json_write_key(writer, "key");
-        esk_json_write_string(writer, record->key);
+        esk_json_add_string(writer, "key", record->key);
     }
     esk_json_write_key(writer, "value");
     esk_json_write_raw(writer, record->value);
@@ -516,20 +514,16 @@ void esk_tool_record_line(const struct esk_tool_record *record, bool is_base64,
                           struct esk_buffer *out) {
     struct esk_json_writer writer = esk_json_writer(out);
     esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "partition");
-    esk_json_write_int64(&writer, record->partition);
-    esk_json_write_key(&writer, "offset");
-    esk_json_write_int64(&writer, record->offset);
-    esk_json_write_key(&writer, "timestamp_ms");
-    esk_json_write_int64(&writer, record->timestamp_ms);
+    esk_json_add_int64(&writer, "partition", record->partition);
+    esk_json_add_int64(&writer, "offset", record->offset);
+    esk_json_add_int64(&writer, "timestamp_ms", record->timestamp_ms);
     if (!record->key.data) {
         esk_json_write_key(&writer, "key");
         esk_json_write_null(&writer);
     }
     esk_tool_record_write(record, is_base64, &writer);
     if (is_base64) {
-        esk_json_write_key(&writer, "encoding");
-        esk_json_write_text(&writer, "base64");
+        esk_json_add_text(&writer, "encoding", "base64");
     }
     esk_json_close_object(&writer);
     esk_buffer_u8(out, '\n');

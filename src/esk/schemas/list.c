@@ -4,6 +4,7 @@
 #include "esk/schemas/list.h"
 
 #include "base/min_max.h"
+#include "wire/json/members.h"
 
 #include <stdlib.h>
 
@@ -126,10 +127,8 @@ enum esk_err esk_schema_list_read(struct esk_schema_list *list, const struct esk
 /* --- Writing --- */
 
 static void write_version(const struct esk_tool_schema *schema, struct esk_json_writer *writer) {
-    esk_json_write_key(writer, "subject");
-    esk_json_write_text(writer, schema->subject);
-    esk_json_write_key(writer, "version");
-    esk_json_write_uint64(writer, schema->version);
+    esk_json_add_text(writer, "subject", schema->subject);
+    esk_json_add_uint64(writer, "version", schema->version);
 }
 
 static void write_if_true(struct esk_json_writer *writer, const char *name, bool is_set) {
@@ -141,17 +140,14 @@ static void write_if_true(struct esk_json_writer *writer, const char *name, bool
 
 void esk_tool_schema_write(const struct esk_tool_schema *schema, bool uses_copies,
                            struct esk_json_writer *writer) {
-    esk_json_write_key(writer, "schemaType");
-    esk_json_write_text(writer, esk_schema_type_label(schema->type));
-    esk_json_write_key(writer, "schema");
-    esk_json_write_string(writer, schema->text);
+    esk_json_add_text(writer, "schemaType", esk_schema_type_label(schema->type));
+    esk_json_add_string(writer, "schema", schema->text);
     esk_json_write_key(writer, "references");
     esk_json_open_array(writer);
     for (size_t i = 0; i < schema->reference_count; i++) {
         const struct esk_tool_reference *reference = &schema->references[i];
         esk_json_open_object(writer);
-        esk_json_write_key(writer, "name");
-        esk_json_write_string(writer, reference->name);
+        esk_json_add_string(writer, "name", reference->name);
         write_version(uses_copies ? reference->target->copy : reference->target, writer);
         esk_json_close_object(writer);
     }
@@ -166,24 +162,20 @@ void esk_schema_list_write(const struct esk_schema_list *list, size_t first,
         const struct esk_tool_schema *schema = list->schemas[i];
         esk_json_open_object(&writer);
         write_version(schema, &writer);
-        esk_json_write_key(&writer, "id");
-        esk_json_write_uint64(&writer, schema->id);
+        esk_json_add_uint64(&writer, "id", schema->id);
         if (schema->has_guid) {
             char guid[ESK_SCHEMA_GUID_TEXT_BYTES];
             esk_schema_guid_text(schema->guid, guid);
-            esk_json_write_key(&writer, "guid");
-            esk_json_write_text(&writer, guid);
+            esk_json_add_text(&writer, "guid", guid);
         }
         write_if_true(&writer, "deleted", schema->is_deleted);
         write_if_true(&writer, "of_keys", schema->is_of_keys);
         write_if_true(&writer, "of_values", schema->is_of_values);
         if (*schema->settings.compatibility != '\0') {
-            esk_json_write_key(&writer, "compatibility");
-            esk_json_write_text(&writer, schema->settings.compatibility);
+            esk_json_add_text(&writer, "compatibility", schema->settings.compatibility);
         }
         if (*schema->settings.mode != '\0') {
-            esk_json_write_key(&writer, "mode");
-            esk_json_write_text(&writer, schema->settings.mode);
+            esk_json_add_text(&writer, "mode", schema->settings.mode);
         }
         if (*schema->settings.normalize != '\0') {
             esk_json_write_key(&writer, "normalize");

@@ -53,8 +53,7 @@ static void report_json(struct esk_session *session, const struct esk_load *load
     esk_json_add_uint64(&writer, "bytes", result->bytes);
     esk_json_add_uint64(&writer, "errors", result->errors);
     if (result->first_error[0]) {
-        esk_json_write_key(&writer, "first_error");
-        esk_json_write_text(&writer, result->first_error);
+        esk_json_add_text(&writer, "first_error", result->first_error);
     }
     write_real(&writer, "requests_per_second", (double)result->requests / seconds);
     write_real(&writer, "records_per_second", (double)result->records / seconds);
@@ -168,33 +167,19 @@ static int count_partitions(struct esk_session *session, const char *topic, uint
 
 /* Creates the topic unless it exists, and stores its partition count in *count. */
 static int ensure_topic(struct esk_session *session, const char *topic, uint32_t *count) {
-    struct esk_error error;
-    struct esk_buffer body;
-    esk_buffer_init(&body);
-    struct esk_json_writer writer = esk_json_writer(&body);
+    struct esk_json_value root;
     *count = (uint32_t)esk_arguments_number(session->arguments, "partitions");
     if (probe_http_absent(session)) {
         return ESK_EXIT_DONE;
     }
-    esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "name");
-    esk_json_write_text(&writer, topic);
-    esk_json_add_uint64(&writer, "partitions", *count);
-    esk_json_close_object(&writer);
-    enum esk_err err =
-        esk_http_client_send(&session->client, "POST", "/topics", esk_buffer_slice(&body), &error);
-    if (err == ESK_OK) {
-        err = esk_http_client_receive(&session->client, 0, &error);
-    }
-    esk_buffer_fini(&body);
-    if (err != ESK_OK) {
-        return esk_print_error(ESK_EXIT_FAILED, "%s", error.text);
-    }
-    if (session->client.answer.status == 409) {
+    esk_call_begin(session, &esk_route_topic_create);
+    esk_call_add_text(session, "name", topic);
+    esk_call_add_number(session, "partitions", *count);
+    const int code = esk_call_exchange(session);
+    if (code == ESK_EXIT_DONE && session->client.answer.status == 409) {
         return count_partitions(session, topic, count);
     }
-    struct esk_json_value root;
-    return esk_session_read(session, &session->client.answer, &root);
+    return code ? code : esk_session_read(session, &session->client.answer, &root);
 }
 
 /* Fills a value with pseudo-random letters and digits, so that records differ. */

@@ -2,6 +2,7 @@
 /* Implements the group member of `esk consume` and its heartbeat thread. A failed heartbeat is
  * ignored, because the reads hit the same failure and report it. */
 #include "esk/commands/consume/member_private.h"
+#include "wire/json/members.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -37,8 +38,7 @@ static struct esk_buffer body_of(const struct eski_member *member, const char *t
     struct esk_json_writer writer = esk_json_writer(&body);
     esk_json_open_object(&writer);
     if (member->id[0]) {
-        esk_json_write_key(&writer, "member_id");
-        esk_json_write_text(&writer, member->id);
+        esk_json_add_text(&writer, "member_id", member->id);
     }
     if (topic) {
         esk_json_write_key(&writer, "topics");
@@ -46,8 +46,7 @@ static struct esk_buffer body_of(const struct eski_member *member, const char *t
         esk_json_write_text(&writer, topic);
         esk_json_close_array(&writer);
     } else {
-        esk_json_write_key(&writer, "generation");
-        esk_json_write_uint64(&writer, member->generation);
+        esk_json_add_uint64(&writer, "generation", member->generation);
     }
     esk_json_close_object(&writer);
     return body;

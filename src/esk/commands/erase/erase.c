@@ -47,9 +47,8 @@ static void advise_resuming(const struct eski_erase *erase, int code, const char
 /* --- Choosing the offsets to search --- */
 
 static int describe_topic(struct eski_erase *erase, struct esk_json_value *root) {
-    char *path = esk_path("/topics/", erase->topic, "");
-    int code = esk_retry_call(&erase->retry, "GET", path, esk_slice(nullptr, 0), root);
-    free(path);
+    esk_call_begin(erase->session, &esk_route_topic_describe);
+    const int code = esk_retry_send(&erase->retry, root);
     return erase->session->is_unconfirmed ? ESK_EXIT_FAILED : code;
 }
 

@@ -90,9 +90,8 @@ static int search_partition(struct letter_search *search, const char *topic, uin
 static int search_topic(struct letter_search *search, const char *topic) {
     struct esk_json_value root;
     int code = get(search->erase, topic, esk_text_copy("/config"), &root);
-    const struct esk_json_value flag =
-        esk_listing_find(&root, "errors_deadletterqueue_group_enable");
-    if (code != ESK_EXIT_DONE || flag.type != ESK_JSON_BOOL || !flag.boolean) {
+    if (code != ESK_EXIT_DONE ||
+        !esk_json_field_bool(&root, "errors_deadletterqueue_group_enable")) {
         return code;
     }
     code = get(search->erase, topic, esk_text_copy(""), &root);

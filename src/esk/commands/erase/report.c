@@ -97,10 +97,8 @@ static void write_place(struct esk_json_writer *writer, const struct eski_erase 
 static int print_json(const struct eski_erase *erase, const char *outcome) {
     struct esk_json_writer writer = esk_json_writer(&erase->session->out);
     esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "topic");
-    esk_json_write_text(&writer, erase->topic);
-    esk_json_write_key(&writer, "outcome");
-    esk_json_write_text(&writer, outcome);
+    esk_json_add_text(&writer, "topic", erase->topic);
+    esk_json_add_text(&writer, "outcome", outcome);
     esk_json_add_uint64(&writer, "keys", erase->key_count);
     esk_json_add_uint64(&writer, "keys_found", count_found_keys(erase));
     esk_json_add_uint64(&writer, "tombstones", erase->tombstone_count);

@@ -5,10 +5,9 @@
 #include "esk/cli/nodes.h"
 #include "esk/cli/random.h"
 #include "esk/cli/timestamp.h"
+#include "esk/command_rows.h"
 #include "esk/commands/erase/erase_private.h"
-#include "esk/output/listing.h"
 
-#define ROUTE "/admin/run-erasure"
 /* The pause between requests is an eighth of the time so far, within these bounds. */
 #define PAUSE_MS_MIN 100
 #define PAUSE_MS_MAX 5000
@@ -16,23 +15,15 @@
 /* A segment that is being sealed looks like an obstacle, so one response does not decide. */
 #define BLOCKED_RESPONSES_MIN 5
 
-static struct esk_json_writer begin_body(const struct eski_erase *erase, struct esk_buffer *body) {
-    struct esk_json_writer writer = esk_json_writer(body);
-    esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "topic");
-    esk_json_write_text(&writer, erase->topic);
-    esk_json_write_key(&writer, "topic_id");
-    esk_json_write_uint64(&writer, erase->topic_id);
-    return writer;
+static void begin_request(const struct eski_erase *erase) {
+    esk_call_begin(erase->session, &esk_route_run_erasure);
+    esk_call_add_number(erase->session, "topic_id", erase->topic_id);
 }
 
 int eski_erase_check(struct eski_erase *erase) {
-    struct esk_buffer body = {0};
     struct esk_json_value root;
-    struct esk_json_writer writer = begin_body(erase, &body);
-    esk_json_close_object(&writer);
-    int code = esk_retry_call(&erase->retry, "POST", ROUTE, esk_buffer_slice(&body), &root);
-    esk_buffer_fini(&body);
+    begin_request(erase);
+    const int code = esk_retry_send(&erase->retry, &root);
     if (code == ESK_EXIT_DONE) {
         erase->topic_id = esk_json_field_number(&root, "topic_id");
     }
@@ -69,7 +60,7 @@ static int poll_until_erased(struct eski_erase *erase, struct esk_slice body) {
     int code = ESK_EXIT_DONE;
     while (code == ESK_EXIT_DONE) {
         struct esk_json_value root;
-        code = esk_retry_call(&erase->retry, "POST", ROUTE, body, &root);
+        code = esk_retry_call(&erase->retry, "POST", session->call.path, body, &root);
         if (code != ESK_EXIT_DONE || esk_json_field_bool(&root, "done")) {
             return code;
         }
@@ -92,24 +83,18 @@ static int poll_until_erased(struct eski_erase *erase, struct esk_slice body) {
 }
 
 int eski_erase_wait(struct eski_erase *erase) {
-    struct esk_buffer body = {0};
-    struct esk_json_writer writer = begin_body(erase, &body);
-    esk_json_write_key(&writer, "run");
-    esk_json_write_uint64(&writer, esk_random_id() >> 1);
-    esk_json_write_key(&writer, "start_offsets");
-    esk_json_open_array(&writer);
+    begin_request(erase);
+    esk_call_add_number(erase->session, "run", esk_random_id() >> 1);
+    struct esk_json_writer *writer = esk_call_open_field(erase->session, "start_offsets");
+    esk_json_open_array(writer);
     for (uint32_t i = 0; i < erase->partition_count; i++) {
-        esk_json_write_uint64(&writer, erase->partitions[i].start);
+        esk_json_write_uint64(writer, erase->partitions[i].start);
     }
-    esk_json_close_array(&writer);
-    esk_json_write_key(&writer, "offsets");
-    esk_json_open_array(&writer);
+    esk_json_close_array(writer);
+    esk_json_open_array(esk_call_open_field(erase->session, "offsets"));
     for (uint32_t i = 0; i < erase->partition_count; i++) {
-        esk_json_write_uint64(&writer, erase->partitions[i].target);
+        esk_json_write_uint64(writer, erase->partitions[i].target);
     }
-    esk_json_close_array(&writer);
-    esk_json_close_object(&writer);
-    int code = poll_until_erased(erase, esk_buffer_slice(&body));
-    esk_buffer_fini(&body);
-    return code;
+    esk_json_close_array(writer);
+    return poll_until_erased(erase, esk_call_end(erase->session));
 }

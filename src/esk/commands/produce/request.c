@@ -4,6 +4,7 @@
 #include "esk/commands/produce/request.h"
 
 #include "wire/json/base64.h"
+#include "wire/json/members.h"
 
 #include <stdlib.h>
 
@@ -103,8 +104,7 @@ static void write_text_if_given(struct esk_json_writer *writer, const char *name
 
 static void write_options(const struct esk_tool_record *record, struct esk_json_writer *writer) {
     if (record->idempotency_key.size > 0) {
-        esk_json_write_key(writer, "idempotency_key");
-        esk_json_write_string(writer, record->idempotency_key);
+        esk_json_add_string(writer, "idempotency_key", record->idempotency_key);
     }
     write_if_given(writer, "delay_ms", record->delay_ms > 0 ? record->delay_ms : -1);
     write_if_given(writer, "deliver_at_ms", record->deliver_at_ms > 0 ? record->deliver_at_ms : -1);
@@ -117,8 +117,7 @@ struct esk_slice esk_produce_request_body(struct esk_produce_request *request,
     struct esk_json_writer writer = esk_json_writer(&request->body);
     esk_json_open_object(&writer);
     if (request->encodes) {
-        esk_json_write_key(&writer, "encoding");
-        esk_json_write_text(&writer, "schema");
+        esk_json_add_text(&writer, "encoding", "schema");
         write_text_if_given(&writer, "key_encoding", request->has_plain_keys ? "utf8" : "auto");
         write_text_if_given(&writer, "unions", request->unions);
         write_text_if_given(&writer, "schema_message", request->message);
@@ -128,16 +127,13 @@ struct esk_slice esk_produce_request_body(struct esk_produce_request *request,
         write_if_given(&writer, "key_schema_id",
                        request->key_schema_id > 0 ? (int64_t)request->key_schema_id : -1);
     } else if (!request->is_text) {
-        esk_json_write_key(&writer, "encoding");
-        esk_json_write_text(&writer, "base64");
+        esk_json_add_text(&writer, "encoding", "base64");
     }
     if (*producer_id) {
-        esk_json_write_key(&writer, "producer_id");
-        esk_json_write_text(&writer, producer_id);
+        esk_json_add_text(&writer, "producer_id", producer_id);
     }
     if (request->is_conditional) {
-        esk_json_write_key(&writer, "expected_offset");
-        esk_json_write_uint64(&writer, request->expected_offset);
+        esk_json_add_uint64(&writer, "expected_offset", request->expected_offset);
     }
     esk_json_write_key(&writer, "records");
     esk_json_open_array(&writer);

@@ -8,6 +8,7 @@
 #include "esk/cli/interrupt.h"
 #include "esk/commands/produce/produce_private.h"
 #include "model/limits.h"
+#include "wire/json/members.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -144,37 +145,28 @@ int eski_produce_run(struct eski_produce_state *producer) {
 static void write_summary(const struct eski_produce_state *producer) {
     struct esk_json_writer writer = esk_json_writer(&producer->session->out);
     esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "topic");
-    esk_json_write_text(&writer, producer->topic);
-    esk_json_write_key(&writer, "records");
-    esk_json_write_uint64(&writer, producer->records);
+    esk_json_add_text(&writer, "topic", producer->topic);
+    esk_json_add_uint64(&writer, "records", producer->records);
     if (producer->is_resumable || producer->known > 0) {
-        esk_json_write_key(&writer, "records_known");
-        esk_json_write_uint64(&writer, producer->known);
+        esk_json_add_uint64(&writer, "records_known", producer->known);
     }
-    esk_json_write_key(&writer, "requests");
-    esk_json_write_uint64(&writer, producer->requests);
+    esk_json_add_uint64(&writer, "requests", producer->requests);
     esk_json_write_key(&writer, "partitions");
     esk_json_open_array(&writer);
     for (uint64_t i = 0; i < ESK_TOPIC_PARTITIONS_MAX; i++) {
         const struct eski_destination *destination = &producer->destinations[i];
         if (destination->records) {
             esk_json_open_object(&writer);
-            esk_json_write_key(&writer, "partition");
-            esk_json_write_uint64(&writer, i);
-            esk_json_write_key(&writer, "records");
-            esk_json_write_uint64(&writer, destination->records);
-            esk_json_write_key(&writer, "first_offset");
-            esk_json_write_uint64(&writer, destination->first_offset);
-            esk_json_write_key(&writer, "last_offset");
-            esk_json_write_uint64(&writer, destination->last_offset);
+            esk_json_add_uint64(&writer, "partition", i);
+            esk_json_add_uint64(&writer, "records", destination->records);
+            esk_json_add_uint64(&writer, "first_offset", destination->first_offset);
+            esk_json_add_uint64(&writer, "last_offset", destination->last_offset);
             esk_json_close_object(&writer);
         }
     }
     esk_json_close_array(&writer);
     if (producer->refused) {
-        esk_json_write_key(&writer, "lines_not_sent");
-        esk_json_write_uint64(&writer, producer->refused);
+        esk_json_add_uint64(&writer, "lines_not_sent", producer->refused);
     }
     esk_json_close_object(&writer);
     esk_buffer_append_text(&producer->session->out, "\n");
