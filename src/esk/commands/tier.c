@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements the commands that inspect tiered storage: `esk tier status`, `verify` and `check`, and
  * `esk admin tiered`. */
-#include "esk/commands/tier_private.h"
-
-#include "esk/output/listing.h"
+#include "esk/cli/timestamp.h"
+#include "esk/commands/commands.h"
 #include "esk/output/progress.h"
 #include "esk/output/terminal.h"
 
@@ -12,9 +11,14 @@
 #include <string.h>
 
 #define SKEW_MS_MAX 900000
+#define TEXT(slice) (int)(slice).size, (const char *)(slice).data
 
+/* Sets the request timeout to a day unless --timeout is given. That is in effect no timeout: the
+ * broker applies its own timeouts to the object store. */
 int esk_tier_extend_timeout(struct esk_session *session) {
-    eski_tier_extend_timeout(session);
+    if (!esk_arguments_given(session->arguments, "timeout")) {
+        session->client.timeout_ms = 86400000;
+    }
     return ESK_EXIT_DONE;
 }
 
@@ -53,6 +57,11 @@ static const struct {
     {0},
 };
 
+static const char *timestamp_of(const struct esk_json_value *root, const char *field,
+                                char text[ESK_TIMESTAMP_TEXT_BYTES]) {
+    return esk_timestamp_text((int64_t)esk_json_field_number(root, field), text);
+}
+
 static void describe_store(struct esk_buffer *out, const struct esk_json_value *root) {
     struct esk_slice store = esk_json_field_text(root, "store");
     struct esk_slice last_failure = esk_json_field_text(root, "last_error");
@@ -71,7 +80,7 @@ static void describe_store(struct esk_buffer *out, const struct esk_json_value *
     }
     if (esk_json_field_number(root, "copied_ms") > 0) {
         esk_buffer_format(out, "copied      %s: settings, schemas and commits\n",
-                          eski_timestamp_of(root, "copied_ms", timestamp));
+                          timestamp_of(root, "copied_ms", timestamp));
     }
     if (esk_json_find(root, "clock_skew_ms", &skew) && skew.type == ESK_JSON_INT64 &&
         llabs(skew.int64) > SKEW_MS_MAX) {
@@ -85,7 +94,7 @@ static void describe_store(struct esk_buffer *out, const struct esk_json_value *
     }
     if (last_failure.size > 0) {
         esk_buffer_format(out, "last error  %s: %.*s\n",
-                          eski_timestamp_of(root, "last_error_ms", timestamp), TEXT(last_failure));
+                          timestamp_of(root, "last_error_ms", timestamp), TEXT(last_failure));
     }
 }
 
@@ -189,7 +198,7 @@ int esk_tier_verify(struct esk_session *session) {
             ESK_EXIT_FAILED,
             "no topic '%s' uses tiered storage; esk tier status lists the topics that do", topic);
     }
-    eski_tier_extend_timeout(session);
+    (void)esk_tier_extend_timeout(session); /* It cannot fail. */
     for (size_t at = 0; at < paths.size && !code; at += strlen((char *)paths.data + at) + 1) {
         code = verify_partition(&verifier, (char *)paths.data + at);
     }

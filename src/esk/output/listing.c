@@ -6,9 +6,6 @@
 #include "esk/output/terminal.h"
 
 #include <inttypes.h>
-#include <stdarg.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -149,23 +146,6 @@ void esk_listing_print(struct esk_buffer *out, const struct esk_json_value *root
     esk_table_print(&table, out);
     esk_buffer_fini(&cell);
     esk_table_fini(&table);
-}
-
-int esk_listing_do(struct esk_session *session, const char *method, const char *path,
-                   struct esk_slice body, const char *format, ...) {
-    struct esk_json_value root;
-    int code = esk_session_call(session, method, path, body, &root);
-    if (code != ESK_EXIT_DONE || session->is_json) {
-        return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
-    }
-    char text[1024];
-    va_list arguments;
-    va_start(arguments, format);
-    vsnprintf(text, sizeof(text), format, arguments);
-    va_end(arguments);
-    esk_buffer_append_text(&session->out, text);
-    esk_buffer_append_text(&session->out, "\n");
-    return esk_session_flush(session);
 }
 
 void esk_listing_print_further(struct esk_buffer *out, const struct esk_json_value *root,

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Prints responses in the way common to most commands: a list as a table and anything else as
- * lines. With --json the response is printed unchanged. Functions that return int return an enum
- * esk_exit. */
+/* Formats responses in the way common to most commands: a list as a table, and anything else as
+ * lines. */
 #pragma once
 
 #include "esk/cli/session.h"
@@ -44,8 +43,3 @@ void esk_listing_print_further(struct esk_buffer *out, const struct esk_json_val
                                const struct esk_listing *listing);
 /* Appends the object's fields as "name value" lines. */
 void esk_listing_print_fields(struct esk_buffer *out, const struct esk_json_value *root);
-
-/* Sends a request and, on success, prints the formatted line. body.data is nullptr for no body. */
-[[gnu::format(printf, 5, 6)]]
-int esk_listing_do(struct esk_session *session, const char *method, const char *path,
-                   struct esk_slice body, const char *format, ...);
