@@ -60,3 +60,25 @@ def test_the_partitioners_give_the_test_values_of_the_manual(client):
             assert count != 12 or expected == [int(by_fnv1a), int(by_murmur2), int(by_crc32)]
             assert expected == [client.produce(f"{name}-{count}", record)[0]["partition"]
                                 for name in names]
+
+
+def test_every_flag_in_a_query_takes_a_word_or_a_digit(client):
+    client.create_topic("orders")
+    refused, checked = [], set()
+    for path, methods in client.get("/openapi.json").json["paths"].items():
+        for method, operation in methods.items():
+            content = operation["responses"].get("200", {}).get("content", {})
+            if operation["tags"] == ["schemas"] or "text/event-stream" in content:
+                continue
+            names = {each["name"]: each.get("example", "x") for each in operation["parameters"]}
+            body = operation.get("requestBody", {}).get("content", {}).get("application/json", {})
+            for flag in (each["name"] for each in operation["parameters"]
+                         if each["schema"].get("type") == "boolean"):
+                checked.add(flag)
+                for value in "true", "1", "false", "0", "2":
+                    target = f"{path.format(**names)}?{flag}={value}"
+                    answer = client.request(method.upper(), target, body.get("example"))
+                    if (answer.status == 400 and flag in answer.error) != (value == "2"):
+                        refused.append(f"{method} {target}: {answer}")
+    assert not refused, "\n".join(refused)
+    assert checked >= {"totals", "with_topic_id", "force", "ignore_case", "import", "quick"}

@@ -249,11 +249,11 @@ static uint8_t *digits_before(uint8_t *end_of_digits, uint64_t number) {
 }
 
 void esk_json_write_uint64(struct esk_json_writer *writer, uint64_t number) {
-    uint8_t digits[NUMBER_BYTES_MAX];
-    uint8_t *first = digits_before(digits + sizeof(digits), number);
-    size_t size = (size_t)(digits + sizeof(digits) - first);
+    uint8_t digits[2 * NUMBER_BYTES_MAX]; /* A copy of a constant size needs no call. */
+    uint8_t *first = digits_before(digits + NUMBER_BYTES_MAX, number);
+    size_t size = (size_t)(digits + NUMBER_BYTES_MAX - first);
     uint8_t *at = begin_value(writer, NUMBER_BYTES_MAX);
-    memcpy(at, first, size);
+    memcpy(at, first, NUMBER_BYTES_MAX);
     end(writer, at + size, true);
 }
 

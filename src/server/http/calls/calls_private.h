@@ -46,11 +46,8 @@ struct esk_output_health eski_health(const struct esk_health_query *query);
 struct esk_problems;
 struct esk_output_array eski_problems(const struct esk_problems *problems);
 
-/* partial.c: writes partition numbers, given as an array of uint32_t, as an array member. */
-void eski_write_partitions(struct esk_json_writer *writer, const char *name,
-                           const struct esk_buffer *numbers);
-
-/* What is wrong with a topic's partitions. It starts zeroed. The lists are arrays of uint32_t. */
+/* partial.c: what is wrong with a topic's partitions. It starts zeroed. The lists are arrays of
+ * uint32_t. */
 struct eski_topic_faults {
     struct esk_buffer unreadable, unconfirmed, unwritable;
     enum esk_partition_condition worst;

@@ -44,16 +44,18 @@ static void write_number(struct esk_json_writer *writer, double number) {
     esk_json_write_raw(writer, esk_slice_text(text));
 }
 
-static void write_array(struct esk_json_writer *writer, const struct esk_output_array *array) {
+void esk_output_write_array(struct esk_json_writer *writer, struct esk_output_array array) {
     esk_json_open_array(writer);
-    for (size_t i = 0; i < array->count; i++) {
-        array->write(writer, array->context, i);
+    for (size_t i = 0; i < array.count; i++) {
+        array.write(writer, array.context, i);
     }
     esk_json_close_array(writer);
 }
 
-static void write_fields(struct esk_json_writer *writer, const struct esk_output_field *field,
-                         size_t count, const uint8_t *object) {
+[[gnu::always_inline]]
+static inline void write_fields(struct esk_json_writer *writer,
+                                const struct esk_output_field *field, size_t count,
+                                const uint8_t *object) {
     for (const struct esk_output_field *end = field + count; field < end; field++) {
         const void *value = object + field->offset;
         if (!is_present(field, object)) {
@@ -90,7 +92,7 @@ static void write_fields(struct esk_json_writer *writer, const struct esk_output
             esk_output_write(writer, field->shape, *(const void *const *)value);
             break;
         case ESK_OUTPUT_ARRAY:
-            write_array(writer, value);
+            esk_output_write_array(writer, *(const struct esk_output_array *)value);
             break;
         }
     }

@@ -32,6 +32,7 @@ struct esk_output_array {
     const void *context;
     size_t count;
 };
+void esk_output_write_array(struct esk_json_writer *writer, struct esk_output_array array);
 
 /* Returns a text for a string member, which is absent for nullptr. */
 static inline struct esk_slice esk_text(const char *text) {

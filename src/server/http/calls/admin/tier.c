@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The routes of tiered storage: /admin/tier for the whole cluster, and /admin/tiered for one
  * partition's objects. */
+#include "server/http/calls/api_cluster.h"
 #include "server/http/calls/calls_private.h"
 
 #include "broker/tier/tier.h"
-#include "wire/http/target.h"
 
 /* The most objects listed in one response, which then has about 2 MB. */
-#define OBJECTS_MAX 10000
+#define OBJECTS_MAX ESK_INPUT_TIERED_LIMIT_MAX
 
 struct tier_call {
     struct esk_request *request;
@@ -20,32 +20,20 @@ static struct esk_tier_operation *operation_of(struct esk_request *request) {
 
 /* --- Writing the results of tiered storage operations --- */
 
-static void write_cluster(struct esk_json_writer *writer,
-                          const struct esk_tier_operation *operation) {
-    char text[ESK_UUID_TEXT_BYTES];
-    esk_uuid_text(operation->cluster.bytes, text);
-    esk_json_add_text(writer, "cluster", text);
-    esk_json_add_int64_or_null(writer, "copied_ms", operation->copied_ms != 0,
-                               operation->copied_ms);
-}
-
-static void write_partition(struct esk_json_writer *writer, const struct esk_tier_partition *row) {
-    esk_json_open_object(writer);
-    esk_json_add_text(writer, "topic", row->topic);
-    esk_json_add_uint64(writer, "partition", row->partition);
-    esk_json_write_key(writer, "tiered");
-    esk_json_write_bool(writer, row->is_tiered);
-    if (row->has_stats) {
-        esk_json_add_uint64(writer, "start_offset", row->stats.start_offset);
-        esk_json_add_uint64(writer, "local_start_offset", row->stats.local_offset);
-        esk_json_add_uint64(writer, "cold_end_offset", row->stats.remote_offset);
-        esk_json_add_uint64(writer, "high_watermark", row->stats.end_offset);
-        esk_json_add_uint64(writer, "objects", row->stats.object_count);
-        esk_json_add_uint64(writer, "cold_bytes", row->stats.remote_bytes);
-        esk_json_add_uint64(writer, "local_bytes", row->stats.local_bytes);
-        esk_json_add_uint64(writer, "pending_bytes", row->stats.pending_bytes);
-    }
-    esk_json_close_object(writer);
+static void write_partition(struct esk_json_writer *writer, const void *rows, size_t index) {
+    const struct esk_tier_partition *row = (const struct esk_tier_partition *)rows + index;
+    ESK_WRITE(writer, tiered_partition,
+              {.topic = esk_text(row->topic),
+               .partition = row->partition,
+               .tiered = row->is_tiered,
+               .start_offset = {row->has_stats, row->stats.start_offset},
+               .local_start_offset = {row->has_stats, row->stats.local_offset},
+               .cold_end_offset = {row->has_stats, row->stats.remote_offset},
+               .high_watermark = {row->has_stats, row->stats.end_offset},
+               .objects = {row->has_stats, row->stats.object_count},
+               .cold_bytes = {row->has_stats, row->stats.remote_bytes},
+               .local_bytes = {row->has_stats, row->stats.local_bytes},
+               .pending_bytes = {row->has_stats, row->stats.pending_bytes}});
 }
 
 static void write_status(struct esk_json_writer *writer,
@@ -53,87 +41,70 @@ static void write_status(struct esk_json_writer *writer,
     static const char *const standings[] = {"unreached", "claimed",   "contested",
                                             "missing",   "inquiring", "rehearsal"};
     const struct esk_tier_status *status = &operation->status;
-    const struct esk_tier_partition *rows = (const void *)operation->rows.data;
+    const size_t count = operation->rows.size / sizeof(struct esk_tier_partition);
     bool has_failure = status->last_failure.time_ms != 0;
-    esk_json_add_text(writer, "store", status->location);
-    esk_json_add_text(writer, "state", status->location ? standings[status->claim_state] : "off");
-    esk_json_add_text(writer, "restore",
-                      status->phase != ESK_TIER_STATE_OWN ? "unadopted" : nullptr);
-    write_cluster(writer, operation);
-    esk_json_add_int64_or_null(writer, "clock_skew_ms", status->knows_skew, status->skew_ms);
-    esk_json_add_uint64(writer, "deleted_topics", status->deleted_topics);
-    esk_json_add_text(writer, "last_error",
-                      has_failure ? status->last_failure.error.text : nullptr);
-    esk_json_add_int64_or_null(writer, "last_error_ms", has_failure, status->last_failure.time_ms);
-    esk_json_write_key(writer, "partitions");
-    esk_json_open_array(writer);
-    for (size_t i = 0; i < operation->rows.size / sizeof(*rows); i++) {
-        write_partition(writer, &rows[i]);
-    }
-    esk_json_close_array(writer);
+    char cluster[ESK_UUID_TEXT_BYTES];
+    esk_uuid_text(operation->cluster.bytes, cluster);
+    ESK_WRITE(writer, tier_status_response,
+              {.store = esk_text(status->location),
+               .state = status->location ? standings[status->claim_state] : "off",
+               .restore = status->phase != ESK_TIER_STATE_OWN ? "unadopted" : nullptr,
+               .cluster = esk_text(cluster),
+               .copied_ms = {operation->copied_ms != 0, operation->copied_ms},
+               .clock_skew_ms = {status->knows_skew, status->skew_ms},
+               .deleted_topics = status->deleted_topics,
+               .last_error = esk_text(has_failure ? status->last_failure.error.text : nullptr),
+               .last_error_ms = {has_failure, status->last_failure.time_ms},
+               .partitions = {write_partition, operation->rows.data, count}});
 }
 
 /* Writes the objects of a list operation or the faults of a verify operation. A fault struct begins
  * with its object. */
-static void write_objects(struct esk_json_writer *writer,
-                          const struct esk_tier_operation *operation) {
+static void write_objects(struct esk_json_writer *writer, const void *context, size_t) {
+    const struct esk_tier_operation *operation = context;
     bool are_faults = operation->verb == ESK_TIER_VERIFY;
     size_t row_bytes = are_faults ? sizeof(struct esk_tier_fault) : sizeof(struct esk_tier_object);
-    esk_json_write_key(writer, "topic");
-    esk_json_write_string(writer, operation->name);
-    esk_json_add_uint64(writer, "partition", operation->partition);
-    esk_json_write_key(writer, are_faults ? "faults" : "segments");
-    esk_json_open_array(writer);
     for (size_t at = 0; at < operation->rows.size; at += row_bytes) {
         const struct esk_tier_object *object = (const void *)(operation->rows.data + at);
-        esk_json_open_object(writer);
-        esk_json_add_uint64(writer, "start_offset", object->item.name.base_offset);
-        esk_json_add_uint64(writer, "end_offset", object->item.end_offset - 1);
-        esk_json_add_uint64(writer, "size_bytes", object->item.size);
-        esk_json_add_text(writer, "object", object->path.text);
-        esk_json_add_int64(writer, "uploaded_ms", object->item.uploaded_ms);
-        if (are_faults) {
-            esk_json_add_text(writer, "error", ((const struct esk_tier_fault *)object)->error.text);
-        }
-        esk_json_close_object(writer);
-    }
-    esk_json_close_array(writer);
-    if (operation->has_more) {
-        esk_json_add_uint64(writer, "next_offset", operation->offset);
+        const char *error =
+            are_faults ? ((const struct esk_tier_fault *)object)->error.text : nullptr;
+        ESK_WRITE(writer, tiered_object,
+                  {.start_offset = object->item.name.base_offset,
+                   .end_offset = object->item.end_offset - 1,
+                   .size_bytes = object->item.size,
+                   .object = esk_text(object->path.text),
+                   .uploaded_ms = object->item.uploaded_ms,
+                   .error = esk_text(error)});
     }
 }
 
-static void write_abandoned(struct esk_json_writer *writer,
-                            const struct esk_tier_operation *operation) {
-    const struct esk_remote_path *paths = (const void *)operation->abandoned.data;
-    esk_json_add_uint64(writer, "abandoned_objects", operation->abandoned_count);
-    esk_json_write_key(writer, "abandoned");
-    esk_json_open_array(writer);
-    for (size_t i = 0; i < operation->abandoned.size / sizeof(*paths); i++) {
-        esk_json_open_object(writer);
-        esk_json_add_text(writer, "object", paths[i].text);
-        esk_json_close_object(writer);
+static void write_abandoned(struct esk_json_writer *writer, const void *context, size_t) {
+    const struct esk_buffer *buffer = context;
+    const struct esk_remote_path *paths = (const void *)buffer->data;
+    for (size_t i = 0; i < buffer->size / sizeof(*paths); i++) {
+        ESK_WRITE(writer, abandoned_object, {.object = esk_text(paths[i].text)});
     }
-    esk_json_close_array(writer);
 }
 
-static void write_steps(struct esk_json_writer *writer,
+static void write_step(struct esk_json_writer *writer, const void *steps, size_t index) {
+    const struct esk_tier_step *step = (const struct esk_tier_step *)steps + index;
+    ESK_WRITE(writer, tier_check_step,
+              {.step = esk_text(step->name),
+               .error = esk_text(step->error.code ? step->error.text : nullptr)});
+}
+
+static void write_check(struct esk_json_writer *writer,
                         const struct esk_tier_operation *operation) {
     const struct esk_tier_step *steps = (const void *)operation->rows.data;
+    const size_t count = operation->rows.size / sizeof(*steps);
     bool is_ok = true;
-    esk_json_add_text(writer, "store", operation->status.location);
-    esk_json_write_key(writer, "steps");
-    esk_json_open_array(writer);
-    for (size_t i = 0; i < operation->rows.size / sizeof(*steps); i++) {
+    for (size_t i = 0; i < count; i++) {
         is_ok &= steps[i].error.code == ESK_OK;
-        esk_json_open_object(writer);
-        esk_json_add_text(writer, "step", steps[i].name);
-        esk_json_add_text(writer, "error", steps[i].error.code ? steps[i].error.text : nullptr);
-        esk_json_close_object(writer);
     }
-    esk_json_close_array(writer);
-    esk_json_write_key(writer, "ok");
-    esk_json_write_bool(writer, is_ok);
+    ESK_WRITE(writer, tier_check_response,
+              {.store = esk_text(operation->status.location),
+               .steps = {write_step, steps, count},
+               .ok = is_ok});
 }
 
 static void answer_operation(struct esk_tier_operation *operation, enum esk_err err) {
@@ -145,76 +116,38 @@ static void answer_operation(struct esk_tier_operation *operation, enum esk_err 
         return;
     }
     struct esk_json_writer writer = esk_respond_begin(request);
-    esk_json_open_object(&writer);
     if (verb == ESK_TIER_STATUS) {
         write_status(&writer, operation);
-    } else if (verb == ESK_TIER_LIST || verb == ESK_TIER_VERIFY) {
-        write_objects(&writer, operation);
+    } else if (verb == ESK_TIER_LIST) {
+        ESK_WRITE(&writer, tiered_response,
+                  {.topic = operation->name,
+                   .partition = operation->partition,
+                   .segments = {write_objects, operation, 1},
+                   .next_offset = {operation->has_more, operation->offset}});
+    } else if (verb == ESK_TIER_VERIFY) {
+        const bool has_abandoned = operation->abandoned_count > 0;
+        ESK_WRITE(&writer, tier_verify_response,
+                  {.topic = operation->name,
+                   .partition = operation->partition,
+                   .faults = {write_objects, operation, 1},
+                   .next_offset = {operation->has_more, operation->offset},
+                   .abandoned_objects = {has_abandoned, operation->abandoned_count},
+                   .abandoned = {write_abandoned, &operation->abandoned, has_abandoned},
+                   .objects = operation->object_count,
+                   .bytes = operation->bytes});
     } else if (verb == ESK_TIER_CHECK) {
-        write_steps(&writer, operation);
+        write_check(&writer, operation);
+    } else if (verb == ESK_TIER_FORGET) {
+        ESK_WRITE(&writer, tier_forget_response,
+                  {.objects = operation->object_count, .bytes = operation->bytes});
+    } else {
+        esk_json_write_raw(&writer, esk_slice_text("{}"));
     }
-    if (operation->abandoned_count > 0) {
-        write_abandoned(&writer, operation);
-    }
-    if (verb == ESK_TIER_VERIFY || verb == ESK_TIER_FORGET) {
-        esk_json_add_uint64(&writer, "objects", operation->object_count);
-        esk_json_add_uint64(&writer, "bytes", operation->bytes);
-    }
-    esk_json_close_object(&writer);
     esk_tier_operation_fini(operation);
     esk_respond(request, 200);
 }
 
-/* --- Parsing and starting tiered storage operations --- */
-
-static enum esk_err read_flag(const struct esk_query_parameter *flag, bool *is_set,
-                              struct esk_error *error) {
-    *is_set = esk_slice_equal(flag->text, esk_slice_text("true"));
-    return *is_set || esk_slice_equal(flag->text, esk_slice_text("false"))
-               ? ESK_OK
-               : esk_fail(error, ESK_ERR_INVALID, "%s must be true or false", flag->name);
-}
-
-enum esk_err eski_tiered_read(struct esk_request *request, const struct esk_json_value *,
-                              struct esk_error *error) {
-    enum { OFFSET, LIMIT, QUICK, COUNT };
-    struct esk_query_parameter query[COUNT] = {
-        [OFFSET] = {.name = "offset", .high = INT64_MAX},
-        [LIMIT] = {.name = "limit", .low = 1, .high = OBJECTS_MAX, .number = OBJECTS_MAX},
-        [QUICK] = {.name = "quick", .is_text = true, .text = esk_slice_text("false")},
-    };
-    struct esk_query_parameter partition = {.name = "partition", .high = INT32_MAX};
-    struct esk_tier_operation *operation = operation_of(request);
-    struct esk_slice text = {0};
-    enum esk_err err = esk_request_topic(request, error);
-    if (err == ESK_OK && !esk_http_percent_decode(request->parameters[1], &request->arena, &text)) {
-        return esk_fail(error, ESK_ERR_INVALID,
-                        "bad percent-encoding in the path; %% needs two hex digits, as in %%25");
-    }
-    err = err == ESK_OK ? esk_parameter_read(&partition, text, error) : err;
-    err = err == ESK_OK ? esk_query_read(request, query, COUNT, error) : err;
-    operation->name = request->parameters[0];
-    operation->partition = (uint32_t)partition.number;
-    operation->offset = (uint64_t)query[OFFSET].number;
-    operation->objects_max = (uint64_t)query[LIMIT].number;
-    bool is_quick = false;
-    err = err ? err : read_flag(&query[QUICK], &is_quick, error);
-    operation->reads_all = !is_quick;
-    return err;
-}
-
-enum esk_err eski_tier_forget_read(struct esk_request *request, const struct esk_json_value *body,
-                                   struct esk_error *error) {
-    struct esk_slice *name = &operation_of(request)->name;
-    struct esk_json_value value;
-    if (!esk_json_find(body, "topic", &value)) {
-        return esk_body_missing("topic", error);
-    }
-    enum esk_err err = esk_body_text("topic", &value, name, error);
-    err = err == ESK_OK ? esk_request_keep(request, name, error) : err;
-    request->target = err == ESK_OK ? *name : request->target;
-    return err;
-}
+/* --- Starting tiered storage operations --- */
 
 static void run_verb(struct esk_request *request, enum esk_tier_command verb) {
     operation_of(request)->verb = verb;
@@ -222,11 +155,25 @@ static void run_verb(struct esk_request *request, enum esk_tier_command verb) {
     esk_broker_tier(request->broker, operation_of(request));
 }
 
+static void choose_objects(struct esk_request *request, struct esk_slice topic, uint32_t partition,
+                           const struct esk_input_objects *page) {
+    struct esk_tier_operation *operation = operation_of(request);
+    operation->name = topic;
+    operation->partition = partition;
+    operation->offset = page->offset;
+    operation->objects_max = page->has_limit ? page->limit : OBJECTS_MAX;
+}
+
 void eski_tiered_run(struct esk_request *request) {
+    const struct esk_input_tiered *input = esk_input_tiered(request);
+    choose_objects(request, input->topic, input->partition, &input->objects);
     run_verb(request, ESK_TIER_LIST);
 }
 
 void eski_tier_verify_run(struct esk_request *request) {
+    const struct esk_input_tier_verify *input = esk_input_tier_verify(request);
+    choose_objects(request, input->topic, input->partition, &input->objects);
+    operation_of(request)->reads_all = !input->quick;
     run_verb(request, ESK_TIER_VERIFY);
 }
 
@@ -243,5 +190,6 @@ void eski_tier_claim_run(struct esk_request *request) {
 }
 
 void eski_tier_forget_run(struct esk_request *request) {
+    request->target = operation_of(request)->name = esk_input_tier_forget(request)->topic;
     run_verb(request, ESK_TIER_FORGET);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* GET /topics/:topic/records browses a topic, and returns a limited number of records with a cursor
  * for the next request. A second route returns one record's raw value. */
+#include "server/http/calls/api_records.h"
 #include "server/http/calls/records/records_private.h"
 
 #include <inttypes.h>
@@ -98,28 +99,17 @@ static void page_found(struct esk_browse *browse, enum esk_err err) {
     browse->records.size -= browse->record_count > 0; /* Remove the trailing comma. */
     struct esk_json_writer writer = esk_json_writer(&browse->records);
     esk_json_close_array(&writer);
-    esk_json_add_uint64(&writer, "scanned", browse->scanned);
-    esk_json_add_uint64(&writer, "scanned_bytes", browse->scanned_bytes);
-    esk_json_add_uint64(&writer, "remaining", browse->remaining);
-    if (browse->partition >= 0 && !browse->newest_first) {
-        esk_json_add_uint64(&writer, "next_offset", browse->position);
-    }
-    esk_json_write_key(&writer, "next");
-    esk_json_write_string(&writer,
-                          is_done ? esk_slice(nullptr, 0) : esk_buffer_slice(&browse->next));
-    esk_json_write_key(&writer, "done");
-    esk_json_write_bool(&writer, is_done);
-    if (call->request->response.is_unconfirmed) {
-        esk_json_write_key(&writer, "unconfirmed");
-        esk_json_write_bool(&writer, true);
-    }
-    if (call->view.has_undecoded_keys) {
-        esk_json_write_key(&writer, "undecoded_keys");
-        esk_json_write_bool(&writer, true);
-    }
-    if (browse->unavailable.size > 0) {
-        eski_write_partitions(&writer, "unavailable_partitions", &browse->unavailable);
-    }
+    ESK_WRITE_MEMBERS(
+        &writer, record_page,
+        {.scanned = browse->scanned,
+         .scanned_bytes = browse->scanned_bytes,
+         .remaining = browse->remaining,
+         .next_offset = {browse->partition >= 0 && !browse->newest_first, browse->position},
+         .next = is_done ? esk_text(nullptr) : esk_buffer_slice(&browse->next),
+         .done = is_done,
+         .unconfirmed = {call->request->response.is_unconfirmed, true},
+         .undecoded_keys = {call->view.has_undecoded_keys, true},
+         .unavailable_partitions = eski_partitions(&browse->unavailable)});
     esk_json_close_object(&writer);
     respond(call, 200);
 }
@@ -137,27 +127,6 @@ void eski_records_more_run(struct esk_request *request) {
 }
 
 /* --- The raw value of one record --- */
-
-enum esk_err eski_record_value_read(struct esk_request *request, const struct esk_json_value *,
-                                    struct esk_error *error) {
-    struct records_call *call = esk_request_call(request, sizeof *call);
-    struct esk_query_parameter partition = {.name = "partition", .high = INT32_MAX};
-    struct esk_query_parameter offset = {.name = "offset", .high = INT64_MAX};
-    enum esk_err err = esk_request_topic(request, error);
-    if (err == ESK_OK) {
-        err = esk_parameter_read(&partition, request->parameters[1], error);
-    }
-    if (err == ESK_OK) {
-        err = esk_parameter_read(&offset, request->parameters[2], error);
-    }
-    call->view.browse = (struct esk_browse){.topic = request->parameters[0],
-                                            .caller = &request->caller,
-                                            .partition = (int32_t)partition.number,
-                                            .offset = offset.number,
-                                            .timestamp_ms = -1,
-                                            .records_max = 1};
-    return err;
-}
 
 static void render_value(const struct esk_browse *browse, const struct esk_consume_walk *walk,
                          struct esk_buffer *out) {
@@ -195,7 +164,14 @@ static void value_found(struct esk_browse *browse, enum esk_err err) {
 
 void eski_record_value_run(struct esk_request *request) {
     struct records_call *call = esk_request_call(request, sizeof *call);
-    call->view.browse.render = render_value;
-    call->view.browse.done = value_found;
+    const struct esk_input_record_value *input = esk_input_record_value(request);
+    call->view.browse = (struct esk_browse){.topic = input->topic,
+                                            .caller = &request->caller,
+                                            .partition = (int32_t)input->partition,
+                                            .offset = (int64_t)input->offset,
+                                            .timestamp_ms = -1,
+                                            .records_max = 1,
+                                            .render = render_value,
+                                            .done = value_found};
     start_browse(call);
 }

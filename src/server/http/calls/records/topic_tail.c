@@ -104,9 +104,9 @@ static void drop_events(struct tail_call *call) {
 
 static void report_unavailable(struct tail_call *call) {
     struct esk_browse *browse = &call->view.browse;
-    esk_buffer_append_text(&browse->records, "event: partial\ndata: {");
+    esk_buffer_append_text(&browse->records, "event: partial\ndata: {\"unavailable_partitions\":");
     struct esk_json_writer writer = esk_json_writer(&browse->records);
-    eski_write_partitions(&writer, "unavailable_partitions", &browse->unavailable);
+    esk_output_write_array(&writer, eski_partitions(&browse->unavailable));
     esk_buffer_append_text(&browse->records, "}\n");
     call->reported.size = 0;
     esk_buffer_append(&call->reported, browse->unavailable.data, browse->unavailable.size);

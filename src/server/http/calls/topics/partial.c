@@ -5,17 +5,6 @@
 #include "server/http/calls/api_topics.h"
 #include "server/http/calls/calls_private.h"
 
-void eski_write_partitions(struct esk_json_writer *writer, const char *name,
-                           const struct esk_buffer *numbers) {
-    const uint32_t *partitions = (const void *)numbers->data;
-    esk_json_write_key(writer, name);
-    esk_json_open_array(writer);
-    for (size_t i = 0; i < numbers->size / sizeof *partitions; i++) {
-        esk_json_write_uint64(writer, partitions[i]);
-    }
-    esk_json_close_array(writer);
-}
-
 void eski_topic_faults_add(struct eski_topic_faults *faults, uint32_t partition,
                            enum esk_partition_condition condition, bool is_unreadable,
                            bool is_unconfirmed) {

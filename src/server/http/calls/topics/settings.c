@@ -11,11 +11,9 @@ void eski_write_settings(struct esk_json_writer *writer, const struct esk_topic_
     struct esk_buffer text;
     esk_buffer_init(&text);
     esk_json_open_object(writer);
-    for (enum esk_setting_id id = 0; id < ESK_SETTING_COUNT; id++) {
+    for (; wanted != 0; wanted &= wanted - 1) {
+        const enum esk_setting_id id = (enum esk_setting_id)__builtin_ctzll(wanted);
         const struct esk_setting *setting = &esk_topic_settings[id];
-        if (!(wanted & ESK_SETTING_BIT(id))) {
-            continue;
-        }
         union esk_setting_value value = esk_topic_config_get(config, id);
         text.size = 0;
         esk_setting_format(id, value, &text);
