@@ -93,7 +93,8 @@ def example_request(path, operation):
         elif parameter["in"] == "path":
             path = path.replace(f"{{{parameter['name']}}}", str(parameter["example"]))
         else:
-            query[parameter["name"]] = parameter["example"]
+            value = parameter["example"]
+            query[parameter["name"]] = json.dumps(value) if isinstance(value, bool) else value
     body = operation.get("requestBody", {}).get("content", {}).get(JSON, {"example": None})
     target = f"{path}?{urllib.parse.urlencode(query)}".rstrip("?")
     return (target, body["example"]) if "example" in body else None
