@@ -106,7 +106,8 @@ def intact_offsets(folder: pathlib.Path) -> set[int]:
         data = path.read_bytes()
         for position, size, end in upkeep.stored_batches(path):
             batch = data[position:position + size]
-            if wire.crc32c(batch[21:]) == int.from_bytes(batch[17:21]):
+            has_records = any(batch[57:61])  # An empty batch may span billions of offsets.
+            if has_records and wire.crc32c(batch[21:]) == int.from_bytes(batch[17:21]):
                 found.update(range(int.from_bytes(batch[:8]), end))
     return found
 
@@ -260,9 +261,12 @@ def lose_files(run: CopiesRun, _log: Log) -> None:
     groups = stop_under_load(run, broker if lags else None)
     harm_files(run, broker.machine.volume, groups)
     intact = find_intact(run, [each.machine.volume for each in site.brokers], groups)
+    in_segments = {log: intact_offsets(broker.machine.volume / group)
+                   for log, group in zip(run.logs, groups, strict=True)}
     site.launch(site.brokers)
     if not site.is_cluster:
-        if has_started(broker):
+        if has_started(broker):  # It releases the journal's files before it finds the damage.
+            intact = in_segments
             said = "" if site.call("POST", "/admin/scrub")["files_damaged"] == 0 else (
                 remedies.status_text(broker) + broker.log_text())
         else:

@@ -30,6 +30,7 @@ LOSS_SEEDS = {
     219: {"plans"},  # A segment's header and the snapshot are damaged.
     41: {"plans"},  # A segment is truncated.
     42: {"lost_files", "lost_objects", "lost_volumes"},
+    1002: {"accepted_plans", "lost_copies", "lost_last_objects"},
 }
 
 first, _, last = os.environ.get("ESKER_MODEL_SEEDS", "").partition("-")

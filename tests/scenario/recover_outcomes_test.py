@@ -126,6 +126,15 @@ def test_checkpointed_frames_fill_a_segments_damage(
     expect(broker.restart(), records(0, 13))
 
 
+def test_a_damaged_header_of_the_only_copy_is_no_loss(broker: Broker) -> None:
+    broker.client().create_topic("t", segment_bytes=8192)
+    write(broker, 0, 7)
+    stop(broker, "record-006")
+    damage.flip(segment_with(broker, 0), 100)
+    broker.start().esk("admin", "scrub")
+    expect(broker, records(0, 7))
+
+
 def test_a_plan_says_how_much_of_the_groups_commits_is_lost(broker: Broker) -> None:
     broker.client().create_topic("t")
     Producer(broker.kafka()).run(True, "t", "committed")

@@ -17,6 +17,7 @@
 #include "model/record_batch.h"
 #include "partition/follower_reads.h"
 #include "partition/log/active_index.h"
+#include "storage/repair/audit.h"
 #include "storage/repair/patch.h"
 
 #include <stdlib.h>
@@ -318,8 +319,8 @@ static void verified(struct eski_repair_attempt *attempt) {
 
 /* --- Starting an attempt to repair a file --- */
 
-/* Checks the segment's index and restores a damaged file header. If there is no other copy, the
- * segment file is left untouched for the operator. */
+/* Checks the segment's index and restores a damaged file header. If there is no other copy, a
+ * missing or foreign file is left for the operator. */
 static enum esk_err open_segment(struct eski_repair_attempt *attempt) {
     const struct eski_file_name *file = &attempt->file;
     enum esk_err err = ESK_OK;
@@ -327,7 +328,9 @@ static enum esk_err open_segment(struct eski_repair_attempt *attempt) {
         attempt->had_bad_index = eski_is_damage(esk_segment_check_index(
             attempt->storage, file->group_id, file->number, file->revision, &attempt->error));
     }
-    if (attempt->has_other_copy) {
+    const struct esk_run run = {.segment_offset = file->number, .revision = file->revision};
+    if (attempt->has_other_copy ||
+        esk_run_header_is_damaged(attempt->storage, file->group_id, &run)) {
         (void)esk_cleaned_load(attempt->storage, file->group_id, &attempt->cleaned_offset, nullptr,
                                nullptr);
         err = esk_segment_patch_header(attempt->storage, file->group_id, file->number,
