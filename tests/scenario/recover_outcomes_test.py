@@ -172,7 +172,7 @@ def test_a_plan_lists_the_transactions_of_later_uploads(
     assert "debit" in heir.start().client().values("t")
 
 
-@pytest.mark.parametrize("way", ["accept-loss", "recover"])
+@pytest.mark.parametrize("way", ["accept-loss", "recover", "recover without a disk"])
 def test_a_lost_object_becomes_a_hole(make_broker: MakeBroker, data_root: pathlib.Path,
                                       tier: tuple[str, ...], way: str) -> None:
     broker = make_broker(*tier)
@@ -184,16 +184,20 @@ def test_a_lost_object_becomes_a_hole(make_broker: MakeBroker, data_root: pathli
     client = broker.start().client()
     [lost] = [each for each in bucket.objects(client) if each["start_offset"] == 4]
     (data_root / "store" / lost["object"]).unlink()
-    if way == "recover":
+    end = 12 if "disk" in way else 16
+    if way != "accept-loss":
+        until(lambda: bucket.status(client)["copied_ms"])
+        bucket.wait_until_listed(data_root / "store", client)
         assert broker.stop() == 0
-        assert ranges(broker.recover(), "t", "lost") == [(4, 8), (16, None)]
+        broker = make_broker(*tier, start=False) if "disk" in way else broker
+        assert ranges(broker.recover(), "t", "lost") == [(4, 8), (end, None)]
         broker.start()
     else:
         assert "accept-loss" in broker.esk("tier", "verify", check=False).stdout
         assert row_ranges(accept_loss(broker, "t"), "lost") == [(4, 8)]
     until(lambda: broker.esk("tier", "verify", check=False).returncode == 0)
     assert not read_plan(broker, "t")["partitions"]
-    expect(broker.restart(), [*map(bucket.value, [*range(4), *range(8, 16)])])
+    expect(broker.restart(), [*map(bucket.value, [*range(4), *range(8, end)])])
 
 
 def test_a_salvaged_replica_keeps_the_records_whose_object_is_gone(

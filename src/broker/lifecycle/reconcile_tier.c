@@ -11,7 +11,7 @@
 #include "partition/span.h"
 #include "partition/transactions.h"
 #include "recovery/plan.h"
-#include "tier/transfer.h"
+#include "tier/lost_objects.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -134,6 +134,7 @@ struct download {
     struct eski_reconciled_log *row;
     struct esk_uploaded_manifest copy;
     struct esk_remote_path unlisted; /* An object beyond the manifest of a lost partition. */
+    struct esk_offset_set lost;      /* The offsets of such a partition's missing objects. */
     bool is_unclaimed;
     enum esk_err err;
     struct esk_error error;
@@ -164,6 +165,26 @@ static enum esk_err find_unlisted(struct download *download, const struct esk_ti
         }
     }
     return err;
+}
+
+static enum esk_err remove_lost(struct download *download) {
+    struct esk_uploaded_manifest *copy = &download->copy;
+    const struct esk_remote_location location = {.tier = download->work->tier,
+                                                 .owner = copy->manifest->owner};
+    enum esk_err err =
+        esk_remote_remove_lost(&location, &copy->manifest->items,
+                               (struct esk_offset_range){copy->start_offset, UINT64_MAX},
+                               &download->lost, &download->error);
+    if (err != ESK_OK || download->lost.count == 0) {
+        return err;
+    }
+    struct esk_buffer bytes = {0};
+    esk_uploaded_manifest_encode(copy, &bytes);
+    esk_manifest_destroy(copy->manifest);
+    esk_buffer_fini(&download->row->manifest);
+    download->row->manifest = bytes;
+    *copy = (struct esk_uploaded_manifest){0};
+    return esk_uploaded_manifest_decode(esk_buffer_slice(&bytes), copy, &download->error);
 }
 
 /* An unadopted restore has manifests of its own, while its original may have gone on. */
@@ -199,6 +220,7 @@ static void download_manifest(struct esk_mail *mail) {
     row->uploads_end = listed_end(&download->copy);
     if (err == ESK_OK && has_plan && is_lost(work, row)) {
         err = find_unlisted(download, lineage);
+        err = err || download->copy.manifest == nullptr ? err : remove_lost(download);
     }
     if (err == ESK_OK && has_plan && lineage->phase != ESK_TIER_STATE_OWN &&
         esk_tier_state_cluster_count(lineage) > 1) {
@@ -236,6 +258,10 @@ static enum esk_err use_manifest(const struct eski_reconciliation *work,
         row->log.highest_offset = ESK_MAX(stored.end_offset, row->log.highest_offset);
         err = is_lost(work, row) ? ESK_OK : choose_uploads(work, row, copy, &stored, refusal);
     }
+    for (size_t i = 0; i < download->lost.count; i++) {
+        esk_plan_lose(esk_plan_partition(plan, row->topic->name, row->number),
+                      download->lost.at[i].first, download->lost.at[i].end);
+    }
     if (row->is_damaged && plan != nullptr) {
         plan_trim(plan, row, row->uploads_start);
     }
@@ -254,6 +280,7 @@ static enum esk_err use_manifest(const struct eski_reconciliation *work,
                 esk_field_text("detail", refusal->text));
     }
     if (download->is_unclaimed) {
+        esk_partition_lend_tier(row->partition, nullptr); /* The objects stay in the manifest. */
         esk_plan_note(plan,
                       "The store has nothing of this cluster, so all records that were only there "
                       "are lost, even if they are listed as kept. Check that --tier is mounted.");
@@ -331,6 +358,7 @@ static enum esk_err read_some(const struct eski_reconciliation *work,
             esk_wrap(error, "topic %s, partition %u", rows[i].topic->name, rows[i].number);
         }
         esk_manifest_destroy(downloads[i].copy.manifest);
+        esk_offset_set_fini(&downloads[i].lost);
     }
     return err;
 }

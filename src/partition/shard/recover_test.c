@@ -3,7 +3,8 @@
  * everything a checkpoint refers to is durable before the checkpoint. */
 #include "support/partition/shard_fixture.h"
 
-#include "partition/holes.h"
+#include "partition/salvage.h"
+#include "recovery/plan.h"
 
 #include <stdcountof.h>
 
@@ -67,13 +68,14 @@ static struct fake_node *node_of(struct world *world, uint64_t base_offset, cons
 
 static void a_damaged_batch_becomes_a_hole(void **state) {
     struct world *world = *state;
-    struct esk_offset_set lost = {0};
+    struct esk_recovery_plan plan = {0};
+    struct esk_plan_partition *planned = esk_plan_partition(&plan, "t", 0);
     node_of(world, 0, ".segment")->bytes[4096 + 100] ^= 1;
     assert_int_equal(world_recover(world), ESK_OK);
-    assert_int_equal(esk_partition_find_lost(world->partitions[0], &lost, nullptr), ESK_OK);
-    assert_int_equal(esk_offset_set_count_in(&lost, 0, UINT64_MAX), 1);
-    assert_int_equal(esk_partition_make_holes(world->partitions[0], &lost, nullptr), ESK_OK);
-    esk_offset_set_fini(&lost);
+    assert_int_equal(esk_partition_mend(world->partitions[0], true, planned, nullptr), ESK_OK);
+    esk_plan_keep(planned, 0, 60);
+    assert_int_equal(esk_plan_count_kept(&plan), 59);
+    esk_plan_fini(&plan);
     assert_int_equal(world_open(world), ESK_OK);
     assert_int_equal(world_crash(world), ESK_OK);
     struct reading reading;
