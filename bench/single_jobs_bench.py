@@ -25,8 +25,8 @@ from harness.waiting import until
 # The number of workers, with the jobs for each second of a round, and the goal as a share of Redis.
 CASES = {1: (1000, 0.85), 16: (5000, 1.0), 256: (10000, 1.0)}
 JOBS_PER_PRODUCE = 10
+NATS_DIVISOR = 4  # NATS flushes each message alone while it is filled, so it gets fewer jobs.
 REDIS, NATS = "Redis streams", "NATS"
-ONE_SHARD = "Esker, one shard"  # It shows what the messages between the shards' threads cost.
 
 
 def is_listening(host: str, port: str) -> bool:
@@ -58,6 +58,7 @@ def serve(run: Run, protocol: str) -> Iterator[str]:
 
 def measure(run: Run, target: dict[str, str], topic: str, workers: int) -> float:
     count = CASES[workers][0] * run.seconds // (5 if run.quick else 1)
+    count //= NATS_DIVISOR if target["protocol"] == "nats" else 1
     options = {"topic": topic, "conns": workers, "records": count, "batch": JOBS_PER_PRODUCE}
     found = json.loads(subprocess.run(peerload_command("jobs", target | options), check=True,
                                       stdout=subprocess.PIPE).stdout)
@@ -67,12 +68,11 @@ def measure(run: Run, target: dict[str, str], topic: str, workers: int) -> float
 
 
 def main() -> int:
-    with Run("single jobs", seconds=3) as run, contextlib.ExitStack() as stack:
+    with Run("single jobs", seconds=3, rounds=7) as run, contextlib.ExitStack() as stack:
         cluster = stack.enter_context(contextlib.closing(Cluster(run.broker, run.folder)))
         nodes = ",".join(cluster.add().address for _ in range(3))
         cluster.settle()
         targets = {"Esker": {"protocol": "http", "addr": run.broker().address},
-                   ONE_SHARD: {"protocol": "http", "addr": run.broker("--shards", "1").address},
                    "Esker, three nodes": {"protocol": "http", "addr": nodes}}
         for name, protocol in (REDIS, "redis"), (NATS, "nats"):
             if shutil.which(f"{protocol}-server"):
@@ -91,7 +91,6 @@ def main() -> int:
             beside = {name: rates[name] for name in (REDIS, NATS) if name in rates}
             load = "1 worker" if workers == 1 else f"{workers} workers"
             run.headline(f"{load}: rate", rates["Esker"], " jobs/s", beside)
-            run.headline(f"{load}, `--shards 1`: rate", rates[ONE_SHARD], " jobs/s", beside)
             run.headline(f"{load}, three nodes: rate", rates["Esker, three nodes"], " jobs/s")
             if REDIS in rates:
                 pairs = zip(rates["Esker"], rates[REDIS], strict=True)
