@@ -41,6 +41,7 @@ struct call_batch {
     struct esk_broker_shard *shard;
     const struct esk_consumer_group_state *state; /* nullptr if this batch creates the group. */
     struct esk_queue_limits rules;
+    struct esk_arena arena;                /* Holds the open windows. */
     struct esk_u64_map windows;            /* Keyed by the partition's Raft group id. */
     struct esk_u64_map initial_partitions; /* Keyed by topic id. */
     size_t work;
@@ -68,7 +69,7 @@ static struct open_window *window_of(struct call_batch *call_batch, uint64_t id,
         open->shortcut.is_valid &= call_batch->keeps_shortcuts;
         return open;
     }
-    open = esk_alloc_zeroed(1, sizeof *open);
+    open = esk_arena_alloc(&call_batch->arena, sizeof *open);
     open->row = (struct esk_committed){.topic = id, .partition = partition};
     open->is_only_scanned = call_batch->is_scanning;
     esk_u64_map_put(&call_batch->windows, key, open);
@@ -719,31 +720,31 @@ static void write_row(struct call_batch *call_batch, struct open_window *open,
 }
 
 static int compare_windows(const void *a, const void *b) {
-    return esk_committed_compare(&((const struct open_window *)a)->row,
-                                 &((const struct open_window *)b)->row);
+    return esk_committed_compare(&(*(struct open_window *const *)a)->row,
+                                 &(*(struct open_window *const *)b)->row);
 }
 
 static void close_windows(struct call_batch *call_batch, struct esk_buffer *rows) {
-    struct open_window *changed = esk_alloc(call_batch->windows.count * sizeof *changed);
+    struct open_window **changed = esk_alloc(call_batch->windows.count * sizeof(void *));
     size_t count = 0, decoded_count = 0;
     void *value;
     for (size_t position = 0; esk_u64_map_next(&call_batch->windows, &position, nullptr, &value);) {
         struct open_window *open = value;
         decoded_count += open->window.decoded_count;
         if (open->window.is_changed || open->window.schedule.is_changed) {
-            changed[count++] = *open;
+            changed[count++] = open;
         } else {
             esk_queue_window_fini(&open->window);
         }
-        free(open);
     }
     esk_step_record(call_batch->shard, decoded_count);
-    qsort(changed, count, sizeof *changed, compare_windows);
+    qsort(changed, count, sizeof(void *), compare_windows);
     for (size_t i = 0; i < count; i++) {
-        write_row(call_batch, &changed[i], rows);
-        esk_queue_window_fini(&changed[i].window);
+        write_row(call_batch, changed[i], rows);
+        esk_queue_window_fini(&changed[i]->window);
     }
     free(changed);
+    esk_arena_fini(&call_batch->arena);
     esk_u64_map_fini(&call_batch->windows);
 }
 
@@ -753,6 +754,7 @@ struct esk_block *eski_queue_run_batch(struct eski_queue *queue) {
                                     .state = eski_consumer_group_get_state(group)};
     call_batch.rules = eski_queue_rules(call_batch.shard, eski_consumer_group_name(group));
     call_batch.writes_patches = call_batch.state != nullptr;
+    esk_arena_init(&call_batch.arena, 0);
     esk_u64_map_init(&call_batch.windows);
     for (struct esk_link *link;
          call_batch.work < WORK_PER_BATCH && (link = esk_list_first(&queue->waiting)) != nullptr;) {

@@ -48,6 +48,11 @@ int esk_committed_compare(const struct esk_committed *left, const struct esk_com
 
 size_t esk_commits_position(const struct esk_commits *commits, uint64_t topic, uint32_t partition) {
     const struct esk_committed wanted = {.topic = topic, .partition = partition};
+    /* Most groups have all partitions of one topic, and a take looks up each of them. */
+    if (partition < commits->count &&
+        esk_committed_compare(&commits->items[partition], &wanted) == 0) {
+        return partition;
+    }
     size_t low = 0;
     size_t high = commits->count;
     while (low < high) {
