@@ -177,6 +177,17 @@ def test_each_part_needs_the_right_to_its_topic(make_broker):
     assert [ack(admin.http, each).json for each in (hidden, taken)] == [{"acknowledged": 1}] * 2
 
 
+def test_es01_applies_no_ack_without_the_right_to_the_topic(make_broker):
+    admin = Admin(make_broker("--auth", "required", "--bind-binary", "127.0.0.1:0"))
+    start(admin.http, 2)
+    user = admin.add_user("worker", "write:*")
+    taken = take(user.http, 1)
+    admin.deny("worker", "All", "topic", "jobs")
+    with Es01Client(admin.broker.door("binary"), token=user.secret) as connection:
+        assert "forbidden" in connection.error(ACK_AND_TAKE, es01_payload(es01_ack(taken, 0)))
+    assert ack(admin.http, taken).json == {"acknowledged": 1}
+
+
 @pytest.mark.parametrize("features", [0, 1])
 def test_es01_reports_each_ack_after_the_jobs(broker, client, features):
     start(client, 4)
