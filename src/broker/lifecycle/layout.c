@@ -215,20 +215,43 @@ enum esk_err eski_layout_check_fresh(struct esk_platform *platform, const char *
     return err == ESK_ERR_NOT_FOUND ? ESK_OK : err;
 }
 
-/* --- Removing the journal folders of other layouts --- */
+/* --- Testing for paths, and removing folders such as the journals of other layouts --- */
+
+static enum esk_err ignore_name(void *, const char *, bool) {
+    return ESK_OK;
+}
+
+bool eski_has_folder(struct esk_platform *platform, const char *path) {
+    return esk_folder_list(platform, path, ignore_name, nullptr, nullptr) != ESK_ERR_NOT_FOUND;
+}
+
+bool eski_has_file(struct esk_platform *platform, const char *path) {
+    struct esk_file *file = nullptr;
+    const bool is_there = esk_file_open(platform, path, ESK_FILE_READ, &file, nullptr) == ESK_OK;
+    esk_file_close(file);
+    return is_there;
+}
 
 struct cleaning {
     struct esk_platform *platform;
-    const char *folder; /* <data>/journal */
-    uint64_t layout;
-    const char *inner; /* The folder whose files are being removed. */
+    const char *folder;
+    uint64_t layout; /* The one whose journals stay. */
     struct esk_error *error;
 };
 
-static enum esk_err remove_file(void *context, const char *name, bool) {
+static enum esk_err remove_entry(void *context, const char *name, bool is_folder) {
     const struct cleaning *cleaning = context;
-    ESK_CLEANUP_FREE char *path = esk_text_format("%s/%s", cleaning->inner, name);
-    return esk_path_remove(cleaning->platform, path, cleaning->error);
+    ESK_CLEANUP_FREE char *path = esk_text_format("%s/%s", cleaning->folder, name);
+    return (is_folder ? eski_remove_tree : esk_path_remove)(cleaning->platform, path,
+                                                            cleaning->error);
+}
+
+enum esk_err eski_remove_tree(struct esk_platform *platform, const char *path,
+                              struct esk_error *error) {
+    enum esk_err err = esk_folder_list(platform, path, remove_entry,
+                                       &(struct cleaning){platform, path, .error = error}, error);
+    err = err ? err : esk_path_remove(platform, path, error);
+    return err == ESK_ERR_NOT_FOUND ? ESK_OK : err;
 }
 
 static enum esk_err clean_one(void *context, const char *name, bool is_folder) {
@@ -238,14 +261,7 @@ static enum esk_err clean_one(void *context, const char *name, bool is_folder) {
     if (!is_folder || end == name || *end != '-' || layout == cleaning->layout) {
         return ESK_OK;
     }
-    char *path = esk_text_format("%s/%s", cleaning->folder, name);
-    cleaning->inner = path;
-    enum esk_err err =
-        esk_folder_list(cleaning->platform, path, remove_file, cleaning, cleaning->error);
-    if (err == ESK_OK) {
-        err = esk_path_remove(cleaning->platform, path, cleaning->error);
-    }
-    free(path);
+    enum esk_err err = remove_entry(cleaning, name, true);
     /* The number of an earlier layout is never used again, so the next start can retry. */
     return layout < cleaning->layout ? ESK_OK : err;
 }
@@ -253,7 +269,7 @@ static enum esk_err clean_one(void *context, const char *name, bool is_folder) {
 enum esk_err eski_layout_clean(struct esk_platform *platform, const char *folder, uint64_t layout,
                                struct esk_error *error) {
     ESK_CLEANUP_FREE char *journals = esk_text_format("%s/journal", folder);
-    struct cleaning cleaning = {platform, journals, layout, nullptr, error};
+    struct cleaning cleaning = {platform, journals, layout, error};
     enum esk_err err = esk_folder_make(platform, journals, error);
     if (err == ESK_OK) {
         err = esk_folder_sync(platform, folder, error);

@@ -51,3 +51,10 @@ enum esk_err eski_layout_clean(struct esk_platform *platform, const char *folder
  * fallocate. */
 enum esk_err eski_layout_hold_space(struct esk_platform *platform, const char *folder,
                                     uint64_t bytes, struct esk_error *error);
+
+/* A folder that cannot be listed counts as present, and a file that cannot be opened as absent. */
+bool eski_has_folder(struct esk_platform *platform, const char *path);
+bool eski_has_file(struct esk_platform *platform, const char *path);
+/* Removes a folder with its contents, if it exists. */
+enum esk_err eski_remove_tree(struct esk_platform *platform, const char *path,
+                              struct esk_error *error);

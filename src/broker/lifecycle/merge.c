@@ -39,11 +39,6 @@ struct merge {
     struct esk_error *error;
 };
 
-static enum esk_err ignore_name(void *context, const char *name, bool is_folder) {
-    (void)context, (void)name, (void)is_folder;
-    return ESK_OK;
-}
-
 static char *parts_folder(const struct esk_broker *broker, const struct eski_layout *own) {
     if (own->layout == 0) {
         return esk_text_format("%s/" ESK_BACKUP_PARTS_FOLDER, broker->data_folder);
@@ -65,7 +60,7 @@ bool eski_merge_is_due(const struct esk_broker *broker, struct eski_layout *own)
         *own = (struct eski_layout){0};
     }
     ESK_CLEANUP_FREE char *folder = parts_folder(broker, own);
-    return esk_folder_list(platform, folder, ignore_name, nullptr, nullptr) != ESK_ERR_NOT_FOUND;
+    return eski_has_folder(platform, folder);
 }
 
 /* --- Recovering each node's part of the backup --- */
@@ -141,9 +136,7 @@ static enum esk_err mend_replica(struct merge *merge, struct esk_partition *part
         return ESK_OK;
     }
     esk_group_partition(&topic->groups, group_id, &number);
-    bool is_damaged = esk_folder_list(options->platform, mark, ignore_name, nullptr, nullptr) !=
-                      ESK_ERR_NOT_FOUND;
-    return esk_partition_mend(partition, is_damaged,
+    return esk_partition_mend(partition, eski_has_folder(options->platform, mark),
                               esk_plan_partition(options->plan, topic->name, number), merge->error);
 }
 

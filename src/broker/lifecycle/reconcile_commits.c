@@ -80,7 +80,7 @@ enum esk_err eski_reconcile_stored_commits(struct eski_reconciliation *work,
     struct esk_recovery_plan *plan = work->broker->options.plan;
     ESK_CLEANUP(esk_stored_catalogue_fini) struct esk_stored_catalogue stored = {0};
     ESK_CLEANUP(esk_buffer_fini) struct esk_buffer entries = {0};
-    if (work->tier == nullptr || work->lost.count == 0 || own->tier_state.clusters.size == 0) {
+    if (work->tier == nullptr || work->lost.count == 0 || own->tier_state.topic_count == 0) {
         return ESK_OK;
     }
     enum esk_err err = eski_reconcile_fetch_catalogue(own, work->tier, &stored, error);

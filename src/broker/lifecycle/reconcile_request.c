@@ -3,6 +3,7 @@
  * `no-gap`, `without-uploads`, `lost-ID` for each group that begins empty, `completed-ID` for each
  * log that a recovery has extended with the batches of other replicas, and
  * `committed-PRODUCER-SERIAL` for each transaction whose commit only an upload shows. */
+#include "broker/lifecycle/layout.h"
 #include "broker/lifecycle/reconcile_private.h"
 
 #include <inttypes.h>
@@ -67,26 +68,15 @@ enum esk_err eski_reconcile_request(struct esk_broker *broker, struct esk_error 
     return err ? err : esk_folder_sync(platform, broker->data_folder, error);
 }
 
-static enum esk_err ignore_name(void *context, const char *name, bool is_folder) {
-    (void)context, (void)name, (void)is_folder;
-    return ESK_OK;
-}
-
 bool eski_reconcile_is_requested(const struct esk_broker *broker) {
-    char *folder = esk_text_format(FOLDER, broker->data_folder);
-    enum esk_err err =
-        esk_folder_list(broker->options.platform, folder, ignore_name, nullptr, nullptr);
-    free(folder);
-    return err != ESK_ERR_NOT_FOUND;
+    ESK_CLEANUP_FREE char *folder = esk_text_format(FOLDER, broker->data_folder);
+    return eski_has_folder(broker->options.platform, folder);
 }
 
 bool eski_reconcile_leaves_uploads(const struct esk_broker *broker) {
     ESK_CLEANUP_FREE char *path = esk_text_format(FOLDER "/" WITHOUT_UPLOADS, broker->data_folder);
-    struct esk_file *file = nullptr;
-    const bool is_named =
-        esk_file_open(broker->options.platform, path, ESK_FILE_READ, &file, nullptr) == ESK_OK;
-    esk_file_close(file);
-    return is_named || broker->options.recovers_without_uploads;
+    return broker->options.recovers_without_uploads ||
+           eski_has_file(broker->options.platform, path);
 }
 
 static enum esk_err read_name(void *context, const char *name, bool) {
@@ -115,41 +105,17 @@ enum esk_err eski_reconcile_request_read(struct eski_reconciliation *work,
     return esk_folder_list(work->broker->options.platform, folder, read_name, work, error);
 }
 
-struct removal {
-    struct esk_platform *platform;
-    char *folder;
-    struct esk_error *error;
-};
-
-static enum esk_err remove_name(void *context, const char *name, bool) {
-    const struct removal *removal = context;
-    char *path = esk_text_format("%s/%s", removal->folder, name);
-    enum esk_err err = esk_path_remove(removal->platform, path, removal->error);
-    free(path);
-    return err;
-}
-
-static enum esk_err remove_folder(struct removal *removal) {
-    enum esk_err err =
-        esk_folder_list(removal->platform, removal->folder, remove_name, removal, removal->error);
-    err = err ? err : esk_path_remove(removal->platform, removal->folder, removal->error);
-    return err == ESK_ERR_NOT_FOUND ? ESK_OK : err;
-}
-
 /* The folder is renamed before it is emptied. A crash could otherwise leave a request without its
  * `no-gap` file, and the next start would create an offset gap. */
 enum esk_err eski_reconcile_request_remove(struct esk_broker *broker, struct esk_error *error) {
     struct esk_platform *platform = broker->options.platform;
-    char *folder = esk_text_format(FOLDER, broker->data_folder);
-    struct removal removal = {platform, esk_text_format(REMOVED_FOLDER, broker->data_folder),
-                              error};
-    enum esk_err err = remove_folder(&removal); /* A crash may have left an earlier folder. */
-    err = err ? err : esk_path_rename(platform, folder, removal.folder, error);
+    ESK_CLEANUP_FREE char *folder = esk_text_format(FOLDER, broker->data_folder);
+    ESK_CLEANUP_FREE char *removed = esk_text_format(REMOVED_FOLDER, broker->data_folder);
+    enum esk_err err = eski_remove_tree(platform, removed, error); /* A crash may have left it. */
+    err = err ? err : esk_path_rename(platform, folder, removed, error);
     err = err ? err : esk_folder_sync(platform, broker->data_folder, error);
-    if (err == ESK_OK) {
-        (void)remove_folder(&removal); /* Its files are empty, and the next request retries. */
+    if (err == ESK_OK) { /* Its files are empty, and the next request retries. */
+        (void)eski_remove_tree(platform, removed, error);
     }
-    free(removal.folder);
-    free(folder);
     return err;
 }

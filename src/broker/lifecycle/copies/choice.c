@@ -70,7 +70,7 @@ static void rank(struct eski_choice *choice) {
 static void load_choice(struct eski_collector *collector, struct eski_choice *choice) {
     for (size_t i = 0; i < collector->source_count; i++) {
         char *path = esk_text_format(CHOICE_FOLDER, collector->folder, choice->group_id, i);
-        if (choice->replicas[i] != nullptr && eski_collector_has_folder(collector, path)) {
+        if (choice->replicas[i] != nullptr && eski_has_folder(collector->platform, path)) {
             choose(collector, choice, i);
         }
         free(path);
@@ -130,7 +130,7 @@ enum esk_err eski_choices_audit(struct eski_collector *collector) {
     ESKI_CHOICES_EACH (choice, collector) {
         char *path = esk_text_format("%s/%016" PRIx64, collector->held_folder, choice->group_id);
         choice->holds_own = collector->is_resumed && choice->chosen != ESKI_OWN &&
-                            eski_collector_has_folder(collector, path);
+                            eski_has_folder(collector->platform, path);
         free(path);
     }
     for (size_t i = 0; i < collector->source_count && err == ESK_OK; i++) {

@@ -25,42 +25,10 @@ enum esk_err eski_collector_make_folders(const struct eski_collector *collector,
     return err;
 }
 
-static enum esk_err ignore_name(void *context, const char *name, bool is_folder) {
-    (void)context, (void)name, (void)is_folder;
-    return ESK_OK;
-}
-
-bool eski_collector_has_folder(const struct eski_collector *collector, const char *path) {
-    return esk_folder_list(collector->platform, path, ignore_name, nullptr, nullptr) !=
-           ESK_ERR_NOT_FOUND;
-}
-
-static enum esk_err remove_tree(const struct eski_collector *collector, const char *path);
-
-struct removal {
-    const struct eski_collector *collector;
-    const char *folder;
-};
-
-static enum esk_err remove_entry(void *context, const char *name, bool is_folder) {
-    const struct removal *removal = context;
-    const struct eski_collector *collector = removal->collector;
-    ESK_CLEANUP_FREE char *path = esk_text_format("%s/%s", removal->folder, name);
-    return is_folder ? remove_tree(collector, path)
-                     : esk_path_remove(collector->platform, path, collector->error);
-}
-
-static enum esk_err remove_tree(const struct eski_collector *collector, const char *path) {
-    enum esk_err err = esk_folder_list(collector->platform, path, remove_entry,
-                                       &(struct removal){collector, path}, collector->error);
-    err = err ? err : esk_path_remove(collector->platform, path, collector->error);
-    return err == ESK_ERR_NOT_FOUND ? ESK_OK : err;
-}
-
 enum esk_err eski_collector_remove_folder(const struct eski_collector *collector,
                                           const char *name) {
     ESK_CLEANUP_FREE char *path = esk_text_format("%s/%s", collector->folder, name);
-    return remove_tree(collector, path);
+    return eski_remove_tree(collector->platform, path, collector->error);
 }
 
 /* --- The checks before the first change --- */
@@ -83,7 +51,7 @@ static uint32_t hash_inventories(const struct eski_collector *collector) {
 /* Other inventories could make the collector choose a replica of its own that it has deleted. */
 static enum esk_err check_resumption(struct eski_collector *collector) {
     ESK_CLEANUP_FREE char *mark = esk_text_format(ESKI_CLEARED_FOLDER, collector->folder);
-    collector->is_cleared = collector->is_resumed && eski_collector_has_folder(collector, mark);
+    collector->is_cleared = collector->is_resumed && eski_has_folder(collector->platform, mark);
     if (collector->is_resumed &&
         collector->declarations->inventories_crc != hash_inventories(collector)) {
         return esk_fail(collector->error, ESK_ERR_CONFLICT,
@@ -127,7 +95,7 @@ static enum esk_err remove_old_parts(struct eski_collector *collector) {
         collector->is_resumed
             ? eski_parts_path(collector, "%s", "")
             : esk_text_format("%s/" ESKI_COLLECTED_PARTS_FOLDER, collector->folder);
-    return remove_tree(collector, folder);
+    return eski_remove_tree(collector->platform, folder, collector->error);
 }
 
 static bool is_held(const struct eski_collector *collector, uint64_t group_id) {

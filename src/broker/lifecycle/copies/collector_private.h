@@ -82,7 +82,6 @@ enum esk_err eski_collector_run(struct eski_collector *collector,
                                 const struct esk_recover_request *request);
 /* Creates the folders of a path in the data directory, up to its last slash. */
 enum esk_err eski_collector_make_folders(const struct eski_collector *collector, char *path);
-bool eski_collector_has_folder(const struct eski_collector *collector, const char *path);
 /* Removes a folder of the data directory with its contents, if it exists. */
 enum esk_err eski_collector_remove_folder(const struct eski_collector *collector, const char *name);
 

@@ -24,7 +24,7 @@ static enum esk_err hold_own_replica(const struct eski_collector *collector,
                                  own != nullptr && own->is_incoming ? ".incoming" : "");
     char *to = esk_text_format("%s/%016" PRIx64, collector->held_folder, choice->group_id);
     enum esk_err err = eski_collector_make_folders(collector, to);
-    if (err == ESK_OK && !eski_collector_has_folder(collector, to)) {
+    if (err == ESK_OK && !eski_has_folder(collector->platform, to)) {
         err = esk_path_rename(collector->platform, from, to, collector->error);
     }
     if (err == ESK_ERR_NOT_FOUND) { /* All its records are in the journal. */
@@ -80,7 +80,7 @@ enum esk_err eski_held_replicas_set_aside(const struct eski_collector *collector
                                         .folder = collector->held_folder};
     ESK_CLEANUP_FREE uint64_t *ids = nullptr;
     size_t count = 0;
-    if (!eski_collector_has_folder(collector, collector->held_folder)) {
+    if (!eski_has_folder(collector->platform, collector->held_folder)) {
         return ESK_OK;
     }
     enum esk_err err =
@@ -131,13 +131,6 @@ enum esk_err eski_file_fetch(const struct eski_collector *collector, const char 
     return err ? err : esk_path_rename(platform, temporary, to, error);
 }
 
-static bool has_file(struct esk_platform *platform, const char *path) {
-    struct esk_file *file = nullptr;
-    bool is_there = esk_file_open(platform, path, ESK_FILE_READ, &file, nullptr) == ESK_OK;
-    esk_file_close(file);
-    return is_there;
-}
-
 char *eski_parts_path(const struct eski_collector *collector, const char *name, ...) {
     char text[64];
     va_list arguments;
@@ -154,7 +147,7 @@ static enum esk_err fetch_listed(const struct eski_collector *collector, size_t 
         esk_text_format("%s/%s", collector->sources[index].folder, row->path);
     ESK_CLEANUP_FREE char *to = esk_text_format(
         "%s/%s", row->group_id == ESKI_INVENTORY_ALL_GROUPS ? part : collector->folder, row->path);
-    if (collector->is_cleared && has_file(collector->platform, to)) {
+    if (collector->is_cleared && eski_has_file(collector->platform, to)) {
         esk_progress_advance(row->size);
         return ESK_OK;
     }
@@ -190,7 +183,7 @@ static enum esk_err fetch_offsets(const struct eski_collector *collector, uint64
                                                   collector->offsets_folder, group_id);
     ESK_CLEANUP_FREE char *to =
         eski_parts_path(collector, ESK_BACKUP_OFFSETS_PREFIX "%" PRIu64, group_id);
-    return has_file(collector->platform, from) ? eski_file_fetch(collector, from, to) : ESK_OK;
+    return eski_has_file(collector->platform, from) ? eski_file_fetch(collector, from, to) : ESK_OK;
 }
 
 enum esk_err eski_parts_fetch(struct eski_collector *collector) {

@@ -57,7 +57,7 @@ static enum esk_err note_entry(void *by_group, uint64_t group_id, const struct e
 static bool has_replica(const struct listing *listing, uint64_t group_id) {
     ESK_CLEANUP_FREE char *path =
         esk_text_format("%s/%016" PRIx64, listing->source->groups_folder, group_id);
-    return !listing->source->is_part || eski_collector_has_folder(listing->collector, path);
+    return !listing->source->is_part || eski_has_folder(listing->collector->platform, path);
 }
 
 static enum esk_err add_replicas(struct listing *listing, struct esk_journal_recovery *recovery) {
@@ -202,7 +202,7 @@ static enum esk_err take_inventory(struct eski_collector *collector, struct eski
     for (uint32_t i = 0; i < source->layout.journal_count && err == ESK_OK; i++) {
         err = add_journal(&listing, i);
     }
-    if (err == ESK_OK && eski_collector_has_folder(collector, source->groups_folder)) {
+    if (err == ESK_OK && eski_has_folder(collector->platform, source->groups_folder)) {
         err = esk_folder_list(collector->platform, source->groups_folder, add_group_folder,
                               &listing, collector->error);
     }
@@ -276,7 +276,7 @@ static enum esk_err add_backup(struct eski_collector *collector, const char *pat
         esk_wrap(collector->error, "%s", path);
         return err;
     }
-    if (!eski_collector_has_folder(collector, parts.folder)) {
+    if (!eski_has_folder(collector->platform, parts.folder)) {
         return add_source(collector, path, false);
     }
     if (time_ms >= collector->offsets_ms) {
