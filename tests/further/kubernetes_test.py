@@ -227,6 +227,30 @@ def test_snapshots_restore_the_cluster_in_another_namespace(release, kubernetes,
         copy.check_records()
 
 
+@only_helm_4
+def test_tiered_storage_alone_restores_the_cluster(release):
+    (release.folder / "claim.json").write_text(json.dumps({
+        "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "store"},
+        "spec": {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Gi"}}}}))
+    (release.folder / "tier.json").write_text(json.dumps({
+        "tier": {"url": "file:///store"}, "extraArgs": ["--tier-interval=1s"],
+        "extraVolumes": [{"name": "store", "persistentVolumeClaim": {"claimName": "store"}}],
+        "extraVolumeMounts": [{"name": "store", "mountPath": "/store"}]}))
+    release.run("kubectl create --filename claim.json")
+    release.install("--values tier.json")
+    release.fill()
+    release.esk("topic config orders tiered=true segment_ms=1s local_retention_bytes=0")
+    release.until(lambda: sum(row.get("local_start_offset", 0) for row in json.loads(
+        release.esk("tier status --json"))["partitions"]) == 100)
+    release.follow("On Kubernetes", 0)
+    release.run(f"kubectl delete pvc {PODS}")
+    release.run(release.commands("On Kubernetes", 2, 3)
+                .replace(",recovery.claims={data-esker-1,data-esker-2}", "")
+                .replace("kubectl delete pvc data-esker-1 data-esker-2", ""))
+    release.settle()
+    release.check_records()
+
+
 def test_the_pod_of_a_dead_machine_is_replaced(release, kubernetes):
     folder = kubernetes.folder()
     release.install()
