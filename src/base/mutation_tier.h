@@ -15,7 +15,6 @@
     X(TIER_DONE_ANYWHERE, "an object is accepted that does not begin at the remote end offset")    \
     X(TIER_COUNTED_TWICE, "retention counts data twice if it is both local and remote")            \
     X(TIER_RESTORE_WITHOUT_GAP, "a restore does not skip to the resume offset for new records")    \
-    X(TIER_BORROWED_EXPIRES, "restored records expire before they are adopted")                    \
     X(TIER_CLOCKS_NOT_COMPARED, "objects expire without a check of the object store's clock")      \
     X(TIER_NEVER_SEALED, "a tiered partition is not sealed by time")
 

@@ -185,6 +185,10 @@ def test_an_unadopted_restore_opens_and_a_recovery_ends_it(make_broker, options,
     client = heir.restart().client()
     cluster, expected = status(client)["cluster"], [*map(value, [*range(4), *range(100, 104)])]
     assert status(client)["restore"] == "unadopted" and client.values("t")[:8] == expected
+    client.put("/topics/t/config", {"retention_bytes": 0})
+    client.post("/admin/run-retention")
+    assert figures(client)["start_offset"] == 0
+    client.put("/topics/t/config", {"retention_bytes": 2**30})
     lose(heir, store)
     freeze(original.start().client(), 8, 16)
     lose(original, store)

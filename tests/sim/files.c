@@ -26,13 +26,6 @@ static struct sim_file *of(const struct esk_file *file) {
     return (struct sim_file *)(uintptr_t)file;
 }
 
-struct sim_inode *simi_file_inode(const struct esk_file *file) {
-    while (file->inner != nullptr) {
-        file = file->inner;
-    }
-    return of(file)->inode;
-}
-
 void simi_take_time(struct sim_world *world) {
     struct sim_random *random = &world->random;
     while (world->now_ns < world->disk_held_ns) {
@@ -372,6 +365,13 @@ static const struct esk_file_ops file_ops = {
     .close = file_close,
     .descriptor = file_descriptor,
 };
+
+struct sim_inode *simi_file_inode(const struct esk_file *file) {
+    while (file->inner != nullptr) {
+        file = file->inner;
+    }
+    return file->ops == &file_ops ? of(file)->inode : nullptr; /* An overlay's file has none. */
+}
 
 enum esk_err simi_file_open(struct esk_platform *platform, const char *path, unsigned flags,
                             struct esk_file **result, struct esk_error *error) {

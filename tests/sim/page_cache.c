@@ -8,7 +8,7 @@
 
 size_t esk_page_cache_bytes(const struct esk_file *file, uint64_t position, size_t size) {
     const struct sim_inode *inode = simi_file_inode(file);
-    return position < inode->size
+    return inode != nullptr && position < inode->size
                ? sim_inode_cached(inode, position, ESK_MIN(size, inode->size - position))
                : 0;
 }

@@ -217,9 +217,14 @@ static void phase_fault_free(struct scenario *scenario) {
 static void recover(struct scenario *scenario) {
     char id[ESK_PLAN_ID_BYTES];
     struct esk_recover_request request = {0};
+    struct esk_error error;
+    TIER_REQUIRE(
+        scenario->run,
+        !esk_folder_make(scenario->options.platform, scenario->options.data_folder, &error) &&
+            !esk_folder_sync(scenario->options.platform, ".", &error),
+        "%s", error.text);
     for (bool is_applied = false; !is_applied; request.accepted_id = id) {
         struct esk_recovery_plan plan = {0};
-        struct esk_error error;
         TIER_REQUIRE(scenario->run,
                      !esk_recover(&scenario->options, &request, &plan, &is_applied, &error),
                      "recover: %s", error.text);
@@ -325,8 +330,8 @@ void sim_tier_scenario(struct sim_run *run) {
     run_broker(scenario, middle_phases[sim_below(random, 3)], 0);
     if (sim_one_in(random, 2)) {
         run_broker(scenario, phase_disk_loss, 0);
-        while (!scenario->is_restored && !run->failed) {
-            run_broker(scenario, phase_restore, 2000);
+        for (uint64_t points = 1000; !scenario->is_restored && !run->failed; points *= 2) {
+            run_broker(scenario, phase_restore, points);
         }
         run_broker(scenario, phase_store_faults, 12000);
     }

@@ -36,7 +36,7 @@ static bool is_expired(const struct esk_partition *partition, const struct esk_m
 
 bool eski_remote_expire(const struct esk_partition *partition, uint64_t held, uint64_t *start) {
     const struct esk_manifest *manifest = eski_manifest_of(partition);
-    if (manifest == nullptr || (manifest->is_borrowed && !ESK_MUTATED(TIER_BORROWED_EXPIRES))) {
+    if (manifest == nullptr || manifest->is_borrowed) {
         return manifest == nullptr;
     }
     if (!partition->settings.tiered && partition->settings.remote_log_delete_on_disable) {
