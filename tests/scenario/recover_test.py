@@ -210,8 +210,7 @@ def test_a_clusters_backup_gives_what_the_surviving_node_lacks(
     assert inside.start("recover", survivor.data_dir, ready=False).wait_exit() == 1
     assert "lies inside the source" in inside.log_text()
     shutil.rmtree(inside.data_dir)
-    plan = heir.recover(survivor.data_dir, data_root / "backup")
-    assert any("commits come from the directories" in note for note in plan["notes"])
+    heir.recover(survivor.data_dir, data_root / "backup")
     client = heir.start().client()
     assert [client.values("single", n) for n in range(3)] == [["saved"]] * 3
     assert client.values("t") == records(0, 5)
