@@ -89,8 +89,8 @@ def test_a_repair_keeps_a_segment_whose_object_is_missing(site: Site) -> None:
     gone.unlink()
     [damaged] = files_with(site.broker.data_dir, "*.segment", 9)
     damage.flip(damaged, damaged.read_bytes().index(b"0009 "))
-    assert ranges(site.broker.recover(), "t", "kept") == [(0, 8), (12, 24)]
-    assert numbers(site.broker.start()) == [*range(8), *range(12, 24)]
+    assert ranges(site.broker.recover(), "t", "kept") == [(0, 24)]
+    assert numbers(site.broker.start()) == [*range(24)]
 
 
 def test_the_store_repairs_a_damaged_source(site: Site) -> None:
