@@ -5,7 +5,7 @@ remedy that the brokers print. Afterwards:
 - Every acknowledged record is readable, or on the plan's list. Without a plan, the list is empty.
 - No record is invented or doubled.
 - The list has no record of which a participating volume has an intact batch or journal frame.
-  `accept-loss` reads no journal, and a partition without a majority continues from one replica.
+  `accept-loss` reads no journal, nor a replica that was set aside in lost/.
 - A transaction that the plan does not list keeps its outcome. One that was open is aborted."""
 
 import dataclasses
@@ -379,8 +379,9 @@ def lose_all_copies(run: CopiesRun, log: Log) -> None:
     else:
         plan = recover(run, site.brokers[0])
         site.start(site.brokers)
-    has_survivor = plan.loses(log, 1 << 62)
-    intact = (set.intersection if has_survivor else set.union)(*copies)
+    set_aside = [intact_offsets(path) for folder in folders if plan.is_online
+                 for path in folder.parents[1].glob(f"lost/{folder.name}*")]
+    intact = set.intersection(*copies) | set.union(*copies).difference(*set_aside)
     adopt_outcome(run, plan, {each: intact if each is log else set() for each in run.logs})
     run.paths["lost_copies"] += 1
 
