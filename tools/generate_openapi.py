@@ -49,7 +49,11 @@ def load(files: dict[str, str]) -> dict[str, Table]:
     and "file" has that name for each object."""
     merged: dict[str, Table] = {section: {} for section in (*SECTIONS, "tag", "file")}
     for file, text in sorted(files.items()):
-        for section, entries in tomllib.loads(text).items():
+        try:
+            sections = tomllib.loads(text)
+        except tomllib.TOMLDecodeError as problem:
+            raise Invalid(f"{file}: {problem}") from None
+        for section, entries in sections.items():
             if section not in SECTIONS:
                 raise Invalid(f"{file}: {section} is not one of {', '.join(SECTIONS)}")
             if repeated := entries.keys() & merged[section].keys():

@@ -35,8 +35,11 @@ def check_entry(entry: dict[str, Any], kinds: set[str], required: set[str], opti
         required.add("automatic" if "automatic" in entry else "default")
         required.add("choices" if kind == "choice" else "value")
     required |= {"min", "max"} if kind in UNITS else set()
-    if not required <= set(entry) <= required | optional:
-        raise Invalid(f"{name}: fields of a {kind} must be {', '.join(sorted(required))}")
+    if missing := required - set(entry):
+        raise Invalid(f"{name}: a {kind} needs the column `{min(missing)}`")
+    if unknown := set(entry) - required - optional:
+        raise Invalid(f"{name}: a {kind} has no column `{min(unknown)}`; it can have "
+                      f"{', '.join(sorted(required | optional))}")
     if not re.fullmatch(r"[a-z]+(-[a-z]+)*", name) or name in seen:
         raise Invalid(f"{name}: not a new name in small letters and dashes")
     if kind in UNITS:

@@ -54,7 +54,7 @@ def test_a_good_table_is_rendered():
     (command() + option(letter='"h"'), "new letter"),
     (command() + option(default='"1x"'), "default is no size"),
     (command() + option(default='"2MiB"'), "out of order"),
-    (command() + option(min=None), "fields of a size"),
+    (command() + option(min=None), "a size needs the column"),
     (command() + option(needs='"wait"'), "--batch names --wait, which is unknown"),
     (command() + option(type='"time"'), "unknown type"),
     (command() + option(type='"choice"', choices='["a"]', value=None, min=None, max=None),
