@@ -39,7 +39,7 @@ def test_only_changed_outputs_are_written(tmp_path):
     ("needs", "needs", r'"Produce"', "kafka request Produce needs a row"),
     ("needs", "needs", r'"topic_trim"', "http request topic_trim needs a row"),
     ("needs", "needs", r', "watch"', "es01 request watch needs a row"),
-    ("esk", "esk", r"^function = .*", "function"),
+    ("esk", "esk", r"^function = .esk_ping.*", "function"),
     ("libraries", "layers", r"^about = .*", "base.*about")])
 def test_what_is_forgotten_is_named(tmp_path, generator, table, forgotten, named):
     shutil.copytree(generate.ROOT / "definitions", tmp_path / "definitions",
