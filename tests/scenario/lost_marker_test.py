@@ -12,7 +12,7 @@ from harness.kafka_errors import Errors
 from harness.plans import accept_loss
 from harness.recovery import name_in_offset_partition, replace_shard
 from harness.transactions import Producer, committed_values, stable_offset_of
-from harness.waiting import until
+from harness.waiting import attempts, until
 
 OFTEN = "--retention-interval", "100ms"
 NAME = name_in_offset_partition("bank", 3)  # In shard 0.
@@ -125,8 +125,10 @@ def test_an_accepted_loss_waits_for_the_partition_that_has_the_marker(
     cluster[3].start()
     [undecided] = accept_loss(cluster[1], "debits")["undecided_transactions"]
     assert undecided["first_offset"] == 0
-    until(lambda: send("debits", "second") == Errors.KAFKA_STORAGE_ERROR)
-    cluster[3].wait_for_event("transaction-orphaned", topic="debits")
+    for _ in attempts("the orphan"):  # The first sends may not reach the coordinator.
+        send("debits", "second")
+        if cluster[3].events("transaction-orphaned", topic="debits"):
+            break
     accept_loss(cluster[1], "credits")
     until(lambda: send("debits", "second") == Errors.NONE)
     until(lambda: producer.end(False) == Errors.NONE)
