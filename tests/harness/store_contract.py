@@ -38,11 +38,11 @@ def check_contract(make_broker, store, environment):
     assert len(objects(client)) == 3
     assert client.values("t") == values[:12]
     new.wait_for_event("tier-claimed")
-    store.remove(lost := store.names(".records")[1])
+    store.remove(lost := store.names("/0/0")[1])
     assert (f"{lost}: the object is missing; check --tier, then put the object back, trim the "
             "partition, or give") in new.esk("tier", "verify", check=False).stdout
     client.post("/topics/t/trim", {"partition": 0, "offset": 12})
-    until(lambda: not store.names(".records"))  # This deletes the absent object too.
+    until(lambda: not store.names("/0/0"))  # This deletes the absent object too.
     until(lambda: figures(client)["objects"] == 0)
     client.delete("/topics/t")
     until(lambda: not store.names("/topics/"))

@@ -102,9 +102,11 @@ def restore_tier(run, log):
     run.site = run.make_site(len(run.site.brokers), data_dir=heir.data_dir)
     run.site.call("POST", "/admin/tier/claim", {})
     run.site.settle()
+    new = run.site.call("GET", "/admin/tier")["cluster"]
     for each in run.logs:
         upkeep.configure(run.site, each, retention_bytes=None, segment_ms=each.config["segment_ms"])
         objects = run.site.call("GET", f"/admin/tiered/{each.topic}/{each.partition}")["segments"]
+        objects = [row for row in objects if new not in row["object"]]  # A gap is uploaded too.
         each.truncate(objects[-1]["end_offset"] + 1 if objects else 0)
         each.start, stable, each.end = run.site.bounds(each)
         run.note(f"restored {each} with {len(objects)} objects")

@@ -115,19 +115,19 @@ def test_a_slow_reader_of_a_returned_replica_gets_its_table(factories, data_root
 
 @pytest.mark.slow
 def test_the_model_notices_a_restore_that_returns_nothing(factories, data_root):
-    class RunThatLosesObjects(Run):
-        def make_site(self, nodes, **first):
-            for name in self.store.names("/topics/"):
-                self.store.remove(name)
-            return super().make_site(nodes, **first)
+    def make_broker_without_objects(*options, **more):
+        for name in run.store.names("/topics/"):
+            run.store.remove(name)
+        return run.make_plain_broker(*options, **more)
 
     def upload_and_restore(run, _log):
         log = next(log for log in run.logs if log.config.get("tiered"))
         run.idempotent.write(log)
         run.end_transactions()
+        run.make_broker = make_broker_without_objects
         successors.restore_tier(run, log)
 
-    run = RunThatLosesObjects(3, *factories, data_root, collections.Counter())
+    run = Run(3, *factories, data_root, collections.Counter())
     run.operations = [(0, upload_and_restore)]
     with pytest.raises(AssertionError, match=r"lacks \d+ uploaded records"):
         run.run()

@@ -70,7 +70,7 @@ def test_every_store_keeps_the_contract(make_broker, make_store, tokens, data_ro
     account = {"GOOGLE_APPLICATION_CREDENTIALS": tokens.account_file(data_root / "account")
                } if kind == "gs" else {}
     check_contract(make_broker, store, tokens.environment | store.environment | account)
-    assert [path for path, _ in tokens.requests] == (["/token"] * 2 if kind == "gs" else [])
+    assert [path for path, _ in tokens.requests] == (["/token"] * 4 if kind == "gs" else [])
 
 
 def files_below(folder):
