@@ -75,6 +75,7 @@ def with_history(run: Any, count: int) -> Any:
     store = run.folder / f"history-{count}"
     forge_store(store, count, [count // 2])
     broker = run.broker("--tier", f"file://{store}", start=False).start_recovered()
+    broker.esk("tier", "claim")
     broker.client().produce("t", "new")
     broker.restart()
     until(lambda: len(list(broker.data_dir.glob("groups/*/*.page"))) == count // 1024)

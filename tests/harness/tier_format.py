@@ -83,7 +83,7 @@ def make_catalogue(settings=b"retention_ms=-1\ntiered=true\n"):
 
 
 def forge_store(store, count, written):
-    """Topic t with `count` objects in its list; only those at the offsets in `written` exist."""
+    """Topic t with `count` objects in its list; only those in `written` have any bytes."""
     top = store / text(CLUSTER)
     folder = top / "topics" / text(TOPIC) / "0"
     folder.mkdir(parents=True)
@@ -92,6 +92,8 @@ def forge_store(store, count, written):
     (top / "catalogue.a").write_bytes(frame(make_catalogue(), TIME_MS))
     size = len(record_batch(0))
     items = [item(offset, 1, size, b"", b"?") for offset in range(count)]
+    for offset in range(count):
+        (folder / path_of(offset)).touch()
     for offset in written:
         data, items[offset] = make_object(offset)
         (folder / path_of(offset)).write_bytes(data)

@@ -420,7 +420,7 @@ def test_a_long_list_lies_in_pages(start, store):
     assert client.consume("t", offset=2047)["records"][0]["offset"] == GAP + 2047
     broker.wait_for_event("tier-claimed")
     configure(client, retention_bytes=figures(client)["cold_bytes"] - 1500 * len(record_batch(0)))
-    until(lambda: len(list(store.glob("*/topics/*/0/0*"))) == 5)
+    until(lambda: len(list(store.glob("*/topics/*/0/0*"))) == 548 + 1)  # With a page.
     assert (figures(client)["start_offset"], figures(client)["objects"]) == (1500, 548)
     until(lambda: len(list(broker.data_dir.glob("groups/*/*.page"))) == 1)
 
