@@ -177,7 +177,7 @@ static enum esk_err take_batch(struct completion *work, const struct later_batch
     enum esk_err err = ESK_OK;
     if (offset > work->partition->next_offset) {
         if (offset > work->known_offset) {
-            eski_markers_note_loss(work->partition, offset);
+            eski_markers_note_loss(work->partition, work->partition->next_offset, offset);
         }
         err = eski_partition_skip_missing(work->partition, offset, work->error);
     }

@@ -8,6 +8,7 @@
  *     marker 6, records, (lost), records, marker 8     the first records are aborted
  *
  * A fetch supplies the abort marker that the log then lacks (broker/consume/fetch_item.c). */
+#include "base/min_max.h"
 #include "partition/gap.h"
 #include "partition/holes.h"
 #include "partition/recovery/recovery.h"
@@ -17,6 +18,7 @@
 
 struct producer {
     uint64_t marker_serial; /* That of its last ended transaction; 0 if it is unknown. */
+    uint64_t lost_start;
     uint64_t lost_end; /* The end of the last lost offsets in its open transaction; 0 if none. */
     bool has_later_records; /* They follow those offsets, and their serial number is unknown. */
 };
@@ -35,19 +37,28 @@ static bool has_serial(const struct esk_participant *open) {
 }
 
 static void abort_up_to(struct esk_partition *partition, const struct esk_participant *open,
-                        uint64_t lost_end) {
-    const struct esk_aborted_range range = {open->producer_id, open->first_offset, lost_end - 1,
+                        const struct producer *producer) {
+    /* The transactions share a marker's offset only if too few offsets are lost. */
+    uint64_t offset = producer->lost_end - 1;
+    while (
+        offset > ESK_MAX(producer->lost_start, open->first_offset + 1) &&
+        esk_aborted_has_marker_in(&partition->producers.transactions.aborted, offset, offset + 1)) {
+        offset--;
+    }
+    const struct esk_aborted_range range = {open->producer_id, open->first_offset, offset,
                                             ESKI_STABLE_OFFSET_OF_GUESS};
     esk_aborted_add(&partition->producers.transactions.aborted, &range);
     eski_producers_count_aborted(&partition->producers);
     partition->recovery->has_rebuilt_state = true;
 }
 
-void eski_markers_note_loss(struct esk_partition *partition, uint64_t end_offset) {
+void eski_markers_note_loss(struct esk_partition *partition, uint64_t start_offset,
+                            uint64_t end_offset) {
     ESK_PARTICIPANTS_EACH(open, &partition->producers.transactions.participants.open) {
         const struct esk_plan_transaction noted = {open->producer_id, open->first_offset};
         struct producer *producer = obtain(partition, open->producer_id);
         esk_buffer_append(&partition->recovery->undecided, &noted, sizeof(noted));
+        producer->lost_start = start_offset;
         producer->lost_end = end_offset;
         producer->has_later_records = false;
     }
@@ -71,7 +82,7 @@ void eski_markers_precede(struct esk_partition *partition, const struct esk_batc
     if (row->first_offset < producer->lost_end) {
         const uint64_t own = has_serial(row) ? row->serial : producer->marker_serial + 1;
         if (((own ^ serial) & INT32_MAX) != 0) { /* A marker's batch has only these bits. */
-            abort_up_to(partition, row, producer->lost_end);
+            abort_up_to(partition, row, producer);
             if (!producer->has_later_records) {
                 esk_participants_remove(participants, row->producer_id);
             }
@@ -89,7 +100,7 @@ void eski_markers_settle(struct esk_partition *partition) {
         if (producer != nullptr && open->first_offset < producer->lost_end &&
             (producer->has_later_records ||
              (open->is_rebuilt && !eski_keeps_all(partition->shard)))) {
-            abort_up_to(partition, open, producer->lost_end);
+            abort_up_to(partition, open, producer);
         }
     }
     eski_markers_forget(partition->recovery);

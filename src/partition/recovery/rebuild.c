@@ -108,7 +108,7 @@ static void note_loss_below(struct scan *scan, uint64_t offset) {
     if (offset > scan->next_offset && offset <= scan->cleaned_offset) {
         note_removal_below(scan, offset);
     } else if (offset > ESK_MAX(scan->next_offset, scan->known_offset)) {
-        eski_markers_note_loss(scan->partition, offset);
+        eski_markers_note_loss(scan->partition, scan->next_offset, offset);
     }
 }
 

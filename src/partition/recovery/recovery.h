@@ -166,8 +166,9 @@ enum esk_err eski_holes_make(struct esk_partition *partition, struct esk_offset_
 
 /* --- lost_markers.c --- */
 
-/* Records that the offsets just below end_offset are lost, with any markers among them. */
-void eski_markers_note_loss(struct esk_partition *partition, uint64_t end_offset);
+/* Records that these offsets are lost, with any markers among them. */
+void eski_markers_note_loss(struct esk_partition *partition, uint64_t start_offset,
+                            uint64_t end_offset);
 /* Call it before a transactional batch or a marker is applied. */
 void eski_markers_precede(struct esk_partition *partition, const struct esk_batch_header *header,
                           uint64_t serial);
