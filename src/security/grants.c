@@ -11,16 +11,6 @@ const char *esk_action_name(enum esk_action action) {
     return action_names[action];
 }
 
-bool esk_action_parse(struct esk_slice text, enum esk_action *action) {
-    for (enum esk_action i = ESK_ACTION_READ; i <= ESK_ACTION_ADMIN; i++) {
-        if (esk_slice_equal(text, esk_slice_text(action_names[i]))) {
-            *action = i;
-            return true;
-        }
-    }
-    return false;
-}
-
 static bool is_separator(uint8_t byte) {
     return byte == '.' || byte == '-' || byte == '_';
 }

@@ -24,7 +24,6 @@ struct esk_grant {
 
 /* Returns "read", "write" or "admin". */
 const char *esk_action_name(enum esk_action action);
-bool esk_action_parse(struct esk_slice text, enum esk_action *action);
 
 /* Validates a grant. Returns ESK_ERR_INVALID with a message that begins with the field's name. */
 enum esk_err esk_grant_check(const struct esk_grant *grant, struct esk_error *error);

@@ -126,23 +126,12 @@ static void invalid_grants_are_refused_with_the_field_name(void **) {
     assert_int_equal(esk_grant_check(&nul, nullptr), ESK_ERR_INVALID);
 }
 
-static void actions_have_names(void **) {
-    enum esk_action action;
-    for (enum esk_action i = ESK_ACTION_READ; i <= ESK_ACTION_ADMIN; i++) {
-        assert_true(esk_action_parse(esk_slice_text(esk_action_name(i)), &action));
-        assert_int_equal(action, i);
-    }
-    assert_false(esk_action_parse(esk_slice_text("Read"), &action));
-    assert_false(esk_action_parse(esk_slice_text(""), &action));
-}
-
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_prefix_covers_the_topic_and_those_below_it),
         cmocka_unit_test(prefix_matching_agrees_with_a_naive_model),
         cmocka_unit_test(read_is_part_of_write_and_both_of_admin),
         cmocka_unit_test(invalid_grants_are_refused_with_the_field_name),
-        cmocka_unit_test(actions_have_names),
     };
     return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -171,15 +171,6 @@ enum esk_err esk_tier_put_manifest(struct esk_tier *tier, struct esk_remote_path
     return esk_remote_put_manifest(&location, path, serial, payload, error);
 }
 
-enum esk_err esk_tier_delete_manifest(struct esk_tier *tier, struct esk_remote_path path,
-                                      struct esk_error *error) {
-    enum esk_err err = ESK_OK;
-    for (const char *slot = SLOTS; *slot != '\0' && err == ESK_OK; slot++) {
-        err = esk_tier_delete(tier, slot_path(path, *slot).text, error);
-    }
-    return err;
-}
-
 /* Downloads the .a or .b object of a metadata copy, and replaces the payload if the object's serial
  * number is at least *newest. */
 static enum esk_err get_slot(struct esk_tier *tier, const char *name, uint64_t *newest,

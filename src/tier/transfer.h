@@ -43,8 +43,6 @@ enum esk_err esk_tier_put_manifest(struct esk_tier *tier, struct esk_remote_path
 enum esk_err esk_tier_get_manifest(struct esk_tier *tier, struct esk_remote_path path,
                                    uint64_t *serial, struct esk_buffer *payload,
                                    struct esk_error *error);
-enum esk_err esk_tier_delete_manifest(struct esk_tier *tier, struct esk_remote_path path,
-                                      struct esk_error *error);
 
 /* Upload a partition's objects, like esk_tier_put and esk_tier_put_manifest. */
 enum esk_err esk_remote_put(const struct esk_remote_location *location, const char *name,
