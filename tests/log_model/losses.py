@@ -212,7 +212,8 @@ def adopt_outcome(run: CopiesRun, plan: Plan, intact: Intact) -> None:
         assert not unlisted, f"{log} has lost offsets that no plan lists: {unlisted[:10]}"
         wasted = sorted(gone & intact[log])
         assert not wasted, f"{log} has lost the intact offsets {wasted[:10]}"
-        assert not [offset for offset in offsets if plan.loses(log, offset)], "the plan is wrong"
+        readable = sorted(offset for offset in offsets if plan.loses(log, offset))
+        assert not readable, f"{log} has offsets that the plan lists as lost: {readable[:10]}"
         for part in log.transactions:
             if plan.decides(log, part):
                 part.commits = any(record.offset in visible for record in log.records

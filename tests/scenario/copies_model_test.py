@@ -31,6 +31,7 @@ LOSS_SEEDS = {
     41: {"plans"},  # A segment is truncated.
     42: {"lost_files", "lost_objects", "lost_volumes"},
     1002: {"accepted_plans", "lost_copies", "lost_last_objects"},
+    1062: {"lost_last_objects"},  # The lost object's batches are still cached.
 }
 
 first, _, last = os.environ.get("ESKER_MODEL_SEEDS", "").partition("-")

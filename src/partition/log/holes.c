@@ -53,6 +53,7 @@ enum esk_err eski_holes_apply(struct esk_partition *partition, const struct esk_
     esk_offset_set_remove(&added, 0, partition->log_start);
     esk_offset_set_add_all(&partition->producers.holes, &added);
     eski_producers_mark_changed(&partition->producers, entry->index);
+    eski_batch_cache_clear(partition); /* It may outlast a released segment and its object. */
     for (size_t i = 0; i < added.count; i++) {
         if (eski_is_leading(partition) && options->records_removed != nullptr) {
             options->records_removed(options->peers_context, partition->group_id, added.at[i].first,
