@@ -172,6 +172,36 @@ def test_a_plan_lists_the_transactions_of_later_uploads(
     assert "debit" in heir.start().client().values("t")
 
 
+@pytest.mark.parametrize("options", [(), ("--without-uploads",)])
+def test_a_restore_logs_the_plan_of_its_later_uploads(
+        make_broker: MakeBroker, data_root: pathlib.Path, tier: tuple[str, ...],
+        options: tuple[str, ...]) -> None:
+    broker = make_broker(*tier)
+    client = broker.client()
+    client.create_topic("t", **bucket.COLD)
+    client.create_topic("credits")
+    bucket.fill(client, 0, 4)
+    producer = Producer(broker.kafka())
+    assert producer.send("credits", "credit") == Errors.NONE
+    broker.esk("backup", data_root / "backup")
+    assert producer.send("t", "debit") == producer.end(True) == Errors.NONE
+    bucket.freeze(client, 4, 16)
+    bucket.wait_until_listed(data_root / "store", client)
+    broker.kill9()
+    heir = make_broker(*tier, start=False)
+    heir.start("--restore", str(data_root / "backup"), *options, ready=False)
+    assert heir.wait_exit() == 0
+    lines = [" ".join(event["line"].split()) for event in heir.start().events("restore-plan")]
+    assert sorted(lines) == ([] if options else [
+        "Any transactions in the offsets 4-13 may lack their other partitions' records and "
+        "commits.",
+        "TOPIC PARTITION OFFSETS KEPT OFFSETS LOST",
+        f"The transaction of producer {producer.id} from offset 0 is undecided.",
+        "credits 0 0 1 and later, if any",
+        "t 0 0-13 14 and later, if any"])
+    assert not heir.restart().events("restore-plan")
+
+
 @pytest.mark.parametrize("way", ["accept-loss", "recover", "recover without a disk"])
 def test_a_lost_object_becomes_a_hole(make_broker: MakeBroker, data_root: pathlib.Path,
                                       tier: tuple[str, ...], way: str) -> None:

@@ -104,7 +104,7 @@ static void record_all_commits(struct eski_reconciliation *work) {
 }
 
 static enum esk_err resume_log(struct eski_reconciliation *work, struct eski_reconciled_log *row,
-                               struct esk_error *error) {
+                               bool reports, struct esk_error *error) {
     /* A mirror copies the lost records again, at the same offsets. */
     bool has_gap = work->has_gap && row->topic->config.mirror_phase != ESK_MIRROR_FOLLOWING;
     esk_recovered_log_choose_resume(&row->log, has_gap);
@@ -112,7 +112,8 @@ static enum esk_err resume_log(struct eski_reconciliation *work, struct eski_rec
     enum esk_err err = row->is_damaged ? eski_reconcile_take_uploads(work, row, error) : ESK_OK;
     if (err == ESK_OK && work->broker->options.plan != nullptr) {
         err = eski_plan_log(work, row, error);
-        eski_reconcile_plan_uploads(work, row);
+    } else if (err == ESK_OK && reports) {
+        eski_plan_report(work, row);
     }
     /* A log that is rebuilt from a manifest gets its offset gap from that manifest. */
     if (err == ESK_OK && row->manifest.size == 0 && !work->broker->options.only_plans &&
@@ -177,8 +178,12 @@ enum esk_err eski_reconcile_logs(struct esk_broker *broker, struct esk_error *er
                       "This unadopted restore takes over its original's objects in tiered storage, "
                       "and deletes those of the records that it has deleted.");
     }
+    bool takes_uploads = false;
+    for (size_t i = 0; i < work->log_count; i++) {
+        takes_uploads |= work->logs[i].manifest.size > 0;
+    }
     for (size_t i = 0; i < work->log_count && err == ESK_OK; i++) {
-        err = resume_log(work, &work->logs[i], error);
+        err = resume_log(work, &work->logs[i], takes_uploads, error);
         esk_partition_lend_tier(work->logs[i].partition, nullptr);
     }
     esk_tier_destroy(work->tier);

@@ -135,7 +135,7 @@ enum esk_err eski_reconcile_read_manifests(struct eski_reconciliation *work,
 enum esk_err eski_reconcile_take_uploads(struct eski_reconciliation *work,
                                          struct eski_reconciled_log *row, struct esk_error *error);
 /* Notes the uploads that the partition's part of the plan, which is complete, does not keep. */
-void eski_reconcile_plan_uploads(const struct eski_reconciliation *work,
+void eski_reconcile_plan_uploads(struct esk_recovery_plan *plan,
                                  const struct eski_reconciled_log *row);
 /* Attaches to each lost partition the records that it has in tiered storage. */
 enum esk_err eski_reconcile_attach_manifests(struct eski_reconciliation *work,
@@ -147,6 +147,9 @@ void eski_plan_cluster(const struct eski_reconciliation *work);
 /* Turns the partition's damage into holes, and adds what it keeps and loses. */
 enum esk_err eski_plan_log(const struct eski_reconciliation *work,
                            const struct eski_reconciled_log *row, struct esk_error *error);
+/* Logs the partition's part of the plan that the first start after --restore has just applied. */
+void eski_plan_report(const struct eski_reconciliation *work,
+                      const struct eski_reconciled_log *row);
 /* Returns whether there is a plan, and the partition has lost some of these offsets so far. */
 bool eski_plan_loses_any(const struct eski_reconciliation *work,
                          const struct eski_reconciled_log *row, uint64_t start_offset,

@@ -59,10 +59,10 @@ static bool has_later_uploads(const struct eski_reconciled_log *row,
            (item->end_offset == end || item->end_offset - item->name.base_offset < ESK_RESTORE_GAP);
 }
 
-/* Returns the log start with which a partition takes its later uploads. --restore shows no plan, so
- * it does not repeat the trims and the retention since the backup, unless the objects are deleted.
- * The stored manifest has forgotten the aborts below its own start, which must therefore lie within
- * the partition's log. Otherwise that start stays. */
+/* Returns the log start with which a partition takes its later uploads. Nobody accepts the plan of
+ * --restore, so it does not repeat the trims and the retention since the backup, unless the objects
+ * are deleted. The stored manifest has forgotten the aborts below its own start, which must
+ * therefore lie within the partition's log. Otherwise that start stays. */
 static uint64_t choose_start(const struct eski_reconciliation *work,
                              const struct eski_reconciled_log *row,
                              const struct esk_uploaded_manifest *copy) {
@@ -388,9 +388,8 @@ static void omit_gaps(const struct eski_reconciled_log *row, struct esk_plan_par
     esk_manifest_destroy(copy.manifest);
 }
 
-void eski_reconcile_plan_uploads(const struct eski_reconciliation *work,
+void eski_reconcile_plan_uploads(struct esk_recovery_plan *plan,
                                  const struct eski_reconciled_log *row) {
-    struct esk_recovery_plan *plan = work->broker->options.plan;
     struct esk_plan_partition *planned = esk_plan_partition(plan, row->topic->name, row->number);
     omit_gaps(row, planned);
     const struct esk_buffer *kept = &planned->kept;
@@ -413,9 +412,7 @@ void eski_reconcile_plan_uploads(const struct eski_reconciliation *work,
 static void log_recovered(const struct eski_reconciliation *work,
                           const struct eski_reconciled_log *row) {
     ESK_LOG(work->broker->options.log, ESK_LOG_WARN, "partition-from-tier",
-            "a partition has recovered the records that it had uploaded to tiered storage; a "
-            "transaction that wrote after the backup may return in only some of its partitions, "
-            "which a restore with --without-uploads avoids",
+            "a partition has recovered the records that it had uploaded to tiered storage",
             esk_field_text("topic", row->topic->name), esk_field_u64("partition", row->number),
             esk_field_u64("end_offset", row->log.end_offset));
 }

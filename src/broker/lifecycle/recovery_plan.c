@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The steps that only a run of `esker recover` takes, and what they add to its plan. They block,
- * and run in the starting thread. */
+/* The steps that only a run of `esker recover` takes, and what they add to its plan, which a
+ * restore also logs. They block, and run in the starting thread. */
 #include "broker/lifecycle/reconcile_private.h"
 #include "broker/lifecycle/start_private.h"
 
@@ -101,6 +101,14 @@ bool eski_plan_loses_any(const struct eski_reconciliation *work,
     return false;
 }
 
+static void plan_kept(struct esk_recovery_plan *plan, const struct eski_reconciled_log *row) {
+    esk_partition_plan_kept(
+        row->partition,
+        row->manifest.size > 0 ? row->log.start_offset : esk_partition_start_offset(row->partition),
+        row->log.end_offset, esk_plan_partition(plan, row->topic->name, row->number));
+    eski_reconcile_plan_uploads(plan, row);
+}
+
 enum esk_err eski_plan_log(const struct eski_reconciliation *work,
                            const struct eski_reconciled_log *row, struct esk_error *error) {
     const struct esk_broker_options *options = &work->broker->options;
@@ -108,9 +116,24 @@ enum esk_err eski_plan_log(const struct eski_reconciliation *work,
         esk_plan_partition(options->plan, row->topic->name, row->number);
     const bool is_verified = options->is_restored; /* The collector has audited it. */
     enum esk_err err = esk_partition_mend(row->partition, !is_verified, planned, error);
-    esk_partition_plan_kept(row->partition,
-                            row->manifest.size > 0 ? row->log.start_offset
-                                                   : esk_partition_start_offset(row->partition),
-                            row->log.end_offset, planned);
+    plan_kept(options->plan, row);
     return err;
+}
+
+/* Each partition is logged at once, because a repeated start cannot tell what it has taken. */
+void eski_plan_report(const struct eski_reconciliation *work,
+                      const struct eski_reconciled_log *row) {
+    ESK_CLEANUP(esk_plan_fini) struct esk_recovery_plan plan = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer text = {0};
+    plan_kept(&plan, row);
+    esk_plan_write_text(&plan, &text);
+    esk_buffer_u8(&text, '\0');
+    char *rest = (char *)text.data;
+    if (row != work->logs) {
+        strsep(&rest, "\n"); /* The table has one head. */
+    }
+    while (*rest != '\0') {
+        ESK_LOG(work->broker->options.log, ESK_LOG_WARN, "restore-plan",
+                "the restore has applied this plan", esk_field_text("line", strsep(&rest, "\n")));
+    }
 }
