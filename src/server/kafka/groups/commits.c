@@ -80,7 +80,7 @@ static void add_item(struct commit_call *own, struct esk_commit_item item, int16
     do {                                                                                           \
         auto topic = ESK_KAFKA_ITEMS((own)->call, answers, (topics).count);                        \
         for (int32_t t = 0; t < (topics).count; t++, topic++) {                                    \
-            auto commits = (topics).items[t].partitions;                                     \
+            auto commits = (topics).items[t].partitions;                                           \
             auto partitions = ESK_KAFKA_ITEMS((own)->call, topic->partitions, commits.count);      \
             topic->name = (topics).items[t].name;                                                  \
             topic->topic_id = (topics).items[t].topic_id;                                          \

@@ -34,7 +34,7 @@ struct esk_offset_query *eski_offset_queries_begin(struct esk_kafka_call *call, 
         const struct esk_offset_query *result_ = (results);                                        \
         auto topics_ = ESK_KAFKA_ITEMS(call, answers, (topics).count);                             \
         for (int32_t t_ = 0; t_ < (topics).count; t_++) {                                          \
-            auto asked_ = (topics).items[t_].partitions;                                     \
+            auto asked_ = (topics).items[t_].partitions;                                           \
             auto partitions_ = ESK_KAFKA_ITEMS(call, topics_[t_].partitions, asked_.count);        \
             topics_[t_].name = (topics).items[t_].name;                                            \
             for (int32_t p_ = 0; p_ < asked_.count; p_++) {                                        \
