@@ -27,6 +27,7 @@ struct esk_salvage {
      * after its damage, and the segments on both sides of a missing one. The caller must call
      * esk_partition_complete for each, and esk_partition_mend before it is read. */
     bool keeps_all;
+    bool may_be_patched; /* Other sources may have filled damage since an earlier salvage. */
     bool needs_another_pass;
     /* Maps a group id to the data that the group is loaded from, as an integer cast to a
      * pointer. */

@@ -79,6 +79,34 @@ def test_an_abort_outlives_damage_and_a_lost_snapshot(
     expect(broker.start(), ["committed"])
 
 
+@pytest.mark.parametrize("commits", [True, False])
+@pytest.mark.parametrize("victim", ["marker", "first record"])
+def test_a_source_that_fills_a_hole_decides_its_transaction(
+        make_broker: MakeBroker, commits: bool, victim: str) -> None:
+    broker = make_broker("--shards", "1", *SMALL)
+    broker.client().create_topic("t")
+    producer = Producer(broker.kafka(), protocol=1)
+    assert producer.send("t", "VICTIM") == producer.send("t", "second") == Errors.NONE
+    assert producer.end(commits) == Errors.NONE
+    until(lambda: producer.send("t", "next") == Errors.NONE)
+    assert producer.end(True) == Errors.NONE
+    stop(broker, "next")
+    older = make_broker(start=False)
+    shutil.copytree(broker.data_dir, older.data_dir, dirs_exist_ok=True)
+    flip_at(older, b"second")
+    flip_at(older, b"next")
+    empty_journals(older)
+    broker.start().client().produce("t", "last")
+    stop(broker, "last")
+    marker = ABORT_KEY[:4] + bytes([commits]) + ABORT_KEY[5:]
+    flip_at(broker, marker if victim == "marker" else b"VICTIM")
+    flip_snapshot(folder_of(broker))
+    empty_journals(broker)
+    plan = broker.recover(older.data_dir)
+    assert ranges(plan, "t", "kept") == [(0, 6)]
+    expect(broker.start(), ["VICTIM", "second"] * commits + ["next", "last"])
+
+
 def test_a_commit_outlives_damage_inside_its_transaction(broker: Broker) -> None:
     broker.client().create_topic("t")
     producer = Producer(broker.kafka(), protocol=1)
@@ -193,8 +221,8 @@ def test_a_restore_logs_the_plan_of_its_later_uploads(
     assert heir.wait_exit() == 0
     lines = [" ".join(event["line"].split()) for event in heir.start().events("restore-plan")]
     assert sorted(lines) == ([] if options else [
-        "Any transactions in the offsets 4-13 may lack their other partitions' records and "
-        "commits.",
+        ("Any transactions in the offsets 4-13 may lack their other partitions' records and "
+         "commits."),
         "TOPIC PARTITION OFFSETS KEPT OFFSETS LOST",
         f"The transaction of producer {producer.id} from offset 0 is undecided.",
         "credits 0 0 1 and later, if any",

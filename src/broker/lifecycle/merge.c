@@ -197,8 +197,10 @@ static enum esk_err checkpoint_journal(struct merge *merge, const struct part *p
                                        size_t first, size_t end) {
     struct esk_broker *broker = merge->broker;
     struct esk_storage storage = broker->storage;
-    struct esk_salvage salvage = {
-        .accepts_loss = true, .keeps_all = true, .naming_context = &broker->shards[0]};
+    struct esk_salvage salvage = {.accepts_loss = true,
+                                  .keeps_all = true,
+                                  .may_be_patched = true,
+                                  .naming_context = &broker->shards[0]};
     struct esk_log_shard_options options;
     struct esk_log_shard *log = nullptr;
     struct esk_raft_group_state *states = nullptr;

@@ -217,11 +217,11 @@ static enum esk_err scan_segment(struct scan *scan, struct esk_error *error) {
     return err == ESK_ERR_CORRUPT ? ESK_OK : err;
 }
 
-enum esk_err eski_rebuild_producers(struct esk_partition *partition, struct esk_error *error) {
+static enum esk_err scan_from(struct esk_partition *partition, uint64_t start,
+                              struct esk_error *error) {
     struct eski_producers *producers = &partition->producers;
     struct scan scan = {partition, .known_offset = eski_rebuild_known_offset(partition),
                         .error = error};
-    const uint64_t start = choose_scan_start(partition, scan.known_offset);
     enum esk_err err = esk_cleaned_load(partition->shard->options.storage, partition->group_id,
                                         &scan.cleaned_offset, nullptr, error);
     for (size_t i = 0; i < partition->segment_count && err == ESK_OK; i++) {
@@ -239,6 +239,54 @@ enum esk_err eski_rebuild_producers(struct esk_partition *partition, struct esk_
         producers->empty_stays_from = 0; /* An empty value may be a Kafka client's. */
     }
     eski_producers_count_aborted(producers);
+    return err;
+}
+
+enum esk_err eski_rebuild_producers(struct esk_partition *partition, struct esk_error *error) {
+    return scan_from(partition, choose_scan_start(partition, eski_rebuild_known_offset(partition)),
+                     error);
+}
+
+static bool has_range(const struct esk_aborted *aborted, const struct esk_aborted_range *range) {
+    ESK_CLEANUP(esk_aborted_fini)
+    struct esk_aborted ahead = esk_aborted_view(aborted, range->marker_offset);
+    return ahead.count > 0 && ahead.ranges[0].marker_offset == range->marker_offset &&
+           ahead.ranges[0].producer_id == range->producer_id &&
+           ahead.ranges[0].first_offset <= range->first_offset;
+}
+
+/* The snapshot's real aborts stay, and so do the serial numbers of the open transactions. */
+enum esk_err eski_rebuild_transactions(struct esk_partition *partition, struct esk_error *error) {
+    struct eski_transactions *transactions = &partition->producers.transactions;
+    ESK_CLEANUP(esk_aborted_fini)
+    struct esk_aborted old = esk_aborted_view(&transactions->aborted, 0);
+    struct esk_participants open;
+    esk_participants_init(&open);
+    ESK_PARTICIPANTS_EACH(row, &transactions->participants.open) {
+        esk_participants_put(&open, row);
+    }
+    eski_transactions_fini(transactions);
+    eski_transactions_init(transactions);
+    partition->recovery->has_rebuilt_state = true;
+    enum esk_err err = scan_from(partition, 0, error);
+    for (size_t i = 0; i < old.count; i++) {
+        const struct esk_aborted_range *range = &old.ranges[i];
+        if (!has_range(&transactions->aborted, range) &&
+            (range->stable_offset != ESKI_STABLE_OFFSET_OF_GUESS ||
+             range->first_offset < partition->segments[0]->base_offset)) {
+            esk_aborted_add(&transactions->aborted, range);
+        }
+    }
+    ESK_PARTICIPANTS_EACH(row, &open.open) {
+        struct esk_participant *found =
+            esk_u64_map_get(&transactions->participants.by_id, row->producer_id);
+        if (found != nullptr && found->is_open && found->first_offset == row->first_offset) {
+            found->serial = row->serial;
+            found->is_rebuilt = row->is_rebuilt;
+        }
+    }
+    esk_participants_fini(&open);
+    eski_producers_count_aborted(&partition->producers);
     return err;
 }
 

@@ -126,6 +126,8 @@ enum esk_err eski_salvage_record_failure(struct esk_partition *partition, enum e
 
 /* Adds to the producer state the batches of the segments that it lacks. Precedes the replay. */
 enum esk_err eski_rebuild_producers(struct esk_partition *partition, struct esk_error *error);
+/* Like eski_rebuild_producers, but derives the transactions from all local segments again. */
+enum esk_err eski_rebuild_transactions(struct esk_partition *partition, struct esk_error *error);
 /* Returns the offset after the last batch that has left a trace in the transactions. */
 uint64_t eski_rebuild_known_offset(const struct esk_partition *partition);
 /* Leaves missing segments to tiered storage, or else moves the log start past them. */

@@ -401,6 +401,14 @@ enum esk_err eski_salvage_state(struct esk_partition *partition,
 
 /* --- Checking files against the journal; an ordinary start does so only as it changes them --- */
 
+/* An earlier salvage may have derived the snapshot from segments whose damage is now filled. It has
+ * not written one that is ahead of the checkpoint. */
+static bool may_have_stale_transactions(const struct esk_partition *partition) {
+    return partition->shard->options.salvage->may_be_patched && partition->recovery->was_lost &&
+           partition->producers.transactions.index <= partition->applied_index &&
+           eski_rebuild_known_offset(partition) <= partition->next_offset;
+}
+
 enum esk_err eski_salvage_check_files(struct esk_partition *partition, struct esk_error *error) {
     const struct eski_cut *cut = &partition->recovery->cut;
     if (partition->shard->options.salvage == nullptr || partition->machine != nullptr) {
@@ -409,7 +417,10 @@ enum esk_err eski_salvage_check_files(struct esk_partition *partition, struct es
     enum esk_err err = partition->recovery->may_lack_files
                            ? eski_spares_prepend(partition, eski_files_start(partition), error)
                            : ESK_OK;
-    if (!err && (partition->recovery->is_from_files || partition->recovery->has_lost_snapshot)) {
+    if (!err && may_have_stale_transactions(partition)) {
+        err = eski_rebuild_transactions(partition, error);
+    } else if (!err &&
+               (partition->recovery->is_from_files || partition->recovery->has_lost_snapshot)) {
         err = eski_rebuild_producers(partition, error);
     }
     if (err != ESK_OK || !cut->due) {
