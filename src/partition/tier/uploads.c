@@ -179,6 +179,21 @@ static uint64_t next_remote_offset(const struct esk_partition *partition) {
     return manifest != nullptr && manifest->end_offset > first ? manifest->end_offset : first;
 }
 
+/* Returns whether a hole has rewritten a segment since its upload was planned. */
+static bool has_replaced_source(const struct eski_archiver *archiver,
+                                const struct esk_partition *partition) {
+    for (size_t i = 0; i < archiver->upload_count; i++) {
+        const struct esk_remote_upload *upload = &archiver->uploads[i]->upload;
+        for (size_t j = 0; j < upload->source_count; j++) {
+            if (eski_segment_at(partition, upload->sources[j].base_offset)->revision !=
+                upload->sources[j].revision) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 /* Returns whether the remaining uploads of the last BEGIN entry are still valid. */
 static bool can_go_on(const struct eski_archiver *archiver, const struct esk_partition *partition) {
     const struct esk_manifest *manifest = eski_manifest_of(partition);
@@ -192,7 +207,8 @@ static bool can_go_on(const struct eski_archiver *archiver, const struct esk_par
         is_begun |= manifest->begun[i].id == name->id;
     }
     return is_begun && (name->is_page || (eski_partition_uploads(partition) &&
-                                          name->base_offset == next_remote_offset(partition)));
+                                          name->base_offset == next_remote_offset(partition) &&
+                                          !has_replaced_source(archiver, partition)));
 }
 
 void eski_archiver_task_upload(struct eski_archiver *archiver, struct esk_partition *partition) {
