@@ -36,6 +36,7 @@ struct esk_damage_search {
     /* May be called before the function returns. */
     void (*done)(struct esk_damage_search *search, enum esk_err err);
     struct esk_offset_set lost; /* Output, which the caller frees. */
+    bool has_set_aside;         /* Output: there is damage, and lost/ has files of the partition. */
     struct esk_error error;
 };
 /* Reads the segments that are known to be damaged, and finds the offsets that they have lost. */

@@ -5,6 +5,7 @@ import secrets
 import pytest
 
 from harness.kafka import batch
+from harness.releases import released_broker
 
 SEGMENT_BYTES = 16384
 
@@ -77,6 +78,29 @@ def test_a_backup_lacks_the_trimmed_values_of_a_live_segment(make_broker, data_r
     assert client.put("/topics/people/config?force=true", policy).status == 200
     assert client.post("/admin/run-compaction").status == 200
     assert client.values("people") == values[start:]
+
+
+@pytest.mark.slow
+def test_release_0_11_restores_blanked_batches(make_cluster, make_broker, data_root):
+    previous = released_broker("9be9e3ce")
+    cluster = make_cluster(0)
+    cluster.add(program=previous)  # It keeps the cluster below level 11.
+    holder = cluster.add()
+    cluster.settle()
+    for topic in "ab":
+        holder.client().create_topic(topic, replicas=1)
+    topic = next(each for each in "ab" if cluster.settle().leader(each) is holder)
+    values = [secrets.token_hex(size) for size in (40, 200_000, 40, 40, 300_000, 40, 40, 40)]
+    for at in range(0, 8, 2):
+        holder.kafka().produce(topic, batch(*values[at:at + 2]))
+    holder.esk("topic", "trim", topic, "--before", "5", "--yes")
+    assert count_in_backup(holder, data_root / "backup", values[:5]) == 0
+
+    restored = make_broker(start=False)
+    restored.program = previous
+    assert restored.start("--restore", str(data_root / "backup"), ready=False).wait_exit() == 0
+    assert restored.start().client().values(topic) == values[5:]
+    assert restored.client().post("/admin/scrub").json["files_damaged"] == 0
 
 
 def test_a_backup_lacks_trimmed_values_while_a_node_is_down(make_cluster, data_root):

@@ -293,6 +293,73 @@ def test_accepting_a_loss_lists_a_deleted_first_segment(make_cluster) -> None:
     assert row_ranges(accept_loss(holder.start(), "t"), "lost") == [(0, 5), (12, None)]
 
 
+@pytest.mark.slow
+def test_accepting_a_loss_lists_the_transaction_around_damage(make_cluster) -> None:
+    cluster = make_cluster(3, *SMALL)
+    cluster[1].client().create_topic("t", replicas=1, segment_bytes=8192)
+    holder = cluster.settle().leader("t")
+    producer = Producer(holder.kafka(), protocol=1)
+    assert producer.send("t", "aborted") == producer.end(False) == Errors.NONE
+    until(lambda: producer.send("t", "committed") == Errors.NONE)
+    assert producer.end(True) == Errors.NONE
+    write(holder, 0, 12)
+    stop(holder, "record-011")
+    flip_at(holder, ABORT_KEY)
+    flip_snapshot(folder_of(holder))
+    row = accept_loss(holder.start(), "t")
+    assert row["undecided_transactions"] == [{"producer_id": producer.id, "first_offset": 0}]
+    until(lambda: holder.esk("admin", "scrub", check=False).returncode == 1)
+    assert row_ranges(accept_loss(holder, "t"), "lost") == [(1, 2)]
+    until(lambda: holder.esk("admin", "scrub", check=False).returncode == 0)
+    expect(holder, ["committed", *records(0, 12)])
+
+
+@pytest.mark.slow
+def test_a_plan_names_the_uploads_below_a_survivors_log(
+        make_cluster, data_root: pathlib.Path, tier: tuple[str, ...]) -> None:
+    cluster = make_cluster(3, *tier)
+    cluster[1].client().create_topic("t", replicas=1, **bucket.COLD)
+    holder = cluster.settle().leader("t")
+    bucket.freeze(holder.client(), 0, 12)
+    bucket.wait_until_listed(data_root / "store", holder.client())
+    stop(holder, bucket.value(11))
+    flip_snapshot(folder_of(holder))
+    holder.start()
+    plan = until(lambda: (plan := read_plan(holder, "t")) and plan["partitions"] and plan)
+    assert row_ranges(plan["partitions"][0], "lost") == [(0, 8), (12, None)]
+    assert any("0-7" in note and "esker recover" in note for note in plan["notes"])
+    for node in cluster:
+        node.stop()
+    assert ranges(holder.recover(), "t", "kept") == [(0, 12)]
+
+
+def test_a_plan_names_a_copy_in_lost(broker: Broker) -> None:
+    broker.client().create_topic("t", segment_bytes=8192)
+    write(broker, 0, 12)
+    stop(broker, "record-011")
+    spoil(broker, 2)
+    broker.start().esk("admin", "scrub", check=False)
+    assert read_plan(broker)["notes"] == []
+    shutil.copytree(folder_of(broker), broker.data_dir / "lost" / f"{folder_of(broker).name}-1")
+    [note] = read_plan(broker)["notes"]
+    assert "lost/" in note and "docs/guides/recovery.md" in note
+
+
+def test_an_upload_goes_on_after_its_damage_is_accepted(make_broker: MakeBroker,
+                                                        tier: tuple[str, ...]) -> None:
+    broker = make_broker(*tier)
+    broker.client().create_topic("t", segment_bytes=8192)
+    write(broker, 0, 12)
+    stop(broker, "record-011")
+    spoil(broker, 2)
+    client = broker.start().client()
+    assert client.put("/topics/t/config", {"tiered": True}).status == 200
+    broker.wait_for_event("tier-failed")
+    broker.esk("admin", "scrub", check=False)
+    assert row_ranges(accept_loss(broker), "lost") == [(2, 3)]
+    until(lambda: bucket.figures(client).get("cold_end_offset") == 10)
+
+
 @pytest.mark.parametrize("segment_bytes", [1 << 20, 1 << 30])
 def test_a_plan_reads_each_segment_once_after_a_lost_journal(make_broker: MakeBroker,
                                                              segment_bytes: int) -> None:

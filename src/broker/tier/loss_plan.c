@@ -12,6 +12,7 @@
  * A plan is never stored. Its id covers each placement's version, which a remedy raises. */
 #include "broker/tier/loss_plan.h"
 
+#include "base/min_max.h"
 #include "broker/tier/restart.h"
 #include "broker/tier/tier_manager_private.h"
 #include "tier/lost_objects.h"
@@ -135,6 +136,13 @@ static void describe_holes(struct job *job, struct name name) {
         esk_plan_note(plan, "The damaged records of %s may be intact on %s, which is down.",
                       name.text, esk_broker_node_label(job->home, loss->dead_node).text);
     }
+    if (loss->set_aside_node != 0) {
+        esk_plan_note(
+            plan,
+            "The damaged records of partition %u of %s may be intact in lost/ on %s. To "
+            "use that copy, see \"When a file stays damaged\" in docs/guides/recovery.md.",
+            name.partition, name.text, esk_broker_node_label(job->home, loss->set_aside_node).text);
+    }
 }
 
 static void describe_log(struct job *job, struct name name) {
@@ -149,6 +157,14 @@ static void describe_log(struct job *job, struct name name) {
     if (loss->is_node_lost && loss->remedy == ESK_LOSS_SURVIVOR) {
         /* Its files do not tell a missing first segment from a trim. */
         esk_plan_lose(row, 0, loss->start_offset);
+        const uint64_t uploaded_end = ESK_MIN(uploads->end_offset, loss->start_offset);
+        if (uploads->start_offset < uploaded_end) {
+            esk_plan_note(plan,
+                          "The object store has the offsets %llu-%llu of partition %u of %s, which "
+                          "this plan gives up. To keep them, run esker recover instead.",
+                          (unsigned long long)uploads->start_offset,
+                          (unsigned long long)uploaded_end - 1, name.partition, name.text);
+        }
     }
     for (size_t i = 0; i < loss->transactions.size / sizeof(*open); i++) {
         esk_plan_add_transaction(row, open[i]);

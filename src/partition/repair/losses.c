@@ -8,6 +8,7 @@
 #include "partition/salvage.h"
 #include "partition/transactions.h"
 #include "storage/repair/holes.h"
+#include "storage/set_aside_search.h"
 
 #include <stdlib.h>
 
@@ -25,6 +26,9 @@ static void scan_files(struct eski_job *job) {
         scan->err = esk_segment_find_lost(job->shard->options.storage, job->partition->group_id,
                                           &inputs[i], &scan->search->lost, &scan->search->error);
     }
+    ESK_CLEANUP_FREE char *set_aside =
+        esk_set_aside_pattern(job->shard->options.storage, job->partition->group_id);
+    scan->search->has_set_aside = set_aside != nullptr;
 }
 
 /* A file that was replaced during the scan looks lost. */

@@ -105,6 +105,7 @@ static void collect_inspection(struct esk_rpc_round *round, size_t index, struct
     } else {
         eski_replica_inventory_add(&job->inventory, node, found->replica);
         add_damage(job, found);
+        loss->set_aside_node = ESK_MAX(loss->set_aside_node, found->has_set_aside ? node : 0);
     }
     if (err == ESK_OK && job->inventory.best_node == node) {
         loss->start_offset = found->start_offset;

@@ -25,8 +25,10 @@ struct esk_partition_loss {
     struct esk_placement placement;
     uint32_t node;      /* The node that continues; 0 for a restart that has none yet. */
     uint32_t dead_node; /* A node of the placement that is down, or 0. */
-    bool is_node_lost;  /* The replica that continues has lost data itself. */
-    bool awaits_gap;    /* An interrupted restart has left that replica empty. */
+    /* The highest node with a damaged replica and with files of the partition in lost/, or 0. */
+    uint32_t set_aside_node;
+    bool is_node_lost;                 /* The replica that continues has lost data itself. */
+    bool awaits_gap;                   /* An interrupted restart has left that replica empty. */
     uint64_t start_offset, end_offset; /* Of its log. For an offset partition, a Raft index. */
     struct esk_offset_set damaged;
     struct esk_buffer transactions; /* Of struct esk_plan_transaction. */

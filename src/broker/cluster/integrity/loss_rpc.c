@@ -27,6 +27,7 @@ static void serde_loss(struct esk_serde *serde, struct esk_rpc *rpc) {
     serde_replica(serde, rpc);
     ESK_SERDE(serde, call->start_offset);
     esk_serde_bytes(serde, &call->damaged);
+    ESK_SERDE(serde, call->has_set_aside);
     ESK_SERDE_ARRAY(serde, call->transactions, call->transaction_count);
     for (size_t i = 0; i < call->transaction_count; i++) {
         ESK_SERDE(serde, call->transactions[i].producer_id);
@@ -40,6 +41,7 @@ static void on_searched(struct esk_damage_search *search, enum esk_err err) {
     esk_offset_set_encode(&search->lost, &encoded);
     esk_offset_set_fini(&search->lost);
     call->damaged = esk_arena_copy(call->rpc.arena, esk_buffer_slice(&encoded));
+    call->has_set_aside = search->has_set_aside;
     call->rpc.error = search->error;
     esk_rpc_respond(&call->rpc, err);
 }

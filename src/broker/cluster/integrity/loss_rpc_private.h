@@ -14,6 +14,7 @@ struct eski_loss_rpc {
     struct eski_inventoried_replica replica;
     uint64_t start_offset;
     struct esk_slice damaged; /* An encoded struct esk_offset_set. */
+    bool has_set_aside;
     struct esk_plan_transaction *transactions;
     size_t transaction_count;
     struct esk_arena arena; /* The caller's, in a round. */
