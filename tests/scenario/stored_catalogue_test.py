@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a recovery takes from the object store's catalogue and commits."""
 import shutil
+import time
 
 import pytest
 
-from harness.bucket import COLD, QUICK, figures, freeze, status, value
-from harness.recovery import GAP, commit_of, kept, ranges, recover
+from harness.bucket import COLD, QUICK, figures, fill, freeze, status, value, wait_until_listed
+from harness.recovery import GAP, commit_of, kept, ranges, recover, refusal
 from harness.releases import PREVIOUS_RELEASE, released_broker
 from harness.waiting import until
 
@@ -214,3 +215,90 @@ def test_a_cluster_that_has_adopted_objects_keeps_them(make_broker, options, sto
     original.start().wait_for_event("tier-contested")
     original.esk("tier", "claim")
     heir.wait_for_event("tier-contested")
+
+
+@pytest.mark.parametrize(("count", "source_count"), [(1, 0), (3, 0), (3, 2)])
+def test_a_catalogue_that_no_disk_has_comes_from_the_store(make_broker, make_cluster, options,
+                                                           store, count, source_count):
+    nodes = [make_broker(*options)] if count == 1 else list(make_cluster(count, *options))
+    client = nodes[0].client()
+    client.create_topic("t", **COLD)
+    client.create_topic("plain", segment_bytes=4096)
+    commit(client, "t", 3)
+    committed_ms = time.time() * 1000
+    fill(client, 0, 12, "plain")
+    freeze(client, 0, 12)
+    wait_until_listed(store, client)
+    until(lambda: any((status(node.client())["copied_ms"] or 0) > committed_ms for node in nodes))
+    for node in nodes:
+        node.stop()
+        shutil.rmtree(node.data_dir / "journal")
+        for path in node.data_dir.glob(f"groups/{0:016x}/*"):
+            path.unlink()
+    other = make_broker(*options)
+    other.client().create_topic("other", **COLD)
+    freeze(other.client(), 0, 8, "other")
+    cluster = status(other.client())["cluster"]
+    other.stop()
+
+    heir = make_broker(*options, data_dir=nodes[0].data_dir, start=False)
+    if count == 1:  # Only the catalogue has a single broker's id.
+        assert "the store has several clusters" in refusal(heir)
+        shutil.rmtree(store / cluster)
+    notes = " ".join(heir.recover(*(node.data_dir for node in nodes[1:1 + source_count]))["notes"])
+    assert "No disk has the catalogue" in notes and "no known topic" not in notes
+    client = heir.start().client()
+    for topic in "t", "plain":
+        assert client.values(topic)[:8] == [value(n) for n in range(8)]
+    assert client.get("/groups/g/offsets").json["offsets"] == {"t": {"0": 3}}
+
+
+@pytest.mark.parametrize("has_plan", [False, True])
+@pytest.mark.parametrize(("later", "words", "expected"), [
+    (14, [], 14), (19, [], GAP + 19), (14, ["--without-uploads"], 5)])
+def test_a_later_commit_returns_with_later_uploads(make_broker, options, store, data_root,
+                                                   has_plan, later, words, expected):
+    old = make_broker(*options)
+    client = old.client()
+    client.create_topic("t", **COLD)
+    freeze(client, 0, 8)
+    commit(client, "t", 5)
+    old.esk("backup", data_root / "backup")
+    freeze(client, 8, 20)
+    commit(client, "t", later)
+    lose(old, store)
+    if has_plan:
+        new = make_broker(*options, start=False)
+        notes = " ".join(new.recover(data_root / "backup", *words)["notes"])
+        assert ("later commits" in notes) == (not words)
+        new.start()
+    else:
+        folder = recover(make_broker, "--restore", data_root / "backup", *words)
+        new = make_broker(*options, data_dir=folder)
+        assert not words or "--without-uploads" in new.wait_for_event("tier-ahead")["detail"]
+    assert commit_of(new.kafka(), "g", "t")[0] == expected
+
+
+def test_a_plan_keeps_no_gap_of_an_earlier_recovery(make_broker, options, store):
+    old = make_broker(*options)
+    for topic in "t", "empty", "idle":
+        old.client().create_topic(topic, **COLD)
+    for topic in "t", "idle":
+        freeze(old.client(), 0, 8, topic)
+    old.stop()
+    client = old.start_recovered().client()
+    for topic in "t", "empty":
+        freeze(client, 8, 16, topic)
+    until(lambda: figures(client, "idle")["pending_bytes"] == 0)
+    lose(old, store)
+    heir = make_broker(*options, start=False)
+    expected = {("t", 0): [(0, 8), (GAP + 8, GAP + 12)], ("empty", 0): [(GAP, GAP + 4)],
+                ("idle", 0): [(0, 8)]}
+    plan = heir.recover()
+    assert kept(plan) == expected and "gives up" not in " ".join(plan["notes"])
+    client = heir.start().client()
+    freeze(client, 16, 24)
+    lose(heir, store)
+    plan = make_broker(*options, start=False).plan()
+    expected["t", 0].append((2 * GAP + 12, 2 * GAP + 16))
+    assert kept(plan) == expected and "the latest of 2 clusters" in " ".join(plan["notes"])

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Adds to a recovered catalogue what only the object store's copy has: the later topics,
- * partitions, schemas and ACLs, or everything if the data directory was empty. The new partitions
+ * partitions, schemas and ACLs, or everything if no disk has the catalogue. The new partitions
  * count as lost, and so get their uploads (reconcile_tier.c) and commits (reconcile_commits.c).
  *
  * The copy has no revision, and may even be older or of a diverged history, so nothing is deleted
@@ -35,7 +35,9 @@ static bool descends_from(const struct esk_stored_catalogue *stored, struct esk_
 struct choice {
     struct esk_tier *tier;
     struct esk_recovery_plan *plan;
-    struct esk_uuid wanted; /* Unset without --from-cluster. */
+    struct esk_uuid wanted; /* From --from-cluster or the data directory. */
+    bool has_wanted;
+    bool has_partitions; /* The directory has some, which may be of any cluster of a lineage. */
     struct esk_buffer clusters, text;
     struct esk_uuid newest;
     uint64_t newest_ms;
@@ -44,7 +46,7 @@ struct choice {
 static enum esk_err consider(struct choice *choice, struct esk_uuid cluster, const char *id,
                              struct esk_error *error) {
     ESK_CLEANUP(esk_stored_catalogue_fini) struct esk_stored_catalogue stored = {0};
-    const bool has_wanted = !esk_uuid_is_none(choice->wanted.bytes);
+    const bool has_wanted = choice->has_wanted;
     enum esk_err err = fetch(choice->tier, cluster, &stored, error);
     if (err != ESK_OK) {
         return err == ESK_ERR_NOT_FOUND || has_wanted ? ESK_OK : err;
@@ -66,36 +68,49 @@ static enum esk_err consider(struct choice *choice, struct esk_uuid cluster, con
     return ESK_OK;
 }
 
-static enum esk_err fetch_chosen(struct choice *choice, const char *wanted,
-                                 struct esk_stored_catalogue *stored, struct esk_error *error) {
+static enum esk_err fetch_chosen(struct choice *choice, struct esk_stored_catalogue *stored,
+                                 struct esk_error *error) {
     const struct esk_uuid *clusters = (const void *)choice->clusters.data;
+    const size_t count = choice->clusters.size / sizeof(*clusters);
+    const bool has_wanted = choice->has_wanted;
     enum esk_err err =
-        fetch(choice->tier, wanted != nullptr ? choice->wanted : choice->newest, stored, error);
+        fetch(choice->tier, has_wanted ? choice->wanted : choice->newest, stored, error);
     if (err == ESK_ERR_NOT_FOUND ||
         (err == ESK_OK && stored->catalogue.tier_state.clusters.size == 0)) {
-        return esk_fail(error, ESK_ERR_INVALID,
-                        "the data directory is empty, and %s has no copy of %s cluster; check "
+        return esk_fail(error, ESK_ERR_NOT_FOUND,
+                        "no disk has the catalogue, and %s has no copy of %s cluster; check "
                         "--data-dir, --tier and --from-cluster, or name a source",
-                        choice->tier->options.store->location, wanted != nullptr ? "that" : "any");
+                        choice->tier->options.store->location, has_wanted ? "that" : "any");
     }
-    for (size_t i = 0; !err && !wanted && i < choice->clusters.size / sizeof(*clusters); i++) {
+    for (size_t i = 0; !err && !has_wanted && i < count; i++) {
         if (!esk_tier_same_uuid(clusters[i], stored->cluster) &&
-            !descends_from(stored, clusters[i])) {
+            (choice->has_partitions || !descends_from(stored, clusters[i]))) {
             return esk_fail(error, ESK_ERR_INVALID,
                             "the store has several clusters; give --from-cluster one of %.*s",
                             (int)choice->text.size, (const char *)choice->text.data);
         }
     }
+    if (err == ESK_OK && !has_wanted && count > 1) {
+        esk_plan_note(choice->plan,
+                      "The plan takes the latest of %zu clusters in the store, which was recovered "
+                      "from the others. --from-cluster chooses another.",
+                      count);
+    }
     return err;
 }
 
-/* Without --from-cluster, takes the cluster that has uploaded last, if all others are its
- * ancestors. */
-static enum esk_err choose_cluster(const struct esk_broker_options *options, struct esk_tier *tier,
-                                   struct esk_stored_catalogue *stored, struct esk_error *error) {
+/* Takes the cluster of --from-cluster, or else the data directory's. If that is unknown, takes the
+ * cluster that has uploaded last, provided that all others are its ancestors. */
+static enum esk_err choose_cluster(const struct esk_broker *broker, bool has_partitions,
+                                   struct esk_tier *tier, struct esk_stored_catalogue *stored,
+                                   struct esk_error *error) {
+    const struct esk_broker_options *options = &broker->options;
     const char *wanted = options->recovered_cluster;
     ESK_CLEANUP(esk_buffer_fini) struct esk_buffer names = {0};
-    struct choice choice = {.tier = tier, .plan = options->plan};
+    struct choice choice = {tier, options->plan, broker->uuid,
+                            .has_wanted =
+                                wanted != nullptr || !esk_uuid_is_none(broker->uuid.bytes),
+                            .has_partitions = has_partitions};
     if (wanted != nullptr && !esk_uuid_parse(wanted, &choice.wanted)) {
         return esk_fail(error, ESK_ERR_INVALID, "--from-cluster %.40s is no cluster's id", wanted);
     }
@@ -106,7 +121,7 @@ static enum esk_err choose_cluster(const struct esk_broker_options *options, str
         id[strcspn(id, "/")] = '\0';
         err = esk_uuid_parse(id, &cluster) ? consider(&choice, cluster, id, error) : ESK_OK;
     }
-    err = err ? err : fetch_chosen(&choice, wanted, stored, error);
+    err = err ? err : fetch_chosen(&choice, stored, error);
     esk_buffer_fini(&choice.clusters);
     esk_buffer_fini(&choice.text);
     return err;
@@ -127,9 +142,10 @@ struct import {
     struct esk_broker *broker;
     struct esk_catalogue *own;
     const struct esk_catalogue *stored;
-    bool is_empty; /* The data directory was. */
-    bool is_later; /* The copy has something that was created after the own catalogue. */
-    bool follows;  /* A mirror copies topics, and would find the names of later ones taken. */
+    bool is_empty;       /* The own catalogue is, because no disk had one. */
+    bool has_partitions; /* The data directory has topics' partitions all the same. */
+    bool is_later;       /* The copy has something that was created after the own catalogue. */
+    bool follows;        /* A mirror copies topics, and would find the names of later ones taken. */
     bool has_taken_last;
     uint64_t shift; /* Is added to the copy's Raft group ids. */
 };
@@ -279,7 +295,6 @@ static enum esk_err take_entries(struct import *import, const struct esk_buffer 
                      esk_buffer_slice(&known), error);
 }
 
-/* A directory that has lost only its catalogue must not get that of some other cluster. */
 static enum esk_err check_empty(struct import *import, struct esk_error *error) {
     const struct esk_catalogue *own = import->own;
     const struct esk_broker_options *options = &import->broker->options;
@@ -289,13 +304,38 @@ static enum esk_err check_empty(struct import *import, struct esk_error *error) 
         own->tier_state.clusters.size > 0 || own->next_group > own->first_topic_group) {
         return options->recovered_cluster == nullptr || own->tier_state.clusters.size > 0
                    ? ESK_OK
-                   : esk_fail(error, ESK_ERR_INVALID, "--from-cluster needs an empty --data-dir");
+                   : esk_fail(error, ESK_ERR_INVALID,
+                              "--from-cluster needs a --data-dir without a catalogue");
     }
     enum esk_err err =
         esk_raft_group_files_list(&import->broker->storage, &ids, &count, nullptr, nullptr, error);
-    import->is_empty = count == 0 || ids[count - 1] < own->first_topic_group ||
-                       options->recovered_cluster != nullptr;
+    import->is_empty = true;
+    import->has_partitions = count > 0 && ids[count - 1] >= own->first_topic_group;
     return err;
+}
+
+/* Without any copy, a directory's partitions go to lost/, as they do without --tier. */
+static enum esk_err take_everything(struct import *import, struct esk_tier *tier,
+                                    struct esk_stored_catalogue *stored, struct esk_error *error) {
+    const struct esk_broker_options *options = &import->broker->options;
+    enum esk_err err = choose_cluster(import->broker, import->has_partitions, tier, stored, error);
+    if (err == ESK_ERR_NOT_FOUND && import->has_partitions &&
+        options->recovered_cluster == nullptr) {
+        esk_plan_note(options->plan, "No topic returns, because %s.", error->text);
+        return ESK_OK;
+    }
+    if (err != ESK_OK) { /* The caller would take ESK_ERR_NOT_FOUND for a missing file. */
+        return error->code = err == ESK_ERR_NOT_FOUND ? ESK_ERR_INVALID : err;
+    }
+    esk_plan_note(
+        options->plan,
+        import->has_partitions
+            ? "No disk has the catalogue, so it returns from cluster %s in the object store, with "
+              "a new id and without API keys. The segments on the disks count as that cluster's."
+            : "The data directory is empty, so cluster %s returns from the object store alone, "
+              "with a new id and without its API keys.",
+        esk_remote_cluster_path(stored->cluster, "").text);
+    return take_entries(import, &stored->entries, error);
 }
 
 enum esk_err eski_reconcile_catalogue(struct esk_broker *broker, struct esk_error *error) {
@@ -320,17 +360,11 @@ enum esk_err eski_reconcile_catalogue(struct esk_broker *broker, struct esk_erro
         return err;
     }
     struct esk_tier *tier = esk_tier_create(options->tier, options->platform, options->log);
-    err = import.is_empty ? choose_cluster(options, tier, &stored, error)
+    err = import.is_empty ? take_everything(&import, tier, &stored, error)
                           : eski_reconcile_fetch_catalogue(import.own, tier, &stored, error);
     esk_tier_destroy(tier);
-    if (err == ESK_OK && import.is_empty) {
-        esk_plan_note(options->plan,
-                      "The data directory is empty, so cluster %s returns from the object store "
-                      "alone, with a new id and without its API keys.",
-                      esk_remote_cluster_path(stored.cluster, "").text);
-    }
     if (err == ESK_OK || import.is_empty) {
-        return err ? err : take_entries(&import, &stored.entries, error);
+        return err || import.is_empty ? err : take_entries(&import, &stored.entries, error);
     }
     if (err == ESK_ERR_CORRUPT && options->plan != nullptr) {
         esk_plan_note(options->plan,

@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Gives consumer groups the commits that only the object store's copy has: those for a partition
- * that no other source has, and those of a lost offset partition. They become steps, and are then
- * corrected like all commits. A group's own commit stays. */
+ * that no other source has, those of a lost offset partition, and the later ones for a partition
+ * that takes later uploads. They become steps, and are then corrected like all commits.
+ *
+ * In other partitions, a group's own commit stays. It fits the recovered records, so a program
+ * produces again whatever it had derived from the records after that commit. */
 #include "broker/lifecycle/reconcile_private.h"
 
+#include "partition/span.h"
 #include "recovery/plan.h"
 #include "tier/transfer.h"
 
@@ -11,6 +15,23 @@
 
 static int compare_commits(const void *one, const void *other) {
     return esk_committed_compare(one, other);
+}
+
+/* Returns whether uploads continue a log that some source has. It has not taken them yet. */
+static bool is_extended(const struct eski_reconciliation *work,
+                        const struct eski_reconciled_log *row) {
+    return work->takes_later_uploads && row->is_damaged &&
+           row->log.end_offset > esk_partition_end_offset(row->partition);
+}
+
+/* Storing a commit resets a share group's window, so a commit within the log would repeat jobs
+ * that the window shows as finished. */
+static bool is_later(const struct eski_reconciled_log *row,
+                     const struct esk_consumer_group_state *group, const struct esk_committed *own,
+                     const struct esk_committed *stored) {
+    return own == nullptr ||
+           (stored->time_ms > own->time_ms &&
+            (!group->is_queue || stored->offset >= esk_partition_end_offset(row->partition)));
 }
 
 /* Returns whether to take the commit, and adjusts it. Its time to expiry restarts, and it loses its
@@ -23,16 +44,27 @@ static bool fit_commit(const struct eski_reconciliation *work, const struct esk_
     topic = topic != nullptr
                 ? esk_catalogue_find_uuid(&work->broker->shards[0].catalogue, topic->uuid.bytes)
                 : nullptr;
-    if (topic == nullptr || commit->partition >= topic->groups.count ||
-        (own != nullptr && esk_commits_find(&own->commits, topic->topic_id, commit->partition))) {
+    if (topic == nullptr || commit->partition >= topic->groups.count) {
         return false;
     }
     const uint64_t group_id = esk_partition_group(&topic->groups, commit->partition);
-    if (esk_u64_map_get(&work->lost, group_id) == nullptr &&
-        esk_u64_map_get(&work->lost, ESK_FIRST_OFFSET_GROUP + (uint64_t)number) == nullptr) {
+    struct eski_reconciled_log *row = esk_u64_map_get(&work->by_group, group_id);
+    const struct esk_committed *known =
+        own != nullptr ? esk_commits_find(&own->commits, topic->topic_id, commit->partition)
+                       : nullptr;
+    const bool is_lost =
+        known == nullptr &&
+        (esk_u64_map_get(&work->lost, group_id) != nullptr ||
+         esk_u64_map_get(&work->lost, ESK_FIRST_OFFSET_GROUP + (uint64_t)number) != nullptr);
+    if (!is_lost && !(is_extended(work, row) && is_later(row, own, known, commit))) {
         return false;
     }
-    struct eski_reconciled_log *row = esk_u64_map_get(&work->by_group, group_id);
+    if (!is_lost && work->broker->options.plan != nullptr) {
+        esk_plan_note(work->broker->options.plan,
+                      "The groups of %s take their later commits from the store, so they do not "
+                      "produce again what they had derived from those records.",
+                      topic->name);
+    }
     commit->topic = topic->topic_id;
     commit->leader_epoch = -1;
     commit->time_ms = esk_tier_stamp_ms(work->tier);
@@ -80,7 +112,11 @@ enum esk_err eski_reconcile_stored_commits(struct eski_reconciliation *work,
     struct esk_recovery_plan *plan = work->broker->options.plan;
     ESK_CLEANUP(esk_stored_catalogue_fini) struct esk_stored_catalogue stored = {0};
     ESK_CLEANUP(esk_buffer_fini) struct esk_buffer entries = {0};
-    if (work->tier == nullptr || work->lost.count == 0 || own->tier_state.topic_count == 0) {
+    bool needs_commits = work->lost.count > 0;
+    for (size_t i = 0; i < work->log_count; i++) {
+        needs_commits |= is_extended(work, &work->logs[i]);
+    }
+    if (work->tier == nullptr || !needs_commits || own->tier_state.topic_count == 0) {
         return ESK_OK;
     }
     enum esk_err err = eski_reconcile_fetch_catalogue(own, work->tier, &stored, error);

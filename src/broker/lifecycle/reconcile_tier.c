@@ -23,11 +23,15 @@ static bool is_lost(const struct eski_reconciliation *work, const struct eski_re
            esk_u64_map_get(&work->lost, esk_partition_group_id(row->partition)) != nullptr;
 }
 
-/* Returns the end of the last object that the manifest, which may be absent, still needs. */
+/* Returns the end of the last records that the manifest, which may be absent, still needs. */
 static uint64_t listed_end(const struct esk_uploaded_manifest *copy) {
-    return copy->manifest != nullptr && esk_manifest_item_at(copy->manifest, copy->start_offset)
-               ? copy->manifest->items.at[copy->manifest->items.count - 1].end_offset
-               : 0;
+    for (size_t i = copy->manifest != nullptr ? copy->manifest->items.count : 0; i-- > 0;) {
+        const struct esk_manifest_item *item = &copy->manifest->items.at[i];
+        if (item->end_offset > copy->start_offset && esk_manifest_item_has_records(item)) {
+            return item->end_offset;
+        }
+    }
+    return 0;
 }
 
 static void extend_by_uploads(struct esk_recovered_log *log, const struct esk_recovered_log *stored,
@@ -272,12 +276,17 @@ static enum esk_err use_manifest(const struct eski_reconciliation *work,
         row->manifest = (struct esk_buffer){0};
     }
     if (stored.end_offset > stored.start_offset && stored.end_offset > row->log.end_offset) {
+        const char *reason =
+            !work->takes_later_uploads ? "--without-uploads leaves them out"
+            : row->topic->config.mirror_phase == ESK_MIRROR_FOLLOWING
+                ? "the mirror copies them again"
+                : "they follow the gap of an earlier recovery, so they do not continue this log";
         ESK_LOG(work->tier->log, ESK_LOG_WARN, "tier-ahead",
                 "tiered storage has records beyond the end of a recovered partition; they are not "
                 "attached",
                 esk_field_text("topic", row->topic->name), esk_field_u64("partition", row->number),
                 esk_field_u64("end_offset", row->log.end_offset),
-                esk_field_text("detail", refusal->text));
+                esk_field_text("detail", refusal->text[0] != '\0' ? refusal->text : reason));
     }
     if (download->is_unclaimed) {
         esk_partition_lend_tier(row->partition, nullptr); /* The objects stay in the manifest. */
@@ -377,13 +386,14 @@ enum esk_err eski_reconcile_read_manifests(struct eski_reconciliation *work,
 
 /* A lost partition does not have its manifest yet, which shows the gaps of earlier restores. */
 static void omit_gaps(const struct eski_reconciled_log *row, struct esk_plan_partition *planned) {
+    ESK_CLEANUP(esk_offset_set_fini) struct esk_offset_set gaps = {0};
     struct esk_uploaded_manifest copy = {0};
     if (row->manifest.size > 0 &&
         esk_uploaded_manifest_decode(esk_buffer_slice(&row->manifest), &copy, nullptr) == ESK_OK) {
-        const struct esk_manifest_items *items = &copy.manifest->items;
-        for (size_t i = 1; i < items->count; i++) {
-            esk_plan_omit(planned, items->at[i - 1].end_offset, items->at[i].name.base_offset);
-        }
+        esk_manifest_find_gaps(copy.manifest, &gaps);
+    }
+    for (size_t i = 0; i < gaps.count; i++) {
+        esk_plan_omit(planned, gaps.at[i].first, gaps.at[i].end);
     }
     esk_manifest_destroy(copy.manifest);
 }

@@ -15,6 +15,7 @@
 #include "base/min_max.h"
 #include "broker/tier/restart.h"
 #include "broker/tier/tier_manager_private.h"
+#include "model/offset_gaps.h"
 #include "tier/lost_objects.h"
 
 #include <stdlib.h>
@@ -188,6 +189,17 @@ static void describe_log(struct job *job, struct name name) {
     }
 }
 
+/* The uploads show all gaps of earlier recoveries, and the placement shows the last one. */
+static void omit_gaps(const struct esk_restart *current, struct esk_plan_partition *row) {
+    const uint64_t gap_end = esk_placement_gap_end(&current->loss.placement);
+    for (size_t i = 0; i < current->gaps.count; i++) {
+        esk_plan_omit(row, current->gaps.at[i].first, current->gaps.at[i].end);
+    }
+    if (gap_end >= ESK_RESTORE_GAP && gap_end <= current->loss.end_offset) {
+        esk_plan_omit(row, gap_end - ESK_RESTORE_GAP, gap_end);
+    }
+}
+
 static void add_to_plan(struct job *job, struct name name) {
     struct esk_partition_loss *loss = &job->current.loss;
     struct esk_recovery_plan *plan = &job->acceptance->plan;
@@ -195,6 +207,7 @@ static void add_to_plan(struct job *job, struct name name) {
                                 loss->without_uploads};
     esk_plan_bind(plan, version, sizeof(version));
     (loss->remedy == ESK_LOSS_HOLES ? describe_holes : describe_log)(job, name);
+    omit_gaps(&job->current, esk_plan_partition(plan, name.text, name.partition));
     esk_plan_partition(plan, name.text, name.partition)->revives_values =
         name.topic != nullptr && (name.topic->config.cleanup_policy & ESK_CLEANUP_COMPACT) &&
         loss->start_offset < loss->end_offset;
@@ -212,9 +225,11 @@ static void on_examined(struct esk_partition_loss *loss, enum esk_err err) {
         name.topic == nullptr && loss->group_id >= job->home->catalogue.first_topic_group;
     if (err == ESK_OK && loss->remedy != ESK_LOSS_NONE && !is_deleted) {
         add_to_plan(job, name);
+        esk_offset_set_fini(&job->current.gaps);
         inspect_next(job);
         return;
     }
+    esk_offset_set_fini(&job->current.gaps);
     esk_partition_loss_fini(loss);
     if (err == ESK_ERR_CONFLICT && !is_deleted) {
         esk_plan_note(&job->acceptance->plan, "Partition %u of %s is left out: %s.", name.partition,

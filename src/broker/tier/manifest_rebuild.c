@@ -5,6 +5,7 @@
 #include "base/min_max.h"
 #include "broker/tier/tier_manager_private.h"
 #include "model/limits.h"
+#include "model/record_batch.h"
 #include "tier/object.h"
 
 /* The most bytes of aborted transaction ranges in one entry. */
@@ -49,6 +50,22 @@ void esk_manifest_describe(const struct esk_uploaded_manifest *copy,
     size_t count = esk_manifest_aborted_count(copy->aborted);
     log->markers_end_offset =
         count > 0 ? esk_manifest_aborted_at(copy->aborted, count - 1).marker_offset + 1 : 0;
+}
+
+bool esk_manifest_item_has_records(const struct esk_manifest_item *item) {
+    return item->batch_bytes > ESK_BATCH_HEADER_BYTES;
+}
+
+void esk_manifest_find_gaps(const struct esk_manifest *manifest, struct esk_offset_set *gaps) {
+    uint64_t at = 0;
+    for (size_t i = 0; i < manifest->items.count; i++) {
+        const struct esk_manifest_item *item = &manifest->items.at[i];
+        if (esk_manifest_item_has_records(item)) {
+            esk_offset_set_add(gaps, at, item->name.base_offset);
+            at = item->end_offset;
+        }
+    }
+    esk_offset_set_add(gaps, at, manifest->end_offset);
 }
 
 enum esk_err esk_manifest_entries(struct esk_uploaded_manifest copy,

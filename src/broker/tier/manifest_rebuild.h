@@ -5,6 +5,7 @@
 
 #include "catalogue/tier_state.h"
 #include "groups/offsets/recovered_logs.h"
+#include "model/offset_set.h"
 #include "tier/manifest.h"
 #include "tier/tier.h"
 
@@ -21,6 +22,12 @@ enum esk_err esk_manifest_fetch(struct esk_tier *tier, const struct esk_tier_sta
 
 /* Sets the log's start_offset, end_offset and markers_end_offset to what the manifest covers. */
 void esk_manifest_describe(const struct esk_uploaded_manifest *copy, struct esk_recovered_log *log);
+
+/* Returns false for the object of a gap in the offsets, which has only an empty batch. */
+bool esk_manifest_item_has_records(const struct esk_manifest_item *item);
+/* Adds the offsets that the manifest shows to have no records, such as those that recoveries have
+ * skipped. It does not show a gap within a manifest page. */
+void esk_manifest_find_gaps(const struct esk_manifest *manifest, struct esk_offset_set *gaps);
 
 /* Creates the log entries that give an empty partition this manifest, after esk_manifest_inherit.
  * `submit` takes ownership of each payload, and an error from it ends the call. Returns

@@ -242,6 +242,7 @@ static void complete_plan(struct job *job) {
         loss->start_offset = start;
         loss->end_offset = takes_uploads ? end : start;
         loss->transactions.size = 0; /* Only decided transactions are uploaded. */
+        esk_manifest_find_gaps(job->copy.manifest, &job->restart->gaps);
     }
     finish(job, ESK_OK);
 }

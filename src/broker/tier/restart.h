@@ -9,6 +9,7 @@
 struct esk_restart {
     struct esk_partition_loss loss;    /* Inspected. Its `done` ends the operation. */
     uint64_t start_offset, end_offset; /* Output: the uploaded offsets. */
+    struct esk_offset_set gaps;        /* Output of a plan that restarts. The caller frees it. */
 };
 
 /* Reads the partition's stored manifest, and changes nothing but `restart`. A survivor gives way to
