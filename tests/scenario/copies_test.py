@@ -448,6 +448,11 @@ def test_a_malformed_declaration_is_refused(make_broker, text):
     assert "must be move:LABEL" in broker.log_text()
 
 
+def test_a_declared_restore_starts_no_empty_broker(make_broker):
+    broker = make_broker("--declare-copy", "restore:a", start=False).start(ready=False)
+    assert broker.wait_exit() == 1 and "esker recover" in broker.log_text()
+
+
 def test_a_start_without_the_volume_loses_no_sole_replica(make_cluster, data_root):
     cluster, (first, _, node) = found(make_cluster)
     client = first.client()

@@ -186,3 +186,28 @@ def test_a_single_broker_has_no_partition_to_restart(broker, client):
     for more, status in ({}, 409), ({"without_uploads": "yes"}, 400), ({"partition": 1}, 404):
         body = {"topic": "t", "partition": 0, "plan": "0" * 16} | more
         assert client.post("/cluster/accept-loss", body).status == status
+
+
+def test_a_second_loss_keeps_no_gap_and_needs_the_catalogue(make_cluster, data_root):
+    store = data_root / "store"
+    cluster = make_cluster(3, "--tier", f"file://{store}", *QUICK)
+    holder, other = prepare(cluster, **COLD)
+
+    def lose_and_accept(holder, other, kept):
+        client = other.client()
+        fill(client, 0, 8)
+        until(lambda: figures(client).get("cold_end_offset") == kept[-1][1])
+        wait_until_listed(store, client)
+        lose(cluster, holder)
+        until(lambda: "accept-loss" in other.esk("status", check=False).stdout)
+        assert ranges(accept_loss(other, "t"), "kept") == kept
+        holder.start()
+        holder = cluster.settle().leader("t")
+        return holder, next(node for node in cluster if node is not holder)
+
+    holder, other = lose_and_accept(holder, other, [(0, 4)])
+    _, other = lose_and_accept(holder, other, [(0, 4), (GAP + 4, GAP + 8)])
+    for node in cluster:
+        if node is not other:
+            node.kill9()
+    until(lambda: "esker recover" in other.esk(*COMMAND, check=False).stderr)

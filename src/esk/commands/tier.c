@@ -210,11 +210,11 @@ int esk_tier_verify(struct esk_session *session) {
                                verifier.faults, verifier.objects);
     }
     if (code == ESK_EXIT_DONE && verifier.abandoned > 0) {
-        return esk_print_error(ESK_EXIT_FAILED,
-                               "abandoned: %" PRIu64
-                               " object%s with records that no partition reads, "
-                               "as after a recovery; see docs/guides/recovery.md",
-                               verifier.abandoned, verifier.abandoned == 1 ? "" : "s");
+        return esk_print_error(
+            ESK_EXIT_FAILED,
+            "abandoned: %" PRIu64 " object%s with records that no partition reads, "
+            "as after a recovery; see tier-ahead in docs/reference/log-events.md",
+            verifier.abandoned, verifier.abandoned == 1 ? "" : "s");
     }
     if (code == ESK_EXIT_DONE && !session->is_json) {
         esk_buffer_format(&session->out, "sound: %" PRIu64 " object%s, %s\n", verifier.objects,

@@ -37,6 +37,11 @@ void esk_partition_loss_fini(struct esk_partition_loss *loss) {
 
 enum esk_err esk_broker_may_accept_loss(const struct esk_broker_shard *shard,
                                         struct esk_error *error) {
+    if (eski_trusts_catalogue(shard->broker) && esk_broker_is_isolated(shard)) {
+        return esk_fail(error, ESK_ERR_UNAVAILABLE,
+                        "the catalogue has no majority, so no loss can be accepted; start the "
+                        "missing nodes. If their disks are lost, " WITHOUT_CATALOGUE);
+    }
     return eski_trusts_catalogue(shard->broker)
                ? ESK_OK
                : esk_fail(error, ESK_ERR_UNAVAILABLE,

@@ -191,6 +191,11 @@ static enum esk_err move(struct declaring *declaring, struct esk_error *error) {
 
 static enum esk_err carry_out(struct declaring *declaring, struct esk_error *error) {
     const char *declaration = declaring->port.declaration;
+    if (has_purpose(declaration, "restore")) {
+        return esk_fail(error, ESK_ERR_CONFLICT,
+                        "a start restores no volumes; remove the option, and run esker recover "
+                        "unless this node is to join a running cluster");
+    }
     enum esk_err err =
         eski_layout_load(declaring->platform, declaring->folder, &declaring->layout, error);
     if (err != ESK_OK) { /* The data that an empty node will get is no copy. */
@@ -198,10 +203,6 @@ static enum esk_err carry_out(struct declaring *declaring, struct esk_error *err
     }
     if (has_purpose(declaration, "move")) {
         return move(declaring, error);
-    }
-    if (has_purpose(declaration, "restore")) {
-        return esk_fail(error, ESK_ERR_CONFLICT,
-                        "a start restores no volumes; run esker recover, and remove the option");
     }
     if (!esk_uuid_is_none(declaring->layout.cluster.bytes)) {
         return esk_fail(error, ESK_ERR_CONFLICT,
