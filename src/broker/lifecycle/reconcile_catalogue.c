@@ -3,8 +3,10 @@
  * partitions, schemas and ACLs, or everything if no disk has the catalogue. The new partitions
  * count as lost, and so get their uploads (reconcile_tier.c) and commits (reconcile_commits.c).
  *
- * The copy has no revision, and may even be older or of a diverged history, so nothing is deleted
- * or replaced. Raft group ids and schema ids only grow, which shows what is later. */
+ * The copy may be older, or of a diverged history. Within one cluster, the revisions show which is
+ * newer, so a recovery continues above the copy's. A copy of release 0.11 has no revision, and only
+ * a higher Raft group id or schema id shows that it is newer. reconcile_differences.c settles the
+ * entries that both have. */
 #include "broker/lifecycle/reconcile_private.h"
 
 #include "broker/tier/manifest_rebuild.h"
@@ -136,6 +138,38 @@ enum esk_err eski_reconcile_fetch_catalogue(const struct esk_catalogue *own, str
                  stored, error);
 }
 
+/* An earlier recovery may have continued the cluster under a new id. Returns the successor that has
+ * uploaded last, or else the copy's own cluster. Other clusters may share the store, so their
+ * copies need not be readable. */
+static struct esk_uuid find_successor(struct esk_tier *tier, struct esk_recovery_plan *plan,
+                                      const struct esk_stored_catalogue *stored) {
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer names = {0};
+    ESK_CLEANUP(esk_stored_catalogue_fini) struct esk_stored_catalogue other = {0};
+    struct esk_uuid newest = stored->cluster;
+    uint64_t newest_ms = stored->time_ms;
+    struct esk_error error;
+    bool is_complete = esk_tier_list(tier, "", &names, &error) == ESK_OK;
+    for (size_t at = 0; at < names.size; at += sizeof(struct esk_remote_path)) {
+        char *id = (char *)names.data + at;
+        struct esk_uuid cluster;
+        id[strcspn(id, "/")] = '\0';
+        if (!esk_uuid_parse(id, &cluster) || esk_tier_same_uuid(cluster, stored->cluster)) {
+            continue;
+        }
+        const enum esk_err err = fetch(tier, cluster, &other, &error);
+        is_complete &= err == ESK_OK || err == ESK_ERR_NOT_FOUND;
+        if (err == ESK_OK && other.time_ms > newest_ms && descends_from(&other, stored->cluster)) {
+            newest = cluster;
+            newest_ms = other.time_ms;
+        }
+    }
+    if (!is_complete) {
+        esk_plan_note(plan, "Some other clusters in the store cannot be read. If one is an earlier "
+                            "recovery of this cluster, its uploads do not return.");
+    }
+    return newest;
+}
+
 /* --- Taking the copy's entries --- */
 
 struct import {
@@ -145,7 +179,9 @@ struct import {
     bool is_empty;       /* The own catalogue is, because no disk had one. */
     bool has_partitions; /* The data directory has topics' partitions all the same. */
     bool is_later;       /* The copy has something that was created after the own catalogue. */
-    bool follows;        /* A mirror copies topics, and would find the names of later ones taken. */
+    bool is_successor;   /* The copy is that of an earlier recovery. */
+    bool leaves_uploads; /* The recovery has --without-uploads. */
+    struct eski_comparison both;
     bool has_taken_last;
     uint64_t shift; /* Is added to the copy's Raft group ids. */
 };
@@ -153,10 +189,20 @@ struct import {
 static void measure(struct import *import) {
     const struct esk_catalogue *own = import->own, *stored = import->stored;
     size_t position = 0;
-    import->is_later = stored->next_group > own->next_group ||
-                       stored->schemas.next_id > own->schemas.next_id || import->is_empty;
+    const bool has_higher_id =
+        stored->next_group > own->next_group || stored->schemas.next_id > own->schemas.next_id;
+    if (import->is_successor) { /* The sources may have gone on after the successor began. */
+        import->both.age = ESKI_COPY_UNKNOWN;
+    } else if (stored->revision == 0) {
+        import->both.age = has_higher_id ? ESKI_COPY_NEWER : ESKI_COPY_UNKNOWN;
+    } else if (stored->revision > eski_reconcile_source_revision(import->broker)) {
+        import->both.age = ESKI_COPY_NEWER;
+    } else {
+        import->both.age = has_higher_id ? ESKI_COPY_UNKNOWN : ESKI_COPY_OLDER;
+    }
+    import->is_later = has_higher_id || import->both.age == ESKI_COPY_NEWER || import->is_empty;
     for (void *value; esk_map_next(&own->by_name, &position, nullptr, &value);) {
-        import->follows |= esk_topic_is_following(value);
+        import->both.follows |= esk_topic_is_following(value);
     }
     /* The lost cluster may have had fewer offset partitions, whose ids come first. */
     const uint64_t first = esk_catalogue_next_group(stored, ESK_CATALOGUE_GROUP);
@@ -184,11 +230,17 @@ static bool fit_row(const struct import *import, struct esk_catalogue_tier_topic
 static bool fit_entry(const struct import *import, struct esk_catalogue_change *entry) {
     const struct esk_catalogue *own = import->own;
     const struct esk_topic *topic;
-    switch (entry->kind) {
+    if (entry->kind == ESK_CATALOGUE_REVISION_REACHED) {
+        return entry->revision_reached.revision > own->revision;
+    }
+    if (import->leaves_uploads) { /* The offsets still continue above the successor's. */
+        return entry->kind == ESK_CATALOGUE_TIER_STATE && import->is_successor;
+    }
+    switch (entry->kind) { /* A mirror would find the names of later topics taken. */
     case ESK_CATALOGUE_TOPIC_DEFINED:
         topic = esk_catalogue_topic(import->stored, entry->topic_defined.topic_id);
         entry->topic_defined.topic_id += import->shift;
-        return !topic->deleted && !import->follows &&
+        return !topic->deleted && !import->both.follows &&
                esk_catalogue_find_uuid(own, topic->uuid.bytes) == nullptr;
     case ESK_CATALOGUE_PARTITIONS_ADDED:
         topic = own_topic(import, entry->partitions_added.topic_id);
@@ -200,16 +252,17 @@ static bool fit_entry(const struct import *import, struct esk_catalogue_change *
     case ESK_CATALOGUE_TIER_TOPIC:
         return fit_row(import, &entry->tier_topic);
     case ESK_CATALOGUE_TIER_STATE:
-        return own->tier_state.clusters.size == 0;
+        return own->tier_state.clusters.size == 0 || import->is_successor ||
+               (own->tier_state.phase == entry->tier_state.phase &&
+                own->tier_state.clusters.size < entry->tier_state.clusters.size);
     case ESK_CATALOGUE_PRODUCER_IDS:
         return entry->producer_ids.next_block > own->producers.next_block;
     case ESK_CATALOGUE_SCHEMA_NEXT_ID:
-        return entry->schema_next_id.next_id > own->schemas.next_id && !import->follows;
+        return entry->schema_next_id.next_id > own->schemas.next_id && !import->both.follows;
     case ESK_CATALOGUE_SCHEMA_DELETED: /* It follows its version. */
         return import->has_taken_last;
     case ESK_CATALOGUE_SCHEMA_VERSION:
-    case ESK_CATALOGUE_ACLS_ADDED:
-        return import->is_later && !import->follows;
+        return import->is_later && !import->both.follows;
     case ESK_CATALOGUE_BROKER_SETTINGS:
         return import->is_empty && entry->broker_settings.node == ESK_WHOLE_CLUSTER;
     default:
@@ -217,31 +270,33 @@ static bool fit_entry(const struct import *import, struct esk_catalogue_change *
     }
 }
 
-static bool take_entry(const struct import *import, struct esk_slice payload) {
+/* A topic's cleanup policy is settled before its row, which follows all topics. */
+static bool take_entry(struct import *import, struct esk_slice payload) {
     ESK_CLEANUP(esk_buffer_fini) struct esk_buffer fitted = {0};
     struct esk_catalogue_change entry;
-    if (esk_catalogue_decode(payload, &entry, nullptr) != ESK_OK || !fit_entry(import, &entry)) {
+    if (esk_catalogue_decode(payload, &entry, nullptr) != ESK_OK) {
         return false;
     }
-    esk_catalogue_encode(&fitted, &entry);
-    return esk_catalogue_apply(import->own, esk_buffer_slice(&fitted), nullptr,
-                               &(struct esk_error){0}) == ESK_OK;
+    bool is_taken = fit_entry(import, &entry);
+    if (is_taken) {
+        esk_catalogue_encode(&fitted, &entry);
+        is_taken = esk_catalogue_apply(import->own, esk_buffer_slice(&fitted), nullptr,
+                                       &(struct esk_error){0}) == ESK_OK;
+    }
+    if (entry.kind == ESK_CATALOGUE_TOPIC_DEFINED && !import->is_empty && !import->leaves_uploads) {
+        eski_reconcile_retention(&import->both,
+                                 esk_catalogue_topic(import->stored, entry.topic_defined.topic_id));
+    }
+    return is_taken;
 }
 
-/* Names the topics on which the two catalogues still differ. */
-static void report_differences(const struct import *import) {
+/* Names the copy's tiered topics that were not taken. */
+static void report_unfit(const struct import *import) {
     const struct esk_broker_options *options = &import->broker->options;
     const struct esk_catalogue *own = import->own, *stored = import->stored;
     for (size_t i = 0; i < stored->tier_state.topic_count; i++) {
         const struct esk_uuid uuid = stored->tier_state.topics[i].uuid;
-        const struct esk_topic *here = esk_catalogue_find_uuid(own, uuid.bytes);
         const struct esk_topic *there = esk_catalogue_find_uuid(stored, uuid.bytes);
-        if (here != nullptr && there == nullptr && options->plan != nullptr) {
-            esk_plan_note(options->plan,
-                          "The store shows that the topic %s was deleted, so its objects may be "
-                          "gone. The topic returns all the same.",
-                          here->name);
-        }
         if (there == nullptr || esk_tier_state_find(&own->tier_state, uuid) != nullptr) {
             continue;
         }
@@ -264,7 +319,6 @@ static enum esk_err take_entries(struct import *import, const struct esk_buffer 
     struct esk_broker *broker = import->broker;
     struct esk_catalogue *own = import->own;
     ESK_CLEANUP(esk_buffer_fini) struct esk_buffer known = {0};
-    bool has_changed = false;
     for (uint64_t id = 0; id != ESK_NO_GROUP; id = esk_catalogue_next_group(own, id)) {
         esk_buffer_u64(&known, id);
     }
@@ -272,9 +326,14 @@ static enum esk_err take_entries(struct import *import, const struct esk_buffer 
     for (struct esk_reader reader = esk_reader(esk_buffer_slice(entries));
          esk_reader_left(&reader) > 0;) {
         import->has_taken_last = take_entry(import, esk_read_bytes(&reader, esk_read_u32(&reader)));
-        has_changed |= import->has_taken_last;
+        import->both.has_changed |= import->has_taken_last;
     }
-    report_differences(import);
+    if (!import->leaves_uploads) {
+        report_unfit(import);
+    }
+    if (!import->leaves_uploads && !import->is_empty) {
+        eski_reconcile_differences(&import->both);
+    }
     enum esk_err err = ESK_OK;
     size_t at = 0;
     for (uint64_t id = 0; id != ESK_NO_GROUP && !err; id = esk_catalogue_next_group(own, id)) {
@@ -282,7 +341,7 @@ static enum esk_err take_entries(struct import *import, const struct esk_buffer 
         at += is_known ? sizeof(id) : 0;
         err = is_known ? ESK_OK : eski_reconcile_record_lost(broker, id, error);
     }
-    if (err != ESK_OK || !has_changed) {
+    if (err != ESK_OK || !import->both.has_changed) {
         return err;
     }
     known.size = 0;
@@ -338,6 +397,48 @@ static enum esk_err take_everything(struct import *import, struct esk_tier *tier
     return take_entries(import, &stored->entries, error);
 }
 
+/* A plan that --restore applies has nobody to accept it, and is logged instead. */
+static enum esk_err take_later(struct import *import, struct esk_tier *tier,
+                               struct esk_stored_catalogue *stored, struct esk_error *error) {
+    const struct esk_broker_options *options = &import->broker->options;
+    ESK_CLEANUP(esk_plan_fini) struct esk_recovery_plan logged = {0};
+    struct esk_recovery_plan *plan = options->plan != nullptr ? options->plan : &logged;
+    import->both = (struct eski_comparison){import->own, import->stored, .plan = plan};
+    import->leaves_uploads = eski_reconcile_leaves_uploads(import->broker);
+    enum esk_err err = eski_reconcile_fetch_catalogue(import->own, tier, stored, error);
+    if (err == ESK_OK && import->own->tier_state.phase == ESK_TIER_STATE_OWN) {
+        const struct esk_uuid successor = find_successor(tier, plan, stored);
+        import->is_successor = !esk_tier_same_uuid(successor, stored->cluster);
+        err = import->is_successor ? fetch(tier, successor, stored, error) : ESK_OK;
+    }
+    if (err == ESK_OK && import->is_successor) {
+        esk_plan_note(plan,
+                      "Cluster %s has since taken over this cluster's objects, so the store's "
+                      "uploads and topics are that cluster's.",
+                      esk_remote_cluster_path(stored->cluster, "").text);
+    }
+    if (err == ESK_OK) {
+        err = take_entries(import, &stored->entries, error);
+        eski_plan_report_lines(import->broker, &logged, true);
+        return err;
+    }
+    if (err == ESK_ERR_NOT_FOUND || import->leaves_uploads) {
+        return ESK_OK;
+    }
+    if (options->plan == nullptr) {
+        ESK_LOG(options->log, ESK_LOG_WARN, "tier-ahead",
+                "the store's catalogue cannot be read, so the topics, ACLs and retention are the "
+                "backup's; to get the later ones, restore again once the store works",
+                esk_field_text("detail", error->text));
+    } else if (err == ESK_ERR_CORRUPT) {
+        esk_plan_note(plan, "The store's catalogue is damaged, so no later topic returns. The "
+                            "sources' ACLs apply, and their retention covers later uploads too.");
+    } else {
+        return err; /* A plan must not depend on an outage. */
+    }
+    return ESK_OK;
+}
+
 enum esk_err eski_reconcile_catalogue(struct esk_broker *broker, struct esk_error *error) {
     const struct esk_broker_options *options = &broker->options;
     ESK_CLEANUP(esk_stored_catalogue_fini) struct esk_stored_catalogue stored = {0};
@@ -352,30 +453,18 @@ enum esk_err eski_reconcile_catalogue(struct esk_broker *broker, struct esk_erro
                         "own; run esker recover on an empty data directory instead",
                         broker->data_folder);
     }
+    if (options->is_restored && options->plan == nullptr) {
+        return eski_reconcile_record_revision(broker, error);
+    }
     if (!is_due || options->tier == nullptr) {
         return ESK_OK;
     }
     enum esk_err err = check_empty(&import, error);
-    if (err != ESK_OK || (!import.is_empty && eski_reconcile_leaves_uploads(broker))) {
+    if (err != ESK_OK) {
         return err;
     }
     struct esk_tier *tier = esk_tier_create(options->tier, options->platform, options->log);
-    err = import.is_empty ? take_everything(&import, tier, &stored, error)
-                          : eski_reconcile_fetch_catalogue(import.own, tier, &stored, error);
+    err = (import.is_empty ? take_everything : take_later)(&import, tier, &stored, error);
     esk_tier_destroy(tier);
-    if (err == ESK_OK || import.is_empty) {
-        return err || import.is_empty ? err : take_entries(&import, &stored.entries, error);
-    }
-    if (err == ESK_ERR_CORRUPT && options->plan != nullptr) {
-        esk_plan_note(options->plan,
-                      "The store's catalogue is damaged, so no later topic returns.");
-    } else if (err != ESK_ERR_NOT_FOUND && options->plan != nullptr) {
-        return err; /* A plan must not depend on an outage. */
-    } else if (err != ESK_ERR_NOT_FOUND) {
-        ESK_LOG(options->log, ESK_LOG_WARN, "tier-ahead",
-                "the store's catalogue cannot be read, so any topics that were created since the "
-                "backup do not return; to get them, restore again once the store works",
-                esk_field_text("detail", error->text));
-    }
-    return ESK_OK;
+    return err;
 }

@@ -71,6 +71,10 @@ enum esk_err eski_reconcile_record_completed(struct esk_broker *broker, uint64_t
 enum esk_err eski_reconcile_record_committed(struct eski_reconciliation *work,
                                              struct eski_transaction_key key,
                                              struct esk_error *error);
+/* Records the catalogue's revision before a run of --restore adds its own changes. */
+enum esk_err eski_reconcile_record_revision(struct esk_broker *broker, struct esk_error *error);
+/* Returns the revision that the catalogue had in the recovery's sources. */
+uint64_t eski_reconcile_source_revision(const struct esk_broker *broker);
 bool eski_reconcile_is_requested(const struct esk_broker *broker);
 /* Returns whether the recovery has --without-uploads. */
 bool eski_reconcile_leaves_uploads(const struct esk_broker *broker);
@@ -140,6 +144,27 @@ void eski_reconcile_plan_uploads(struct esk_recovery_plan *plan,
 /* Attaches to each lost partition the records that it has in tiered storage. */
 enum esk_err eski_reconcile_attach_manifests(struct eski_reconciliation *work,
                                              struct esk_error *error);
+
+/* --- Comparing the catalogue with the store's copy (reconcile_differences.c) --- */
+
+enum eski_copy_age { ESKI_COPY_UNKNOWN, ESKI_COPY_OLDER, ESKI_COPY_NEWER };
+
+struct eski_comparison {
+    struct esk_catalogue *own;
+    const struct esk_catalogue *stored;
+    struct esk_recovery_plan *plan;
+    enum eski_copy_age age; /* A copy with the same revision counts as older. */
+    bool follows;           /* A mirror copies topics, and may own some ACLs. */
+    bool has_changed;       /* The own catalogue has. */
+};
+
+/* Keeps the own topic with this uuid, if any, from deleting what the copy's topic keeps. */
+void eski_reconcile_retention(struct eski_comparison *both, const struct esk_topic *stored);
+/* Settles the ACLs, and notes the topics and schemas that the copy lacks. */
+void eski_reconcile_differences(struct eski_comparison *both);
+/* Logs the lines of a plan that the first start after --restore has applied (recovery_plan.c). */
+void eski_plan_report_lines(const struct esk_broker *broker, const struct esk_recovery_plan *plan,
+                            bool has_head);
 
 /* --- Filling the plan of `esker recover` (recovery_plan.c) --- */
 

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The request for a reconciliation is a folder of empty files whose names hold all the information:
  * `no-gap`, `without-uploads`, `lost-ID` for each group that begins empty, `completed-ID` for each
- * log that a recovery has extended with the batches of other replicas, and
+ * log that a recovery has extended with the batches of other replicas, `revision-N` for the
+ * catalogue's revision in a restored backup, and
  * `committed-PRODUCER-SERIAL` for each transaction whose commit only an upload shows. */
+#include "base/min_max.h"
 #include "broker/lifecycle/layout.h"
 #include "broker/lifecycle/reconcile_private.h"
 
@@ -16,6 +18,7 @@
 #define LOST "lost-"
 #define COMPLETED "completed-"
 #define COMMITTED "committed-"
+#define REVISION "revision-"
 
 /* Creates an empty file in the request. Its name is durable after the next sync of the folder. */
 static enum esk_err add_name(struct esk_broker *broker, const char *name, struct esk_error *error) {
@@ -52,6 +55,30 @@ enum esk_err eski_reconcile_record_committed(struct eski_reconciliation *work,
     esk_buffer_append(&work->committed, &key, sizeof(key));
     enum esk_err err = add_name(work->broker, name, error);
     return err ? err : esk_folder_sync(work->broker->options.platform, folder, error);
+}
+
+enum esk_err eski_reconcile_record_revision(struct esk_broker *broker, struct esk_error *error) {
+    ESK_CLEANUP_FREE char *name =
+        esk_text_format(REVISION "%" PRIu64, broker->shards[0].catalogue.revision);
+    return add_name(broker, name, error);
+}
+
+static enum esk_err read_revision(void *context, const char *name, bool) {
+    uint64_t *revision = context;
+    if (strncmp(name, REVISION, strlen(REVISION)) == 0) {
+        const uint64_t recorded = strtoull(name + strlen(REVISION), nullptr, 10);
+        *revision = ESK_MIN(*revision, recorded);
+    }
+    return ESK_OK;
+}
+
+uint64_t eski_reconcile_source_revision(const struct esk_broker *broker) {
+    ESK_CLEANUP_FREE char *folder = esk_text_format(FOLDER, broker->data_folder);
+    uint64_t revision = broker->shards[0].catalogue.revision;
+    /* There may be no request yet, and eski_reconcile_request_read reports other errors. */
+    (void)esk_folder_list(broker->options.platform, folder, read_revision, &revision,
+                          &(struct esk_error){0});
+    return revision;
 }
 
 enum esk_err eski_reconcile_request(struct esk_broker *broker, struct esk_error *error) {

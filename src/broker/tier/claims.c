@@ -112,7 +112,13 @@ static enum esk_err decide_first(void *context, const struct esk_catalogue *cata
         !esk_tier_same_uuid(esk_tier_state_cluster(tier_state, 0), catalogue->uuid)) {
         clusters->size = 0;
         esk_buffer_append(clusters, catalogue->uuid.bytes, ESK_UUID_BYTES);
-        esk_buffer_append(clusters, tier_state->clusters.data, tier_state->clusters.size);
+        /* A recovery may have put a successor in front of this cluster's id. */
+        for (size_t i = 0; i < esk_tier_state_cluster_count(tier_state); i++) {
+            const struct esk_uuid cluster = esk_tier_state_cluster(tier_state, i);
+            if (!esk_tier_same_uuid(cluster, catalogue->uuid)) {
+                esk_buffer_append(clusters, cluster.bytes, ESK_UUID_BYTES);
+            }
+        }
         *entry = (struct esk_catalogue_change){
             .kind = ESK_CATALOGUE_TIER_STATE,
             .tier_state = {(uint8_t)tier_state->phase, esk_buffer_slice(clusters)}};

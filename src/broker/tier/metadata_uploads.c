@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Uploads copies of the catalogue and the committed offsets, for restores. A copy is a sequence of
  * size-prefixed entries that recreate the state. API keys, group owners, members and nodes are not
- * copied. */
+ * copied. The catalogue's copy ends with its revision, by which a recovery tells whether the copy
+ * is newer than a backup. Releases up to 0.11 write none, and ignore it. */
 #include "broker/tier/tier_manager_private.h"
 
 #include "base/hash.h"
@@ -22,6 +23,7 @@ static void append_if_restored(void *out, struct esk_slice payload) {
 
 struct catalogue_copy {
     struct esk_buffer bytes;
+    size_t hashed_size; /* A new revision alone is not worth an upload. */
     struct eski_listed *listed;
 };
 
@@ -29,14 +31,21 @@ static void encode_catalogue(struct esk_broker_shard *shard0, void *context) {
     struct catalogue_copy *copy = context;
     shard0->catalogue.machine.ops->snapshot(&shard0->catalogue.machine, append_if_restored,
                                             &copy->bytes);
+    struct esk_block *revision = esk_catalogue_payload(
+        &(struct esk_catalogue_change){.kind = ESK_CATALOGUE_REVISION_REACHED,
+                                       .revision_reached = {shard0->catalogue.revision, 0}});
+    copy->hashed_size = copy->bytes.size;
+    esk_buffer_u32(&copy->bytes, (uint32_t)revision->size);
+    esk_buffer_append(&copy->bytes, revision->data, revision->size);
+    esk_block_release(revision);
     copy->listed = eski_listed_collect(&shard0->catalogue);
 }
 
-/* Uploads `bytes` unless their hash equals *hash, and frees them. */
+/* Uploads `bytes` unless the hash of their first hashed_size equals *hash, and frees them. */
 static enum esk_err put_if_changed(struct esk_tier *tier, enum esk_tier_duty duty,
                                    struct esk_remote_path path, struct esk_buffer *bytes,
-                                   uint64_t *hash, struct esk_error *error) {
-    uint64_t new_hash = esk_hash64(bytes->data, bytes->size);
+                                   size_t hashed_size, uint64_t *hash, struct esk_error *error) {
+    uint64_t new_hash = esk_hash64(bytes->data, hashed_size);
     enum esk_err err = new_hash == *hash
                            ? ESK_OK
                            : esk_tier_put_manifest(tier, path, (uint64_t)esk_tier_stamp_ms(tier),
@@ -65,7 +74,7 @@ static enum esk_err copy_commits(struct eski_tier_manager *tier_manager, struct 
         }
     }
     return put_if_changed(tier_manager->tier, ESK_TIER_DUTY_COPY_COMMITS,
-                          esk_remote_cluster_path(cluster, ESK_REMOTE_COMMITS), &bytes,
+                          esk_remote_cluster_path(cluster, ESK_REMOTE_COMMITS), &bytes, bytes.size,
                           &tier_manager->commits_hash, error);
 }
 
@@ -90,7 +99,7 @@ enum esk_err eski_tier_manager_copy(struct eski_tier_manager *tier_manager,
         eski_tier_manager_run_in_loop(tier_manager, encode_catalogue, &copy);
         err = put_if_changed(tier, ESK_TIER_DUTY_COPY_CATALOGUE,
                              esk_remote_cluster_path(catalogue_view.cluster, ESK_REMOTE_CATALOGUE),
-                             &copy.bytes, &tier_manager->catalogue_hash, error);
+                             &copy.bytes, copy.hashed_size, &tier_manager->catalogue_hash, error);
         if (err == ESK_OK) {
             eski_listed_publish(tier_manager, copy.listed);
         }
