@@ -242,6 +242,26 @@ enum esk_err esk_remote_get_index(const struct esk_remote_location *location,
     return err;
 }
 
+enum esk_err esk_remote_get_block(const struct esk_remote_location *location,
+                                  const struct esk_manifest_item *item, uint64_t position,
+                                  uint32_t size, uint32_t checksum, struct esk_buffer *block,
+                                  struct esk_error *error) {
+    const struct esk_remote_path path = esk_remote_path(&location->owner, &item->name);
+    struct simple_call simple = {
+        .call = {.name = path.text, .object_bytes = item->size, .position = position, .size = size},
+        .kept = block,
+        .size_max = size};
+    enum esk_err err;
+    unsigned reads = 0;
+    do {
+        err = get_bytes(location->tier, &simple, error);
+        if (err == ESK_OK && esk_crc32c(0, block->data, block->size) != checksum) {
+            err = report_damage(path.text, "the checksum of a block is wrong", error);
+        }
+    } while (esk_tier_rereads(err, &reads));
+    return err;
+}
+
 char *esk_manifest_page_file(const struct esk_remote_location *location, uint64_t id) {
     return esk_text_format("%s/%016" PRIx64 "/%016" PRIx64 ".page", location->storage->folder,
                            location->group_id, id);

@@ -53,6 +53,11 @@ enum esk_err esk_remote_put_manifest(const struct esk_remote_location *location,
 enum esk_err esk_remote_get_index(const struct esk_remote_location *location,
                                   const struct esk_manifest_item *item, struct esk_buffer *index,
                                   struct esk_error *error);
+/* Replaces the contents of `block` with the verified block at `position` in the object. */
+enum esk_err esk_remote_get_block(const struct esk_remote_location *location,
+                                  const struct esk_manifest_item *item, uint64_t position,
+                                  uint32_t size, uint32_t checksum, struct esk_buffer *block,
+                                  struct esk_error *error);
 /* Loads a manifest page from its local file, or else from the store. After a download, `fetched`
  * has the page's bytes unless it is nullptr. */
 enum esk_err esk_remote_get_page(const struct esk_remote_location *location,

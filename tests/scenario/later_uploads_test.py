@@ -83,8 +83,9 @@ def test_a_missing_object_keeps_the_log_of_the_backup(site: Site, way: str) -> N
 
 
 def test_a_repair_keeps_a_segment_whose_object_is_missing(site: Site) -> None:
-    site.upload(0, 24)
-    site.broker.stop()
+    site.upload(0, 8)  # One object could otherwise have both segments.
+    site.upload(8, 24)
+    site.broker.restart().stop()  # The journal then has no copy of the records.
     [gone] = files_with(site.store, "*.records", 1)
     gone.unlink()
     [damaged] = files_with(site.broker.data_dir, "*.segment", 9)

@@ -50,7 +50,7 @@ static enum esk_err rewrite(struct esk_partition *partition, size_t index,
                                        input.revision, error);
 }
 
-/* Finds the segment's spare batches, which are then no longer lost. */
+/* Finds the segment's spare batches in the journal or in tiered storage. They are then not lost. */
 static enum esk_err find_spares(struct esk_partition *partition, const struct eski_segment *segment,
                                 struct esk_offset_set *lost, struct esk_buffer *spares,
                                 struct esk_error *error) {
@@ -59,7 +59,14 @@ static enum esk_err find_spares(struct esk_partition *partition, const struct es
     for (size_t i = 0; err == ESK_OK && i < lost->count; i++) {
         const struct esk_offset_range range = {ESK_MAX(lost->at[i].first, segment->base_offset),
                                                ESK_MIN(lost->at[i].end, segment->end_offset)};
+        ESK_CLEANUP(esk_buffer_fini) struct esk_buffer uploaded = {0};
+        const size_t old_size = spares->size;
         err = eski_spares_find(partition, range, spares, error);
+        err = err ? err : eski_objects_read(partition, range, &uploaded, error);
+        if (uploaded.size > spares->size - old_size) {
+            spares->size = old_size;
+            esk_buffer_append(spares, uploaded.data, uploaded.size);
+        }
     }
     for (size_t at = 0; esk_batches_next(spares, &at, &header) != nullptr;) {
         esk_offset_set_remove(lost, (uint64_t)header.base_offset, esk_batch_end_offset(&header));

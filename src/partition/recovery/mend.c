@@ -106,7 +106,8 @@ static size_t count_replaceable(const struct esk_partition *partition,
 }
 
 /* Gives up the local segments up to the last damaged one that tiered storage has. A segment whose
- * object is missing stays with all later ones, and their damage is then lost. */
+ * object is missing stays with all later ones, whose damage holes.c then fills from their objects.
+ */
 static enum esk_err leave_to_store(struct esk_partition *partition,
                                    const struct esk_plan_partition *planned,
                                    struct esk_offset_set *lost, struct esk_error *error) {

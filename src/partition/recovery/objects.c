@@ -7,8 +7,12 @@
 #include "partition/log/gaps.h"
 #include "partition/log/tier.h"
 #include "partition/recovery/recovery.h"
+#include "storage/repair/holes.h"
 #include "tier/lost_objects.h"
 #include "tier/manifest.h"
+#include "tier/object.h"
+
+#define READ_BYTES_MAX ((size_t)128 << 20) /* The batches are kept in memory. */
 
 /* Advances *offset over the objects that are readable, at least to end_offset. */
 static enum esk_err read_objects(const struct esk_remote_location *location,
@@ -40,6 +44,82 @@ static struct esk_remote_location locate(const struct esk_partition *partition,
                                         .owner = manifest->owner,
                                         .storage = partition->shard->options.storage,
                                         .group_id = partition->group_id};
+}
+
+struct reading {
+    const struct esk_partition *partition;
+    struct esk_remote_location location;
+    struct esk_offset_range wanted;
+    struct esk_buffer *batches;
+};
+
+static enum esk_err unless_lost(enum esk_err err) {
+    return err == ESK_ERR_NOT_FOUND || err == ESK_ERR_CORRUPT ? ESK_OK : err;
+}
+
+static void take_batches(const struct reading *reading, const struct esk_buffer *block) {
+    struct esk_batch_header header;
+    const uint8_t *batch;
+    for (size_t at = 0; (batch = esk_batches_next(block, &at, &header)) != nullptr;) {
+        const uint64_t first = (uint64_t)header.base_offset, end = esk_batch_end_offset(&header);
+        if (first >= reading->wanted.first && end <= reading->wanted.end &&
+            esk_offset_set_count_in(&reading->partition->producers.holes, first, end) == 0) {
+            esk_buffer_append(reading->batches, batch, header.size_bytes);
+        }
+    }
+}
+
+static enum esk_err read_object(const struct reading *reading, const struct esk_manifest_item *item,
+                                struct esk_error *error) {
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer index = {};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer block = {};
+    uint64_t position = ESK_OBJECT_HEAD_BYTES, offset = item->name.base_offset;
+    enum esk_err err = esk_remote_get_index(&reading->location, item, &index, error);
+    for (size_t i = 0; err == ESK_OK && i < index.size / ESK_OBJECT_INDEX_ENTRY_BYTES &&
+                       offset < reading->wanted.end && reading->batches->size < READ_BYTES_MAX;
+         i++) {
+        const struct esk_object_index_entry entry =
+            esk_object_index_entry(esk_buffer_slice(&index), i);
+        if (entry.end_offset > reading->wanted.first) {
+            err = esk_remote_get_block(&reading->location, item, position, entry.size,
+                                       entry.checksum, &block, error);
+            if (err == ESK_OK) {
+                take_batches(reading, &block);
+            }
+            err = unless_lost(err);
+        }
+        position += entry.size;
+        offset = entry.end_offset;
+    }
+    return err;
+}
+
+static enum esk_err read_items(const struct reading *reading,
+                               const struct esk_manifest_items *items, struct esk_error *error) {
+    enum esk_err err = ESK_OK;
+    for (size_t i = esk_manifest_items_find(items, reading->wanted.first);
+         err == ESK_OK && i < items->count && items->at[i].name.base_offset < reading->wanted.end;
+         i++) {
+        const struct esk_manifest_item *item = &items->at[i];
+        struct esk_manifest_items objects = {};
+        err = item->name.is_page
+                  ? esk_remote_get_page(&reading->location, item, &objects, nullptr, error)
+                  : read_object(reading, item, error);
+        err = unless_lost(err ? err : read_items(reading, &objects, error));
+        esk_manifest_items_fini(&objects);
+    }
+    return err;
+}
+
+enum esk_err eski_objects_read(const struct esk_partition *partition,
+                               struct esk_offset_range wanted, struct esk_buffer *batches,
+                               struct esk_error *error) {
+    const struct esk_manifest *manifest = eski_manifest_of(partition);
+    if (manifest == nullptr || partition->recovery->tier == nullptr || wanted.first >= wanted.end) {
+        return ESK_OK;
+    }
+    const struct reading reading = {partition, locate(partition, manifest), wanted, batches};
+    return read_items(&reading, &manifest->items, error);
 }
 
 enum esk_err eski_objects_drop_lost(struct esk_partition *partition, struct esk_error *error) {

@@ -197,6 +197,10 @@ struct esk_manifest;
 enum esk_err eski_objects_check(const struct esk_partition *partition,
                                 const struct esk_manifest *manifest, uint64_t start_offset,
                                 size_t *count, struct esk_error *error);
+/* Appends the intact uploaded batches that lie in `wanted`, in ascending order. */
+enum esk_err eski_objects_read(const struct esk_partition *partition,
+                               struct esk_offset_range wanted, struct esk_buffer *batches,
+                               struct esk_error *error);
 /* Makes holes of the lost objects below the first local segment, and sets `lost_objects`. */
 enum esk_err eski_objects_drop_lost(struct esk_partition *partition, struct esk_error *error);
 
