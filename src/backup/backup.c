@@ -4,10 +4,8 @@
 #include "backup/watch_private.h"
 
 #include "backup/cluster.h"
-#include "backup/trimmed_private.h"
 #include "base/assert.h"
 #include "base/list.h"
-#include "base/min_max.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -25,7 +23,6 @@ struct job {
     struct eski_image *image; /* nullptr before the image is taken and after it is dropped. */
     size_t next;              /* The next image entry to read. */
     uint8_t *block;
-    struct eski_trimmed trimmed;
     struct esk_backup_scope scope;
     struct esk_buffer missing, group_ids; /* The storage for the scope's pointers. */
     /* The part's folder in the archive; nullptr unless this is part of a cluster backup. */
@@ -37,9 +34,8 @@ struct job {
 
 static void put_frame(struct job *job, enum esk_archive_kind kind, uint64_t number,
                       struct esk_slice bytes) {
-    const struct esk_archive_frame frame = {kind, number, bytes};
-    esk_archive_checkpoints_frame(&job->trimmed.checkpoints, &frame);
-    esk_archive_write(&frame, &job->backup.checksum, &job->backup.bytes);
+    esk_archive_write(&(struct esk_archive_frame){kind, number, bytes}, &job->backup.checksum,
+                      &job->backup.bytes);
 }
 
 /* Appends the frame of a folder or file. `name` is relative to the data directory. */
@@ -136,14 +132,9 @@ static enum esk_err put_next(struct job *job) {
     }
     if (position == 0) {
         put_name(job, ESK_ARCHIVE_FILE, entry->size, entry->name);
-        eski_trimmed_begin(&job->trimmed, entry->name);
     }
-    position = job->trimmed.position;
-    const struct esk_slice bytes =
-        eski_trimmed_take(&job->trimmed, esk_slice(job->block, size), entry->size);
-    for (size_t at = 0; at < bytes.size; at += ESKI_BLOCK_BYTES) {
-        put_frame(job, ESK_ARCHIVE_DATA, position + at,
-                  without_last_zeros(bytes.data + at, ESK_MIN(bytes.size - at, ESKI_BLOCK_BYTES)));
+    if (size) {
+        put_frame(job, ESK_ARCHIVE_DATA, position, without_last_zeros(job->block, size));
     }
     job->next += entry->read_upto == entry->size;
     return ESK_OK;
@@ -180,7 +171,6 @@ static void on_destroy(struct esk_mail *mail) {
     esk_buffer_fini(&job->backup.bytes);
     esk_buffer_fini(&job->missing);
     esk_buffer_fini(&job->group_ids);
-    eski_trimmed_fini(&job->trimmed);
     free(job->part_folder);
     free(job->block);
     free(job);

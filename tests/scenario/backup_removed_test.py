@@ -56,32 +56,8 @@ def test_a_backup_lacks_removed_values(make_broker, data_root, removal):
     assert restored.start().client().values("kept") == kept
 
 
-@pytest.mark.parametrize("codec", [0, 1])
-def test_a_backup_lacks_the_trimmed_values_of_a_live_segment(make_broker, data_root, codec):
-    broker = make_broker()
-    broker.client().create_topic("people")
-    values = [secrets.token_hex(size) for size in (40, 200_000, 40, 40, 300_000, 40, 40, 40)]
-    sent = [batch(*values[at:at + 2], attributes=codec) for at in range(0, 8, 2)]
-    for data in sent:
-        broker.kafka().produce("people", data)
-    start = 4 if codec else 5  # Only a plain batch can be split.
-    broker.esk("topic", "trim", "people", "--before", str(start), "--yes")
-    assert count_in_backup(broker, data_root / "backup", values[:start]) == 0
-    assert not any(data[-80:-16] in (data_root / "backup").read_bytes() for data in sent[:2])
-    broker.esk("backup", "--check", data_root / "backup")
-
-    restored = make_broker(start=False)
-    assert restored.start("--restore", str(data_root / "backup"), ready=False).wait_exit() == 0
-    client = restored.start().client()
-    restored.esk("admin", "scrub")
-    policy = {"cleanup_policy": "compact"}  # Compaction parses the blanked batches.
-    assert client.put("/topics/people/config?force=true", policy).status == 200
-    assert client.post("/admin/run-compaction").status == 200
-    assert client.values("people") == values[start:]
-
-
 @pytest.mark.slow
-def test_release_0_11_restores_blanked_batches(make_cluster, make_broker, data_root):
+def test_release_0_11_restores_a_trimmed_log(make_cluster, make_broker, data_root):
     previous = released_broker("9be9e3ce")
     cluster = make_cluster(0)
     cluster.add(program=previous)  # It keeps the cluster below level 11.
@@ -94,7 +70,7 @@ def test_release_0_11_restores_blanked_batches(make_cluster, make_broker, data_r
     for at in range(0, 8, 2):
         holder.kafka().produce(topic, batch(*values[at:at + 2]))
     holder.esk("topic", "trim", topic, "--before", "5", "--yes")
-    assert count_in_backup(holder, data_root / "backup", values[:5]) == 0
+    holder.esk("backup", data_root / "backup")
 
     restored = make_broker(start=False)
     restored.program = previous

@@ -38,28 +38,12 @@ static void empty_pool(struct eski_job *job) {
                           &path) != ESK_REMAINING_POOLED;
 }
 
-/* A backup blanks only the records below the checkpoint's log start (backup/trimmed.c). */
-static bool checkpoint_trims(struct esk_log_shard *shard) {
-    bool awaits_any = false;
-    size_t position = 0;
-    for (struct esk_partition *partition;
-         (partition = esk_log_shard_next_partition(shard, &position)) != nullptr;) {
-        if (eski_is_serving(partition) &&
-            partition->checkpoint.log_start_offset < partition->log_start) {
-            eski_segment_writer_request_checkpoint(partition);
-            awaits_any = true;
-        }
-    }
-    return awaits_any;
-}
-
 static void check_progress(struct eski_job *job) {
     struct eski_residue *residue = ESK_CONTAINER(job, struct eski_residue, job);
     struct esk_log_shard *shard = job->shard;
     const uint64_t now_ns = esk_loop_now_ns(shard->loop);
     const enum esk_err err = esk_journal_erasure_result(shard->journal, residue->last_journal_file);
-    if (eski_cleaning_is_stopping(shard) ||
-        (!checkpoint_trims(shard) && err == ESK_OK && residue->is_pool_clear)) {
+    if (eski_cleaning_is_stopping(shard) || (err == ESK_OK && residue->is_pool_clear)) {
         residue->done(residue);
     } else if (now_ns >= residue->deadline_ns || (err != ESK_OK && err != ESK_ERR_AGAIN) ||
                shard->segment_writer.stuck) {

@@ -23,12 +23,12 @@
 #define CONTENT_BYTES_MAX (2u << 20)
 #define STATE_AT_REPLICA_COUNT 48
 #define REPLICA_BYTES 9
-#define CHECKPOINT_AT_LOG_START 24
+#define CHECKPOINT_AT_SEGMENT 32
 
 enum record_kind { ENTRY = 1, STATE = 4, CONSENSUS = 5, CHECKPOINT = 6 };
 
 struct checkpoint {
-    uint64_t log_start, base_offset, bytes;
+    uint64_t base_offset, bytes;
 };
 
 /* Other kinds of record, such as a replica's deletion or replacement, void the checkpoint. */
@@ -42,13 +42,12 @@ static void read_record(struct esk_archive_checkpoints *checkpoints, uint8_t kin
         (void)esk_read_bytes(&body, STATE_AT_REPLICA_COUNT);
         (void)esk_read_bytes(&body, (size_t)esk_read_u8(&body) * REPLICA_BYTES);
     }
-    (void)esk_read_bytes(&body, CHECKPOINT_AT_LOG_START);
+    (void)esk_read_bytes(&body, CHECKPOINT_AT_SEGMENT);
     struct checkpoint *checkpoint = esk_alloc(sizeof(*checkpoint));
-    checkpoint->log_start = esk_read_u64(&body);
     checkpoint->base_offset = esk_read_u64(&body);
     checkpoint->bytes = esk_read_u64(&body);
     if (body.failed || (kind != STATE && kind != CHECKPOINT)) {
-        checkpoint->log_start = checkpoint->bytes = 0;
+        checkpoint->bytes = 0;
     }
     free(esk_u64_map_put(&checkpoints->by_group, group_id, checkpoint));
 }
@@ -173,12 +172,6 @@ uint64_t esk_archive_checkpoints_bytes(const struct esk_archive_checkpoints *che
                                        uint64_t group_id, uint64_t base_offset) {
     const struct checkpoint *checkpoint = esk_u64_map_get(&checkpoints->by_group, group_id);
     return checkpoint != nullptr && checkpoint->base_offset == base_offset ? checkpoint->bytes : 0;
-}
-
-uint64_t esk_archive_checkpoints_log_start(const struct esk_archive_checkpoints *checkpoints,
-                                           uint64_t group_id) {
-    const struct checkpoint *checkpoint = esk_u64_map_get(&checkpoints->by_group, group_id);
-    return checkpoint != nullptr ? checkpoint->log_start : 0;
 }
 
 void esk_archive_checkpoints_fini(struct esk_archive_checkpoints *checkpoints) {

@@ -23,7 +23,4 @@ void esk_archive_checkpoints_frame(struct esk_archive_checkpoints *checkpoints,
 /* Returns how many bytes of batches the segment must have, or 0 if that is unknown. */
 uint64_t esk_archive_checkpoints_bytes(const struct esk_archive_checkpoints *checkpoints,
                                        uint64_t group_id, uint64_t base_offset);
-/* Returns the group's log start, or 0 if that is unknown. */
-uint64_t esk_archive_checkpoints_log_start(const struct esk_archive_checkpoints *checkpoints,
-                                           uint64_t group_id);
 void esk_archive_checkpoints_fini(struct esk_archive_checkpoints *checkpoints);
