@@ -141,9 +141,7 @@ enum esk_err esk_declare_and_start(const struct esk_options *given,
                                    struct esk_error *error) {
     tier->locate = locate;
     if (given->is_recovery) {
-        const char *declared = given->values[ESK_OPTION_DECLARE_COPY].text;
-        tier->is_rehearsal = declared != nullptr && strstr(declared, "rehearsal:") == declared;
-        return esk_recover_run(given, options, tier->is_rehearsal, error);
+        return esk_recover_run(given, options, &tier->is_rehearsal, error);
     }
     /* A backup is never the original. */
     enum esk_err err = options->is_restored

@@ -51,10 +51,16 @@ static enum esk_err check_sources(const struct esk_options *given, const char *d
 }
 
 enum esk_err esk_recover_run(const struct esk_options *given,
-                             const struct esk_broker_options *options, bool keeps_rehearsal,
+                             const struct esk_broker_options *options, bool *is_rehearsal,
                              struct esk_error *error) {
+    const char *declared = given->values[ESK_OPTION_DECLARE_COPY].text;
     const struct esk_recover_request request = {
-        given->sources, given->source_count, given->values[ESK_OPTION_APPLY].text, keeps_rehearsal};
+        .sources = given->sources,
+        .source_count = given->source_count,
+        .accepted_id = given->values[ESK_OPTION_APPLY].text,
+        .rehearsal =
+            declared != nullptr && strstr(declared, "rehearsal:") == declared ? declared : nullptr,
+        .is_rehearsal = is_rehearsal};
     ESK_CLEANUP(esk_plan_fini) struct esk_recovery_plan plan = {0};
     ESK_CLEANUP(esk_buffer_fini) struct esk_buffer out = {0};
     bool is_applied = false;

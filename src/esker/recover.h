@@ -6,7 +6,7 @@
 #include "esker/options.h"
 
 /* Prints the plan, and applies it if --apply has its id. Returns ESK_ERR_CONFLICT if --apply has
- * another. Blocks. */
+ * another. `is_rehearsal` is the flag in the options of tiered storage. Blocks. */
 enum esk_err esk_recover_run(const struct esk_options *given,
-                             const struct esk_broker_options *options, bool keeps_rehearsal,
+                             const struct esk_broker_options *options, bool *is_rehearsal,
                              struct esk_error *error);

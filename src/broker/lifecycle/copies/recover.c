@@ -73,8 +73,7 @@ static enum esk_err run_steps(struct eski_collector *collector,
     }
     err = err ? err : run_broker(collector);
     err = err ? err : eski_collector_remove_folder(collector, ESKI_COLLECTED_PARTS_FOLDER);
-    if (declarations->is_rehearsal && !request->keeps_rehearsal) {
-        declarations->is_rehearsal = false;
+    if (declarations->is_rehearsal && !*request->is_rehearsal) {
         esk_plan_note(collector->options.plan,
                       "This directory stops being a rehearsal, and takes over its original's "
                       "objects in tiered storage. To prevent that, keep --declare-copy.");
@@ -131,7 +130,11 @@ static enum esk_err apply(const struct esk_broker_options *options,
     char text[ESKI_DECLARATION_BYTES];
     snprintf(text, sizeof(text), ESKI_RECOVERY_PREFIX "%s:%" PRIu64, request->accepted_id,
              kept_count);
+    if (request->rehearsal != nullptr && !eski_declarations_have(declarations, text)) {
+        eski_declarations_add(declarations, request->rehearsal);
+    }
     eski_declarations_add(declarations, text);
+    declarations->is_rehearsal = *request->is_rehearsal;
     if (!eski_declarations_are_unfinished(declarations)) {
         declarations->stage = ESKI_RESTORE_ACCEPTED;
     }
@@ -161,7 +164,11 @@ static enum esk_err plan_and_apply(const struct esk_broker_options *options,
                               "broker, or ask for a new plan",
                               accepted);
     }
-    const bool choices[] = {options->recovers_without_gap, options->recovers_without_uploads};
+    /* A repeated recovery stays the rehearsal that was accepted, even without the option. */
+    *request->is_rehearsal =
+        request->rehearsal != nullptr || (earlier_count != UINT64_MAX && declarations.is_rehearsal);
+    const bool choices[] = {options->recovers_without_gap, options->recovers_without_uploads,
+                            *request->is_rehearsal};
     esk_plan_bind(plan, choices, sizeof(choices));
     esk_plan_bind(plan, declarations.texts[0], strlen(declarations.texts[0]));
     err = run(options, request, &declarations, true, plan, error);

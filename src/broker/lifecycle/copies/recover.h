@@ -9,7 +9,8 @@ struct esk_recover_request {
     char *const *sources; /* The paths of backups and of other nodes' data directories. */
     size_t source_count;
     const char *accepted_id; /* The plan to apply, or nullptr. */
-    bool keeps_rehearsal;    /* The options still declare a rehearsal. */
+    const char *rehearsal;   /* The value of --declare-copy if it is a rehearsal, or nullptr. */
+    bool *is_rehearsal; /* The flag in the options of tiered storage, which esk_recover sets. */
 };
 
 /* Fills the empty `plan`, and applies it to options->data_folder if it is the accepted one. Blocks

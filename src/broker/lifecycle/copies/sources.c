@@ -10,6 +10,7 @@
 #include "catalogue/catalogue.h"
 #include "journal/journal.h"
 #include "platform/overlay.h"
+#include "tier/tier.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -304,6 +305,19 @@ static enum esk_err ignore_name(void *, const char *, bool) {
     return ESK_OK;
 }
 
+static void note_rehearsal(const struct eski_collector *collector, const char *folder) {
+    struct eski_declarations declarations;
+    if (collector->options.tier != nullptr && !collector->options.tier->is_rehearsal &&
+        eski_declarations_load(collector->platform, folder, &declarations,
+                               &(struct esk_error){0}) == ESK_OK &&
+        declarations.is_rehearsal) {
+        esk_plan_note(collector->options.plan,
+                      "The data of %s stops being a rehearsal, and takes over its original's "
+                      "objects in tiered storage. To prevent that, keep --declare-copy.",
+                      folder);
+    }
+}
+
 static enum esk_err add_path(struct eski_collector *collector, const char *path) {
     struct esk_platform *disk = collector->platform->inner;
     struct esk_file *lock = nullptr;
@@ -318,6 +332,7 @@ static enum esk_err add_path(struct eski_collector *collector, const char *path)
         esk_file_close(lock);
     }
     esk_overlay_cover(collector->platform, path, false);
+    note_rehearsal(collector, path);
     return err ? err : add_source(collector, path, false);
 }
 
