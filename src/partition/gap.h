@@ -21,6 +21,10 @@ void esk_partition_raise_epoch(struct esk_partition *partition, int32_t seen_epo
 enum esk_err esk_partition_skip_to(struct esk_partition *partition, uint64_t offset,
                                    struct esk_error *error);
 
+/* Raises the log start to `offset`, or to the log end if that is lower, as a trim would. */
+enum esk_err esk_partition_raise_start(struct esk_partition *partition, uint64_t offset,
+                                       struct esk_error *error);
+
 /* Applies `payload` to the partition's state machine as an entry that no journal has, and stores
  * a snapshot, which therefore also has the caller's direct changes of the machine. It is called
  * after the partition's replay. */

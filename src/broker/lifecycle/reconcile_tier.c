@@ -139,6 +139,7 @@ struct download {
     struct esk_uploaded_manifest copy;
     struct esk_remote_path unlisted; /* An object beyond the manifest of a lost partition. */
     struct esk_offset_set lost;      /* The offsets of such a partition's missing objects. */
+    uint64_t trimmed_offset; /* A later log start, if the recovered cluster itself has stored it. */
     bool is_unclaimed;
     enum esk_err err;
     struct esk_error error;
@@ -207,6 +208,21 @@ static enum esk_err find_original_end(struct download *download, struct esk_tier
     return err == ESK_ERR_NOT_FOUND ? ESK_OK : err;
 }
 
+/* An ancestor's manifest may show a trim that a restore has undone since. */
+static enum esk_err find_later_start(struct download *download,
+                                     const struct esk_remote_owner *owner) {
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer bytes = {0};
+    const struct esk_uuid cluster = download->work->broker->shards[0].catalogue.uuid;
+    struct esk_tier *tier = download->work->tier;
+    uint64_t serial;
+    const enum esk_err err = esk_tier_absent_if_unclaimed(
+        tier, cluster,
+        esk_tier_get_manifest(tier, esk_remote_manifest_path(cluster, owner), &serial, &bytes,
+                              &download->error));
+    download->trimmed_offset = err == ESK_OK ? download->copy.start_offset : 0;
+    return err == ESK_ERR_NOT_FOUND ? ESK_OK : err;
+}
+
 static void download_manifest(struct esk_mail *mail) {
     struct download *download = ESK_CONTAINER(mail, struct download, mail);
     const struct eski_reconciliation *work = download->work;
@@ -225,6 +241,10 @@ static void download_manifest(struct esk_mail *mail) {
     if (err == ESK_OK && has_plan && is_lost(work, row)) {
         err = find_unlisted(download, lineage);
         err = err || download->copy.manifest == nullptr ? err : remove_lost(download);
+    }
+    if (err == ESK_OK && has_plan && work->takes_later_uploads && !is_lost(work, row) &&
+        download->copy.start_offset > row->log.start_offset) {
+        err = find_later_start(download, &owner);
     }
     if (err == ESK_OK && has_plan && lineage->phase != ESK_TIER_STATE_OWN &&
         esk_tier_state_cluster_count(lineage) > 1) {
@@ -268,6 +288,10 @@ static enum esk_err use_manifest(const struct eski_reconciliation *work,
     }
     if (row->is_damaged && plan != nullptr) {
         plan_trim(plan, row, row->uploads_start);
+    } else if (err == ESK_OK && download->trimmed_offset > 0) {
+        plan_trim(plan, row, ESK_MIN(download->trimmed_offset, row->log.end_offset));
+        err = esk_partition_raise_start(row->partition, download->trimmed_offset, &download->error);
+        row->log.start_offset = esk_partition_start_offset(row->partition);
     }
     if (row->is_damaged || (is_lost(work, row) && stored.end_offset > stored.start_offset)) {
         extend_by_uploads(&row->log, &stored, copy->manifest);

@@ -143,6 +143,21 @@ enum esk_err eski_partition_skip_missing(struct esk_partition *partition, uint64
     return ESK_OK;
 }
 
+enum esk_err esk_partition_raise_start(struct esk_partition *partition, uint64_t offset,
+                                       struct esk_error *error) {
+    enum esk_err err = eski_partition_ready(partition, error);
+    err = err ? err
+              : eski_partition_checkpoint_all(partition, &(struct esk_raft_group_state){0}, error);
+    if (err != ESK_OK || offset <= partition->log_start) {
+        return err;
+    }
+    partition->log_start = ESK_MIN(offset, partition->next_offset);
+    eski_producers_trim_aborted(&partition->producers, partition->log_start);
+    esk_offset_set_remove(&partition->producers.holes, 0, partition->log_start);
+    partition->recovery->has_rebuilt_state = true;
+    return eski_partition_ready(partition, error);
+}
+
 enum esk_err esk_partition_amend(struct esk_partition *partition, struct esk_slice payload,
                                  struct esk_error *error) {
     ESK_ASSERT(partition->applied_index == partition->durable_index);
