@@ -24,7 +24,7 @@
 /* The time from one fetch to the next, unless records are waiting. A fetch costs both sides CPU
  * time for each partition, and each of its writes costs a commit. The longer interval applies until
  * a write ends, because a source may respond at once without records, as during a throttle. */
-#define INTERVAL_NS (15 * ESK_NS_PER_MS)
+#define INTERVAL_NS (10 * ESK_NS_PER_MS)
 #define IDLE_INTERVAL_NS (50 * ESK_NS_PER_MS)
 #define PARTITION_INTERVAL_NS UINT64_C(50000)
 /* Without topic ids, a topic may be re-created and refilled unnoticed during a longer pause. */
