@@ -216,7 +216,7 @@ static void phase_fault_free(struct scenario *scenario) {
 /* The previous process may have applied a part of the plan, or all of it. */
 static void recover(struct scenario *scenario) {
     char id[ESK_PLAN_ID_BYTES];
-    struct esk_recover_request request = {0};
+    struct esk_recover_request request = {.is_rehearsal = &(bool){false}};
     struct esk_error error;
     TIER_REQUIRE(
         scenario->run,
