@@ -106,6 +106,16 @@ static enum esk_err take_entry(struct eski_reconciliation *work, const struct es
     return err;
 }
 
+/* The store's first copy of the catalogue is made before a tiered topic has its row. */
+static bool uses_store(const struct esk_catalogue *catalogue) {
+    bool is_used = catalogue->tier_state.topic_count > 0;
+    size_t position = 0;
+    for (void *topic; !is_used && esk_map_next(&catalogue->by_name, &position, nullptr, &topic);) {
+        is_used = ((const struct esk_topic *)topic)->config.tiered;
+    }
+    return is_used;
+}
+
 enum esk_err eski_reconcile_stored_commits(struct eski_reconciliation *work,
                                            struct esk_error *error) {
     const struct esk_catalogue *own = &work->broker->shards[0].catalogue;
@@ -116,7 +126,7 @@ enum esk_err eski_reconcile_stored_commits(struct eski_reconciliation *work,
     for (size_t i = 0; i < work->log_count; i++) {
         needs_commits |= is_extended(work, &work->logs[i]);
     }
-    if (work->tier == nullptr || !needs_commits || own->tier_state.topic_count == 0) {
+    if (work->tier == nullptr || !needs_commits || !uses_store(own)) {
         return ESK_OK;
     }
     enum esk_err err = eski_reconcile_fetch_catalogue(own, work->tier, &stored, error);
