@@ -65,6 +65,7 @@ function removeDialog({ key_id, ...acl }, changed) {
       key_id && h('p', `This is a grant of the key ${key_id}, whose clients must connect again.`)],
     label: 'Remove',
     kind: 'danger',
+    warnsItself: session.identity.auth === 'off',
     request: () => ({ method: 'POST', path: '/admin/acls/delete',
       body: { filters: [{ ...acl, key_id: key_id ?? null }] } }),
     success: 'The ACL is removed.',
