@@ -206,3 +206,16 @@ def test_a_check_names_each_missing_right_and_claims_nothing(start, bucket):
                         and DENIED) == ["read", "read a range"]
     assert not bucket.objects
     assert failed_steps(lambda call: call.command == "DELETE" and DENIED) == ["delete"]
+
+
+def test_commits_return_with_only_the_first_copy_of_the_catalogue(start, new, bucket):
+    def refuse_later_copies(call):
+        stored = [*bucket.names("catalogue.a"), *bucket.names("catalogue.b")]
+        is_later = call.command == "PUT" and call.name in stored
+        return DENIED if is_later else bucket.honestly(call)
+
+    bucket.behave = refuse_later_copies
+    lose_cluster(start, bucket, 2)
+    bucket.behave = bucket.honestly
+    assert new.plan("--apply", new.plan()["id"])["applied"]
+    assert new.start().client().get("/groups/g/offsets").json["offsets"].get("t", {}).get("0") == 1
