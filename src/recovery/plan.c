@@ -28,14 +28,18 @@ static void insert(struct esk_buffer *buffer, size_t index, const void *item, si
     buffer->size += size;
 }
 
+static void destroy_partition(struct esk_plan_partition *partition) {
+    esk_buffer_fini(&partition->kept);
+    esk_buffer_fini(&partition->lost);
+    esk_buffer_fini(&partition->partial);
+    esk_buffer_fini(&partition->transactions);
+    free(partition->topic);
+    free(partition);
+}
+
 void esk_plan_fini(struct esk_recovery_plan *plan) {
     EACH(struct esk_plan_partition *, partition, &plan->partitions) {
-        esk_buffer_fini(&(*partition)->kept);
-        esk_buffer_fini(&(*partition)->lost);
-        esk_buffer_fini(&(*partition)->partial);
-        esk_buffer_fini(&(*partition)->transactions);
-        free((*partition)->topic);
-        free(*partition);
+        destroy_partition(*partition);
     }
     EACH(char *, note, &plan->notes) {
         free(*note);
@@ -67,6 +71,19 @@ struct esk_plan_partition *esk_plan_partition(struct esk_recovery_plan *plan, co
     *made = (struct esk_plan_partition){.topic = esk_text_copy(topic), .number = number};
     insert(&plan->partitions, low, &made, sizeof(struct esk_plan_partition *));
     return made;
+}
+
+void esk_plan_remove_topic(struct esk_recovery_plan *plan, const char *topic) {
+    struct esk_plan_partition **kept = (void *)plan->partitions.data;
+    size_t count = 0;
+    EACH(struct esk_plan_partition *, partition, &plan->partitions) {
+        if (strcmp((*partition)->topic, topic) == 0) {
+            destroy_partition(*partition);
+        } else {
+            kept[count++] = *partition;
+        }
+    }
+    plan->partitions.size = count * sizeof(struct esk_plan_partition *);
 }
 
 static void remove_range(struct esk_buffer *ranges, struct esk_plan_range removed) {

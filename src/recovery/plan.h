@@ -47,6 +47,8 @@ void esk_plan_fini(struct esk_recovery_plan *plan);
 /* Returns the partition's part of the plan, which is added if necessary. The plan owns it. */
 struct esk_plan_partition *esk_plan_partition(struct esk_recovery_plan *plan, const char *topic,
                                               uint32_t number);
+/* Removes the topic's partitions, because it stays deleted. */
+void esk_plan_remove_topic(struct esk_recovery_plan *plan, const char *topic);
 /* These two add the offsets [start_offset, end_offset), and ignore an empty range. An offset that
  * is added as both is lost, so a caller may keep a whole log and then lose its holes. */
 void esk_plan_keep(struct esk_plan_partition *partition, uint64_t start_offset,

@@ -1,10 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """A recovery whose catalogue differs from the object store's copy."""
+import contextlib
 import json
 import shutil
+import subprocess
+import tomllib
 
 import pytest
 
+from harness.broker import ROOT
 from harness.bucket import COLD, QUICK, figures, freeze, status, value
 from harness.recovery import GAP, recover
 from harness.releases import PREVIOUS_RELEASE, released_broker
@@ -174,19 +178,108 @@ def test_an_older_copy_changes_nothing(start, store, data_root):
     assert setting(old, "t", "retention.bytes") == str(10**6)
 
 
-def test_a_plan_names_what_was_deleted_since(start, store, backup, bring_back):
-    old = start()
+def subjects(broker):
+    return broker.client().get("/subjects").json
+
+
+def topics(broker):
+    client = broker.client()
+    return {name for name in ("t", "plain") if client.get(f"/topics/{name}").status == 200}
+
+
+def register(client, subject, kind):
+    return client.post(f"/subjects/{subject}/versions", {"schema": f'"{kind}"'}).json["id"]
+
+
+@pytest.mark.parametrize("has_plan", [False, True])
+@pytest.mark.parametrize("is_cluster", [False, True])
+def test_what_was_deleted_since_stays_deleted(make_cluster, start, options, store, backup,
+                                              bring_back, has_plan, is_cluster):
+    old = make_cluster(1, *options)[1] if is_cluster else start()
     client = old.client()
+    if is_cluster:
+        client.create_topic("t", **COLD)
+        freeze(client, 0, 8)
     client.create_topic("plain")
-    for subject in "gone", "kept":
-        client.post(f"/subjects/{subject}/versions", {"schema": '"string"'})
+    client.produce("plain", "a secret")
+    client.post("/groups/g/commit", {"topic": "plain", "partition": 0, "offset": 1})
+    for subject in "gone", "kept", "reused":
+        register(client, subject, "string")
     old.esk("backup", backup)
-    client.delete("/topics/plain")
-    client.delete("/subjects/gone")
-    lose(old, store)
-    notes = bring_back(True)[1]
-    assert "the topic plain was deleted" in notes and "subject gone" in notes
+    for path in ("topics/plain", "subjects/gone", "subjects/reused",
+                 "subjects/reused?permanent=true"):
+        assert client.delete(f"/{path}").status == 200
+    later = register(client, "reused", "int")
+    until(lambda: all(b'"int"' in (data := path.read_bytes()) and b"plain" not in data
+                      for path in store.glob("*/catalogue.[ab]")))
+    old.kill9()
+    new, notes = bring_back(has_plan)
+    assert "topic plain was deleted since, and stays deleted" in notes
+    assert "subject gone was deleted" in notes and "--without-uploads" in notes
     assert "topic t " not in notes and "subject kept" not in notes
+    until(lambda: not any(b"a secret" in data for data in segments(new)))
+    assert (topics(new.restart()), subjects(new)) == ({"t"}, ["kept", "reused"])
+    assert new.client().get("/subjects/reused/versions/1").json["id"] == later
+    new.kill9()
+    undone = bring_back(has_plan, "--without-uploads")[0]
+    assert undone.client().values("plain") == ["a secret"]
+    assert subjects(undone) == ["gone", "kept", "reused"]
+
+
+def segments(broker):
+    for path in list(broker.data_dir.glob("groups/*/*.segment")):
+        with contextlib.suppress(FileNotFoundError):
+            yield path.read_bytes()
+
+
+def test_a_topic_that_the_store_never_knew_returns(start, store, backup, bring_back):
+    old = start()
+    old.esk("backup", backup)
+    old.client().create_topic("plain")
+    old.client().produce("plain", "only here")
+    old.stop()
+    earlier = bring_back(False, "--without-uploads")[0]
+    earlier.esk("tier", "claim")
+    for number in range(10):  # Its revision passes that of the old directory.
+        configure(earlier, "t", retention_bytes=2**30 + number)
+    lose(earlier, store)
+    assert "lacks the topic plain, but shows no later" in " ".join(old.recover()["notes"])
+    assert old.start().client().values("plain") == ["only here"]
+
+
+def test_a_deletion_that_was_undone_stays_undone(start, store, backup, bring_back):
+    old = start()
+    old.client().create_topic("plain")
+    old.esk("backup", backup)
+    old.client().delete("/topics/plain")
+    lose(old, store)
+    rehearsal = "--declare-copy", "rehearsal:a"  # It uploads no catalogue of its own.
+    new = bring_back(True, "--without-uploads", *rehearsal)[0]
+    new.stop()
+    for number in range(30):
+        configure(old.start() if number == 0 else old, "t", retention_bytes=2**30 + number)
+    lose(old, store)
+    new.recover(*rehearsal)
+    assert topics(new.start()) == {"t", "plain"}
+
+
+def test_the_copy_has_only_entries_of_the_previous_release(start, store):
+    """That release applies each entry to a scratch catalogue, and restores the marked kinds."""
+    lose(start(), store)
+    table = subprocess.run(["git", "-C", ROOT, "show",
+                            f"{PREVIOUS_RELEASE}:definitions/entries.toml"],
+                           capture_output=True, text=True, check=False)
+    if table.returncode != 0:
+        pytest.skip(f"the tree's history lacks {PREVIOUS_RELEASE}")
+    kinds = {row["kind"]: row for row in tomllib.loads(table.stdout)["family"][0]["entry_kind"]}
+    data, skipped = next(store.glob("*/catalogue.b")).read_bytes()[24:], {}
+    while data:
+        size = int.from_bytes(data[:4])
+        row, version, data = kinds[data[4]], data[5], data[4 + size:]
+        assert version <= row["version"], row["name"]
+        if not row["restored"]:
+            skipped[row["name"]] = size - 2
+    assert skipped == {"next_group": 8, "revision_reached": 12}
 
 
 @pytest.mark.parametrize("has_plan, end", [(True, 8), (True, 16), (False, 16)])

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The uploads that followed a backup never cost a record of that backup."""
+"""The uploads that followed a backup cost no record of that backup that was not deleted."""
 import pathlib
 from collections.abc import Callable
 
@@ -104,19 +104,17 @@ def test_the_store_repairs_a_damaged_source(site: Site) -> None:
     assert numbers(heir.start()) == [*range(24)]
 
 
-@pytest.mark.parametrize("before, count", [(4, 28), (8, 28), (16, 8)])
-def test_a_restore_undoes_a_trim(site: Site, before: int, count: int) -> None:
+@pytest.mark.parametrize("before", [4, 8, 16])
+def test_a_restore_repeats_a_trim(site: Site, before: int) -> None:
     site.upload(0, 8)
     site.broker.esk("backup", site.backup)
     site.upload(8, 24)
     site.broker.esk("topic", "trim", "t", "--partition", "0", "--before", str(before), "--yes")
     site.upload(24, 32)
     heir = site.restore()
-    if count == 8:
-        assert "esker recover" in heir.wait_for_event("tier-ahead")["detail"]
-    else:
-        assert files_with(heir.data_dir / "lost", "*.segment", 1)
-    assert numbers(heir) == numbers(heir.restart()) == [*range(count)]
+    heir.wait_for_event("reconciled")
+    assert f"offsets 0-{min(before, 8) - 1} of partition 0 of t were trimmed" in heir.log_text()
+    assert numbers(heir) == numbers(heir.restart()) == [*range(before, 28)]
 
 
 def test_a_backup_without_uploads_starts_without_the_store(

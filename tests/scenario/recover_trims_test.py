@@ -4,7 +4,7 @@ import pytest
 
 from harness.bucket import COLD, QUICK, objects, value
 from harness.kafka import batch
-from harness.recovery import ranges, restored
+from harness.recovery import ranges, recover, restored
 from harness.restores import empty_journals
 from harness.waiting import until
 
@@ -39,6 +39,16 @@ def test_a_trim_that_only_the_store_shows_stays(start, data_root, log_start):
     broker.start().client().produce("t", "new")
     broker.esk("tier", "verify")
     assert broker.restart().client().values("t") == [*map(value, range(log_start, 20)), "new"]
+
+
+@pytest.mark.parametrize("undoes", [False, True])
+def test_a_restore_keeps_that_trim_too(make_broker, start, data_root, log_start, undoes):
+    words = ["--without-uploads"] * undoes
+    broker = start(data_dir=recover(make_broker, "--restore", data_root / "backup", *words))
+    broker.wait_for_event("reconciled")
+    assert (f"offsets 0-{log_start - 1} of partition 0 of t" in broker.log_text()) != undoes
+    expected = [*map(value, range(0 if undoes else log_start, 20))]
+    assert broker.client().values("t") == broker.restart().client().values("t") == expected
 
 
 @pytest.mark.usefixtures("log_start")

@@ -97,7 +97,7 @@ def test_without_uploads_a_backup_stays_as_it_was(make_broker, options, backup):
     assert kept(plan) == {("late", 0): [], ("t", 0): [(0, 8)]}
 
 
-def test_the_store_deletes_and_replaces_no_topic(make_broker, options, store, data_root):
+def test_a_later_topic_replaces_its_deleted_namesake(make_broker, options, store, data_root):
     old = make_broker(*options[:2], *QUICK)
     client = old.client()
     client.create_topic("t", **COLD)
@@ -108,9 +108,10 @@ def test_the_store_deletes_and_replaces_no_topic(make_broker, options, store, da
     freeze(client, 100, 108)
     lose(old, store)
     new = make_broker(*options, start=False)
-    notes = " ".join(new.recover(data_root / "backup")["notes"])
-    assert "the topic t was deleted" in notes and "topic t does not fit" in notes
-    assert new.start().client().values("t") == [value(n) for n in range(8)]
+    plan = new.recover(data_root / "backup")
+    assert "The topic t was deleted" in " ".join(plan["notes"])
+    assert kept(plan) == {("t", 0): [(0, 4)]}
+    assert new.start().client().values("t") == [value(n) for n in range(100, 104)]
 
 
 def test_a_plan_says_what_was_trimmed_and_does_not_call_it_lost(make_broker, options, store,
@@ -131,7 +132,7 @@ def test_a_plan_says_what_was_trimmed_and_does_not_call_it_lost(make_broker, opt
     plan = make_broker(*options, data_dir=copy, start=False).plan()
     assert (ranges(plan, "t", "kept"), ranges(plan, "t", "lost")) == ([(16, 20)], [(20, None)])
     assert ("The offsets 0-11 of partition 0 of t were trimmed or have expired since, and stay "
-            "deleted.") in plan["notes"]
+            "deleted.") in " ".join(plan["notes"])
 
 
 def test_an_empty_folder_stands_for_a_lost_store(make_broker, options, store, data_root):

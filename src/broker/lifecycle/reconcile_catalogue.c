@@ -141,7 +141,7 @@ enum esk_err eski_reconcile_fetch_catalogue(const struct esk_catalogue *own, str
 /* An earlier recovery may have continued the cluster under a new id. Returns the successor that has
  * uploaded last, or else the copy's own cluster. Other clusters may share the store, so their
  * copies need not be readable. */
-static struct esk_uuid find_successor(struct esk_tier *tier, struct esk_recovery_plan *plan,
+static struct esk_uuid find_successor(const struct esk_broker *broker, struct esk_tier *tier,
                                       const struct esk_stored_catalogue *stored) {
     ESK_CLEANUP(esk_buffer_fini) struct esk_buffer names = {0};
     ESK_CLEANUP(esk_stored_catalogue_fini) struct esk_stored_catalogue other = {0};
@@ -164,8 +164,9 @@ static struct esk_uuid find_successor(struct esk_tier *tier, struct esk_recovery
         }
     }
     if (!is_complete) {
-        esk_plan_note(plan, "Some other clusters in the store cannot be read. If one is an earlier "
-                            "recovery of this cluster, its uploads do not return.");
+        eski_plan_note(broker,
+                       "Some other clusters in the store cannot be read. If one is an earlier "
+                       "recovery of this cluster, its uploads do not return.");
     }
     return newest;
 }
@@ -186,20 +187,25 @@ struct import {
     uint64_t shift; /* Is added to the copy's Raft group ids. */
 };
 
-static void measure(struct import *import) {
+static void measure(struct import *import, struct esk_uuid cluster) {
     const struct esk_catalogue *own = import->own, *stored = import->stored;
+    const struct eski_source_catalogue source = eski_reconcile_source(import->broker);
     size_t position = 0;
+    import->both = (struct eski_comparison){import->broker, import->own, .stored = stored};
     const bool has_higher_id =
         stored->next_group > own->next_group || stored->schemas.next_id > own->schemas.next_id;
     if (import->is_successor) { /* The sources may have gone on after the successor began. */
         import->both.age = ESKI_COPY_UNKNOWN;
     } else if (stored->revision == 0) {
         import->both.age = has_higher_id ? ESKI_COPY_NEWER : ESKI_COPY_UNKNOWN;
-    } else if (stored->revision > eski_reconcile_source_revision(import->broker)) {
+    } else if (stored->revision > source.revision) {
         import->both.age = ESKI_COPY_NEWER;
     } else {
         import->both.age = has_higher_id ? ESKI_COPY_UNKNOWN : ESKI_COPY_OLDER;
     }
+    import->both.may_be_undone =
+        !import->is_successor && (!esk_tier_same_uuid(cluster, source.cluster) ||
+                                  (stored->revision > 0 && stored->revision <= source.revision));
     import->is_later = has_higher_id || import->both.age == ESKI_COPY_NEWER || import->is_empty;
     for (void *value; esk_map_next(&own->by_name, &position, nullptr, &value);) {
         import->both.follows |= esk_topic_is_following(value);
@@ -314,16 +320,21 @@ static void report_unfit(const struct import *import) {
 }
 
 /* The groups are recorded as lost before the catalogue has them durably. */
-static enum esk_err take_entries(struct import *import, const struct esk_buffer *entries,
+static enum esk_err take_entries(struct import *import, const struct esk_stored_catalogue *stored,
                                  struct esk_error *error) {
     struct esk_broker *broker = import->broker;
     struct esk_catalogue *own = import->own;
     ESK_CLEANUP(esk_buffer_fini) struct esk_buffer known = {0};
+    measure(import, stored->cluster);
+    const bool compares =
+        !import->leaves_uploads && !import->is_empty && import->both.age != ESKI_COPY_OLDER;
+    if (compares) { /* A later topic may have a deleted one's name. */
+        eski_reconcile_deletions(&import->both);
+    }
     for (uint64_t id = 0; id != ESK_NO_GROUP; id = esk_catalogue_next_group(own, id)) {
         esk_buffer_u64(&known, id);
     }
-    measure(import);
-    for (struct esk_reader reader = esk_reader(esk_buffer_slice(entries));
+    for (struct esk_reader reader = esk_reader(esk_buffer_slice(&stored->entries));
          esk_reader_left(&reader) > 0;) {
         import->has_taken_last = take_entry(import, esk_read_bytes(&reader, esk_read_u32(&reader)));
         import->both.has_changed |= import->has_taken_last;
@@ -331,8 +342,8 @@ static enum esk_err take_entries(struct import *import, const struct esk_buffer 
     if (!import->leaves_uploads) {
         report_unfit(import);
     }
-    if (!import->leaves_uploads && !import->is_empty) {
-        eski_reconcile_differences(&import->both);
+    if (compares) {
+        eski_reconcile_acls(&import->both);
     }
     enum esk_err err = ESK_OK;
     size_t at = 0;
@@ -394,33 +405,27 @@ static enum esk_err take_everything(struct import *import, struct esk_tier *tier
             : "The data directory is empty, so cluster %s returns from the object store alone, "
               "with a new id and without its API keys.",
         esk_remote_cluster_path(stored->cluster, "").text);
-    return take_entries(import, &stored->entries, error);
+    return take_entries(import, stored, error);
 }
 
-/* A plan that --restore applies has nobody to accept it, and is logged instead. */
 static enum esk_err take_later(struct import *import, struct esk_tier *tier,
                                struct esk_stored_catalogue *stored, struct esk_error *error) {
     const struct esk_broker_options *options = &import->broker->options;
-    ESK_CLEANUP(esk_plan_fini) struct esk_recovery_plan logged = {0};
-    struct esk_recovery_plan *plan = options->plan != nullptr ? options->plan : &logged;
-    import->both = (struct eski_comparison){import->own, import->stored, .plan = plan};
     import->leaves_uploads = eski_reconcile_leaves_uploads(import->broker);
     enum esk_err err = eski_reconcile_fetch_catalogue(import->own, tier, stored, error);
     if (err == ESK_OK && import->own->tier_state.phase == ESK_TIER_STATE_OWN) {
-        const struct esk_uuid successor = find_successor(tier, plan, stored);
+        const struct esk_uuid successor = find_successor(import->broker, tier, stored);
         import->is_successor = !esk_tier_same_uuid(successor, stored->cluster);
         err = import->is_successor ? fetch(tier, successor, stored, error) : ESK_OK;
     }
     if (err == ESK_OK && import->is_successor) {
-        esk_plan_note(plan,
-                      "Cluster %s has since taken over this cluster's objects, so the store's "
-                      "uploads and topics are that cluster's.",
-                      esk_remote_cluster_path(stored->cluster, "").text);
+        eski_plan_note(import->broker,
+                       "Cluster %s has since taken over this cluster's objects, so the store's "
+                       "uploads and topics are that cluster's.",
+                       esk_remote_cluster_path(stored->cluster, "").text);
     }
     if (err == ESK_OK) {
-        err = take_entries(import, &stored->entries, error);
-        eski_plan_report_lines(import->broker, &logged, true);
-        return err;
+        return take_entries(import, stored, error);
     }
     if (err == ESK_ERR_NOT_FOUND || import->leaves_uploads) {
         return ESK_OK;
@@ -431,8 +436,9 @@ static enum esk_err take_later(struct import *import, struct esk_tier *tier,
                 "backup's; to get the later ones, restore again once the store works",
                 esk_field_text("detail", error->text));
     } else if (err == ESK_ERR_CORRUPT) {
-        esk_plan_note(plan, "The store's catalogue is damaged, so no later topic returns. The "
-                            "sources' ACLs apply, and their retention covers later uploads too.");
+        esk_plan_note(options->plan,
+                      "The store's catalogue is damaged, so no later topic returns. The "
+                      "sources' ACLs apply, and their retention covers later uploads too.");
     } else {
         return err; /* A plan must not depend on an outage. */
     }
@@ -454,7 +460,12 @@ enum esk_err eski_reconcile_catalogue(struct esk_broker *broker, struct esk_erro
                         broker->data_folder);
     }
     if (options->is_restored && options->plan == nullptr) {
-        return eski_reconcile_record_revision(broker, error);
+        if (import.own->tier_state.clusters.size > 0 && !options->recovers_without_uploads) {
+            eski_plan_note(broker,
+                           "Topics, schemas and records that tiered storage shows as "
+                           "deleted stay deleted, and the first start lists them. " ESKI_UNDO);
+        }
+        return eski_reconcile_record_source(broker, error);
     }
     if (!is_due || options->tier == nullptr) {
         return ESK_OK;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Settles what a recovered catalogue and the object store's copy disagree on, unless the copy is
- * known to be older. No record is deleted on the copy's word: a topic keeps the longer retention,
- * and a deleted topic or schema stays. The ACLs become the copy's if that is known to be newer, and
+ * known to be older. A topic or schema stays deleted if the copy shows that it was, and a topic
+ * keeps the longer retention. The ACLs become the copy's if that is known to be newer, and
  * otherwise the stricter of both. The plan names each choice. */
 #include "broker/lifecycle/reconcile_private.h"
 
@@ -57,10 +57,10 @@ static void give(struct eski_comparison *both, const struct esk_topic *topic,
     text.size = 0;
     esk_setting_values_format(&values, id, &text);
     esk_buffer_u8(&text, '\0');
-    esk_plan_note(both->plan,
-                  "The topic %s gets %s=%s, so that it deletes nothing that the store's settings "
-                  "keep.",
-                  topic->name, esk_topic_settings[id].name, (const char *)text.data);
+    eski_plan_note(both->broker,
+                   "The topic %s gets %s=%s, so that it deletes nothing that the store's settings "
+                   "keep.",
+                   topic->name, esk_topic_settings[id].name, (const char *)text.data);
 }
 
 void eski_reconcile_retention(struct eski_comparison *both, const struct esk_topic *stored) {
@@ -104,9 +104,10 @@ static void settle_acl(struct eski_comparison *both, const struct esk_acl *acl, 
         set_acl(both, acl, applies = true);
     }
     esk_acl_format(acl, text);
-    esk_plan_note(both->plan, "The ACL '%s' %s, because the store's catalogue %s it and %s newer.",
-                  text, applies ? "applies" : "is left out", is_own ? "lacks" : "has",
-                  is_certain ? "is" : "may be");
+    eski_plan_note(both->broker,
+                   "The ACL '%s' %s, because the store's catalogue %s it and %s newer.", text,
+                   applies ? "applies" : "is left out", is_own ? "lacks" : "has",
+                   is_certain ? "is" : "may be");
 }
 
 static int compare_acls(const void *one, const void *other) {
@@ -129,7 +130,7 @@ static void settle_missing(struct eski_comparison *both, const struct esk_acl_sn
 }
 
 /* The additions come first, because they may close a resource. */
-static void settle_acls(struct eski_comparison *both) {
+void eski_reconcile_acls(struct eski_comparison *both) {
     struct esk_acl_snapshot *own = esk_acl_table_snapshot(both->own->acls.table);
     struct esk_acl_snapshot *stored = esk_acl_table_snapshot(both->stored->acls.table);
     settle_missing(both, stored, both->own->acls.table, false);
@@ -140,42 +141,76 @@ static void settle_acls(struct eski_comparison *both) {
 
 /* --- Deletions --- */
 
-static void note_deleted_topics(const struct eski_comparison *both) {
-    size_t position = 0;
-    for (void *value; esk_map_next(&both->own->by_uuid, &position, nullptr, &value);) {
-        const struct esk_topic *topic = value;
-        if (esk_catalogue_find_uuid(both->stored, topic->uuid.bytes) != nullptr) {
-            continue;
-        }
-        const bool has_row = esk_tier_state_find(&both->stored->tier_state, topic->uuid) != nullptr;
-        esk_plan_note(both->plan,
-                      "The store shows that the topic %s %s deleted, so any objects of it may be "
-                      "gone. The topic returns all the same.",
-                      topic->name,
-                      both->age == ESKI_COPY_NEWER || has_row ? "was" : "may have been");
+/* A copy may also lack a topic because it continues an earlier backup. It has known the topic if it
+ * still tracks the topic's objects, or has passed its id. */
+static bool shows_deletion(const struct eski_comparison *both, const struct esk_topic *topic) {
+    const struct esk_catalogue *stored = both->stored;
+    return !both->may_be_undone &&
+           (esk_tier_state_find(&stored->tier_state, topic->uuid) != nullptr ||
+            (both->age == ESKI_COPY_NEWER && topic->topic_id < stored->next_group &&
+             esk_catalogue_topic_of(stored, topic->topic_id) == nullptr));
+}
+
+static void settle_topic(struct eski_comparison *both, const struct esk_topic *topic) {
+    if (topic->deleted || esk_catalogue_find_uuid(both->stored, topic->uuid.bytes) != nullptr) {
+        return;
+    }
+    if (!shows_deletion(both, topic)) {
+        eski_plan_note(both->broker,
+                       "The store's catalogue lacks the topic %s, but shows no later deletion. The "
+                       "topic returns, although its objects may be gone.",
+                       topic->name);
+        return;
+    }
+    eski_plan_note(both->broker, "The topic %s was deleted since, and stays deleted. " ESKI_UNDO,
+                   topic->name);
+    if (both->broker->options.plan != nullptr) {
+        esk_plan_remove_topic(both->broker->options.plan, topic->name);
+    }
+    apply(both, &(struct esk_catalogue_change){.kind = ESK_CATALOGUE_TOPIC_DELETED,
+                                               .topic_deleted = {topic->topic_id}});
+}
+
+/* Records that return may name the schema's id, so the deletion is permanent only if a later schema
+ * needs the version's number. */
+static void settle_schema(struct eski_comparison *both, const struct esk_schema *schema) {
+    const struct esk_schemas *schemas = &both->stored->schemas;
+    const struct esk_slice name = esk_slice(schema->subject->name, schema->subject->name_size);
+    const struct esk_schema *stored =
+        esk_subject_version(esk_schemas_subject(schemas, name), schema->version, true);
+    const bool is_known = stored != nullptr && stored->id == schema->id;
+    if (is_known && !stored->is_deleted) {
+        return;
+    }
+    const bool is_deleted =
+        !both->may_be_undone &&
+        (is_known || (both->age == ESKI_COPY_NEWER && schema->id < schemas->next_id));
+    struct esk_catalogue_change change = {
+        .kind = ESK_CATALOGUE_SCHEMA_DELETED,
+        .schema_deleted = {.subject = name, .version = schema->version}};
+    if (!schema->is_deleted) {
+        eski_plan_note(both->broker, "Version %u of the subject %.*s %s", schema->version,
+                       (int)name.size, (const char *)name.data,
+                       is_deleted ? "was deleted since, and stays deleted. " ESKI_UNDO
+                                  : "returns, although the store's catalogue lacks it.");
+    }
+    if (is_deleted && !schema->is_deleted) {
+        apply(both, &change);
+    }
+    if (is_deleted && stored != nullptr && !is_known) {
+        change.schema_deleted.permanent = 1;
+        apply(both, &change);
     }
 }
 
-static void note_deleted_schemas(const struct eski_comparison *both) {
+void eski_reconcile_deletions(struct eski_comparison *both) {
     const struct esk_link *versions = &both->own->schemas.versions;
-    for (struct esk_link *at = versions->next; at != versions; at = at->next) {
-        const struct esk_schema *schema = ESK_CONTAINER(at, struct esk_schema, link);
-        const struct esk_slice name = esk_slice(schema->subject->name, schema->subject->name_size);
-        const struct esk_subject *stored = esk_schemas_subject(&both->stored->schemas, name);
-        if (!schema->is_deleted && esk_subject_version(stored, schema->version, false) == nullptr) {
-            esk_plan_note(both->plan,
-                          "The store shows that versions of the subject %.*s %s deleted. They "
-                          "return all the same.",
-                          (int)name.size, (const char *)name.data,
-                          both->age == ESKI_COPY_NEWER ? "were" : "may have been");
-        }
+    size_t position = 0;
+    for (void *topic; esk_u64_map_next(&both->own->by_id, &position, nullptr, &topic);) {
+        settle_topic(both, topic);
     }
-}
-
-void eski_reconcile_differences(struct eski_comparison *both) {
-    if (both->age != ESKI_COPY_OLDER) {
-        settle_acls(both);
-        note_deleted_topics(both);
-        note_deleted_schemas(both);
+    for (struct esk_link *at = versions->next, *next; at != versions; at = next) {
+        next = at->next;
+        settle_schema(both, ESK_CONTAINER(at, struct esk_schema, link));
     }
 }

@@ -26,16 +26,21 @@ struct eski_reconciled_log {
     /* The manifest from tiered storage, if the log is rebuilt from there. */
     struct esk_buffer manifest;
     bool is_damaged; /* The partition takes that manifest in addition to its remaining segments. */
-    uint64_t uploads_start; /* The log start with which it takes that manifest. */
-    uint64_t uploads_end;   /* The end of the uploads of the cluster that this one takes over. */
+    uint64_t uploads_end; /* The end of the uploads of the cluster that this one takes over. */
 };
 
 struct eski_transaction_key {
     uint64_t producer_id, serial;
 };
 
+struct eski_source_catalogue {
+    struct esk_uuid cluster;
+    uint64_t revision;
+};
+
 struct eski_reconciliation {
     struct esk_broker *broker;
+    struct eski_source_catalogue source;
     bool has_gap;
     bool takes_later_uploads;
     /* The ids of the Raft groups of which the restore or refounding found no replica. */
@@ -71,10 +76,10 @@ enum esk_err eski_reconcile_record_completed(struct esk_broker *broker, uint64_t
 enum esk_err eski_reconcile_record_committed(struct eski_reconciliation *work,
                                              struct eski_transaction_key key,
                                              struct esk_error *error);
-/* Records the catalogue's revision before a run of --restore adds its own changes. */
-enum esk_err eski_reconcile_record_revision(struct esk_broker *broker, struct esk_error *error);
-/* Returns the revision that the catalogue had in the recovery's sources. */
-uint64_t eski_reconcile_source_revision(const struct esk_broker *broker);
+/* Records the catalogue's id and revision before a run of --restore adds its own changes. */
+enum esk_err eski_reconcile_record_source(struct esk_broker *broker, struct esk_error *error);
+/* Returns the id and the revision that the catalogue had in the recovery's sources. */
+struct eski_source_catalogue eski_reconcile_source(const struct esk_broker *broker);
 bool eski_reconcile_is_requested(const struct esk_broker *broker);
 /* Returns whether the recovery has --without-uploads. */
 bool eski_reconcile_leaves_uploads(const struct esk_broker *broker);
@@ -150,24 +155,28 @@ enum esk_err eski_reconcile_attach_manifests(struct eski_reconciliation *work,
 enum eski_copy_age { ESKI_COPY_UNKNOWN, ESKI_COPY_OLDER, ESKI_COPY_NEWER };
 
 struct eski_comparison {
+    struct esk_broker *broker;
     struct esk_catalogue *own;
     const struct esk_catalogue *stored;
-    struct esk_recovery_plan *plan;
     enum eski_copy_age age; /* A copy with the same revision counts as older. */
     bool follows;           /* A mirror copies topics, and may own some ACLs. */
+    bool may_be_undone;     /* A recovery of the own catalogue may have left the copy out. */
     bool has_changed;       /* The own catalogue has. */
 };
 
 /* Keeps the own topic with this uuid, if any, from deleting what the copy's topic keeps. */
 void eski_reconcile_retention(struct eski_comparison *both, const struct esk_topic *stored);
-/* Settles the ACLs, and notes the topics and schemas that the copy lacks. */
-void eski_reconcile_differences(struct eski_comparison *both);
-/* Logs the lines of a plan that the first start after --restore has applied (recovery_plan.c). */
-void eski_plan_report_lines(const struct esk_broker *broker, const struct esk_recovery_plan *plan,
-                            bool has_head);
+/* Deletes the topics and schemas whose deletion the copy shows. */
+void eski_reconcile_deletions(struct eski_comparison *both);
+void eski_reconcile_acls(struct eski_comparison *both);
 
 /* --- Filling the plan of `esker recover` (recovery_plan.c) --- */
 
+#define ESKI_UNDO "To undo that, recover or restore with --without-uploads."
+
+/* Adds a note to the plan. A restore has none, and logs the note instead. */
+[[gnu::format(printf, 2, 3)]]
+void eski_plan_note(const struct esk_broker *broker, const char *format, ...);
 void eski_plan_cluster(const struct eski_reconciliation *work);
 /* Turns the partition's damage into holes, and adds what it keeps and loses. */
 enum esk_err eski_plan_log(const struct eski_reconciliation *work,

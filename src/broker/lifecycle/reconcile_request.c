@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The request for a reconciliation is a folder of empty files whose names hold all the information:
  * `no-gap`, `without-uploads`, `lost-ID` for each group that begins empty, `completed-ID` for each
- * log that a recovery has extended with the batches of other replicas, `revision-N` for the
- * catalogue's revision in a restored backup, and
- * `committed-PRODUCER-SERIAL` for each transaction whose commit only an upload shows. */
-#include "base/min_max.h"
+ * log that a recovery has extended with the batches of other replicas, `source-REVISION-CLUSTER`
+ * for the catalogue of a restored backup, and `committed-PRODUCER-SERIAL` for each transaction
+ * whose commit only an upload shows. */
 #include "broker/lifecycle/layout.h"
 #include "broker/lifecycle/reconcile_private.h"
 
@@ -18,7 +17,7 @@
 #define LOST "lost-"
 #define COMPLETED "completed-"
 #define COMMITTED "committed-"
-#define REVISION "revision-"
+#define SOURCE "source-"
 
 /* Creates an empty file in the request. Its name is durable after the next sync of the folder. */
 static enum esk_err add_name(struct esk_broker *broker, const char *name, struct esk_error *error) {
@@ -57,28 +56,33 @@ enum esk_err eski_reconcile_record_committed(struct eski_reconciliation *work,
     return err ? err : esk_folder_sync(work->broker->options.platform, folder, error);
 }
 
-enum esk_err eski_reconcile_record_revision(struct esk_broker *broker, struct esk_error *error) {
+enum esk_err eski_reconcile_record_source(struct esk_broker *broker, struct esk_error *error) {
+    const struct esk_catalogue *catalogue = &broker->shards[0].catalogue;
     ESK_CLEANUP_FREE char *name =
-        esk_text_format(REVISION "%" PRIu64, broker->shards[0].catalogue.revision);
+        esk_text_format(SOURCE "%" PRIx64 "-%s", catalogue->revision, catalogue->uuid_text);
     return add_name(broker, name, error);
 }
 
-static enum esk_err read_revision(void *context, const char *name, bool) {
-    uint64_t *revision = context;
-    if (strncmp(name, REVISION, strlen(REVISION)) == 0) {
-        const uint64_t recorded = strtoull(name + strlen(REVISION), nullptr, 10);
-        *revision = ESK_MIN(*revision, recorded);
+static enum esk_err read_source(void *context, const char *name, bool) {
+    struct eski_source_catalogue *source = context, recorded = {0};
+    char *rest;
+    if (strncmp(name, SOURCE, strlen(SOURCE)) == 0) {
+        recorded.revision = strtoull(name + strlen(SOURCE), &rest, 16);
+        if (*rest == '-' && esk_uuid_parse(rest + 1, &recorded.cluster)) {
+            *source = recorded;
+        }
     }
     return ESK_OK;
 }
 
-uint64_t eski_reconcile_source_revision(const struct esk_broker *broker) {
+struct eski_source_catalogue eski_reconcile_source(const struct esk_broker *broker) {
     ESK_CLEANUP_FREE char *folder = esk_text_format(FOLDER, broker->data_folder);
-    uint64_t revision = broker->shards[0].catalogue.revision;
+    const struct esk_catalogue *catalogue = &broker->shards[0].catalogue;
+    struct eski_source_catalogue source = {catalogue->uuid, catalogue->revision};
     /* There may be no request yet, and eski_reconcile_request_read reports other errors. */
-    (void)esk_folder_list(broker->options.platform, folder, read_revision, &revision,
+    (void)esk_folder_list(broker->options.platform, folder, read_source, &source,
                           &(struct esk_error){0});
-    return revision;
+    return source;
 }
 
 enum esk_err eski_reconcile_request(struct esk_broker *broker, struct esk_error *error) {
@@ -129,6 +133,7 @@ enum esk_err eski_reconcile_request_read(struct eski_reconciliation *work,
                                          struct esk_error *error) {
     ESK_CLEANUP_FREE char *folder = esk_text_format(FOLDER, work->broker->data_folder);
     work->has_gap = work->takes_later_uploads = true;
+    work->source = eski_reconcile_source(work->broker);
     return esk_folder_list(work->broker->options.platform, folder, read_name, work, error);
 }
 

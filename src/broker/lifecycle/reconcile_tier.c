@@ -63,47 +63,14 @@ static bool has_later_uploads(const struct eski_reconciled_log *row,
            (item->end_offset == end || item->end_offset - item->name.base_offset < ESK_RESTORE_GAP);
 }
 
-/* Returns the log start with which a partition takes its later uploads. Nobody accepts the plan of
- * --restore, so it does not repeat the trims and the retention since the backup, unless the objects
- * are deleted. The stored manifest has forgotten the aborts below its own start, which must
- * therefore lie within the partition's log. Otherwise that start stays. */
-static uint64_t choose_start(const struct eski_reconciliation *work,
-                             const struct eski_reconciled_log *row,
-                             const struct esk_uploaded_manifest *copy) {
-    const struct esk_manifest *manifest = copy->manifest;
-    if (work->broker->options.plan != nullptr || copy->start_offset > row->log.end_offset) {
-        return copy->start_offset;
-    }
-    const uint64_t listed = ESK_MAX(manifest->gone_offset, manifest->items.at[0].name.base_offset);
-    return ESK_MIN(copy->start_offset, ESK_MAX(row->log.start_offset, listed));
-}
-
-/* The uploads that reach beyond a log replace its segments, so they must have all its records. Only
- * a plan may accept the loss of those below the stored log start. */
-static enum esk_err check_later_uploads(const struct eski_reconciliation *work,
-                                        const struct eski_reconciled_log *row,
-                                        const struct esk_uploaded_manifest *copy,
-                                        struct esk_error *error) {
-    if (work->broker->options.plan != nullptr) {
-        return esk_partition_check_uploads(row->partition, copy->manifest, copy->start_offset,
-                                           error);
-    }
-    if (copy->start_offset > row->log.end_offset && row->log.end_offset > row->log.start_offset) {
-        return esk_fail(error, ESK_ERR_NOT_FOUND,
-                        "a trim or retention has since deleted all of the backup's records. To get "
-                        "the later ones instead, give the backup to esker recover");
-    }
-    return esk_partition_check_uploads(row->partition, copy->manifest, 0, error);
-}
-
 /* Decides whether a partition that was not lost takes the stored manifest. If it leaves later
  * uploads out because they cannot replace its log, `refusal` says why. */
 static enum esk_err choose_uploads(const struct eski_reconciliation *work,
                                    struct eski_reconciled_log *row,
                                    const struct esk_uploaded_manifest *copy,
-                                   struct esk_recovered_log *stored, struct esk_error *refusal) {
+                                   const struct esk_recovered_log *stored,
+                                   struct esk_error *refusal) {
     struct esk_recovery_plan *plan = work->broker->options.plan;
-    row->uploads_start = copy->start_offset;
     row->is_damaged = esk_partition_lacks_uploads(row->partition, copy);
     if (row->is_damaged || stored->end_offset <= stored->start_offset) {
         return ESK_OK;
@@ -114,11 +81,12 @@ static enum esk_err choose_uploads(const struct eski_reconciliation *work,
     if (!row->is_damaged || stored->end_offset <= row->log.end_offset) {
         return ESK_OK;
     }
-    enum esk_err err = check_later_uploads(work, row, copy, refusal);
+    /* Uploads that reach beyond a log replace its segments, so they must have all its records. */
+    enum esk_err err =
+        esk_partition_check_uploads(row->partition, copy->manifest, copy->start_offset, refusal);
     row->is_damaged = err == ESK_OK;
     if (err == ESK_OK) {
         *refusal = (struct esk_error){0};
-        stored->start_offset = row->uploads_start = choose_start(work, row, copy);
     } else if (plan != nullptr && err != ESK_ERR_NOT_FOUND && err != ESK_ERR_CORRUPT) {
         return err; /* A plan must not depend on an outage. */
     } else if (plan != nullptr) {
@@ -212,7 +180,7 @@ static enum esk_err find_original_end(struct download *download, struct esk_tier
 static enum esk_err find_later_start(struct download *download,
                                      const struct esk_remote_owner *owner) {
     ESK_CLEANUP(esk_buffer_fini) struct esk_buffer bytes = {0};
-    const struct esk_uuid cluster = download->work->broker->shards[0].catalogue.uuid;
+    const struct esk_uuid cluster = download->work->source.cluster;
     struct esk_tier *tier = download->work->tier;
     uint64_t serial;
     const enum esk_err err = esk_tier_absent_if_unclaimed(
@@ -242,7 +210,7 @@ static void download_manifest(struct esk_mail *mail) {
         err = find_unlisted(download, lineage);
         err = err || download->copy.manifest == nullptr ? err : remove_lost(download);
     }
-    if (err == ESK_OK && has_plan && work->takes_later_uploads && !is_lost(work, row) &&
+    if (err == ESK_OK && work->takes_later_uploads && !is_lost(work, row) &&
         download->copy.start_offset > row->log.start_offset) {
         err = find_later_start(download, &owner);
     }
@@ -256,15 +224,18 @@ static void download_manifest(struct esk_mail *mail) {
 /* --- Deciding what each partition takes --- */
 
 /* Says which of the partition's records the uploads show to be trimmed or expired. */
-static void plan_trim(struct esk_recovery_plan *plan, const struct eski_reconciled_log *row,
+static void plan_trim(const struct esk_broker *broker, const struct eski_reconciled_log *row,
                       uint64_t start_offset) {
     const uint64_t end_offset = ESK_MIN(start_offset, row->log.end_offset);
-    esk_plan_regain(esk_plan_partition(plan, row->topic->name, row->number), 0, start_offset);
+    if (broker->options.plan != nullptr) {
+        esk_plan_regain(esk_plan_partition(broker->options.plan, row->topic->name, row->number), 0,
+                        start_offset);
+    }
     if (row->log.start_offset < end_offset) {
-        esk_plan_note(plan,
-                      "The offsets %" PRIu64 "-%" PRIu64 " of partition %u of %s were trimmed or "
-                      "have expired since, and stay deleted.",
-                      row->log.start_offset, end_offset - 1, row->number, row->topic->name);
+        eski_plan_note(broker,
+                       "The offsets %" PRIu64 "-%" PRIu64 " of partition %u of %s were trimmed or "
+                       "have expired since, and stay deleted. " ESKI_UNDO,
+                       row->log.start_offset, end_offset - 1, row->number, row->topic->name);
     }
 }
 
@@ -286,10 +257,10 @@ static enum esk_err use_manifest(const struct eski_reconciliation *work,
         esk_plan_lose(esk_plan_partition(plan, row->topic->name, row->number),
                       download->lost.at[i].first, download->lost.at[i].end);
     }
-    if (row->is_damaged && plan != nullptr) {
-        plan_trim(plan, row, row->uploads_start);
+    if (row->is_damaged) {
+        plan_trim(work->broker, row, copy->start_offset);
     } else if (err == ESK_OK && download->trimmed_offset > 0) {
-        plan_trim(plan, row, ESK_MIN(download->trimmed_offset, row->log.end_offset));
+        plan_trim(work->broker, row, ESK_MIN(download->trimmed_offset, row->log.end_offset));
         err = esk_partition_raise_start(row->partition, download->trimmed_offset, &download->error);
         row->log.start_offset = esk_partition_start_offset(row->partition);
     }
@@ -490,23 +461,12 @@ static enum esk_err record_commits(struct eski_reconciliation *work,
     return err;
 }
 
-/* A mark above the log start would let the objects below that mark be deleted. */
-static void lower_start(struct esk_uploaded_manifest *copy, uint64_t start_offset) {
-    struct esk_manifest *manifest = copy->manifest;
-    copy->start_offset = start_offset;
-    while (manifest->mark_count > 0 &&
-           manifest->marks[manifest->mark_count - 1].offset > start_offset) {
-        manifest->mark_count--;
-    }
-}
-
 enum esk_err eski_reconcile_take_uploads(struct eski_reconciliation *work,
                                          struct eski_reconciled_log *row, struct esk_error *error) {
     struct esk_uploaded_manifest copy = {0};
     enum esk_err err = esk_uploaded_manifest_decode(esk_buffer_slice(&row->manifest), &copy, error);
     err = err ? err : record_commits(work, row, &copy, error);
     if (err == ESK_OK) {
-        lower_start(&copy, row->uploads_start);
         copy.manifest->is_borrowed |=
             work->broker->shards[0].catalogue.tier_state.phase != ESK_TIER_STATE_OWN;
         err = esk_partition_take_uploads(row->partition, &copy, row->log.resume_offset, error);

@@ -10,6 +10,24 @@
 #include "recovery/plan.h"
 
 #include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#define NOTE_BYTES 1024
+
+void eski_plan_note(const struct esk_broker *broker, const char *format, ...) {
+    char text[NOTE_BYTES];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    if (broker->options.plan != nullptr) {
+        esk_plan_note(broker->options.plan, "%s", text);
+    } else {
+        ESK_LOG(broker->options.log, ESK_LOG_WARN, "restore-plan", "the restore applies this plan",
+                esk_field_text("line", text));
+    }
+}
 
 void eski_plan_lost_entries(const struct esk_broker *broker,
                             const struct esk_partition *partition) {
@@ -120,25 +138,19 @@ enum esk_err eski_plan_log(const struct eski_reconciliation *work,
     return err;
 }
 
-void eski_plan_report_lines(const struct esk_broker *broker, const struct esk_recovery_plan *plan,
-                            bool has_head) {
-    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer text = {0};
-    esk_plan_write_text(plan, &text);
-    esk_buffer_u8(&text, '\0');
-    char *rest = (char *)text.data;
-    if (!has_head) {
-        strsep(&rest, "\n");
-    }
-    while (*rest != '\0') {
-        ESK_LOG(broker->options.log, ESK_LOG_WARN, "restore-plan",
-                "the restore has applied this plan", esk_field_text("line", strsep(&rest, "\n")));
-    }
-}
-
 /* Each partition is logged at once, because a repeated start cannot tell what it has taken. */
 void eski_plan_report(const struct eski_reconciliation *work,
                       const struct eski_reconciled_log *row) {
     ESK_CLEANUP(esk_plan_fini) struct esk_recovery_plan plan = {0};
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer text = {0};
     plan_kept(&plan, row);
-    eski_plan_report_lines(work->broker, &plan, row == work->logs);
+    esk_plan_write_text(&plan, &text);
+    esk_buffer_u8(&text, '\0');
+    char *rest = (char *)text.data;
+    if (row != work->logs) { /* The table has one head. */
+        strsep(&rest, "\n");
+    }
+    while (*rest != '\0') {
+        eski_plan_note(work->broker, "%s", strsep(&rest, "\n"));
+    }
 }

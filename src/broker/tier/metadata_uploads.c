@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Uploads copies of the catalogue and the committed offsets, for restores. A copy is a sequence of
  * size-prefixed entries that recreate the state. API keys, group owners, members and nodes are not
- * copied. The catalogue's copy ends with its revision, by which a recovery tells whether the copy
- * is newer than a backup. Releases up to 0.11 write none, and ignore it. */
+ * copied. The catalogue's copy also has its next Raft group id and its revision, by which a
+ * recovery tells whether the copy has known a backup's topics. These two entries need no feature
+ * level: release 0.11 has both kinds in its snapshots, and its restore skips them. */
 #include "broker/tier/tier_manager_private.h"
 
 #include "base/hash.h"
@@ -15,7 +16,8 @@
 #define REWRITES_PER_DELAY 24
 
 static void append_if_restored(void *out, struct esk_slice payload) {
-    if (esk_catalogue_kinds[payload.data[0]].is_restored) {
+    if (esk_catalogue_kinds[payload.data[0]].is_restored ||
+        payload.data[0] == ESK_CATALOGUE_NEXT_GROUP) {
         esk_buffer_u32(out, (uint32_t)payload.size);
         esk_buffer_append(out, payload.data, payload.size);
     }
