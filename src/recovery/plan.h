@@ -40,6 +40,7 @@ struct esk_recovery_plan {
     struct esk_buffer partitions; /* Pointers to struct esk_plan_partition, by topic and number. */
     struct esk_buffer notes;      /* Pointers to texts, in alphabetical order. */
     uint64_t binding;             /* The sum of the hashes that esk_plan_bind has added. */
+    const char *accepted_id;      /* The id that `esker recover` was given, if any; borrowed. */
 };
 
 void esk_plan_fini(struct esk_recovery_plan *plan);

@@ -296,6 +296,8 @@ def test_an_interrupted_recovery_is_repeated_with_its_id(broker: Broker, fault: 
     assert broker.start(ready=False).wait_exit() == 1 and plan["id"] in broker.log_text()
     assert broker.plan("--apply", plan["id"])["applied"]
     assert broker.start().client().values("t")[:11] == records(0, 11)
+    [(_, end)] = ranges(plan, "t", "kept")
+    assert broker.client().produce("t", "next")[0]["offset"] == end + GAP
 
 
 def test_a_rehearsal_ends_only_without_its_option_and_with_a_note(broker: Broker) -> None:

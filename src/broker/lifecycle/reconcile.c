@@ -54,7 +54,7 @@ static void list_logs(struct eski_reconciliation *work) {
                               ? ESK_TRANSACTIONS_FROM_PART_OF_LOG
                               : esk_partition_rebuilt_transactions(row.partition);
             row.log.start_offset = esk_partition_start_offset(row.partition);
-            row.log.end_offset = esk_partition_end_offset(row.partition);
+            row.own_end = row.log.end_offset = esk_partition_end_offset(row.partition);
             row.log.markers_end_offset = markers_end_offset(&row);
             esk_buffer_append(&rows, &row, sizeof(row));
         }
@@ -103,11 +103,25 @@ static void record_all_commits(struct eski_reconciliation *work) {
     }
 }
 
+static enum esk_err choose_offsets(struct eski_reconciliation *work, struct esk_error *error) {
+    list_logs(work);
+    record_all_commits(work);
+    enum esk_err err = eski_reconcile_read_manifests(work, error);
+    err = err ? err : eski_resumed_logs_read(work, error);
+    err = err ? err : eski_reconcile_stored_commits(work, error);
+    for (size_t i = 0; i < work->log_count; i++) {
+        struct eski_reconciled_log *row = &work->logs[i];
+        if (!row->is_resumed) { /* A mirror copies the lost records again, at the same offsets. */
+            esk_recovered_log_choose_resume(&row->log,
+                                            work->has_gap && row->topic->config.mirror_phase !=
+                                                                 ESK_MIRROR_FOLLOWING);
+        }
+    }
+    return err || work->broker->options.only_plans ? err : eski_resumed_logs_record(work, error);
+}
+
 static enum esk_err resume_log(struct eski_reconciliation *work, struct eski_reconciled_log *row,
                                bool reports, struct esk_error *error) {
-    /* A mirror copies the lost records again, at the same offsets. */
-    bool has_gap = work->has_gap && row->topic->config.mirror_phase != ESK_MIRROR_FOLLOWING;
-    esk_recovered_log_choose_resume(&row->log, has_gap);
     esk_partition_raise_epoch(row->partition, row->log.highest_epoch);
     enum esk_err err = row->is_damaged ? eski_reconcile_take_uploads(work, row, error) : ESK_OK;
     if (err == ESK_OK && work->broker->options.plan != nullptr) {
@@ -160,14 +174,11 @@ enum esk_err eski_reconcile_logs(struct esk_broker *broker, struct esk_error *er
                         broker->data_folder);
     }
     if (err == ESK_OK) {
-        list_logs(work);
-        record_all_commits(work);
         const struct esk_broker_options *options = &broker->options;
         if (options->tier != nullptr) {
             work->tier = esk_tier_create(options->tier, options->platform, options->log);
         }
-        err = eski_reconcile_read_manifests(work, error);
-        err = err ? err : eski_reconcile_stored_commits(work, error);
+        err = choose_offsets(work, error);
     }
     if (has_plan) {
         esk_progress_begin("verifying its segments", 0);

@@ -7,7 +7,6 @@
  * produces again whatever it had derived from the records after that commit. */
 #include "broker/lifecycle/reconcile_private.h"
 
-#include "partition/span.h"
 #include "recovery/plan.h"
 #include "tier/transfer.h"
 
@@ -17,11 +16,10 @@ static int compare_commits(const void *one, const void *other) {
     return esk_committed_compare(one, other);
 }
 
-/* Returns whether uploads continue a log that some source has. It has not taken them yet. */
+/* Returns whether uploads continue a log that some source has. */
 static bool is_extended(const struct eski_reconciliation *work,
                         const struct eski_reconciled_log *row) {
-    return work->takes_later_uploads && row->is_damaged &&
-           row->log.end_offset > esk_partition_end_offset(row->partition);
+    return work->takes_later_uploads && row->log.end_offset > row->own_end;
 }
 
 /* Storing a commit resets a share group's window, so a commit within the log would repeat jobs
@@ -30,8 +28,7 @@ static bool is_later(const struct eski_reconciled_log *row,
                      const struct esk_consumer_group_state *group, const struct esk_committed *own,
                      const struct esk_committed *stored) {
     return own == nullptr ||
-           (stored->time_ms > own->time_ms &&
-            (!group->is_queue || stored->offset >= esk_partition_end_offset(row->partition)));
+           (stored->time_ms > own->time_ms && (!group->is_queue || stored->offset >= row->own_end));
 }
 
 /* Returns whether to take the commit, and adjusts it. Its time to expiry restarts, and it loses its

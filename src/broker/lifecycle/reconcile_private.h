@@ -19,13 +19,15 @@
 /* A partition of a topic. */
 struct eski_reconciled_log {
     struct esk_recovered_log log;
+    bool is_resumed; /* An interrupted attempt has moved the log to log.resume_offset. */
     const struct esk_topic *topic;
     uint32_t number;
     struct esk_partition *partition;
     enum esk_rebuilt_transactions rebuilt;
     /* The manifest from tiered storage, if the log is rebuilt from there. */
     struct esk_buffer manifest;
-    bool is_damaged; /* The partition takes that manifest in addition to its remaining segments. */
+    bool is_damaged;  /* The partition takes that manifest in addition to its remaining segments. */
+    uint64_t own_end; /* From here on, such a log has only later uploads. */
     uint64_t uploads_end; /* The end of the uploads of the cluster that this one takes over. */
 };
 
@@ -86,6 +88,16 @@ bool eski_reconcile_leaves_uploads(const struct esk_broker *broker);
 /* Reads the request into `work`. Returns ESK_ERR_NOT_FOUND if there is no request. */
 enum esk_err eski_reconcile_request_read(struct eski_reconciliation *work, struct esk_error *error);
 enum esk_err eski_reconcile_request_remove(struct esk_broker *broker, struct esk_error *error);
+
+/* --- The folder `resumed`, which prevents a second gap (reconcile_resumed.c) --- */
+
+/* Gives each log that an interrupted attempt has resumed the offsets of that attempt. */
+enum esk_err eski_resumed_logs_read(struct eski_reconciliation *work, struct esk_error *error);
+/* Durably records the offsets of all logs, before any log changes. */
+enum esk_err eski_resumed_logs_record(const struct eski_reconciliation *work,
+                                      struct esk_error *error);
+/* Called once nothing repeats the recovery. */
+void eski_resumed_logs_forget(struct esk_platform *platform, const char *data_folder);
 
 /* --- The phases of a reconciliation, if one was requested (reconcile.c) --- */
 

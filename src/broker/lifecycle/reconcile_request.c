@@ -149,5 +149,8 @@ enum esk_err eski_reconcile_request_remove(struct esk_broker *broker, struct esk
     if (err == ESK_OK) { /* Its files are empty, and the next request retries. */
         (void)eski_remove_tree(platform, removed, error);
     }
+    if (err == ESK_OK && broker->options.plan == nullptr) { /* A plan may still be repeated. */
+        eski_resumed_logs_forget(platform, broker->data_folder);
+    }
     return err;
 }

@@ -266,6 +266,7 @@ static enum esk_err use_manifest(const struct eski_reconciliation *work,
     }
     if (row->is_damaged || (is_lost(work, row) && stored.end_offset > stored.start_offset)) {
         extend_by_uploads(&row->log, &stored, copy->manifest);
+        row->own_end = row->is_damaged ? row->own_end : row->log.end_offset;
     } else {
         esk_buffer_fini(&row->manifest);
         row->manifest = (struct esk_buffer){0};

@@ -15,6 +15,7 @@
 
 #include "broker/cluster/integrity/node_state.h"
 #include "broker/lifecycle/copies/collector_private.h"
+#include "broker/lifecycle/reconcile_private.h"
 #include "broker/lifecycle/start.h"
 #include "platform/overlay.h"
 
@@ -79,7 +80,11 @@ static enum esk_err run_steps(struct eski_collector *collector,
                       "objects in tiered storage. To prevent that, keep --declare-copy.");
     }
     declarations->moved_count = 0;
-    return err ? err : eski_collector_record(collector, ESKI_RESTORE_NONE);
+    err = err ? err : eski_collector_record(collector, ESKI_RESTORE_NONE);
+    if (err == ESK_OK) {
+        eski_resumed_logs_forget(collector->platform, collector->folder);
+    }
+    return err;
 }
 
 static enum esk_err run(const struct esk_broker_options *options,
@@ -101,6 +106,7 @@ static enum esk_err run(const struct esk_broker_options *options,
         .error = error};
     collector.options.platform = collector.platform;
     collector.options.plan = plan;
+    plan->accepted_id = request->accepted_id;
     collector.options.only_plans = only_plans;
     if (only_plans) {
         collector.options.log = nullptr; /* Its lines would report changes that are not made. */
