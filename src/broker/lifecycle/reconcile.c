@@ -21,7 +21,7 @@
 #define COMMITS_PER_ENTRY 1000
 
 void eski_reconcile_clocks(struct esk_broker *broker) {
-    if (broker->is_refounding || broker->options.is_restored || broker->options.plan != nullptr ||
+    if (broker->options.is_restored || broker->options.plan != nullptr ||
         eski_reconcile_is_requested(broker)) {
         for (uint32_t i = 0; i < broker->journal_count; i++) {
             esk_log_shard_ignore_downtime(broker->shards[i].owned->log);
@@ -149,9 +149,8 @@ static bool adopts(const struct esk_broker *broker) {
 
 enum esk_err eski_reconcile_logs(struct esk_broker *broker, struct esk_error *error) {
     const bool has_plan = broker->options.plan != nullptr;
-    enum esk_err err = has_plan || broker->is_refounding || broker->options.is_restored
-                           ? eski_reconcile_request(broker, error)
-                           : ESK_OK;
+    enum esk_err err =
+        has_plan || broker->options.is_restored ? eski_reconcile_request(broker, error) : ESK_OK;
     /* A run with --restore may lack the cluster's usual options, so it leaves the reconciliation to
      * the next start. */
     if (err != ESK_OK || (broker->options.founds_new_cluster && !has_plan)) {

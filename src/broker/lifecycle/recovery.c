@@ -442,16 +442,6 @@ static enum esk_err recover_once(struct esk_broker *broker, bool founded,
     return err;
 }
 
-/* Returns whether a broker without peers continues with less than it had stored. Commits,
- * transactions and clients may then refer to lost records, as they do after a restore. */
-static bool has_accepted_loss(const struct esk_broker *broker, const struct esk_salvage *salvage) {
-    bool has_lost = salvage->failures.count > 0;
-    for (uint32_t i = 0; i < broker->journal_count; i++) {
-        has_lost |= esk_log_shard_is_salvaged(broker->shards[i].owned->log);
-    }
-    return salvage->accepts_loss && has_lost;
-}
-
 /* The shards refer to the zeroed `salvage` until they are opened. */
 static enum esk_err recover(struct esk_broker *broker, bool founded, const struct carried *carried,
                             struct esk_salvage *salvage, struct esk_error *error) {
@@ -468,9 +458,6 @@ static enum esk_err recover(struct esk_broker *broker, bool founded, const struc
         eski_shards_destroy(broker);
         eski_shards_create(broker, journal_count);
         err = recover_once(broker, founded, carried, salvage, error);
-    }
-    if (err == ESK_OK && has_accepted_loss(broker, salvage)) {
-        err = eski_reconcile_request(broker, error);
     }
     esk_u64_map_fini(&salvage->failures);
     err = err == ESK_OK ? eski_journals_preserve(broker, error) : err;
