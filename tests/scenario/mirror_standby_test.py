@@ -1,9 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """Whatever happens on a standby, its mirror keeps copying the source's positions."""
+import json
+import pathlib
+import re
+import shlex
+
 import pytest
 
+from harness.access import Admin
 from harness.limits import used
-from harness.mirrors import PATH, catch_up, create, make_source
+from harness.mirrors import PATH, Mirror, catch_up, create, make_source
 from harness.waiting import until
 
 
@@ -135,3 +141,57 @@ def test_the_search_for_delayed_jobs_leaves_a_copied_position_alone(source, brok
     source.kill9()
     broker.esk("mirror", "failover", "prod")
     until(lambda: delayed_count() == 2)
+
+
+def test_the_guide_s_standby_keeps_the_rights(make_broker, make_cluster, tmp_path):
+    address = make_cluster(0).reserve_address()
+    primary = Admin(make_broker("--auth=required", "--bind-kafka", address))
+    standby = Admin(make_broker("--auth=required", "--mirror-credentials", str(tmp_path)))
+    primary.http.create_topic("events")
+    primary.allow("shop", "Read", "topic", "events")
+    primary.deny("shop", "Write", "topic", "orders.audit")  # This topic does not exist yet.
+    shop = standby.add_user("shop", "write:orders")
+
+    def run(admin, command, *more):
+        return admin.broker.esk("--key", admin.secret, *shlex.split(command), *more).stdout
+
+    guide = (pathlib.Path(__file__).parents[2] / "docs/guides/mirrors.md").read_text()
+    key, *acls = re.findall(r"(?m)^    esk ((?:key create|acl add) .*)", guide)
+    secret = json.loads(run(primary, key, "--json"))["secret"]
+    for command in acls:
+        run(primary, command)
+    recipe = (guide.split("## A standby cluster")[1].replace("\\\n", "").replace("SECRET", secret)
+              .replace("http://primary.example:9000", primary.broker.url)
+              .replace("primary.example:9092", address))
+    (tmp_path / "reader").write_text(re.search(r"(?s)```properties\n(.*?)```", recipe)[1])
+    run(standby, re.search(r"esk (mirror create .*)", recipe)[1])
+    run(standby, "mirror status prod --wait")
+    Mirror(standby.http, None).refresh()
+    primary.broker.kill9()
+    run(standby, "mirror failover prod")
+
+    assert shop.http.get("/topics/events/consume?partition=0&offset=0").status == 200
+    for topic, status in ("orders.new", 200), ("orders.audit", 403):
+        standby.http.create_topic(topic)
+        body = {"records": [{"value": "v"}]}
+        assert shop.http.post(f"/topics/{topic}/produce", body).status == status
+
+
+def test_the_source_s_dead_letters_await_a_redrive(source, broker, client):
+    def awaiting(node):
+        return node.client().get("/groups/workers/queue").json["awaiting_redrive"]
+
+    assert source.client().put("/groups/workers/queue", {"topic": "orders"}).status in (200, 201)
+    body = {"lease": take(source, 2)["lease"], "action": "reject"}
+    assert source.client().post("/groups/workers/ack", body).status == 200
+    until(lambda: awaiting(source) == 2)
+    source.client().produce("dlq.orders", "no letter")
+    create(broker, source)
+    until(lambda: len(catch_up(broker)["partitions"]) == 2)
+    source.kill9()
+    broker.esk("mirror", "failover", "prod")
+    assert awaiting(broker) == 2
+    broker.esk("mirror", "delete", "prod", "--yes")
+    assert awaiting(broker) == 2
+    assert client.post("/groups/workers/redrive", {}).json["sent"] == 2
+    assert awaiting(broker) == 0

@@ -2,9 +2,10 @@
 /* The callbacks stand for: fetch the progress of the group's redrives, query the bounds of the
  * dead-letter topic, and add up the kept letters and those that no redrive has reached.
  *
- * If no other group has the same dead-letter topic, the offsets give the number. Otherwise, only
- * the letters tell whose they are. The shard then remembers how far it has counted, so that it
- * reads each letter once between two redrives, and a request that runs out of time helps the next.
+ * If no other group or cluster has written to the dead-letter topic, the offsets give the number.
+ * Otherwise, only the letters tell whose they are. The shard then remembers how far it has counted,
+ * so that it reads each letter once between two redrives, and a request that runs out of time helps
+ * the next.
  */
 #include "broker/queues/redrive_backlog.h"
 
@@ -186,7 +187,7 @@ static void on_ends(struct esk_offset_queries *ends) {
             return;
         }
     }
-    job->is_shared = is_shared(job);
+    job->is_shared = job->backlog->is_mirrored || is_shared(job);
     job->deadline_ns = esk_loop_now_ns(job->shard->loop) + READ_NS;
     enter_partition(job);
     count_on(job);
@@ -199,6 +200,7 @@ static void on_commits(struct esk_offset_fetch *commits, enum esk_err err) {
         end_job(job);
         return;
     }
+    job->backlog->is_mirrored = topic->mirror_id != 0;
     job->ends = (struct esk_offset_queries){
         .items = esk_alloc(topic->partition_count * sizeof *job->ends.items),
         .count = topic->partition_count,

@@ -13,6 +13,8 @@ struct esk_redrive_backlog {
     /* Output: the topic exists, all leaders have responded, and no letters are left to read. */
     bool is_known;
     uint64_t count; /* Output. */
+    /* Output: a mirror has filled the topic, so it has letters of jobs that died elsewhere. */
+    bool is_mirrored;
 };
 void esk_broker_redrive_backlog(struct esk_broker_shard *shard,
                                 struct esk_redrive_backlog *backlog);

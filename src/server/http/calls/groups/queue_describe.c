@@ -87,7 +87,9 @@ static void on_backlog(struct esk_redrive_backlog *backlog) {
         .dead_letter_error = esk_slice_if_any(call->queue_call.dead_letter_error),
         .queue_counts = output_of(totals, unavailable > 0),
         /* The topic may have records that are no letters. */
-        .awaiting_redrive = {backlog->is_known, ESK_MIN(backlog->count, totals[DEAD])},
+        .awaiting_redrive = {backlog->is_known, backlog->is_mirrored
+                                                    ? backlog->count
+                                                    : ESK_MIN(backlog->count, totals[DEAD])},
         .unavailable_partitions = {unavailable > 0, unavailable},
         .partitions = {write_partition, call, call->progress.row_count},
     };
