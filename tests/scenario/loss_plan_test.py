@@ -37,6 +37,18 @@ def is_sound(broker):
     return broker.esk("admin", "scrub", check=False).returncode == 0
 
 
+def test_esk_names_the_offset_that_the_broker_cannot_read(broker, tmp_path):
+    fill(broker)
+    assert broker.stop() == 0
+    spoil(broker, 9)
+    broker.start()
+    for command in (["consume", "log"], ["consume", "log", "--follow"],
+                    ["topic", "export", "log", tmp_path / "export"]):
+        said = broker.esk(*command, check=False).stderr
+        assert "partition 0 of log is unreadable at or after offset 9," in said
+        assert "docs/guides/recovery.md" in said and "log has the cause" in said
+
+
 @pytest.mark.parametrize("policy", ["delete", "compact"])
 def test_damage_becomes_a_hole_whose_neighbours_stay(broker, policy):
     fill(broker, cleanup_policy=policy)

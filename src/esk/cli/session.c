@@ -117,6 +117,7 @@ int esk_session_read(struct esk_session *session, const struct esk_http_answer *
         }
         const char *hint =
             answer->is_unconfirmed && session->is_unreachable ? "; esk status shows why"
+            : answer->status == 500 && text.size > 0 ? "; its log has the cause under that id"
             : answer->status == 403 && session->settings.identity.login
                 ? "; a user gets rights from ACLs, which an admin adds with esk acl add"
                 : "";

@@ -10,6 +10,7 @@
 #include "esk/commands/commands.h"
 #include "esk/commands/export_private.h"
 #include "esk/commands/open_transactions.h"
+#include "esk/commands/unreadable.h"
 #include "esk/http/retry.h"
 #include "esk/output/file.h"
 #include "esk/output/progress.h"
@@ -160,6 +161,10 @@ static int consume(struct exporter *exporter, uint64_t partition, uint64_t offse
     int code = esk_retry_call(&exporter->retry, "GET", path, esk_slice(nullptr, 0), root);
     exporter->session->document = usual;
     free(path);
+    if (code != ESK_EXIT_DONE) {
+        esk_explain_unreadable(&exporter->session->client.answer, exporter->topic, partition,
+                               offset);
+    }
     return code;
 }
 

@@ -7,6 +7,7 @@
 #include "esk/commands/commands.h"
 #include "esk/commands/consume/consume_private.h"
 #include "esk/commands/open_transactions.h"
+#include "esk/commands/unreadable.h"
 #include "model/limits.h"
 #include "wire/json/source.h"
 
@@ -232,6 +233,7 @@ int eski_consume_take(struct eski_consume_state *consumer, struct eski_cursor *c
     }
     int code = esk_session_read(consumer->session, answer, &root);
     if (code != ESK_EXIT_DONE) {
+        esk_explain_unreadable(answer, consumer->topic, cursor->partition, cursor->offset);
         return code;
     }
     if ((code = check_topic_id(consumer, &root)) != ESK_EXIT_DONE) {

@@ -3,6 +3,7 @@
  * filtering. Aborted records need no search, because compaction removes them all. */
 #include "base/min_max.h"
 #include "esk/commands/erase/erase_private.h"
+#include "esk/commands/unreadable.h"
 #include "esk/output/listing.h"
 #include "esk/output/progress.h"
 #include "model/limits.h"
@@ -118,14 +119,8 @@ static int search_page(struct search *search, uint32_t number, uint64_t *offset)
     int code = esk_retry_call(&erase->retry, "POST", path, esk_buffer_slice(&search->body), &root);
     free(path);
     free(query);
-    /* The broker tells only its log why a read has failed. */
-    if (code != ESK_EXIT_DONE && erase->session->client.answer.status == 500) {
-        return esk_print_error(ESK_EXIT_FAILED,
-                               "partition %" PRIu32
-                               " of %s is unreadable at or after offset %" PRIu64
-                               ", probably because a segment is damaged; esk status names the "
-                               "node, and docs/guides/recovery.md describes the repair",
-                               number, erase->topic, *offset);
+    if (code != ESK_EXIT_DONE) {
+        esk_explain_unreadable(&erase->session->client.answer, erase->topic, number, *offset);
     }
     if (code != ESK_EXIT_DONE || erase->session->is_unconfirmed) {
         return ESK_EXIT_FAILED;
