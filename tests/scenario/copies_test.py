@@ -122,11 +122,7 @@ def test_a_start_without_the_step_destroys_nothing_and_names_it(make_cluster, si
         said = until(lambda b=broker: "lost data" in (text := " ".join(
             b.esk("status", check=False).stdout.split())) and text)
         assert "accept-loss" not in said and "esker recover" in said
-        words = "cluster", "accept-loss", "$offsets", "0"
-        refusal = broker.esk(*words, check=False)
-        if refusal.returncode == 0:  # A plan needs no leader of the catalogue.
-            refusal = broker.esk(*words, "--apply", refusal.stdout.split()[-1], check=False)
-        assert "esker recover" in refusal.stderr
+        assert "esker recover" in broker.esk("cluster", "accept-loss", check=False).stderr
     restore(cluster, brokers)
     expect_all_volumes_used(cluster)
 

@@ -15,6 +15,9 @@
 
 /* The remedy if no loss can be accepted, because the catalogue cannot change. */
 #define WITHOUT_CATALOGUE "stop all nodes, and run esker recover on their data directories"
+#define WITHOUT_LEADER                                                                             \
+    "the catalogue has no leader: start the nodes that are down, and try again. If that does not " \
+    "help, " WITHOUT_CATALOGUE
 
 struct job {
     struct esk_partition_loss *loss;
@@ -41,6 +44,10 @@ enum esk_err esk_broker_may_accept_loss(const struct esk_broker_shard *shard,
         return esk_fail(error, ESK_ERR_UNAVAILABLE,
                         "the catalogue has no majority, so no loss can be accepted; start the "
                         "missing nodes. If their disks are lost, " WITHOUT_CATALOGUE);
+    }
+    if (eski_trusts_catalogue(shard->broker) &&
+        esk_broker_leader(shard, ESK_CATALOGUE_GROUP) == 0) {
+        return esk_fail(error, ESK_ERR_UNAVAILABLE, WITHOUT_LEADER);
     }
     return eski_trusts_catalogue(shard->broker)
                ? ESK_OK
@@ -210,10 +217,7 @@ static void survivor_placed(struct esk_change *change, enum esk_err err) {
     struct job *job = ESK_CONTAINER(change, struct job, change);
     job->loss->error = change->error;
     if (err != ESK_OK && esk_broker_leader(job->home, ESK_CATALOGUE_GROUP) == 0) {
-        esk_error_set(
-            &job->loss->error, err,
-            "the catalogue has no leader: start the nodes that are down. If that does not "
-            "help, " WITHOUT_CATALOGUE);
+        esk_error_set(&job->loss->error, err, WITHOUT_LEADER);
     }
     finish(job, err);
 }
