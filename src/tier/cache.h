@@ -12,6 +12,7 @@
 #include "tier/manifest.h"
 #include "tier/transfer.h"
 
+struct esk_offset_set;
 struct esk_tier_cache;
 
 /* The reads and watches that wait for one cache entry. The cache's user adds and removes them. */
@@ -45,6 +46,10 @@ struct esk_tier_cache_lookup {
     /* The lookup stops at this offset (exclusive); records at or after it are on local disk. */
     uint64_t end_offset;
     int64_t since_ms; /* If positive, blocks whose timestamps are all earlier are skipped. */
+    /* Optional. An object whose records from log_start on all lie in these holes is skipped, as it
+     * will be once the manifest has dropped it. */
+    const struct esk_offset_set *holes;
+    uint64_t log_start;
     /* The remaining members are results of the lookup. */
     /* Verified batches, borrowed from the cache. nullptr if `offset` reached end_offset. */
     struct esk_block *block;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Resolves an offset to its block through the manifest, a page, the object's index and a range. The
  * manifest is in memory and pages are local, so the first record takes two round trips. Only the
- * manifest and the index define gaps. Data that cannot be loaded is an error and is never skipped.
+ * manifest, the index and the holes define gaps. Data that cannot be loaded is never skipped.
  *
  * Object stores keep objects in chunks, and read every chunk that a range touches in full:
  * SeaweedFS does twice the work for an unaligned 8 MiB. Ranges therefore meet at multiples of their
@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/min_max.h"
 #include "base/mutation.h"
+#include "model/offset_set.h"
 #include "observe/limits.h"
 #include "tier/object.h"
 
@@ -73,13 +74,21 @@ static bool is_too_early(const struct esk_tier_cache_lookup *lookup, int64_t lar
     return lookup->since_ms > 0 && largest_ms < lookup->since_ms;
 }
 
+static bool lies_in_hole(const struct esk_tier_cache_lookup *lookup,
+                         const struct esk_manifest_item *item) {
+    return lookup->holes != nullptr && lookup->holes->count > 0 &&
+           esk_offset_set_covers(lookup->holes, ESK_MAX(item->name.base_offset, lookup->log_start),
+                                 item->end_offset);
+}
+
 /* Advances the offset to the next manifest item that may have matching records, and returns that
  * item. If there is none, advances to `end_offset` and returns nullptr. */
 static const struct esk_manifest_item *seek_item(struct esk_tier_cache_lookup *lookup,
                                                  const struct esk_manifest_items *items,
                                                  uint64_t end_offset) {
     size_t i = esk_manifest_items_find(items, lookup->offset);
-    while (i < items->count && is_too_early(lookup, items->at[i].largest_ms)) {
+    while (i < items->count &&
+           (is_too_early(lookup, items->at[i].largest_ms) || lies_in_hole(lookup, &items->at[i]))) {
         i++;
     }
     uint64_t offset = i < items->count ? items->at[i].name.base_offset : end_offset;

@@ -137,7 +137,17 @@ enum esk_err esk_tier_record_duty(struct esk_tier *tier, enum esk_tier_duty duty
     return err;
 }
 
+/* Returns for how long a failed read counts. */
+static uint64_t failed_read_ns(const struct esk_tier *tier) {
+    return FAILED_READ_INTERVALS * tier->options.interval_ms * ESK_NS_PER_MS;
+}
+
 void esk_tier_record_read(struct esk_tier *tier, enum esk_err err) {
+    /* No retry finds a missing object, and reads of other objects say nothing about it. */
+    if (err == ESK_ERR_NOT_FOUND) {
+        atomic_store(&tier->lacks_object_until_ns,
+                     esk_monotonic_ns(tier->platform) + failed_read_ns(tier));
+    }
     if (err != ESK_OK) {
         atomic_store(&tier->read_failed_ns, esk_monotonic_ns(tier->platform));
     }
@@ -145,9 +155,13 @@ void esk_tier_record_read(struct esk_tier *tier, enum esk_err err) {
 }
 
 static bool are_reads_failing(const struct esk_tier *tier) {
-    uint64_t counts_ns = FAILED_READ_INTERVALS * tier->options.interval_ms * ESK_NS_PER_MS;
     return atomic_load(&tier->failed_reads) >= ESK_TIER_FAILURES_MIN &&
-           esk_monotonic_ns(tier->platform) < atomic_load(&tier->read_failed_ns) + counts_ns;
+           esk_monotonic_ns(tier->platform) <
+               atomic_load(&tier->read_failed_ns) + failed_read_ns(tier);
+}
+
+bool esk_tier_lacks_object(const struct esk_tier *tier) {
+    return esk_monotonic_ns(tier->platform) < atomic_load(&tier->lacks_object_until_ns);
 }
 
 bool esk_tier_is_failing(const struct esk_tier *tier) {
@@ -159,7 +173,7 @@ bool esk_tier_is_failing(const struct esk_tier *tier) {
     enum esk_tier_claim_state claim_state = atomic_load(&tier->claim_state);
     return atomic_load(&tier->failed_calls) >= ESK_TIER_FAILURES_MIN || are_reads_failing(tier) ||
            atomic_load(&tier->failing_partitions) > 0 || claim_state == ESK_TIER_CONTESTED ||
-           claim_state == ESK_TIER_MISSING;
+           claim_state == ESK_TIER_MISSING || esk_tier_lacks_object(tier);
 }
 
 /* --- Calling the object store, with backoff --- */

@@ -105,6 +105,7 @@ struct esk_tier {
     atomic_uint calls_out;
     atomic_uint failed_calls, failed_reads; /* Since the last one that succeeded. */
     _Atomic uint64_t read_failed_ns;
+    _Atomic uint64_t lacks_object_until_ns; /* Set by a read whose object is missing. */
     _Atomic uint64_t pause_ns, paused_until_ns;
     _Atomic int64_t clock_ms; /* The store's clock minus the monotonic clock; 0 if unknown. */
     /* Added to the monotonic clock, this gives a lower bound on the current time that a majority of
@@ -168,8 +169,10 @@ struct esk_tier_failure esk_tier_last_failure(struct esk_tier *tier);
 enum esk_err esk_tier_record_duty(struct esk_tier *tier, enum esk_tier_duty duty, enum esk_err err);
 /* Records the outcome of a download for a consumer. */
 void esk_tier_record_read(struct esk_tier *tier, enum esk_err err);
-/* Returns whether the calls, the recent reads, a duty or a partition's task keep failing, or the
- * store's claim forbids uploads. */
+/* Returns whether a recent download has found its object missing. */
+bool esk_tier_lacks_object(const struct esk_tier *tier);
+/* Returns whether the calls, the recent reads, a duty or a partition's task keep failing, an object
+ * is missing, or the store's claim forbids uploads. */
 bool esk_tier_is_failing(const struct esk_tier *tier);
 
 /* Calls the object store from a worker, after waiting out any throttling backoff. Repeats the call

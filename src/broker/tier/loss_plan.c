@@ -108,6 +108,11 @@ static void accept_next(struct job *job) {
 static void on_planned(struct job *job) {
     struct esk_loss_acceptance *acceptance = job->acceptance;
     char id[ESK_PLAN_ID_BYTES];
+    if (job->losses.size == 0 && acceptance->topic.size == 0 &&
+        job->home->broker->tier_manager != nullptr) {
+        esk_plan_note(&acceptance->plan,
+                      "To look for lost objects in tiered storage too, name a topic.");
+    }
     esk_plan_id(&acceptance->plan, id);
     job->next = 0;
     if (acceptance->plan_id.size == 0) {

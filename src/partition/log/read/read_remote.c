@@ -17,6 +17,8 @@ static enum esk_err look_up(struct esk_partition *partition, struct esk_tier_cac
     const struct esk_log_shard *shard = partition->shard;
     lookup->manifest = eski_manifest_of(partition);
     lookup->end_offset = partition->segments[0]->base_offset;
+    lookup->holes = &partition->producers.holes;
+    lookup->log_start = partition->log_start;
     if (esk_manifest_item_at(lookup->manifest, lookup->offset) == nullptr) {
         lookup->offset = lookup->end_offset; /* Only a restore's gap precedes the local files. */
         return ESK_OK;
