@@ -5,6 +5,7 @@ import concurrent.futures
 import contextlib
 import hmac
 import http.client
+import re
 import secrets
 import ssl
 import subprocess
@@ -38,7 +39,11 @@ def test_one_node_has_the_reservation_until_it_is_back(cluster):
     other.restart()  # The reservation is stored.
     await_ready(other)
     for options in [], ["--reserve"], ["--reserve", "--brief"]:
-        assert other.esk("cluster", "may-stop", *options, check=False).returncode == 1
+        refused = other.esk("cluster", "may-stop", *options, check=False)
+        assert refused.returncode == 1
+        assert "--brief" in options or re.search(
+            rf"node {holder.node}\)? has reserved its stop until \d{{4}}-", refused.stdout)
+    assert "reserved_node" not in holder.client().get("/cluster/may-stop/partitions").json
     assert other.client().post(RESERVE).status == 503
 
     holder.restart()

@@ -15,6 +15,7 @@
 
 #define POLL_MS 200
 #define NOTE_MS 5000
+#define NOTED_PARTITIONS_MAX 3
 
 struct question {
     const char *path;  /* The route that answers only with its status, 200 or 503. */
@@ -120,6 +121,19 @@ static void print_partitions(struct esk_buffer *out, const struct question *ques
     }
 }
 
+/* Appends a clause between `before` and `after` if another node's reservation is in the way. */
+static void print_reservation(struct esk_session *session, const struct answer *answer,
+                              const char *before, const char *after, struct esk_buffer *out) {
+    const uint64_t holder = esk_json_field_number(&answer->root, "reserved_node");
+    char until[ESK_TIMESTAMP_TEXT_BYTES];
+    if (holder != 0 && esk_json_field_number(&answer->root, "blocking_count") > 0) {
+        esk_timestamp_text((int64_t)esk_json_field_number(&answer->root, "reserved_until_ms"),
+                           until);
+        esk_buffer_format(out, "%s%s has reserved its stop until %s, or until it has restarted%s",
+                          before, esk_session_node_label(session, holder).text, until, after);
+    }
+}
+
 static int print_answer(struct esk_session *session, const struct question *question,
                         const struct answer *answer) {
     if (answer->err != ESK_OK) {
@@ -130,6 +144,7 @@ static int print_answer(struct esk_session *session, const struct question *ques
     }
     esk_buffer_format(&session->out, "%s\n", answer->is_yes ? question->yes : question->no);
     if (answer->has_partitions) {
+        print_reservation(session, answer, "", ", so its replicas do not count\n", &session->out);
         print_partitions(&session->out, question, &answer->root, "blocking",
                          "partitions to wait for");
         print_partitions(&session->out, question, &answer->root, "unavoidable",
@@ -141,14 +156,25 @@ static int print_answer(struct esk_session *session, const struct question *ques
                : code;
 }
 
-static void print_waiting(const struct question *question, const struct answer *answer) {
+static void print_waiting(struct esk_session *session, const struct question *question,
+                          const struct answer *answer) {
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer note = {0};
+    esk_buffer_append_text(&note, answer->err != ESK_OK ? answer->error.text : question->no);
     if (answer->has_partitions) {
-        esk_print_error(ESK_EXIT_DONE, "waiting: %s; partitions to wait for: %" PRIu64,
-                        question->no, esk_json_field_number(&answer->root, "blocking_count"));
-    } else {
-        esk_print_error(ESK_EXIT_DONE, "waiting: %s",
-                        answer->err != ESK_OK ? answer->error.text : question->no);
+        const uint64_t count = esk_json_field_number(&answer->root, "blocking_count");
+        struct esk_json_iterator each = esk_json_field_elements(&answer->root, "blocking");
+        uint64_t named = 0;
+        print_reservation(session, answer, "; ", "", &note);
+        esk_buffer_format(&note, "; partitions to wait for: %" PRIu64, count);
+        for (struct esk_json_value row;
+             named < NOTED_PARTITIONS_MAX && esk_json_next_element(&each, &row); named++) {
+            const struct esk_slice topic = esk_json_field_text(&row, "topic");
+            esk_buffer_format(&note, "%s%.*s/%" PRIu64, named == 0 ? " (" : ", ", (int)topic.size,
+                              (const char *)topic.data, esk_json_field_number(&row, "partition"));
+        }
+        esk_buffer_append_text(&note, named == 0 ? "" : named < count ? ", ...)" : ")");
     }
+    esk_print_error(ESK_EXIT_DONE, "waiting: %.*s", (int)note.size, (const char *)note.data);
 }
 
 static int ask(struct esk_session *session, const struct question *question) {
@@ -168,7 +194,7 @@ static int ask(struct esk_session *session, const struct question *question) {
         }
         if (esk_steady_ms() - began_ms >= note_ms) {
             note_ms = esk_steady_ms() - began_ms + NOTE_MS;
-            print_waiting(question, &answer);
+            print_waiting(session, question, &answer);
         }
         code = esk_session_pause(session, POLL_MS);
         code = code == ESK_EXIT_DONE ? ask_and_reserve(session, question, &answer) : code;

@@ -21,6 +21,10 @@ uint32_t esk_broker_reserved_node(const struct esk_broker_shard *shard) {
     return is_recent ? reserved->node : 0;
 }
 
+int64_t esk_broker_reserved_until_ms(const struct esk_broker_shard *shard) {
+    return shard->catalogue.nodes.stop_reservation.time_ms + RESERVATION_MS;
+}
+
 static enum esk_err decide(struct esk_change *change, const struct esk_catalogue *catalogue,
                            struct esk_catalogue_change *entry, struct esk_error *error) {
     struct esk_stop_reservation *reservation =

@@ -23,6 +23,8 @@ void esk_broker_reserve_stop(struct esk_broker_shard *shard,
                              struct esk_stop_reservation *reservation);
 /* Returns the member whose reservation is in force, or 0. It runs in the shard's loop. */
 uint32_t esk_broker_reserved_node(const struct esk_broker_shard *shard);
+/* Returns the wall time at which that reservation expires. */
+int64_t esk_broker_reserved_until_ms(const struct esk_broker_shard *shard);
 
 /* Lets this node stop for the next two minutes, whatever the check says, as when the whole cluster
  * is to stop. This is not stored, and needs no other node. Any thread may call both functions. */

@@ -132,13 +132,18 @@ static void respond_with_partitions(struct esk_stop_check *check) {
     const struct sample blocking = {request, &check->blocking.groups, check->blocking.losses};
     const struct sample unavoidable = {request, &check->unavoidable.groups,
                                        check->unavoidable.losses};
-    ESK_RESPOND(request, 200, may_stop_partitions_response,
-                {.may_stop = blocking.groups->count + unavoidable.groups->count == 0,
-                 .node = check->node,
-                 .blocking_count = blocking.groups->count,
-                 .blocking = array_of(&blocking),
-                 .unavoidable_count = unavoidable.groups->count,
-                 .unavoidable = array_of(&unavoidable)});
+    const uint32_t holder = esk_broker_reserved_node(request->broker);
+    const bool is_reserved = holder != 0 && holder != check->node;
+    ESK_RESPOND(
+        request, 200, may_stop_partitions_response,
+        {.may_stop = blocking.groups->count + unavoidable.groups->count == 0,
+         .node = check->node,
+         .blocking_count = blocking.groups->count,
+         .blocking = array_of(&blocking),
+         .unavoidable_count = unavoidable.groups->count,
+         .unavoidable = array_of(&unavoidable),
+         .reserved_node = {is_reserved, holder},
+         .reserved_until_ms = {is_reserved, esk_broker_reserved_until_ms(request->broker)}});
 }
 
 static void start_check(struct esk_request *request, void (*done)(struct esk_stop_check *check)) {
