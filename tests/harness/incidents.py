@@ -20,6 +20,7 @@ from harness.waiting import until
 
 N2, N3 = r"n2 \(node 3\)", r"n3 \(node 2\)"
 TIME = r"\d+ (ms|seconds|minutes)"
+DELETED = "Retention, a trim or an accepted loss has deleted"
 Fixture = Callable[[str], Any]
 
 
@@ -73,7 +74,8 @@ def two_dead_nodes(fixture: Fixture) -> Incident:
 
     return Incident(cluster[1], f"{N3} and {N2} have not answered for {TIME}",
                     r"All 4 topics refuse writes\. Groups cannot commit",
-                    "Start either node; if they are lost, see docs/guides/recovery.md",
+                    "Start either node; if they are lost, see docs/guides/recovery.md[^`]*"
+                    "`esker recover` shows",
                     repair, writer(cluster[1]))
 
 
@@ -281,7 +283,7 @@ def overtaken_group(fixture: Fixture) -> Incident:
     commit(client, "archiver", 0)
     commit(client, "archiver", 1)
     assert client.post("/topics/orders/trim", {"partition": 0, "offset": 4}).status == 200
-    return Incident(broker, "Retention or a trim has deleted 3 records before the group archiver",
+    return Incident(broker, f"{DELETED} 3 records before the group archiver",
                     "The group never gets those", "Start, speed up or add consumers",
                     lambda _: commit(client, "archiver", 5),
                     lambda: client.get("/groups/archiver").json["lag"] == 0)
@@ -396,7 +398,7 @@ def overtaken_queue(fixture: Fixture) -> Incident:
     broker, client = fixture("broker"), fixture("client")
     make_queue(client, *"abc")
     assert client.post("/topics/jobs/trim", {"partition": 0, "offset": 3}).status == 200
-    return Incident(broker, "Retention or a trim has deleted 3 jobs before the queue workers had",
+    return Incident(broker, f"{DELETED} 3 jobs before the queue workers had",
                     "No worker will get these jobs", "Start or add workers",
                     lambda _: queues.take(client), lambda: dead_letters.counts(client))
 

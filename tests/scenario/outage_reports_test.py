@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """During an outage, reports name the right machine, and mark what is unwritable or unconfirmed."""
 import json
+import subprocess
 
 import pytest
 
+from harness.broker import esk_binary
 from harness.incidents import commit, named_cluster
+from harness.status import status_text
 from harness.waiting import until
 
 
@@ -127,3 +130,21 @@ def test_only_the_partitions_without_a_majority_are_unconfirmed(make_cluster):
     assert any(is_marked(client, f"/groups/{group}") for group in groups)
     for path in f"{consume}1", "/topics/orders/records?partition=1", "/topics":
         assert not is_marked(client, path), path
+
+
+def test_a_replaced_node_whose_data_is_needed_is_told_from_its_replacement(make_cluster):
+    cluster = named_cluster(make_cluster)
+    first = cluster[1]
+    first.client().create_topic("solo", replicas=1)
+    first.esk("cluster", "move", "solo", "0", "n3", "--wait")
+    cluster[2].kill9()
+    first.wait_for_event("node-dead", name="n3")
+    new = cluster.add("--node-name", "n3")
+    with subprocess.Popen([esk_binary(), "cluster", "ready", "--max-wait=60s",
+                           f"--server={new.url}"], stderr=subprocess.PIPE, text=True) as wait:
+        is_named = any("solo/0" in line for line in wait.stderr)
+        wait.kill()
+    assert is_named
+    said = status_text(first)
+    assert "removing n3 (node 2), but still needs its data" in said and "accept-loss" in said
+    assert "check the network" not in said

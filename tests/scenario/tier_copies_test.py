@@ -14,6 +14,7 @@ from harness.damage import copy_folder
 from harness.mounts import run
 from harness.recovery import recover
 from harness.releases import released_broker
+from harness.status import status_text
 from harness.waiting import until
 
 KINDS = ["snapshot", "backup", "new cluster"]
@@ -122,6 +123,7 @@ def test_a_copy_takes_over_after_a_loss_and_both_stop_if_the_original_returns(
     await_state(original.start(), "contested")
     await_state(copy, "contested")
     assert "run esk tier claim" in copy.wait_for_event("tier-contested")["text"]
+    until(lambda: "`esk tier claim`" in status_text(copy).partition("  remedy ")[2])
 
     kept, other = (copy, original) if keeps_copy else (original, copy)
     assert other.stop() == 0

@@ -162,6 +162,35 @@ static const char *detail_of(const struct eski_health_job *job, enum esk_reason 
     return esk_problem_text(out);
 }
 
+static const char *advice_of(const struct eski_health_job *job, enum esk_reason reason) {
+    if (reason == ESK_REASON_NODE_DOWN && esk_broker_is_isolated(job->home)) {
+        return "The cluster's metadata has no majority, so only `esker recover`";
+    }
+    return reason == ESK_REASON_OBJECT_STORE_FAILING ? esk_broker_tier_remedy(job->home->broker)
+                                                     : nullptr;
+}
+
+/* The operator has given up a dead node that is being removed, and its name and address may now
+ * belong to its replacement. */
+static const char *remedy_of(const struct eski_health_job *job, enum esk_reason reason,
+                             const struct node_list *list, enum esk_health_status status) {
+    const struct esk_reason_description *row = &esk_reason_table[reason];
+    const bool is_outage = status == ESK_HEALTH_UNAVAILABLE && row->outage_remedy != nullptr;
+    bool are_removed = reason == ESK_REASON_NODE_DOWN && !esk_broker_is_isolated(job->home);
+    for (uint32_t i = 0; are_removed && i < list->count; i++) {
+        are_removed = list->nodes[i]->member->state == ESK_NODE_REMOVING;
+    }
+    if (!are_removed) {
+        return is_outage ? row->outage_remedy : row->remedy;
+    }
+    return is_outage ? "The cluster is removing {subject}, but still needs {its|their} data. Start "
+                       "{it|them} with the old data {directory|directories}, in place of any "
+                       "replacement; see docs/guides/recovery.md. If the data is lost, run `esk "
+                       "cluster accept-loss`."
+                     : "The cluster is removing {subject}. Stop no other node until `esk cluster "
+                       "nodes` no longer lists {it|them}.";
+}
+
 /* Returns how many replicas a StatefulSet needs to have a pod for each node, or nullptr unless the
  * nodes are its last pods. A pod's address is like esker-4.esker-nodes.shop.svc.cluster.local. */
 static const char *replicas_needed(const struct eski_health_job *job, const struct node_list *down,
@@ -207,6 +236,7 @@ static void add_cause(const struct eski_health_job *job, enum esk_reason reason,
         .time = silence_of(job, &list, &time),
         .detail = detail_of(job, reason, &list, &detail),
         .figure = reason == ESK_REASON_NODE_DOWN ? replicas_needed(job, &list, &figure) : nullptr,
+        .advice = advice_of(job, reason),
         .is_plural = list.count > 1,
     };
     problem.status = row->status;
@@ -223,12 +253,11 @@ static void add_cause(const struct eski_health_job *job, enum esk_reason reason,
             is_stated[effect] = true;
         }
     }
-    bool is_outage = problem.status == ESK_HEALTH_UNAVAILABLE && row->outage_remedy != nullptr;
     esk_sentences_append(&problem.cause, row->cause, &values);
     if (problem.effect.size == 0) {
         esk_sentences_append(&problem.effect, row->effect, &values);
     }
-    esk_sentences_append(&problem.remedy, is_outage ? row->outage_remedy : row->remedy, &values);
+    esk_sentences_append(&problem.remedy, remedy_of(job, reason, &list, problem.status), &values);
     esk_problems_take(&job->query->problems, reason, &problem);
     esk_buffer_fini(&subject);
     esk_buffer_fini(&time);

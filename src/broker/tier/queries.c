@@ -43,6 +43,27 @@ struct esk_tier_failure esk_broker_tier_failure(const struct esk_broker *broker)
                                            : (struct esk_tier_failure){0};
 }
 
+const char *esk_broker_tier_remedy(const struct esk_broker *broker) {
+    if (broker->tier_manager == nullptr) {
+        return nullptr;
+    }
+    const struct esk_tier *tier = broker->tier_manager->tier;
+    const enum esk_tier_claim_state claim_state = atomic_load(&tier->claim_state);
+    if (claim_state == ESK_TIER_CONTESTED) {
+        return "If two copies of this cluster still run, stop the wrong one. Then run `esk tier "
+               "claim` against the one that remains.";
+    }
+    if (claim_state == ESK_TIER_MISSING) {
+        return "Check `--tier`, and that the store is mounted. If its objects are lost, see "
+               "docs/guides/tiered-storage.md.";
+    }
+    return esk_tier_lacks_object(tier)
+               ? "Run `esk tier verify`. Put the missing objects back, or give their records up "
+                 "with `esk cluster accept-loss TOPIC`. This report ends two periods of "
+                 "`--tier-interval` after the last failed read."
+               : nullptr;
+}
+
 enum esk_err eski_tier_status(struct eski_tier_manager *tier_manager,
                               struct esk_tier_operation *operation) {
     struct esk_tier_status *status = &operation->status;

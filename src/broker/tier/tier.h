@@ -89,6 +89,9 @@ void esk_broker_tier(struct esk_broker_shard *shard, struct esk_tier_operation *
 
 /* Returns this node's last failure of tiered storage, or zeros. Any thread may call it. */
 struct esk_tier_failure esk_broker_tier_failure(const struct esk_broker *broker);
+/* Returns the remedy if this node reaches its store but cannot use it, and otherwise nullptr. Any
+ * thread may call it. */
+const char *esk_broker_tier_remedy(const struct esk_broker *broker);
 
 static inline void esk_tier_operation_fini(struct esk_tier_operation *operation) {
     esk_buffer_fini(&operation->rows);
