@@ -255,7 +255,8 @@ static bool has_range(const struct esk_aborted *aborted, const struct esk_aborte
            ahead.ranges[0].first_offset <= range->first_offset;
 }
 
-/* The snapshot's real aborts stay, and so do the serial numbers of the open transactions. */
+/* The snapshot's real aborts stay, and so do the serial numbers of the open transactions. Those
+ * that began before the first local segment stay open until the scan finds their markers. */
 enum esk_err eski_rebuild_transactions(struct esk_partition *partition, struct esk_error *error) {
     struct eski_transactions *transactions = &partition->producers.transactions;
     ESK_CLEANUP(esk_aborted_fini)
@@ -265,8 +266,15 @@ enum esk_err eski_rebuild_transactions(struct esk_partition *partition, struct e
     ESK_PARTICIPANTS_EACH(row, &transactions->participants.open) {
         esk_participants_put(&open, row);
     }
+    const uint64_t index = transactions->index;
     eski_transactions_fini(transactions);
     eski_transactions_init(transactions);
+    transactions->index = index; /* Without an index, a snapshot omits the transactions. */
+    ESK_PARTICIPANTS_EACH(row, &open.open) {
+        if (row->first_offset < partition->segments[0]->base_offset) {
+            esk_participants_put(&transactions->participants, row);
+        }
+    }
     partition->recovery->has_rebuilt_state = true;
     enum esk_err err = scan_from(partition, 0, error);
     for (size_t i = 0; i < old.count; i++) {
@@ -321,6 +329,11 @@ void eski_rebuild_log_start(struct esk_partition *partition) {
         return;
     }
     recovery->has_rebuilt_state = true;
+    if (eski_keeps_all(partition->shard) && !partition->shard->options.salvage->accepts_loss) {
+        /* This is one source of a recovery, and another may have the segments. */
+        eski_segment_prepend_missing(partition, eski_files_start(partition));
+        return;
+    }
     if (manifest != nullptr && esk_manifest_item_at(manifest, partition->log_start) != nullptr) {
         release_missing(manifest, local_start);
         return;

@@ -130,7 +130,8 @@ enum esk_err eski_rebuild_producers(struct esk_partition *partition, struct esk_
 enum esk_err eski_rebuild_transactions(struct esk_partition *partition, struct esk_error *error);
 /* Returns the offset after the last batch that has left a trace in the transactions. */
 uint64_t eski_rebuild_known_offset(const struct esk_partition *partition);
-/* Leaves missing segments to tiered storage, or else moves the log start past them. */
+/* Leaves missing segments to tiered storage, or else moves the log start past them. In the salvage
+ * of a recovery's source, they stay missing. */
 void eski_rebuild_log_start(struct esk_partition *partition);
 /* Returns the first of the offsets that are missing between the manifest's last object and the
  * first local segment, or that segment's base offset if no record can be missing there. */
@@ -185,7 +186,9 @@ bool eski_spare_parse(const struct esk_entry *entry, struct esk_batch_header *he
 /* Appends the journal's batches that lie in `wanted`, in ascending order. */
 enum esk_err eski_spares_find(struct esk_partition *partition, struct esk_offset_range wanted,
                               struct esk_buffer *batches, struct esk_error *error);
-/* Adds a missing segment before the first one, if there are spare batches from start_offset on. */
+/* Adds a missing segment before the first one. */
+void eski_segment_prepend_missing(struct esk_partition *partition, uint64_t base_offset);
+/* Does the same if there are spare batches from start_offset on. */
 enum esk_err eski_spares_prepend(struct esk_partition *partition, uint64_t start_offset,
                                  struct esk_error *error);
 

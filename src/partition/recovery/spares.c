@@ -66,6 +66,14 @@ enum esk_err eski_spares_find(struct esk_partition *partition, struct esk_offset
                                              &search, error);
 }
 
+void eski_segment_prepend_missing(struct esk_partition *partition, uint64_t base_offset) {
+    eski_segment_add_missing(partition, base_offset, partition->segments[0]->base_offset);
+    struct eski_segment *added = eski_active_segment(partition);
+    memmove(partition->segments + 1, partition->segments,
+            (partition->segment_count - 1) * sizeof(struct eski_segment *));
+    partition->segments[0] = added;
+}
+
 enum esk_err eski_spares_prepend(struct esk_partition *partition, uint64_t start_offset,
                                  struct esk_error *error) {
     const uint64_t local_start = partition->segments[0]->base_offset;
@@ -76,11 +84,7 @@ enum esk_err eski_spares_prepend(struct esk_partition *partition, uint64_t start
     struct esk_batch_header header;
     for (size_t at = 0; err == ESK_OK && esk_batches_next(&spares, &at, &header) != nullptr;) {
         if (esk_batch_end_offset(&header) > start_offset) {
-            eski_segment_add_missing(partition, (uint64_t)header.base_offset, local_start);
-            struct eski_segment *added = eski_active_segment(partition);
-            memmove(partition->segments + 1, partition->segments,
-                    (partition->segment_count - 1) * sizeof(struct eski_segment *));
-            partition->segments[0] = added;
+            eski_segment_prepend_missing(partition, (uint64_t)header.base_offset);
             break;
         }
     }

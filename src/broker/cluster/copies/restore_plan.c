@@ -93,6 +93,13 @@ static bool is_refuted(const struct esk_replica_audit *const audits[ESKI_PLAN_RE
     return false;
 }
 
+/* Returns whether a trim or retention has set the log start. A node's salvage moves it past missing
+ * segments, but never into a segment or an upload. */
+static bool shows_deletion(const struct esk_replica_audit *audit) {
+    return !audit->may_be_salvaged || audit->log_start < audit->files_start ||
+           (audit->run_count > 0 && audit->runs[0].start_offset < audit->log_start);
+}
+
 void eski_restore_plan_init(struct eski_restore_plan *plan,
                             const struct esk_replica_audit *const audits[ESKI_PLAN_REPLICAS_MAX]) {
     struct esk_buffer epochs[ESKI_PLAN_REPLICAS_MAX] = {0};
@@ -124,8 +131,7 @@ void eski_restore_plan_init(struct eski_restore_plan *plan,
                                         last_epochs[other] >= audits[i]->term + GIVEN_UP_TERMS;
             }
         }
-        /* A salvage moves the log start past missing segments. */
-        if (audits[i] != nullptr && !audits[i]->may_be_salvaged && !replica->is_given_up) {
+        if (audits[i] != nullptr && shows_deletion(audits[i]) && !replica->is_given_up) {
             plan->log_start = ESK_MAX(plan->log_start, audits[i]->log_start);
         }
     }
@@ -318,9 +324,7 @@ static uint64_t count_left(struct eski_restore_plan *plan, size_t base) {
     for (size_t i = 0; i < ESKI_PLAN_REPLICAS_MAX; i++) {
         uint64_t count = 0;
         ranges.size = 0;
-        /* Retention or a trim has most likely removed a log that ends before the base begins. */
-        if (plan->replicas[i].audit != nullptr && !plan->replicas[i].is_given_up &&
-            plan->replicas[i].audit->end_offset >= plan->replicas[base].audit->log_start) {
+        if (plan->replicas[i].audit != nullptr && !plan->replicas[i].is_given_up) {
             list_below(plan, i, plan->replicas[i].superseded_offset, &ranges);
         }
         EACH_IN (struct eski_record_range, range, &ranges) {

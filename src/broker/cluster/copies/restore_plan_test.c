@@ -140,6 +140,7 @@ static void salvaged_replicas_extend_the_intact_one(void **) {
 static void the_replica_that_keeps_the_most_becomes_the_base(void **) {
     expect(LOGS(INTACT("1111", 1), SALVAGED("11222")), 1, "-----", "-----");
     expect(LOGS(INTACT("1", 1), SALVAGED("...222")), 0, "---111", "------");
+    expect(LOGS(SALVAGED("...222"), INTACT("1", 1)), 1, "---000", "------");
     expect(LOGS(INTACT("1x12", 2), SALVAGED("111222x2"), INTACT("11111", 1)), 0, "-1--11-1",
            "--------");
     expect(LOGS(INTACT("cd112", 2), INTACT("cc1", 1)), 1, "---00", "-----");
