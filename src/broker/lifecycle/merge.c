@@ -251,7 +251,7 @@ static void note_commits(void *newest_ms, const struct esk_consumer_group_state 
     }
 }
 
-/* A backup's snapshot has no Raft index, so the latest commits show which state is newer. */
+/* Compares the latest commits, for a replica whose Raft index has not told which state is newer. */
 static bool is_newer(struct esk_slice snapshot, const struct esk_offsets *replica) {
     struct esk_offsets offsets;
     int64_t replica_ms = 0, snapshot_ms = 0;
@@ -275,6 +275,7 @@ static enum esk_err add_offset_partition(struct merge *merge, uint64_t group_id)
     const uint64_t replica = esk_replica_id(merge->broker->node, 0);
     ESK_CLEANUP_FREE char *path =
         esk_text_format("%s/" ESK_BACKUP_OFFSETS_PREFIX "%" PRIu64, merge->folder, group_id);
+    ESK_CLEANUP_FREE char *mark = completion_path(merge, group_id, ESKI_OUTDATED_SUFFIX);
     ESK_CLEANUP_FREE uint8_t *bytes = nullptr;
     size_t size = 0, at = 0, count = merge->states->size / sizeof(struct esk_raft_group_state);
     enum esk_err err =
@@ -289,7 +290,8 @@ static enum esk_err add_offset_partition(struct merge *merge, uint64_t group_id)
     if (at == count) {
         const struct esk_raft_group_state empty = {0};
         esk_buffer_append(merge->states, &empty, sizeof(empty));
-    } else if (!is_newer(esk_slice(bytes, size),
+    } else if (!eski_has_folder(storage->platform, mark) &&
+               !is_newer(esk_slice(bytes, size),
                          &merge->offsets[group_id - ESK_FIRST_OFFSET_GROUP])) {
         return ESK_OK;
     }

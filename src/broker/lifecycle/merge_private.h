@@ -17,6 +17,8 @@
 /* An empty folder in there, named after the group id and this suffix, says that the replica has
  * damage which no source could repair. */
 #define ESKI_DAMAGED_SUFFIX ".damaged"
+/* This suffix says that a backup has a later state of the offset partition than the replica. */
+#define ESKI_OUTDATED_SUFFIX ".outdated"
 
 /* Returns whether this start merges parts, which are folders with one node's data each. For
  * collected parts, sets *own to the data directory's layout. For a cluster backup, zeroes it. */

@@ -14,6 +14,7 @@ struct eski_volume_replica {
     uint64_t group_id;
     uint64_t last_term, last_index; /* Of the log's last entry, committed or not. */
     bool is_lost;
+    bool is_left_out;     /* A backup has the node's journal, but not this replica's files. */
     bool awaits_snapshot; /* It has deleted its segments to make room for its leader's. */
     /* Its state may have been derived from damaged files. It then has its node's current term and
      * its former index, whatever records remain. */

@@ -33,7 +33,7 @@ static void add_replicas(struct eski_collector *collector, size_t index) {
     for (size_t i = 0; i < inventory->replica_count; i++) {
         const struct eski_volume_replica *replica = &inventory->replicas[i];
         struct eski_choice *choice = esk_u64_map_get(&collector->choices, replica->group_id);
-        if (replica->last_index == 0) {
+        if (replica->last_index == 0 || replica->is_left_out) {
             continue;
         }
         if (choice == nullptr) {

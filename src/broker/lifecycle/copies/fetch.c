@@ -177,13 +177,49 @@ static enum esk_err make_part(struct eski_collector *collector, size_t index) {
     return err;
 }
 
-/* A cluster's backup has no replicas of the offset partitions, but only their contents. */
+/* Returns the best replica that the journals in the newest backup show, or nullptr. They were
+ * copied just after its offset partitions. */
+static const struct eski_volume_replica *find_backed_up(const struct eski_collector *collector,
+                                                        uint64_t group_id) {
+    const struct eski_volume_replica *best = nullptr;
+    for (size_t s = 0; s < collector->source_count; s++) {
+        const struct eski_source *source = &collector->sources[s];
+        const bool is_newest = source->is_part && strncmp(source->folder, collector->offsets_folder,
+                                                          strlen(collector->offsets_folder)) == 0;
+        for (size_t i = 0; is_newest && i < source->inventory.replica_count; i++) {
+            const struct eski_volume_replica *replica = &source->inventory.replicas[i];
+            if (replica->group_id == group_id && !replica->is_lost && replica->last_index > 0 &&
+                (best == nullptr || eski_volume_replica_is_better(replica, best))) {
+                best = replica;
+            }
+        }
+    }
+    return best;
+}
+
+/* A cluster's backup has no replicas of the offset partitions, but only their contents. If terms
+ * and indexes do not show whether those are newer than the chosen replica, merge.c decides. */
 static enum esk_err fetch_offsets(const struct eski_collector *collector, uint64_t group_id) {
+    const struct eski_choice *choice = esk_u64_map_get(&collector->choices, group_id);
+    const struct eski_volume_replica *chosen =
+        choice != nullptr ? choice->replicas[choice->chosen] : nullptr;
+    const struct eski_volume_replica *backed_up = find_backed_up(collector, group_id);
+    const bool is_comparable =
+        chosen != nullptr && !chosen->may_be_salvaged && backed_up != nullptr;
+    if (is_comparable && eski_volume_replica_is_better(chosen, backed_up)) {
+        return ESK_OK;
+    }
     ESK_CLEANUP_FREE char *from = esk_text_format("%s/" ESK_BACKUP_OFFSETS_PREFIX "%" PRIu64,
                                                   collector->offsets_folder, group_id);
     ESK_CLEANUP_FREE char *to =
         eski_parts_path(collector, ESK_BACKUP_OFFSETS_PREFIX "%" PRIu64, group_id);
-    return eski_has_file(collector->platform, from) ? eski_file_fetch(collector, from, to) : ESK_OK;
+    ESK_CLEANUP_FREE char *mark = eski_parts_path(
+        collector, ESKI_COMPLETIONS_FOLDER "/%016" PRIx64 ESKI_OUTDATED_SUFFIX "/", group_id);
+    enum esk_err err = is_comparable && eski_volume_replica_is_better(backed_up, chosen)
+                           ? eski_collector_make_folders(collector, mark)
+                           : ESK_OK;
+    return err || !eski_has_file(collector->platform, from) ? err
+                                                            : eski_file_fetch(collector, from, to);
 }
 
 enum esk_err eski_parts_fetch(struct eski_collector *collector) {

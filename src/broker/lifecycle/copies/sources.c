@@ -62,23 +62,22 @@ static bool has_replica(const struct listing *listing, uint64_t group_id) {
 }
 
 static enum esk_err add_replicas(struct listing *listing, struct esk_journal_recovery *recovery) {
-    size_t count = 0, stored_count = esk_journal_recovery_count(recovery);
-    struct eski_volume_replica *replicas = esk_alloc_zeroed(stored_count + 1, sizeof(*replicas));
+    const size_t count = esk_journal_recovery_count(recovery);
+    struct eski_volume_replica *replicas = esk_alloc_zeroed(count + 1, sizeof(*replicas));
     struct esk_u64_map by_group;
     esk_u64_map_init(&by_group);
-    for (size_t i = 0; i < stored_count; i++) {
+    for (size_t i = 0; i < count; i++) {
         const struct esk_raft_group_state *state = esk_journal_recovery_state(recovery, i);
-        if (has_replica(listing, state->group_id)) {
-            replicas[count] = (struct eski_volume_replica){
-                .group_id = state->group_id,
-                .last_term = state->checkpoint.applied_term,
-                .last_index = state->checkpoint.applied_index,
-                .is_lost = state->voted_for == ESK_VOTE_LOST,
-                .awaits_snapshot = state->install_index == SNAPSHOT_AWAITED,
-                .may_be_salvaged = esk_state_may_be_salvaged(state),
-                .voter_count = esk_configuration_voter_count(&state->configuration)};
-            esk_u64_map_put(&by_group, state->group_id, &replicas[count++]);
-        }
+        replicas[i] = (struct eski_volume_replica){
+            .group_id = state->group_id,
+            .last_term = state->checkpoint.applied_term,
+            .last_index = state->checkpoint.applied_index,
+            .is_lost = state->voted_for == ESK_VOTE_LOST,
+            .is_left_out = !has_replica(listing, state->group_id),
+            .awaits_snapshot = state->install_index == SNAPSHOT_AWAITED,
+            .may_be_salvaged = esk_state_may_be_salvaged(state),
+            .voter_count = esk_configuration_voter_count(&state->configuration)};
+        esk_u64_map_put(&by_group, state->group_id, &replicas[i]);
     }
     const struct esk_raft_group_state *catalogue =
         esk_journal_recovery_find(recovery, ESK_CATALOGUE_GROUP);
