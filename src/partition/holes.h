@@ -35,8 +35,11 @@ uint64_t esk_partition_holes_bound(const struct esk_partition *partition);
 struct esk_damage_search {
     /* May be called before the function returns. */
     void (*done)(struct esk_damage_search *search, enum esk_err err);
-    struct esk_offset_set lost; /* Output, which the caller frees. */
-    bool has_set_aside;         /* Output: there is damage, and lost/ has files of the partition. */
+    bool fills; /* An accepted plan lets the repair take `set_aside`, which it does soon. */
+    /* The outputs, which the caller frees: */
+    struct esk_offset_set lost;
+    struct esk_offset_set set_aside; /* The part of `lost` for which lost/ has batches that fit. */
+    char *folders; /* The pattern of the replica's folders in lost/, if a plan may need it. */
     struct esk_error error;
 };
 /* Reads the segments that are known to be damaged, and finds the offsets that they have lost. */

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the files of a Raft group that this node has moved to <data-dir>/lost. Such files may hold
- * records that were never committed, and these functions do not validate them. All calls block and
- * change nothing. */
+ * records that were never committed, and all but the last function neither validate nor change
+ * anything. All calls block. */
 #pragma once
 
 #include "base/bytes.h"
+#include "model/offset_set.h"
 #include "storage/segment/segment.h"
 
 /* Calls `visit` for each file in lost/ that has this segment's file name, until `visit` returns
@@ -15,3 +16,15 @@ void esk_set_aside_read(const struct esk_segment *segment, uint64_t position,
 /* Returns a glob pattern for the Raft group's folders in lost/, or nullptr if there are none. The
  * caller frees it. */
 char *esk_set_aside_pattern(const struct esk_storage *storage, uint64_t group_id);
+
+struct esk_set_aside_fill {
+    struct esk_segment_summary segment;       /* It was never compacted. */
+    struct esk_segment_summary neighbours[2]; /* One with `bytes` 0 is not read. */
+};
+/* Adds to `found` the damaged offsets of a segment whose batches in lost/ fit the log, as `esker
+ * recover` requires of its sources: they have the positions of the damage, and their leader epochs
+ * do not conflict with any intact batch. That does not prove that they were committed, so only an
+ * accepted plan may pass `writes`, which copies them into the segment like esk_segment_patch. */
+enum esk_err esk_set_aside_fill(const struct esk_storage *storage, uint64_t group_id,
+                                const struct esk_set_aside_fill *fill, bool writes,
+                                struct esk_offset_set *found, struct esk_error *error);

@@ -35,10 +35,7 @@ def test_a_follower_gets_the_files_of_the_sound_replica(cluster, harm):
     cluster.until(lambda: cluster.leader("t").node == 1)
     harm(segment_of(cluster[1], VALUES[1]))
     cluster[3].start()
-    if harm is flip:
-        cluster[3].wait_for_event("damage-refused", node=1, offset=1)
-    else:
-        cluster[1].wait_for_event("copy-unreadable")
+    cluster[3].wait_for_event("damage-refused", node=1, offset=1)
     cluster.settle()[1].esk("cluster", "move", "t", "0", "3", "2", "1", "--wait")
     assert cluster.leader("t").node == 3 and cluster[3].client().values("t") == VALUES
 

@@ -108,16 +108,8 @@ def read_until_error(run, log, end):
             return seen
 
 
-def await_saved_manifest(run, log):
-    [line, *_] = until(lambda: [line for broker in run.site.running for line in broker.events(
-        "tier-manifest-saved", topic=log.topic, partition=log.partition)], "tier-manifest-saved")
-    assert run.store.names(line["object"])
-    run.paths["saved_manifests"] += 1
-
-
-def adopt_what_remains(run, holdings, ends, without_manifest=None):
-    """Checks a remedy's outcome. Each log must be readable at least up to its certain end. The log
-    `without_manifest` may begin after its uploaded records, if a node saves their manifest."""
+def adopt_what_remains(run, holdings, ends):
+    """Checks a remedy's outcome. Each log must be readable at least up to its certain end."""
     run.restart_clients()
     outcomes = []
     for log in run.logs:
@@ -125,9 +117,6 @@ def adopt_what_remains(run, holdings, ends, without_manifest=None):
             start, stable, end = run.site.bounds(log)
             if stable == end:
                 break
-        if log is without_manifest and start > log.start:
-            await_saved_manifest(run, log)
-            log.start = start
         assert start <= log.start, f"{log} begins at {start}"
         log.start = start  # A trim may have been only in a lost journal.
         seen = read_until_error(run, log, end)
@@ -210,8 +199,7 @@ def lose_most_replicas(run, log):
     accept_loss(intact, log.topic, str(log.partition))
     site.settle()
     adopt_what_remains(run, holdings, [end if each is log else each.end
-                                       for each, end in zip(run.logs, ends, strict=True)],
-                       without_manifest=log if log.config.get("tiered") else None)
+                                       for each, end in zip(run.logs, ends, strict=True)])
     run.paths["accepted_partitions"] += 1
 
 

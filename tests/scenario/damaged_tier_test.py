@@ -46,6 +46,11 @@ def lose_snapshot_and_journal(folder):
     shutil.rmtree(next((folder.parents[1] / "journal").glob("*-1")))
 
 
+def lose_folder_and_journal(folder):
+    shutil.rmtree(folder)
+    shutil.rmtree(next((folder.parents[1] / "journal").glob("*-1")))
+
+
 def expect_values(broker, values):
     client = broker.client()
     start = figures(client)["start_offset"]
@@ -217,12 +222,11 @@ def test_a_cluster_that_accepts_a_loss_saves_the_stored_manifest(make_cluster, o
     Producer(holder.kafka()).run(False, "t", "aborted")
     holder.stop()
     manifest, objects = next(store.glob("**/list.b")).read_bytes(), set(store.glob("**/*.records"))
-    flip_snapshot(folder_of(holder))
+    lose_folder_and_journal(folder_of(holder))
     holder.start()
-    accept_loss(holder, "t", "0")
+    accept_loss(holder, "t", "0", "--without-uploads")
     name = holder.wait_for_event("tier-manifest-saved")["object"]
     assert (store / f"{name}.b").read_bytes() == manifest
-    assert holder.client().values("t")[-1] == value(43)
     fill(holder.client(), 44, 52)
     until(lambda: next(store.glob("**/list.b")).read_bytes() != manifest)
     assert all(path.exists() for path in objects)

@@ -314,25 +314,6 @@ def test_accepting_a_loss_lists_the_transaction_around_damage(make_cluster) -> N
     expect(holder, ["committed", *records(0, 12)])
 
 
-@pytest.mark.slow
-def test_a_plan_names_the_uploads_below_a_survivors_log(
-        make_cluster, data_root: pathlib.Path, tier: tuple[str, ...]) -> None:
-    cluster = make_cluster(3, *tier)
-    cluster[1].client().create_topic("t", replicas=1, **bucket.COLD)
-    holder = cluster.settle().leader("t")
-    bucket.freeze(holder.client(), 0, 12)
-    bucket.wait_until_listed(data_root / "store", holder.client())
-    stop(holder, bucket.value(11))
-    flip_snapshot(folder_of(holder))
-    holder.start()
-    plan = until(lambda: (plan := read_plan(holder, "t")) and plan["partitions"] and plan)
-    assert row_ranges(plan["partitions"][0], "lost") == [(0, 8), (12, None)]
-    assert any("0-7" in note and "esker recover" in note for note in plan["notes"])
-    for node in cluster:
-        node.stop()
-    assert ranges(holder.recover(), "t", "kept") == [(0, 12)]
-
-
 def test_a_plan_names_a_copy_in_lost(broker: Broker) -> None:
     broker.client().create_topic("t", segment_bytes=8192)
     write(broker, 0, 12)
@@ -342,7 +323,7 @@ def test_a_plan_names_a_copy_in_lost(broker: Broker) -> None:
     assert read_plan(broker)["notes"] == []
     shutil.copytree(folder_of(broker), broker.data_dir / "lost" / f"{folder_of(broker).name}-1")
     [note] = read_plan(broker)["notes"]
-    assert "lost/" in note and "docs/guides/recovery.md" in note
+    assert f"lost/{folder_of(broker).name}-*" in note and "docs/guides/recovery.md" in note
 
 
 def test_an_upload_goes_on_after_its_damage_is_accepted(make_broker: MakeBroker,

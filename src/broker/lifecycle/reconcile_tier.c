@@ -34,15 +34,14 @@ static uint64_t listed_end(const struct esk_uploaded_manifest *copy) {
     return 0;
 }
 
-static void extend_by_uploads(struct esk_recovered_log *log, const struct esk_recovered_log *stored,
-                              const struct esk_manifest *manifest) {
-    int32_t epoch = manifest->items.at[manifest->items.count - 1].last_epoch;
+static void extend_by_uploads(struct esk_recovered_log *log,
+                              const struct esk_recovered_log *stored) {
     log->start_offset = stored->start_offset;
     log->end_offset = ESK_MAX(stored->end_offset, log->end_offset);
     if (stored->markers_end_offset > log->markers_end_offset) {
         log->markers_end_offset = stored->markers_end_offset;
     }
-    log->highest_epoch = ESK_MAX(epoch, log->highest_epoch);
+    log->highest_epoch = ESK_MAX(stored->highest_epoch, log->highest_epoch);
 }
 
 /* Returns whether the uploads go on from the end of the partition's log. They do not if they are of
@@ -265,7 +264,7 @@ static enum esk_err use_manifest(const struct eski_reconciliation *work,
         row->log.start_offset = esk_partition_start_offset(row->partition);
     }
     if (row->is_damaged || (is_lost(work, row) && stored.end_offset > stored.start_offset)) {
-        extend_by_uploads(&row->log, &stored, copy->manifest);
+        extend_by_uploads(&row->log, &stored);
         row->own_end = row->is_damaged ? row->own_end : row->log.end_offset;
     } else {
         esk_buffer_fini(&row->manifest);

@@ -4,6 +4,7 @@
  *   for each chosen partition, those of $offsets first:
  *       inspect its replicas                                      (integrity/accept_loss.c)
  *       if it has lost its majority: read its stored manifest     (restart.c)
+ *           and ask a lost survivor what it has with that manifest
  *       else if it has uploads, and is damaged or named: look for its objects
  *       add what it keeps and loses to the plan
  *   if the request has the plan's id:
@@ -134,7 +135,7 @@ static void describe_holes(struct job *job, struct name name) {
     const struct esk_partition_loss *loss = &job->current.loss;
     struct esk_recovery_plan *plan = &job->acceptance->plan;
     struct esk_plan_partition *row = esk_plan_partition(plan, name.text, name.partition);
-    esk_plan_keep(row, loss->start_offset, ESK_PLAN_UNKNOWN_END); /* Producers may go on. */
+    esk_plan_keep(row, loss->extent.start_offset, ESK_PLAN_UNKNOWN_END); /* Producers may go on. */
     for (size_t i = 0; i < loss->damaged.count; i++) {
         esk_plan_lose(row, loss->damaged.at[i].first, loss->damaged.at[i].end);
     }
@@ -142,12 +143,32 @@ static void describe_holes(struct job *job, struct name name) {
         esk_plan_note(plan, "The damaged records of %s may be intact on %s, which is down.",
                       name.text, esk_broker_node_label(job->home, loss->dead_node).text);
     }
-    if (loss->set_aside_node != 0) {
-        esk_plan_note(
-            plan,
-            "The damaged records of partition %u of %s may be intact in lost/ on %s. To "
-            "use that copy, see \"When a file stays damaged\" in docs/guides/recovery.md.",
-            name.partition, name.text, esk_broker_node_label(job->home, loss->set_aside_node).text);
+}
+
+/* Names the copies in lost/ that the plan uses, and those that may have what it gives up. */
+static void describe_set_aside(struct job *job, struct name name) {
+    const struct esk_partition_loss *loss = &job->current.loss;
+    struct esk_recovery_plan *plan = &job->acceptance->plan;
+    const bool has_holes = loss->remedy == ESK_LOSS_HOLES;
+    for (size_t i = 0; i < loss->placement.count; i++) {
+        const struct esk_set_aside_copy *copy = &loss->set_aside[i];
+        const uint32_t node = loss->placement.replicas[i].node;
+        const struct esk_offset_range *regained = copy->regained.at;
+        for (size_t j = 0; has_holes && j < copy->regained.count; j++) {
+            esk_plan_note(
+                plan,
+                "The damaged offsets %llu-%llu of partition %u of %s return from lost/ on %s.",
+                (unsigned long long)regained[j].first, (unsigned long long)regained[j].end - 1,
+                name.partition, name.text, esk_broker_node_label(job->home, node).text);
+        }
+        if (copy->folders != nullptr && (!has_holes || loss->damaged.count > 0)) {
+            esk_plan_note(
+                plan,
+                "Lost records of partition %u of %s may be in %s on %s. See \"Reading the "
+                "records in lost/\" in docs/guides/recovery.md.",
+                name.partition, name.text, copy->folders,
+                esk_broker_node_label(job->home, node).text);
+        }
     }
 }
 
@@ -157,23 +178,19 @@ static void describe_log(struct job *job, struct name name) {
     const struct esk_plan_transaction *open = (const void *)loss->transactions.data;
     struct esk_recovery_plan *plan = &job->acceptance->plan;
     struct esk_plan_partition *row = esk_plan_partition(plan, name.text, name.partition);
-    const bool has_records = loss->start_offset < loss->end_offset;
-    esk_plan_keep(row, loss->start_offset, loss->end_offset);
-    esk_plan_lose(row, has_records ? loss->end_offset : loss->start_offset, ESK_PLAN_UNKNOWN_END);
+    const bool has_records = loss->extent.start_offset < loss->end_offset;
+    esk_plan_keep(row, loss->extent.start_offset, loss->end_offset);
+    esk_plan_lose(row, has_records ? loss->end_offset : loss->extent.start_offset,
+                  ESK_PLAN_UNKNOWN_END);
     if (loss->is_node_lost && loss->remedy == ESK_LOSS_SURVIVOR) {
         /* Its files do not tell a missing first segment from a trim. */
-        esk_plan_lose(row, 0, loss->start_offset);
-        const uint64_t uploaded_end = ESK_MIN(uploads->end_offset, loss->start_offset);
-        if (uploads->start_offset < uploaded_end) {
-            esk_plan_note(plan,
-                          "The object store has the offsets %llu-%llu of partition %u of %s, which "
-                          "this plan gives up. To keep them, run esker recover instead.",
-                          (unsigned long long)uploads->start_offset,
-                          (unsigned long long)uploaded_end - 1, name.partition, name.text);
-        }
+        esk_plan_lose(row, 0, loss->extent.start_offset);
+        esk_plan_lose(row, loss->extent.missing.first, loss->extent.missing.end);
     }
     for (size_t i = 0; i < loss->transactions.size / sizeof(*open); i++) {
-        esk_plan_add_transaction(row, open[i]);
+        if (open[i].first_offset >= loss->extent.uploaded_end) {
+            esk_plan_add_transaction(row, open[i]);
+        }
     }
     if (uploads->start_offset < uploads->end_offset && uploads->end_offset > loss->end_offset) {
         esk_plan_note(plan,
@@ -188,6 +205,14 @@ static void describe_log(struct job *job, struct name name) {
         esk_plan_note(plan, "Until all nodes are upgraded, a plan shows neither undecided "
                             "transactions nor where a log starts.");
     }
+    if (loss->remedy == ESK_LOSS_SURVIVOR && esk_partition_loss_has_damage(loss)) {
+        for (size_t i = 0; i < loss->damaged.count; i++) { /* An object repairs its damage. */
+            esk_plan_lose(row, ESK_MAX(loss->damaged.at[i].first, uploads->end_offset),
+                          loss->damaged.at[i].end);
+        }
+        esk_plan_note(plan, "Partition %u of %s may need a second plan, for its damaged records.",
+                      name.partition, name.text);
+    }
     if (loss->awaits_gap && loss->remedy == ESK_LOSS_SURVIVOR) {
         esk_plan_note(plan, "Partition %u of %s needs a second plan, which ends its restart.",
                       name.partition, name.text);
@@ -197,8 +222,10 @@ static void describe_log(struct job *job, struct name name) {
 /* The uploads show all gaps of earlier recoveries, and the placement shows the last one. */
 static void omit_gaps(const struct esk_restart *current, struct esk_plan_partition *row) {
     const uint64_t gap_end = esk_placement_gap_end(&current->loss.placement);
+    const struct esk_replica_extent *extent = &current->loss.extent;
+    const uint64_t remote_end = ESK_MIN(extent->uploaded_end, extent->local_offset);
     for (size_t i = 0; i < current->gaps.count; i++) {
-        esk_plan_omit(row, current->gaps.at[i].first, current->gaps.at[i].end);
+        esk_plan_omit(row, current->gaps.at[i].first, ESK_MIN(current->gaps.at[i].end, remote_end));
     }
     if (gap_end >= ESK_RESTORE_GAP && gap_end <= current->loss.end_offset) {
         esk_plan_omit(row, gap_end - ESK_RESTORE_GAP, gap_end);
@@ -212,10 +239,12 @@ static void add_to_plan(struct job *job, struct name name) {
                                 loss->without_uploads};
     esk_plan_bind(plan, version, sizeof(version));
     (loss->remedy == ESK_LOSS_HOLES ? describe_holes : describe_log)(job, name);
+    describe_set_aside(job, name);
     omit_gaps(&job->current, esk_plan_partition(plan, name.text, name.partition));
     esk_plan_partition(plan, name.text, name.partition)->revives_values =
         name.topic != nullptr && (name.topic->config.cleanup_policy & ESK_CLEANUP_COMPACT) &&
-        loss->start_offset < loss->end_offset;
+        loss->extent.start_offset < loss->end_offset &&
+        (loss->remedy != ESK_LOSS_HOLES || loss->damaged.count > 0);
     esk_buffer_append(&job->losses, loss, sizeof(*loss));
 }
 
@@ -249,7 +278,7 @@ static void on_examined(struct esk_partition_loss *loss, enum esk_err err) {
 static void on_objects_searched(struct esk_mail *mail) {
     struct job *job = ESK_CONTAINER(mail, struct job, mail);
     struct esk_partition_loss *loss = &job->current.loss;
-    loss->remedy = loss->damaged.count > 0 ? ESK_LOSS_HOLES : ESK_LOSS_NONE;
+    loss->remedy = esk_partition_loss_has_damage(loss) ? ESK_LOSS_HOLES : ESK_LOSS_NONE;
     on_examined(loss, job->err != ESK_OK ? ESK_ERR_CONFLICT : ESK_OK);
 }
 
@@ -266,8 +295,8 @@ static enum esk_err weigh_objects(struct eski_tier_manager *tier_manager,
         &location, &manifest->items, (struct esk_offset_range){copy->start_offset, UINT64_MAX},
         &lost, &loss->error);
     for (size_t i = 0; i < manifest->items.count; i++) {
-        esk_offset_set_remove(&loss->damaged, manifest->items.at[i].name.base_offset,
-                              manifest->items.at[i].end_offset);
+        esk_partition_loss_spare(loss, manifest->items.at[i].name.base_offset,
+                                 manifest->items.at[i].end_offset);
     }
     esk_offset_set_remove(&lost, manifest->released_offset, UINT64_MAX);
     esk_offset_set_add_all(&loss->damaged, &lost);
@@ -299,12 +328,21 @@ static bool needs_objects(const struct job *job) {
     const struct esk_topic *topic = name_of(job, loss->group_id).topic;
     return topic != nullptr && esk_broker_has_level(job->home->broker, ESK_LEVEL_HOLES) &&
            esk_tier_state_find(&job->home->catalogue.tier_state, topic->uuid) != nullptr &&
-           (loss->damaged.count > 0 || job->acceptance->topic.size > 0);
+           (esk_partition_loss_has_damage(loss) || job->acceptance->topic.size > 0);
+}
+
+static void on_manifest_read(struct esk_partition_loss *loss, enum esk_err err) {
+    if (err == ESK_OK && loss->uploads.size > 0) {
+        loss->done = on_examined;
+        esk_broker_weigh_uploads(job_of(loss)->home, loss);
+    } else {
+        on_examined(loss, err);
+    }
 }
 
 static void on_inspected(struct esk_partition_loss *loss, enum esk_err err) {
     if (err == ESK_OK && (loss->remedy == ESK_LOSS_SURVIVOR || loss->remedy == ESK_LOSS_RESTART)) {
-        loss->done = on_examined;
+        loss->done = on_manifest_read;
         esk_broker_plan_restart(job_of(loss)->home, &job_of(loss)->current);
     } else if (err != ESK_OK || !needs_objects(job_of(loss))) {
         on_examined(loss, err);

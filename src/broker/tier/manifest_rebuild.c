@@ -47,6 +47,10 @@ void esk_manifest_describe(const struct esk_uploaded_manifest *copy,
     log->start_offset = esk_manifest_item_at(copy->manifest, copy->start_offset) != nullptr
                             ? copy->start_offset
                             : log->end_offset;
+    const struct esk_manifest_items *items = &copy->manifest->items;
+    if (items->count > 0) {
+        log->highest_epoch = ESK_MAX(log->highest_epoch, items->at[items->count - 1].last_epoch);
+    }
     size_t count = esk_manifest_aborted_count(copy->aborted);
     log->markers_end_offset =
         count > 0 ? esk_manifest_aborted_at(copy->aborted, count - 1).marker_offset + 1 : 0;

@@ -20,7 +20,8 @@ enum esk_err esk_manifest_fetch(struct esk_tier *tier, const struct esk_tier_sta
                                 const struct esk_remote_owner *owner, struct esk_buffer *bytes,
                                 struct esk_uploaded_manifest *copy, struct esk_error *error);
 
-/* Sets the log's start_offset, end_offset and markers_end_offset to what the manifest covers. */
+/* Sets the log's start_offset, end_offset and markers_end_offset to what the manifest covers, and
+ * raises its highest_epoch. */
 void esk_manifest_describe(const struct esk_uploaded_manifest *copy, struct esk_recovered_log *log);
 
 /* Returns false for the object of a gap in the offsets, which has only an empty batch. */

@@ -18,6 +18,7 @@
 #include "broker/tier/manifest_rebuild.h"
 #include "broker/tier/tier_manager_private.h"
 #include "partition/salvage.h"
+#include "tier/lost_objects.h"
 
 #include <stdlib.h>
 
@@ -40,6 +41,7 @@ struct job {
     struct esk_remote_owner owner;
     uint64_t topic_id, group_id;
     bool has_uploads;
+    bool has_last_copies; /* The store has lost an object whose records the survivor has. */
     struct esk_arena arena;
     struct esk_buffer commits; /* An array of struct group_commit. */
     struct esk_buffer manifest_bytes;
@@ -153,8 +155,8 @@ static void on_placed(struct esk_change *change, enum esk_err err) {
     }
 }
 
-/* Returns a live node without a replica, which would keep its log, or 0. This node is preferred,
- * unless it is leaving the cluster and another one is not. */
+/* Prefers a live node without a replica, and this node unless it is leaving the cluster. Otherwise
+ * the survivor's node sets its replica aside, which an older release would not do. May return 0. */
 static uint32_t choose_node(const struct job *job) {
     const struct esk_nodes *nodes = &job->home->catalogue.nodes;
     const uint32_t self = esk_broker_node(job->home);
@@ -170,7 +172,8 @@ static uint32_t choose_node(const struct job *job) {
             }
         }
     }
-    return chosen;
+    return chosen == 0 && esk_broker_has_level(job->home->broker, ESK_LEVEL_HOLES) ? job->loss->node
+                                                                                   : chosen;
 }
 
 /* --- Step 2: choosing the resume offset, and preparing the entries --- */
@@ -226,25 +229,43 @@ static enum esk_err make_entries(struct job *job, struct esk_error *error) {
     return err ? err : esk_manifest_entries(job->copy, add_manifest_entry, job, error);
 }
 
+/* Keeps the manifest for a survivor that may have lost its own. */
+static enum esk_err keep_uploads(struct job *job) {
+    struct esk_partition_loss *loss = job->loss;
+    job->copy.manifest->owner = job->owner;
+    job->copy.manifest->is_borrowed |= job->home->catalogue.tier_state.phase != ESK_TIER_STATE_OWN;
+    esk_uploaded_manifest_encode(&job->copy, &loss->uploads);
+    if (loss->uploads.size <= ESK_ENTRY_BYTES_MAX / 2) {
+        return ESK_OK;
+    }
+    loss->uploads.size = 0;
+    return loss->without_uploads
+               ? ESK_OK
+               : esk_fail(&loss->error, ESK_ERR_CONFLICT,
+                          "its stored manifest is too long for a message; run esker recover, or "
+                          "give the uploads up with --without-uploads");
+}
+
 /* Decides between the survivor and the uploads. */
 static void complete_plan(struct job *job) {
     struct esk_partition_loss *loss = job->loss;
     const uint64_t start = job->restart->start_offset, end = job->restart->end_offset;
     const bool takes_uploads = start < end && !loss->without_uploads;
     if (loss->remedy == ESK_LOSS_SURVIVOR && !loss->awaits_gap && takes_uploads &&
-        end > loss->end_offset &&
-        (start <= loss->start_offset || loss->start_offset == loss->end_offset) &&
-        choose_node(job) != 0) {
+        end > loss->end_offset && !job->has_last_copies && choose_node(job) != 0) {
         loss->remedy = ESK_LOSS_RESTART;
     }
     if (loss->remedy == ESK_LOSS_RESTART) {
         loss->node = is_repeated(job) ? loss->node : choose_node(job);
-        loss->start_offset = start;
+        loss->extent = (struct esk_replica_extent){start, end, .uploaded_end = end};
         loss->end_offset = takes_uploads ? end : start;
         loss->transactions.size = 0; /* Only decided transactions are uploaded. */
-        esk_manifest_find_gaps(job->copy.manifest, &job->restart->gaps);
     }
-    finish(job, ESK_OK);
+    esk_manifest_find_gaps(job->copy.manifest, &job->restart->gaps);
+    const bool may_lack_uploads = loss->remedy == ESK_LOSS_SURVIVOR && loss->is_node_lost &&
+                                  start < end &&
+                                  esk_broker_has_level(job->home->broker, ESK_LEVEL_HOLES);
+    finish(job, may_lack_uploads ? keep_uploads(job) : ESK_OK);
 }
 
 /* The new offsets still begin above those of the uploads. */
@@ -262,11 +283,6 @@ static void on_manifest(struct esk_mail *mail) {
     if (job->copy.manifest == nullptr) {
         job->copy = (struct esk_uploaded_manifest){
             .manifest = esk_alloc_zeroed(1, sizeof(*job->copy.manifest))};
-    }
-    const struct esk_manifest_items *items = &job->copy.manifest->items;
-    if (items->count > 0) {
-        job->log.highest_epoch =
-            ESK_MAX(job->log.highest_epoch, items->at[items->count - 1].last_epoch);
     }
     esk_manifest_describe(&job->copy, &job->log);
     job->restart->start_offset = job->log.start_offset;
@@ -291,6 +307,25 @@ static void on_manifest(struct esk_mail *mail) {
     }
 }
 
+/* Uploads that reach beyond the survivor's log replace it, so they must have its records. */
+static enum esk_err find_last_copies(struct job *job, struct esk_tier *tier) {
+    struct esk_partition_loss *loss = job->loss;
+    const struct esk_manifest *manifest = job->copy.manifest;
+    const struct esk_offset_range local = {
+        ESK_MAX(loss->extent.local_offset, job->copy.start_offset), loss->end_offset};
+    if (!job->is_plan || manifest->end_offset <= local.end || local.first >= local.end) {
+        return ESK_OK;
+    }
+    ESK_CLEANUP(esk_offset_set_fini) struct esk_offset_set lost = {};
+    ESK_CLEANUP(esk_manifest_items_fini) struct esk_manifest_items items = {};
+    esk_manifest_items_append(&items, manifest->items.at, manifest->items.count);
+    const enum esk_err err =
+        esk_remote_remove_lost(&(struct esk_remote_location){.tier = tier, .owner = job->owner},
+                               &items, local, &lost, &loss->error);
+    job->has_last_copies = lost.count > 0;
+    return err;
+}
+
 /* Runs in a thread of the tier manager. */
 static void fetch_manifest(struct esk_mail *mail) {
     struct job *job = ESK_CONTAINER(mail, struct job, mail);
@@ -299,6 +334,7 @@ static void fetch_manifest(struct esk_mail *mail) {
     enum esk_err err = esk_manifest_fetch(tier_manager->tier, &view.tier_state, &job->owner,
                                           &job->manifest_bytes, &job->copy, &job->loss->error);
     eski_catalogue_view_fini(&view);
+    err = err ? err : find_last_copies(job, tier_manager->tier);
     if (err != ESK_OK && err != ESK_ERR_NOT_FOUND && !job->loss->without_uploads) {
         esk_wrap(&job->loss->error, "its manifest cannot be read; repair the object store, or give "
                                     "the uploads up with --without-uploads");
@@ -379,7 +415,8 @@ static enum esk_err check_topic(struct job *job, struct esk_error *error) {
     job->owner.topic = topic->uuid;
     esk_group_partition(&topic->groups, job->group_id, &job->owner.partition);
     job->has_uploads = esk_tier_state_find(&home->catalogue.tier_state, topic->uuid) != nullptr;
-    job->log.highest_epoch = ESK_MAX(esk_broker_replica_set(home, job->group_id).epoch, 0);
+    job->log.highest_epoch =
+        ESK_MAX(esk_broker_replica_set(home, job->group_id).epoch, (int32_t)job->loss->term);
     if (job->has_uploads && home->broker->tier_manager == nullptr) {
         job->has_uploads = false;
         if (!job->loss->without_uploads) {

@@ -9,12 +9,12 @@
 struct esk_restart {
     struct esk_partition_loss loss;    /* Inspected. Its `done` ends the operation. */
     uint64_t start_offset, end_offset; /* Output: the uploaded offsets. */
-    struct esk_offset_set gaps;        /* Output of a plan that restarts. The caller frees it. */
+    struct esk_offset_set gaps;        /* Output of a plan. The caller frees it. */
 };
 
 /* Reads the partition's stored manifest, and changes nothing but `restart`. A survivor gives way to
- * a restart if the uploads have all its records and more. Fails with ESK_ERR_CONFLICT if the
- * partition cannot restart and must, and with ESK_ERR_COLD_STORAGE. */
+ * a restart if the uploads have all its records and more, and a lost one gets loss.uploads. Fails
+ * with ESK_ERR_CONFLICT if the partition cannot restart and must, and with ESK_ERR_COLD_STORAGE. */
 void esk_broker_plan_restart(struct esk_broker_shard *shard, struct esk_restart *restart);
 /* Applies ESK_LOSS_RESTART. If it fails halfway, the next plan completes it. */
 void esk_broker_restart(struct esk_broker_shard *shard, struct esk_restart *restart);

@@ -168,7 +168,11 @@ static void read_snapshot_parts(struct esk_replica_audit *audit, struct esk_slic
         uint8_t kind = part.size > 0 ? part.data[0] : 0;
         audit->is_mirrored |= kind == ESKI_COPY_KIND;
         if (kind == ESKI_MANIFEST_KIND && eski_manifest_decode(&state, part, &ignored) == ESK_OK) {
-            audit->files_start = ESK_MAX(audit->files_start, state.manifest->released_offset);
+            /* A salvage also releases missing segments that no object may have. */
+            const uint64_t listed =
+                audit->is_lost ? eski_listed_end(state.manifest, 0) : UINT64_MAX;
+            audit->files_start =
+                ESK_MAX(audit->files_start, ESK_MIN(state.manifest->released_offset, listed));
         }
         esk_manifest_destroy(state.manifest);
     }

@@ -38,9 +38,8 @@ void esk_partition_raise_epoch(struct esk_partition *partition, int32_t seen_epo
     state->term += ESKI_EPOCH_GAP;
 }
 
-/* Syncs the file and writes its index. Sets summary->largest_ms. */
-static enum esk_err seal_file(const struct esk_partition *partition, struct esk_segment *file,
-                              struct esk_segment_summary *summary, struct esk_error *error) {
+enum esk_err eski_segment_seal_file(const struct esk_partition *partition, struct esk_segment *file,
+                                    struct esk_segment_summary *summary, struct esk_error *error) {
     struct esk_index index;
     esk_index_init(&index);
     enum esk_err err = esk_segment_sync(file, error);
@@ -69,7 +68,7 @@ static enum esk_err close_open_segment(struct esk_partition *partition, struct e
     struct esk_segment *file = nullptr;
     enum esk_err err = esk_segment_open(partition->shard->options.storage, partition->group_id,
                                         summary.base_offset, &file, error);
-    err = err ? err : seal_file(partition, file, &summary, error);
+    err = err ? err : eski_segment_seal_file(partition, file, &summary, error);
     esk_segment_release(file);
     eski_segment_add_stored(partition, &summary);
     return err;
@@ -92,7 +91,7 @@ static enum esk_err add_gap_segment(struct esk_partition *partition, uint64_t en
     enum esk_err err = esk_segment_create_revision(storage, partition->group_id,
                                                    summary.base_offset, GAP_REVISION, &file, error);
     err = err ? err : esk_segment_append(file, 0, &bytes, 1, error);
-    err = err ? err : seal_file(partition, file, &summary, error);
+    err = err ? err : eski_segment_seal_file(partition, file, &summary, error);
     err = err ? err : esk_segment_sync_names(storage, partition->group_id, error);
     esk_segment_release(file);
     eski_segment_add_stored(partition, &summary);

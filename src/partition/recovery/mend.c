@@ -23,6 +23,52 @@ void eski_segment_add_missing(struct esk_partition *partition, uint64_t base_off
     eski_segment_add_stored(partition, &summary);
 }
 
+/* Describes the segment that follows the loaded ones, and returns whether it has an index. A file
+ * of unknown size cannot be repaired in place, so it counts as rewritten. */
+static bool describe_next(struct esk_partition *partition, uint64_t end_offset,
+                          struct esk_segment_summary *summary) {
+    const struct eski_segment *last = eski_active_segment(partition);
+    if (last->end_offset == last->base_offset) {
+        *summary = eski_segment_summary(last);
+        summary->end_offset = end_offset;
+        eski_segments_forget(partition, partition->segment_count - 1);
+        return false;
+    }
+    if (esk_segment_load(partition->shard->options.storage, partition->group_id, last->end_offset,
+                         summary, nullptr, &(struct esk_error){}) == ESK_OK &&
+        summary->end_offset > last->end_offset && summary->end_offset <= end_offset) {
+        return true;
+    }
+    *summary = (struct esk_segment_summary){.base_offset = last->end_offset,
+                                            .end_offset = end_offset,
+                                            .bytes = 2 * ESK_BATCH_HEADER_BYTES, /* Unlike a gap. */
+                                            .timestamp_ms = last->timestamp_ms,
+                                            .horizon_ms = ESK_HORIZON_NONE,
+                                            .revision = 1};
+    return false;
+}
+
+enum esk_err eski_mend_up_to(struct esk_partition *partition, uint64_t offset,
+                             struct esk_error *error) {
+    enum esk_err err = ESK_OK;
+    partition->recovery->is_padded = true;
+    while (err == ESK_OK && eski_active_segment(partition)->end_offset < offset) {
+        struct esk_segment_summary summary;
+        struct esk_segment *file = nullptr;
+        const bool has_index = describe_next(partition, offset, &summary);
+        err = eski_segment_pad(partition, summary.base_offset, summary.revision, summary.bytes,
+                               error);
+        if (err == ESK_OK && !has_index) {
+            err = esk_segment_open_revision(partition->shard->options.storage, partition->group_id,
+                                            summary.base_offset, summary.revision, &file, error);
+            err = err ? err : eski_segment_seal_file(partition, file, &summary, error);
+            esk_segment_release(file);
+        }
+        eski_segment_add_stored(partition, &summary);
+    }
+    return err;
+}
+
 /* The batches behind a damaged file header are intact. */
 static enum esk_err mend_header(const struct esk_partition *partition, uint64_t base_offset,
                                 uint32_t revision, struct esk_error *error) {

@@ -7,7 +7,6 @@
 #include "partition/gap.h"
 #include "partition/holes.h"
 #include "partition/log/gaps.h"
-#include "partition/log/tier.h"
 #include "partition/producers/producer_state.h"
 #include "partition/recovery/recovery.h"
 #include "partition/salvage.h"
@@ -27,7 +26,7 @@ struct scan {
 
 /* --- Deriving producer state from the batches --- */
 
-static void drop_open_below(struct eski_producers *producers, uint64_t offset) {
+void eski_rebuild_drop_open(struct eski_producers *producers, uint64_t offset) {
     struct esk_participants *participants = &producers->transactions.participants;
     const struct esk_participant *open;
     while ((open = (const void *)esk_list_first(&participants->open)) != nullptr &&
@@ -87,7 +86,7 @@ static void take_sequence(struct scan *scan, const struct esk_batch_header *head
  * catch-up and a round that skips segments preserve this (see esk_aborted_spans). */
 static void note_removal_below(struct scan *scan, uint64_t offset) {
     if (offset >= scan->known_offset && !eski_segment_is_gap(scan->segment)) {
-        drop_open_below(&scan->partition->producers, offset);
+        eski_rebuild_drop_open(&scan->partition->producers, offset);
     }
 }
 
@@ -232,7 +231,7 @@ static enum esk_err scan_from(struct esk_partition *partition, uint64_t start,
     }
     esk_buffer_fini(&partition->recovery->last_heads);
     if (partition->settings.mirror_phase == ESK_MIRROR_FOLLOWING) {
-        drop_open_below(producers, UINT64_MAX); /* No coordinator here would end them. */
+        eski_rebuild_drop_open(producers, UINT64_MAX); /* No coordinator here would end them. */
     }
     partition->recovery->has_rebuilt_state |= partition->recovery->has_lost_snapshot;
     if (partition->recovery->has_rebuilt_state && producers->empty_stays_from == UINT64_MAX) {
@@ -307,183 +306,6 @@ esk_partition_rebuilt_transactions(const struct esk_partition *partition) {
                    partition->recovery->undecided.size > 0
                ? ESK_TRANSACTIONS_FROM_PART_OF_LOG
                : ESK_TRANSACTIONS_FROM_WHOLE_LOG;
-}
-
-/* --- Keeping the records that tiered storage has --- */
-
-/* Makes the manifest responsible for all offsets below the first local segment. Reads pass those
- * for which it has no object, and eski_rebuild_unlisted_offset finds them again. */
-static void release_missing(struct esk_manifest *manifest, uint64_t local_start) {
-    manifest->end_offset = ESK_MAX(manifest->end_offset, local_start);
-    manifest->released_offset = ESK_MAX(manifest->released_offset, local_start);
-    /* These uploads may have completed, and the manifest in the object store may list them. As
-     * abandoned uploads they would be deleted. */
-    manifest->begun_count = 0;
-}
-
-void eski_rebuild_log_start(struct esk_partition *partition) {
-    struct eski_partition_recovery *recovery = partition->recovery;
-    struct esk_manifest *manifest = eski_manifest_of(partition);
-    uint64_t local_start = partition->segments[0]->base_offset;
-    if (local_start <= eski_files_start(partition)) {
-        return;
-    }
-    recovery->has_rebuilt_state = true;
-    if (eski_keeps_all(partition->shard) && !partition->shard->options.salvage->accepts_loss) {
-        /* This is one source of a recovery, and another may have the segments. */
-        eski_segment_prepend_missing(partition, eski_files_start(partition));
-        return;
-    }
-    if (manifest != nullptr && esk_manifest_item_at(manifest, partition->log_start) != nullptr) {
-        release_missing(manifest, local_start);
-        return;
-    }
-    recovery->true_log_start = ESK_MAX(recovery->true_log_start, partition->log_start);
-    recovery->has_raised_log_start = true;
-    partition->log_start = local_start;
-}
-
-uint64_t eski_rebuild_unlisted_offset(const struct esk_partition *partition) {
-    const struct esk_manifest *manifest = eski_manifest_of(partition);
-    const uint64_t local_start = partition->segments[0]->base_offset;
-    if (manifest == nullptr) {
-        return local_start;
-    }
-    const struct esk_manifest_items *items = &manifest->items;
-    const uint64_t listed_end = items->count > 0 ? items->at[items->count - 1].end_offset : 0;
-    const uint64_t start =
-        ESK_MAX(ESK_MAX(listed_end, manifest->restored_offset), partition->log_start);
-    /* An earlier recovery has skipped at least ESK_RESTORE_GAP offsets, which had no records. */
-    return start < local_start && local_start - start != ESK_RESTORE_GAP ? start : local_start;
-}
-
-/* Adds the stored ranges to the partition's. A stored range replaces one with the same marker,
- * whose beginning a scan of the local segments may have missed, and the uploads need no guess. */
-static void merge_aborted(struct eski_producers *producers,
-                          const struct esk_uploaded_manifest *copy) {
-    const struct esk_aborted *all = &producers->transactions.aborted;
-    const struct esk_slice stored = copy->aborted;
-    struct esk_aborted own = {0}, merged = {0};
-    for (size_t i = 0; i < all->count; i++) {
-        const struct esk_aborted_range *range = &all->ranges[i];
-        if (range->stable_offset != ESKI_STABLE_OFFSET_OF_GUESS ||
-            range->first_offset < copy->start_offset ||
-            range->first_offset >= copy->manifest->end_offset) {
-            esk_aborted_add(&own, range);
-        }
-    }
-    esk_aborted_fini(&producers->transactions.aborted);
-    size_t taken = 0;
-    for (size_t i = 0; i < esk_manifest_aborted_count(stored); i++) {
-        const struct esk_aborted_range range = esk_manifest_aborted_at(stored, i);
-        for (; taken < own.count && own.ranges[taken].marker_offset <= range.marker_offset;
-             taken++) {
-            if (own.ranges[taken].marker_offset < range.marker_offset) {
-                esk_aborted_add(&merged, &own.ranges[taken]);
-            }
-        }
-        esk_aborted_add(&merged, &range);
-    }
-    for (; taken < own.count; taken++) {
-        esk_aborted_add(&merged, &own.ranges[taken]);
-    }
-    esk_aborted_fini(&own);
-    producers->transactions.aborted = merged;
-    eski_producers_count_aborted(producers);
-}
-
-bool esk_partition_lacks_uploads(const struct esk_partition *partition,
-                                 const struct esk_uploaded_manifest *stored) {
-    const struct esk_manifest *own = eski_manifest_of(partition);
-    if (esk_manifest_item_at(stored->manifest, stored->start_offset) == nullptr) {
-        return false;
-    }
-    if (own == nullptr) {
-        return partition->recovery->is_salvaged || partition->log_start > stored->start_offset;
-    }
-    /* An earlier salvage may have released missing segments that only the stored manifest lists. */
-    const uint64_t local_start = partition->segments[0]->base_offset;
-    const uint64_t unlisted = eski_rebuild_unlisted_offset(partition);
-    const struct esk_manifest_item *item = esk_manifest_item_at(stored->manifest, unlisted);
-    return (unlisted < local_start && item != nullptr && item->name.base_offset < local_start) ||
-           (partition->recovery->is_salvaged && own->index < stored->manifest->index);
-}
-
-/* Gives up the local segments, all of whose records are in tiered storage, and continues at
- * `offset`. eski_partition_ready moves the files to lost/. */
-static void restart_log_at(struct esk_partition *partition, uint64_t offset) {
-    struct esk_checkpoint checkpoint = partition->checkpoint;
-    checkpoint.next_offset = checkpoint.segment_offset = offset;
-    checkpoint.segment_bytes = 0;
-    checkpoint.segment_timestamp_ms = -1;
-    eski_segments_forget(partition, 0);
-    eski_partition_reset_to(partition, &checkpoint);
-    eski_segment_add(partition, offset)->begun_ms = esk_partition_time_ms(partition);
-    esk_deadlines_remove(&partition->shard->segment_writer.oldest, &partition->flush.oldest);
-    partition->recovery->has_strays = true;
-    partition->recovery->is_salvaged = true;
-}
-
-/* Uploads that reach beyond the log replace its segments. If an object of those is gone, the log
- * stays, and the manifest ends with it. */
-static enum esk_err keep_last_copies(struct esk_partition *partition, struct esk_manifest *manifest,
-                                     uint64_t start_offset, struct esk_error *error) {
-    struct esk_manifest_items *items = &manifest->items;
-    enum esk_err err = manifest->end_offset > partition->next_offset
-                           ? esk_partition_check_uploads(partition, manifest, start_offset, error)
-                           : ESK_OK;
-    manifest->released_offset = 0; /* The next release reads each object's index again. */
-    if (err != ESK_ERR_NOT_FOUND && err != ESK_ERR_CORRUPT) {
-        return err;
-    }
-    items->count = esk_manifest_items_find(items, partition->next_offset);
-    manifest->end_offset = items->count > 0 ? items->at[items->count - 1].end_offset : 0;
-    partition->recovery->has_left_uploads = true;
-    return ESK_OK;
-}
-
-enum esk_err esk_partition_take_uploads(struct esk_partition *partition,
-                                        struct esk_uploaded_manifest *stored,
-                                        uint64_t resume_offset, struct esk_error *error) {
-    struct eski_producers *producers = &partition->producers;
-    struct eski_partition_recovery *recovery = partition->recovery;
-    struct esk_manifest *manifest = stored->manifest;
-    bool is_start_true = (recovery->is_salvaged || producers->manifest != nullptr) &&
-                         !recovery->has_raised_log_start;
-    uint64_t start = ESK_MAX(ESK_MAX(stored->start_offset, recovery->true_log_start),
-                             is_start_true ? partition->log_start : 0);
-    struct esk_raft_group_state state;
-    enum esk_err err = keep_last_copies(partition, manifest, start, error);
-    recovery->uploaded_start = start;
-    recovery->uploaded_end = manifest->end_offset;
-    err = err ? err : eski_partition_ready(partition, error);
-    err = err ? err : eski_partition_checkpoint_all(partition, &state, error);
-    if (err != ESK_OK) {
-        return err;
-    }
-    if (manifest->end_offset > partition->next_offset) {
-        recovery->later_uploads = (struct esk_offset_range){
-            ESK_MAX(start, eski_transactions_stable_offset(&producers->transactions,
-                                                           partition->next_offset)),
-            manifest->end_offset};
-    }
-    /* Only decided transactions are uploaded, and the stored ranges name the aborted ones. */
-    drop_open_below(producers, manifest->end_offset);
-    merge_aborted(producers, stored);
-    if (manifest->end_offset > partition->next_offset) {
-        restart_log_at(partition, resume_offset);
-    }
-    release_missing(manifest, partition->segments[0]->base_offset);
-    manifest->index = partition->applied_index;
-    if (producers->transactions.aborted.count > 0) {
-        producers->transactions.index = partition->applied_index;
-    }
-    esk_manifest_destroy(producers->manifest);
-    producers->manifest = manifest;
-    stored->manifest = nullptr;
-    partition->log_start = ESK_MIN(start, partition->next_offset);
-    recovery->has_rebuilt_state = true;
-    return eski_partition_ready(partition, error);
 }
 
 /* --- Storing the rebuilt state --- */

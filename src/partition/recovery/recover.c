@@ -36,7 +36,8 @@ static void leave_gap(struct esk_partition *partition, uint64_t missing_offset) 
 }
 
 static bool keeps_neighbours(const struct esk_partition *partition) {
-    return partition->recovery->may_lack_files && eski_keeps_all(partition->shard);
+    return partition->recovery->may_lack_files &&
+           (eski_keeps_all(partition->shard) || partition->recovered.voted_for == ESK_VOTE_LOST);
 }
 
 static void check_gap(struct esk_partition *partition, uint64_t base_offset) {
@@ -48,6 +49,11 @@ static void check_gap(struct esk_partition *partition, uint64_t base_offset) {
     if (!keeps_neighbours(partition) || base_offset <= partition->log_start ||
         base_offset < last->end_offset) {
         leave_gap(partition, last->end_offset);
+    } else if (!eski_keeps_all(partition->shard)) {
+        /* A full disk must not keep the node from starting. */
+        if (eski_mend_up_to(partition, base_offset, &(struct esk_error){}) != ESK_OK) {
+            leave_gap(partition, eski_active_segment(partition)->end_offset);
+        }
     } else if (last->end_offset == last->base_offset) {
         last->end_offset = base_offset;
     } else {

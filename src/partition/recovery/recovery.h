@@ -130,17 +130,25 @@ enum esk_err eski_rebuild_producers(struct esk_partition *partition, struct esk_
 enum esk_err eski_rebuild_transactions(struct esk_partition *partition, struct esk_error *error);
 /* Returns the offset after the last batch that has left a trace in the transactions. */
 uint64_t eski_rebuild_known_offset(const struct esk_partition *partition);
+/* Forgets the open transactions that begin below `offset`. */
+void eski_rebuild_drop_open(struct eski_producers *producers, uint64_t offset);
+/* Makes the producer state forget the records that the log has lost. Follows the replay. */
+void eski_rebuild_forget_lost(struct esk_partition *partition);
+/* Writes the rebuilt state as the snapshot of the checkpoint, which must cover all applied entries.
+ */
+enum esk_err eski_rebuild_store(struct esk_partition *partition, struct esk_error *error);
+
+/* --- uploads.c --- */
+
+struct esk_manifest;
+/* Returns the first offset from `start` on that follows all objects. `manifest` may be nullptr. */
+uint64_t eski_listed_end(const struct esk_manifest *manifest, uint64_t start);
 /* Leaves missing segments to tiered storage, or else moves the log start past them. In the salvage
  * of a recovery's source, they stay missing. */
 void eski_rebuild_log_start(struct esk_partition *partition);
 /* Returns the first of the offsets that are missing between the manifest's last object and the
  * first local segment, or that segment's base offset if no record can be missing there. */
 uint64_t eski_rebuild_unlisted_offset(const struct esk_partition *partition);
-/* Makes the producer state forget the records that the log has lost. Follows the replay. */
-void eski_rebuild_forget_lost(struct esk_partition *partition);
-/* Writes the rebuilt state as the snapshot of the checkpoint, which must cover all applied entries.
- */
-enum esk_err eski_rebuild_store(struct esk_partition *partition, struct esk_error *error);
 
 /* --- complete.c, gap.c and mend.c: keeping what follows damage, with `keeps_all` --- */
 
@@ -159,6 +167,14 @@ void eski_segment_add_missing(struct esk_partition *partition, uint64_t base_off
 enum esk_err eski_complete_add_spares(struct esk_partition *partition, uint64_t offset,
                                       const struct esk_checkpoint *checkpoint,
                                       struct esk_error *error);
+
+/* For a lost replica without `keeps_all`: writes the files that the log lacks up to `offset`, with
+ * zeros for the missing batches. They are then damage, which a repair or an accepted plan ends. */
+enum esk_err eski_mend_up_to(struct esk_partition *partition, uint64_t offset,
+                             struct esk_error *error);
+/* Syncs a segment's file and writes its index. Sets summary->largest_ms. */
+enum esk_err eski_segment_seal_file(const struct esk_partition *partition, struct esk_segment *file,
+                                    struct esk_segment_summary *summary, struct esk_error *error);
 
 /* --- holes.c --- */
 
@@ -194,7 +210,6 @@ enum esk_err eski_spares_prepend(struct esk_partition *partition, uint64_t start
 
 /* --- objects.c --- */
 
-struct esk_manifest;
 /* Like esk_partition_check_uploads, for the first *count segments. After an error, *count is the
  * number of those whose objects were read. */
 enum esk_err eski_objects_check(const struct esk_partition *partition,

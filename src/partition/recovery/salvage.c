@@ -50,8 +50,9 @@ static enum source next_source(const struct esk_partition *partition) {
         !partition->recovery->is_salvaged && !salvage->accepts_loss) {
         return FROM_PADDED_SEGMENTS;
     }
-    if (source == FROM_JOURNAL && partition->machine == nullptr &&
-        (salvage->accepts_loss || salvage->keeps_all) && !partition->recovery->is_from_files) {
+    /* With keeps_all, a replica that is loaded from its files still gets the journal's batches. */
+    if ((source == FROM_JOURNAL || (source == FROM_PADDED_SEGMENTS && !salvage->keeps_all)) &&
+        partition->machine == nullptr && !partition->recovery->is_from_files) {
         return FROM_REMAINING_FILES;
     }
     return source == FROM_FILES || partition->recovery->is_from_files ? FROM_NOTHING : FROM_FILES;
@@ -250,7 +251,8 @@ static enum esk_err find_files_end(const struct esk_partition *partition, struct
         const struct esk_end_search search = { *base_offset = file->base_offset,
                                                heads != nullptr ? UINT64_MAX
                                                                 : partition->next_offset,
-                                               eski_keeps_all(partition->shard),
+                                               eski_keeps_all(partition->shard) ||
+                                                   !partition->shard->options.salvage->accepts_loss,
                                                heads != nullptr ? keep_head : nullptr, heads};
         const bool is_known = file->base_offset == known->segment_offset;
         *end = (struct esk_segment_end){.bytes = is_known ? known->segment_bytes : 0,
@@ -387,6 +389,9 @@ enum esk_err eski_salvage_state(struct esk_partition *partition,
     }
     source = source == FROM_JOURNAL && is_unknown ? FROM_FILES : source;
     partition->recovery->is_salvaged = true;
+    /* An earlier pass may have padded the files, and a plan needs to know that damage. */
+    partition->recovery->is_padded =
+        source == FROM_REMAINING_FILES && !salvage->keeps_all && !salvage->accepts_loss;
     partition->recovery->may_lack_files = source != FROM_JOURNAL && partition->machine == nullptr;
     enum esk_err err =
         source >= FROM_FILES ? derive_state(partition, source, state, error) : ESK_OK;

@@ -81,6 +81,7 @@ static void forget_damaged_state(struct eski_repair_attempt *attempt) {
     }
     eski_segment_forget_file(partition->shard, segment);
     partition->log_version = 0;
+    segment->has_other_damage = false;
     if ((attempt->outcome == ESKI_REPAIR_DONE || attempt->adds_checksums) &&
         !eski_file_lock_has(partition, ESKI_USE_ANY_FLUSH)) {
         eski_segment_drop_index(partition->shard, segment);
@@ -336,6 +337,14 @@ static enum esk_err open_segment(struct eski_repair_attempt *attempt) {
         err = esk_segment_patch_header(attempt->storage, file->group_id, file->number,
                                        file->revision, &attempt->had_bad_header, &attempt->error);
     }
+    if (err == ESK_OK && attempt->fill.segment.bytes > 0) {
+        ESK_CLEANUP(esk_offset_set_fini) struct esk_offset_set filled = {};
+        const bool writes = true;
+        err = esk_set_aside_fill(attempt->storage, file->group_id, &attempt->fill, writes, &filled,
+                                 &attempt->error);
+        attempt->has_patched = filled.count > 0;
+        attempt->patched_position = UINT64_MAX;
+    }
     return err;
 }
 
@@ -349,6 +358,8 @@ static void opened(struct eski_repair_attempt *attempt) {
     }
     if (attempt->had_bad_header) {
         confirm(attempt, "the segment's file is missing, or its header is damaged");
+    }
+    if (attempt->had_bad_header || attempt->has_patched) {
         eski_segment_forget_file(partition->shard, segment);
     }
     if (attempt->err != ESK_OK) {
@@ -377,6 +388,12 @@ static void begin_with_files(struct eski_file_waiter *waiter) {
     } else {
         attempt->is_stored = eski_segment_at(partition, attempt->file.number)->stored;
         attempt->has_other_copy = eski_has_other_copy(partition, attempt->file.number);
+        for (size_t i = 0; attempt->damage->may_fill && i < partition->segment_count; i++) {
+            if (partition->segments[i]->base_offset == attempt->file.number) {
+                attempt->fill = eski_set_aside_request(partition, i);
+                attempt->damage->may_fill = false;
+            }
+        }
         eski_attempt_run(attempt, open_segment, opened);
     }
 }

@@ -78,6 +78,12 @@ void eski_damage_await(struct esk_log_shard *shard, struct eski_damage *damage) 
     schedule(shard);
 }
 
+void eski_damage_fill(struct esk_log_shard *shard, struct eski_damage *damage) {
+    damage->may_fill = true;
+    damage->due_ns = 0;
+    schedule(shard);
+}
+
 static void log_file(const struct esk_log_shard *shard, enum esk_log_level level, const char *event,
                      const char *text, const struct eski_damage *damage, const char *detail) {
     const struct eski_file_name *file = &damage->file;
@@ -150,8 +156,8 @@ static bool is_gone(const struct esk_partition *partition, struct eski_file_name
 /* Returns true if an attempt is pointless: the damage is confirmed and no other copy is
  * available. */
 static bool is_hopeless(const struct esk_partition *partition, const struct eski_damage *damage) {
-    return damage->is_confirmed && !damage->is_awaited && !damage->file.is_snapshot &&
-           !eski_has_other_copy(partition, damage->file.number);
+    return damage->is_confirmed && !damage->is_awaited && !damage->may_fill &&
+           !damage->file.is_snapshot && !eski_has_other_copy(partition, damage->file.number);
 }
 
 static void begin_due(struct esk_timer *timer) {

@@ -4,11 +4,13 @@
  * the damaged batch prove that the two are the same: either the headers are equal up to the
  * checksum, or the leader epoch and all checksummed bytes are equal. In a segment that was never
  * compacted, a matching batch also proves the batches before it, because two Raft logs that agree
- * on an entry agree on all earlier entries (Raft thesis, 3.5). */
+ * on an entry agree on all earlier entries (Raft thesis, 3.5).
+ *
+ * Where nothing proves a batch, an accepted plan still takes it if it fits the log. */
 #include "partition/repair/repair_private.h"
 
 #include "model/record_batch.h"
-#include "storage/set_aside_search.h"
+#include "partition/log/gaps.h"
 
 #include <stdlib.h>
 
@@ -53,6 +55,25 @@ static bool match_batches(void *context, struct esk_slice copy) {
 enum esk_err eski_match_set_aside(struct eski_repair_attempt *attempt) {
     esk_set_aside_read(attempt->io->file, attempt->io->position, match_batches, attempt);
     return ESK_OK;
+}
+
+static struct esk_segment_summary original_part(const struct esk_partition *partition,
+                                                size_t index) {
+    if (index >= partition->segment_count || partition->segments[index]->revision > 0 ||
+        eski_segment_is_gap(partition->segments[index])) {
+        return (struct esk_segment_summary){};
+    }
+    const struct esk_compaction_input part =
+        eski_segment_written_part(partition, partition->segments[index]);
+    return (struct esk_segment_summary){
+        .base_offset = part.base_offset, .end_offset = part.end_offset, .bytes = part.bytes};
+}
+
+struct esk_set_aside_fill eski_set_aside_request(const struct esk_partition *partition,
+                                                 size_t index) {
+    return (struct esk_set_aside_fill){original_part(partition, index),
+                                       {original_part(partition, index > 0 ? index - 1 : SIZE_MAX),
+                                        original_part(partition, index + 1)}};
 }
 
 void eski_mention_set_aside(struct eski_repair_attempt *attempt) {

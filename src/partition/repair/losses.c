@@ -5,48 +5,67 @@
 
 #include "partition/cleaning/compact_private.h"
 #include "partition/repair/repair_private.h"
+#include "partition/replicas.h"
 #include "partition/salvage.h"
 #include "partition/transactions.h"
 #include "storage/repair/holes.h"
-#include "storage/set_aside_search.h"
 
 #include <stdlib.h>
+
+struct damaged_segment {
+    struct esk_compaction_input input;
+    struct esk_set_aside_fill fill;
+};
 
 struct scan {
     struct eski_job job;
     struct esk_damage_search *search;
-    struct esk_buffer inputs; /* An array of struct esk_compaction_input. */
+    struct esk_buffer segments; /* An array of struct damaged_segment. */
     enum esk_err err;
 };
 
 static void scan_files(struct eski_job *job) {
     struct scan *scan = ESK_CONTAINER(job, struct scan, job);
-    const struct esk_compaction_input *inputs = (const void *)scan->inputs.data;
-    for (size_t i = 0; scan->err == ESK_OK && i < scan->inputs.size / sizeof(*inputs); i++) {
-        scan->err = esk_segment_find_lost(job->shard->options.storage, job->partition->group_id,
-                                          &inputs[i], &scan->search->lost, &scan->search->error);
+    struct esk_damage_search *search = scan->search;
+    const struct esk_storage *storage = job->shard->options.storage;
+    const uint64_t group_id = job->partition->group_id;
+    const struct damaged_segment *segments = (const void *)scan->segments.data;
+    const bool writes = false;
+    for (size_t i = 0; scan->err == ESK_OK && i < scan->segments.size / sizeof(*segments); i++) {
+        scan->err = esk_segment_find_lost(storage, group_id, &segments[i].input, &search->lost,
+                                          &search->error);
+        if (scan->err == ESK_OK && segments[i].fill.segment.bytes > 0) {
+            scan->err = esk_set_aside_fill(storage, group_id, &segments[i].fill, writes,
+                                           &search->set_aside, &search->error);
+        }
     }
-    ESK_CLEANUP_FREE char *set_aside =
-        esk_set_aside_pattern(job->shard->options.storage, job->partition->group_id);
-    scan->search->has_set_aside = set_aside != nullptr;
+    search->folders = esk_set_aside_pattern(storage, group_id);
 }
 
 /* A file that was replaced during the scan looks lost. */
 static void on_scanned(struct eski_job *job) {
     struct scan *scan = ESK_CONTAINER(job, struct scan, job);
     const struct esk_partition *partition = job->partition;
-    const struct esk_compaction_input *inputs = (const void *)scan->inputs.data;
+    const struct damaged_segment *segments = (const void *)scan->segments.data;
     struct esk_damage_search *search = scan->search;
     const enum esk_err err = scan->err;
-    for (size_t i = 0; i < scan->inputs.size / sizeof(*inputs); i++) {
-        const struct eski_file_name file = {partition->group_id, inputs[i].base_offset,
-                                            .revision = inputs[i].revision};
+    esk_offset_set_remove(&search->lost, 0, partition->log_start);
+    esk_offset_set_remove(&search->set_aside, 0, partition->log_start);
+    for (size_t i = 0; i < scan->segments.size / sizeof(*segments); i++) {
+        const struct esk_compaction_input *input = &segments[i].input;
+        const struct eski_file_name file = {partition->group_id, input->base_offset,
+                                            .revision = input->revision};
+        struct eski_damage *damage = eski_damage_find(partition->shard, file);
         if (!eski_is_serving(partition) || eski_segment_named(partition, file) == nullptr) {
-            esk_offset_set_remove(&search->lost, inputs[i].base_offset, inputs[i].end_offset);
+            esk_offset_set_remove(&search->lost, input->base_offset, input->end_offset);
+            esk_offset_set_remove(&search->set_aside, input->base_offset, input->end_offset);
+        } else if (search->fills && damage != nullptr &&
+                   esk_offset_set_count_in(&search->set_aside, input->base_offset,
+                                           input->end_offset) > 0) {
+            eski_damage_fill(partition->shard, damage);
         }
     }
-    esk_offset_set_remove(&search->lost, 0, partition->log_start);
-    esk_buffer_fini(&scan->inputs);
+    esk_buffer_fini(&scan->segments);
     free(scan);
     search->done(search, err);
 }
@@ -54,20 +73,24 @@ static void on_scanned(struct eski_job *job) {
 void esk_partition_search_damage(struct esk_partition *partition,
                                  struct esk_damage_search *search) {
     struct esk_log_shard *shard = partition->shard;
-    struct esk_buffer inputs = {0};
-    for (size_t i = 0; i < partition->segment_count && !eski_cleaning_is_stopping(shard); i++) {
+    struct esk_buffer segments = {0};
+    for (size_t i = 0; i < partition->segment_count; i++) {
         if (shard->repairer->is_damaged(partition, partition->segments[i])) {
-            const struct esk_compaction_input input =
-                eski_segment_written_part(partition, partition->segments[i]);
-            esk_buffer_append(&inputs, &input, sizeof(input));
+            const struct damaged_segment segment = {
+                eski_segment_written_part(partition, partition->segments[i]),
+                eski_set_aside_request(partition, i)};
+            esk_buffer_append(&segments, &segment, sizeof(segment));
         }
     }
-    if (inputs.size == 0) {
+    const bool is_sound = segments.size == 0 && partition->next_offset > 0 &&
+                          !esk_partition_is_lost(partition) && esk_partition_leader(partition) != 0;
+    if (is_sound || eski_cleaning_is_stopping(shard)) {
+        esk_buffer_fini(&segments);
         search->done(search, ESK_OK);
         return;
     }
     struct scan *scan = esk_alloc(sizeof(*scan));
-    *scan = (struct scan){eski_partition_job(partition), search, .inputs = inputs};
+    *scan = (struct scan){eski_partition_job(partition), search, .segments = segments};
     eski_job_start(&scan->job, eski_compactor_of(shard), scan_files, on_scanned);
 }
 

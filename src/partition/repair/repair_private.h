@@ -11,6 +11,7 @@
 #include "partition/repair/repair.h"
 #include "partition/replication/replication_private.h"
 #include "partition/span.h"
+#include "storage/set_aside_search.h"
 
 /* A shard's repair state. */
 struct eski_repairs {
@@ -88,6 +89,7 @@ struct eski_damage {
     struct eski_file_name file;
     bool is_confirmed; /* An attempt found the damage, which is now logged and counted. */
     bool is_awaited;   /* The scrubber waits for the outcome, so the next attempt is not delayed. */
+    bool may_fill;     /* An accepted plan lets the next attempt take what fits from lost/. */
     /* For a segment: the first offset that is still damaged, and the segment's end offset. */
     uint64_t offset, end_offset;
     unsigned failures;
@@ -105,6 +107,8 @@ struct eski_damage *eski_damage_report(struct esk_log_shard *shard, struct eski_
 struct eski_damage *eski_damage_find(const struct esk_log_shard *shard, struct eski_file_name file);
 /* Schedules an immediate attempt, whose outcome is reported to the scrubber. */
 void eski_damage_await(struct esk_log_shard *shard, struct eski_damage *damage);
+/* Schedules an immediate attempt with `may_fill`. */
+void eski_damage_fill(struct esk_log_shard *shard, struct eski_damage *damage);
 void eski_damage_confirm(struct esk_log_shard *shard, struct eski_damage *damage,
                          const char *detail);
 /* Records the end of an attempt. `detail` is the reason for a failure. May free `damage`. */
@@ -157,6 +161,8 @@ struct eski_repair_attempt {
     struct esk_buffer
         matched; /* Batches from lost/ that match the damaged range (from_set_aside.c). */
 
+    struct esk_set_aside_fill fill; /* Has a segment only if the damage had `may_fill`. */
+
     /* Used by snapshot.c. */
     struct esk_buffer snapshot;
     uint64_t snapshot_term;
@@ -192,6 +198,10 @@ void eski_file_checks_init(struct esk_log_shard *shard);
 
 /* A job that fills attempt->matched with matching batches from lost/. */
 enum esk_err eski_match_set_aside(struct eski_repair_attempt *attempt);
+/* Describes partition->segments[index] for esk_set_aside_fill. A segment that cannot be filled in
+ * place gets no bytes. */
+struct esk_set_aside_fill eski_set_aside_request(const struct esk_partition *partition,
+                                                 size_t index);
 /* Adds a hint about the files in lost/ to the attempt's error. Called in a job. */
 void eski_mention_set_aside(struct eski_repair_attempt *attempt);
 

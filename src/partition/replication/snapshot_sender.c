@@ -384,7 +384,7 @@ static void read_chunk(struct eski_job *job) {
     struct eski_snapshot_sender *sender = ESK_CONTAINER(job, struct eski_snapshot_sender, job);
     const struct esk_log_shard *shard = sender->partition->shard;
     struct esk_segment *file = nullptr;
-    size_t got;
+    size_t got = 0;
     sender->err = esk_segment_open_revision(shard->options.storage, sender->partition->group_id,
                                             sender->file_offset, sender->segment->revision, &file,
                                             &sender->error);
@@ -392,6 +392,11 @@ static void read_chunk(struct eski_job *job) {
         sender->err =
             esk_segment_read(file, sender->chunk->data, sender->chunk->size,
                              sender->segment_position, UINT64_MAX, 0, &got, &sender->error);
+    }
+    /* The end of a short file is sent as damage, which must not hold up the intact records. */
+    if (file != nullptr && sender->err == ESK_ERR_CORRUPT) {
+        memset(sender->chunk->data + got, 0, sender->chunk->size - got);
+        sender->err = ESK_OK;
     }
     if (sender->err == ESK_OK) { /* Marks bad headers, which the follower then finds and reports. */
         bool is_damaged;

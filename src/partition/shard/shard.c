@@ -167,7 +167,10 @@ enum esk_err esk_log_shard_open(struct esk_log_shard *shard, struct esk_error *e
 static void repair_padded_segments(struct esk_partition *partition) {
     bool is_padded = partition->recovery != nullptr && partition->recovery->is_padded;
     for (size_t i = 0; is_padded && i < partition->segment_count; i++) {
-        partition->shard->repairer->suspect(partition, partition->segments[i]->base_offset);
+        const uint64_t offset = partition->segments[i]->base_offset;
+        if (!esk_offset_set_covers(&partition->recovery->verified, offset, offset + 1)) {
+            partition->shard->repairer->suspect(partition, offset);
+        }
     }
 }
 

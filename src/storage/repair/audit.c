@@ -34,6 +34,29 @@ void esk_runs_add_batch(struct esk_buffer *runs, enum esk_run_kind kind, uint64_
     }
 }
 
+bool esk_run_intersect(const struct esk_run *run, const struct esk_run *wanted,
+                       struct esk_run *part) {
+    bool is_aligned = run->segment_offset == wanted->segment_offset;
+    *part = *run;
+    if (run->start_offset < wanted->start_offset) {
+        if (!is_aligned || run->position > wanted->position) {
+            return wanted->kind != ESK_RUN_HOLE && run->end_offset > wanted->start_offset;
+        }
+        part->start_offset = wanted->start_offset;
+        part->position = wanted->position;
+    }
+    uint64_t end_position = run->position + run->bytes;
+    if (wanted->kind == ESK_RUN_HOLE) {
+        if (!is_aligned || part->position < wanted->position) {
+            return false;
+        }
+        part->end_offset = ESK_MIN(run->end_offset, wanted->end_offset);
+        end_position = ESK_MIN(end_position, wanted->position + wanted->bytes);
+    }
+    part->bytes = end_position - part->position;
+    return part->start_offset < part->end_offset && part->position < end_position;
+}
+
 char *esk_run_path(const struct esk_storage *storage, uint64_t group_id,
                    const struct esk_run *run) {
     return eski_segment_path(storage, group_id, run->segment_offset, run->revision);
@@ -208,8 +231,8 @@ static enum header_state open_for_reading(struct reading *reading) {
     char *path = esk_run_path(audit->storage, audit->group_id, &reading->whole);
     enum header_state state = HEADER_DAMAGED;
     uint64_t size = 0;
-    enum esk_err err = esk_file_open(audit->storage->platform, path, ESK_FILE_READ, &reading->file,
-                                     reading->error);
+    enum esk_err err = esk_file_open(audit->storage->platform, audit->path ? audit->path : path,
+                                     ESK_FILE_READ, &reading->file, reading->error);
     free(path);
     if (err == ESK_OK) {
         state = examine_header(reading->file, audit->group_id, &reading->whole);

@@ -35,6 +35,18 @@ static inline bool esk_run_is_damage(const struct esk_run *run) {
     return run->kind == ESK_RUN_HOLE || run->kind == ESK_RUN_COMPACTED_DAMAGED;
 }
 
+/* Returns whether two runs with epochs cannot be in one log, along which epochs never fall. */
+static inline bool esk_runs_conflict(const struct esk_run *one, const struct esk_run *other) {
+    return (one->epoch > other->epoch && one->start_offset < other->end_offset) ||
+           (other->epoch > one->epoch && other->start_offset < one->end_offset);
+}
+
+/* Cuts `run` down to what lies within `wanted`. Returns false if nothing does, or if the replicas
+ * have rolled their segments at different offsets, so that their positions differ. A run that
+ * extends a log then stays whole, and the completion skips the batches that the log has. */
+bool esk_run_intersect(const struct esk_run *run, const struct esk_run *wanted,
+                       struct esk_run *part);
+
 /* Adds a batch at this position to the last run in the buffer, or else begins a run. */
 void esk_runs_add_batch(struct esk_buffer *runs, enum esk_run_kind kind, uint64_t segment_offset,
                         uint64_t position, const struct esk_batch_header *header);
@@ -46,6 +58,7 @@ struct esk_segment_audit {
     void (*advance)(void *context, uint64_t bytes); /* Is told of each read. May be nullptr. */
     void *context;
     uint64_t start_position; /* Where the audit of a never-compacted segment begins. */
+    const char *path;        /* A copy to audit instead of the segment's file. May be nullptr. */
 };
 
 /* Verifies every batch of the segment that `expected` describes, and appends its runs. A damaged

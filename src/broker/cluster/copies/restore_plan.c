@@ -147,32 +147,6 @@ void eski_restore_plan_fini(struct eski_restore_plan *plan) {
 
 /* --- Finding the pieces --- */
 
-/* Cuts `run` down to what lies within `wanted`. Returns false if nothing does, or if the replicas
- * have rolled their segments at different offsets, so that their positions differ. A run that
- * extends a log then stays whole, and the completion skips the batches that the log has. */
-static bool intersect(const struct esk_run *run, const struct esk_run *wanted,
-                      struct esk_run *part) {
-    bool is_aligned = run->segment_offset == wanted->segment_offset;
-    *part = *run;
-    if (run->start_offset < wanted->start_offset) {
-        if (!is_aligned || run->position > wanted->position) {
-            return wanted->kind != ESK_RUN_HOLE && run->end_offset > wanted->start_offset;
-        }
-        part->start_offset = wanted->start_offset;
-        part->position = wanted->position;
-    }
-    uint64_t end_position = run->position + run->bytes;
-    if (wanted->kind == ESK_RUN_HOLE) {
-        if (!is_aligned || part->position < wanted->position) {
-            return false;
-        }
-        part->end_offset = ESK_MIN(run->end_offset, wanted->end_offset);
-        end_position = ESK_MIN(end_position, wanted->position + wanted->bytes);
-    }
-    part->bytes = end_position - part->position;
-    return part->start_offset < part->end_offset && part->position < end_position;
-}
-
 /* Finds the piece within `wanted` that begins first. */
 static bool find_piece(const struct eski_restore_plan *plan, const struct esk_run *wanted,
                        uint32_t sources, struct eski_piece *piece) {
@@ -184,7 +158,7 @@ static bool find_piece(const struct eski_restore_plan *plan, const struct esk_ru
         for (size_t r = 0; r < count; r++) {
             const struct esk_run *run = &replica->audit->runs[r];
             struct esk_run part;
-            if (esk_run_has_epoch(run) && intersect(run, wanted, &part) &&
+            if (esk_run_has_epoch(run) && esk_run_intersect(run, wanted, &part) &&
                 part.end_offset <= replica->superseded_offset &&
                 (!is_found || part.start_offset < piece->part.start_offset)) {
                 *piece = (struct eski_piece){i, part, wanted->kind != ESK_RUN_HOLE};

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Queries each live replica for its log end, and its damage. Without an intact majority, the
  * partition is placed on the best replica alone, under a new replica id and with `keeps_log`. That
- * node continues with its log (replacement.c), the other nodes set their logs aside, and the
- * balancer adds replicas again. The placement also says at which offset the new records begin
- * (partition/log/write/offset_gap.c). */
+ * node takes the uploads that it lacks and continues with its log (replacement.c), the other nodes
+ * set their logs aside, and the balancer adds replicas again. The placement also says at which
+ * offset the new records begin (partition/log/write/offset_gap.c). */
 #include "broker/cluster/integrity/accept_loss.h"
 
 #include "base/min_max.h"
@@ -26,7 +26,9 @@ struct job {
     struct esk_rpc_round round;
     struct eski_replica_inventory inventory;
     uint32_t silent_node;
-    struct esk_offset_set intact; /* The offsets that some replica has without known damage. */
+    struct esk_offset_set intact;    /* The offsets that some replica has without known damage. */
+    uint64_t ends[ESK_REPLICAS_MAX]; /* Of the replicas' logs. */
+    size_t next_replica;             /* The next one that may take batches from lost/. */
     struct esk_change change;
     struct eski_loss_rpc call;
     enum esk_err err;
@@ -36,6 +38,26 @@ struct job {
 void esk_partition_loss_fini(struct esk_partition_loss *loss) {
     esk_offset_set_fini(&loss->damaged);
     esk_buffer_fini(&loss->transactions);
+    esk_buffer_fini(&loss->uploads);
+    for (size_t i = 0; i < loss->placement.count; i++) {
+        esk_offset_set_fini(&loss->set_aside[i].regained);
+        free(loss->set_aside[i].folders);
+    }
+}
+
+void esk_partition_loss_spare(struct esk_partition_loss *loss, uint64_t first, uint64_t end) {
+    esk_offset_set_remove(&loss->damaged, first, end);
+    for (size_t i = 0; i < loss->placement.count; i++) {
+        esk_offset_set_remove(&loss->set_aside[i].regained, first, end);
+    }
+}
+
+bool esk_partition_loss_has_damage(const struct esk_partition_loss *loss) {
+    size_t count = loss->damaged.count;
+    for (size_t i = 0; i < loss->placement.count; i++) {
+        count += loss->set_aside[i].regained.count;
+    }
+    return count > 0;
 }
 
 enum esk_err esk_broker_may_accept_loss(const struct esk_broker_shard *shard,
@@ -95,15 +117,17 @@ static bool prepare_inspection(struct esk_rpc_round *round, size_t index, struct
     return true;
 }
 
-static void add_damage(struct job *job, const struct eski_loss_rpc *found) {
+/* Returns the number of damaged offsets. */
+static uint64_t add_damage(struct job *job, const struct eski_loss_rpc *found) {
     ESK_CLEANUP(esk_offset_set_fini) struct esk_offset_set damaged = {0};
-    uint64_t offset = found->start_offset;
+    uint64_t offset = found->extent.start_offset;
     (void)esk_offset_set_decode(found->damaged, &damaged); /* The rest would count as intact. */
     for (size_t i = 0; i < damaged.count; offset = damaged.at[i++].end) {
         esk_offset_set_add(&job->intact, offset, damaged.at[i].first);
     }
     esk_offset_set_add(&job->intact, offset, found->replica.end);
     esk_offset_set_add_all(&job->loss->damaged, &damaged);
+    return esk_offset_set_count_in(&damaged, 0, UINT64_MAX);
 }
 
 static void collect_inspection(struct esk_rpc_round *round, size_t index, struct esk_rpc *rpc,
@@ -115,17 +139,39 @@ static void collect_inspection(struct esk_rpc_round *round, size_t index, struct
     if (err != ESK_OK) {
         job->silent_node = node;
     } else {
+        struct esk_set_aside_copy *copy = &loss->set_aside[index];
+        found->replica.lacking = found->extent.local_offset + add_damage(job, found);
+        job->ends[index] = found->replica.end;
         eski_replica_inventory_add(&job->inventory, node, found->replica);
-        add_damage(job, found);
-        loss->set_aside_node = ESK_MAX(loss->set_aside_node, found->has_set_aside ? node : 0);
+        (void)esk_offset_set_decode(found->set_aside, &copy->regained); /* As in add_damage. */
+        if (found->folders.size > 0) {
+            copy->folders = esk_text_format("%.*s", (int)found->folders.size, found->folders.data);
+        }
     }
     if (err == ESK_OK && job->inventory.best_node == node) {
-        loss->start_offset = found->start_offset;
+        loss->term = found->term;
+        loss->extent = found->extent;
         loss->transactions.size = 0;
         esk_buffer_append(&loss->transactions, found->transactions,
                           found->transaction_count * sizeof(*found->transactions));
     }
     esk_arena_fini(&found->arena);
+}
+
+/* A replica can use its node's lost/ only once its rebuild has copied the damaged segments. */
+static enum esk_err check_rebuilds(const struct job *job) {
+    struct esk_partition_loss *loss = job->loss;
+    for (size_t i = 0; i < loss->placement.count; i++) {
+        if (loss->set_aside[i].folders != nullptr &&
+            esk_offset_set_count_in(&loss->damaged, job->ends[i], UINT64_MAX) > 0) {
+            return esk_fail(
+                &loss->error, ESK_ERR_CONFLICT,
+                "%s may have its damaged records in lost/. Scrub that node after its replica is "
+                "rebuilt, or stop it",
+                esk_broker_node_label(job->home, loss->placement.replicas[i].node).text);
+        }
+    }
+    return ESK_OK;
 }
 
 static void all_inspected(struct esk_rpc_round *round) {
@@ -138,7 +184,13 @@ static void all_inspected(struct esk_rpc_round *round) {
         return;
     }
     for (size_t i = 0; i < job->intact.count; i++) {
-        esk_offset_set_remove(&loss->damaged, job->intact.at[i].first, job->intact.at[i].end);
+        esk_partition_loss_spare(loss, job->intact.at[i].first, job->intact.at[i].end);
+    }
+    for (size_t i = 0; i < loss->placement.count; i++) {
+        const struct esk_offset_set *regained = &loss->set_aside[i].regained;
+        for (size_t j = 0; j < regained->count; j++) {
+            esk_offset_set_remove(&loss->damaged, regained->at[j].first, regained->at[j].end);
+        }
     }
     loss->node = job->inventory.best_node;
     loss->is_node_lost = job->inventory.best.is_lost;
@@ -149,10 +201,10 @@ static void all_inspected(struct esk_rpc_round *round) {
         loss->remedy = loss->node != 0 ? ESK_LOSS_SURVIVOR : ESK_LOSS_RESTART;
     } else if (loss->awaits_gap) {
         loss->remedy = ESK_LOSS_RESTART;
-    } else if (loss->damaged.count > 0) {
+    } else if (esk_partition_loss_has_damage(loss)) {
         loss->remedy = ESK_LOSS_HOLES;
     }
-    finish(job, ESK_OK);
+    finish(job, loss->remedy == ESK_LOSS_HOLES ? check_rebuilds(job) : ESK_OK);
 }
 
 void esk_broker_inspect_loss(struct esk_broker_shard *shard, struct esk_partition_loss *loss) {
@@ -222,7 +274,44 @@ static void survivor_placed(struct esk_change *change, enum esk_err err) {
     finish(job, err);
 }
 
-/* --- Giving up damaged records --- */
+static void place_survivor(struct job *job) {
+    job->change =
+        (struct esk_change){.decide = decide_survivor, .done = survivor_placed, .frees_room = true};
+    esk_change_submit(job->home, &job->change);
+}
+
+static void uploads_offered(struct esk_rpc *rpc, enum esk_err err) {
+    struct job *job = ESK_CONTAINER(rpc, struct job, call.rpc);
+    if (err != ESK_OK) {
+        job->loss->error = rpc->error;
+        esk_wrap(&job->loss->error, "give the stored manifest to %s",
+                 esk_broker_node_label(job->home, rpc->node).text);
+        finish(job, err);
+    } else if (job->call.applies) {
+        place_survivor(job);
+    } else {
+        job->loss->extent = job->call.extent;
+        finish(job, ESK_OK);
+    }
+}
+
+static void offer_uploads(struct job *job, bool applies) {
+    job->call = (struct eski_loss_rpc){.rpc = {.kind = &esk_replica_loss_rpc,
+                                               .group_id = job->loss->group_id,
+                                               .node = job->loss->node,
+                                               .arena = &job->arena,
+                                               .done = uploads_offered},
+                                       .uploads = esk_buffer_slice(&job->loss->uploads),
+                                       .applies = applies};
+    esk_rpc_send(job->home, &job->call.rpc);
+}
+
+void esk_broker_weigh_uploads(struct esk_broker_shard *shard, struct esk_partition_loss *loss) {
+    const bool applies = false;
+    offer_uploads(begin(shard, loss), applies);
+}
+
+/* --- Taking damaged records from lost/, and giving up the others --- */
 
 static void holes_added(struct esk_rpc *rpc, enum esk_err err) {
     struct job *job = ESK_CONTAINER(rpc, struct job, call.rpc);
@@ -237,21 +326,63 @@ static void holes_added(struct esk_rpc *rpc, enum esk_err err) {
     finish(job, err);
 }
 
-void esk_broker_accept_loss(struct esk_broker_shard *shard, struct esk_partition_loss *loss) {
-    struct job *job = begin(shard, loss);
-    if (loss->remedy == ESK_LOSS_SURVIVOR) {
-        job->change = (struct esk_change){
-            .decide = decide_survivor, .done = survivor_placed, .frees_room = true};
-        esk_change_submit(shard, &job->change);
-        return;
-    }
+static void add_holes(struct job *job) {
     ESK_CLEANUP(esk_buffer_fini) struct esk_buffer holes = {0};
-    esk_offset_set_encode(&loss->damaged, &holes);
+    esk_offset_set_encode(&job->loss->damaged, &holes);
     job->call =
         (struct eski_loss_rpc){.rpc = {.kind = &esk_replica_loss_rpc,
-                                       .group_id = loss->group_id,
+                                       .group_id = job->loss->group_id,
                                        .arena = &job->arena,
                                        .done = holes_added},
                                .holes = esk_arena_copy(&job->arena, esk_buffer_slice(&holes))};
-    esk_rpc_send(shard, &job->call.rpc);
+    esk_rpc_send(job->home, &job->call.rpc);
+}
+
+static void fill_next(struct job *job);
+
+static void filled(struct esk_rpc *rpc, enum esk_err err) {
+    struct job *job = ESK_CONTAINER(rpc, struct job, call.rpc);
+    if (err == ESK_OK) {
+        fill_next(job);
+        return;
+    }
+    finish(job, esk_fail(&job->loss->error, ESK_ERR_UNAVAILABLE,
+                         "%s has not yet copied the records from lost/; read the plan again",
+                         esk_broker_node_label(job->home, rpc->node).text));
+}
+
+/* The repaired replicas then repair the others. */
+static void fill_next(struct job *job) {
+    const struct esk_partition_loss *loss = job->loss;
+    while (job->next_replica < loss->placement.count) {
+        const size_t index = job->next_replica++;
+        if (loss->set_aside[index].regained.count > 0) {
+            job->call = (struct eski_loss_rpc){.rpc = {.kind = &esk_replica_loss_rpc,
+                                                       .group_id = loss->group_id,
+                                                       .node = loss->placement.replicas[index].node,
+                                                       .wait_ms = ESK_RPC_STORAGE_WAIT_MS,
+                                                       .arena = &job->arena,
+                                                       .done = filled},
+                                               .applies = true};
+            esk_rpc_send(job->home, &job->call.rpc);
+            return;
+        }
+    }
+    if (loss->damaged.count > 0) {
+        add_holes(job);
+    } else {
+        finish(job, ESK_OK);
+    }
+}
+
+void esk_broker_accept_loss(struct esk_broker_shard *shard, struct esk_partition_loss *loss) {
+    struct job *job = begin(shard, loss);
+    const bool applies = true;
+    if (loss->remedy == ESK_LOSS_HOLES) {
+        fill_next(job);
+    } else if (loss->uploads.size > 0) {
+        offer_uploads(job, applies);
+    } else {
+        place_survivor(job);
+    }
 }

@@ -7,7 +7,7 @@
 
 #include "broker/rpc/rpc.h"
 #include "catalogue/placement/placement.h"
-#include "model/offset_set.h"
+#include "partition/lost_uploads.h"
 
 enum esk_loss_remedy {
     ESK_LOSS_NONE,
@@ -25,23 +25,35 @@ struct esk_partition_loss {
     struct esk_placement placement;
     uint32_t node;      /* The node that continues; 0 for a restart that has none yet. */
     uint32_t dead_node; /* A node of the placement that is down, or 0. */
-    /* The highest node with a damaged replica and with files of the partition in lost/, or 0. */
-    uint32_t set_aside_node;
-    bool is_node_lost;                 /* The replica that continues has lost data itself. */
-    bool awaits_gap;                   /* An interrupted restart has left that replica empty. */
-    uint64_t start_offset, end_offset; /* Of its log. For an offset partition, a Raft index. */
-    struct esk_offset_set damaged;
+    bool is_node_lost;  /* The replica that continues has lost data itself. */
+    bool awaits_gap;    /* An interrupted restart has left that replica empty. */
+    uint64_t term;
+    struct esk_replica_extent extent;
+    uint64_t end_offset;           /* For an offset partition, a Raft index. */
+    struct esk_buffer uploads;     /* The stored manifest, if a lost survivor may need it. */
+    struct esk_offset_set damaged; /* No live node has these offsets intact. */
+    /* For each replica of the placement: */
+    struct esk_set_aside_copy {
+        struct esk_offset_set regained; /* The damage that only a node's lost/ can fill. */
+        char *folders;                  /* Their pattern, or nullptr. */
+    } set_aside[ESK_REPLICAS_MAX];
     struct esk_buffer transactions; /* Of struct esk_plan_transaction. */
     struct esk_error error;
 };
 void esk_partition_loss_fini(struct esk_partition_loss *loss);
+/* Takes offsets off `damaged` and `regained`, because they need no plan. */
+void esk_partition_loss_spare(struct esk_partition_loss *loss, uint64_t first, uint64_t end);
+/* Returns whether `damaged` or any `regained` has an offset. */
+bool esk_partition_loss_has_damage(const struct esk_partition_loss *loss);
 
 /* Returns ESK_ERR_UNAVAILABLE with the remedy if this node's catalogue is lost. */
 enum esk_err esk_broker_may_accept_loss(const struct esk_broker_shard *shard,
                                         struct esk_error *error);
 /* Asks the live replicas, and changes nothing. Fails with ESK_ERR_UNAVAILABLE if one of them does
- * not respond. */
+ * not respond, and with ESK_ERR_CONFLICT if a rebuild must end first. */
 void esk_broker_inspect_loss(struct esk_broker_shard *shard, struct esk_partition_loss *loss);
+/* Updates `extent` to what the survivor has with `uploads`, and changes nothing else. */
+void esk_broker_weigh_uploads(struct esk_broker_shard *shard, struct esk_partition_loss *loss);
 /* Applies ESK_LOSS_SURVIVOR or ESK_LOSS_HOLES. Fails with ESK_ERR_UNAVAILABLE if the placement has
  * changed since the inspection. */
 void esk_broker_accept_loss(struct esk_broker_shard *shard, struct esk_partition_loss *loss);

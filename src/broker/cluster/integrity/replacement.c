@@ -26,6 +26,18 @@ static const struct esk_placed_replica *find_survivor(const struct esk_placement
     return nullptr;
 }
 
+/* Returns whether the local replica is the one that continues. A restart (broker/tier/restart.h)
+ * may choose its node too, but places an empty replica above its term, and leaves the gap itself.
+ */
+static bool is_survivor(const struct esk_broker_shard *shard, const struct esk_placement *placement,
+                        const struct esk_partition *partition) {
+    const struct esk_placed_replica *survivor = find_survivor(placement, partition);
+    const struct esk_topic *topic = esk_catalogue_topic_of(&shard->catalogue, placement->group_id);
+    return survivor != nullptr && survivor->node == shard->broker->node &&
+           (placement->gap_end_offset > 0 || topic == nullptr || esk_topic_is_following(topic) ||
+            placement->restart_epoch <= esk_raft_group_term(esk_partition_raft_group(partition)));
+}
+
 /* Estimates whether the disk can hold both the old files and the new replica, assuming that every
  * lost replica on the node is as large as this one. */
 static bool has_room_for_both(const struct esk_broker_shard *shard,
@@ -42,7 +54,7 @@ enum eski_eviction eski_replacement_decide(struct esk_broker_shard *shard,
     uint64_t group_id = esk_partition_group_id(partition);
     const struct esk_placement placement = esk_catalogue_placement(&shard->catalogue, group_id);
     const struct esk_placed_replica *survivor = find_survivor(&placement, partition);
-    if (survivor != nullptr && survivor->node == shard->broker->node) {
+    if (is_survivor(shard, &placement, partition)) {
         return ESKI_EVICT_LATER;
     }
     /* An empty replica, as on a node that has replaced a destroyed one, has nothing to set aside.
@@ -83,8 +95,7 @@ enum eski_replacement_step eski_replacement_advance(struct esk_broker_shard *sha
                                                     const struct esk_placement *placement) {
     uint32_t node = shard->broker->node;
     const struct esk_placed_replica *own = esk_placement_on(placement, node);
-    const struct esk_placed_replica *survivor = find_survivor(placement, partition);
-    bool survives = survivor != nullptr && survivor == own;
+    const bool survives = is_survivor(shard, placement, partition);
     if (placement->group_id == ESK_CATALOGUE_GROUP ||
         (!survives && !esk_partition_is_lost(partition))) {
         return ESKI_REPLACEMENT_NONE;
@@ -94,7 +105,7 @@ enum eski_replacement_step eski_replacement_advance(struct esk_broker_shard *sha
     }
     if (survives) {
         esk_partition_require_gap(partition, placement->gap_end_offset);
-        resume_alone(shard, partition, survivor);
+        resume_alone(shard, partition, own);
     } else if (own == nullptr ||
                esk_replica_id(node, own->serial) != esk_partition_replica(partition)) {
         if (esk_partition_flush(partition)) {

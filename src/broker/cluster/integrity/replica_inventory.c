@@ -11,7 +11,8 @@ void eski_replica_inventory_add(struct eski_replica_inventory *inventory, uint32
         inventory->voter_count = ESK_MAX(replica.voter_count, inventory->voter_count);
     }
     bool is_better = replica.end > inventory->best.end ||
-                     (replica.end == inventory->best.end && inventory->best.is_lost);
+                     (replica.end == inventory->best.end && inventory->best.is_lost &&
+                      (!replica.is_lost || replica.lacking <= inventory->best.lacking));
     if (inventory->best_node == 0 || (is_better && !ESK_MUTATED(LOSS_FROM_SHORTER_LOG))) {
         inventory->best_node = node;
         inventory->best = replica;

@@ -23,10 +23,13 @@ static uint64_t flushable_index(const struct esk_partition *partition) {
 }
 
 bool eski_partition_dirty(const struct esk_partition *partition) {
-    /* A follower can seal a segment without an entry (replication/trimmed_records.c). */
-    bool is_sealed_alone = partition->direct_write.lone_roll_offset != 0 &&
-                           flushable_index(partition) == partition->applied_index;
-    return flushable_index(partition) > partition->checkpoint.applied_index || is_sealed_alone;
+    /* A follower can seal a segment without an entry (replication/trimmed_records.c), and a lost
+     * replica can take uploads (partition/lost_uploads.h). */
+    const bool has_changed_alone = partition->direct_write.lone_roll_offset != 0 ||
+                                   (partition->producers.changed && partition->group != nullptr &&
+                                    esk_raft_group_is_lost(partition->group));
+    return flushable_index(partition) > partition->checkpoint.applied_index ||
+           (has_changed_alone && flushable_index(partition) == partition->applied_index);
 }
 
 /* --- Creating a tail flush --- */
