@@ -32,6 +32,7 @@ LOSS_SEEDS = {
     42: {"lost_files", "lost_objects", "lost_volumes"},
     1002: {"accepted_plans", "lost_copies", "lost_last_objects"},
     1062: {"lost_last_objects"},  # The lost object's batches are still cached.
+    1119: {"accepted_plans"},  # Only the lost replicas have the survivor's damaged records.
 }
 
 first, _, last = os.environ.get("ESKER_MODEL_SEEDS", "").partition("-")

@@ -258,3 +258,22 @@ def test_a_salvage_does_not_pass_a_missing_segment_off_as_uploaded(make_cluster,
     plan = cluster[1].recover(cluster[2].data_dir)
     [row] = [row for row in plan["partitions"] if row["topic"] == "t"]
     assert ranges(row, "kept") == [(0, 14)]
+
+
+@pytest.mark.slow
+def test_a_second_plan_waits_for_the_replicas_that_the_first_has_set_aside(make_cluster):
+    cluster = write_three_segments(make_cluster)
+    stop_without_replay(cluster, record(13))
+    os.truncate(segment_with(cluster[1], 7), 4096)
+    for node in cluster[2], cluster[3]:
+        for path in folder_of(node).glob(f"{0:020}.*"):
+            path.unlink()
+    start_all(cluster)
+    assert not scrub_all(cluster)
+    assert ranges(accept_loss(cluster[1], "t"), "lost") == [(14, None)]
+    early = until(lambda: read_plan(cluster[1], "t"))
+    assert not any(row["lost"] and row["kept"][-1]["end_offset"] is None
+                   for row in early["partitions"])
+    assert not scrub_all(cluster.settle())
+    assert accept_loss(cluster[1], "t")["lost"] == []
+    expect(cluster, records(0, 14))

@@ -10,6 +10,7 @@
 #include "broker/cluster/integrity/integrity_private.h"
 #include "broker/cluster/integrity/loss_rpc_private.h"
 #include "broker/metadata/replica_set.h"
+#include "catalogue/placement/plan.h"
 
 #include <stdlib.h>
 
@@ -158,17 +159,34 @@ static void collect_inspection(struct esk_rpc_round *round, size_t index, struct
     esk_arena_fini(&found->arena);
 }
 
-/* A replica can use its node's lost/ only once its rebuild has copied the damaged segments. */
+/* Returns whether a live node may have the damaged records in lost/, which it can use only once a
+ * rebuild has given it the damaged segments. After an accepted loss, the nodes that have set their
+ * replicas aside are not even in the placement, until the balancer adds them again. */
+static bool awaits_rebuild(const struct job *job, const struct esk_node *node) {
+    const struct esk_partition_loss *loss = job->loss;
+    const struct esk_placement *placement = &loss->placement;
+    const struct esk_placed_replica *placed = esk_placement_on(placement, node->id);
+    if (node->state != ESK_NODE_ACTIVE ||
+        esk_broker_status(job->home, node->id).liveness == ESK_NODE_DEAD) {
+        return false;
+    }
+    if (placed == nullptr) {
+        return placement->gap_end_offset > 0 &&
+               placement->count < esk_plan_voter_count(&job->home->catalogue, loss->group_id);
+    }
+    const size_t index = (size_t)(placed - placement->replicas);
+    return (job->ends[index] == 0 || loss->set_aside[index].folders != nullptr) &&
+           esk_offset_set_count_in(&loss->damaged, job->ends[index], UINT64_MAX) > 0;
+}
+
 static enum esk_err check_rebuilds(const struct job *job) {
-    struct esk_partition_loss *loss = job->loss;
-    for (size_t i = 0; i < loss->placement.count; i++) {
-        if (loss->set_aside[i].folders != nullptr &&
-            esk_offset_set_count_in(&loss->damaged, job->ends[i], UINT64_MAX) > 0) {
-            return esk_fail(
-                &loss->error, ESK_ERR_CONFLICT,
-                "%s may have its damaged records in lost/. Scrub that node after its replica is "
-                "rebuilt, or stop it",
-                esk_broker_node_label(job->home, loss->placement.replicas[i].node).text);
+    const struct esk_nodes *nodes = &job->home->catalogue.nodes;
+    for (size_t i = 0; i < nodes->count && job->loss->damaged.count > 0; i++) {
+        if (awaits_rebuild(job, &nodes->all[i])) {
+            return esk_fail(&job->loss->error, ESK_ERR_CONFLICT,
+                            "%s may have its damaged records in lost/. Scrub that node once it has "
+                            "a replica again, or stop it",
+                            esk_broker_node_label(job->home, nodes->all[i].id).text);
         }
     }
     return ESK_OK;
