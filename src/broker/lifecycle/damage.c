@@ -59,17 +59,15 @@ static bool has_lost_all_journals(const struct esk_broker *broker) {
     return err == ESK_ERR_NOT_FOUND || (err == ESK_OK && !has_folder);
 }
 
-/* Returns whether the load error means damage. An unknown version with a wrong checksum is a
- * flipped bit, not a newer release. */
-static bool is_meta_damaged(const struct esk_broker *broker, enum esk_err err) {
+/* An unknown version with a wrong checksum is a flipped bit, not a newer release. */
+bool eski_meta_is_damaged(struct esk_platform *platform, const char *folder, enum esk_err err) {
     if (err != ESK_ERR_VERSION) {
         return err == ESK_ERR_CORRUPT || err == ESK_ERR_NOT_FOUND || err == ESK_ERR_TOO_LARGE;
     }
-    ESK_CLEANUP_FREE char *path = esk_text_format("%s/esker.meta", broker->data_folder);
+    ESK_CLEANUP_FREE char *path = esk_text_format("%s/esker.meta", folder);
     ESK_CLEANUP_FREE uint8_t *bytes = nullptr;
     size_t size = 0;
-    return esk_file_load(broker->options.platform, path, META_BYTES_MAX, &bytes, &size, nullptr) ==
-               ESK_OK &&
+    return esk_file_load(platform, path, META_BYTES_MAX, &bytes, &size, nullptr) == ESK_OK &&
            size > 4 && esk_load_u32(bytes + size - 4) != esk_crc32c(0, bytes, size - 4);
 }
 
@@ -89,7 +87,7 @@ enum esk_err eski_layout_load_or_restore(struct esk_broker *broker, struct eski_
         return loaded;
     }
     enum esk_err err = eski_layout_load(platform, broker->data_folder, layout, error);
-    if (loaded == ESK_OK && is_meta_damaged(broker, err) &&
+    if (loaded == ESK_OK && eski_meta_is_damaged(platform, broker->data_folder, err) &&
         (has_journals(broker, &state) ||
          (err != ESK_ERR_NOT_FOUND && has_lost_all_journals(broker)))) {
         err = restore_layout(broker, &state, layout, error);

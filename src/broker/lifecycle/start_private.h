@@ -42,6 +42,8 @@ enum esk_err eski_other_cluster_give_up(const struct esk_broker *broker, struct 
 
 /* --- Handling damage that a start finds (damage.c) --- */
 struct esk_salvage;
+/* Returns whether this error of eski_layout_load means that esker.meta is missing or damaged. */
+bool eski_meta_is_damaged(struct esk_platform *platform, const char *folder, enum esk_err err);
 /* Works like eski_layout_load, but restores a damaged esker.meta from esker.node. Also creates a
  * node's struct eski_integrity. */
 enum esk_err eski_layout_load_or_restore(struct esk_broker *broker, struct eski_layout *layout,

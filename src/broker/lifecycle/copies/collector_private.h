@@ -85,6 +85,11 @@ enum esk_err eski_collector_make_folders(const struct eski_collector *collector,
 /* Removes a folder of the data directory with its contents, if it exists. */
 enum esk_err eski_collector_remove_folder(const struct eski_collector *collector, const char *name);
 
+/* --- lost_meta.c --- */
+
+/* Rebuilds the esker.meta of a single broker's folder if that file is missing or damaged. */
+enum esk_err eski_lost_meta_rebuild(const struct eski_collector *collector, const char *folder);
+
 /* --- sources.c --- */
 
 /* Locks a data directory without changing it. Leaves *lock nullptr if it has no file to lock. */

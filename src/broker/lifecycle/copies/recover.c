@@ -62,9 +62,10 @@ static enum esk_err found_if_empty(const struct eski_collector *collector) {
 static enum esk_err run_steps(struct eski_collector *collector,
                               const struct esk_recover_request *request) {
     struct eski_declarations *declarations = collector->declarations;
-    enum esk_err err = ESK_OK;
-    if (declarations->stage == ESKI_RESTORE_COLLECTING ||
-        (declarations->stage != ESKI_RESTORE_COLLECTED && request->source_count > 0)) {
+    enum esk_err err = eski_lost_meta_rebuild(collector, collector->folder);
+    if (err == ESK_OK &&
+        (declarations->stage == ESKI_RESTORE_COLLECTING ||
+         (declarations->stage != ESKI_RESTORE_COLLECTED && request->source_count > 0))) {
         err = eski_collector_run(collector, request);
     }
     if (err == ESK_OK && declarations->stage == ESKI_RESTORE_COLLECTED) {

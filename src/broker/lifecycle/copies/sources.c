@@ -332,6 +332,7 @@ static enum esk_err add_path(struct eski_collector *collector, const char *path)
     }
     esk_overlay_cover(collector->platform, path, false);
     note_rehearsal(collector, path);
+    err = err ? err : eski_lost_meta_rebuild(collector, path);
     return err ? err : add_source(collector, path, false);
 }
 
