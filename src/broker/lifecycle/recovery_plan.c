@@ -29,18 +29,23 @@ void eski_plan_note(const struct esk_broker *broker, const char *format, ...) {
     }
 }
 
+static bool has_no_catalogue(const struct esk_broker *broker) {
+    const struct esk_catalogue *catalogue = &broker->shards[0].catalogue;
+    return esk_uuid_is_none(catalogue->uuid.bytes) && catalogue->tier_state.clusters.size == 0 &&
+           catalogue->next_group == catalogue->first_topic_group;
+}
+
 void eski_plan_lost_entries(const struct esk_broker *broker,
                             const struct esk_partition *partition) {
     const uint64_t group_id = esk_partition_group_id(partition);
     if (broker->options.salvages_source || !esk_partition_lacks_entries(partition)) {
         return;
     }
-    const char *extent = esk_partition_lacks_all_entries(partition) ? "all" : "the latest";
-    if (group_id == ESK_CATALOGUE_GROUP) {
-        esk_plan_note(broker->options.plan,
-                      "The catalogue has lost %s changes of "
-                      "topics, keys, ACLs and schemas, if it had any.",
-                      extent);
+    const bool lacks_all = esk_partition_lacks_all_entries(partition);
+    const char *extent = lacks_all ? "all" : "the latest";
+    if (group_id == ESK_CATALOGUE_GROUP && !lacks_all) { /* eski_plan_cluster reports the other. */
+        esk_plan_note(broker->options.plan, "The catalogue has lost the latest changes of topics, "
+                                            "keys, ACLs and schemas, if it had any.");
     } else if (group_id - ESK_FIRST_OFFSET_GROUP < broker->options.offset_partitions) {
         esk_plan_note(broker->options.plan,
                       "Partition %" PRIu64 " of $offsets has lost %s commits of its "
@@ -50,7 +55,8 @@ void eski_plan_lost_entries(const struct esk_broker *broker,
 }
 
 void eski_plan_unknown_group(const struct esk_broker *broker, uint64_t group_id) {
-    if (broker->options.plan != nullptr && !broker->options.salvages_source) {
+    if (broker->options.plan != nullptr && !broker->options.salvages_source &&
+        !has_no_catalogue(broker)) {
         esk_plan_note(broker->options.plan,
                       "Raft group %" PRIu64 " belongs to no known topic, and goes to lost/.",
                       group_id);
@@ -83,6 +89,12 @@ void eski_plan_cluster(const struct eski_reconciliation *work) {
     const struct esk_catalogue *catalogue = &broker->shards[0].catalogue;
     struct esk_recovery_plan *plan = broker->options.plan;
     esk_plan_bind(plan, &catalogue->uuid, sizeof(catalogue->uuid));
+    if (has_no_catalogue(broker)) {
+        esk_plan_note(
+            plan, "The catalogue is lost, so every topic, key, ACL and schema will be gone, and "
+                  "the topics' files go to lost/. To bring them back, name a backup as a "
+                  "source, or give the --tier that the broker has used.");
+    }
     if (broker->is_refounding) {
         esk_plan_note(plan,
                       "This directory becomes the first node of a new cluster. Keys that were "
