@@ -59,6 +59,12 @@ enum esk_err esk_data_folder_open(struct esk_platform *platform, const char *pat
     if (stat(path, &status) == 0 && !S_ISDIR(status.st_mode)) {
         return esk_fail(error, ESK_ERR_INVALID, "--data-dir %.300s: it is not a directory", path);
     }
+    if (stat(path, &status) == 0 && status.st_uid == 0 && access(path, R_OK | X_OK) != 0) {
+        return esk_fail(
+            error, ESK_ERR_PERMISSION,
+            "%.150s belongs to root; give it to the broker's user with sudo chown -R %u: %.150s",
+            path, (unsigned)geteuid(), path);
+    }
     enum esk_err err = is_offline ? ESK_OK : esk_data_mount_check(platform, path, error);
     err = err == ESK_OK ? esk_folder_make(platform, path, error) : err;
     err = err == ESK_OK ? esk_data_directory_hold(path, error) : err;

@@ -66,6 +66,10 @@ enum esk_err esk_recover_run(const struct esk_options *given,
     bool is_applied = false;
     enum esk_err err = check_sources(given, options->data_folder, error);
     err = err ? err : esk_recover(options, &request, &plan, &is_applied, error);
+    if (err == ESK_ERR_PERMISSION) {
+        esk_wrap(error, "a recovery runs as the owner of the data, who must be able to read each "
+                        "source directory");
+    }
     if (err != ESK_OK) {
         return err;
     }

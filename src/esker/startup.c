@@ -11,6 +11,7 @@
 #include "base/version.h"
 #include "broker/broker.h"
 #include "broker/cluster/health/conditions.h"
+#include "esker/backup_files.h"
 #include "esker/copies.h"
 #include "esker/data_folder.h"
 #include "esker/host_names.h"
@@ -72,6 +73,7 @@
 #define EPHEMERAL_BALLAST_BYTES (2u << 20)
 
 struct startup {
+    struct esk_platform *backup_files; /* Is also `platform`, unless it is nullptr. */
     bool restores_partial_backup;
     bool has_read_certificates;
     const struct esk_options *options;
@@ -608,6 +610,8 @@ static enum esk_err prepare_broker(struct startup *startup, struct esk_error *er
                                   data_folder(startup), startup->log,
                                   &startup->restores_partial_backup, error);
     }
+    startup->backup_files = esk_backup_files_open(startup->platform, startup->options);
+    startup->platform = startup->backup_files ? startup->backup_files : startup->platform;
     enum esk_err err = esk_data_folder_open(startup->platform, data_folder(startup),
                                             is_offline(startup), startup->log, error);
     if (err == ESK_OK && !is_offline(startup)) {
@@ -746,6 +750,7 @@ static void stop_components(struct startup *startup) {
     free(startup->security_settings);
     stop_loops(startup);
     esk_tls_fini(&startup->tls);
+    esk_backup_files_close(startup->backup_files);
 #ifdef ESK_TEST_HOOKS
     esk_faults_destroy(startup->faulty);
 #endif

@@ -6,6 +6,7 @@ import subprocess
 
 import pytest
 
+from harness.recovery import refusal
 from harness.systemd import Systemd
 from harness.waiting import until
 
@@ -157,3 +158,29 @@ def test_a_link_to_a_missing_disk_is_retried(make_broker, data_root, name):
         assert "link to a missing folder" in failure(broker.start(ready=False), 75)
         (data_root / "absent").rename(data_root / "disk")
         assert broker.start().client().values("t") == ["v"]
+
+
+@pytest.mark.root
+def test_root_recovers_from_a_backup_that_only_root_can_read(make_broker, data_root):
+    backup, data = data_root / "private/backup", data_root / "recovered"
+    backup.parent.mkdir(0o700)
+    old = write(make_broker("--shards", "1"), "kept")
+    old.esk("backup", str(backup))
+    old.stop()
+    data.mkdir()
+    os.chown(data, OTHER_USER, 0)
+    broker = make_broker("--shards", "1", data_dir=data, start=False)
+    assert "must be able to read each source" in refusal(broker, str(old.data_dir))
+    broker.recover(backup)
+    assert {path.stat().st_uid for path in data.rglob("*")} == {OTHER_USER}
+    assert broker.start().client().values("t") == ["kept"]
+
+
+@pytest.mark.root
+def test_a_broker_names_the_remedy_for_a_directory_of_root(make_broker, data_root):
+    data = data_root / "of-root"
+    data.mkdir(0o700)
+    data_root.chmod(0o755)
+    wrapper = ["setpriv", f"--reuid={OTHER_USER}", f"--regid={OTHER_USER}", "--clear-groups"]
+    broker = make_broker(data_dir=data, wrapper=wrapper, start=False)
+    assert f"chown -R {OTHER_USER}: {data}" in failure(broker.start(ready=False), 1)
