@@ -235,6 +235,7 @@ static enum esk_err open_store(struct startup *startup, struct esk_error *error)
         .encryption_key = values[ESK_OPTION_TIER_ENCRYPTION_KEY].text,
         .keys_path = values[ESK_OPTION_TIER_KEYS].text,
         .has_instance_role = strcmp(values[ESK_OPTION_TIER_INSTANCE_ROLE].text, "on") == 0,
+        .trusts_mount = startup->options->is_recovery, /* Its plan lists what is missing. */
         .log = startup->log,
         .timeout_ms = number(startup, ESK_OPTION_TIER_TIMEOUT),
     };

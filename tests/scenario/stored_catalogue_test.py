@@ -143,8 +143,7 @@ def test_an_empty_folder_stands_for_a_lost_store(make_broker, options, store, da
     shutil.rmtree(store)
     store.mkdir()
     assert "The store has nothing of this cluster" in " ".join(old.recover()["notes"])
-    old.start().esk("tier", "forget", "t")
-    assert old.client().values("t") == [value(n) for n in range(4, 8)]
+    assert old.start().client().values("t") == [value(n) for n in range(4, 8)]
 
 
 def test_a_newer_backup_has_the_commits(make_broker, make_cluster, data_root):

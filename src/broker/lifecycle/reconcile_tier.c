@@ -199,9 +199,14 @@ static void download_manifest(struct esk_mail *mail) {
     const bool has_plan = work->broker->options.plan != nullptr;
     enum esk_err err = esk_manifest_fetch(work->tier, lineage, &owner, &row->manifest,
                                           &download->copy, &download->error);
-    if (has_plan && err == ESK_ERR_UNAVAILABLE) {
-        err = esk_tier_absent_if_unclaimed(work->tier, esk_tier_state_cluster(lineage, 0), err);
-        download->is_unclaimed = err == ESK_ERR_NOT_FOUND;
+    download->is_unclaimed = (err == ESK_ERR_NOT_FOUND || err == ESK_ERR_UNAVAILABLE) &&
+                             esk_tier_state_find(lineage, owner.topic) != nullptr &&
+                             esk_tier_is_unclaimed(work->tier, esk_tier_state_cluster(lineage, 0));
+    if (download->is_unclaimed && err == ESK_ERR_UNAVAILABLE) {
+        esk_error_set(&download->error, err,
+                      "%s has nothing of this cluster; mount it, or if its contents are lost, run "
+                      "esker recover with the same options",
+                      work->tier->options.store->location);
     }
     err = err == ESK_ERR_NOT_FOUND ? ESK_OK : err;
     row->uploads_end = listed_end(&download->copy);
@@ -283,11 +288,11 @@ static enum esk_err use_manifest(const struct eski_reconciliation *work,
                 esk_field_u64("end_offset", row->log.end_offset),
                 esk_field_text("detail", refusal->text[0] != '\0' ? refusal->text : reason));
     }
-    if (download->is_unclaimed) {
-        esk_partition_lend_tier(row->partition, nullptr); /* The objects stay in the manifest. */
+    if (download->is_unclaimed && plan != nullptr) {
         esk_plan_note(plan,
                       "The store has nothing of this cluster, so all records that were only there "
-                      "are lost, even if they are listed as kept. Check that --tier is mounted.");
+                      "are lost. Check that --tier is right and mounted. If it is, run esk tier "
+                      "claim after the start.");
     }
     if (download->unlisted.text[0] != '\0') {
         esk_plan_note(plan,

@@ -6,6 +6,7 @@
  * therefore listed before the manifest is read, so that a concurrent upload is not reported. */
 #include "broker/tier/tier_manager_private.h"
 
+#include "broker/tier/manifest_rebuild.h"
 #include "tier/transfer.h"
 
 #include <inttypes.h>
@@ -43,6 +44,8 @@ static enum esk_err list_store(struct eski_tier_manager *tier_manager, struct se
             esk_tier_state_cluster(&catalogue_view.tier_state, i), search->location.owner.topic);
         esk_remote_path_append(&prefix, "%" PRIu32 "/", search->location.owner.partition);
         err = esk_tier_list_all(tier_manager->tier, prefix.text, &names, &search->operation->error);
+        err = esk_tier_unless_ancestor_is_gone(tier_manager->tier, &catalogue_view.tier_state, i,
+                                               err);
         esk_buffer_append(&search->stored, names.data, names.size);
     }
     if (stored_count(search) > 0) {

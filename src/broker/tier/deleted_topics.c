@@ -10,6 +10,7 @@
 
 #include "base/mutation.h"
 #include "base/time_units.h"
+#include "broker/tier/manifest_rebuild.h"
 
 struct clearing {
     struct esk_tier *tier;
@@ -39,8 +40,10 @@ static bool succeeds(struct clearing *clearing, enum esk_err err, const struct e
 }
 
 /* Deletes the objects of one listing. Returns false if the listing failed. */
-static bool clear_prefix(struct clearing *clearing, struct esk_remote_path prefix,
-                         bool *was_empty) {
+static bool clear_prefix(struct clearing *clearing, const struct esk_tier_state *tier_state,
+                         size_t number, struct esk_uuid topic, bool *was_empty) {
+    const struct esk_remote_path prefix =
+        esk_remote_topic_path(esk_tier_state_cluster(tier_state, number), topic);
     struct esk_tier *tier = clearing->tier;
     struct esk_buffer names = {0};
     struct esk_error error;
@@ -48,6 +51,7 @@ static bool clear_prefix(struct clearing *clearing, struct esk_remote_path prefi
     enum esk_err err = atomic_load(&tier->has_failed[ESK_TIER_DUTY_CLEAR_TOPICS])
                            ? esk_tier_list_all(tier, prefix.text, &names, &error)
                            : esk_tier_list(tier, prefix.text, &names, &error);
+    err = esk_tier_unless_ancestor_is_gone(tier, tier_state, number, err);
     const struct esk_remote_path *paths = (const void *)names.data;
     size_t count = names.size / sizeof(*paths), first = random_start(tier);
     bool is_listed = count > 0 || succeeds(clearing, err, &error);
@@ -66,9 +70,7 @@ static enum esk_err clear_topic(struct eski_tier_manager *tier_manager, struct c
                                 struct esk_error *error) {
     bool was_empty = true, is_listed = true;
     for (size_t i = 0; i < esk_tier_state_cluster_count(tier_state); i++) {
-        is_listed &= clear_prefix(
-            clearing, esk_remote_topic_path(esk_tier_state_cluster(tier_state, i), row.uuid),
-            &was_empty);
+        is_listed &= clear_prefix(clearing, tier_state, i, row.uuid, &was_empty);
     }
     if (!is_listed || (!was_empty && row.stage == ESK_TIERED_TOPIC_DELETED)) {
         return ESK_OK;

@@ -11,14 +11,26 @@
 /* The most bytes of aborted transaction ranges in one entry. */
 #define ABORTED_BYTES_MAX ((size_t)32768 * ESK_OBJECT_ABORTED_BYTES)
 
+bool esk_tier_is_unclaimed(struct esk_tier *tier, struct esk_uuid cluster) {
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer claims = {0};
+    return esk_tier_list(tier, esk_remote_cluster_path(cluster, ESK_STORE_CLAIMS).text, &claims,
+                         &(struct esk_error){0}) == ESK_OK &&
+           claims.size == 0;
+}
+
 enum esk_err esk_tier_absent_if_unclaimed(struct esk_tier *tier, struct esk_uuid cluster,
                                           enum esk_err err) {
-    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer claims = {0};
-    return err == ESK_ERR_UNAVAILABLE &&
-                   esk_tier_list(tier, esk_remote_cluster_path(cluster, ESK_STORE_CLAIMS).text,
-                                 &claims, &(struct esk_error){0}) == ESK_OK &&
-                   claims.size == 0
-               ? ESK_ERR_NOT_FOUND
+    return err == ESK_ERR_UNAVAILABLE && esk_tier_is_unclaimed(tier, cluster) ? ESK_ERR_NOT_FOUND
+                                                                              : err;
+}
+
+enum esk_err esk_tier_unless_ancestor_is_gone(struct esk_tier *tier,
+                                              const struct esk_tier_state *tier_state,
+                                              size_t number, enum esk_err err) {
+    return number > 0 && err == ESK_ERR_UNAVAILABLE &&
+                   esk_tier_is_unclaimed(tier, esk_tier_state_cluster(tier_state, number)) &&
+                   !esk_tier_is_unclaimed(tier, esk_tier_state_cluster(tier_state, 0))
+               ? ESK_OK
                : err;
 }
 

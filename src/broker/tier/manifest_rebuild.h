@@ -9,6 +9,13 @@
 #include "tier/manifest.h"
 #include "tier/tier.h"
 
+/* Returns whether the store answers, and has no claim of the cluster. Blocks. */
+bool esk_tier_is_unclaimed(struct esk_tier *tier, struct esk_uuid cluster);
+/* Returns `err`, the outcome of a listing below cluster `number` of tier_state, but ESK_OK if that
+ * is an ancestor of which a mounted folder store has nothing. Blocks. */
+enum esk_err esk_tier_unless_ancestor_is_gone(struct esk_tier *tier,
+                                              const struct esk_tier_state *tier_state,
+                                              size_t number, enum esk_err err);
 /* Returns `err`, the outcome of a read below the cluster's prefix, but ESK_ERR_NOT_FOUND if the
  * read has failed because a folder store has nothing of that cluster. Blocks. */
 enum esk_err esk_tier_absent_if_unclaimed(struct esk_tier *tier, struct esk_uuid cluster,

@@ -122,6 +122,36 @@ enum esk_err eski_objects_read(const struct esk_partition *partition,
     return read_items(&reading, &manifest->items, error);
 }
 
+/* If the store has lost the objects of the local segments too, those must be uploaded again. The
+ * manifest then begins anew, unless it lists any object that is left. */
+static enum esk_err forget_if_all_lost(struct esk_partition *partition,
+                                       struct esk_manifest *manifest, struct esk_error *error) {
+    const struct esk_remote_location location = locate(partition, manifest);
+    const uint64_t local_start = partition->segments[0]->base_offset;
+    const uint64_t start = partition->log_start;
+    const struct esk_manifest_item *first = esk_manifest_item_at(manifest, start);
+    if (manifest->end_offset <= ESK_MAX(start, local_start) ||
+        (first != nullptr && first->end_offset <= local_start)) {
+        return ESK_OK;
+    }
+    ESK_CLEANUP(esk_offset_set_fini) struct esk_offset_set lost = {};
+    ESK_CLEANUP(esk_manifest_items_fini) struct esk_manifest_items left = {};
+    if (first != nullptr) {
+        esk_manifest_items_append(&left, manifest->items.at, manifest->items.count);
+    }
+    const enum esk_err err = esk_remote_remove_lost(
+        &location, &left, (struct esk_offset_range){start, UINT64_MAX}, &lost, error);
+    if (err == ESK_OK && esk_manifest_items_find(&left, start) == left.count) {
+        manifest->released_offset = ESK_MIN(manifest->released_offset, local_start);
+        esk_manifest_apply(manifest,
+                           &(struct esk_manifest_entry){.verb = ESK_MANIFEST_FORGOTTEN,
+                                                        .offset = manifest->released_offset});
+        manifest->index = partition->applied_index;
+        partition->recovery->has_rebuilt_state = true;
+    }
+    return err;
+}
+
 enum esk_err eski_objects_drop_lost(struct esk_partition *partition, struct esk_error *error) {
     struct eski_partition_recovery *recovery = partition->recovery;
     struct esk_manifest *manifest = eski_manifest_of(partition);
@@ -137,7 +167,7 @@ enum esk_err eski_objects_drop_lost(struct esk_partition *partition, struct esk_
         manifest->index = partition->applied_index;
         recovery->has_rebuilt_state = true;
     }
-    return err;
+    return err ? err : forget_if_all_lost(partition, manifest, error);
 }
 
 enum esk_err eski_objects_check(const struct esk_partition *partition,

@@ -22,6 +22,7 @@ struct folder {
     struct esk_store store;
     struct esk_platform *platform;
     const char *root;
+    bool trusts_mount;
     int64_t clock_ms; /* The store's clock minus the monotonic clock. */
 };
 
@@ -197,7 +198,10 @@ static enum esk_err record_claim(void *has_claim, const char *, bool is_folder) 
 
 static enum esk_err check_mounted(const struct visit *visit) {
     const char *name = visit->call->name;
-    if (*name == '\0' || strstr(name, ESK_STORE_CLAIMS) != nullptr) {
+    const bool writes =
+        visit->call->method == ESK_STORE_PUT || visit->call->method == ESK_STORE_DELETE;
+    if (*name == '\0' || strstr(name, ESK_STORE_CLAIMS) != nullptr ||
+        (visit->folder->trusts_mount && !writes)) {
         return ESK_OK;
     }
     bool has_claim = false;
@@ -264,6 +268,7 @@ struct esk_store *eski_folder_store_create(const struct esk_store_options *optio
         .store = {.call = call_folder, .destroy = destroy_folder, .location = options->location},
         .platform = options->platform,
         .root = options->location + strlen(ESKI_FOLDER_SCHEME),
+        .trusts_mount = options->trusts_mount,
         .clock_ms = esk_wall_ms(options->platform) - steady_ms(options->platform),
     };
     return &folder->store;

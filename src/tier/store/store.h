@@ -34,8 +34,9 @@ struct esk_store_options {
     const char *encryption_key; /* The name of a key that the store holds. */
     const char *keys_path;      /* If nullptr, keys are found as in the cloud's SDKs. */
     bool has_instance_role;     /* Allows getting keys from the cloud's metadata service. */
-    const struct esk_log *log;  /* May be nullptr. */
-    uint64_t timeout_ms;        /* A call fails after this long without progress. */
+    bool trusts_mount; /* A folder without a cluster's claim reads as empty, as a bucket does. */
+    const struct esk_log *log; /* May be nullptr. */
+    uint64_t timeout_ms;       /* A call fails after this long without progress. */
 };
 
 /* Returns the name of the first option other than --tier that is set and only a bucket takes, or
