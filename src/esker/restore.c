@@ -10,6 +10,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 /* `lines` has one partition name per line. */
@@ -46,8 +47,11 @@ enum esk_err esk_restore_unpack(struct esk_platform *platform, const char *backu
     if (err == ESK_OK) {
         *is_partial = missing.size > 0;
         log_missing_partitions(log, esk_buffer_slice(&missing));
+        char taken[32];
+        (void)strftime(taken, sizeof(taken), "%Y-%m-%dT%H:%M:%SZ",
+                       gmtime_r(&(time_t){time_ms / 1000}, &(struct tm){}));
         ESK_LOG(log, ESK_LOG_INFO, "unpacked", "the backup matches its checksums; opening it",
-                esk_field_u64("time_ms", (uint64_t)time_ms));
+                esk_field_text("taken", taken));
     }
     esk_buffer_fini(&missing);
     return err;

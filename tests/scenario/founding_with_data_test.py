@@ -42,6 +42,7 @@ def test_a_restore_changes_no_node_s_options(make_cluster, restore, place):
     start_together(cluster, nodes)
     assert len(members(cluster, "name")) == 3
     assert nodes[1].client().values("orders") == ["saved"]
+    assert not nodes[place].events("join-ignored")
 
 
 def test_a_backup_on_every_node_founds_no_cluster_until_one_keeps_it(make_cluster, restore):

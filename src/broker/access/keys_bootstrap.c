@@ -43,7 +43,8 @@ static void inspect_run(struct esk_mail *mail) {
     const struct esk_keys *keys = &bootstrap->shard0->catalogue.keys;
     uint64_t acls = esk_acl_table_count(bootstrap->shard0->catalogue.acls.table);
     bootstrap->has_keys = keys->by_id.count > 0;
-    if (!options->auth_required && acls > 0) {
+    /* A restore or a recovery serves no client. */
+    if (!options->auth_required && acls > 0 && !options->founds_new_cluster) {
         ESK_LOG(
             options->log, ESK_LOG_WARN, "acls-not-enforced",
             "ACLs are stored, but they are not enforced until the broker runs with --auth required",

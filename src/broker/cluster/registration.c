@@ -16,7 +16,6 @@
 #include "broker/cluster/health/readiness.h"
 #include "broker/cluster/health/stop_reservation.h"
 #include "broker/cluster/integrity/integrity_private.h"
-#include "broker/cluster/joining/founding.h"
 #include "broker/cluster/placement/balancer_private.h"
 #include "catalogue/nodes/node_security.h"
 #include "partition/replicas.h"
@@ -362,13 +361,6 @@ void eski_registration_start(struct esk_broker_shard *shard0) {
     registration->leader_seen_ns = esk_loop_now_ns(shard0->loop);
     registration->timer.run = registration_tick;
     registration->readiness = eski_readiness_create(shard0);
-    if (shard0->broker->options.join != nullptr && shard0->broker->node == ESK_FIRST_NODE &&
-        shard0->catalogue.nodes.count <= 1 && !eski_is_first_listed(&shard0->broker->options)) {
-        ESK_LOG(shard0->broker->options.log, ESK_LOG_WARN, "join-ignored",
-                "this data directory was first used without --join, so it is a cluster of its own; "
-                "only an empty one can join another",
-                esk_field_text("data", shard0->broker->data_folder));
-    }
     eski_registration_notify(shard0);
     eski_post(shard0, &registration->space_mail, first_tick);
 }

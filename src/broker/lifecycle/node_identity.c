@@ -58,7 +58,18 @@ enum esk_err eski_node_identity_load(struct esk_broker *broker, const struct esk
 
 enum esk_err eski_node_identity_found_cluster(struct esk_broker *broker, struct esk_error *error) {
     const struct esk_broker_shard *shard0 = &broker->shards[0];
-    if (broker->options.network == nullptr || !esk_uuid_is_none(broker->uuid.bytes)) {
+    if (broker->options.network == nullptr) {
+        return ESK_OK;
+    }
+    if (!esk_uuid_is_none(broker->uuid.bytes)) {
+        if (broker->options.join != nullptr && broker->node == ESK_FIRST_NODE &&
+            shard0->catalogue.nodes.count <= 1 && !eski_is_first_listed(&broker->options)) {
+            ESK_LOG(
+                broker->options.log, ESK_LOG_WARN, "join-ignored",
+                "this data directory was first used without --join, so it is a cluster of its own; "
+                "only an empty one can join another",
+                esk_field_text("data", broker->data_folder));
+        }
         return ESK_OK;
     }
     broker->uuid = esk_uuid_is_none(shard0->catalogue.uuid.bytes) ? eski_uuid_generate(shard0)
