@@ -401,9 +401,10 @@ static enum esk_err take_everything(struct import *import, struct esk_tier *tier
         options->plan,
         import->has_partitions
             ? "No disk has the catalogue, so it returns from cluster %s in the object store, with "
-              "a new id and without API keys. The segments on the disks count as that cluster's."
+              "a new id and without API keys, users and quotas. The segments on the disks count as "
+              "that cluster's."
             : "The data directory is empty, so cluster %s returns from the object store alone, "
-              "with a new id and without its API keys.",
+              "with a new id and without its API keys, users and quotas.",
         esk_remote_cluster_path(stored->cluster, "").text);
     return take_entries(import, stored, error);
 }
