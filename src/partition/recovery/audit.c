@@ -148,7 +148,7 @@ static enum esk_err follow_entry(void *by_group, uint64_t group_id, const struct
         audit->files_start = ESK_MAX(audit->files_start, change.offset);
     }
     audit->is_mirrored |= entry->kind == ESK_ENTRY_MIRRORED_STATE;
-    audit->may_be_salvaged = false;
+    audit->may_be_salvaged = audit->is_lost && entry->index == replica->state->configuration.index;
     audit->last_term = entry->term;
     audit->last_index = entry->index;
     if (entry->index <= replica->state->commit_index) {

@@ -48,6 +48,9 @@ void eski_rebuild_log_start(struct esk_partition *partition) {
     recovery->true_log_start = ESK_MAX(recovery->true_log_start, partition->log_start);
     recovery->has_raised_log_start = true;
     partition->log_start = local_start;
+    if (esk_partition_is_lost(partition)) { /* See esk_state_may_be_salvaged. */
+        partition->recovered.configuration.index = partition->durable_index;
+    }
 }
 
 /* Without a manifest, a salvage may have moved the log start up to the first segment. */
